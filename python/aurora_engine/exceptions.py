@@ -389,6 +389,10 @@ class CheckViolation(ConstraintViolation, ValueError):
     """A row violates a check. ``expected`` is the condition, and ``got`` has the values that the condition reads."""
 
 
+class ExclusionViolation(ConstraintViolation):
+    """A row violates an exclusion constraint. ``key`` has its values, and ``got`` those of the row in its way."""
+
+
 class ForeignKeyViolation(ConstraintViolation):
     """A row refers to a missing parent, or a parent cannot be deleted because rows refer to it.
 

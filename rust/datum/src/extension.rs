@@ -31,6 +31,7 @@ impl Extension {
     /// All, by name.
     #[rustfmt::skip]
     pub const ALL: &[Extension] = &[
+        extension("bloom", "1.0", "bloom access method - signature file based index"),
         extension("btree_gin", "1.3", "support for indexing common datatypes in GIN"),
         extension("btree_gist", "1.7", "support for indexing common datatypes in GiST"),
         extension("citext", "1.6", "data type for case-insensitive character strings"),

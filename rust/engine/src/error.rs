@@ -27,6 +27,18 @@ pub struct DisplayCell {
     pub text: Option<String>,
 }
 
+impl DisplayCell {
+    /// Formats values as `(1, a)`.
+    pub fn list(cells: &[DisplayCell]) -> String {
+        let texts = Vec::from_iter(
+            cells
+                .iter()
+                .map(|cell| cell.text.as_deref().unwrap_or("null")),
+        );
+        format!("({})", texts.join(", "))
+    }
+}
+
 /// The result of a step.
 pub type Attempt<T> = Result<T, Stop>;
 
@@ -231,6 +243,18 @@ pub enum EngineError {
         /// The key's values, by column.
         parts: Box<[DisplayCell]>,
         /// The LSN at which the row was seen. The error is final once the VDL reaches it [15].
+        seen: Lsn,
+    },
+    /// Two rows conflict under an exclusion constraint.
+    #[error("values {} conflict with {} under exclusion constraint {constraint:?} of table {table:?}", DisplayCell::list(&rows[0]), DisplayCell::list(&rows[1]))]
+    ExclusionViolation {
+        /// The table.
+        table: String,
+        /// The constraint.
+        constraint: String,
+        /// The values of the new row, and those of the existing one.
+        rows: Box<[Vec<DisplayCell>; 2]>,
+        /// The LSN at which the existing row was seen.
         seen: Lsn,
     },
     /// There is no such table at this read point.
@@ -797,6 +821,7 @@ impl EngineError {
                 **source = source.clone().with_table_name(name)
             }
             DuplicateKey { table, .. }
+            | ExclusionViolation { table, .. }
             | LoadDuplicate { table, .. }
             | LoadRepeat { table, .. }
             | CheckViolation { table, .. }
@@ -839,6 +864,7 @@ impl EngineError {
             EngineError::CheckViolation { .. }
                 | EngineError::ParentMissing { .. }
                 | EngineError::DuplicateKey { .. }
+                | EngineError::ExclusionViolation { .. }
                 | EngineError::IndexKey { .. }
                 | EngineError::IndexExpr { .. }
                 | EngineError::SqlCall { .. }
@@ -849,7 +875,9 @@ impl EngineError {
     /// has reached it, because until then a crash could undo its cause [15].
     pub fn depends_on_lsn(&self) -> Lsn {
         match self {
-            EngineError::DuplicateKey { seen, .. } | EngineError::TokenUsed { seen, .. } => *seen,
+            EngineError::DuplicateKey { seen, .. }
+            | EngineError::ExclusionViolation { seen, .. }
+            | EngineError::TokenUsed { seen, .. } => *seen,
             EngineError::LoadRow { source, .. } | EngineError::RowViolation { source, .. } => {
                 source.depends_on_lsn()
             }

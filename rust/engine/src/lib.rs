@@ -197,6 +197,7 @@ pub use schema::enforcement::{
     PARTITION_BY, PARTITION_OF, VARYING,
 };
 pub use schema::evolve::{Alter, NewConstraint};
+pub use schema::exclusion::{ClaimPart, ClaimedRange};
 pub use schema::generated::{Generated, Generation};
 pub use schema::index::{INDEX_NAME_BYTES_MAX, Index, IndexOn, IndexSource, IndexSpec};
 pub use schema::inverted::pack_keys;

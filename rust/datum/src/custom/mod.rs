@@ -5,12 +5,13 @@
 
 mod bits;
 pub(crate) mod citext;
+pub(crate) mod extent;
 pub(crate) mod hstore;
 pub(crate) mod jsonpath;
 mod lsn;
 mod mac;
 mod money;
-mod network;
+pub(crate) mod network;
 mod range;
 mod refcursor;
 mod system;

@@ -89,16 +89,16 @@ const V6: u8 = 128;
 
 /// The fields are in the order by which values sort.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-struct Address {
-    width: u8,
+pub(crate) struct Address {
+    pub width: u8,
     /// `bits` without those of the host.
-    network: u128,
-    prefix: u8,
+    pub network: u128,
+    pub prefix: u8,
     bits: u128,
     is_cidr: bool,
 }
 
-fn ip(value: &Datum) -> Address {
+pub(crate) fn ip(value: &Datum) -> Address {
     *value.get()
 }
 
@@ -113,7 +113,7 @@ fn from_octets(width: u8, octets: &[u8]) -> u128 {
 }
 
 impl Address {
-    fn new(width: u8, bits: u128, prefix: u8) -> Address {
+    pub fn new(width: u8, bits: u128, prefix: u8) -> Address {
         let bits = bits & low_bits(width);
         Address {
             width,
@@ -156,7 +156,7 @@ impl Address {
         }
     }
 
-    fn host_mask(self) -> u128 {
+    pub fn host_mask(self) -> u128 {
         low_bits(self.width - self.prefix)
     }
 
@@ -177,7 +177,7 @@ impl Address {
         }
     }
 
-    fn write_octets(self, bits: u128, out: &mut Vec<u8>) {
+    pub fn write_octets(self, bits: u128, out: &mut Vec<u8>) {
         out.extend_from_slice(&bits.to_be_bytes()[usize::from((V6 - self.width) / 8)..]);
     }
 

@@ -11,10 +11,14 @@ mod condition;
 mod hstore;
 pub(crate) mod json;
 mod keys;
+mod network;
+mod range;
 mod scalar;
 
+pub use crate::custom::extent::Extent;
 pub use condition::{KeyCondition, KeyQuery};
 pub use keys::{KEY_BYTES_MAX, KEYS_MAX, Keys};
+pub use scalar::ANY_VALUE;
 
 use crate::error::Result;
 use crate::time::Context;
@@ -42,6 +46,7 @@ pub const METHODS: &[Method] = &[
     Method { name: "brin", oid: 3580, extension: None },
     Method { name: "ivfflat", oid: 15_900, extension: Some("vector") },
     Method { name: "hnsw", oid: 15_901, extension: Some("vector") },
+    Method { name: "bloom", oid: 15_902, extension: Some("bloom") },
 ];
 
 impl Method {
@@ -109,6 +114,8 @@ static LISTS: &[&[OperatorClass]] = &[
     array::CLASSES,
     hstore::CLASSES,
     json::CLASSES,
+    network::CLASSES,
+    range::CLASSES,
     scalar::CLASSES,
 ];
 
@@ -120,7 +127,9 @@ impl OperatorClass {
 
     /// The class of a method with a name.
     pub fn named(method: &str, name: &str) -> Option<&'static OperatorClass> {
-        OperatorClass::all().find(|class| class.name == name && class.method == method)
+        OperatorClass::all()
+            .chain([&ANY_VALUE])
+            .find(|class| class.name == name && class.method == method)
     }
 
     /// The class that an index on a type gets if it names none.
@@ -134,6 +143,7 @@ impl OperatorClass {
     pub fn accepts(&self, ty: Type) -> bool {
         match self.input {
             "anyarray" => ty.element().is_some_and(Type::is_comparable),
+            "any" => ty.is_comparable(),
             "anyenum" => ty.as_enum().is_some(),
             "anyrange" => ty.range_type() == Some(ty),
             "anymultirange" => ty.is_multirange(),

@@ -37,9 +37,32 @@ pub(super) static CLASSES: &[OperatorClass] = &[
     gin("uuid_ops", "uuid"), gist("gist_uuid_ops", "uuid"),
     gin("varbit_ops", "varbit"), gist("gist_vbit_ops", "varbit"),
     gin("varchar_ops", "varchar"),
+    OperatorClass { method: "bloom", extension: Some("bloom"), ..gin("int4_ops", "int4") },
+    OperatorClass { method: "bloom", extension: Some("bloom"), ..gin("text_ops", "text") },
+    OperatorClass { method: "spgist", extension: None, operators: TEXT_OPERATORS, ..gin("text_ops", "text") },
 ];
 
-const OPERATORS: &[IndexOperator] = &[
+/// Takes any type that has an order. It serves where an inverted index has a part of a B-tree's class.
+pub static ANY_VALUE: OperatorClass = OperatorClass {
+    method: "btree",
+    extension: None,
+    ..gin("value_ops", "any")
+};
+
+const OPERATORS: &[IndexOperator] = TEXT_OPERATORS.split_at(3).1;
+
+/// Three operators on the beginning of a text, and then the comparisons.
+const TEXT_OPERATORS: &[IndexOperator] = &[
+    IndexOperator::new("^@", 0, |_, a| starting_with(a[0].str())),
+    IndexOperator::new("starts_with", 0, |_, a| starting_with(a[0].str())),
+    IndexOperator::new("~~", 0, |_, a| {
+        starting_with(
+            a[0].str()
+                .split(['%', '_', '\\'])
+                .next()
+                .unwrap_or_default(),
+        )
+    }),
     IndexOperator::new("=", 0, |_, a| {
         Ok(KeyQuery::exact(KeyCondition::Key(key_of(&a[0])?)))
     }),
@@ -80,4 +103,11 @@ fn keys(value: &Datum, keys: &mut Keys) -> Result<()> {
 
 fn between(low: Bound<Vec<u8>>, high: Bound<Vec<u8>>) -> Result<KeyQuery> {
     Ok(KeyQuery::exact(KeyCondition::Range(low, high)))
+}
+
+fn starting_with(text: &str) -> Result<KeyQuery> {
+    let mut key = key_of(&Datum::text(text))?;
+    // The last byte ends the text.
+    key.pop();
+    Ok(KeyQuery::lossy(KeyCondition::Prefix(key)))
 }

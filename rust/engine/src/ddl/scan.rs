@@ -144,6 +144,19 @@ impl RowScan {
         step
     }
 
+    /// Validates the next batch of rows against an exclusion constraint.
+    pub fn check_exclusion<V: Volume>(
+        &mut self,
+        engine: &Engine<V>,
+        txn: &Txn,
+        index: &Index,
+    ) -> Attempt<bool> {
+        let table = self.tree.clone();
+        self.step(engine, txn, |row| {
+            engine.validate_exclusion(txn, (&table, index), row)
+        })
+    }
+
     /// Scans a foreign key's index and looks up each distinct parent key once. Sets `holds` to false if a parent is
     /// missing or the index cannot be read.
     pub fn find_parents<V: Volume>(

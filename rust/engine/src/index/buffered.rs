@@ -290,7 +290,7 @@ impl<V: Volume> Engine<V> {
         }
     }
 
-    /// Returns the primary key of a row that has the same values as `row` in a unique index, if there is one.
+    /// Returns the primary key of a row that conflicts with `row` in a unique index or an exclusion constraint.
     pub fn conflicting_row(
         &self,
         txn: &Txn,
@@ -299,6 +299,9 @@ impl<V: Volume> Engine<V> {
         row: &[Value],
     ) -> Attempt<Option<KeyBuf>> {
         self.check_readable(txn, table, index)?;
+        if index.is_exclusion() {
+            return self.excluded_by(txn, (table, index), None, &RowView::own(row.to_vec()));
+        }
         let entry = self.entry_of(txn, table, index, &RowView::own(row.to_vec()))?;
         let Some(prefix) = entry.as_ref().and_then(Entry::unique_prefix) else {
             return Ok(None);

@@ -249,6 +249,9 @@ impl Edit<'_> {
         for entry in entries {
             self.check_unique(table, index, &entry, Lsn::MAX)?;
             self.add_entry(index, &entry)?;
+            if let Some(key) = entry.claimant(index) {
+                self.check_exclusion((table, index), key, Lsn::MAX)?;
+            }
         }
         Ok(rows)
     }

@@ -213,6 +213,11 @@ impl<'t> IndexChanges<'t> {
             edit.add_entry(index, entry)?;
             changed_keys.push_entry(index.tree.id, &entry.key);
         }
+        for (table, index, entry) in &self.added {
+            if let Some(key) = entry.claimant(index) {
+                edit.check_exclusion((table, index), key, snapshot)?;
+            }
+        }
         for (reference, values) in &self.parents {
             let parent = heads(edit, &reference.def.parent)?;
             edit.check_parent(reference, &parent, values, snapshot)?;
@@ -397,7 +402,7 @@ impl Edit<'_> {
 
     /// Calls `derive` with the values of the row at `found`, if there is one.
     #[inline]
-    fn derive_at<T: Default>(
+    pub(super) fn derive_at<T: Default>(
         &self,
         (table, index): (&Table, &Index),
         found: &Found,

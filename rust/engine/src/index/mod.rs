@@ -3,6 +3,7 @@
 pub(crate) mod buffered;
 pub(crate) mod build;
 pub(crate) mod cursor;
+mod exclusion;
 pub(crate) mod intersection;
 pub(crate) mod maintain;
 pub(crate) mod search;

@@ -241,6 +241,19 @@ impl<V: Volume> Engine<V> {
         let take = |edit: &mut Edit<'_>, _: &_| {
             let head = self.check_still_live(table, edit.at)?;
             same_definition(&head, table)?;
+            // A load checks no claims. The rows of a scratch table are validated when it is adopted.
+            if let Some(index) = head.exclusions().next()
+                && is_replicated(&table.name)
+            {
+                let got = "one that was added since the table was opened; open it again".to_owned();
+                return Err(crate::schema::index::spec_error(
+                    &head,
+                    index.name(),
+                    "no exclusion constraint",
+                    got,
+                )
+                .into());
+            }
             if let Some(reason) = &edit.effects.policy.read_only
                 && is_replicated(&table.name)
             {

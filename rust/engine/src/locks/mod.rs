@@ -16,6 +16,7 @@ mod packed;
 mod releases;
 pub(crate) mod remote;
 mod set;
+mod spans;
 mod spec;
 mod table;
 #[cfg(test)]
@@ -35,8 +36,9 @@ pub use gates::{COMMIT_GATE, WRITERS_GATE};
 pub use mode::LockMode;
 pub(crate) use packed::PackingLimits;
 pub(crate) use set::TxnLockSet;
+pub(crate) use spans::Span;
 pub use spec::ADVISORY_PREFIX;
-pub(crate) use spec::{LockId, LockSpec, key_hash, key_lock, scratch_lock, table_lock};
+pub(crate) use spec::{LockId, LockSpec, key_hash, key_lock, scratch_lock, span_lock, table_lock};
 pub use table::LockEntry;
 use table::LockTable;
 

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::gates::{COMMIT_GATE, COMMIT_GATE_ID, WRITERS_GATE, WRITERS_GATE_ID};
 use super::mode::LockMode;
+use super::spans::Span;
 use crate::lock_wait::TxnId;
 
 /// The prefix of the names of advisory locks. The transactions of one lock group do not block each other on these.
@@ -29,6 +30,8 @@ pub(crate) enum Target {
     Advisory,
     /// A row of a table, or a value of a unique index.
     Key(ObjectId, KeyPrefix),
+    /// The values that a row claims under an exclusion constraint.
+    Span(Span),
 }
 
 /// A lock and the requested mode.
@@ -90,6 +93,15 @@ pub(crate) fn key_lock(tree: ObjectId, key: &[u8], mode: LockMode) -> LockSpec {
     }
 }
 
+/// Builds a transaction's lock request for a span.
+pub(crate) fn span_lock(txn: TxnId, span: Span) -> LockSpec {
+    LockSpec {
+        lock_id: span.lock_id(txn),
+        mode: LockMode::Exclusive,
+        target: Target::Span(span),
+    }
+}
+
 /// The state of a transaction that applies to each of its requests.
 #[derive(Clone, Copy, Default, Debug, Serialize, Deserialize)]
 pub(crate) struct RequestContext {
@@ -130,7 +142,7 @@ impl Grants {
             lock_id,
             mode,
             scope,
-            is_key: matches!(target, Target::Key(..)),
+            is_key: matches!(target, Target::Key(..) | Target::Span(_)),
             survives_rollback,
         });
     }

@@ -19,6 +19,7 @@ use smallvec::SmallVec;
 use super::mode::{LockMode, ModeSet};
 use super::packed::PackedLocks;
 use super::releases::ReleaseLsns;
+use super::spans::SpanLocks;
 use super::spec::{Grant, LockId, LockSpec, Target};
 use crate::lock_wait::{LockName, TxnId, WaitsFor};
 
@@ -104,6 +105,7 @@ pub(crate) struct LockTable {
     pub(super) gate_waiters: Vec<TxnId>,
     /// The lock group of each transaction that has one.
     pub(super) groups: FxHashMap<TxnId, TxnId>,
+    spans: SpanLocks,
     releases: ReleaseLsns,
 }
 
@@ -118,6 +120,7 @@ impl LockTable {
         woken: &mut Vec<TxnId>,
     ) -> RequestOutcome {
         if self.packed.is_empty()
+            && !matches!(spec.target, Target::Span(_))
             && let Entry::Vacant(free) = self.locks.entry(spec.lock_id)
         {
             free.insert(Lock::default()).grant(txn, spec.mode);
@@ -135,7 +138,7 @@ impl LockTable {
             .or_else(|| Some(self.blocking_waiters(spec, ahead).next()?.txn));
         let name = match (blocker, name) {
             (None, _) => {
-                self.locks.entry(spec.lock_id).or_default().grant(txn, mode);
+                self.grant(txn, spec);
                 return RequestOutcome::Granted;
             }
             (Some(blocker), None) => return RequestOutcome::Busy(blocker),
@@ -168,6 +171,17 @@ impl LockTable {
         }
         woken.retain(|other| *other != txn);
         RequestOutcome::Granted
+    }
+
+    #[inline]
+    fn grant(&mut self, txn: TxnId, spec: LockSpec) {
+        self.locks
+            .entry(spec.lock_id)
+            .or_default()
+            .grant(txn, spec.mode);
+        if let Target::Span(span) = spec.target {
+            self.spans.insert(span, txn);
+        }
     }
 
     /// Adds a row lock to the transaction's packed locks, and returns whether it is new. Returns `None` if the lock
@@ -258,7 +272,19 @@ impl LockTable {
             txn: *txn,
             modes: locks.possible_modes(&spec),
         });
-        self.holders_of(spec.lock_id).iter().copied().chain(packed)
+        let overlapping = match spec.target {
+            Target::Span(span) => self.spans.holders(span),
+            _ => Vec::new(),
+        };
+        let overlapping = overlapping.into_iter().map(|txn| Holder {
+            txn,
+            modes: LockMode::Exclusive.into(),
+        });
+        self.holders_of(spec.lock_id)
+            .iter()
+            .copied()
+            .chain(packed)
+            .chain(overlapping)
     }
 
     /// Whether the two are one transaction, or belong to one lock group.
@@ -356,7 +382,7 @@ impl LockTable {
                 if is_blocked {
                     ahead = ahead | mode.into();
                 } else {
-                    self.locks.entry(lock_id).or_default().grant(txn, mode);
+                    self.grant(txn, self.waits[&txn].spec);
                     self.waits.remove(&txn);
                     woken.push(txn);
                 }
@@ -448,6 +474,16 @@ impl LockTable {
                 entry.remove();
             }
         }
+        if !self.spans.is_empty()
+            && grants
+                .iter()
+                .rev()
+                .filter(|grant| self.spans.remove(grant.lock_id))
+                .count()
+                > 0
+        {
+            self.serve_all_queues(woken);
+        }
         if !self.gate_waiters.is_empty() {
             self.admit_gate_waiters(woken);
         }
@@ -468,6 +504,10 @@ impl LockTable {
             !locks.is_empty()
         });
         self.releases.record_packed(newest);
+        self.serve_all_queues(woken);
+    }
+
+    fn serve_all_queues(&mut self, woken: &mut Vec<TxnId>) {
         let mut awaited: Vec<LockId> = self.waits.values().map(|wait| wait.spec.lock_id).collect();
         awaited.sort_unstable();
         awaited.dedup();

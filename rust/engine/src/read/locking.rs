@@ -258,7 +258,7 @@ impl<V: Volume> Engine<V> {
 
     /// After a new lock, advances the snapshot past the previous holder's commit, if the snapshot may still move.
     #[inline]
-    fn refresh_after_lock(&self, txn: &mut Txn, taken: Acquisition) {
+    pub(crate) fn refresh_after_lock(&self, txn: &mut Txn, taken: Acquisition) {
         let has_new_grant = txn.locks.take_new_grant();
         if (taken == Acquisition::Acquired || has_new_grant) && txn.reads_newest() {
             self.refresh_snapshot(txn);

@@ -40,6 +40,16 @@ pub enum IndexKind {
     Inverted,
     /// The only part is a vector, and the tree holds a graph or lists for nearest-neighbor search.
     Vector(aurora_vector::IndexOptions),
+    /// An inverted index that also enforces an exclusion constraint.
+    Exclusion,
+}
+
+impl IndexKind {
+    /// Whether a row can have many entries.
+    #[inline]
+    pub fn is_inverted(self) -> bool {
+        matches!(self, IndexKind::Inverted | IndexKind::Exclusion)
+    }
 }
 
 /// The stored definition of an index.

@@ -45,7 +45,7 @@
 //! 12 further attributes of a column in tag 7
 //!                column id u16 | collation str | generation expr | its SQL text (both empty unless generated)
 //! 13 index of another kind
-//!                the fields of tag 10 | kind u8: 1 inverted, 2 vector | for a vector index, its options (8 bytes)
+//!                the fields of tag 10 | kind u8: 1 inverted, 2 vector, 3 exclusion | a vector index's options (8 bytes)
 //! 32 statistics  snapshot LSN u64 | time in microseconds u64 | row count u64 | count u16 | column...
 //!      column    id u16 | type | null count u64 | distinct count u64 | minimum value | maximum value
 //! ```
@@ -265,6 +265,7 @@ impl IndexDef {
         match self.kind {
             IndexKind::Ordered => {}
             IndexKind::Inverted => out.push(1),
+            IndexKind::Exclusion => out.push(3),
             IndexKind::Vector(options) => out.extend([2].into_iter().chain(options.to_bytes())),
         }
     }
@@ -605,6 +606,7 @@ impl<'a> Reader<'a> {
         let code = self.u8(expected)?;
         let kind = match code {
             1 => Some(IndexKind::Inverted),
+            3 => Some(IndexKind::Exclusion),
             2 => aurora_vector::IndexOptions::from_bytes(self.array(expected)?)
                 .map(IndexKind::Vector),
             _ => None,

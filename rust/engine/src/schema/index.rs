@@ -23,6 +23,7 @@ use smallvec::SmallVec;
 
 use crate::error::{Attempt, DisplayCell, EngineError, EvalFault};
 use crate::schema::definition::{IndexDef, IndexKind, IndexPart, IndexState, Timing};
+use crate::schema::exclusion::Claim;
 use crate::schema::inverted::{PARTS_MAX, entry_prefix, unpack_keys};
 use crate::schema::table::Table;
 
@@ -172,7 +173,13 @@ impl Index {
     /// Whether a row can have many entries.
     #[inline]
     pub fn is_inverted(&self) -> bool {
-        self.def.kind == IndexKind::Inverted
+        self.def.kind.is_inverted()
+    }
+
+    /// Whether it enforces an exclusion constraint.
+    #[inline]
+    pub fn is_exclusion(&self) -> bool {
+        self.def.kind == IndexKind::Exclusion
     }
 
     /// For each part of the table's key, its column in the tree.
@@ -283,7 +290,7 @@ impl Index {
                 position.ok_or_else(|| missing(&format!("column id {}", part.column)))?;
             made.push_column(table, position as u16, part.descending, part.null_mark);
         }
-        if def.kind == IndexKind::Inverted {
+        if def.kind.is_inverted() {
             made.merge_into_key_column();
         }
         let mut key = Vec::new();
@@ -401,22 +408,16 @@ impl Index {
     pub(crate) fn visit_keys(
         &self,
         table: &Table,
-        mut value: &mut dyn FnMut(u16) -> Attempt<Value>,
+        value: &mut dyn FnMut(u16) -> Attempt<Value>,
         visit: &mut dyn FnMut(&[u8]),
     ) -> Attempt<()> {
-        if !self.includes(table, &mut value)? {
+        let Some(mut lists) = self.key_lists(table, value)? else {
             return Ok(());
-        }
-        let mut lists = SmallVec::<[Value; 2]>::new();
-        for source in &self.sources {
-            if let IndexSource::Expr(expr) = source {
-                let evaluate = |row: &[Value]| {
-                    expr.evaluate(&|at| row[at].as_ref())?
-                        .into_value(DataType::Bytes)
-                };
-                lists.push(self.compute(table, expr, &mut value, evaluate)?);
-            }
-        }
+        };
+        let claim = self
+            .is_exclusion()
+            .then(|| Claim::take_from(&mut lists))
+            .flatten();
         for (part, list) in (0..).zip(&lists) {
             let Value::Bytes(list) = list else { continue };
             let mut stored = KeyBuf::from_slice(&[part]);
@@ -426,7 +427,68 @@ impl Index {
                 visit(&stored);
             }
         }
+        if let Some(claim) = claim {
+            visit(&claim.stored_key());
+        }
         Ok(())
+    }
+
+    /// Evaluates the parts of an inverted index. Returns `None` if a partial index excludes the row.
+    fn key_lists(
+        &self,
+        table: &Table,
+        mut value: &mut dyn FnMut(u16) -> Attempt<Value>,
+    ) -> Attempt<Option<SmallVec<[Value; 2]>>> {
+        if !self.includes(table, &mut value)? {
+            return Ok(None);
+        }
+        let mut lists = SmallVec::new();
+        for source in &self.sources {
+            if let IndexSource::Expr(expr) = source {
+                let evaluate = |row: &[Value]| {
+                    expr.evaluate(&|at| row[at].as_ref())?
+                        .into_value(DataType::Bytes)
+                };
+                lists.push(self.compute(table, expr, &mut value, evaluate)?);
+            }
+        }
+        Ok(Some(lists))
+    }
+
+    /// What a row claims under an exclusion constraint.
+    pub(crate) fn claim(
+        &self,
+        table: &Table,
+        value: &mut dyn FnMut(u16) -> Attempt<Value>,
+    ) -> Attempt<Option<Claim>> {
+        Ok(self
+            .key_lists(table, value)?
+            .and_then(|mut lists| Claim::take_from(&mut lists)))
+    }
+
+    /// A row's values in the parts of an inverted index, for an error message.
+    pub(crate) fn part_cells(
+        &self,
+        table: &Table,
+        value: &mut dyn FnMut(u16) -> Attempt<Value>,
+    ) -> Attempt<Vec<DisplayCell>> {
+        let mut row = vec![Value::Null; table.schema.columns().len()];
+        for (position, slot) in row.iter_mut().enumerate().filter(|(at, _)| self.reads(*at)) {
+            *slot = value(position as u16)?;
+        }
+        let cell = |source: &IndexSource| match (source, source.column()) {
+            (IndexSource::Expr(bound), None) => {
+                let of = bound.expr().as_key()?.1;
+                let value = sort_key_input(source, |at| row.get(at).cloned())?;
+                Some(DisplayCell::new(
+                    expr_text(table, of),
+                    &value,
+                    of.bind(&table.schema).ok()?.data_type()?,
+                ))
+            }
+            (_, position) => position.map(|at| table.cell(at.into(), &row[usize::from(at)])),
+        };
+        Ok(self.sources.iter().filter_map(cell).collect())
     }
 
     /// Whether a row meets the condition of a partial index.
@@ -819,7 +881,7 @@ fn check_spec(table: &Table, spec: &IndexSpec) -> Result<(), EngineError> {
     if spec.parts.is_empty() {
         return Err(wrong("at least one column".into(), "0".into()));
     }
-    if spec.kind == IndexKind::Inverted {
+    if spec.kind.is_inverted() {
         let is_key_list = |on: &IndexOn| matches!(on, IndexOn::Expr(Expr::Sql(call, _)) if call.result == DataType::Bytes);
         if spec.parts.len() > PARTS_MAX {
             return Err(wrong(

@@ -10,6 +10,7 @@ pub(crate) mod definition;
 pub(crate) mod encoding;
 pub(crate) mod enforcement;
 pub(crate) mod evolve;
+pub(crate) mod exclusion;
 pub(crate) mod generated;
 pub(crate) mod index;
 pub(crate) mod inverted;

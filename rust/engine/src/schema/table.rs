@@ -11,7 +11,7 @@ use aurora_scan::expr::{EvalError, format_date, format_time, format_timestamp, f
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::constraints::{Check, Reference};
 use crate::schema::counter::DraftCounter;
-use crate::schema::definition::{Definition, Subject};
+use crate::schema::definition::{Definition, IndexKind, Subject};
 use crate::schema::enforcement::{
     FOREIGN_KEYS_DISABLED, HAS_TRIGGERS, NEEDS_SESSION, PARTITION_BY,
 };
@@ -53,6 +53,8 @@ pub struct Table {
     pub enforces_foreign_keys: bool,
     /// Whether its writers must fire triggers.
     pub has_triggers: bool,
+    /// Whether it has an exclusion constraint.
+    pub has_exclusions: bool,
     /// Whether the table is partitioned. The SQL layer then stores its rows in separate tables, the partitions.
     pub is_partitioned: bool,
     /// The position of the auto-increment column.
@@ -152,6 +154,7 @@ impl Table {
             generated: Vec::new(),
             enforces_foreign_keys: true,
             has_triggers: false,
+            has_exclusions: false,
             is_partitioned: false,
             auto: None,
             index_of: None,
@@ -199,6 +202,10 @@ impl Table {
             is_partitioned: definition
                 .annotation(Subject::Table, PARTITION_BY)
                 .is_some(),
+            has_exclusions: definition
+                .indexes
+                .iter()
+                .any(|def| def.kind == IndexKind::Exclusion),
             has_triggers: definition
                 .annotations
                 .keys()
@@ -322,6 +329,14 @@ impl Table {
     /// The error for a row that was changed at `by`, after `snapshot`.
     pub(crate) fn write_conflict(&self, key: &[u8], snapshot: Lsn, by: Lsn) -> EngineError {
         self.write_conflict_on(self.show_key(key), snapshot, by)
+    }
+
+    /// The indexes of its exclusion constraints.
+    pub fn exclusions(&self) -> impl Iterator<Item = &Index> {
+        self.indexes
+            .iter()
+            .map(|index| &**index)
+            .filter(|index| index.is_exclusion())
     }
 
     /// As [`Table::write_conflict`], with the key already formatted.

@@ -33,6 +33,8 @@ pub(crate) enum Violation {
     Orphans(Vec<Value>, Cause),
     /// Two rows have the values of this entry.
     Duplicate(Entry),
+    /// The row with this primary key may violate an exclusion constraint.
+    Exclusion(Vec<u8>),
 }
 
 /// A [`Violation`] in a temporary file.
@@ -40,6 +42,7 @@ pub(crate) enum Violation {
 pub(crate) enum StoredViolation {
     Orphans(Vec<Value>, Cause),
     Duplicate(Vec<u8>, Vec<Value>, Option<usize>),
+    Exclusion(Vec<u8>),
 }
 
 impl Spillable for Pending {
@@ -48,6 +51,7 @@ impl Spillable for Pending {
     fn store(&self, number_of: &mut dyn FnMut(&Arc<Table>) -> usize) -> Self::Stored {
         let violation = match self.violation.clone() {
             Violation::Orphans(values, cause) => StoredViolation::Orphans(values, cause),
+            Violation::Exclusion(key) => StoredViolation::Exclusion(key),
             Violation::Duplicate(it) => {
                 StoredViolation::Duplicate(it.key.into_vec(), it.values, it.unique_prefix_len)
             }
@@ -60,6 +64,7 @@ impl Spillable for Pending {
         let (table, constraint, timing, violation, savepoints) = stored;
         let violation = match violation {
             StoredViolation::Orphans(values, cause) => Violation::Orphans(values, cause),
+            StoredViolation::Exclusion(key) => Violation::Exclusion(key),
             StoredViolation::Duplicate(key, values, unique) => Violation::Duplicate(Entry {
                 key: key.into(),
                 values,
@@ -202,6 +207,9 @@ pub(crate) struct Deferred {
     /// The table and the name of a constraint that is being dropped. Its pending violations are not checked during the
     /// drop.
     pub dropping: Option<(String, String)>,
+    /// The ids of the span locks that were busy when a deferred constraint asked for them. A follower's step is retried
+    /// after each reply, and would never end if it asked again.
+    pub busy_spans: Vec<u64>,
     pub choices: ConstraintModes,
     pub pending: Mutex<SpillQueue<Pending>>,
     /// The number of entries in `pending` that the last check left for the commit.
@@ -283,6 +291,16 @@ impl Txn {
         !self.deferred.pending.lock().is_empty()
     }
 
+    /// Whether a violation of this constraint would be rechecked later.
+    pub(crate) fn postpones(
+        &self,
+        (constraint, timing): (&str, Timing),
+        is_foreign_key: bool,
+    ) -> bool {
+        let may_wait = self.deferred.uniques_wait || timing != Timing::Immediate || is_foreign_key;
+        may_wait && self.deferred.until_statement_ends || self.deferred.defers(constraint, timing)
+    }
+
     /// Records a violation to be rechecked later, and returns true. Returns false if the constraint must hold
     /// immediately.
     pub(crate) fn postpone(
@@ -291,11 +309,10 @@ impl Txn {
         (constraint, timing): (&str, Timing),
         violation: Violation,
     ) -> bool {
-        let may_wait = self.deferred.uniques_wait
-            || timing != Timing::Immediate
-            || matches!(violation, Violation::Orphans(..));
-        let waits = may_wait && self.deferred.until_statement_ends
-            || self.deferred.defers(constraint, timing);
+        let waits = self.postpones(
+            (constraint, timing),
+            matches!(violation, Violation::Orphans(..)),
+        );
         if waits {
             self.deferred.pending.lock().push_back(Pending {
                 table: table.clone(),

@@ -123,6 +123,32 @@ impl Writes {
         cursor_from((self.map_of(tree), self.runs.as_ref()), tree, from)
     }
 
+    /// The first key of a tree, from `from` on, that has any change. A removal counts, so that the call never has to
+    /// pass many.
+    pub fn first_key_from(
+        &self,
+        tree: ObjectId,
+        from: &KeyBuf,
+    ) -> Result<Option<KeyBuf>, EngineError> {
+        let range = KeyRange {
+            low: Some(from),
+            ..KeyRange::default()
+        };
+        let in_memory =
+            keys_of(tree, range.low, None).and_then(|keys| self.map_of(tree).range(keys).next());
+        let in_memory = in_memory.map(|((_, key), _)| KeyBuf::from_slice(key));
+        if self.runs.is_none() {
+            return Ok(in_memory);
+        }
+        let spilled = WriteCursor::open(Vec::new(), self.runs.as_ref(), (tree, range), &|_| true)?;
+        Ok(spilled
+            .peek()
+            .map(|(key, _)| key.clone())
+            .into_iter()
+            .chain(in_memory)
+            .min())
+    }
+
     /// The changes within a range; `None` if there are none. They are complete only as far as a scan of `limit` rows
     /// can reach. If `is_prefix`, all keys of the range begin with its lower bound.
     pub fn range(

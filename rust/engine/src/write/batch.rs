@@ -461,6 +461,17 @@ impl<V: Volume> Engine<V> {
                 rows.progress.fetched += 1;
                 continue;
             }
+            for index in table.exclusions() {
+                match self.excluded_by(
+                    txn,
+                    (table, index),
+                    Some(&key[..]),
+                    &RowView::own(row_values(table, row)?),
+                ) {
+                    Ok(_) | Err(Stop::Failed(_)) => {}
+                    Err(stop) => return Err(stop),
+                }
+            }
             let row = row.clone();
             let write = Write::Put { row, new: false };
             // Tolerate duplicates, so that the remaining indexes are still read.
@@ -541,7 +552,7 @@ impl<V: Volume> Engine<V> {
         const ROWS_AT_ONCE: usize = 4096;
         let has_keys =
             !table.references.is_empty() || table.indexes.iter().any(|index| index.def.unique);
-        if !has_keys || !txn.waits_for_constraints() {
+        if !(has_keys || table.has_exclusions) || !txn.waits_for_constraints() {
             return Ok(());
         }
         let (mode, progress) = (txn.insert_mode(rows.len()), &mut rows.progress);
@@ -550,6 +561,9 @@ impl<V: Volume> Engine<V> {
                 self.take_wanted_locks(txn, &mut progress.wanted_locks)?;
             }
             let row = RowView::own(row_values(table, row)?);
+            if table.has_exclusions {
+                self.lock_claims(txn, table, &row)?;
+            }
             match self.want_constraint_locks(txn, table, (&row, mode), &mut progress.wanted_locks) {
                 // Ignore a failure here. It recurs when the row is buffered, so errors are reported in row order.
                 Ok(()) | Err(Stop::Failed(_)) => progress.rows_with_locks += 1,
@@ -621,6 +635,9 @@ impl<V: Volume> Engine<V> {
         } else {
             EntryWrites::default()
         };
+        if table.has_exclusions {
+            self.check_exclusions(txn, table, key, &write)?;
+        }
         txn.writes
             .check_change_fits(table, key, &write, &entries, limits)?;
         txn.writes.put(table, key.clone(), write, limits)?;

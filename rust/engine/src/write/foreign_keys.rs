@@ -413,6 +413,9 @@ impl<V: Volume> Engine<V> {
         self.lock_for_recheck(txn, &table, pending)?;
         let check = |txn: &Txn| self.check_resolved(txn, &table, pending);
         match pending.violation {
+            Violation::Exclusion(ref key) => {
+                self.recheck_exclusion(txn, &table, &pending.constraint, key)
+            }
             // As in PostgreSQL, a parent that is newer than the snapshot does not count.
             Violation::Orphans(_, Cause::Child) => check(txn),
             _ => self.check_at_newest(txn, check),
@@ -421,6 +424,7 @@ impl<V: Volume> Engine<V> {
 
     fn check_resolved(&self, txn: &Txn, table: &Arc<Table>, pending: &Pending) -> Attempt<()> {
         match &pending.violation {
+            Violation::Exclusion(_) => unreachable!("`check_again` handles it"),
             Violation::Duplicate(entry) => {
                 let (Some(index), Some(prefix)) =
                     (table.index(&pending.constraint), entry.unique_prefix())

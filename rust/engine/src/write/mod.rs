@@ -371,6 +371,9 @@ impl<V: Volume> Engine<V> {
             return Ok(txn.writes.put(table, key, write, limits)?);
         }
         let entries = self.lock_and_check(txn, table, &key, &write, unchanged)?;
+        if table.has_exclusions {
+            self.check_exclusions(txn, table, &key, &write)?;
+        }
         txn.writes
             .check_change_fits(table, &key, &write, &entries, limits)?;
         txn.writes.put(table, key, write, limits)?;

@@ -209,6 +209,10 @@ pub fn raise_engine(py: Python<'_>, error: &EngineError) -> PyErr {
             E::UnknownConstraint { table, constraint } => UnknownConstraint { table, constraint },
             E::ConstraintSpec { table, constraint, expected, got, .. } =>
                 SchemaError { table, constraint, expected: &**expected, got: &**got },
+            E::ExclusionViolation { table, constraint, rows, .. } => ExclusionViolation {
+                table, constraint, key: aurora_engine::DisplayCell::list(&rows[0]), expected: "no conflicting row",
+                got: aurora_engine::DisplayCell::list(&rows[1])
+            },
             E::CheckViolation { table, constraint, key, expected, got, .. } =>
                 CheckViolation { table, constraint, key, expected: &**expected, got: &**got },
             E::ParentMissing { table, constraint, parent, key, .. } => ForeignKeyViolation {

@@ -106,7 +106,7 @@ pub fn load(
         ));
     }
     let (report, parts) = (report.clone().unbind(), parts.try_iter()?.unbind());
-    if table.table.has_triggers || table.table.is_partitioned {
+    if table.table.has_triggers || table.table.is_partitioned || table.table.has_exclusions {
         return load_triggered(py, table, &parts, &report, options.on_conflict);
     }
     let pending = Mutex::new(None);

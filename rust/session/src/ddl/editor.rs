@@ -183,8 +183,17 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
                 && self.scan(|engine, txn| entries.check_unique(engine, txn, &table, &index))?
             {
             }
-            Ok(())
+            self.check_exclusion(&table, &index)
         })
+    }
+
+    /// Validates all rows, if the index is an exclusion constraint.
+    pub(super) fn check_exclusion(self, table: &Arc<Table>, index: &Index) -> Result<()> {
+        let mut rows = RowScan::new(table.clone());
+        while index.is_exclusion()
+            && self.scan(|engine, txn| rows.check_exclusion(engine, txn, index))?
+        {}
+        Ok(())
     }
 
     /// Removes all rows of tables. Every table that refers to one of them must be among them, unless the

@@ -88,6 +88,7 @@ impl<W: Waiter> SchemaEditor<'_, W> {
                         .map_err(|stop| match stop {
                             Stop::Failed(
                                 error @ (EngineError::DuplicateKey { .. }
+                                | EngineError::ExclusionViolation { .. }
                                 | EngineError::CheckViolation { .. }),
                             ) if blames => Stop::Failed(EngineError::LoadRow {
                                 row: position,
@@ -308,6 +309,9 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
         if let Some(replaced) = &self.continued {
             table =
                 (self.editor).step(|engine, txn| engine.continue_counter(txn, name, replaced))?;
+        }
+        for index in table.exclusions() {
+            self.editor.check_exclusion(&table, index)?;
         }
         if !self.rows.is_empty() {
             self.editor.insert_all(&table, &self.rows, None)?;

@@ -24,6 +24,8 @@ pub mod note {
     pub const INCLUDED: &str = "included";
     /// The method that an index was declared with, unless it is `btree`.
     pub const METHOD: &str = "method";
+    /// The operators of an exclusion constraint, separated by spaces.
+    pub const OPERATORS: &str = "operators";
     pub const PART_TYPE: &str = "type";
     pub const COLLATION: &str = "collation";
     /// A column's default as it was written, before the column's scale added zeros to it.
@@ -155,7 +157,7 @@ pub fn visible_indexes(table: &Table) -> impl Iterator<Item = &Arc<Index>> {
         .filter(move |index| !has_foreign_key(table, index.name()))
 }
 
-/// Whether an index was declared as a unique constraint.
+/// Whether an index was declared as a unique or exclusion constraint.
 pub fn is_unique_constraint(table: &Table, index: &str) -> bool {
     table
         .definition

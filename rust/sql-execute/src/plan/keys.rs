@@ -2,8 +2,9 @@
 
 use std::sync::{Arc, LazyLock};
 
-use aurora_datum::index::{Keys, OperatorClass};
+use aurora_datum::index::{Extent, Keys, OperatorClass};
 use aurora_datum::{Array, Context, Datum, Error, Function, Record, Result, Type, interrupt};
+use aurora_engine::{ClaimPart, ClaimedRange};
 
 use super::{Expr, ExprKind};
 use crate::catalog::{TextCollation, collator};
@@ -42,6 +43,11 @@ impl KeyRule {
     /// The list of a value's keys in an inverted index.
     pub fn inverted(class: &OperatorClass) -> KeyRule {
         KeyRule(format!("{INVERTED}{}/{}", class.method, class.name))
+    }
+
+    /// Extends a rule of [`KeyRule::inverted`] by the value's claim under an exclusion constraint.
+    pub fn excluding(&self, operator: &str, equality: &KeyRule) -> KeyRule {
+        KeyRule(format!("{} {operator} {}", self.0, equality.0))
     }
 
     /// The class, if it is a rule of [`KeyRule::inverted`].
@@ -113,7 +119,7 @@ impl Expr {
 
 fn class_in(rule: &str) -> Option<&'static OperatorClass> {
     let (method, name) = rule.strip_prefix(INVERTED)?.split_once('/')?;
-    OperatorClass::named(method, name)
+    OperatorClass::named(method, name.split(' ').next()?)
 }
 
 fn key_list(value: &Datum, rule: &str) -> Result<Datum> {
@@ -124,8 +130,40 @@ fn key_list(value: &Datum, rule: &str) -> Result<Datum> {
     };
     let mut keys = Keys::default();
     extract(value, &mut keys)?;
-    let list = aurora_engine::pack_keys(keys.sorted()?);
+    let mut list = aurora_engine::pack_keys(keys.sorted()?);
+    if let Some((operator, equality)) = rule
+        .split_once(' ')
+        .and_then(|(_, rest)| rest.split_once(' '))
+    {
+        list = ClaimPart::pack(claim_of(value, operator, equality)?.as_ref(), &list);
+    }
     Ok(Datum::Bytes(list.into()))
+}
+
+fn claim_of(value: &Datum, operator: &str, equality: &str) -> Result<Option<ClaimPart>> {
+    let key = || {
+        key_of(value, &Datum::text(equality)).map(|key| match key {
+            Datum::Bytes(key) => Some(key.to_vec()),
+            _ => None,
+        })
+    };
+    let range = |Extent {
+                     spans,
+                     positions,
+                     includes,
+                 }| ClaimedRange {
+        spans,
+        positions,
+        includes,
+    };
+    Ok(match operator {
+        "=" => key()?.map(ClaimPart::Equal),
+        "<>" => key()?.map(ClaimPart::Unequal),
+        "-|-" => Extent::of(value)?.map(range).map(ClaimPart::Adjacent),
+        _ => Extent::of_range_or_network(value)?
+            .map(range)
+            .map(ClaimPart::Overlap),
+    })
 }
 
 fn key_of(value: &Datum, rule: &Datum) -> Result<Datum> {

@@ -227,6 +227,32 @@ pub fn constraint_definition(directory: &Directory, oid: u32, is_pretty: bool) -
         ConstraintKind::PrimaryKey => format!("PRIMARY KEY ({columns}){included}"),
         ConstraintKind::Trigger => "TRIGGER".to_owned(),
         ConstraintKind::Unique => format!("UNIQUE{nulls} ({columns}){included}"),
+        ConstraintKind::Exclusion => {
+            let index = directory.index(of.index)?;
+            let parts = index
+                .parts
+                .iter()
+                .zip(&index.operators)
+                .map(|(part, operator)| {
+                    format!(
+                        "{} WITH {operator}",
+                        part_definition(directory, index, part, is_pretty)
+                    )
+                });
+            let condition = index.condition.as_ref().map(|text| {
+                format!(
+                    " WHERE ({})",
+                    directory.member_condition(of.table, text, is_pretty)
+                )
+            });
+            format!(
+                "EXCLUDE USING {} ({}){included}{}{}",
+                index.method,
+                Vec::from_iter(parts).join(", "),
+                directory.parameter_clause(of.index),
+                condition.unwrap_or_default()
+            )
+        }
         ConstraintKind::Check(text) => {
             let text = directory.member_condition(of.table, text, is_pretty);
             format!("CHECK ({text})")
@@ -281,6 +307,27 @@ fn part_text(directory: &Directory, table: u32, part: &IndexPart, is_pretty: boo
     }
 }
 
+/// A part with its collation, its class and its order.
+fn part_definition(
+    directory: &Directory,
+    index: &IndexEntry,
+    part: &IndexPart,
+    is_pretty: bool,
+) -> String {
+    let order = SortKey::order_words(part.descending, part.nulls_first);
+    format!(
+        "{}{}{}{order}",
+        part_text(directory, index.table, part, is_pretty),
+        part.collation
+            .map(|of| format!(" COLLATE {}", directory.collation_text(of)))
+            .unwrap_or_default(),
+        part.class
+            .as_ref()
+            .map(|class| format!(" {}", directory.class_text(&index.method, class)))
+            .unwrap_or_default()
+    )
+}
+
 /// The statement that creates an index, or the text of one part, counted from 1.
 pub fn index_definition(
     directory: &Directory,
@@ -306,20 +353,7 @@ pub fn index_definition(
                 .unwrap_or_default(),
         );
     }
-    let whole = |part: &IndexPart| {
-        let order = SortKey::order_words(part.descending, part.nulls_first);
-        format!(
-            "{}{}{}{order}",
-            text_of(part),
-            part.collation
-                .map(|of| format!(" COLLATE {}", directory.collation_text(of)))
-                .unwrap_or_default(),
-            part.class
-                .as_ref()
-                .map(|class| format!(" {}", directory.class_text(&index.method, class)))
-                .unwrap_or_default()
-        )
-    };
+    let whole = |part: &IndexPart| part_definition(directory, index, part, is_pretty);
     let table = if is_pretty {
         directory.relation_text(index.table)
     } else {

@@ -274,7 +274,7 @@ fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) ->
 /// Each constraint with its full name and its table.
 fn constraints(d: &Directory) -> impl Iterator<Item = (FullName, &Relation, &Constraint)> {
     d.constraints()
-        .filter(|of| !matches!(of.kind, ConstraintKind::Trigger))
+        .filter(|of| !matches!(of.kind, ConstraintKind::Trigger | ConstraintKind::Exclusion))
         .filter_map(|of| {
             d.relation(of.table)
                 .map(|table| (table.name.sibling(&of.name), table, of))
@@ -309,6 +309,7 @@ fn kind_words(kind: &ConstraintKind) -> &'static str {
     match kind {
         ConstraintKind::PrimaryKey => "PRIMARY KEY",
         ConstraintKind::Unique => "UNIQUE",
+        ConstraintKind::Exclusion => "EXCLUDE",
         ConstraintKind::Trigger => "TRIGGER",
         ConstraintKind::Check(_) => "CHECK",
         ConstraintKind::ForeignKey(..) => "FOREIGN KEY",

@@ -128,6 +128,26 @@ fn find(name: &str, operands: [u32; 2]) -> Option<u32> {
     Some(OPERATORS[at.ok()?].oid)
 }
 
+/// The OID of an operator between two values of one type.
+pub(super) fn on_type(name: &str, ty: Type) -> u32 {
+    let family = if ty.is_multirange() {
+        "anymultirange"
+    } else {
+        "anyrange"
+    };
+    let of_range = || {
+        find(
+            name,
+            [ty.range_type()
+                .and(aurora_datum::Declared::pseudo(family))?
+                .oid(); 2],
+        )
+    };
+    find(name, [compared_as(ty.base()); 2])
+        .or_else(of_range)
+        .unwrap_or(0)
+}
+
 /// The OID of `=` between two types. Without such an operator, the right one is cast to the left one.
 pub(super) fn equality(left: Type, right: Type) -> u32 {
     let (left, right) = (compared_as(left), compared_as(right));

@@ -311,7 +311,7 @@ fn indexes(d: &Directory) -> Rows {
             index.is_unique,
             index.nulls_equal,
             index.is_primary,
-            false,
+            !index.operators.is_empty(),
             index.is_immediate,
             d.tuned(of, tuning::CLUSTERED).is_some(),
             index.is_ready
@@ -349,6 +349,7 @@ fn constraints(d: &Directory) -> Rows {
         let (letter, check) = match &of.kind {
             ConstraintKind::PrimaryKey => ("p", None),
             ConstraintKind::Trigger => ("t", None),
+            ConstraintKind::Exclusion => ("x", None),
             ConstraintKind::Unique => ("u", None),
             ConstraintKind::ForeignKey(..) => ("f", None),
             ConstraintKind::Check(text) => ("c", Some(d.member_condition(of.table, text, false))),
@@ -381,6 +382,13 @@ fn constraints(d: &Directory) -> Rows {
             });
             list(&Vec::from_iter(operators))
         };
+        let operators = d
+            .index(of.index)
+            .into_iter()
+            .flat_map(|index| &index.operators);
+        let excluding = operators.zip(1..).filter_map(|(name, part)| {
+            Some(super::operators::on_type(name, d.attribute(of.index, part)?.ty) as usize)
+        });
         let origin = d.parent_constraint(of.table, &of.name);
         row![
             of.oid,
@@ -407,7 +415,7 @@ fn constraints(d: &Directory) -> Rows {
             equalities(|parent, _| (parent, parent)),
             equalities(|_, child| (child, child)),
             list(&of.state.delete_sets),
-            (),
+            list(&Vec::from_iter(excluding)),
             check,
         ]
     });

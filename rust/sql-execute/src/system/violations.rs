@@ -180,6 +180,12 @@ impl Directory {
                     false => error.with_detail(failing_row(texts.into_iter())),
                 }
             }
+            E::ExclusionViolation {
+                table,
+                constraint,
+                rows,
+                ..
+            } => self.exclusion(table, constraint, rows),
             E::DuplicateKey {
                 table,
                 index,
@@ -276,8 +282,42 @@ impl Directory {
                 "already exists",
             ),
         };
-        let index = found.and_then(|table| self.index(self.index_oid(table, &name)?));
-        let names = match index {
+        let names = self.part_names(table, &name, parts);
+        let error = about_table(Error::new(SqlState::UNIQUE_VIOLATION, message), table)
+            .with(Field::Constraint, name);
+        match parts {
+            [] => error,
+            _ => error.with_detail(format!(
+                "Key {}{fault}.",
+                self.key_text(table, names, parts)
+            )),
+        }
+    }
+
+    fn exclusion(&self, table: &str, name: &str, rows: &[Vec<DisplayCell>; 2]) -> Error {
+        let (message, other) = match self.is_being_added(table, name) {
+            true => ("could not create", "key"),
+            false => ("conflicting key value violates", "existing key"),
+        };
+        let [new, old] = rows
+            .each_ref()
+            .map(|row| self.key_text(table, self.part_names(table, name, row), row));
+        let error = Error::new(
+            SqlState::EXCLUSION_VIOLATION,
+            format!("{message} exclusion constraint \"{name}\""),
+        );
+        let detail = format!("Key {new}conflicts with {other} {old}");
+        about_table(error, table)
+            .with(Field::Constraint, name)
+            .with_detail(format!("{}.", detail.trim_end()))
+    }
+
+    /// The columns or expressions of an index's parts.
+    fn part_names(&self, table: &str, name: &str, parts: &[DisplayCell]) -> Vec<String> {
+        let index = self
+            .table(table)
+            .and_then(|(_, table)| self.index(self.index_oid(table, name)?));
+        match index {
             Some(index) => index
                 .parts
                 .iter()
@@ -291,15 +331,6 @@ impl Directory {
                     None => part.column.clone(),
                 })
                 .collect(),
-        };
-        let error = about_table(Error::new(SqlState::UNIQUE_VIOLATION, message), table)
-            .with(Field::Constraint, name);
-        match parts {
-            [] => error,
-            _ => error.with_detail(format!(
-                "Key {}{fault}.",
-                self.key_text(table, names, parts)
-            )),
         }
     }
 

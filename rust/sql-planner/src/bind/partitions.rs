@@ -8,7 +8,7 @@ use std::sync::Arc;
 use aurora_datum::{Context, Datum, Result, SqlState, Styles, Type};
 use sqlparser::ast;
 
-use crate::bind::changing::insert::unique_keys;
+use crate::bind::changing::insert::arbiters;
 use crate::bind::from::Source;
 use crate::bind::system_columns::is_absent;
 use crate::bind::{Binder, Namespace, bind_default, bind_on_row};
@@ -247,7 +247,7 @@ impl Binder<'_> {
         named: Option<&[UniqueKey]>,
     ) -> Result<Vec<Vec<UniqueKey>>> {
         let of_leaf = |leaf: &Leaf| {
-            let mut keys = unique_keys(&leaf.table);
+            let mut keys = arbiters(&leaf.table);
             if let Some(named) = named {
                 let wanted = Vec::from_iter(named.iter().filter_map(|key| match key {
                     UniqueKey::Index(index) => {

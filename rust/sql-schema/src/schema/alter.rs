@@ -522,7 +522,9 @@ impl Alteration<'_> {
                     Ok(())
                 });
             }
-            Kind::Unique => return self.add_unique(&target, constraint, names),
+            Kind::Unique | Kind::Exclusion(_) => {
+                return self.add_unique(&target, constraint, names);
+            }
             Kind::Check(expr) => NewConstraint::Check(ddl.check_spec(
                 &target,
                 constraint.name.clone(),

@@ -36,6 +36,7 @@ pub(super) struct Constraint<'t> {
 pub(super) enum Kind<'t> {
     PrimaryKey,
     Unique,
+    Exclusion(&'t ast::ExcludeConstraint),
     Check(&'t ast::Expr),
     ForeignKey(&'t ast::ForeignKeyConstraint),
 }
@@ -47,7 +48,10 @@ impl<'t> Constraint<'t> {
             TableConstraint::Unique(unique) => Constraint::unique(unique),
             TableConstraint::Check(check) => Constraint::check(check),
             TableConstraint::ForeignKey(key) => Constraint::foreign_key(key),
-            TableConstraint::Exclude(_) => Err(Error::unsupported("EXCLUDE")),
+            TableConstraint::Exclude(exclude) => Ok(Constraint {
+                timing: timing(exclude.characteristics.as_ref())?,
+                ..Constraint::new(exclude.name.as_ref(), Vec::new(), Kind::Exclusion(exclude))
+            }),
             TableConstraint::PrimaryKeyUsingIndex(_) | TableConstraint::UniqueUsingIndex(_) => {
                 Err(Error::unsupported("USING INDEX in CREATE TABLE"))
             }
@@ -386,13 +390,16 @@ impl Ddl<'_> {
         Ok((positions, orders_rows))
     }
 
-    /// The index of a unique constraint, or of a primary key that needs one.
+    /// The index of a unique or exclusion constraint, or of a primary key that needs one.
     pub(super) fn unique_spec(
         &self,
         table: &Target<'_>,
         constraint: &Constraint<'_>,
         names: &mut Names<'_>,
     ) -> Result<IndexSpec> {
+        if let Kind::Exclusion(exclude) = constraint.kind {
+            return self.exclusion_spec(table, constraint, exclude, names);
+        }
         let positions = self.positions(table.columns, &constraint.columns)?;
         let included = self.included_positions(table, &constraint.included)?;
         let (labels, suffix, kind) = match constraint.kind {

@@ -226,7 +226,9 @@ impl Ddl<'_> {
             match constraint.kind {
                 // As in PostgreSQL, a repeated constraint gets no second index.
                 Kind::Unique if is_repeated() => {}
-                Kind::Unique => indexes.push(self.unique_spec(&table, constraint, names)?),
+                Kind::Unique | Kind::Exclusion(_) => {
+                    indexes.push(self.unique_spec(&table, constraint, names)?)
+                }
                 Kind::Check(expr) => {
                     let check = self.check_spec(&table, constraint.name.clone(), expr, names)?;
                     if constraint.clauses.is_no_inherit {

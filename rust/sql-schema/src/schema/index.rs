@@ -48,7 +48,7 @@ impl Ddl<'_> {
             Tuned::of_method(method),
             &Vec::from_iter(with.iter().map(parameter)),
         )?;
-        check_method(method, create)?;
+        check_method(method, *unique, columns.len(), include)?;
         let on = self.table_name(on)?;
         let (table, command) = if *concurrently {
             (self.lock_beside_writers(&on)?, "CREATE INDEX CONCURRENTLY")
@@ -74,7 +74,7 @@ impl Ddl<'_> {
             .transpose()?;
         let (mut parts, included) = (Vec::new(), self.included_positions(&target, include)?);
         for written in columns {
-            parts.push(self.index_part(&target, written, method, &parts)?);
+            parts.push(self.index_part(&target, written, (method, None), &parts)?);
         }
         let name = name
             .as_ref()
@@ -136,7 +136,7 @@ impl Ddl<'_> {
         )
     }
 
-    fn method_of(&self, using: Option<&ast::IndexType>) -> Result<&'static str> {
+    pub(super) fn method_of(&self, using: Option<&ast::IndexType>) -> Result<&'static str> {
         let name = using.map_or("btree".to_owned(), |name| {
             name.to_string().to_ascii_lowercase()
         });
@@ -186,15 +186,20 @@ impl Ddl<'_> {
 }
 
 /// Refuses what PostgreSQL's method of that name cannot do.
-fn check_method(method: &str, create: &ast::CreateIndex) -> Result<()> {
+pub(super) fn check_method(
+    method: &str,
+    is_unique: bool,
+    parts: usize,
+    included: &[ast::Ident],
+) -> Result<()> {
     let features = [
-        (create.unique, "unique indexes"),
+        (is_unique, "unique indexes"),
         (
-            !create.include.is_empty() && !matches!(method, "gist" | "spgist"),
+            !included.is_empty() && !matches!(method, "gist" | "spgist"),
             "included columns",
         ),
         (
-            matches!(method, "hash" | "spgist") && create.columns.len() > 1,
+            matches!(method, "hash" | "spgist") && parts > 1,
             "multicolumn indexes",
         ),
     ];
@@ -211,7 +216,7 @@ fn check_method(method: &str, create: &ast::CreateIndex) -> Result<()> {
 }
 
 /// A label that is repeated gets a number.
-fn numbered(labels: impl Iterator<Item = String>) -> Vec<String> {
+pub(super) fn numbered(labels: impl Iterator<Item = String>) -> Vec<String> {
     let mut all = Vec::new();
     for label in labels {
         let others = (1..=all.len()).map(|number| format!("{label}{number}"));
@@ -225,7 +230,7 @@ fn numbered(labels: impl Iterator<Item = String>) -> Vec<String> {
 }
 
 /// What a part contributes to the generated name of its index.
-fn label(expr: &ast::Expr) -> String {
+pub(super) fn label(expr: &ast::Expr) -> String {
     name_for(expr).map_or_else(|| "expr".to_owned(), |(name, _)| name)
 }
 

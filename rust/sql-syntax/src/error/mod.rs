@@ -137,6 +137,7 @@ fn engine_state(error: &EngineError) -> SqlState {
         E::NeedsTriggers { .. } => SqlState::FEATURE_NOT_SUPPORTED,
         E::UnknownSavepoint { .. } => SqlState::INVALID_SAVEPOINT_SPECIFICATION,
 
+        E::ExclusionViolation { .. } => SqlState::EXCLUSION_VIOLATION,
         E::DuplicateKey { .. } | E::LoadDuplicate { .. } | E::LoadRepeat { .. } => {
             SqlState::UNIQUE_VIOLATION
         }

@@ -76,6 +76,9 @@ fn hide_values(error: &mut EngineError, is_secret: &dyn Fn(&str) -> bool) {
         } if is_secret(table) => {
             (*key, *got, *row) = (HIDDEN.into(), HIDDEN.into(), Box::default());
         }
+        E::ExclusionViolation { table, rows, .. } if is_secret(table) => {
+            rows.iter_mut().for_each(Vec::clear)
+        }
         E::IndexExpr {
             table, key, got, ..
         } if is_secret(table) => {

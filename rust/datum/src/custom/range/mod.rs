@@ -6,6 +6,8 @@ mod format;
 mod functions;
 mod span;
 
+use std::borrow::Cow;
+
 use crate::builtins::user_types::TypeArgument;
 use crate::cast::rules::Coercion::Explicit;
 use crate::error::Result;
@@ -15,7 +17,8 @@ use crate::types::user::{Definition, UserRange, UserType};
 use crate::types::{Category, Type};
 use crate::value::Datum;
 use crate::value::custom::CustomValue;
-use span::{Cut, Span};
+use span::Span;
+pub(super) use span::hull;
 
 /// An element type with its range type and its multirange type.
 pub struct RangeFamily {
@@ -169,6 +172,18 @@ struct Ranges {
     kind: Kind,
 }
 
+pub(super) fn is_range(value: &Datum) -> bool {
+    value.downcast::<Ranges>().is_some()
+}
+
+/// The spans of a range or a multirange. Any other value is a point.
+pub(super) fn spans_of(value: &Datum) -> Cow<'_, [Span]> {
+    match value.downcast::<Ranges>() {
+        Some(ranges) => Cow::Borrowed(&ranges.spans),
+        None => Cow::Owned(vec![Span::point(value)]),
+    }
+}
+
 impl CustomValue for Ranges {
     fn ty(&self) -> Type {
         let range = self.kind.range.0;
@@ -192,15 +207,7 @@ impl CustomValue for Ranges {
             .iter()
             .flat_map(|span| [&span.lower, &span.upper])
         {
-            match cut {
-                Cut::Lowest => out.push(1),
-                Cut::At(value, side) => {
-                    out.push(2);
-                    value.sort_key(out)?;
-                    out.push(*side as u8);
-                }
-                Cut::Highest => out.push(3),
-            }
+            cut.sort_key(out)?;
         }
         Ok(())
     }

@@ -13,13 +13,13 @@ use crate::types::Type;
 use crate::value::Datum;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum Side {
+pub(crate) enum Side {
     Before = 1,
     After = 2,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum Cut {
+pub(crate) enum Cut {
     Lowest,
     At(Datum, Side),
     Highest,
@@ -31,6 +31,19 @@ impl Cut {
             Cut::At(value, _) => Some(value),
             _ => None,
         }
+    }
+
+    pub fn sort_key(&self, out: &mut Vec<u8>) -> Result<()> {
+        match self {
+            Cut::Lowest => out.push(1),
+            Cut::At(value, side) => {
+                out.push(2);
+                value.sort_key(out)?;
+                out.push(*side as u8);
+            }
+            Cut::Highest => out.push(3),
+        }
+        Ok(())
     }
 
     /// Among whole numbers and days, the cut after a value is the one before the next.
@@ -48,7 +61,7 @@ impl Cut {
 
 /// The values between two cuts. It is never empty.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Span {
+pub(crate) struct Span {
     pub lower: Cut,
     pub upper: Cut,
 }
@@ -135,7 +148,7 @@ pub(super) fn union(mut spans: Vec<Span>) -> Result<Vec<Span>> {
 }
 
 /// The smallest span around all.
-pub(super) fn hull(spans: &[Span]) -> Option<Span> {
+pub(crate) fn hull(spans: &[Span]) -> Option<Span> {
     Span::between(&spans.first()?.lower, &spans.last()?.upper)
 }
 

@@ -1,4 +1,4 @@
-//! Checks the foreign keys of a spilled commit, after all its rows and index entries are applied.
+//! Checks the foreign keys and exclusion constraints of a spilled commit, after all its changes are applied.
 //!
 //! The checks are sorted, so each distinct value is looked up once and each page is read once.
 //!
@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, ObjectId, Value, decode_bound};
+use aurora_page::{KeyBuf, Lsn, ObjectId, Value, decode_bound};
 use aurora_proto::Volume;
 
 use super::plan::Plan;
@@ -32,6 +32,8 @@ enum KeyCheck {
     HasParent(usize),
     /// No row refers to the values of the unique index at this position, or of the primary key.
     Unreferenced(Option<usize>),
+    /// The claim with this entry, in the exclusion constraint at this position, conflicts with no other.
+    Exclusion(usize),
 }
 
 impl KeyCheck {
@@ -40,7 +42,9 @@ impl KeyCheck {
     fn tree(self, table: &Table) -> &Table {
         match self {
             KeyCheck::HasParent(key) => &table.indexes[table.references[key].index].tree,
-            KeyCheck::Unreferenced(Some(index)) => &table.indexes[index].tree,
+            KeyCheck::Unreferenced(Some(index)) | KeyCheck::Exclusion(index) => {
+                &table.indexes[index].tree
+            }
             KeyCheck::Unreferenced(None) => table,
         }
     }
@@ -82,6 +86,21 @@ impl CheckList {
                 .iter()
                 .take_while(|it| !std::ptr::eq(*it, *reference));
             self.push_one((target, KeyCheck::HasParent(before.count())), table, values)?;
+        }
+        for (_, index, entry) in derived
+            .added
+            .iter()
+            .filter(|(_, index, entry)| entry.claimant(index).is_some())
+        {
+            let before = table
+                .indexes
+                .iter()
+                .take_while(|it| it.tree.id != index.tree.id);
+            self.push_one(
+                (target, KeyCheck::Exclusion(before.count())),
+                table,
+                &entry.values,
+            )?;
         }
         for (_, name, values) in &derived.removed_parent_keys {
             let index = table.indexes.iter().position(|it| Some(it.name()) == *name);
@@ -136,6 +155,11 @@ impl PendingChecks {
             table.ok_or_else(|| EngineError::unknown_table(name, edit.at).into())
         };
         match check {
+            KeyCheck::Exclusion(index) => edit.check_exclusion(
+                (table, &table.indexes[index]),
+                &values[1..],
+                txn.seen_at_commit(Lsn::MAX),
+            ),
             KeyCheck::HasParent(key) => {
                 let reference = &table.references[key];
                 let parent = related(edit, &reference.def.parent)?;

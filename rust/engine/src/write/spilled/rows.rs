@@ -95,9 +95,10 @@ impl<V: Volume> Engine<V> {
         *building.changed.entry(target.head.id).or_default() += grown;
         building.spools.push(images);
         entries::push(entries, &target.head, &derived)?;
-        if !txn.deferred.has_ignored_foreign_keys {
-            (building.checks).push(building.target, &target.head, &derived)?;
+        if txn.deferred.has_ignored_foreign_keys {
+            derived.ignore_foreign_keys();
         }
+        (building.checks).push(building.target, &target.head, &derived)?;
         Ok(())
     }
 

@@ -115,7 +115,10 @@ impl<'p> Changer<'p> {
         }
         match self.insert_row(env, insert) {
             // The insert has waited for the other row's transaction, so a second lookup finds that row.
-            Err(error) if error.state() == SqlState::UNIQUE_VIOLATION => {
+            Err(error)
+                if [SqlState::UNIQUE_VIOLATION, SqlState::EXCLUSION_VIOLATION]
+                    .contains(&error.state()) =>
+            {
                 self.find_conflict(env, keys, row)?.ok_or(error).map(Some)
             }
             inserted => inserted.map(|()| None),

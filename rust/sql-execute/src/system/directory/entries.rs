@@ -80,6 +80,8 @@ pub struct IndexEntry {
     pub included: Vec<usize>,
     pub nulls_equal: bool,
     pub method: String,
+    /// The operator of each part, if the index is an exclusion constraint.
+    pub operators: Vec<String>,
 }
 
 impl IndexEntry {
@@ -174,6 +176,7 @@ pub struct ConstraintState {
 pub enum ConstraintKind {
     PrimaryKey,
     Unique,
+    Exclusion,
     Trigger,
     Check(String),
     ForeignKey(ReferenceDef),

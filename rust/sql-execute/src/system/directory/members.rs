@@ -37,6 +37,7 @@ impl Builder<'_> {
                 included: Vec::new(),
                 nulls_equal: false,
                 method: "btree".to_owned(),
+                operators: Vec::new(),
             };
             let key = key_name(table);
             let (index, columns) = (
@@ -76,6 +77,8 @@ impl Builder<'_> {
                     index.name(),
                     if entry.is_primary {
                         ConstraintKind::PrimaryKey
+                    } else if index.is_exclusion() {
+                        ConstraintKind::Exclusion
                     } else {
                         ConstraintKind::Unique
                     },
@@ -253,10 +256,12 @@ fn index_entry(owner: &Relation, table: &Table, index: &Index) -> IndexEntry {
             ty: noted(note::part_type(at)).and_then(|text| Some(declared_type(&text)?.0)),
         }
     };
+    let operators = member_note(table, index.name(), note::OPERATORS).unwrap_or_default();
     let method = member_note(table, index.name(), note::METHOD);
     IndexEntry {
         table: owner.oid,
         is_unique: index.def.unique,
+        operators: operators.split_whitespace().map(str::to_owned).collect(),
         is_primary: primary_index(table).is_some_and(|own| own.name() == index.name()),
         included: numbers_of(table, &included_columns(table, index)),
         nulls_equal: index.def.nulls_equal,

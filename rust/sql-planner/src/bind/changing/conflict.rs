@@ -5,7 +5,7 @@ use aurora_engine::{IndexSource, Timing};
 use aurora_scan::expr::{ColumnName, Expr as Stored};
 use sqlparser::ast;
 
-use crate::bind::changing::insert::unique_keys;
+use crate::bind::changing::insert::arbiters;
 use crate::bind::{Written, bind_on_row, stored_form, unproven_parts};
 use crate::catalog::{SqlColumn, SqlTable, part_collation};
 use crate::error::fail;
@@ -19,7 +19,7 @@ pub(crate) fn conflict_keys(
     alias: Option<&str>,
     target: Option<&ast::ConflictTarget>,
 ) -> Result<Vec<UniqueKey>> {
-    let mut keys = unique_keys(table);
+    let mut keys = arbiters(table);
     match target {
         None => {}
         Some(ast::ConflictTarget::Columns { columns, predicate }) => {
@@ -67,7 +67,7 @@ pub(crate) fn conflict_keys(
     ) {
         return fail(
             SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
-            "ON CONFLICT cannot use a deferrable unique constraint",
+            "ON CONFLICT cannot use a deferrable unique or exclusion constraint",
         );
     }
     Ok(keys.into_iter().map(|(key, ..)| key).collect())
@@ -84,7 +84,10 @@ fn is_named(table: &SqlTable, key: &UniqueKey, elements: &[Expr], predicate: &[E
             .into_iter()
             .map(|at| (column(at), table.columns[at].collation))
             .collect(),
-        UniqueKey::Index(index) if !unproven_parts(table, index, predicate, &Some).is_empty() => {
+        UniqueKey::Index(index)
+            if index.is_exclusion()
+                || !unproven_parts(table, index, predicate, &Some).is_empty() =>
+        {
             return false;
         }
         UniqueKey::Index(index) => {

@@ -1,6 +1,6 @@
 //! INSERT and ON CONFLICT.
 
-use aurora_datum::{Result, Type};
+use aurora_datum::{Result, SqlState, Type};
 use aurora_engine::IndexSource;
 use sqlparser::ast;
 
@@ -13,7 +13,7 @@ use crate::bind::scope::{Clause, Relation, Scope};
 use crate::bind::system_columns::is_absent;
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
 use crate::catalog::{SqlColumn, SqlTable};
-use crate::error::repeated_column;
+use crate::error::{fail, repeated_column};
 use crate::plan::{ChangeKind, ConflictAction, Expr, OnConflict, Plan, UniqueKey};
 use crate::syntax::refuse;
 use crate::syntax::tables::TriggerEvent;
@@ -113,6 +113,17 @@ pub(crate) fn unique_keys(table: &SqlTable) -> Vec<(UniqueKey, &str, Option<Vec<
         ));
     }
     keys
+}
+
+/// The unique keys and the exclusion constraints, which ON CONFLICT DO NOTHING heeds too.
+pub(crate) fn arbiters(table: &SqlTable) -> Vec<(UniqueKey, &str, Option<Vec<usize>>)> {
+    let exclusions = table
+        .table()
+        .indexes
+        .iter()
+        .filter(|index| index.is_exclusion());
+    let exclusions = exclusions.map(|index| (UniqueKey::Index(index.clone()), index.name(), None));
+    unique_keys(table).into_iter().chain(exclusions).collect()
 }
 
 /// The positions of the columns that a unique key is made from.
@@ -365,6 +376,14 @@ impl Binder<'_> {
                 action: ConflictAction::Nothing,
             });
         };
+        if conflict_target.is_some()
+            && matches!(&keys[..], [UniqueKey::Index(index)] if index.is_exclusion())
+        {
+            return fail(
+                SqlState::WRONG_OBJECT_TYPE,
+                "ON CONFLICT DO UPDATE not supported with exclusion constraints",
+            );
+        }
         if conflict_target.is_none() {
             return syntax_error(
                 "ON CONFLICT DO UPDATE needs a list of columns or a constraint's name",

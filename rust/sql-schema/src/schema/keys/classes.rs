@@ -33,6 +33,16 @@ pub(super) fn declared_class(
     let is_text = matches!(ty, Type::Text | Type::Varchar);
     let takes_type = match name.as_str() {
         _ if name == default_class_name(ty) => return Ok(None),
+        _ if method == "brin" && name == default_class_name(ty).replace("_ops", "_minmax_ops") => {
+            return Ok(None);
+        }
+        _ if method == "brin"
+            && ["_minmax_multi_ops", "_bloom_ops", "_inclusion_ops"]
+                .iter()
+                .any(|kind| name == default_class_name(ty).replace("_ops", kind)) =>
+        {
+            true
+        }
         "text_pattern_ops" | "varchar_pattern_ops" | "varchar_ops" => is_text,
         "bpchar_pattern_ops" => is_text || ty == Type::Char,
         "citext_pattern_ops" => ty.name() == "citext",

@@ -1,6 +1,7 @@
 //! What the engine computes from a row: the parts of indexes, stored expressions and generated columns.
 
 mod classes;
+mod exclusion;
 mod expressions;
 mod generated;
 mod named_types;

@@ -1,6 +1,6 @@
 //! The parts of indexes and keys. A part has the values themselves if their stored form compares correctly, and else their keys.
 
-use aurora_datum::index::OperatorClass;
+use aurora_datum::index::{ANY_VALUE, OperatorClass};
 use aurora_datum::{Datum, Modifier, Result, SqlState, Type, comparison_type, resolve_function};
 use aurora_engine::IndexOn;
 use aurora_page::DECIMAL_PRECISION_MAX;
@@ -8,6 +8,7 @@ use aurora_scan::expr::Expr as Stored;
 use sqlparser::ast::{self, OrderBySort};
 
 use super::classes::{check_has_class, declared_class};
+use super::exclusion::check_operator;
 use super::expressions::check_immutable;
 use crate::catalog::{SqlColumn, TextCollation, note, type_declaration};
 use crate::error::fail;
@@ -134,11 +135,12 @@ impl Ddl<'_> {
     }
 
     /// The part that follows `earlier` ones. The place of nulls is only noted: a scan moves them where a query wants them.
+    /// A part of an exclusion constraint has an `operator`.
     pub(in crate::schema) fn index_part(
         &self,
         table: &Target<'_>,
         written: &ast::IndexColumn,
-        method: &str,
+        (method, operator): (&str, Option<&str>),
         earlier: &[NewPart],
     ) -> Result<NewPart> {
         let ast::OrderByExpr {
@@ -175,10 +177,24 @@ impl Ddl<'_> {
                 named.map_or(Ok(None), |name| declared_class(name, value.ty, method))?
             }
         };
-        let rule = match class {
+        // A BRIN index is inverted if its first part is a range or a network.
+        let inclusion = OperatorClass::default_for("brin", value.ty.base());
+        let class = match (method, earlier.first()) {
+            ("brin", None) => inclusion,
+            ("brin", Some(first)) => first.class.map(|_| inclusion.unwrap_or(&ANY_VALUE)),
+            _ => class.or(operator.map(|_| &ANY_VALUE)),
+        };
+        let mut rule = match class {
             Some(class) => KeyRule::inverted(class),
             None => self.rule_for(&value, method, declared.as_deref())?,
         };
+        if let Some((class, operator)) = class.zip(operator) {
+            check_operator(operator, class, value.ty.base())?;
+            rule = rule.excluding(
+                operator,
+                &KeyRule::for_equality(value.derivation().collation()),
+            );
+        }
 
         let (at, descending) = (earlier.len(), options.sort == Some(OrderBySort::Desc));
         let mut notes = Vec::from_iter(declared.map(|class| (note::operator_class(at), class)));

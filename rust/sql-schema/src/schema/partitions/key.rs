@@ -161,6 +161,12 @@ pub(super) fn check_constraints(table: &Table) -> Result<()> {
             format!("cannot add NO INHERIT constraint to partitioned table \"{name}\""),
         );
     }
+    if table.has_exclusions {
+        return fail(
+            SqlState::FEATURE_NOT_SUPPORTED,
+            "exclusion constraints are not supported on partitioned tables",
+        );
+    }
     for index in table.indexes.iter().filter(|index| index.def.unique) {
         let is_primary = primary_index(table).is_some_and(|own| own.name() == index.name());
         let kind = if is_primary { "PRIMARY KEY" } else { "UNIQUE" };

@@ -12,6 +12,7 @@ pub(in crate::schema) enum Tuned {
     Table,
     Index,
     BrinIndex,
+    BloomIndex,
     GinIndex,
     GistIndex,
     Column,
@@ -22,6 +23,7 @@ impl Tuned {
     pub fn of_method(method: &str) -> Tuned {
         match method {
             "brin" => Tuned::BrinIndex,
+            "bloom" => Tuned::BloomIndex,
             "gin" => Tuned::GinIndex,
             "gist" => Tuned::GistIndex,
             _ => Tuned::Index,
@@ -80,6 +82,11 @@ const BRIN: &[(&str, Values)] = &[
     ("autosummarize", Boolean),
     ("pages_per_range", Between(1.0, 131_072.0)),
 ];
+/// `col` stands for `col1`, `col2` and so on.
+const BLOOM: &[(&str, Values)] = &[
+    ("col", Between(1.0, 4095.0)),
+    ("length", Between(1.0, 4096.0)),
+];
 const GIN: &[(&str, Values)] = &[
     ("fastupdate", Boolean),
     ("gin_pending_list_limit", Between(64.0, INTEGER_MAX)),
@@ -100,6 +107,10 @@ fn check(of: Tuned, name: &str, value: &str) -> Result<()> {
         (Tuned::Table, None) => (&[VACUUM, TABLE], name),
         (Tuned::Index, _) => (&[INDEX], name),
         (Tuned::BrinIndex, _) => (&[BRIN], name),
+        (Tuned::BloomIndex, _) => (
+            &[BLOOM],
+            name.trim_end_matches(|c: char| c.is_ascii_digit()),
+        ),
         (Tuned::GinIndex, _) => (&[GIN], name),
         (Tuned::GistIndex, _) => (&[GIST], name),
         (Tuned::Column, _) => (&[COLUMN], name),
