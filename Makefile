@@ -139,6 +139,7 @@ test-scans: debug-engine ## CASES=n new random tables and queries against DuckDB
 
 .PHONY: test-apps
 test-apps: setup postgres $(VENV)/.lock ## Real applications on PostgreSQL and on ours; a full run rewrites the compatibility page; ONLY="rails django:schema"
+	-@$(MAKE) --no-print-directory pgvector
 	$(PY) -m tests.apps $(or $(ONLY),--timed --publish)
 
 SIM_PROFILE ?= debug

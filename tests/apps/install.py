@@ -8,6 +8,7 @@ import tarfile
 from pathlib import Path
 
 from tests.apps.application import Application
+from tests.sql.postgres import find_pgvector
 
 CACHE = Path(os.environ.get("APPS_CACHE") or Path(__file__).parents[2] / ".apps").resolve()
 
@@ -20,6 +21,8 @@ def install(app: Application) -> dict[str, str]:
     """Returns the environment variables under which the application's programs are found."""
     if app.file_variable and not Path(os.environ.get(app.file_variable, "")).is_file():
         raise UnavailableError(f"set {app.file_variable} to the absolute path of its file; see {app.folder}/app.toml")
+    if app.needs_pgvector and find_pgvector() is None:
+        raise UnavailableError("its reference server is missing; run `make pgvector`")
     if app.debian:
         _install_debian(app.debian)
     home = CACHE / "installed" / app.name

@@ -42,7 +42,7 @@ def on_postgres(app: Application, part: str, installed: dict[str, str]) -> Outco
     saved = CACHE / "reference" / f"{app.name}-{part}-{app.fingerprint()}.json"
     if saved.exists():
         return Outcome(**json.loads(saved.read_text()))
-    with _serving_postgres() as url:
+    with _serving_postgres(app) as url:
         outcome = _run_scripts(app, url, installed | {"PART": part})
     if outcome.succeeded:
         saved.parent.mkdir(exist_ok=True)
@@ -59,8 +59,8 @@ def migration_times(app: Application, installed: dict[str, str]) -> tuple[float,
     """Returns PostgreSQL's time and ours. A short migration is repeated, because one pause would decide its ratio."""
     theirs, ours = [], []
     for _ in range(3):
-        for serving, times in ((_serving_postgres, theirs), (_serving, ours)):
-            with serving() as url:
+        for serving, times in ((_serving_postgres(app), theirs), (_serving(), ours)):
+            with serving as url:
                 outcome = _run_scripts(replace(app, use=""), url, installed)
             if not outcome.succeeded:
                 raise RuntimeError(f"the migration failed:\n{outcome.log}")
@@ -71,9 +71,10 @@ def migration_times(app: Application, installed: dict[str, str]) -> tuple[float,
 
 
 @contextlib.contextmanager
-def _serving_postgres() -> Iterator[str]:
+def _serving_postgres(app: Application) -> Iterator[str]:
+    programs = postgres.find_pgvector() if app.needs_pgvector else None
     # Commits are durable on both servers, so that the times compare.
-    with postgres.running_server(fsync="on", max_connections="100", shared_buffers="128MB") as server:
+    with postgres.running_server(programs, fsync="on", max_connections="100", shared_buffers="128MB") as server:
         server.create_superuser(USER)
         yield server.url("postgres", USER)
 
