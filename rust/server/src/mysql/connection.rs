@@ -58,7 +58,7 @@ const PARAMETER: MySqlField = MySqlField {
 /// Serves a client until it leaves.
 pub(crate) fn serve(stream: Arc<TcpStream>, place: Place) {
     let converse = |(login, session), place: &Place, peer: &Peer| {
-        let connection = Connection {
+        let mut connection = Connection {
             login,
             session,
             peer,
@@ -67,7 +67,9 @@ pub(crate) fn serve(stream: Arc<TcpStream>, place: Place) {
             last_id: 0,
             long_bytes: 0,
         };
-        connection.run()
+        let ended = connection.run();
+        connection.session.close(peer);
+        ended
     };
     conversation::serve(stream, place, log_in, converse, Outgoing::error);
 }
@@ -84,7 +86,7 @@ struct Connection<'a> {
 }
 
 impl Connection<'_> {
-    fn run(mut self) -> Result<()> {
+    fn run(&mut self) -> Result<()> {
         let peer = self.peer;
         self.ok();
         let codecs = [
@@ -132,7 +134,8 @@ impl Connection<'_> {
     }
 
     fn begin_again(&mut self, session: Session) {
-        (self.session, self.statements, self.long_bytes) = (session, FxHashMap::default(), 0);
+        (self.statements, self.long_bytes) = (FxHashMap::default(), 0);
+        std::mem::replace(&mut self.session, session).close(self.peer);
         self.ok();
     }
 

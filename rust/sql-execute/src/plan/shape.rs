@@ -86,6 +86,8 @@ pub struct Shape {
     pub is_moment: bool,
     /// Whether it is computed even if a slot holds it, as an aggregate is. A constant does not take its type.
     pub is_computed: bool,
+    /// Whether it is a column that `*` leaves out.
+    pub is_invisible: bool,
     /// The width to which a column with ZEROFILL pads its text, or 0.
     pub zero_fill: u8,
     /// The labels of an `ENUM` or a `SET`, which sorts by their positions.

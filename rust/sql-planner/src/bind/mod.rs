@@ -104,6 +104,8 @@ struct Binder<'a> {
     assumed: Vec<(String, Option<Arc<Table>>)>,
     writes: bool,
     uses_insert_id: bool,
+    /// See [`bind_filling`].
+    filled: Option<FullName>,
     needs: Needs,
     security: policies::Security,
     procedure: Option<Arc<crate::plan::ProcedureCall>>,
@@ -178,6 +180,20 @@ pub fn bind(
     parameters: &[Type],
 ) -> Result<Statement> {
     let mut binder = Binder::of_statement(text, names, parameters);
+    let (action, columns) = binder.statement(tree)?;
+    binder.finish(action, columns)
+}
+
+/// Binds the INSERT that fills a new table in MySQL's dialect. A temporary table may share the name of another. The
+/// query then reads the one that has existed before.
+pub fn bind_filling(
+    text: &str,
+    tree: &ast::Statement,
+    names: &Namespace<'_>,
+    table: FullName,
+) -> Result<Statement> {
+    let mut binder = Binder::of_statement(text, names, &[]);
+    binder.filled = Some(table);
     let (action, columns) = binder.statement(tree)?;
     binder.finish(action, columns)
 }
@@ -296,6 +312,18 @@ pub fn bind_converted(
         value = binder.forgiving_null(value, to)?;
     }
     Ok((value, binder.slot_names.len()))
+}
+
+/// Binds the expression of a generated column in MySQL's dialect. The slot of a column is its position.
+pub fn bind_generated(
+    (text, names): Written<'_>,
+    expr: &ast::Expr,
+    columns: &[SqlColumn],
+    to: &SqlColumn,
+) -> Result<(Expr, usize)> {
+    let mut binder = Binder::new(text, names);
+    let (value, _) = on_row(&mut binder, expr, "", columns, false)?;
+    Ok((binder.assign(value, to)?, binder.slot_names.len()))
 }
 
 /// Binds the value by which MySQL sorts a column. The slot of a column is its position.

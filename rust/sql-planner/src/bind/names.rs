@@ -224,6 +224,12 @@ impl<'a> Binder<'a> {
         let names = self.names()?;
         let candidates = names.objects.candidates(names.path, parts)?;
         for name in &candidates {
+            if let Some(own) = names.path.temporary_namesake(name)
+                && self.filled.as_ref() != Some(&own)
+                && let Some(found) = self.find_named(&own)?
+            {
+                return Ok((own, found));
+            }
             if let Some(found) = self.find_named(name)? {
                 self.need_schema_of(name);
                 return Ok((name.clone(), found));
@@ -291,6 +297,11 @@ impl<'a> Binder<'a> {
 
     /// The table that a statement changes.
     pub(super) fn table(&mut self, name: &ast::ObjectName) -> Result<Arc<SqlTable>> {
+        if let Some(filled) = self.filled.clone()
+            && let Some(Found::Table(table)) = self.find_named(&filled)?
+        {
+            return Ok(table);
+        }
         let table = match self.find(&name_parts(name)?) {
             Ok((_, Found::Table(table))) => Ok(table),
             Ok((_, Found::Object(object))) if object.as_view().is_some() => self

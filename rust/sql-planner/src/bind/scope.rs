@@ -45,6 +45,7 @@ impl Column {
         Expr::slot(self.slot, self.ty)
             .with_shape(Shape {
                 is_computed: false,
+                is_invisible: false,
                 ..self.shape
             })
             .derived(self.shape.collation.as_column())

@@ -4,6 +4,7 @@ use aurora_datum::{Datum, Result};
 use aurora_engine::Index;
 use aurora_page::DataType;
 
+use crate::catalog::mysql::notes;
 use crate::catalog::{AccessPaths, SqlTable};
 use crate::execute::SMALL_TABLE_ROWS;
 use crate::lower::lower;
@@ -199,7 +200,8 @@ impl Optimizer<'_> {
             .table()
             .indexes
             .iter()
-            .filter(|index| index.is_ready() && index.is_ordered());
+            .filter(|index| index.is_ready() && index.is_ordered())
+            .filter(|index| notes::is_visible(table.table(), index.name()));
         for index in std::iter::once(None).chain(indexes.map(Some)) {
             if index.is_some_and(|index| !self.covers(scan, &facts, index)) {
                 partial.extend((!facts.choices.is_empty()).then(|| Path::new(&table, index)));

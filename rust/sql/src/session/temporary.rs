@@ -19,6 +19,7 @@ use crate::error::{OrSql, fail};
 use crate::execute::{Host, Timed, Via};
 use crate::schema::Ddl;
 use crate::settings::Settings;
+use crate::syntax::mysql::ddl::Statement as MySqlStatement;
 use crate::syntax::routines::RoutineAction;
 use crate::syntax::tables::{Persistence, TableStatement};
 use crate::syntax::{Creation, ObjectStatement, name_parts, with_large_stack};
@@ -38,6 +39,13 @@ fn needs_schema(change: &SchemaChange, path: &SearchPath) -> bool {
         _ => path.schemas.iter().any(|schema| schema == PG_TEMP),
     };
     match change {
+        SchemaChange::MySql(statement) => matches!(
+            **statement,
+            MySqlStatement::CreateTable {
+                is_temporary: true,
+                ..
+            }
+        ),
         SchemaChange::Table(tree) => tree.with(|tree| match tree {
             TableStatement::Create(create) => {
                 create.persistence == Persistence::Temporary || leads_there(&create.name)

@@ -9,7 +9,7 @@ use aurora_page::DataType;
 use super::collation::Collation;
 use super::default::MySqlDefault;
 use super::digits::Digits;
-use super::notes::{self, Declared};
+use super::notes::{self, Declared, Generated};
 use super::types::{IntSize, KEY_BYTES_MAX, MySqlType};
 use crate::catalog::{ColumnDefault, SqlColumn, column_subject, has_key, note};
 
@@ -38,6 +38,12 @@ pub struct MySqlColumn {
     pub sets_on_update: bool,
     /// Whether it is the row id of a table without a key. MySQL does not see such a column.
     pub hidden: bool,
+    /// Whether `*` leaves it out.
+    pub is_invisible: bool,
+    /// Set if MySQL has declared it as a generated column.
+    pub generated: Option<Generated>,
+    /// The expression of that, with the names of its columns.
+    pub generation_text: String,
     /// Empty if it has none.
     pub comment: String,
 }
@@ -57,7 +63,19 @@ impl MySqlColumn {
         }
         let subject = column_subject(table, position);
         let comment = table.definition.annotation(subject, note::COMMENT);
+        let name_of = |id| {
+            table
+                .schema
+                .columns()
+                .iter()
+                .find(|of| of.id == id)
+                .map_or("", |of| &of.name)
+        };
         Ok(MySqlColumn {
+            generation_text: column
+                .mysql_generated()
+                .map(|of| of.text.with_names(name_of))
+                .unwrap_or_default(),
             id: table.schema.columns()[position].id,
             comment: comment.unwrap_or_default().to_owned(),
             ..MySqlColumn::with_type(&column, ty)
@@ -77,6 +95,9 @@ impl MySqlColumn {
             is_auto: matches!(column.default, ColumnDefault::Auto { .. }),
             sets_on_update: column.sets_on_update(),
             hidden: column.hidden,
+            is_invisible: column.is_invisible(),
+            generated: column.mysql_generated().cloned(),
+            generation_text: String::new(),
             comment: String::new(),
             ty,
         }
@@ -145,6 +166,16 @@ impl SqlColumn {
         self.mysql.as_ref().map(|of| of.digits).unwrap_or_default()
     }
 
+    /// Whether `*` leaves it out in MySQL's dialect.
+    pub fn is_invisible(&self) -> bool {
+        self.mysql.as_ref().is_some_and(|of| of.is_invisible)
+    }
+
+    /// Set if MySQL has declared it as a generated column.
+    pub fn mysql_generated(&self) -> Option<&Generated> {
+        self.mysql.as_ref()?.generated.as_ref()
+    }
+
     /// Whether it has ON UPDATE CURRENT_TIMESTAMP.
     pub fn sets_on_update(&self) -> bool {
         self.mysql.as_ref().is_some_and(|of| of.sets_on_update)
@@ -160,6 +191,7 @@ impl SqlColumn {
         if declared.ty.is_extensible() {
             declared.table.clone_from(&table.name);
         }
+        declared.generated.take_if(|_| self.generation.is_none());
         let (ty, own) = (&declared.ty, (self.ty, self.modifier));
         let fits = (ty.sql_type() == own
             || ty.is_big_unsigned() && own == (Type::Int8, Modifier::None))

@@ -51,6 +51,7 @@ impl MySqlColumn {
             false => Some("NOT NULL"),
         };
         let default = match &self.default {
+            _ if self.generated.is_some() => None,
             MySqlDefault::None => (self.nullable && !ty.is_lob()).then(|| "NULL".to_owned()),
             MySqlDefault::Value(value) => Some(self.literal(value)),
             MySqlDefault::Now => Some(self.now()),
@@ -60,10 +61,19 @@ impl MySqlColumn {
             Some(format!("{} {}", mysql_name(&self.name), self.type_text())),
             is_own.then(|| format!("CHARACTER SET {}", collation.charset().name())),
             shows_collation.then(|| format!("COLLATE {}", collation.name())),
+            self.generated.as_ref().map(|of| {
+                format!(
+                    "GENERATED ALWAYS AS ({}) {}",
+                    self.generation_text,
+                    of.keyword()
+                )
+            }),
             null.map(str::to_owned),
             default.map(|text| format!("DEFAULT {text}")),
             (self.sets_on_update).then(|| format!("ON UPDATE {}", self.now())),
             self.is_auto.then(|| "AUTO_INCREMENT".to_owned()),
+            self.is_invisible
+                .then(|| "/*!80023 INVISIBLE */".to_owned()),
             comment_clause("COMMENT ", &self.comment),
         ])
     }
@@ -97,6 +107,7 @@ impl MySqlTable {
             }),
             key.names_method.then(|| "USING BTREE".to_owned()),
             comment_clause("COMMENT ", &key.comment),
+            key.is_invisible.then(|| "/*!80000 INVISIBLE */".to_owned()),
         ])
     }
 
@@ -159,7 +170,12 @@ impl MySqlTable {
                 .map(|of| format!("ROW_FORMAT={of}")),
             comment_clause("COMMENT=", &self.comment),
         ]);
+        let kind = if name.is_temporary() {
+            "TEMPORARY TABLE"
+        } else {
+            "TABLE"
+        };
         let (name, lines) = (mysql_name(&name.name), lines.join(",\n  "));
-        format!("CREATE TABLE {name} (\n  {lines}\n) {options}")
+        format!("CREATE {kind} {name} (\n  {lines}\n) {options}")
     }
 }

@@ -85,7 +85,10 @@ impl MySqlTable {
         };
         let is_timestamp = matches!(ty, MySqlType::Timestamp(_));
         let takes_time = column.sets_on_update || column.default == MySqlDefault::Now;
-        let has_default = column.nullable || column.is_auto || column.default != MySqlDefault::None;
+        let has_default = column.nullable
+            || column.is_auto
+            || column.generated.is_some()
+            || column.default != MySqlDefault::None;
         let flags = [
             (flag::PRIMARY_KEY, primary.is_some_and(has_column)),
             (flag::UNIQUE_KEY, leads_key(true)),

@@ -3,10 +3,28 @@
 use aurora_datum::{Error, Result, SqlState};
 
 use super::collation::Collation;
-use crate::catalog::{FullName, INFORMATION_SCHEMA, Objects, PUBLIC, SearchPath};
+use crate::catalog::{Catalog, FullName, INFORMATION_SCHEMA, Objects, PUBLIC, SearchPath};
 use crate::error::syntax_error;
+use crate::syntax::Dialect;
 
 impl SearchPath {
+    /// The name of the session's temporary table that would hide a table. `None` if the session has never had one.
+    pub fn temporary_namesake(&self, name: &FullName) -> Option<FullName> {
+        let schema = self
+            .temporary
+            .as_ref()
+            .filter(|_| self.dialect == Dialect::MySql)?;
+        Some(FullName::new(&name.database, &schema.name, &name.name))
+    }
+
+    /// The name of the temporary table that hides a table, or else the table's own.
+    pub fn unless_hidden(&self, name: FullName, catalog: &dyn Catalog) -> Result<FullName> {
+        Ok(match self.temporary_namesake(&name) {
+            Some(own) if catalog.table(&own.stored())?.is_some() => own,
+            _ => name,
+        })
+    }
+
     /// What `table` or `database.table` stands for. A relation of `information_schema` has no schema.
     pub fn mysql_name(&self, parts: &[String]) -> Result<FullName> {
         let (database, name) = match parts {

@@ -19,6 +19,8 @@ pub const TABLE: &str = "mysql table";
 pub const COLUMN: &str = "mysql column";
 /// A [`MySqlKey`](super::MySqlKey). Its subject is an index, which may be that of a foreign key.
 pub const KEY: &str = "mysql key";
+/// Queries do not use the index.
+pub const INVISIBLE: &str = "mysql invisible";
 /// A [`ReferenceNote`].
 pub const REFERENCE: &str = "mysql reference";
 /// A [`CheckNote`].
@@ -32,6 +34,22 @@ pub const TARGET: &str = "mysql target";
 pub struct TableNote {
     pub collation: Collation,
     pub row_format: Option<String>,
+}
+
+/// How a generated column was declared. The engine stores the values of a virtual one too.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Generated {
+    /// Its expression.
+    pub text: RowText,
+    /// `STORED`, and not `VIRTUAL`.
+    pub is_stored: bool,
+}
+
+impl Generated {
+    /// `STORED` or `VIRTUAL`.
+    pub fn keyword(&self) -> &'static str {
+        if self.is_stored { "STORED" } else { "VIRTUAL" }
+    }
 }
 
 /// What a MySQL statement has declared about a column.
@@ -53,6 +71,10 @@ pub struct Declared {
     #[serde(default, skip_serializing_if = "Digits::is_plain")]
     pub digits: Digits,
     pub sets_on_update: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_invisible: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub generated: Option<Generated>,
     /// A default in parentheses, and the text of what was stored for it.
     pub expression: Option<(String, String)>,
 }
@@ -79,6 +101,11 @@ pub fn read<T: DeserializeOwned>(table: &Table, subject: Subject, label: &str) -
 
 pub fn of_member<T: DeserializeOwned>(table: &Table, member: &str, label: &str) -> Option<T> {
     read(table, Subject::Member(member.to_owned()), label)
+}
+
+/// Whether queries may use an index.
+pub fn is_visible(table: &Table, index: &str) -> bool {
+    table.definition.annotations.is_empty() || !has(table, index, INVISIBLE)
 }
 
 pub fn has(table: &Table, member: &str, label: &str) -> bool {

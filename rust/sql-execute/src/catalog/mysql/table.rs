@@ -59,6 +59,9 @@ pub struct MySqlKey {
     pub comment: String,
     /// Whether it was declared `USING BTREE`.
     pub names_method: bool,
+    /// Whether queries do not use it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_invisible: bool,
     /// Whether it was made for a foreign key. It then gives way to another key that can serve that.
     pub is_implicit: bool,
     /// Its place among the keys of its kind.
@@ -153,6 +156,7 @@ impl MySqlKey {
             parts,
             comment: String::new(),
             names_method: false,
+            is_invisible: false,
             is_implicit: false,
             rank: usize::MAX,
             member: None,
@@ -280,7 +284,12 @@ fn keys(table: &Table, columns: &[MySqlColumn]) -> Vec<MySqlKey> {
                     keys[0] = key;
                     continue;
                 }
-                if key.name.is_empty() || key.kind == KeyKind::Primary {
+                // A primary key that cannot order the rows is only this index.
+                let is_nullable =
+                    |of: &MySqlColumn| of.nullable && ids(&key).contains(&Some(of.id));
+                let has_lost_primary = key.kind == KeyKind::Primary
+                    && (has_key(table) || columns.iter().any(is_nullable));
+                if key.name.is_empty() || has_lost_primary {
                     (key.name, key.kind) = (name.to_owned(), key.kind.max(KeyKind::Unique));
                 }
                 keys.push(key);

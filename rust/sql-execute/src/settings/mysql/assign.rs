@@ -105,6 +105,8 @@ impl Settings {
             "character_set_database" => {
                 self.mysql.file_charset = Some(text.to_ascii_lowercase().into())
             }
+            "sql_generate_invisible_primary_key" => self.mysql.generates_primary_key = is_on,
+            "sql_require_primary_key" => self.mysql.requires_primary_key = is_on,
             "sql_notes" => self.mysql.keeps_notes = is_on,
             "innodb_lock_wait_timeout" => self.lock_timeout = Some(Duration::from_secs(number)),
             "wait_timeout" => self.mysql.idle_timeout = Some(Duration::from_secs(number)),

@@ -36,6 +36,9 @@ pub struct MySqlSettings {
     pub is_strict: bool,
     pub foreign_key_checks: bool,
     pub keeps_notes: bool,
+    /// What a new table without a primary key gets: an invisible one, or else an error.
+    pub generates_primary_key: bool,
+    pub requires_primary_key: bool,
     pub client_charset: Charset,
     /// `None` if each column is sent in its own character set.
     pub results_charset: Option<Charset>,
@@ -67,6 +70,8 @@ impl Default for MySqlSettings {
             is_strict: true,
             foreign_key_checks: true,
             keeps_notes: true,
+            generates_primary_key: false,
+            requires_primary_key: false,
             client_charset: Charset::Utf8mb4,
             results_charset: Some(Charset::Utf8mb4),
             query_timeout: None,

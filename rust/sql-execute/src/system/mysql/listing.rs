@@ -79,6 +79,9 @@ fn plain_shape(
         is_auto: false,
         sets_on_update: false,
         hidden: false,
+        is_invisible: false,
+        generated: None,
+        generation_text: String::new(),
         comment: String::new(),
     };
     MySqlTable {
@@ -249,7 +252,10 @@ impl Listing<'_> {
 
     /// The one that a SHOW names.
     pub(super) fn shown_relation(&self) -> Result<Listed> {
-        let name = self.subject()?;
+        let name = self
+            .settings
+            .path
+            .unless_hidden(self.subject()?, self.catalog)?;
         let found = if name.schema.is_empty() {
             listed_system(&name.name)
         } else if let Some(table) = self.catalog.table(&name.stored())? {
@@ -263,7 +269,7 @@ impl Listing<'_> {
             self.objects.named(&name).and_then(listed_view)
         };
         let found = found.ok_or_else(|| no_table(&self.objects, &name))?;
-        if found.source.as_ref().is_some_and(|on| !self.may_see(on)) {
+        if !name.is_temporary() && found.source.as_ref().is_some_and(|on| !self.may_see(on)) {
             let user = self.settings.identity.current_user();
             let message = format!(
                 "SELECT command denied to user '{user}' for table '{}'",

@@ -129,6 +129,11 @@ pub(super) fn columns(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
             column
                 .sets_on_update
                 .then(|| format!("on update {}", column.now())),
+            column
+                .generated
+                .as_ref()
+                .map(|of| format!("{} GENERATED", of.keyword())),
+            column.is_invisible.then(|| "INVISIBLE".to_owned()),
         ];
         let length = match ty {
             MySqlType::Enum(labels) => labels
@@ -167,7 +172,7 @@ pub(super) fn columns(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
                 Vec::from_iter(extras.into_iter().flatten()).join(" "),
                 privileges,
                 column.comment,
-                "",
+                column.generation_text,
                 (),
             ],
         )
@@ -199,7 +204,7 @@ pub(super) fn statistics(_: &Listing<'_>, of: &Listed) -> Result<Rows> {
                     "BTREE",
                     "",
                     key.comment,
-                    "YES",
+                    yes(!key.is_invisible),
                     expression,
                 ],
             ));

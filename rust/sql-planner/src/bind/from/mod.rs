@@ -581,13 +581,17 @@ fn shared_names(
             .map(|name| Ok(name_parts(name)?.join(".")))
             .collect();
     }
-    let names = left.columns.iter().map(|column| column.name.clone());
+    let names = left
+        .columns
+        .iter()
+        .filter(|of| !of.shape.is_invisible)
+        .map(|column| column.name.clone());
     Ok(names
         .filter(|name| {
             right
                 .columns
                 .iter()
-                .any(|column| dialect.same_column(&column.name, name))
+                .any(|column| !column.shape.is_invisible && dialect.same_column(&column.name, name))
         })
         .collect())
 }

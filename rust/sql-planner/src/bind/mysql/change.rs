@@ -123,7 +123,13 @@ impl Binder<'_> {
         column: &SqlColumn,
         ignores: bool,
     ) -> Result<Expr> {
-        if column.is_always_numbered() == Some(true) || column.generation.is_some() {
+        if column.generation.is_some() {
+            let message = format!(
+                "The value specified for generated column '{}' is not allowed; write DEFAULT",
+                column.name
+            );
+            return fault(SqlState::GENERATED_ALWAYS, 3105, message);
+        } else if column.is_always_numbered() == Some(true) {
             return generated_always(column, true);
         }
         let value = self.mysql_store(value, column)?;

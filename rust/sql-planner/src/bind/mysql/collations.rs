@@ -8,6 +8,7 @@ use super::convert::in_charset;
 use super::fault;
 use super::types::{Class, is_binary};
 use crate::bind::Binder;
+use crate::bind::scope::Clause;
 use crate::catalog::mysql::{Charset, Collation};
 use crate::plan::{Expr, Firmness, Shape};
 
@@ -119,7 +120,11 @@ pub(super) fn described(value: &Expr) -> (Collation, u8) {
 impl Binder<'_> {
     /// Gives a string the collation of the connection. What a view or a table stores does not depend on that.
     pub(super) fn of_connection(&self, mut value: Expr, firmness: Firmness) -> Expr {
-        let names = self.names.filter(|_| self.views.is_empty());
+        let is_stored = matches!(
+            self.level.clause,
+            Clause::Plain("CHECK" | "index expressions")
+        );
+        let names = self.names.filter(|_| self.views.is_empty() && !is_stored);
         match (Class::of(&value), names) {
             (Class::Text, Some(names)) => {
                 value.shape = Shape::of_text(names.path.collation, firmness)

@@ -67,8 +67,9 @@ fn listed_columns(table: &SqlTable, insert: &ast::Insert) -> Result<Vec<usize>> 
         positions.push(position);
     }
     if positions.is_empty() {
-        positions
-            .extend((0..table.columns.len()).filter(|position| !table.columns[*position].hidden));
+        positions.extend((0..table.columns.len()).filter(|position| {
+            !table.columns[*position].hidden && !table.columns[*position].is_invisible()
+        }));
     }
     Ok(positions)
 }

@@ -105,6 +105,7 @@ pub fn shape_of(column: &SqlColumn) -> Shape {
         field: Some(field),
         is_unsigned: ty.is_unsigned() || matches!(field, FieldType::Bit | FieldType::Year),
         text_collation: column.collation(),
+        is_invisible: column.is_invisible(),
         firmness: Firmness::Column,
         scale: ty.fraction_digits(),
         fixed_digits: column.digits().fixed.map(|(_, scale)| scale),

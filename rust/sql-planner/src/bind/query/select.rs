@@ -295,7 +295,12 @@ impl Binder<'_> {
                     let columns = self
                         .wildcard(item)
                         .map_err(|error| self.locate(error, item))?;
-                    outputs.extend(columns.iter().map(Output::of));
+                    outputs.extend(
+                        columns
+                            .iter()
+                            .filter(|of| !of.shape.is_invisible)
+                            .map(Output::of),
+                    );
                     continue;
                 }
             };

@@ -9,6 +9,7 @@ use crate::catalog::mysql::MySqlCheck;
 use crate::schema::Ddl;
 use crate::schema::create::check_width;
 use crate::syntax::mysql::ddl::{Action, Member};
+use crate::syntax::refuse;
 
 /// MySQL applies all actions of a statement at once. This order has the same effect.
 fn pass(action: &Action) -> u8 {
@@ -35,6 +36,9 @@ impl Ddl<'_> {
             .iter()
             .try_for_each(|action| self.act_on_design(design, action))?;
         between(design)?;
+        first
+            .iter()
+            .try_for_each(|action| design.declare_generation(action))?;
         self.add_implicit_default(design);
         last.iter()
             .try_for_each(|action| self.act_on_design(design, action))
@@ -53,6 +57,12 @@ impl Ddl<'_> {
                     design.position(old)?,
                     self.mysql_column(def, design.collation)?,
                 );
+                if design.columns[at].is_virtual() != (def.generation.is_some() && !def.is_stored) {
+                    return fault(
+                        3106,
+                        "A column cannot become VIRTUAL or stop being so; drop it and add it again",
+                    );
+                }
                 // A legacy collation stays until the column gets another, or its table is converted.
                 let before = design.columns[at].sql.collation();
                 if before.current() == new.sql.collation() {
@@ -98,17 +108,24 @@ impl Ddl<'_> {
                 check.is_adopted &= *is_enforced;
                 check.is_enforced = *is_enforced;
             }
+            Action::SetInvisible(Member::Column, name, is_invisible) => {
+                let at = design.position(name)?;
+                refuse(&[(
+                    design.columns[at].sql.mysql.is_none(),
+                    "SET INVISIBLE, in place of MODIFY, on a column of another interface",
+                )])?;
+                design.columns[at].declare(|of| of.is_invisible = *is_invisible);
+            }
+            Action::SetInvisible(_, name, is_invisible) => {
+                let key = design.key_named(name)?;
+                refuse(&[(
+                    key.is_adopted && *is_invisible,
+                    "hiding an index of another interface",
+                )])?;
+                key.is_invisible = *is_invisible;
+            }
             Action::RenameKey(old, new) => {
-                let Some(key) = design
-                    .keys
-                    .iter_mut()
-                    .find(|of| is_same_name(&of.name, old))
-                else {
-                    return fault(
-                        1176,
-                        format!("Key '{old}' doesn't exist in table '{}'", design.name.name),
-                    );
-                };
+                let key = design.key_named(old)?;
                 (key.name, key.is_implicit) = (new.clone(), false);
             }
             Action::Drop(Member::Column, name) => design.drop_column(name)?,

@@ -23,7 +23,11 @@ use crate::syntax::refuse;
 impl Design {
     /// The ids of the primary key's columns, and whether each descends.
     fn key_parts(&self) -> Vec<(u16, bool)> {
-        let parts = self.primary_key().into_iter().flat_map(|key| &key.parts);
+        let parts = self
+            .primary_key()
+            .filter(|_| self.is_ordered_by_key())
+            .into_iter()
+            .flat_map(|key| &key.parts);
         parts
             .filter_map(|part| Some((part.column()?, part.descending)))
             .collect()
@@ -84,6 +88,7 @@ impl Design {
                 .enumerate()
                 .filter(|(other, _)| Some(*other) != at);
             others.all(|(_, other)| other.name != column.name())
+                && column.sql.generation == at.and_then(|at| old.columns[at].generation.clone())
                 && at.is_none_or(|at| {
                     let gets_null = column.sql.nullable && !old.columns[at].nullable;
                     ddl.keeps_values(column, &old.columns[at])
@@ -103,6 +108,7 @@ impl Design {
 
 impl Ddl<'_> {
     pub(super) fn create_from(&self, mut design: Design) -> Result<()> {
+        self.provide_primary_key(&mut design)?;
         design.complete()?;
         self.check_constraint_names(&design)?;
         self.allow_columns(&design)?;
@@ -244,6 +250,7 @@ impl Ddl<'_> {
             old_auto.is_some_and(|at| design.column(old.table().schema.columns()[at].id).is_some());
         let start = start.or((!keeps_counter).then_some(1));
         let source = |column: &Column| match position_of_id(old.table(), column.id) {
+            _ if column.sql.generation.is_some() => Source::default_of(&column.sql),
             at if column.is_auto() && (at.is_none() || at != old_auto) => {
                 let first = match start {
                     Some(first) => first.max(1),

@@ -56,6 +56,8 @@ impl Column {
             table: String::new(),
             digits: Default::default(),
             sets_on_update: false,
+            is_invisible: false,
+            generated: None,
             expression: None,
         }));
         Ok(Column {
@@ -224,6 +226,17 @@ impl Ddl<'_> {
         column.declare(|of| {
             (of.has_own_collation, of.sets_on_update) = (own.is_some(), def.on_update.is_some());
         });
+        column.declare(|of| of.is_invisible = def.is_invisible);
+        if def.generation.is_some()
+            && (def.is_auto || def.default.is_some() || def.on_update.is_some())
+        {
+            return fault(
+                1221,
+                format!(
+                    "generated column '{name}' cannot have DEFAULT, ON UPDATE or AUTO_INCREMENT"
+                ),
+            );
+        }
         if def.is_auto {
             match column.ty {
                 MySqlType::Bool | MySqlType::Int { .. } => column.narrow(),
@@ -245,6 +258,9 @@ impl Ddl<'_> {
         column: &mut Column,
         clause: Option<&DefaultClause>,
     ) -> Result<()> {
+        if column.sql.generation.is_some() {
+            return fault(1221, "Incorrect usage of DEFAULT and generated column");
+        }
         let mut shown = None;
         column.sql.default = match clause {
             None | Some(DefaultClause::Null) if column.is_auto() => return Ok(()),

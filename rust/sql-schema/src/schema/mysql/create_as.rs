@@ -5,7 +5,7 @@ use aurora_datum::{Error, Modifier, Result, SqlState, Type};
 use super::columns::Column;
 use super::design::Design;
 use super::fault;
-use crate::bind::{bind, bind_query};
+use crate::bind::{bind_filling, bind_query};
 use crate::catalog::mysql::{Collation, IntSize, LobSize, MySqlType, column_to_extend, mysql_name};
 use crate::catalog::{ColumnDefault, SqlTable, Use, hashed_oid};
 use crate::error::OrSql;
@@ -132,6 +132,7 @@ impl Ddl<'_> {
             mysql_name(&design.name.database),
             mysql_name(&design.name.name),
         );
+        let created = design.name.clone();
         self.create_from(design)?;
         let text = format!(
             "INSERT INTO {database}.{table} ({}) {query}",
@@ -142,7 +143,7 @@ impl Ddl<'_> {
         };
         let fill = || {
             let mut insert = self
-                .binding(|names| bind(&text, &tree, names, &[]))
+                .binding(|names| bind_filling(&text, &tree, names, created.clone()))
                 .map_err(Error::without_position)?;
             self.optimize(&mut insert)?;
             let mut execution = self.start_query(insert)?;

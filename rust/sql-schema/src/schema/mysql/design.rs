@@ -5,9 +5,10 @@ use aurora_engine::Table;
 
 use super::columns::Column;
 use super::{error, fault, is_same_name};
+use crate::catalog::mysql::notes::Declared;
 use crate::catalog::mysql::{
-    Collation, KeyKind, KeySource, LobSize, MySqlCheck, MySqlForeignKey, MySqlKey, MySqlKeyPart,
-    MySqlTable, MySqlType, PRIMARY, RowText, mysql_string,
+    Collation, KEY_BYTES_MAX, KeyKind, KeySource, LobSize, MySqlCheck, MySqlForeignKey, MySqlKey,
+    MySqlKeyPart, MySqlTable, MySqlType, PRIMARY, RowText, mysql_string,
 };
 use crate::catalog::{Catalog, ColumnDefault, FullName, SqlColumn};
 use crate::schema::Ddl;
@@ -54,6 +55,28 @@ impl Design {
 
     pub fn named(&self, name: &str) -> Option<&Column> {
         self.columns.iter().find(|of| is_same_name(of.name(), name))
+    }
+
+    pub fn key_named(&mut self, name: &str) -> Result<&mut MySqlKey> {
+        let found = self.keys.iter_mut().find(|of| is_same_name(&of.name, name));
+        found.ok_or_else(|| {
+            error(
+                1176,
+                format!("Key '{name}' doesn't exist in table '{}'", self.name.name),
+            )
+        })
+    }
+
+    /// Whether the engine's key can be the primary key. It holds whole values, and none that are generated. Otherwise
+    /// the rows get a hidden key, and the primary key is a unique index.
+    pub fn is_ordered_by_key(&self) -> bool {
+        let parts = self.primary_key().into_iter().flat_map(|key| &key.parts);
+        !parts
+            .filter_map(|part| Some((part, self.column(part.column()?)?)))
+            .any(|(part, column)| {
+                column.sql.mysql_generated().is_some()
+                    || part.prefix.is_some() && column.ty.length() > Some(KEY_BYTES_MAX / 2)
+            })
     }
 
     pub fn primary_key(&self) -> Option<&MySqlKey> {
@@ -252,6 +275,7 @@ impl Design {
             });
         }
         (key.comment, key.names_method) = (def.comment.clone(), def.names_method);
+        key.is_invisible = def.is_invisible;
         self.keys.push(key);
         Ok(())
     }
@@ -323,12 +347,16 @@ impl Design {
                 new.sql.default = ColumnDefault::Value(Datum::Bytes(bytes.into()));
             }
             new.comment.clone_from(&old.comment);
-            let was_own = old
-                .sql
-                .mysql
-                .as_ref()
-                .is_some_and(|of| of.has_own_collation);
-            new.declare(|of| of.has_own_collation = was_own);
+            if let Some(before) = &old.sql.mysql {
+                let (ty, collation) = (new.ty.clone(), new.sql.collation());
+                new.declare(|of| {
+                    *of = Declared {
+                        ty,
+                        collation,
+                        ..Declared::clone(before)
+                    }
+                });
+            }
             self.replace(at, new, None)?;
         }
         Ok(())

@@ -16,6 +16,21 @@ use crate::syntax::mysql;
 /// A column of at most so many characters fits an index whole.
 const WHOLE_CHARS_MAX: u32 = 255;
 
+impl Design {
+    /// An expression with the ids of its columns in place of their names.
+    pub fn with_ids(&self, stored: &Expr) -> Result<Expr> {
+        stored.replace_columns(&mut |name| {
+            let found = self
+                .columns
+                .iter()
+                .find(|of| matches!(name, ColumnName::Name(own) if own == of.name()));
+            Ok(Expr::Column(
+                found.map_or_else(|| name.clone(), |of| ColumnName::Id(of.id)),
+            ))
+        })
+    }
+}
+
 impl Ddl<'_> {
     /// The index for a key, without a name.
     pub(super) fn index_for(&self, design: &Design, key: &MySqlKey) -> Result<IndexSpec> {
@@ -93,15 +108,7 @@ impl Ddl<'_> {
         let stored = ddl
             .stored_expr(&columns, &bound, slots)
             .ok_or_else(|| Error::unsupported(what))?;
-        let with_ids = stored.replace_columns(&mut |name| {
-            let found = design
-                .columns
-                .iter()
-                .find(|of| matches!(name, ColumnName::Name(own) if own == of.name()));
-            Ok::<_, Error>(Expr::Column(
-                found.map_or_else(|| name.clone(), |of| ColumnName::Id(of.id)),
-            ))
-        })?;
+        let with_ids = design.with_ids(&stored)?;
         Ok((
             with_ids,
             bound

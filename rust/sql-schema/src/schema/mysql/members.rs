@@ -155,6 +155,8 @@ impl Ddl<'_> {
                 .collation()
                 .order()
                 .is_some_and(|order| order != Order::ICU)
+                || column.sql.is_invisible()
+                || column.sql.mysql_generated().is_some()
         };
         let mut parts = design.keys.iter().flat_map(|key| &key.parts);
         let has_expression = parts.any(|part| part.prefix.is_some() || part.column().is_none());
@@ -176,6 +178,7 @@ impl Ddl<'_> {
     ) -> Result<Members> {
         self.allow_format_for(design)?;
         let links = self.link(design, current)?;
+        self.bind_generations(design)?;
         let targets = current
             .map(|table| self.needed_by_children(design, table))
             .transpose()?;
@@ -305,7 +308,7 @@ impl Plan<'_> {
                     .parts
                     .iter()
                     .all(|(on, _)| matches!(on, IndexOn::Column(_)));
-                if key.kind == KeyKind::Primary && is_plain {
+                if key.kind == KeyKind::Primary && is_plain && design.is_ordered_by_key() {
                     continue;
                 }
                 let is_free = |old: &&IndexSpec| {
@@ -322,6 +325,9 @@ impl Plan<'_> {
                 self.new.indexes.push(index);
                 name
             };
+            if key.is_invisible {
+                self.new.note(&member, notes::INVISIBLE, "yes".to_owned());
+            }
             if !key.is_adopted {
                 let name = other_name(&key.name, &member).unwrap_or_default();
                 self.new.note(

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | `types`, `columns` | from the definition of a column to what is stored |
 //! | `design`, `actions` | a table as it is to be, and the actions that edit it |
+//! | `generated`, `temporary` | generated columns and keys, and temporary tables |
 //! | `rules` | what MySQL demands of a whole table, and the names that it generates |
 //! | `references` | the parents and children of a table |
 //! | `expressions`, `members` | the indexes, checks and annotations that a design needs |
@@ -24,6 +25,7 @@ mod create_as;
 mod databases;
 mod design;
 mod expressions;
+mod generated;
 mod grants;
 mod logged;
 mod logged_values;
@@ -33,6 +35,7 @@ mod numbering;
 mod references;
 mod rules;
 mod tables;
+mod temporary;
 mod types;
 mod views;
 
@@ -125,10 +128,16 @@ impl Ddl<'_> {
             }
             Statement::CreateTable {
                 name,
+                is_temporary,
                 is_optional,
                 actions,
                 source,
-            } => match self.create_mysql_table(name, *is_optional, actions, source.as_ref())? {
+            } => match self.create_mysql_table(
+                self.new_table_name(name, *is_temporary)?,
+                *is_optional,
+                actions,
+                source.as_ref(),
+            )? {
                 Some(rows) => return Ok(format!("SELECT {rows}")),
                 None => Ok(()),
             },
@@ -144,6 +153,9 @@ impl Ddl<'_> {
                 names,
                 is_optional,
             } => self.drop_relations(*is_view, names, *is_optional),
+            Statement::DropTemporary { names, is_optional } => {
+                self.drop_temporary_tables(names, *is_optional)
+            }
             Statement::View(view) => self.create_mysql_view(view),
             Statement::Account(statement) => self.run_on_accounts(statement),
         }?;

@@ -202,7 +202,7 @@ impl Ddl<'_> {
             (Some(_), _) if is_collated => link.spec.parent_index.clone_from(&unique.member),
             (None, _) if is_collated => link.own_target = Some(ids),
             (Some(_), Some(old)) => link.spec.parent_index.clone_from(&old.parent_index),
-            _ if unique.kind == KeyKind::Primary => {}
+            _ if unique.kind == KeyKind::Primary && parent.is_ordered_by_key() => {}
             (Some(table), None) => {
                 link.spec.parent_index = Some(self.target_index(&table, &ids, &unique.name)?)
             }

@@ -99,6 +99,16 @@ impl Design {
                 format!("Too many keys specified; max {KEYS_MAX} keys allowed"),
             );
         }
+        if self.columns.iter().all(|column| column.sql.is_invisible()) {
+            return fault(4028, "A table must have at least one visible column.");
+        } else if self.primary_key().is_some_and(|key| key.is_invisible) {
+            return fault(3522, "A primary key index cannot be invisible");
+        } else if self.name.is_temporary() && !self.foreign_keys.is_empty() {
+            return fault(
+                1215,
+                "Cannot add foreign key constraint to a temporary table",
+            );
+        }
         self.check_key_parts()?;
         self.drop_spare_keys();
         self.name_keys()?;
@@ -259,7 +269,10 @@ impl Ddl<'_> {
             .collect();
         for table in tables {
             let name = FullName::of_stored(&table.name);
-            if name != design.name && name.sibling("") == design.name.sibling("") {
+            if !name.is_temporary()
+                && name != design.name
+                && name.sibling("") == design.name.sibling("")
+            {
                 let named = |member: &String| (false, member_name(table, member));
                 keys.extend(table.references.iter().map(|of| named(&of.def.name)));
                 let declared = table

@@ -32,7 +32,9 @@ impl Ddl<'_> {
 
     /// Locks the name of a new table or view. Returns whether it is free.
     pub(super) fn claim_name(&self, name: &FullName) -> Result<bool> {
-        if self.objects()?.named(&name.sibling("")).is_none() {
+        if name.is_temporary() {
+            return self.claim_temporary_name(name);
+        } else if self.objects()?.named(&name.sibling("")).is_none() {
             return Err(no_table(&*self.objects()?, name));
         }
         self.in_database(&name.database, |ddl| {
@@ -45,12 +47,11 @@ impl Ddl<'_> {
     /// Returns the number of rows that a query has given.
     pub(super) fn create_mysql_table(
         &self,
-        path: &[String],
+        name: FullName,
         is_optional: bool,
         actions: &[Action],
         source: Option<&Source>,
     ) -> Result<Option<u64>> {
-        let name = self.full_name(path)?;
         if !self.claim_name(&name)? {
             let message = format!("Table '{}' already exists", name.name);
             return self
@@ -64,7 +65,7 @@ impl Ddl<'_> {
                 return self.create_filled(design, actions, query).map(Some);
             }
             Some(Source::Like(model)) => {
-                design = self.design_like(&self.full_name(model)?, design.name)?
+                design = self.design_like(&self.table_name(model)?, design.name)?
             }
             None => self.edit_design(&mut design, actions, |_| Ok(()))?,
         }
@@ -94,7 +95,7 @@ impl Ddl<'_> {
     }
 
     pub(super) fn alter_mysql_table(&self, path: &[String], actions: &[Action]) -> Result<()> {
-        let name = self.full_name(path)?;
+        let name = self.table_name(path)?;
         let is_on_key = |action: &Action| match action {
             Action::AddKey(key) => !key.is_primary,
             Action::Drop(member, name) => *member == Member::Key && name != "PRIMARY",
@@ -110,6 +111,7 @@ impl Ddl<'_> {
         {
             let mut design = self.design_of(table.table())?;
             self.edit_design(&mut design, actions, |_| Ok(()))?;
+            self.require_primary_key(&design)?;
             let may_read = self.require_on(table.table(), Privileges::SELECT).is_ok()
                 && !self.authority()?.is_limited_by_policies(table.table());
             self.change_to(design).map_err(|error| {
@@ -125,7 +127,7 @@ impl Ddl<'_> {
             .iter()
             .rfind(|action| matches!(action, Action::Rename(_)))
         {
-            Some(Action::Rename(to)) if self.full_name(to)? != name => {
+            Some(Action::Rename(to)) if self.new_table_name(to, name.is_temporary())? != name => {
                 self.rename_relation(&name, to)
             }
             _ => Ok(()),
@@ -133,7 +135,7 @@ impl Ddl<'_> {
     }
 
     pub(super) fn rename_relation(&self, old: &FullName, to: &[String]) -> Result<()> {
-        let new = self.full_name(to)?;
+        let new = self.new_table_name(to, old.is_temporary())?;
         let claim = || match self.claim_name(&new)? {
             true => Ok(()),
             false => fault(1050, format!("Table '{}' already exists", new.name)),
@@ -181,7 +183,7 @@ impl Ddl<'_> {
     }
 
     pub(super) fn truncate_mysql_table(&self, path: &[String]) -> Result<()> {
-        let name = self.full_name(path)?;
+        let name = self.table_name(path)?;
         self.mysql_table(&name)?;
         let table = self.lock_checked(&name.stored(), |table| {
             self.require_on(table, Privileges::TRUNCATE)
@@ -208,7 +210,7 @@ impl Ddl<'_> {
 
     pub(super) fn analyze_mysql_tables(&self, paths: &[Path]) -> Result<()> {
         for path in paths {
-            let name = self.full_name(path)?;
+            let name = self.table_name(path)?;
             let table = self.mysql_table(&name)?;
             self.require_on(table.table(), Privileges::SELECT)?;
             self.require_on(table.table(), Privileges::INSERT)?;
@@ -225,9 +227,11 @@ impl Ddl<'_> {
     ) -> Result<()> {
         let (mut items, mut tables, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
         for path in paths {
-            let name = self.full_name(path)?;
+            let name = self.table_name(path)?;
             let is_table = self.catalog()?.table(&name.stored())?.is_some();
-            if is_table && !is_view {
+            if name.is_temporary() && !is_view {
+                self.drop_temporary_table(&name)?;
+            } else if is_table && !is_view {
                 tables.push(self.lock_for(&name, "DROP")?.table().clone());
                 items.push((name.database.clone(), Item::Table(name.stored())));
             } else if is_table {

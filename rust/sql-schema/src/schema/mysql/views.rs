@@ -105,6 +105,13 @@ impl Ddl<'_> {
     fn mysql_view(&self, def: &ViewDefinition) -> Result<View> {
         let (statement, uses) = self.bind_mysql_query(&def.query)?;
         refuse(&[(statement.writes, "locking rows in a view")])?;
+        if statement
+            .tables
+            .iter()
+            .any(|table| FullName::of_stored(table.name()).is_temporary())
+        {
+            return fault(1352, "View's SELECT refers to a temporary table");
+        }
         self.authority()?.check_all(&statement.needs, false)?;
         let (results, mut columns) = (result_columns(&statement)?, Vec::<ViewColumn>::new());
         if !def.columns.is_empty() && def.columns.len() != results.len() {

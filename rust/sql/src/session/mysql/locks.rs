@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{COMMIT_GATE, LockMode, LockWaitPolicy, Mode, WRITERS_GATE};
+use aurora_engine::{COMMIT_GATE, LockMode, LockWaitPolicy, Mode, WRITERS_GATE, temporary_owner};
 use aurora_session::Waiter;
 
 use crate::catalog::{Authority, Guarded, short_name};
@@ -63,6 +63,9 @@ impl Session {
                 ));
             };
             for table in &self.current_plan(request, data)?.statement.tables {
+                if temporary_owner(table.name()).is_some() {
+                    continue;
+                }
                 // Any lock stops the writers, so a user who may only read cannot take one.
                 let changes = Privileges::INSERT | Privileges::UPDATE | Privileges::DELETE;
                 authority.require(Guarded::Table(table.table().clone()), changes)?;
@@ -265,7 +268,11 @@ impl Session {
                 Ok(())
             };
         }
-        for table in &statement.tables {
+        for table in statement
+            .tables
+            .iter()
+            .filter(|table| temporary_owner(table.name()).is_none())
+        {
             let is_changed = matches!(&statement.action, Action::Change(change) if change.target.table == *table);
             let name = short_name(table.name());
             match find(locks, table.name()) {

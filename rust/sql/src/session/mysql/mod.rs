@@ -7,6 +7,7 @@
 //! | `running` | the transaction in which a statement runs, and what an error undoes |
 //! | `variables` | `SET`, and the values of `@name` and `@@name` |
 //! | `extend` | the schema change before the first partial date of a column |
+//! | `temporary` | temporary tables in a transaction |
 //! | `locks` | `LOCK TABLES` and `FLUSH TABLES WITH READ LOCK` |
 //! | `prepared` | prepared statements |
 //! | `show` | `SHOW` of variables, warnings and connections |
@@ -23,6 +24,7 @@ mod prepared;
 mod records;
 mod running;
 mod show;
+mod temporary;
 mod variables;
 
 use std::sync::Arc;
@@ -38,4 +40,5 @@ pub(super) struct MySqlParts {
     started_us: i64,
     /// Whether its table locks are those of `FLUSH TABLES WITH READ LOCK`.
     locks_all: bool,
+    temporary_changes: Vec<temporary::TemporaryChange>,
 }

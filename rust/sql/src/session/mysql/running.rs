@@ -179,8 +179,13 @@ impl Session {
     /// A plan for the newest definitions. It leaves the snapshot of an open transaction alone.
     pub(super) fn current_plan(&self, request: Request<'_>, data: Data) -> Result<Arc<Prepared>> {
         let (source, settings) = (self.source(), &self.settings);
-        let (txn, context) = (source.begin(request.host, settings, true)?, self.context()?);
-        let plan = || source.begin_statement(request, data, &txn, &context, &settings.path);
+        let (fresh, context) = (source.begin(request.host, settings, true)?, self.context()?);
+        // Only the open transaction sees the temporary tables that it has created.
+        let txn = self
+            .begun()
+            .filter(|_| settings.path.temporary.is_some())
+            .unwrap_or(&fresh);
+        let plan = || source.begin_statement(request, data, txn, &context, &settings.path);
         Ok(self.timed(request).watch(plan)?.0)
     }
 
@@ -192,6 +197,9 @@ impl Session {
     fn run_mysql_command(&mut self, request: Request<'_>) -> Result<Outcome> {
         // `@@read_only` must not be one statement late.
         self.refresh_role(request.host)?;
+        if !self.mysql.temporary_changes.is_empty() {
+            self.restore_temporary_tables(request.host)?;
+        }
         let with_variables = self.with_variables(request)?;
         let request = Request {
             parameters: with_variables.as_deref().unwrap_or(request.parameters),
@@ -216,7 +224,11 @@ impl Session {
         request: Request<'_>,
         change: &SchemaChange,
     ) -> Result<Outcome> {
+        if let Some(paths) = change.temporary_tables() {
+            return self.change_temporary_tables(request, change, paths);
+        }
         self.commit(request.host)?;
+        self.mysql.temporary_changes.clear();
         let outcome = self.without_table_locks(request.host, |session| {
             session
                 .source()

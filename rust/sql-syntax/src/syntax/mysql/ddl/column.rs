@@ -66,8 +66,14 @@ impl Words<'_> {
     }
 
     fn attribute(&mut self, column: &mut ColumnDefinition, more: &mut Vec<Action>) -> Result<bool> {
-        self.refuse(&["generated always", "invisible", "srid"])?;
-        crate::syntax::refuse(&[(self.is_next("as"), "a generated column")])?;
+        self.refuse(&["srid"])?;
+        if self.take("generated always as") || self.take("as") {
+            column.generation = Some(self.expression()?);
+            // MariaDB also says PERSISTENT.
+            column.is_stored =
+                !self.take("virtual") && self.take_any(&["stored", "persistent"]).is_some();
+            return Ok(true);
+        }
         if self.encoding(&mut column.encoding)? {
             return Ok(true);
         }
@@ -84,13 +90,15 @@ impl Words<'_> {
         #[rustfmt::skip]
         let phrases = [
             "unsigned", "signed", "binary", "not null", "null", "default", "on update", "auto_increment", "comment",
-            "unique key", "unique", "primary key", "key", "visible", "zerofill",
+            "unique key", "unique", "primary key", "key", "visible", "invisible", "ascii", "zerofill",
         ];
         match self.take_any(&phrases) {
             None => return Ok(false),
             Some("unsigned") => column.unsigned = true,
             Some("zerofill") => (column.unsigned, column.zero_fill) = (true, true),
             Some("binary") => column.is_binary = true,
+            Some(word @ ("visible" | "invisible")) => column.is_invisible = word == "invisible",
+            Some("ascii") => column.encoding.charset = Some("latin1".to_owned()),
             Some("not null") => column.nullable = Some(false),
             Some("null") => column.nullable = Some(true),
             Some("default") => column.default = Some(self.default_clause()?),

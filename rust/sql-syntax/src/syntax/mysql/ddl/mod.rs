@@ -27,8 +27,8 @@ const VERBS: [&str; 9] = ["create", "alter", "drop", "rename", "truncate", "anal
 
 /// What MySQL can create, alter or drop, and this engine cannot.
 #[rustfmt::skip]
-const REFUSED: [&str; 14] = [
-    "temporary table", "trigger", "procedure", "function", "aggregate function", "event", "fulltext", "spatial",
+const REFUSED: [&str; 13] = [
+    "trigger", "procedure", "function", "aggregate function", "event", "fulltext", "spatial",
     "tablespace", "undo tablespace", "logfile group", "server", "resource group", "instance",
 ];
 
@@ -80,7 +80,17 @@ impl Words<'_> {
                 is_optional: self.take("if exists"),
                 name: self.identifier()?,
             },
-            ("create", Some("table")) => self.create_table()?,
+            ("create", Some("table")) => self.create_table(false)?,
+            ("create", None) if self.take("temporary table") => self.create_table(true)?,
+            ("drop", None)
+                if self
+                    .take_any(&["temporary table", "temporary tables"])
+                    .is_some() =>
+            {
+                let (is_optional, names) = (self.take("if exists"), self.list(Words::path)?);
+                self.take_any(&["restrict", "cascade"]);
+                Statement::DropTemporary { names, is_optional }
+            }
             ("alter", Some("table")) => self.alter_table()?,
             ("drop", Some("table" | "tables")) => self.drop_relations(false)?,
             ("drop", None) if self.take("view") => self.drop_relations(true)?,

@@ -25,7 +25,7 @@ const REFUSED_OPTIONS: [&str; 10] = [
 ];
 
 impl Words<'_> {
-    pub(super) fn create_table(&mut self) -> Result<Statement> {
+    pub(super) fn create_table(&mut self, is_temporary: bool) -> Result<Statement> {
         let (is_optional, name) = (self.take("if not exists"), self.path()?);
         let is_enclosed = |word| self.is_at_paren() && begins_with(&self.rest[1..], word);
         let (is_like, is_query) = (is_enclosed("like"), is_enclosed("select"));
@@ -56,6 +56,7 @@ impl Words<'_> {
         }
         Ok(Statement::CreateTable {
             name,
+            is_temporary,
             is_optional,
             actions,
             source,
@@ -139,9 +140,16 @@ impl Words<'_> {
     /// InnoDB builds a B-tree for USING HASH too.
     fn key_options(&mut self, key: &mut KeyDefinition) -> Result<()> {
         loop {
-            self.refuse(&["invisible", "with parser"])?;
-            match self.take_any(&["using btree", "using hash", "comment", "visible"]) {
+            self.refuse(&["with parser"])?;
+            match self.take_any(&[
+                "using btree",
+                "using hash",
+                "comment",
+                "visible",
+                "invisible",
+            ]) {
                 None => return Ok(()),
+                Some(word @ ("visible" | "invisible")) => key.is_invisible = word == "invisible",
                 Some("using btree") => key.names_method = true,
                 Some("comment") => key.comment = self.string()?,
                 Some(_) => {}
@@ -281,7 +289,7 @@ impl Words<'_> {
         #[rustfmt::skip]
         self.refuse(&[
             "add partition", "drop partition", "truncate partition", "reorganize", "coalesce", "exchange",
-            "remove partitioning", "discard", "import", "order by", "alter index",
+            "remove partitioning", "discard", "import", "order by",
         ])?;
         let mut more = Vec::new();
         #[rustfmt::skip]
@@ -345,9 +353,21 @@ impl Words<'_> {
     }
 
     fn altered(&mut self) -> Result<Action> {
-        let kind = self.take_any(&["check", "constraint", "column"]);
+        let kind = self.take_any(&["check", "constraint", "column", "index"]);
         let name = self.identifier()?;
-        self.refuse(&["set visible", "set invisible"])?;
+        if kind == Some("index") {
+            return Ok(Action::SetInvisible(
+                Member::Key,
+                name,
+                self.expect_any(&["visible", "invisible"])? == "invisible",
+            ));
+        } else if let Some(phrase) = self.take_any(&["set visible", "set invisible"]) {
+            return Ok(Action::SetInvisible(
+                Member::Column,
+                name,
+                phrase == "set invisible",
+            ));
+        }
         let phrases = match kind {
             Some("check" | "constraint") => ["enforced", "not enforced"],
             _ => ["set default", "drop default"],

@@ -20,6 +20,7 @@ pub enum Statement {
     },
     CreateTable {
         name: Path,
+        is_temporary: bool,
         is_optional: bool,
         actions: Vec<Action>,
         source: Option<Source>,
@@ -35,6 +36,10 @@ pub enum Statement {
     Analyze(Vec<Path>),
     Drop {
         is_view: bool,
+        names: Vec<Path>,
+        is_optional: bool,
+    },
+    DropTemporary {
         names: Vec<Path>,
         is_optional: bool,
     },
@@ -83,6 +88,8 @@ pub enum Action {
     },
     EnforceCheck(String, bool),
     RenameKey(String, String),
+    /// Of a column or a key.
+    SetInvisible(Member, String, bool),
     Drop(Member, String),
     Rename(Path),
     SetEncoding(Encoding),
@@ -121,6 +128,10 @@ pub struct ColumnDefinition {
     /// The digits of ON UPDATE CURRENT_TIMESTAMP.
     pub on_update: Option<u64>,
     pub is_auto: bool,
+    /// The expression of a generated column.
+    pub generation: Option<String>,
+    pub is_stored: bool,
+    pub is_invisible: bool,
     pub comment: String,
     pub place: Option<Place>,
 }
@@ -148,6 +159,7 @@ pub struct KeyDefinition {
     pub parts: Vec<KeyPart>,
     pub comment: String,
     pub names_method: bool,
+    pub is_invisible: bool,
 }
 
 #[derive(Debug, Default)]
@@ -216,7 +228,7 @@ impl Statement {
             Statement::Truncate(_) => "TRUNCATE TABLE",
             Statement::Analyze(_) => "ANALYZE",
             Statement::Drop { is_view: true, .. } => "DROP VIEW",
-            Statement::Drop { .. } => "DROP TABLE",
+            Statement::Drop { .. } | Statement::DropTemporary { .. } => "DROP TABLE",
             Statement::View(_) => "CREATE VIEW",
             Statement::Account(statement) => match statement {
                 AccountStatement::Create(..) => "CREATE USER",

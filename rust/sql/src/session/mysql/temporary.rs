@@ -1,0 +1,107 @@
+//! `CREATE TEMPORARY TABLE` and `DROP TEMPORARY TABLE`, which neither commit a transaction nor are rolled back with it.
+//!
+//! Here they are a part of the transaction, so the session repeats them if it finds that they were undone.
+
+use std::sync::Arc;
+
+use aurora_datum::Result;
+use aurora_engine::Table;
+
+use crate::catalog::mysql::{MySqlTable, mysql_name};
+use crate::catalog::{Catalog, EngineCatalog, FullName};
+use crate::error::OrSql;
+use crate::execute::{Host, Via};
+use crate::session::schema_change::{SchemaChange, change_schema};
+use crate::session::{Outcome, Request, Session};
+use crate::syntax::mysql::ddl::{Path, Statement};
+
+/// A temporary table that the open transaction has created or dropped.
+pub(super) struct TemporaryChange {
+    name: FullName,
+    /// The table, unless it was dropped.
+    table: Option<Arc<Table>>,
+}
+
+impl SchemaChange {
+    /// The tables that it names, if it is one of these two statements.
+    pub(super) fn temporary_tables(&self) -> Option<&[Path]> {
+        let SchemaChange::MySql(statement) = self else {
+            return None;
+        };
+        match &**statement {
+            Statement::CreateTable {
+                name,
+                is_temporary: true,
+                ..
+            } => Some(std::slice::from_ref(name)),
+            Statement::DropTemporary { names, .. } => Some(names),
+            _ => None,
+        }
+    }
+}
+
+impl Session {
+    fn temporary_state(&self, name: FullName, host: &dyn Host) -> Result<TemporaryChange> {
+        let catalog = EngineCatalog::seen_by(&self.database.db, self.begun(), Via(host))?;
+        let table = catalog.table(&name.stored())?.map(|of| of.table().clone());
+        Ok(TemporaryChange { name, table })
+    }
+
+    pub(super) fn change_temporary_tables(
+        &mut self,
+        request: Request<'_>,
+        change: &SchemaChange,
+        paths: &[Path],
+    ) -> Result<Outcome> {
+        if !self.is_in_block() {
+            return self
+                .source()
+                .autocommit_schema(request, change, &self.settings);
+        }
+        let (txn, waiter) = (self.transaction(request.host)?.0, Via(request.host));
+        let (context, savepoint) = (self.context()?, txn.savepoint(waiter, None).or_sql()?);
+        let outcome = change_schema(request, change, (&txn, false), &self.settings, &context);
+        let left = txn.leave_savepoint(waiter, savepoint, outcome.is_err());
+        left.or_sql().inspect_err(|_| self.rollback())?;
+        for path in paths.iter().filter(|_| outcome.is_ok()) {
+            if let Some(name) = self
+                .settings
+                .path
+                .temporary_namesake(&self.settings.path.mysql_name(path)?)
+            {
+                self.mysql.temporary_changes.retain(|of| of.name != name);
+                let state = self.temporary_state(name, request.host)?;
+                self.mysql.temporary_changes.push(state);
+            }
+        }
+        outcome
+    }
+
+    /// Repeats the changes that a rollback has undone. A table that comes back so is empty.
+    pub(super) fn restore_temporary_tables(&mut self, host: &dyn Host) -> Result<()> {
+        let (mut statements, mut kept) = (Vec::new(), Vec::new());
+        for change in std::mem::take(&mut self.mysql.temporary_changes) {
+            let id = |of: &TemporaryChange| of.table.as_ref().map(|table| table.stable_id());
+            let present = self.temporary_state(change.name.clone(), host)?;
+            if id(&present) == id(&change) {
+                kept.extend(self.begun().map(|_| change));
+                continue;
+            }
+            let short = mysql_name(&change.name.name);
+            let qualified = format!("{}.{short}", mysql_name(&change.name.database));
+            statements.extend(
+                present
+                    .table
+                    .map(|_| format!("DROP TEMPORARY TABLE {qualified}")),
+            );
+            if let Some(table) = &change.table {
+                let text = MySqlTable::of(table, &|_| None)?.create_table(&change.name, None);
+                statements.push(text.replacen(&short, &qualified, 1));
+            }
+        }
+        self.mysql.temporary_changes = kept;
+        statements
+            .iter()
+            .try_for_each(|text| self.dispatch_mysql(Request::new(text, &[], host)).map(drop))
+    }
+}
