@@ -14,6 +14,7 @@ SERVED = (
     "serve_changes",
     "serve_large_update",
     "serve_routines",
+    "serve_search",
     "serve_loads",
     "serve_catalog",
     "serve_sharing",

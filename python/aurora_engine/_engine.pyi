@@ -99,6 +99,7 @@ __all__ = [
     "explain_restore",
     "full_name",
     "has_dependents",
+    "index_key_lists",
     "is_binlog_position",
     "lit",
     "lock_waiters",
@@ -673,6 +674,7 @@ def copy_snapshot(
     report: Callable[[int, int], None] | None,
 ) -> dict[str, Any]: ...
 def bounded(option: str, items: Iterable[_T]) -> Iterable[_T]: ...
+def index_key_lists(schema: bytes, part: bytes, condition: bytes, rows: list[bytes]) -> list[bytes]: ...
 def explain_restore(
     url: str, key: bytes | None, at: Commit | int | str | dt.datetime | None, cluster: str | None = None
 ) -> dict[str, Any]: ...

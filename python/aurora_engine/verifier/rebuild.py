@@ -11,6 +11,7 @@ from aurora_engine.verifier.report import TableReport
 from aurora_engine.verifier.storage.volume import Volume
 from aurora_engine.verifier.tables.catalogue import Index, Table
 from aurora_engine.verifier.tables.digest import Digest
+from aurora_engine.verifier.tables.inverted import derived_entries, key_entries
 from aurora_engine.verifier.tables.rows import batches
 
 Recorded = dict[str, tuple[int, str]]
@@ -69,7 +70,10 @@ class Rebuild:
         for batch in batches(self._volume, table):
             rows.add(batch)
             for index, digest in zip(indexes, derived, strict=True):
-                digest.add([batch[column] for column in index.columns])
+                if index.key_lists:
+                    digest.add(derived_entries(table, index, index.key_lists, batch))
+                else:
+                    digest.add([batch[column] for column in index.columns])
         for index, digest in zip(indexes, derived, strict=True):
             self._compare_index(table, index, digest)
         if recorded is not None and recorded != (rows.rows, rows.hex):
@@ -79,11 +83,11 @@ class Rebuild:
         return TableReport(table.name, rows.rows, rows.hex, columns, tuple(i.name for i in indexes), recorded)
 
     def _compare_index(self, table: Table, index: Index, expected: Digest) -> None:
-        """Checks that an index has exactly one entry for each row."""
+        """Checks that an index has exactly the entries that its rows give."""
         got = Digest([column.type for column in index.schema.columns])
         with self._checks.collect_problems():
             for batch in batches(self._volume, index):
-                got.add(batch)
+                got.add(key_entries(batch) if index.key_lists else batch)
             if (got.rows, got.hex) != (expected.rows, expected.hex):
                 wanted = f"the {_entries(expected.rows)} derived from the rows, digest {expected.hex}"
                 self._problem(f"index {table.name}.{index.name}", wanted, f"{_entries(got.rows)}, digest {got.hex}")

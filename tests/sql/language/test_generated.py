@@ -8,6 +8,7 @@ import pytest
 
 import aurora_engine as au
 from tests.sql import access_generator, case_files, generator
+from tests.sql.search import kinds, search_generator
 from tests.support import count
 
 SEEDS = range(int(count(quick=4, full=40)))
@@ -71,3 +72,9 @@ def test_generated_statements_get_the_same_answers(engines, seed):
 @pytest.mark.parametrize("seed", SEEDS)
 def test_statements_that_indexes_serve_get_the_same_answers(engines, seed):
     compare(engines, access_generator.PostgresStatements(seed).script(QUERIES_PER_SEED), [])
+
+
+@pytest.mark.parametrize("seed", range(int(count(quick=1, full=8))))
+@pytest.mark.parametrize("kind", kinds.KINDS)
+def test_searches_get_the_same_answers_with_and_without_their_index(engines, kind, seed):
+    compare(engines, search_generator.script(kind, seed, int(count(quick=30, full=100))), [])

@@ -226,7 +226,6 @@ def test_columns_are_widened_in_place(db):
         "CREATE TEMP TABLE u (a int)",
         "CREATE TABLE u (a point)",
         "CREATE TABLE u (a text CHECK (a = current_schema))",
-        "CREATE INDEX ON t USING gin (s)",
     ],
 )
 def test_what_is_not_supported_is_refused(db, statement):

@@ -39,6 +39,22 @@ def read_row(data: bytes, kinds: Sequence[DataType]) -> list[Cell]:
     return cells
 
 
+def write_row(cells: Sequence[Cell], kinds: Sequence[DataType]) -> bytes:
+    """Encodes a row whose overflow references are resolved."""
+    nulls = sum(1 << column for column, cell in enumerate(cells) if cell is None)
+    data = bytearray(nulls.to_bytes((len(kinds) + 7) // 8, "little"))
+    for cell, kind in zip(cells, kinds, strict=True):
+        if isinstance(cell, int):
+            data += cell.to_bytes(kind.width or 0, "little")
+        elif isinstance(cell, bytes):
+            tagged = 2 * len(cell)
+            while tagged >> 7:
+                data.append(tagged & 0x7F | 0x80)
+                tagged >>= 7
+            data += bytes([tagged]) + cell
+    return bytes(data)
+
+
 def _row_cell(cursor: Cursor, kind: DataType) -> Cell:
     if kind.width is not None:
         return cursor.number(kind.width)

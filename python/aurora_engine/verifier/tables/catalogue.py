@@ -13,12 +13,13 @@
                     4 an expression, which follows: length u32 | bytes
                     unique: 0 no, 1 yes, 2 yes, and nulls are equal
     tag 10          an index as in tag 1 | timing u8 | condition: length u32 | bytes, empty unless the index is partial
+    tag 13          an index as in tag 10 | kind u8 | the options of a vector index; the other kinds are inverted
     other tags      checks, the auto-increment column, foreign keys, defaults, SQL declarations, original table id,
                     annotations, collations, generated columns, statistics: not needed to decode rows
     name            length u16 | UTF-8
 
-An index is a separate tree. Its key is the indexed columns, followed by the remaining primary key columns. Expression
-and partial indexes are skipped, because the verifier does not evaluate expressions.
+An index is a separate tree. Its key is the indexed columns, followed by the remaining primary key columns. Such an
+index is skipped if it is partial or has an expression. ``inverted`` describes the entries of an inverted index.
 
 ``since`` is the LSN from which a table has had its current name and columns. An index's ``state`` is 0 while it is
 being built and 1 once it is complete. It can be read at LSNs above ``ready after``. ``timing`` says when its uniqueness
@@ -28,12 +29,12 @@ is checked.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from aurora_engine.verifier.damage import check, damaged, within
 from aurora_engine.verifier.encoding.cursor import Cursor, text_of
-from aurora_engine.verifier.encoding.types import Cell, Overflow, signed
+from aurora_engine.verifier.encoding.types import Cell, DataType, Overflow, signed
 from aurora_engine.verifier.storage.volume import Volume
 from aurora_engine.verifier.tables.schema import Column, KeyPart, Schema
 from aurora_engine.verifier.tables.tree import long_value, walk
@@ -41,13 +42,23 @@ from aurora_engine.verifier.tables.tree import long_value, walk
 TABLES: Final = 1
 FIRST_USER_OBJECT: Final = 16
 _LIVE: Final = 1
-_INDEX, _EXTENDED_INDEX = 1, 10
+_INDEX, _EXTENDED_INDEX, _OTHER_INDEX = 1, 10, 13
+_BYTES: Final = DataType(13)
 _DESCENDING, _NULL_MARK, _EXPRESSION = 1, 2, 4
 _NULLS_EQUAL: Final = 2
-_KNOWN_TAGS: Final = frozenset((*range(1, 13), 32))
+_KNOWN_TAGS: Final = frozenset((*range(1, 14), 32))
 _COLUMNS: Final = 8
 _SCRATCH_PREFIX: Final = "aurora.scratch."
 """The name prefix of a table that an uncommitted transaction was building."""
+
+
+@dataclass(frozen=True, slots=True)
+class KeyLists:
+    """The stored expressions of an inverted index, and the stored schema of the rows that they read."""
+
+    schema: bytes
+    parts: tuple[bytes, ...]
+    condition: bytes
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,6 +72,8 @@ class Index:
     ready: bool
     columns: tuple[int, ...]
     schema: Schema
+    key_lists: KeyLists | None = None
+    """Set for an inverted index, whose first column is not in ``columns``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,8 +97,9 @@ def tables(volume: Volume) -> list[Table]:
         if text.startswith(_SCRATCH_PREFIX):
             continue
         with within(f"table {text}"):
-            decoded = Schema.decode(_value(volume, schema))
-            indexes = _indexes(decoded, _value(volume, definition))
+            stored = _value(volume, schema)
+            decoded = Schema.decode(stored)
+            indexes = _indexes(decoded, stored, _value(volume, definition))
         found.append(Table(text, _number(number), _number(root), decoded, indexes))
     return sorted(found, key=lambda table: table.name)
 
@@ -113,7 +127,7 @@ def _value(volume: Volume, cell: Cell) -> bytes:
     return long_value(volume, cell, TABLES) if isinstance(cell, Overflow) else _bytes(cell)
 
 
-def _indexes(schema: Schema, data: bytes) -> tuple[Index, ...]:
+def _indexes(schema: Schema, stored_schema: bytes, data: bytes) -> tuple[Index, ...]:
     cursor, found = Cursor(data, "a definition"), []
     form = cursor.u8()
     check(form == 1, "definition format 1", form, 0)
@@ -123,7 +137,34 @@ def _indexes(schema: Schema, data: bytes) -> tuple[Index, ...]:
         check(tag in _KNOWN_TAGS, "a known tag", tag, at)
         if tag in (_INDEX, _EXTENDED_INDEX) and (index := _index(schema, Cursor(content, "an index"), tag)):
             found.append(index)
+        if tag == _OTHER_INDEX and (index := _inverted_index(schema, stored_schema, Cursor(content, "an index"))):
+            found.append(index)
     return tuple(found)
+
+
+def _inverted_index(schema: Schema, stored_schema: bytes, cursor: Cursor) -> Index | None:
+    number, root, _, ready, _ = cursor.u64(), cursor.u64(), cursor.u8(), cursor.flag(), cursor.u64()
+    name, parts = cursor.name(2), []
+    for _ in range(cursor.u16()):
+        _, flags = cursor.u16(), cursor.u8()
+        parts.append(cursor.take(cursor.u32()) if flags & _EXPRESSION else b"")
+    _timing, condition, _kind = cursor.u8(), cursor.take(cursor.u32()), cursor.u8()
+    if cursor:
+        return None
+    columns, key = [Column(0, "key", _BYTES, nullable=False)], [KeyPart(0, descending=False)]
+    for position, part in enumerate(schema.key, 1):
+        columns.append(replace(schema.columns[part.column], id=position))
+        key.append(KeyPart(position, part.descending))
+    return Index(
+        name,
+        number,
+        root,
+        unique=False,
+        ready=ready,
+        columns=tuple(part.column for part in schema.key),
+        schema=Schema(1, tuple(columns), tuple(key)),
+        key_lists=KeyLists(stored_schema, tuple(parts), condition),
+    )
 
 
 def _index(schema: Schema, cursor: Cursor, tag: int) -> Index | None:

@@ -14,12 +14,11 @@ use super::directory::{
     Attribute, ConstraintKind, Directory, FIRST_VIEW, IndexPart, Referred, Relation, RelationKind,
 };
 use super::extensions::PLPGSQL_LANGUAGE;
-use super::handlers::{handler, handler_oid};
+use super::handlers::handler_oid;
 use super::index_methods;
 use super::oids::{
-    CATALOG_SCHEMA, DEFAULT_TABLESPACE, GLOBAL_TABLESPACE, HEAP, INTERNAL_LANGUAGE, OWNER,
-    PG_ATTRDEF, PG_AUTHID, PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_REWRITE, PG_TYPE,
-    index_method,
+    DEFAULT_TABLESPACE, GLOBAL_TABLESPACE, HEAP, INTERNAL_LANGUAGE, OWNER, PG_ATTRDEF, PG_AUTHID,
+    PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_REWRITE, PG_TYPE, index_method,
 };
 use super::operators::equality;
 use super::policies::has_switch;

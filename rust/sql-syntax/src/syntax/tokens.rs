@@ -227,6 +227,7 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     tokens = super::queries::respell(tokens);
     respell_fetch(&mut tokens);
     super::keys::respell_conflict_targets(&mut tokens);
+    super::keys::respell_class_parameters(&mut tokens);
     super::copy::split_off_clauses(&mut tokens);
     respell_explain_options(&mut tokens);
     super::user_types::respell_all_fields(&mut tokens);

@@ -93,6 +93,16 @@ impl Ddl<'_> {
                 _ => no_default_class(ty, method),
             };
         };
+        let name = match name.split_once(" (") {
+            Some((class, _)) if method == "gist" => class.to_owned(),
+            Some((class, _)) => {
+                return fail(
+                    SqlState::INVALID_PARAMETER_VALUE,
+                    format!("operator class {class} has no options"),
+                );
+            }
+            None => name,
+        };
         match OperatorClass::named(method, &name) {
             Some(class) if self.has_extension(class.extension)? => match class.accepts(ty.base()) {
                 true => Ok(Some(class)),
@@ -101,6 +111,18 @@ impl Ddl<'_> {
             _ => unknown_class(&name, method),
         }
     }
+}
+
+/// The text of a class in an index's definition, unless it is the default one of the type and has no parameter.
+pub(super) fn shown_class(
+    written: &ast::ObjectName,
+    ty: Type,
+    method: &str,
+) -> Result<Option<String>> {
+    let default = OperatorClass::default_for(method, ty.base());
+    Ok(name_parts(written)?
+        .pop()
+        .filter(|name| default.is_none_or(|class| class.name != name.as_str())))
 }
 
 fn no_default_class<T>(ty: Type, method: &str) -> Result<T> {

@@ -7,7 +7,7 @@ use aurora_page::DECIMAL_PRECISION_MAX;
 use aurora_scan::expr::Expr as Stored;
 use sqlparser::ast::{self, OrderBySort};
 
-use super::classes::{check_has_class, declared_class};
+use super::classes::{check_has_class, declared_class, shown_class};
 use super::exclusion::check_operator;
 use super::expressions::check_immutable;
 use crate::catalog::{SqlColumn, TextCollation, note, type_declaration};
@@ -166,12 +166,7 @@ impl Ddl<'_> {
         let named = written.operator_class.as_ref();
         let class = self.search_class(named, value.ty, method)?;
         let declared = match class {
-            Some(class) => {
-                let default = OperatorClass::default_for(method, value.ty.base());
-                default
-                    .is_none_or(|of| of.name != class.name)
-                    .then(|| class.name.to_owned())
-            }
+            Some(_) => named.map_or(Ok(None), |name| shown_class(name, value.ty, method))?,
             None => {
                 check_has_class(value.ty, method)?;
                 named.map_or(Ok(None), |name| declared_class(name, value.ty, method))?

@@ -1,10 +1,12 @@
 //! The syntax of keys and collations that the parser lacks.
 
+mod classes;
 mod collations;
 mod columns;
 mod conditions;
 mod conflict;
 
+pub(super) use classes::respell_class_parameters;
 pub use collations::{CollationSource, names_collation, with_collations};
 pub use conditions::shown_condition;
 pub use conflict::conflict_elements;

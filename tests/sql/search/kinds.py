@@ -1,0 +1,132 @@
+"""The kinds of inverted index for which searches are generated: their values and their conditions."""
+
+import json
+from collections.abc import Callable
+from dataclasses import dataclass
+from random import Random
+
+# Keys are cut to 256 bytes, so the last two words have the same key.
+WORDS = ["a", "b", "c", "ab", "", "é", "1", "x" * 300 + "1", "x" * 300 + "2"]
+
+
+@dataclass(frozen=True)
+class Kind:
+    type: str
+    """The type of the column ``v``."""
+    indexes: list[str]
+    """What may follow ``USING``. The table also has the integer columns ``n`` and ``m``."""
+    value: Callable[[Random], str]
+    """Returns a value of ``v`` as SQL."""
+    condition: Callable[[Random], str]
+    """Returns a condition on ``v``."""
+    extensions: tuple[str, ...] = ()
+
+
+def word(random: Random) -> str:
+    return random.choices(WORDS, [8, 6, 4, 2, 1, 1, 1, 1, 1])[0]
+
+
+def text(random: Random) -> str:
+    return "NULL" if random.random() < 0.05 else f"'{word(random)}'"
+
+
+def text_array(random: Random) -> str:
+    return f"ARRAY[{', '.join(text(random) for _ in range(random.randrange(4)))}]::text[]"
+
+
+def numeric_array(random: Random) -> str:
+    items = random.choices(["1", "1.0", "2", "-2.50", "0", "1e20", "NaN", "NULL"], k=random.randrange(4))
+    return f"'{{{','.join(items)}}}'::numeric[]"
+
+
+def array_condition(value: Callable[[Random], str]) -> Callable[[Random], str]:
+    def condition(random: Random) -> str:
+        return f" {random.choice(['@>', '<@', '&&', '='])} ".join(random.sample(["v", value(random)], 2))
+
+    return condition
+
+
+def document(random: Random, depth: int, width: int) -> object:
+    shape = random.random() if depth else 1
+    count = 0 if random.random() < 0.1 else random.randint(1, width)
+    if shape < 0.5:
+        return {word(random): document(random, random.randrange(depth), width) for _ in range(count)}
+    if shape < 0.85:
+        return [document(random, random.randrange(depth), width) for _ in range(count)]
+    return random.choice([1, 1.0, 2, True, None, word(random), word(random)])
+
+
+def jsonb(random: Random, width: int = 4) -> str:
+    return f"'{json.dumps(document(random, 3, width))}'::jsonb"
+
+
+def path(random: Random, head: str, depth: int) -> str:
+    for _ in range(random.randrange(3)):
+        head += random.choices([f'."{word(random)}"', "[*]", "[0]", ".*", ".**", ".size()"], [12, 4, 1, 1, 1, 1])[0]
+    return f"{head} ? ({predicate(random, '@', depth - 1)})" if depth and random.random() < 0.4 else head
+
+
+def predicate(random: Random, head: str, depth: int) -> str:
+    form = random.choice(["==", "==", "==", "!=", "exists", *["&&", "||", "!"] * (depth > 0)])
+    if form in ("&&", "||"):
+        return f"({predicate(random, head, depth - 1)} {form} {predicate(random, head, depth - 1)})"
+    if form == "!":
+        return f"!({predicate(random, head, depth - 1)})"
+    if form == "exists":
+        return f"exists({path(random, head, depth)})"
+    return f" {form} ".join(random.sample([path(random, head, depth), json.dumps(document(random, 0, 1))], 2))
+
+
+def existence(random: Random) -> str:
+    return random.choice([f"v ? {text(random)}", f"v ?| {text_array(random)}", f"v ?& {text_array(random)}"])
+
+
+def jsonb_condition(random: Random) -> str:
+    mode = random.choice(["", "", "strict "])
+    return random.choice(
+        [
+            f"v @> {jsonb(random, 1)}",
+            f"v @> {jsonb(random, 2)}",
+            f"{jsonb(random, 2)} <@ v",
+            f"v @> {random.choice(['ANY', 'ALL'])} (ARRAY[{jsonb(random, 1)}, {jsonb(random, 1)}])",
+            existence(random),
+            f"v @? '{mode}{path(random, '$', 2)}'",
+            f"v @@ '{mode}{predicate(random, '$', 1)}'",
+        ]
+    )
+
+
+def hstore(random: Random, most: int = 4) -> str:
+    pairs = {word(random): text(random) for _ in range(random.randint(0, most))}
+    items = ", ".join(f"'{name}', {value}" for name, value in pairs.items())
+    return f"hstore(ARRAY[{items}]::text[])"
+
+
+def comparison(random: Random) -> str:
+    operator = random.choice(["=", "<", "<=", ">", ">="])
+    return random.choice(
+        [f"v {operator} {text(random)}", f"{text(random)} {operator} v", f"v {operator} ANY ({text_array(random)})"]
+    )
+
+
+GIN = ["gin (v)", "gin (m, v)"]
+
+KINDS = {
+    "jsonb": Kind("jsonb", [*GIN, "gin (v jsonb_path_ops)"], jsonb, jsonb_condition),
+    "jsonb expression": Kind(
+        "jsonb",
+        ["gin ((v -> 'a'))"],
+        lambda random: f"jsonb_build_object('{word(random)}', {jsonb(random)})",
+        lambda random: f"v -> 'a' @> {jsonb(random, 1)}",
+    ),
+    "text array": Kind("text[]", GIN, text_array, array_condition(text_array)),
+    "numeric array": Kind("numeric[]", GIN, numeric_array, array_condition(numeric_array)),
+    "hstore": Kind(
+        "hstore",
+        [*GIN, "gist (v)"],
+        hstore,
+        lambda random: random.choice([existence(random), f"v @> {hstore(random, 2)}"]),
+        ("hstore",),
+    ),
+    "scalar": Kind("varchar(400)", [*GIN, "gist (v, m)"], text, comparison, ("btree_gist",)),
+}
