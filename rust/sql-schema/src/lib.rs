@@ -8,6 +8,6 @@
 
 pub mod schema;
 
-use aurora_sql_execute::{catalog, client, execute, lower, plan, settings, stored, system};
+use aurora_sql_execute::{catalog, client, execute, plan, settings, stored, system};
 use aurora_sql_planner::{bind, optimize};
 use aurora_sql_syntax::{error, recurse, syntax};

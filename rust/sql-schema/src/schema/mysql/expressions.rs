@@ -39,7 +39,7 @@ impl Ddl<'_> {
             Some(order) => order.key_of(text),
             None => text,
         };
-        let part = |part: &MySqlKeyPart| {
+        let part = |part: &MySqlKeyPart| -> Result<IndexOn> {
             let id = match &part.source {
                 KeySource::Column(id) => *id,
                 KeySource::Expression(text) => {

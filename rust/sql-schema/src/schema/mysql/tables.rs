@@ -65,7 +65,7 @@ impl Ddl<'_> {
                 return self.create_filled(design, actions, query).map(Some);
             }
             Some(Source::Like(model)) => {
-                design = self.design_like(&self.table_name(model)?, design.name)?
+                design = self.design_like(&self.existing_name(model)?, design.name)?
             }
             None => self.edit_design(&mut design, actions, |_| Ok(()))?,
         }
@@ -95,7 +95,7 @@ impl Ddl<'_> {
     }
 
     pub(super) fn alter_mysql_table(&self, path: &[String], actions: &[Action]) -> Result<()> {
-        let name = self.table_name(path)?;
+        let name = self.existing_name(path)?;
         let is_on_key = |action: &Action| match action {
             Action::AddKey(key) => !key.is_primary,
             Action::Drop(member, name) => *member == Member::Key && name != "PRIMARY",
@@ -183,7 +183,7 @@ impl Ddl<'_> {
     }
 
     pub(super) fn truncate_mysql_table(&self, path: &[String]) -> Result<()> {
-        let name = self.table_name(path)?;
+        let name = self.existing_name(path)?;
         self.mysql_table(&name)?;
         let table = self.lock_checked(&name.stored(), |table| {
             self.require_on(table, Privileges::TRUNCATE)
@@ -210,7 +210,7 @@ impl Ddl<'_> {
 
     pub(super) fn analyze_mysql_tables(&self, paths: &[Path]) -> Result<()> {
         for path in paths {
-            let name = self.table_name(path)?;
+            let name = self.existing_name(path)?;
             let table = self.mysql_table(&name)?;
             self.require_on(table.table(), Privileges::SELECT)?;
             self.require_on(table.table(), Privileges::INSERT)?;
@@ -227,7 +227,7 @@ impl Ddl<'_> {
     ) -> Result<()> {
         let (mut items, mut tables, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
         for path in paths {
-            let name = self.table_name(path)?;
+            let name = self.existing_name(path)?;
             let is_table = self.catalog()?.table(&name.stored())?.is_some();
             if name.is_temporary() && !is_view {
                 self.drop_temporary_table(&name)?;

@@ -12,7 +12,7 @@ use crate::syntax::mysql::ddl::Path;
 
 impl Ddl<'_> {
     /// The full name of an existing table, which may be a temporary one.
-    pub(super) fn table_name(&self, path: &[String]) -> Result<FullName> {
+    pub(super) fn existing_name(&self, path: &[String]) -> Result<FullName> {
         self.path()
             .unless_hidden(self.full_name(path)?, &self.catalog()?)
     }
@@ -52,7 +52,7 @@ impl Ddl<'_> {
     pub(super) fn drop_temporary_tables(&self, paths: &[Path], is_optional: bool) -> Result<()> {
         paths
             .iter()
-            .try_for_each(|path| match self.table_name(path)? {
+            .try_for_each(|path| match self.existing_name(path)? {
                 name if name.is_temporary() => self.drop_temporary_table(&name),
                 name => self.unless_optional(
                     is_optional,
