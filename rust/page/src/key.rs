@@ -39,7 +39,7 @@ pub const KEY_BYTES_MAX: usize = 3072;
 pub type KeyBuf = SmallVec<[u8; 32]>;
 
 /// The byte written after each 00 inside a variable-length value. The terminator is 00 00, which sorts before 00 FF.
-const ESCAPED: u8 = 0xFF;
+pub(crate) const ESCAPED: u8 = 0xFF;
 
 /// Why a key could not be encoded or decoded.
 #[derive(Clone, PartialEq, Eq, Debug, Error, Serialize, Deserialize)]

@@ -6,7 +6,7 @@ use super::layout::Descriptor;
 use super::read::LeafRef;
 use crate::bytes_at::{array_at, slice_at};
 use crate::cell::code;
-use crate::key::KeyBuf;
+use crate::key::{ESCAPED, KeyBuf};
 
 const SIGN8: u8 = 1 << 7;
 const SIGN16: u16 = 1 << 15;
@@ -245,7 +245,8 @@ impl LeafRef<'_> {
                 let text = (!in_overflow).then(|| slice_at(self.bytes, offset, len))?;
                 match compare_first_bytes(text, key) {
                     Some(unequal) => Some(Err(unequal)),
-                    None => (!text.contains(&0)).then(|| compare_text(text, key)),
+                    None if text.contains(&0) => Some(compare_escaped(text, key)),
+                    None => Some(compare_text(text, key)),
                 }
             }
             _ => None,
@@ -278,4 +279,23 @@ fn compare_text<'k>(text: &[u8], key: &'k [u8]) -> Result<&'k [u8], Ordering> {
         Ordering::Equal => Ok(tail),
         unequal => Err(unequal),
     }
+}
+
+/// As [`compare_text`], for a string with zero bytes. The keys of inverted indexes have them.
+#[inline]
+fn compare_escaped<'k>(text: &[u8], key: &'k [u8]) -> Result<&'k [u8], Ordering> {
+    let mut rest = key.iter();
+    let mut expect = |own: u8| match rest.next() {
+        Some(other) if *other == own => Ok(()),
+        other => Err(Some(&own).cmp(&other)),
+    };
+    for &own in text {
+        expect(own)?;
+        if own == 0 {
+            expect(ESCAPED)?;
+        }
+    }
+    expect(0)?;
+    expect(0)?;
+    Ok(rest.as_slice())
 }
