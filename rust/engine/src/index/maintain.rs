@@ -20,7 +20,6 @@ use smallvec::SmallVec;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::constraints::Reference;
 use crate::schema::index::{Entry, Index};
-use crate::schema::inverted::remove_common;
 use crate::schema::table::Table;
 use crate::storage::btree::{Found, Pages, column_map, descend_to_prefix};
 use crate::storage::edit::Edit;
@@ -36,8 +35,6 @@ pub(crate) struct RowEntries {
     exists: bool,
     /// Its entries: one for each index, `None` where it has none or the index is inverted.
     entries: Vec<Option<Entry>>,
-    /// Its entries in each inverted index.
-    inverted: Vec<Vec<Entry>>,
 }
 
 /// The index changes and foreign key checks that result from a commit's row changes.
@@ -50,8 +47,8 @@ pub(crate) struct IndexChanges<'t> {
     /// Key values removed from a referenced table, as (table, unique index or `None` for the primary key, values). No
     /// child row may still reference them.
     pub removed_parent_keys: Vec<(&'t Arc<Table>, Option<&'t str>, Vec<Value>)>,
-    /// Indexes that this transaction created. The commit takes their entries from the write buffer instead.
-    skipped: Vec<ObjectId>,
+    /// Indexes whose entries the commit takes from the write buffer instead, such as those that the transaction created.
+    pub skipped: Vec<ObjectId>,
     /// Tables whose foreign keys were already checked before the commit (`ddl::settle`).
     settled: Vec<ObjectId>,
 }
@@ -104,9 +101,6 @@ impl<'t> IndexChanges<'t> {
             self.removed_parent_keys
                 .push((table, None, table.key_values(key)?));
         }
-        if !(before.inverted.is_empty() && after.inverted.is_empty()) {
-            self.note_inverted(table, before.inverted, after.inverted);
-        }
         let none = || std::iter::repeat(None);
         let before = before.entries.into_iter().chain(none());
         let after = after.entries.into_iter().chain(none());
@@ -135,21 +129,6 @@ impl<'t> IndexChanges<'t> {
             }
         }
         Ok(())
-    }
-
-    fn note_inverted(&mut self, table: &'t Table, before: Vec<Vec<Entry>>, after: Vec<Vec<Entry>>) {
-        let (mut before, mut after) = (before.into_iter(), after.into_iter());
-        for index in table.indexes.iter().filter(|index| index.is_inverted()) {
-            let mut old = before.next().unwrap_or_default();
-            let mut new = after.next().unwrap_or_default();
-            if !self.skipped.contains(&index.tree.id) {
-                remove_common(&mut old, &mut new);
-                self.removed
-                    .extend(old.into_iter().map(|entry| (&**index, entry.key)));
-                self.added
-                    .extend(new.into_iter().map(|entry| (table, &**index, entry)));
-            }
-        }
     }
 
     /// Leaves the foreign keys of the changes so far unchecked.
@@ -268,26 +247,7 @@ impl Edit<'_> {
             .iter()
             .map(|index| self.entry_at(table, index, found, strict))
             .collect::<Attempt<_>>()?;
-        let inverted = self.inverted_entries_at(table, found, strict)?;
-        Ok(RowEntries {
-            exists,
-            entries,
-            inverted,
-        })
-    }
-
-    #[inline]
-    fn inverted_entries_at(
-        &self,
-        table: &Table,
-        found: &Found,
-        strict: bool,
-    ) -> Attempt<Vec<Vec<Entry>>> {
-        let mut all = Vec::new();
-        for index in table.indexes.iter().filter(|index| index.is_inverted()) {
-            all.push(self.entries_at(table, index, found, strict)?);
-        }
-        Ok(all)
+        Ok(RowEntries { exists, entries })
     }
 
     /// The index entries of a row that is about to be deleted. An entry may have only its key and no `values`, unless a
@@ -318,7 +278,6 @@ impl Edit<'_> {
         Ok(RowEntries {
             exists: true,
             entries,
-            inverted: self.inverted_entries_at(table, found, false)?,
         })
     }
 

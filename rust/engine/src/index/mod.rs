@@ -5,6 +5,7 @@ pub(crate) mod build;
 pub(crate) mod cursor;
 mod exclusion;
 pub(crate) mod intersection;
+pub(crate) mod inverted;
 pub(crate) mod maintain;
 pub(crate) mod search;
 pub(crate) mod vector;

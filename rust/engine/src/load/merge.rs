@@ -197,6 +197,7 @@ impl<V: Volume> Engine<V> {
                 return Err(conflict().into());
             }
             let before = edit.row_entries(table, key, false)?;
+            let inverted = derived.old_inverted(edit, (table, key), None)?;
             let mut change = Change {
                 edit: &mut *edit,
                 table,
@@ -209,6 +210,7 @@ impl<V: Volume> Engine<V> {
                 (Some(row), Err(rank)) => change.insert(&found, rank, row)?,
                 (Some(row), Ok(rank)) => change.replace(&found, rank, row)?,
             }
+            derived.note_inverted(edit, (table, key), inverted)?;
             derived.note(table, key, before, edit.row_entries(table, key, true)?)?;
         }
         let heads = |edit: &Edit<'_>, name: &str| self.latest_table_locked(edit, name);

@@ -126,6 +126,7 @@ pub(crate) struct SharedRows {
     runs: Option<Arc<Runs>>,
     bytes: u64,
     unbuffered: usize,
+    indexes_with_final_entries: Vec<ObjectId>,
 }
 
 impl std::fmt::Debug for SharedRows {
@@ -179,6 +180,8 @@ pub(crate) struct Writes {
     /// The number of index entries that the commit will remove, but whose removal is not in `rows`. They count toward
     /// the limit on changes.
     pub unbuffered: usize,
+    /// The [`Writes::indexes_with_final_entries`] of the follower whose changes this buffer has adopted.
+    pub adopted_indexes: Vec<ObjectId>,
     /// Savepoints, the newest last.
     pub savepoint_stack: Vec<SavepointState>,
     /// The number of savepoints ever created.
@@ -307,6 +310,7 @@ impl Writes {
             runs: self.runs.clone(),
             bytes: self.bytes,
             unbuffered: self.unbuffered,
+            indexes_with_final_entries: self.indexes_with_final_entries(),
         })
     }
 
@@ -315,6 +319,8 @@ impl Writes {
         self.rows = Shareable::Shared(shared.rows.clone());
         self.unsorted.clear();
         self.runs.clone_from(&shared.runs);
+        self.adopted_indexes
+            .clone_from(&shared.indexes_with_final_entries);
         (self.bytes, self.unbuffered) = (shared.bytes, shared.unbuffered);
         self.tables = tables
             .iter()

@@ -39,6 +39,12 @@ impl<V: Volume> Engine<V> {
         let since = txn.loads_since();
         let mut changed_keys = ChangedKeys::default();
         let mut derived = IndexChanges::for_drafts(&txn.writes.drafts);
+        let mut buffered = Vec::new();
+        for tree in writes.indexes_with_final_entries() {
+            let mut indexes = heads.values().flat_map(|head| &head.indexes);
+            buffered.extend(indexes.find(|index| index.tree.id == tree));
+            derived.skipped.push(tree);
+        }
         let mut changes = writes.iter();
         // Allow the change log three times the transaction limit, because an update logs two whole row images,
         // including unchanged columns.
@@ -82,9 +88,22 @@ impl<V: Volume> Engine<V> {
         let seen = txn.seen_at_commit(edit.at);
         let head_of = |edit: &Edit<'_>, name: &str| self.committed_table(edit, published, name);
         inject_bug!(IndexNotMaintained => return Ok(changed_keys));
-        let applied = derived.apply(edit, seen, &mut changed_keys, &head_of);
+        let applied = derived
+            .apply(edit, seen, &mut changed_keys, &head_of)
+            .and_then(|()| {
+                buffered.iter().try_for_each(|index| {
+                    edit.add_buffered_entries(index, writes, &mut changed_keys)
+                })
+            });
         if let Err(Stop::NeedPage { .. }) = applied {
-            let probes = derived.probes(edit, &head_of);
+            let mut probes = derived.probes(edit, &head_of);
+            for tree in buffered.iter().map(|index| &index.tree) {
+                probes.extend(
+                    writes
+                        .of(tree.id)
+                        .map(|(key, _)| (tree.clone(), key.clone())),
+                );
+            }
             *txn.probes.lock() = probes;
         }
         applied?;
@@ -153,6 +172,7 @@ impl Change<'_, '_> {
             _ => self.edit.row_entries_at(head, &found, false),
         });
         let before = before.transpose()?;
+        let inverted = derived.old_inverted(self.edit, (head, key), Some(write))?;
         let old = log_bytes_max.map(|_| self.edit.image(table, &found, Some(&mut *self.chains)));
         let note_miss = |_: &_| txn.has_before_image_miss.store(true, Ordering::Relaxed);
         let old = old.transpose().inspect_err(note_miss)?;
@@ -175,6 +195,7 @@ impl Change<'_, '_> {
             Write::Delete => RowEntries::default(),
             _ => edit.row_entries(head, key, true)?,
         };
+        derived.note_inverted(edit, (head, key), inverted)?;
         derived.note(head, key, before, after)
     }
 
