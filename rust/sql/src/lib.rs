@@ -52,5 +52,7 @@ pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, Transaction
 pub use session::{Portal, PreparedStatement, RESULT_CHANGED};
 pub use settings::{LoggedSettings, MYSQL_VERSION};
 pub use syntax::mysql::{BinlogStatement, Outline};
-pub use syntax::mysql::{decode as decode_mysql, statements as mysql_statements};
+pub use syntax::mysql::{
+    decode as decode_mysql, in_default_syntax, statements as mysql_statements,
+};
 pub use syntax::{Dialect, check_syntax, split, statements};

@@ -29,7 +29,7 @@ impl Datum {
                 write_time(&mut out, time.micros, digits);
             }
             Datum::Date(ZERO_DATE) => out = mysql_date([0; 3]),
-            Datum::Timestamp(us @ ..i64::MAX) | Datum::TimestampTz(us @ ZERO_DATETIME) => {
+            Datum::Timestamp(us) | Datum::TimestampTz(us @ ZERO_DATETIME) if *us < i64::MAX => {
                 write_datetime(&mut out, datetime_fields(*us), digits);
             }
             Datum::TimestampTz(us) if is_finite(*us) => {

@@ -3,7 +3,7 @@
 use std::net::TcpStream;
 use std::sync::Arc;
 
-use aurora_datum::{Error, Result, SqlState, decode_text};
+use aurora_datum::{Error, Result, SqlMode, SqlState, decode_text};
 use aurora_sql::{
     Charset, ClientFiles, Collation, FieldType, MySqlField, Outcome, OutputColumn, Session, Signal,
     Summary, TransactionStatus, decode_mysql, mysql_statements,
@@ -218,6 +218,11 @@ impl Connection<'_> {
 
     fn status(&self) -> StatusFlags {
         let mut status = StatusFlags::empty();
+        // Drivers choose by this flag how they escape strings.
+        status.set(
+            StatusFlags::SERVER_STATUS_NO_BACKSLASH_ESCAPES,
+            self.session.sql_mode().has(SqlMode::NO_BACKSLASH_ESCAPES),
+        );
         status.set(
             StatusFlags::SERVER_STATUS_AUTOCOMMIT,
             self.session.autocommit,

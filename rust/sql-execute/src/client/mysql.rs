@@ -62,6 +62,8 @@ pub struct Diagnostics {
     pub generated_id: Option<u64>,
     /// The last one that it was given.
     pub given_id: Option<u64>,
+    /// The rows that a query with `SQL_CALC_FOUND_ROWS` would have without its limit.
+    pub found_rows: Option<u64>,
     pub tally: Option<Tally>,
 }
 

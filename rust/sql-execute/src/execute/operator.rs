@@ -18,7 +18,7 @@ use super::set::{Append, MergeAppend, Recursion, SetOperation};
 use super::sort::Sort;
 use super::sources::{FunctionScan, SharedScan, ValuesScan, WorkTableScan};
 use super::spill::RowQueue;
-use super::streaming::{Compute, Filter, Limit};
+use super::streaming::{Compute, CountingLimit, Filter, Limit};
 use super::window::WindowScan;
 use super::with::{With, WithScan};
 use super::work::Call;
@@ -229,7 +229,19 @@ fn build<'p>(run: &'p Run, plan: &'p Plan, above: &'p [Expr]) -> Box<dyn Operato
             input,
             offset,
             count,
+            counts_all: true,
+            ..
+        } => Box::new(CountingLimit::new(
+            node(input),
+            offset.as_ref(),
+            count.as_ref(),
+        )),
+        Plan::Limit {
+            input,
+            offset,
+            count,
             ties,
+            ..
         } => Box::new(Limit::new(
             node(input),
             offset.as_ref(),

@@ -188,3 +188,61 @@ impl<'p> Operator<'p> for Limit<'p> {
         Ok(has_row)
     }
 }
+
+/// The limit of a query with `SQL_CALC_FOUND_ROWS`. After its last row, it counts the rest of its input.
+pub(super) struct CountingLimit<'p> {
+    limit: Limit<'p>,
+    found: u64,
+}
+
+impl<'p> CountingLimit<'p> {
+    pub fn new(input: Node<'p>, offset: Option<&'p Expr>, count: Option<&'p Expr>) -> Self {
+        CountingLimit {
+            limit: Limit::new(input, offset, count, &[]),
+            found: 0,
+        }
+    }
+}
+
+impl<'p> Operator<'p> for CountingLimit<'p> {
+    fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        self.found = 0;
+        self.limit.open(env)?;
+        // A plain limit of 0 has left its input closed.
+        match self.limit.to_give {
+            0 => self.limit.input.open(env),
+            _ => Ok(()),
+        }
+    }
+
+    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        let Limit {
+            input,
+            to_skip,
+            to_give,
+            ..
+        } = &mut self.limit;
+        loop {
+            let is_given = self
+                .found
+                .checked_sub(*to_skip)
+                .is_some_and(|at| at < *to_give);
+            let has_row = if is_given {
+                input.next(env)?
+            } else {
+                input.skip(env)?
+            };
+            if !has_row {
+                break;
+            }
+            self.found += 1;
+            if is_given {
+                return Ok(true);
+            }
+        }
+        if let Some(session) = &env.run.settings.session {
+            session.mysql.lock().current.found_rows = Some(self.found);
+        }
+        Ok(false)
+    }
+}

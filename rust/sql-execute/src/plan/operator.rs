@@ -73,6 +73,8 @@ pub enum Plan {
         offset: Option<Expr>,
         count: Option<Expr>,
         ties: Vec<Slot>,
+        /// Whether it reads its whole input, and counts the rows for MySQL's `FOUND_ROWS()`.
+        counts_all: bool,
     },
     /// A union has any number of inputs; the others have two. Only a union keeps its duplicates without `all`: a
     /// `Distinct` above it removes them. A union with an `order` merges inputs that have that order.
@@ -490,6 +492,7 @@ impl Plan {
             offset: None,
             count: Some(count),
             ties: Vec::new(),
+            counts_all: false,
         }
     }
 

@@ -36,6 +36,7 @@ impl Plan {
             offset: None,
             count: None,
             ties: Vec::new(),
+            counts_all: false,
         }
     }
 

@@ -444,10 +444,14 @@ impl<'a> Binder<'a> {
             return self.top_with(query.with.as_ref(), |binder| binder.statement(change));
         }
         let tail = query::order::Tail::of(query)?;
+        let has_limit = tail.count.is_some();
         let mut rows = self.top_with(query.with.as_ref(), |binder| {
             binder.body(&query.body, tail, &[])
         })?;
         if self.is_mysql() {
+            if has_limit {
+                mysql::count_found_rows(&mut rows.plan, self.text);
+            }
             rows = self.mysql_result(rows)?;
             let is_plain = self.shared.is_empty() && !rows.plan.may_add_nulls();
             for base in rows.columns.iter_mut().flat_map(|of| &mut of.base) {

@@ -239,10 +239,14 @@ impl Optimizer<'_> {
             offset,
             count,
             ties,
+            counts_all,
         } = plan
         else {
             unreachable!("the caller has matched it")
         };
+        if *counts_all {
+            return self.below(input, Vec::new(), &Goal::ALL);
+        }
         let rows = count
             .as_ref()
             .and_then(|count| rows_read(offset.as_ref(), count));

@@ -170,15 +170,9 @@ pub(super) fn change_schema(
         true => run(),
         false => ddl.isolated(run),
     });
-    let outcome = interrupt::confirm()
+    interrupt::confirm()
         .and(outcome)
-        .map_err(|error| timed.explain(error))?;
-    if let SchemaChange::MySql(statement) = tree
-        && let MySqlStatement::Analyze(tables) = &**statement
-    {
-        return analysis_report(tables, settings);
-    }
-    Ok(outcome)
+        .map_err(|error| timed.explain(error))
 }
 
 /// Runs a statement on a table, or explains it.
@@ -201,16 +195,4 @@ fn change_table(ddl: &Ddl<'_>, request: Request<'_>, tree: &TableStatement) -> R
         explain::column(options, request.dialect),
         rows,
     ))
-}
-
-/// The rows with which MySQL answers ANALYZE TABLE.
-fn analysis_report(tables: &[Vec<String>], settings: &Settings) -> Result<Outcome> {
-    let mut values = Vec::new();
-    for table in tables {
-        let name = settings.path.mysql_name(table)?;
-        values.push(format!("{}.{}", name.database, name.name));
-        values.extend(["analyze", "status", "OK"].map(str::to_owned));
-    }
-    let columns = ["Table", "Op", "Msg_type", "Msg_text"];
-    Ok(Outcome::text("ANALYZE", &columns, values))
 }

@@ -84,7 +84,7 @@ static ALL: &[SystemVariable] = {
         of("collation_server", Text, Fixed, COLLATION),
         of("completion_type", Text, Fixed, "NO_CHAIN"),
         of("default_collation_for_utf8mb4", Text, Fixed, COLLATION),
-        of("default_storage_engine", Text, Fixed, "InnoDB"),
+        of("default_storage_engine", Text, WithoutEffect, "InnoDB"),
         of("div_precision_increment", ANY, Fixed, "4"),
         of("enforce_gtid_consistency", Text, Global, "ON"),
         of("error_count", ANY, Fixed, "0"),

@@ -1,6 +1,6 @@
 //! The rows about tables, columns, indexes and views.
 
-use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_datum::{Datum, Error, Result, SqlMode, SqlState};
 
 use super::listing::{Listed, Listing};
 use crate::catalog::mysql::{
@@ -245,6 +245,17 @@ pub(super) fn create_table(listing: &Listing<'_>) -> Result<Rows> {
     let lost = rule_count(&of.shape) - rule_count(&portable);
     if lost > 0 {
         text += &format!(" /* constraints that MySQL cannot enforce, left out: {lost} */");
+    }
+    let mode = listing.settings.path.sql_mode;
+    // The options of a table are not standard SQL.
+    if let Some(end) = text
+        .rfind("\n) ENGINE=")
+        .filter(|_| mode.has(SqlMode::ANSI))
+    {
+        text.truncate(end + "\n)".len());
+    }
+    if mode.has(SqlMode::ANSI_QUOTES) {
+        text = crate::syntax::mysql::with_ansi_quotes(&text);
     }
     Ok(vec![row![of.name.name, text]])
 }

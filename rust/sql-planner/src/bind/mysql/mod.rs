@@ -45,7 +45,7 @@ pub(super) use compare::{
 pub(super) use convert::{converted_to, rounded};
 pub(super) use group::determined_by;
 pub(super) use names::{Names, named};
-pub(super) use query::{check_derived, check_distinct_order};
+pub(super) use query::{check_derived, check_distinct_order, count_found_rows};
 pub(super) use store::copied;
 pub(super) use types::{as_computed, catalog_shape, shape_of};
 

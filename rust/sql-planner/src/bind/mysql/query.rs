@@ -11,6 +11,7 @@ use crate::bind::query::select::Output;
 use crate::bind::scope::Column;
 use crate::bind::{Binder, Rows, syntax_error};
 use crate::plan::{Comparison, Expr, ExprKind, JoinKind, Plan, Query, SetKind, Slot};
+use crate::syntax::mysql::asks_for_found_rows;
 use crate::syntax::{Dialect, refuse};
 
 /// A greater count stands for this one, so that an offset can be added to it.
@@ -37,6 +38,15 @@ pub fn check_derived(has_alias: bool, columns: &[Column]) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// Makes the outermost limit count all rows, if the statement has `SQL_CALC_FOUND_ROWS`.
+pub fn count_found_rows(plan: &mut Plan, text: &str) {
+    match plan {
+        Plan::Compute { input, .. } => count_found_rows(input, text),
+        Plan::Limit { counts_all, .. } => *counts_all = asks_for_found_rows(text),
+        _ => {}
+    }
 }
 
 /// With DISTINCT, a sort key may read only the columns of the result.

@@ -276,6 +276,7 @@ impl Binder<'_> {
                 offset,
                 count,
                 ties,
+                counts_all: false,
             },
         })
     }

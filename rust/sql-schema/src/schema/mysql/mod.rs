@@ -147,7 +147,8 @@ impl Ddl<'_> {
                 .try_for_each(|(old, new)| self.rename_relation(&self.full_name(old)?, new)),
             Statement::ExtendColumn { table, column } => self.extend_column(table, column),
             Statement::Truncate(name) => self.truncate_mysql_table(name),
-            Statement::Analyze(names) => self.analyze_mysql_tables(names),
+            // The session does the other kinds of maintenance, which change nothing.
+            Statement::Maintain(_, names) => self.analyze_mysql_tables(names),
             Statement::Drop {
                 is_view,
                 names,

@@ -211,6 +211,12 @@ impl Ddl<'_> {
     pub(super) fn analyze_mysql_tables(&self, paths: &[Path]) -> Result<()> {
         for path in paths {
             let name = self.existing_name(path)?;
+            if self.objects()?.named(&name).is_some() {
+                return fault(
+                    1347,
+                    format!("'{}.{}' is not BASE TABLE", name.database, name.name),
+                );
+            }
             let table = self.mysql_table(&name)?;
             self.require_on(table.table(), Privileges::SELECT)?;
             self.require_on(table.table(), Privileges::INSERT)?;

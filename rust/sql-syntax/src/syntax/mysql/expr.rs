@@ -31,6 +31,7 @@ pub(super) enum Level {
     Sum,
     Product,
     BitXor,
+    Concat,
     Sign,
     Collate,
 }
@@ -101,6 +102,7 @@ fn next_operator(parser: &Parser<'_>) -> Option<(Level, Option<Binary>)> {
     let next = parser.peek_token_ref();
     let (level, operator) = match &next.token {
         Token::StringConcat => (Level::Or, Binary::Or),
+        Token::PGCubeRoot => (Level::Concat, Binary::StringConcat),
         Token::Overlap => (Level::And, Binary::And),
         Token::Eq => (Level::Comparison, Binary::Eq),
         Token::Neq => (Level::Comparison, Binary::NotEq),

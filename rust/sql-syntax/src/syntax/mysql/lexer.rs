@@ -7,15 +7,19 @@ use std::borrow::Cow;
 use std::fmt::Write;
 use std::ops::Range;
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Error, Result, SqlMode, SqlState};
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
 /// The code in `/*!NNNNN ... */` runs if its number is at most this one.
 const VERSION: u32 = 80_499;
 
+/// The operator that `||` is rewritten to under `PIPES_AS_CONCAT`. It is a syntax error in MySQL, so no text has it otherwise.
+pub(super) const CONCAT: &str = "|||";
+
 /// Longer symbols come first.
 #[rustfmt::skip]
-static SYMBOLS: [(&str, Token); 32] = [
+static SYMBOLS: [(&str, Token); 33] = [
+    (CONCAT, Token::PGCubeRoot),
     (",", Token::Comma), ("(", Token::LParen), (")", Token::RParen), ("=", Token::Eq), (".", Token::Period),
     (";", Token::SemiColon), ("<=>", Token::Spaceship), ("->>", Token::LongArrow), ("->", Token::Arrow),
     ("<=", Token::LtEq), (">=", Token::GtEq), ("<>", Token::Neq), ("!=", Token::Neq), ("<<", Token::ShiftLeft),
@@ -46,6 +50,8 @@ pub(super) struct Lexer<'t> {
     bytes: &'t [u8],
     at: usize,
     is_in_code_comment: bool,
+    /// Decides whether a backslash escapes a quote.
+    mode: SqlMode,
     /// Where the last name ended, or the period after it. What follows there is a part of a qualified name.
     name_end: Option<usize>,
 }
@@ -59,9 +65,12 @@ fn run(bytes: &[u8], test: impl Fn(&u8) -> bool) -> usize {
 }
 
 /// The length of a string or a quoted name, if it has an end.
-fn quoted_length(bytes: &[u8]) -> Option<usize> {
+fn quoted_length(bytes: &[u8], mode: SqlMode) -> Option<usize> {
     let (quote, mut at) = (bytes[0], 1);
-    let escape = if quote == b'`' { quote } else { b'\\' };
+    let is_plain = quote == b'`'
+        || quote == b'"' && mode.has(SqlMode::ANSI_QUOTES)
+        || mode.has(SqlMode::NO_BACKSLASH_ESCAPES);
+    let escape = if is_plain { quote } else { b'\\' };
     loop {
         at += memchr::memchr2(quote, escape, bytes.get(at..)?)?;
         if bytes[at] == quote && bytes.get(at + 1) != Some(&quote) {
@@ -104,7 +113,16 @@ impl<'t> Lexer<'t> {
             bytes,
             at: 0,
             is_in_code_comment: false,
+            mode: SqlMode(0),
             name_end: None,
+        }
+    }
+
+    /// A lexer for a text that has not been rewritten to the default syntax.
+    pub fn in_mode(bytes: &'t [u8], mode: SqlMode) -> Lexer<'t> {
+        Lexer {
+            mode,
+            ..Lexer::new(bytes)
         }
     }
 
@@ -135,7 +153,7 @@ impl<'t> Lexer<'t> {
 
     fn token(&self) -> Option<(Kind, usize)> {
         let (rest, is_qualified) = (&self.bytes[self.at..], self.name_end == Some(self.at));
-        let quoted = |kind, prefix: usize| match quoted_length(&rest[prefix..]) {
+        let quoted = |kind, prefix: usize| match quoted_length(&rest[prefix..], self.mode) {
             Some(length) => (kind, prefix + length),
             None => (Kind::Invalid, rest.len()),
         };

@@ -5,6 +5,7 @@ mod expr;
 mod lexer;
 mod literals;
 mod load;
+mod modes;
 mod operand;
 mod outline;
 mod respell;
@@ -23,6 +24,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 pub use lexer::{decode, placeholder_count, source, statements, token_count, tokens};
 pub use literals::lift_literals;
 pub use load::{FieldTarget, FileFormat, LoadData};
+pub use modes::{asks_for_found_rows, in_default_syntax, with_ansi_quotes};
 pub use outline::Outline;
 pub use session_tree::{BinlogStatement, Given, SessionStatement, Shown};
 pub use variables::{Scope, Variable, variables_in};
@@ -33,8 +35,8 @@ use super::{Parsed, limits, run_parser, unexpected};
 /// The first words of queries and data changes.
 const PARSED: &str = "select insert replace update delete with values table explain";
 /// The first words of MySQL's statements that no part of the parser knows.
-const REFUSED: &str = "binlog cache call change check checksum clone get handler help import install load optimize \
-    repair resignal restart shutdown signal uninstall xa";
+const REFUSED: &str = "binlog cache call change clone get handler help import install load \
+    resignal restart shutdown signal uninstall xa";
 
 /// Parses one statement. Call it, and drop the tree, inside [`super::with_large_stack`].
 pub fn parse(text: &str) -> Result<Parsed> {

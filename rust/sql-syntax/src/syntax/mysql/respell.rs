@@ -4,7 +4,7 @@ use aurora_datum::{Error, Result};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 
-use super::lexer::source;
+use super::lexer::{CONCAT, source};
 use super::words::{BARE, is_reserved};
 use crate::syntax::refuse;
 use crate::syntax::tokens::{begins_with, is_word};
@@ -12,9 +12,9 @@ use crate::syntax::tokens::{begins_with, is_word};
 /// MySQL cuts the name that it gives a result column after this many bytes.
 const NAME_BYTES_MAX: usize = 255;
 
-/// These change only how MySQL runs a statement.
+/// These change only how MySQL runs a statement, or the binder finds them in the text.
 const OPTIONS: &str = "low_priority high_priority delayed quick straight_join sql_small_result sql_big_result \
-    sql_buffer_result sql_no_cache";
+    sql_buffer_result sql_no_cache sql_calc_found_rows";
 
 pub(super) fn respelled(text: &str, mut tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>> {
     for at in 0..tokens.len() {
@@ -80,7 +80,7 @@ fn refused(rest: &[TokenWithSpan]) -> Option<&'static str> {
     let is = |words| begins_with(rest, words);
     Some(match &rest[0].token {
         Token::Assignment => "an assignment in an expression",
-        Token::Word(_) if is("sql_calc_found_rows") => "SQL_CALC_FOUND_ROWS",
+
         Token::Word(_) if is("match") && opens(1) => "MATCH ... AGAINST",
         Token::Word(_) if is("json_table") && opens(1) => "JSON_TABLE",
         Token::Word(_) if is("partition") && opens(1) => "PARTITION",
@@ -243,7 +243,7 @@ fn mark_item(text: &str, out: &mut Vec<TokenWithSpan>, start: Option<usize>) {
     };
     if last.token != Token::Mul {
         let written = source(text, Span::new(first.span.start, last.span.end));
-        let data = aurora_datum::truncated(written, NAME_BYTES_MAX).to_owned();
+        let data = aurora_datum::truncated(written, NAME_BYTES_MAX).replace(CONCAT, "||");
         let marker = TokenWithSpan::new(
             Token::CopyData {
                 data,

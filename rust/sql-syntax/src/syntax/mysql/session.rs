@@ -21,6 +21,13 @@ const LEVELS: [&str; 4] = [
     "serializable",
 ];
 
+/// What FLUSH takes besides tables.
+#[rustfmt::skip]
+const FLUSHED: [&str; 12] = [
+    "privileges", "status", "hosts", "user_resources", "optimizer_costs", "logs", "binary logs", "engine logs", "error logs",
+    "general logs", "relay logs", "slow logs",
+];
+
 /// Returns `None` for any other statement.
 pub(super) fn parse(text: &str, tokens: &[TokenWithSpan]) -> Result<Option<Parsed>> {
     let mut reader = Reader::new(text, tokens);
@@ -283,16 +290,21 @@ fn character_sets(r: &mut Reader<'_>, is_names: bool) -> Result<Vec<(Variable, G
     Ok(all.into_iter().map(assignment).collect())
 }
 
-fn table_lock(r: &mut Reader<'_>) -> Result<(String, bool)> {
+/// Reads the name of a table, and returns a query that reads the table.
+fn query_of_table(r: &mut Reader<'_>) -> Result<String> {
     let tokens = r.rest;
     name(r)?;
     if r.take_token(&Token::Period) {
         name(r)?;
     }
-    let query = format!(
+    Ok(format!(
         "SELECT 1 FROM {}",
         text_of(r.text, &tokens[..tokens.len() - r.rest.len()])
-    );
+    ))
+}
+
+fn table_lock(r: &mut Reader<'_>) -> Result<(String, bool)> {
+    let query = query_of_table(r)?;
     let has_alias = r.take("as")
         || !["read", "write"]
             .iter()
@@ -309,12 +321,20 @@ fn table_lock(r: &mut Reader<'_>) -> Result<(String, bool)> {
 
 fn flush(r: &mut Reader<'_>) -> Result<SessionStatement> {
     let _ = r.take("local") || r.take("no_write_to_binlog");
-    let has_tables = r.take("tables") || r.take("table");
-    let locks_all = has_tables && r.take("with read lock");
-    if !(has_tables || r.take("privileges")) || !r.rest.is_empty() {
-        return Err(Error::unsupported("this form of FLUSH"));
+    if !r.take("tables") && !r.take("table") {
+        r.comma_separated(|r| r.expect_any(&FLUSHED))?;
+        return Ok(SessionStatement::Flush { locks_all: false });
     }
-    Ok(SessionStatement::Flush { locks_all })
+    if r.rest.is_empty() || begins_with(r.rest, "with") {
+        return Ok(SessionStatement::Flush {
+            locks_all: r.take("with read lock"),
+        });
+    }
+    let tables = r.comma_separated(|r| Ok((query_of_table(r)?, false)))?;
+    Ok(match r.take("with read lock") || r.take("for export") {
+        true => SessionStatement::LockTables(tables),
+        false => SessionStatement::Flush { locks_all: false },
+    })
 }
 
 fn show(r: &mut Reader<'_>) -> Result<Option<Shown>> {

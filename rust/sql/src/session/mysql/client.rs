@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Error, Result, SqlMode, SqlState};
 
 use super::BinaryLog;
 use crate::catalog::mysql::Charset;
@@ -73,6 +73,11 @@ impl Session {
     /// The character set of its results. `None` if each column has its own.
     pub fn results_charset(&self) -> Option<Charset> {
         self.settings.mysql.results_charset
+    }
+
+    /// Its `sql_mode`.
+    pub fn sql_mode(&self) -> SqlMode {
+        self.settings.path.sql_mode
     }
 
     /// The current database. It is empty if none is selected.

@@ -9,6 +9,7 @@
 //! | `extend` | the schema change before the first partial date of a column |
 //! | `temporary` | temporary tables in a transaction |
 //! | `locks` | `LOCK TABLES` and `FLUSH TABLES WITH READ LOCK` |
+//! | `maintenance` | `CHECK TABLE` and its relatives |
 //! | `prepared` | prepared statements |
 //! | `show` | `SHOW` of variables, warnings and connections |
 //! | `records`, `load` | `LOAD DATA LOCAL` |
@@ -20,6 +21,7 @@ mod control;
 mod extend;
 mod load;
 mod locks;
+mod maintenance;
 mod prepared;
 mod records;
 mod running;

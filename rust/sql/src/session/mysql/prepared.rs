@@ -9,7 +9,7 @@ use crate::execute::Host;
 use crate::session::planning::Command;
 use crate::session::{Outcome, Parameter, PreparedStatement, Request, Session};
 use crate::syntax::Control;
-use crate::syntax::mysql::{SessionStatement, placeholder_count};
+use crate::syntax::mysql::{SessionStatement, in_default_syntax, placeholder_count};
 
 /// The name under which the session keeps a statement of `PREPARE`. Those of the protocol are numbers.
 fn stored_name(name: &str) -> String {
@@ -30,6 +30,7 @@ impl Session {
         host: &dyn Host,
     ) -> Result<Arc<PreparedStatement>> {
         self.clear_diagnostics();
+        let text = &*in_default_syntax(text, self.sql_mode());
         let count = placeholder_count(text);
         if count > u16::MAX.into() {
             let message = "Prepared statement contains too many placeholders";

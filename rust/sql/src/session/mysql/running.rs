@@ -16,7 +16,8 @@ use crate::session::schema_change::SchemaChange;
 use crate::session::{ClientFiles, Outcome, Parameter, Request, Session};
 use crate::settings::Settings;
 use crate::syntax::Control;
-use crate::syntax::mysql::{is_unlimited_query, lift_literals};
+use crate::syntax::mysql::ddl::Statement;
+use crate::syntax::mysql::{in_default_syntax, is_unlimited_query, lift_literals};
 
 /// The error after which the whole transaction is rolled back.
 const DEADLOCK: u16 = 1213;
@@ -43,6 +44,7 @@ impl Session {
         host: &dyn Host,
     ) -> Result<Outcome> {
         self.clear_diagnostics();
+        let text = &*in_default_syntax(text, self.sql_mode());
         self.timed(Request::new(text, &[], host)).watch(|| {
             let lifted = self.with_shared_mysql_plan(text, host);
             let (text, parameters) = lifted
@@ -102,7 +104,10 @@ impl Session {
         };
         state.row_count = affected_rows.unwrap_or(0).cast_signed();
         if outcome.columns().is_some() {
-            (state.row_count, state.found_rows) = (-1, outcome.fetched() as u64);
+            (state.row_count, state.found_rows) = (
+                -1,
+                state.current.found_rows.unwrap_or(outcome.fetched() as u64),
+            );
         }
         state.last_insert_id = state.current.generated_id.unwrap_or(state.last_insert_id);
         Summary {
@@ -133,7 +138,8 @@ impl Session {
     /// Runs a statement of a caller in this process.
     pub(in crate::session) fn run_mysql(&mut self, request: Request<'_>) -> Result<Outcome> {
         self.clear_diagnostics();
-        match self.fetch_mysql(request) {
+        let text = &*in_default_syntax(request.text, self.sql_mode());
+        match self.fetch_mysql(Request { text, ..request }) {
             Ok(outcome) => {
                 self.finish(&outcome);
                 Ok(outcome)
@@ -209,7 +215,14 @@ impl Session {
             Command::Empty => Ok(Outcome::command("")),
             Command::Control(Control::MySql(statement)) => self.control_mysql(request, &statement),
             Command::Control(control) => self.control(request, control),
-            Command::SchemaChange(change) => self.change_mysql_schema(request, &change),
+            Command::SchemaChange(change) => {
+                if let SchemaChange::MySql(statement) = &change
+                    && let Statement::Maintain(operation, tables) = &**statement
+                {
+                    return self.maintain(request, operation, tables);
+                }
+                self.change_mysql_schema(request, &change)
+            }
             Command::Data(data) => {
                 let prepared = self.planned(request, data)?;
                 self.extending_columns(request, |session| {

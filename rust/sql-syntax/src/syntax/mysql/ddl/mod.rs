@@ -11,8 +11,8 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 pub use tree::{
     Account, AccountStatement, Action, ColumnDefinition, DefaultClause, Encoding,
-    ForeignKeyDefinition, Grantees, KeyDefinition, Level, Member, Path, Place, Source, Statement,
-    ViewDefinition,
+    ForeignKeyDefinition, Grantees, KeyDefinition, Level, Maintenance, Member, Path, Place, Source,
+    Statement, ViewDefinition,
 };
 pub(super) use words::Words;
 pub use words::shown_expression;
@@ -23,7 +23,10 @@ use crate::syntax::tokens::begins_with;
 use crate::syntax::{Parsed, refuse};
 
 #[rustfmt::skip]
-const VERBS: [&str; 9] = ["create", "alter", "drop", "rename", "truncate", "analyze", "grant", "revoke", "set password"];
+const VERBS: [&str; 13] = [
+    "create", "alter", "drop", "rename", "truncate", "analyze", "check", "checksum", "optimize", "repair", "grant", "revoke",
+    "set password",
+];
 
 /// What MySQL can create, alter or drop, and this engine cannot.
 #[rustfmt::skip]
@@ -60,8 +63,13 @@ impl Words<'_> {
             return Ok(None);
         };
         self.refuse(&REFUSED)?;
-        if verb == "analyze" {
-            self.take_any(&["no_write_to_binlog", "local"]);
+        match verb {
+            "analyze" => return self.maintenance(Maintenance::Analyze),
+            "check" => return self.maintenance(Maintenance::Check),
+            "checksum" => return self.maintenance(Maintenance::Checksum),
+            "optimize" => return self.maintenance(Maintenance::Optimize),
+            "repair" => return self.maintenance(Maintenance::Repair),
+            _ => {}
         }
         #[rustfmt::skip]
         let kinds = ["database", "schema", "table", "tables", "unique index", "index"];
@@ -106,14 +114,40 @@ impl Words<'_> {
                 })?)
             }
             ("truncate", None | Some("table")) => Statement::Truncate(self.path()?),
-            ("analyze", Some("table" | "tables")) => {
-                let names = self.list(Words::path)?;
-                self.refuse(&["update histogram", "drop histogram"])?;
-                Statement::Analyze(names)
-            }
+
             ("create" | "alter", None) => Statement::View(self.view(verb == "alter")?),
             _ => return Err(self.unexpected()),
         }))
+    }
+
+    fn maintenance(&mut self, mut operation: Maintenance) -> Result<Option<Statement>> {
+        self.take_any(&["no_write_to_binlog", "local"]);
+        self.expect_any(&["table", "tables"])?;
+        let tables = self.list(Words::path)?;
+        if operation == Maintenance::Analyze
+            && let Some(clause) = self.take_any(&["update histogram on", "drop histogram on"])
+        {
+            operation = Maintenance::Histograms {
+                columns: self.list(Words::identifier)?,
+                is_drop: clause.starts_with("drop"),
+            };
+            if self.take("with") {
+                self.number()?;
+                self.expect_word("buckets")?;
+            }
+        }
+        // InnoDB ignores these too.
+        let options = [
+            "for upgrade",
+            "quick",
+            "fast",
+            "medium",
+            "extended",
+            "changed",
+            "use_frm",
+        ];
+        while self.take_any(&options).is_some() {}
+        Ok(Some(Statement::Maintain(operation, tables)))
     }
 
     fn database_options(&mut self) -> Result<Encoding> {

@@ -33,7 +33,7 @@ pub enum Statement {
         table: String,
         column: String,
     },
-    Analyze(Vec<Path>),
+    Maintain(Maintenance, Vec<Path>),
     Drop {
         is_view: bool,
         names: Vec<Path>,
@@ -45,6 +45,21 @@ pub enum Statement {
     },
     View(ViewDefinition),
     Account(AccountStatement),
+}
+
+/// What CHECK TABLE or one of its relatives does.
+#[derive(Clone, PartialEq, Debug)]
+pub enum Maintenance {
+    Analyze,
+    /// ANALYZE TABLE with UPDATE HISTOGRAM or DROP HISTOGRAM.
+    Histograms {
+        columns: Vec<String>,
+        is_drop: bool,
+    },
+    Check,
+    Checksum,
+    Optimize,
+    Repair,
 }
 
 /// What a new table is made from.
@@ -226,7 +241,7 @@ impl Statement {
             Statement::AlterTable(..) | Statement::ExtendColumn { .. } => "ALTER TABLE",
             Statement::RenameTables(_) => "RENAME TABLE",
             Statement::Truncate(_) => "TRUNCATE TABLE",
-            Statement::Analyze(_) => "ANALYZE",
+            Statement::Maintain(..) => "ANALYZE",
             Statement::Drop { is_view: true, .. } => "DROP VIEW",
             Statement::Drop { .. } | Statement::DropTemporary { .. } => "DROP TABLE",
             Statement::View(_) => "CREATE VIEW",
