@@ -138,7 +138,7 @@ test-scans: debug-engine ## CASES=n new random tables and queries against DuckDB
 		--timeout=0 -o faulthandler_timeout=0 $(if $(SEED),--hypothesis-seed=$(SEED)) $(PYTEST_ARGS)
 
 .PHONY: test-apps
-test-apps: setup postgres $(VENV)/.lock ## Real applications on PostgreSQL and on ours; a full run rewrites the compatibility page; ONLY="rails django:schema"
+test-apps: setup postgres mysql $(VENV)/.lock ## Real applications on PostgreSQL or MySQL and on ours; a full run rewrites the compatibility page; ONLY="rails django:schema"
 	-@$(MAKE) --no-print-directory pgvector
 	$(PY) -m tests.apps $(or $(ONLY),--timed --publish)
 
@@ -201,7 +201,7 @@ asan: | $(PROTOC) ## The Rust tests under AddressSanitizer (needs a nightly tool
 
 ##@ Measure it
 .PHONY: bench
-bench: setup $(if $(ONLY),$(if $(findstring mysql,$(ONLY)),mariadb) $(findstring baseline,$(ONLY)) $(if $(findstring serve,$(ONLY)),postgres go-tpc) $(if $(findstring vectors,$(ONLY)),pgvector),mariadb baseline postgres pgvector go-tpc) $(VENV)/.peers $(VENV)/.probe ## Compare with other engines; a full run rewrites the published figures; ONLY=commit for one group
+bench: setup $(if $(ONLY),$(if $(findstring mysql,$(ONLY))$(findstring serve,$(ONLY)),mariadb) $(findstring baseline,$(ONLY)) $(if $(findstring serve,$(ONLY)),postgres go-tpc) $(if $(findstring vectors,$(ONLY)),pgvector),mariadb baseline postgres pgvector go-tpc) $(VENV)/.peers $(VENV)/.probe ## Compare with other engines; a full run rewrites the published figures; ONLY=commit for one group
 	$(PY) -m benches.run $(if $(ONLY),--only $(ONLY)) $(BENCH_ARGS)
 
 .PHONY: baseline

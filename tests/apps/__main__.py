@@ -1,4 +1,4 @@
-"""Runs real applications on PostgreSQL and on aurora-engine, and compares what they print."""
+"""Runs real applications on PostgreSQL or MySQL and on aurora-engine, and compares what they print."""
 
 import argparse
 import difflib
@@ -27,12 +27,12 @@ def check(app: Application, part: str, options: argparse.Namespace) -> bool:
 
 def _compare(app: Application, part: str, label: str, options: argparse.Namespace) -> bool:
     installed = install(app)
-    expected = run.on_postgres(app, part, installed)
+    expected = run.on_reference(app, part, installed)
     if not expected.succeeded or not expected.lines:
-        print(f"{label}: the script fails on PostgreSQL, or prints nothing:\n{expected.log[-3000:]}")
+        print(f"{label}: the script fails on {app.reference}, or prints nothing:\n{expected.log[-3000:]}")
         return False
     if options.reference_only:
-        print(f"{label}: prints {len(expected.lines)} lines on PostgreSQL")
+        print(f"{label}: prints {len(expected.lines)} lines on {app.reference}")
         return True
     got = run.on_aurora(app, part, installed)
     if app.parts:
@@ -42,12 +42,12 @@ def _compare(app: Application, part: str, label: str, options: argparse.Namespac
     result = report.Result(passed, total)
     if options.timed and app.migrate and passed:
         # By now the application's files are compiled and cached for both servers alike.
-        result.postgres_s, result.aurora_s = run.migration_times(app, installed)
+        result.reference_s, result.aurora_s = run.migration_times(app, installed)
     result.save(app, part)
-    times = f", {result.aurora_s:.2f} s against {result.postgres_s:.2f} s" if result.postgres_s else ""
+    times = f", {result.aurora_s:.2f} s against {result.reference_s:.2f} s" if result.reference_s else ""
     print(f"{label}: {report.verdict(app, [result])}{times}", flush=True)
     log = CACHE / "results" / f"{label}.log"
-    difference = difflib.unified_diff(expected.lines, got.lines, "PostgreSQL", "aurora-engine", n=0, lineterm="")
+    difference = difflib.unified_diff(expected.lines, got.lines, app.reference, "aurora-engine", n=0, lineterm="")
     log.write_text("\n".join([*difference, got.log]))
     if passed < total:
         print(f"  see {log}")
@@ -60,7 +60,7 @@ def main() -> int:
     apps = applications()
     parser = argparse.ArgumentParser(prog="python -m tests.apps", description=__doc__)
     parser.add_argument("only", nargs="*", metavar="NAME[:PART]", help=f"default: all of {', '.join(apps)}")
-    parser.add_argument("--reference-only", action="store_true", help="only check the scripts on PostgreSQL")
+    parser.add_argument("--reference-only", action="store_true", help="only check the scripts on the reference")
     parser.add_argument("--timed", action="store_true", help="also time the migrations on both servers")
     parser.add_argument("--publish", action="store_true", help="write the compatibility page from the last results")
     options = parser.parse_args()

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 SCRIPTS = Path(__file__).parent / "scripts"
+REFERENCES = {"postgres": "PostgreSQL", "mysql": "MySQL"}
 
 
 @dataclass(frozen=True)
@@ -18,12 +19,18 @@ class Application:
     # Shell scripts, which run in a copy of the folder. `migrate` is timed. `use` must print the same on both servers.
     use: str
     migrate: str = ""
+    # The server that it was written for: "postgres" or "mysql".
+    server: str = "postgres"
+    # Another application's folder, whose files it also needs.
+    files_of: str = ""
     # Packages with their versions, for each registry. A source package of PyPI is unpacked in `$APP_HOME/source`.
     pypi: list[str] = field(default_factory=list)
     pypi_source: str = ""
     npm: list[str] = field(default_factory=list)
     maven: list[str] = field(default_factory=list)
     debian: list[str] = field(default_factory=list)
+    # Debian's packages that would start a web server if they were installed. They are unpacked in `$APP_HOME`.
+    debian_unpacked: list[str] = field(default_factory=list)
     # A variable that must name a file which no registry has.
     file_variable: str = ""
     # Whether the reference server is the one that `make pgvector` installs.
@@ -42,12 +49,21 @@ class Application:
         return SCRIPTS / self.name
 
     @property
+    def folders(self) -> list[Path]:
+        return [SCRIPTS / name for name in (self.files_of, self.name) if name]
+
+    @property
+    def reference(self) -> str:
+        return REFERENCES[self.server]
+
+    @property
     def packages(self) -> list[str]:
-        return [*self.pypi, self.pypi_source, *self.npm, *self.maven, *self.debian]
+        return [*self.pypi, self.pypi_source, *self.npm, *self.maven, *self.debian, *self.debian_unpacked]
 
     def fingerprint(self) -> str:
-        """Changes with everything that can change a result on PostgreSQL."""
-        files = sorted(path for path in self.folder.rglob("*") if path.is_file() and path.name != "app.toml")
+        """Changes with everything that can change a result on the reference."""
+        paths = [path for folder in self.folders for path in folder.rglob("*")]
+        files = sorted(path for path in paths if path.is_file() and path.name != "app.toml")
         inputs = [self.packages, self.migrate, self.use, self.environment, *(path.read_bytes() for path in files)]
         return hashlib.sha256(repr(inputs).encode()).hexdigest()[:16]
 

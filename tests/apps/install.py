@@ -1,5 +1,6 @@
 """Installs an application from its registries into a folder of the cache."""
 
+import contextlib
 import os
 import shutil
 import subprocess
@@ -35,6 +36,8 @@ def install(app: Application) -> dict[str, str]:
             _run("uv", "pip", "install", "--quiet", "--python", home / "venv/bin/python", *app.pypi)
         if app.pypi_source:
             _unpack_source(app.pypi_source, home)
+        if app.debian_unpacked:
+            _unpack_debian(app.debian_unpacked, home)
         if app.npm:
             options = ["--no-audit", "--no-fund", "--no-update-notifier", "--ignore-scripts", "--loglevel=error"]
             _run("npm", "install", "--prefix", home, *options, *app.npm)
@@ -62,6 +65,18 @@ def _install_debian(packages: list[str]) -> None:
     if subprocess.run(["dpkg", "--status", *packages], capture_output=True, check=False).returncode != 0:
         sudo = ["sudo"] if os.geteuid() != 0 else []
         _run(*sudo, "apt-get", "install", "--quiet=2", "--yes", "--no-install-recommends", *packages)
+
+
+def _unpack_debian(packages: list[str], home: Path) -> None:
+    with contextlib.chdir(home):
+        _run("apt-get", "download", "--quiet=2", *packages)
+    for archive in home.glob("*.deb"):
+        _run("dpkg", "--extract", archive, home)
+        archive.unlink()
+    for link in [path for path in home.rglob("*") if path.is_symlink() and path.readlink().is_absolute()]:
+        target = home / link.readlink().relative_to("/")
+        link.unlink()
+        link.symlink_to(target)
 
 
 def _unpack_source(package: str, home: Path) -> None:

@@ -16,11 +16,14 @@ PAGE = Path(__file__).parents[2] / "docs/reference/compatibility.md"
 _INTRODUCTION = """\
 # Application compatibility
 
-Each application runs unmodified, first on PostgreSQL 15 and then on `aurora-engine serve`. It works if its migrations
-succeed and a small real use prints the same on both. A test suite counts the tests that pass on PostgreSQL.
+Each application runs unmodified, first on PostgreSQL 15 or MySQL 8.4 and then on `aurora-engine serve`. It works if its
+migrations succeed and a small real use prints the same on both. A test suite counts the tests that pass on the former.
 
 `make test-apps` generates this page, and `make test-apps ONLY=rails` runs one application. The scripts are in
-`tests/apps/scripts`. [SQL](sql.md#not-supported) lists what is not supported.
+`tests/apps/scripts`. [SQL](sql.md#not-supported) and [MySQL](mysql.md) list what is not supported."""
+
+_RESULTS = """
+## Applications for {reference}
 
 | Application | Version | What runs | Result |
 |---|---|---|---|"""
@@ -30,10 +33,10 @@ _TIMES = """
 
 Measured on {cores} cores ({machine}), with durable commits on both servers.
 The times include the application's startup.
-Each is the median of three runs on new servers, or one run if PostgreSQL takes more than {long_s} s.
+Each is the median of three runs on new servers, or one run if the reference takes more than {long_s} s.
 
-| Application | PostgreSQL | aurora-engine | Ratio |
-|---|---|---|---|"""
+| Application | Reference | Its time | aurora-engine | Ratio |
+|---|---|---|---|---|"""
 
 
 @dataclass
@@ -42,7 +45,7 @@ class Result:
     passed: int
     total: int
     # The times of the migrations, or 0 if they were not timed.
-    postgres_s: float = 0
+    reference_s: float = 0
     aurora_s: float = 0
 
     def save(self, app: Application, part: str) -> None:
@@ -63,7 +66,7 @@ def _path(app: Application, part: str) -> Path:
 def _saved(app: Application) -> list[Result]:
     """The results of all its parts, or none if one has not run."""
     paths = [_path(app, part) for part in app.parts or [""]]
-    return [Result(**json.loads(path.read_text())) for path in paths] if all(map(Path.exists, paths)) else []
+    return [Result(*json.loads(path.read_text()).values()) for path in paths] if all(map(Path.exists, paths)) else []
 
 
 def verdict(app: Application, results: list[Result]) -> str:
@@ -77,10 +80,12 @@ def verdict(app: Application, results: list[Result]) -> str:
 def write_page(apps: Iterable[Application]) -> None:
     lines = [_INTRODUCTION]
     times = [_TIMES.format(cores=os.cpu_count(), machine=platform.machine(), long_s=LONG_MIGRATION_S)]
-    for app in apps:
+    for app in sorted(apps, key=lambda app: app.server != "postgres"):
+        if (heading := _RESULTS.format(reference=app.reference)) not in lines:
+            lines.append(heading)
         results = _saved(app)
         lines.append(f"| {app.title} | {app.version} | {app.summary} | {verdict(app, results)} |")
-        if results and results[0].postgres_s:
-            theirs, ours = results[0].postgres_s, results[0].aurora_s
-            times.append(f"| {app.title} | {theirs:.1f} s | {ours:.1f} s | {ours / theirs:.1f} |")
+        if results and results[0].reference_s:
+            theirs, ours = results[0].reference_s, results[0].aurora_s
+            times.append(f"| {app.title} | {app.reference} | {theirs:.1f} s | {ours:.1f} s | {ours / theirs:.1f} |")
     PAGE.write_text("\n".join(lines + times if len(times) > 1 else lines) + "\n")

@@ -1,4 +1,4 @@
-"""Runs an application's scripts on a new PostgreSQL server, or on a new ``aurora-engine serve``."""
+"""Runs an application's scripts on a new PostgreSQL or MySQL server, or on a new ``aurora-engine serve``."""
 
 import contextlib
 import json
@@ -17,6 +17,7 @@ from urllib.parse import urlsplit
 
 import psycopg
 
+from tests.apps import mysql
 from tests.apps.application import Application
 from tests.apps.install import CACHE
 from tests.sql import postgres
@@ -38,11 +39,11 @@ class Outcome:
     log: str
 
 
-def on_postgres(app: Application, part: str, installed: dict[str, str]) -> Outcome:
+def on_reference(app: Application, part: str, installed: dict[str, str]) -> Outcome:
     saved = CACHE / "reference" / f"{app.name}-{part}-{app.fingerprint()}.json"
     if saved.exists():
         return Outcome(**json.loads(saved.read_text()))
-    with _serving_postgres(app) as url:
+    with _serving_reference(app) as url:
         outcome = _run_scripts(app, url, installed | {"PART": part})
     if outcome.succeeded:
         saved.parent.mkdir(exist_ok=True)
@@ -51,16 +52,16 @@ def on_postgres(app: Application, part: str, installed: dict[str, str]) -> Outco
 
 
 def on_aurora(app: Application, part: str, installed: dict[str, str]) -> Outcome:
-    with _serving() as url:
+    with _serving(app) as url:
         return _run_scripts(app, url, installed | {"PART": part})
 
 
 def migration_times(app: Application, installed: dict[str, str]) -> tuple[float, float]:
-    """Returns PostgreSQL's time and ours. A short migration is repeated, because one pause would decide its ratio."""
+    """Returns the reference's time and ours. A short migration is repeated, since one pause would decide its ratio."""
     theirs, ours = [], []
     for _ in range(3):
-        for serving, times in ((_serving_postgres(app), theirs), (_serving(), ours)):
-            with serving as url:
+        for serving, times in ((_serving_reference, theirs), (_serving, ours)):
+            with serving(app) as url:
                 outcome = _run_scripts(replace(app, use=""), url, installed)
             if not outcome.succeeded:
                 raise RuntimeError(f"the migration failed:\n{outcome.log}")
@@ -71,25 +72,32 @@ def migration_times(app: Application, installed: dict[str, str]) -> tuple[float,
 
 
 @contextlib.contextmanager
-def _serving_postgres(app: Application) -> Iterator[str]:
-    programs = postgres.find_pgvector() if app.needs_pgvector else None
+def _serving_reference(app: Application) -> Iterator[str]:
     # Commits are durable on both servers, so that the times compare.
+    if app.server == "mysql":
+        with mysql.serving_reference(USER) as url:
+            yield url
+        return
+    programs = postgres.find_pgvector() if app.needs_pgvector else None
     with postgres.running_server(programs, fsync="on", max_connections="100", shared_buffers="128MB") as server:
         server.create_superuser(USER)
         yield server.url("postgres", USER)
 
 
 @contextlib.contextmanager
-def _serving() -> Iterator[str]:
+def _serving(app: Application) -> Iterator[str]:
     port = postgres.free_port()
     url = f"postgresql://{USER}:unused@127.0.0.1:{port}/aurora"
+    mysql_port = postgres.free_port() if app.server == "mysql" else None
     with tempfile.TemporaryDirectory(prefix="aurora-apps-") as directory, Path(directory, "log").open("w") as log:
         command = [sys.executable, "-m", "aurora_engine", "serve", f"{directory}/data", f"--pg-port={port}", "--trust"]
+        if mysql_port:
+            command.append(f"--mysql-port={mysql_port}")
         process = subprocess.Popen(command, stdout=log, stderr=log)
         try:
             if not eventually(lambda: process.poll() is not None or _is_ready(url)) or process.poll() is not None:
                 raise RuntimeError(f"the server did not start:\n{Path(log.name).read_text()}")
-            yield url
+            yield f"mysql://{USER}:unused@127.0.0.1:{mysql_port}/" if mysql_port else url
         finally:
             process.terminate()
             process.wait(PATIENCE_S)
@@ -121,10 +129,16 @@ def _create_database(url: str) -> dict[str, str]:
 
 def _run_scripts(app: Application, url: str, variables: dict[str, str]) -> Outcome:
     with tempfile.TemporaryDirectory(prefix="aurora-apps-") as directory:
-        home = shutil.copytree(app.folder, Path(directory, "work"))
+        home = Path(directory, "work")
+        for folder in app.folders:
+            shutil.copytree(folder, home, dirs_exist_ok=True)
         # Nothing else is inherited, so that an application finds none of the user's settings or keys.
         environment = {"HOME": str(home), "LANG": "C.UTF-8", "TZ": "UTC", "DO_NOT_TRACK": "1"}
-        environment |= variables | app.environment | _create_database(url)
+        environment |= variables | app.environment
+        if app.server == "mysql":
+            environment |= mysql.create_database(url, DATABASE, environment)
+        else:
+            environment |= _create_database(url)
         if app.file_variable:
             environment[app.file_variable] = os.environ[app.file_variable]
         start = time.perf_counter()

@@ -3,7 +3,7 @@ import sys
 
 from mlflow import MlflowClient
 
-url = os.environ["DATABASE_URL"].replace("postgresql:", "postgresql+psycopg2:")
+url = os.environ["DATABASE_URL"].replace("postgresql:", "postgresql+psycopg2:").replace("mysql:", "mysql+pymysql:")
 client = MlflowClient(url, url)
 if "--setup" in sys.argv:
     sys.exit()
