@@ -28,7 +28,7 @@ SECTIONS = {
     "Queries": ("tpch", "large_tpch", "scan"),
     "SQL": ("sql_lookups", "sql_tpch"),
     "The PostgreSQL server": ("pgbench",),
-    "The MySQL server": ("mysql_sysbench",),
+    "The MySQL server": ("mysql_sysbench", "serve_wordpress"),
     "Mixed workloads": ("mixes", "sysbench"),
     "Startup, disk space and memory": ("open", "reopen", "bytes", "rss"),
     "Replicas and failover": ("replica_lag", "replica_scan", "failover", "postgres_replication"),
