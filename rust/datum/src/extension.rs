@@ -8,7 +8,7 @@ use crate::types::Type;
 
 /// An extension that can be installed.
 pub struct Extension {
-    /// Its name. If it has a type, that has the same name.
+    /// Its name. If it has types, the first has the same name.
     pub name: &'static str,
     /// The version that comes with PostgreSQL 15.
     pub version: &'static str,
@@ -40,6 +40,7 @@ impl Extension {
         Extension::PLPGSQL,
         extension("unaccent", "1.1", "text search dictionary that removes accents"),
         extension("uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)"),
+        extension("vector", "0.8.1", "vector data type and ivfflat and hnsw access methods"),
     ];
 
     /// The extension with a name.
@@ -47,9 +48,14 @@ impl Extension {
         Extension::ALL.iter().find(|of| of.name == name)
     }
 
-    /// The type of the extension with a name.
+    /// The type with a name, among those of all extensions.
     pub fn type_of(name: &str) -> Option<Type> {
-        Type::of_extensions().find(|ty| ty.extension() == Some(name))
+        Type::of_extensions().find(|ty| ty.name() == name)
+    }
+
+    /// The types of the extension with a name.
+    pub fn types(name: &str) -> impl Iterator<Item = Type> {
+        Type::of_extensions().filter(move |ty| ty.extension() == Some(name))
     }
 
     /// The name of the extension that has functions of this name.

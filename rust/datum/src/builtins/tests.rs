@@ -43,6 +43,8 @@ fn inputs(ty: Type) -> &'static str {
             "int4range" | "int8range" | "numrange" => "empty|(,)|[1,3]|[-2147483648,0)",
             "daterange" | "tsrange" | "tstzrange" => "empty|(,)|[2024-02-29,infinity]",
             "int4multirange" => "{}|{(,0),[2,3),[5,)}",
+            "vector" | "halfvec" => "[0]|[1,-2.5]|[65504,1e-7]",
+            "sparsevec" => "{}/1|{1:-1,2:3e38}/2|{7:1}/1000000000",
             "xid" | "xid8" => "0|4294967295",
             _ => inputs(Type::Text),
         },

@@ -162,7 +162,7 @@ impl CustomValue for Bits {
     }
 }
 
-fn bits(value: &Datum) -> &[u8] {
+pub(super) fn bits(value: &Datum) -> &[u8] {
     &value.get::<Bits>().bits
 }
 
@@ -174,7 +174,7 @@ fn string(bits: Vec<u8>, ty: Type) -> Result<Datum> {
     value.spend_if_large().map(|()| value)
 }
 
-fn fixed(bits: Vec<u8>) -> Result<Datum> {
+pub(super) fn fixed(bits: Vec<u8>) -> Result<Datum> {
     string(bits, BIT.ty())
 }
 

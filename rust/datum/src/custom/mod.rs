@@ -16,6 +16,7 @@ mod range;
 mod refcursor;
 mod system;
 mod timetz;
+mod vector;
 mod xid8;
 
 pub use bits::{BIT, VARBIT};
@@ -25,6 +26,7 @@ pub use range::{RANGES, RangeFamily};
 pub use refcursor::REFCURSOR;
 pub use system::{TID, Tid, XID, Xid};
 pub use timetz::TIMETZ;
+pub use vector::{Embedding, HALFVEC, SPARSEVEC, VECTOR};
 pub use xid8::FullXid;
 
 use crate::types::Type;
@@ -56,6 +58,9 @@ pub(crate) static TYPES: &[Type] = &[
     TID.ty(),
     TIMETZ.ty(),
     VARBIT.ty(),
+    VECTOR.ty(),
+    HALFVEC.ty(),
+    SPARSEVEC.ty(),
     XID.ty(),
     xid8::XID8.ty(),
 ];

@@ -14,6 +14,7 @@ mod keys;
 mod network;
 mod range;
 mod scalar;
+mod vector;
 
 pub use crate::custom::extent::Extent;
 pub use condition::{KeyCondition, KeyQuery};
@@ -117,6 +118,7 @@ static LISTS: &[&[OperatorClass]] = &[
     network::CLASSES,
     range::CLASSES,
     scalar::CLASSES,
+    vector::CLASSES,
 ];
 
 impl OperatorClass {

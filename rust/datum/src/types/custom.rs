@@ -4,6 +4,8 @@
 
 use std::fmt;
 
+use aurora_vector::Element;
+
 use super::{Category, Type};
 use crate::cast::rules::Coercion;
 use crate::comparison::equal_by;
@@ -37,6 +39,8 @@ pub struct CustomType {
     pub has_immutable_text: bool,
     /// The extension that a database needs to name the type.
     pub extension: Option<&'static str>,
+    /// Set for a type of pgvector.
+    pub(crate) embedding: Option<Element>,
     /// The stem of the names of its input, output, receive and send functions in the catalog, and their OIDs.
     pub handlers: (&'static str, [u32; 4]),
     /// Reads a value from its text. Types that share the function get their own as the last argument.
@@ -72,6 +76,7 @@ impl CustomType {
             compared_with: &[],
             has_immutable_text: true,
             extension: None,
+            embedding: None,
             handlers,
             parse,
             receive: |context, input, ty| Datum::parse(context, &input.text(context)?, ty),
@@ -107,6 +112,15 @@ impl Type {
     /// The table that reads the values of a range type of `CREATE TYPE`. All range types share those operations.
     pub(crate) fn range_table() -> &'static CustomType {
         RANGES[0].range
+    }
+
+    /// The kind of vector, if this is `vector`, `halfvec` or `sparsevec`.
+    #[inline]
+    pub fn embedding(self) -> Option<Element> {
+        match self {
+            Type::Custom(of) => of.embedding,
+            _ => None,
+        }
     }
 
     /// The types that extensions bring.

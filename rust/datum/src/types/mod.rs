@@ -495,6 +495,8 @@ pub enum Modifier {
     Length(u32),
     /// The length of `bit` or `bit varying`.
     Bits(u32),
+    /// The dimensions of a vector.
+    Dimensions(u32),
     /// The digits of `numeric`.
     Numeric {
         /// The number of significant digits.
@@ -513,7 +515,7 @@ impl Modifier {
     pub fn code(self) -> i32 {
         match self {
             Modifier::None => -1,
-            Modifier::Bits(length) => length.cast_signed(),
+            Modifier::Bits(length) | Modifier::Dimensions(length) => length.cast_signed(),
             Modifier::Length(length) => length.cast_signed() + 4,
             Modifier::Numeric { precision, scale } => {
                 (i32::from(precision) << 16 | i32::from(scale) & 0x7ff) + 4
@@ -560,6 +562,21 @@ impl Modifier {
         );
         match (ty, arguments) {
             (_, []) => Ok(Modifier::None),
+            (
+                Type::Custom(CustomType {
+                    embedding: Some(element),
+                    ..
+                }),
+                _,
+            ) => match arguments {
+                &[count] => Ok(Modifier::Dimensions(within(
+                    "dimensions",
+                    count,
+                    1,
+                    element.dimensions_max() as i64,
+                )? as u32)),
+                _ => Err(Error::invalid_parameter("invalid type modifier")),
+            },
             (_, &[length]) if ty.category() == Category::Bits => {
                 Ok(Modifier::Bits(within("length", length, 1, 80 << 20)? as u32))
             }
@@ -607,7 +624,9 @@ pub fn format_type(ty: Type, modifier: Modifier) -> String {
         }
         Modifier::None if ty.entry().sql_name == "bit" => return name.replace("bit", "\"bit\""),
         Modifier::None => return name,
-        Modifier::Length(length) | Modifier::Bits(length) => format!("({length})"),
+        Modifier::Length(length) | Modifier::Bits(length) | Modifier::Dimensions(length) => {
+            format!("({length})")
+        }
         Modifier::Numeric { precision, scale } => format!("({precision},{scale})"),
         Modifier::Precision(digits) => format!("({digits})"),
         Modifier::Fields(fields, None) => format!(" {}", fields.name()),

@@ -131,7 +131,9 @@ impl SqlResult {
         let describe = |column: &OutputColumn| {
             let (length, precision, scale) = match column.modifier {
                 Modifier::None => (None, None, None),
-                Modifier::Length(length) | Modifier::Bits(length) => (Some(length), None, None),
+                Modifier::Length(length)
+                | Modifier::Bits(length)
+                | Modifier::Dimensions(length) => (Some(length), None, None),
                 Modifier::Numeric { precision, scale } => (None, Some(precision), Some(scale)),
                 Modifier::Fields(_, digits) => (None, digits.map(Into::into), None),
                 Modifier::Precision(digits) => (None, Some(digits.into()), None),

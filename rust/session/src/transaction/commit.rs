@@ -6,6 +6,7 @@ use std::time::Duration;
 use aurora_engine::{Isolation, Txn};
 use aurora_page::Lsn;
 use aurora_runtime::ForwardedCommit;
+use parking_lot::Mutex;
 
 use crate::backend::Backend;
 use crate::database::Commit;
@@ -244,7 +245,23 @@ impl Transaction {
                 outcome => Ok(outcome),
             })?,
         };
-        self.acknowledge(submitted, outcome)
+        let commit = self.acknowledge(submitted, outcome)?;
+        if let Some(tables) = self.unlinked.get() {
+            // The commit has succeeded, and the background linker finishes what an error or an interrupt leaves.
+            let _ = tables
+                .lock()
+                .iter()
+                .try_for_each(|table| self.db.link_vectors(waiter, table));
+        }
+        Ok(commit)
+    }
+
+    /// Has [`Transaction::wait_committed`] also wait until the vector indexes of a table have linked its rows.
+    pub fn link_vectors_after_commit(&self, table: &str) {
+        self.unlinked
+            .get_or_init(Mutex::default)
+            .lock()
+            .push(table.to_owned());
     }
 
     /// Completes a commit with the outcome of its wait, as [`Submitted::notify`] delivers it.

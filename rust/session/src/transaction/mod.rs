@@ -92,6 +92,8 @@ pub struct Transaction {
     number: OnceLock<i64>,
     first_snapshot: OnceLock<Lsn>,
     stages: before_commit::Stages,
+    /// The tables that have got a vector index, whose build the commit waits for.
+    unlinked: OnceLock<Mutex<Vec<String>>>,
     parallel_query: Mutex<Option<PqMode>>,
     /// The memory for a large commit, until that is acknowledged.
     commit_memory: Mutex<Option<aurora_memory::Claim>>,
@@ -135,6 +137,7 @@ impl Transaction {
             number: OnceLock::new(),
             first_snapshot: OnceLock::new(),
             stages: Default::default(),
+            unlinked: OnceLock::new(),
             parallel_query: Mutex::new(None),
             commit_memory: Mutex::new(None),
         }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use aurora_datum::custom::Embedding;
 use aurora_datum::mysql_dates::{is_partial_date, is_partial_datetime};
 use aurora_datum::{
     Context, Datum, DomainExpr, Error, Modifier, Numeric, Result, SqlState, Type, UserType,
@@ -194,7 +195,7 @@ impl SqlColumn {
             (DataType::Text, Type::Text | Type::Varchar) => true,
             // Without a length, the padding is a part of the stored value.
             (DataType::Text, Type::Char) => self.modifier != Modifier::None,
-            (DataType::Text | DataType::Json, _) => false,
+            (DataType::Text | DataType::Json, _) | (DataType::Bytes, Type::Custom(_)) => false,
             _ => !self.has_partial_dates(),
         }
     }
@@ -232,7 +233,10 @@ impl SqlColumn {
                 Datum::text(text)
             }
             (ValueRef::Text(text) | ValueRef::Json(text), _) => return self.read_text(text),
-            (ValueRef::Bytes(bytes), _) => Datum::Bytes(bytes.into()),
+            (ValueRef::Bytes(bytes), _) => match self.ty.embedding() {
+                Some(element) => Embedding::of_bytes(element, bytes.to_vec())?,
+                None => Datum::Bytes(bytes.into()),
+            },
             (ValueRef::Uuid(bytes), _) => Datum::Uuid(bytes),
             (ValueRef::Decimal(_) | ValueRef::Overflow(_), _) => return Err(self.mismatch()),
         })
@@ -281,6 +285,9 @@ impl SqlColumn {
             return Err(self.not_extended(self.unstorable(datum)));
         }
         if !self.is_native() && !self.has_partial_dates() {
+            if let Some(vector) = datum.downcast::<Embedding>() {
+                return Ok(Value::Bytes(vector.bytes().to_vec()));
+            }
             let text = datum.to_text(&Context::default()).unwrap_or_default();
             return Ok(if self.stored == DataType::Json {
                 Value::Json(text)

@@ -281,6 +281,21 @@ impl Object {
         }
     }
 
+    /// The type that it stands for under a written name. Only an extension has several.
+    pub fn type_called(&self, parts: &[String]) -> Option<Type> {
+        match self.body {
+            ObjectBody::Extension => Extension::type_of(parts.last()?),
+            _ => self.as_type(),
+        }
+    }
+
+    pub fn types(&self) -> Vec<Type> {
+        match self.body {
+            ObjectBody::Extension => Extension::types(&self.name.name).collect(),
+            _ => Vec::from_iter(self.as_type()),
+        }
+    }
+
     pub(super) fn name_parts(&self) -> [&str; 3] {
         [&self.name.database, &self.name.schema, &self.name.name]
     }
@@ -360,6 +375,11 @@ impl Objects {
 
     pub fn named_type(&self, name: &FullName) -> Option<&Arc<Object>> {
         self.find([&name.database, &name.schema, &name.name], true)
+            .or_else(|| {
+                let extension =
+                    self.extension(&name.database, Extension::type_of(&name.name)?.extension()?);
+                extension.filter(|of| of.name.schema == name.schema)
+            })
     }
 
     pub fn schema(&self, database: &str, schema: &str) -> Option<&Arc<Object>> {

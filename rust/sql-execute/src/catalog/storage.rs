@@ -18,6 +18,7 @@ pub(super) fn stored_type(ty: Type, modifier: Modifier) -> Result<DataType> {
         Type::Float8 => DataType::Float64,
         Type::Numeric => decimal_type(modifier).unwrap_or(DataType::Text),
         Type::Bytea => DataType::Bytes,
+        _ if ty.embedding().is_some() => DataType::Bytes,
         Type::Date => DataType::Date,
         Type::Time => DataType::Time,
         Type::Timestamp => DataType::Timestamp { zoned: false },

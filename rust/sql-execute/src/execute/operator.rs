@@ -13,6 +13,7 @@ use super::parallel_query::key_filter::KeyFilter;
 use super::read_ahead::{ReadAhead, has_effects};
 use super::rows::{Rows, restore};
 use super::scan::TableScan;
+use super::scan::nearest::NearestScan;
 use super::scan::probe_scan::ProbeScan;
 use super::set::{Append, MergeAppend, Recursion, SetOperation};
 use super::sort::Sort;
@@ -22,7 +23,7 @@ use super::streaming::{Compute, CountingLimit, Filter, Limit};
 use super::window::WindowScan;
 use super::with::{With, WithScan};
 use super::work::Call;
-use crate::plan::{Expr, JoinKind, Plan, SetKind, Slot, SlotSet};
+use crate::plan::{Expr, JoinKind, Plan, Scan, SetKind, Slot, SlotSet};
 use crate::recurse;
 
 pub(super) trait Operator<'p>: Send {
@@ -70,6 +71,15 @@ pub(super) struct Node<'p> {
 impl<'p> Node<'p> {
     pub fn new(run: &'p Run, plan: &'p Plan) -> Node<'p> {
         Node::below_filter(run, plan, &[])
+    }
+
+    /// The rows of a nearest scan in any order. That scan counts them itself.
+    pub fn unordered(scan: &'p Scan) -> Node<'p> {
+        Node {
+            operator: plain_scan(scan),
+            counted: None,
+            is_open: false,
+        }
     }
 
     /// An operator that may omit the rows which fail a condition.
@@ -178,12 +188,19 @@ impl<'p> Node<'p> {
     }
 }
 
+fn plain_scan(scan: &Scan) -> Box<dyn Operator<'_> + '_> {
+    match &scan.access.probes {
+        Some(probes) => Box::new(ProbeScan::new(scan, probes)),
+        None => Box::new(TableScan::new(scan)),
+    }
+}
+
 fn build<'p>(run: &'p Run, plan: &'p Plan, above: &'p [Expr]) -> Box<dyn Operator<'p> + 'p> {
     let node = |plan| Node::new(run, plan);
     match plan {
-        Plan::Scan(scan) => match &scan.access.probes {
-            Some(probes) => Box::new(ProbeScan::new(scan, probes)),
-            None => Box::new(TableScan::new(scan)),
+        Plan::Scan(scan) => match &scan.access.nearest {
+            Some(nearest) => Box::new(NearestScan::new(scan, nearest)),
+            None => plain_scan(scan),
         },
         Plan::Values { rows, slots } => Box::new(ValuesScan::new(rows, slots)),
         Plan::Functions { calls, ordinality } => Box::new(FunctionScan::new(calls, *ordinality)),

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use aurora_datum::custom::Embedding;
 use aurora_datum::{Datum, Type};
 use aurora_scan::expr::{Arithmetic, Comparison, Expr, Function, Literal};
 
@@ -107,6 +108,25 @@ impl Lowering<'_> {
             _ => return None,
         };
         Some(expr.into())
+    }
+
+    /// The distance of a column's vector from a constant one.
+    pub(super) fn distance(&mut self, expr: &plan::Expr) -> Option<Expr> {
+        let (space, operands) = expr
+            .as_distance()
+            .filter(|_| self.purpose == super::Purpose::Query)?;
+        let own = usize::from(self.is_constant(&operands[0]));
+        let column = (self.column)(operands[own].as_slot()?)?;
+        let query = self.value_of(&operands[1 - own])?;
+        let query = Literal::Bytes(query.downcast::<Embedding>()?.bytes().to_vec());
+        Some(call(
+            Function::VectorDistance,
+            [
+                Expr::column(column.name),
+                Expr::Literal(query),
+                Expr::int(space.code().into()),
+            ],
+        ))
     }
 
     /// Floats are left out: in SQL their overflow is an error, not infinity.

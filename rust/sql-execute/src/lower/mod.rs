@@ -187,6 +187,7 @@ impl Lowering<'_> {
         let condition = match &expr.kind {
             ExprKind::Slot(slot) => return self.slot(*slot),
             ExprKind::Cast(operand) => return self.cast(operand, expr.ty),
+            ExprKind::Call(..) if expr.as_distance().is_some() => self.distance(expr)?,
             ExprKind::Call(function, arguments) => {
                 return self.call(function.name, arguments, expr.ty);
             }

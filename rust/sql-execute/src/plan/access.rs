@@ -9,7 +9,7 @@ use aurora_datum::EnumType;
 use aurora_engine::{Index, Table};
 
 use crate::catalog::SqlTable;
-use crate::plan::{Comparison, Expr, Probes};
+use crate::plan::{Comparison, Expr, Nearest, Probes};
 
 /// It only has to cover the rows that pass, because the scan tests its conditions anyway.
 #[derive(Clone, Debug, PartialEq)]
@@ -28,6 +28,7 @@ pub struct Access {
     pub intersection: Option<Box<Intersection>>,
     /// Set for a range of an index whose size only the run can tell. With more entries, the whole table is read in batches.
     pub entries_max: Option<usize>,
+    pub nearest: Option<Box<Nearest>>,
     /// Set if it reads an inverted index. `searches` then only names the trees, and has no ranges.
     pub probes: Option<Box<Probes>>,
 }
@@ -121,7 +122,8 @@ macro_rules! traversal {
                 let second = self.intersection.$iter().map(|second| &$($mutable)? second.search);
                 let probes = self.probes.$iter().flat_map(|probes| probes.all.$iter());
                 let probed = probes.flat_map(|(_, probe)| probe.$exprs());
-                self.searches.$iter().chain(second).flat_map(Search::$exprs).chain(probed)
+                let distance = self.nearest.$iter().map(|nearest| &$($mutable)? nearest.distance);
+                self.searches.$iter().chain(second).flat_map(Search::$exprs).chain(probed).chain(distance)
             }
         }
     };
@@ -167,6 +169,7 @@ impl Access {
             entry_columns: None,
             intersection: None,
             entries_max: None,
+            nearest: None,
             probes: None,
         }
     }

@@ -10,6 +10,7 @@ mod collated;
 mod estimates;
 mod expr;
 mod keys;
+mod nearest;
 mod nulls;
 mod operator;
 mod partitions;
@@ -33,6 +34,7 @@ pub use collated::{CASE_FUNCTIONS, Derivation};
 pub use estimates::Estimates;
 pub use expr::{Comparison, Expr, ExprKind, Quantifier, Subquery, SubqueryKind, XMIN_FUNCTION};
 pub use keys::{KEY_FUNCTIONS, KeyRule};
+pub use nearest::Nearest;
 pub use nulls::{is_null_with, rejects_nulls};
 pub use operator::{
     Aggregate, AggregateCall, Frame, FrameBound, FrameExclusion, FrameUnit, Join, JoinFilters,

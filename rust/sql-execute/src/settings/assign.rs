@@ -128,7 +128,7 @@ impl Settings {
 
     /// Changes a setting. `None` restores its default.
     pub fn set(&mut self, name: &str, value: Option<&str>) -> Result<()> {
-        if name.contains('.') {
+        if name.contains('.') && Definition::named(name).is_err() {
             check_custom_name(name)?;
             return self.set_other(&name.to_ascii_lowercase(), value.unwrap_or_default());
         }

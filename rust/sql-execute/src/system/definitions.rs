@@ -51,7 +51,11 @@ impl Directory {
     /// The same for a type.
     pub fn type_text(&self, ty: Type, modifier: Modifier) -> String {
         match (ty.is_defined() || ty.extension().is_some()) && !self.is_type_visible(ty) {
-            true => format!("{}.{ty}", quoted(&self.type_name(ty).schema)),
+            true => format!(
+                "{}.{}",
+                quoted(&self.type_name(ty).schema),
+                format_type(ty, modifier)
+            ),
             false => format_type(ty, modifier),
         }
     }

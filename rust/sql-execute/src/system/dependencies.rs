@@ -41,10 +41,7 @@ pub(super) fn dependencies(directory: &Directory) -> Rows {
         directory,
         found: Vec::new(),
     };
-    for ty in directory
-        .own_objects()
-        .filter_map(|object| object.as_type())
-    {
+    for ty in directory.own_objects().flat_map(|object| object.types()) {
         let own = (PG_TYPE, ty.oid(), 0);
         all.add_schema(own, &directory.type_name(ty));
         all.add((PG_TYPE, ty.array().map_or(0, Type::oid), 0), own, INTERNAL);
@@ -171,7 +168,7 @@ impl Dependencies<'_> {
         for of in directory.objects.extensions(directory.database()) {
             let own = (PG_EXTENSION, of.oid, 0);
             self.add_schema(own, &of.name);
-            if let Some(ty) = of.as_type() {
+            for ty in of.types() {
                 self.add((PG_TYPE, ty.oid(), 0), own, MEMBER);
             }
             if of.name.name == UNACCENT {
@@ -282,7 +279,7 @@ impl Dependencies<'_> {
                 let oid = directory
                     .objects
                     .get(oid)
-                    .and_then(|of| of.as_type())
+                    .and_then(|of| of.type_called(&used.written))
                     .map_or(oid, Type::oid);
                 self.add(own, (PG_TYPE, oid, 0), NORMAL);
             }

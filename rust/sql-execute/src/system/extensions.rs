@@ -148,8 +148,9 @@ impl Directory {
             })
         });
         self.with_type_names(&text, &|parts, _| {
-            let of = self.extension(parts.last()?)?;
-            of.as_type().inspect(|_| note(of))
+            let ty = Extension::type_of(parts.last()?)?;
+            note(self.extension_of(ty)?);
+            Some(ty)
         })
     }
 }

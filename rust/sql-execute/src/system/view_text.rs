@@ -44,7 +44,11 @@ impl Directory {
         });
         let is_recorded = |written: &[String]| used(written, true).is_some();
         let defined = |written: &[String]| match used(written, true).map(|used| used.target) {
-            Some(Used::Type(oid)) => Ok(self.type_with(oid)),
+            Some(Used::Type(oid)) => Ok(self
+                .objects
+                .get(oid)
+                .and_then(|of| of.type_called(written))
+                .or_else(|| self.type_with(oid))),
             _ => Ok(None),
         };
         let text = crate::syntax::with_types(&text, &|data_type, _| {

@@ -131,7 +131,7 @@ impl<'a> Binder<'a> {
                 columns: Vec::new(),
             };
             found.replace(object.map(used));
-            Ok(object.and_then(|object| object.as_type()))
+            Ok(object.and_then(|object| object.type_called(parts)))
         };
         let is_recorded = |parts: &[String]| self.recorded(parts, true).is_some();
         let ty = match syntax::type_in_view(data_type, &is_recorded, &defined) {

@@ -13,6 +13,7 @@ use crate::optimize::cost::{Estimate, Goal, ROW_COST, SEEK_COST, subquery_cost};
 use crate::optimize::estimate::{TABLE_ROWS_MIN, UNKNOWN_SHARE};
 use crate::optimize::facts::{Choice, Fact, Facts, is_own};
 use crate::optimize::inverted::{PUSHED_RECHECK_COST, RECHECK_COST, SearchSize};
+use crate::optimize::nearest::wanted_distance;
 use crate::optimize::partial::{PROVEN_BRANCHES_MAX, implied_by};
 use crate::optimize::paths::{Found, Order, Path, key_columns};
 use crate::plan::{
@@ -163,8 +164,13 @@ impl Optimizer<'_> {
                 scan.access = Access::of(Vec::new());
                 Estimate::of(1.0, 0.0)
             }
-            _ if self.is_simple && self.record.is_some() => self.explained_access(scan, goal)?,
-            _ => self.choose_access(scan, goal)?,
+            _ => match wanted_distance(scan, goal) {
+                Some(distance) => self.nearest_access(scan, distance, goal)?,
+                None if self.is_simple && self.record.is_some() => {
+                    self.explained_access(scan, goal)?
+                }
+                None => self.choose_access(scan, goal)?,
+            },
         };
         scan.rows = estimate.rows;
         Ok(estimate)
@@ -192,7 +198,7 @@ impl Optimizer<'_> {
         ))
     }
 
-    fn choose_access(&mut self, scan: &mut Scan, goal: &Goal) -> Result<Estimate> {
+    pub(super) fn choose_access(&mut self, scan: &mut Scan, goal: &Goal) -> Result<Estimate> {
         let (table, facts) = (scan.table.clone(), Facts::of(scan));
         let certain = Vec::from_iter(&facts.certain);
         let (mut paths, mut partial) = (Vec::new(), Vec::new());

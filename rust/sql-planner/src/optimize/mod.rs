@@ -9,6 +9,7 @@
 //! |---|---|
 //! | `conditions`, `equivalence`, `settle`, `hoist` | rewrites of conditions |
 //! | `facts`, `implied`, `bounds`, `paths`, `partial`, `access`, `intersection`, `inverted` | what a scan reads |
+//! | `nearest` | scans in the order of a distance between vectors |
 //! | `partitions` | the partitions that a scan reads |
 //! | `unnest`, `join`, `join_method` | subqueries as joins, the order of joins and the method of each |
 //! | `order`, `groups`, `union` | sorts and limits; aggregates and DISTINCT; set operations |
@@ -32,6 +33,7 @@ mod intersection;
 mod inverted;
 mod join;
 mod join_method;
+mod nearest;
 mod order;
 mod partial;
 mod partitions;

@@ -149,8 +149,10 @@ fn as_groups(input: &mut Plan, keys: &[Slot], needed: &SlotSet) -> Option<Plan> 
     let Plan::Scan(scan) = &*input else {
         return None;
     };
-    let is_in_batches =
-        scan.access.key_range().is_some() && !scan.access.ordered && scan.reads_first.is_none();
+    let is_in_batches = scan.access.key_range().is_some()
+        && !scan.access.ordered
+        && scan.reads_first.is_none()
+        && scan.access.nearest.is_none();
     let needs_more = scan
         .columns
         .iter()
@@ -284,6 +286,10 @@ impl Optimizer<'_> {
         match plan {
             Plan::Scan(scan) => {
                 scan.columns.retain(|(_, slot)| needed.contains(slot));
+                if let Some(nearest) = &mut scan.access.nearest {
+                    nearest.slots = scan.columns.iter().map(|(_, slot)| *slot).collect();
+                    compute_once(&mut nearest.distance);
+                }
                 if let Some(index) = only_index(&scan.access) {
                     let columns = scan.columns.iter().map(|(position, _)| *position);
                     scan.access.entry_columns = entry_columns(&scan.table, index, columns);

@@ -133,7 +133,9 @@ impl Optimizer<'_> {
                 let mut goal = self.goal_below(goal, conditions).translated(|key| {
                     let mut key = key.clone();
                     substitute(&mut key, columns);
-                    (!key.is_volatile() && !key.has_subquery()).then_some(key)
+                    // A nearest scan runs the subquery that gives its vector only once.
+                    let is_cheap = !key.has_subquery() || key.as_distance().is_some();
+                    (!key.is_volatile() && is_cheap).then_some(key)
                 });
                 goal.row_cost += cost;
                 let estimate = self.below(input, moved, &goal)?;

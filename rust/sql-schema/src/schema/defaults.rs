@@ -204,7 +204,10 @@ impl Ddl<'_> {
         let objects = self.objects()?;
         Ok(own.with_placeholders(&text, &|parts| match parts {
             [name] if !overloads(name).is_empty() => None,
-            _ => objects.find_type(self.path(), parts).ok()??.as_type(),
+            _ => objects
+                .find_type(self.path(), parts)
+                .ok()??
+                .type_called(parts),
         }))
     }
 

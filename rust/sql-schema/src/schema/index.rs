@@ -1,7 +1,7 @@
 //! CREATE INDEX, and dropping an index.
 
 use aurora_datum::index::Method;
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Result, SqlState};
 use aurora_engine::{Annotations, IndexKind, IndexSpec, SchemaChange};
 use sqlparser::ast;
 
@@ -95,7 +95,7 @@ impl Ddl<'_> {
             names.note(&name, note::CONDITION, self.stored_text(&target, tree)?);
         }
         target.note_included(&mut names, &name, &included);
-        if let Some(text) = parameters {
+        if let Some(text) = parameters.clone() {
             names.note(&name, tuning::OPTIONS, text);
         }
         if method != "btree" {
@@ -107,7 +107,12 @@ impl Ddl<'_> {
         let kind = match parts.first().and_then(|part| part.class) {
             None => IndexKind::Ordered,
             Some(class) if class.keys.is_some() => IndexKind::Inverted,
-            Some(_) => return Err(Error::unsupported(format!("the index method {method}"))),
+            Some(class) => {
+                let options =
+                    super::keys::vector_options(class, parts[0].modifier, parameters.as_deref())?;
+                self.txn.link_vectors_after_commit(table.name());
+                IndexKind::Vector(options)
+            }
         };
         if kind != IndexKind::Ordered {
             self.allow_format_14()?;
@@ -199,7 +204,7 @@ pub(super) fn check_method(
             "included columns",
         ),
         (
-            matches!(method, "hash" | "spgist") && parts > 1,
+            matches!(method, "hash" | "spgist" | "hnsw" | "ivfflat") && parts > 1,
             "multicolumn indexes",
         ),
     ];

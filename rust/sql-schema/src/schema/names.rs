@@ -306,7 +306,7 @@ impl<'a> Ddl<'a> {
         syntax::type_of(
             data_type,
             &|parts| match self.objects()?.find_type(self.path(), parts)? {
-                Some(object) => Ok(self.share_type(object)?.as_type()),
+                Some(object) => Ok(self.share_type(object)?.type_called(parts)),
                 None => self.find_row_type(parts),
             },
         )

@@ -136,6 +136,23 @@ impl Member {
 }
 
 impl Ddl<'_> {
+    /// Builds a table's vector indexes again, or only one. That applies changed options, and chooses new centroids.
+    pub(super) fn rebuild_vector_indexes(&self, table: &Table, only: Option<&str>) -> Result<()> {
+        let indexes = table.indexes.iter().filter(|index| index.is_vector());
+        for name in indexes
+            .map(|index| index.name())
+            .filter(|name| only.is_none_or(|only| only == *name))
+        {
+            let member = [Member {
+                table: self.lock(&table.name)?.table().clone(),
+                name: name.to_owned(),
+                is_constraint: false,
+            }];
+            member[0].declare(*self, &self.withdraw(&member)?[0])?;
+        }
+        Ok(())
+    }
+
     /// Drops members, and returns the statements that declare them again.
     pub(super) fn withdraw(&self, members: &[Member]) -> Result<Vec<String>> {
         let directory = self.directory()?;
@@ -168,6 +185,10 @@ impl Alteration<'_> {
         let is_indexed = parts().next().is_some() || self.declared_key().contains(&position);
         is_indexed && (needs_key(new) || new.collation.is_some_and(|of| of.locale.is_icu))
             || parts().any(|(source, _)| matches!(source, IndexSource::Expr(_)))
+            || table
+                .indexes
+                .iter()
+                .any(|index| index.is_vector() && index.reads(position))
     }
 
     /// Drops the checks and the indexes that SQL has declared on the values of a column, runs `change`, and declares them

@@ -94,6 +94,8 @@ impl Dialect for Postgres {
             | Token::DoubleTilde
             | Token::DoubleTildeAsterisk
             | Token::ExclamationMarkDoubleTilde
+            | Token::Spaceship
+            | Token::TwoWayArrow
             | Token::ExclamationMarkDoubleTildeAsterisk => Some(Ok(other_precedence())),
             Token::Word(word) if word.keyword == Keyword::OPERATOR => {
                 Some(Ok(match parser.peek_nth_token_ref(1).token {

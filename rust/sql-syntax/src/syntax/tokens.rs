@@ -245,6 +245,11 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
             Some((1, vec![word("IS"), word("NULL")]))
         } else if index == 0 && is_word(&rest[0], "table") {
             Some((1, vec![word("SELECT"), Token::Mul, word("FROM")]))
+        } else if let [first, plus, last, ..] = rest
+            && (&first.token, &plus.token, &last.token) == (&Token::Lt, &Token::Plus, &Token::Gt)
+            && (first.span.end, plus.span.end) == (plus.span.start, last.span.start)
+        {
+            Some((3, vec![Token::CustomBinaryOperator("<+>".to_owned())]))
         } else if let Some(operator) = quantified_operator(rest) {
             Some((6, vec![operator.clone()]))
         } else if is_word(&rest[0], "collation")

@@ -176,7 +176,7 @@ impl Session {
         let defined = |parts: &[String]| {
             let objects = self.objects(host)?;
             let found = objects.find_type(&self.settings.path, parts)?;
-            Ok(found.and_then(|object| object.as_type()))
+            Ok(found.and_then(|object| object.type_called(parts)))
         };
         written
             .iter()

@@ -6,6 +6,7 @@ use super::{Details, Tree, identity};
 use crate::execute::env::{Env, address};
 use crate::execute::parallel_query::push_down::{Lowering, project};
 use crate::execute::parallel_query::push_groups::grouped_table;
+use crate::execute::scan::nearest::{enabled_index, pushed_nearest};
 use crate::execute::scan::scan_method::obstacle;
 use crate::plan::{Aggregate, Expr, Scan, Search};
 
@@ -24,6 +25,10 @@ impl<'p> Tree<'_, '_, 'p> {
         });
         let names = names.collect::<Vec<_>>().join(", ");
         let key_parts = scan.table.key().len();
+        let vector_index = access
+            .nearest
+            .as_ref()
+            .and_then(|nearest| enabled_index(self.env, nearest));
         let method = match &access.searches[..] {
             [] => "Empty Scan".to_owned(),
             _ if access.probes.is_some() => format!("Bitmap Index Scan using {names}"),
@@ -47,6 +52,17 @@ impl<'p> Tree<'_, '_, 'p> {
             Some(scan.alias.as_str()),
             self.explained.options.verbose,
         );
+        let order = (
+            "Order By",
+            self.conditions(access.nearest.as_ref().map(|nearest| &nearest.distance)),
+        );
+        if let Some(index) = vector_index {
+            let details = vec![order, ("Filter", self.conditions(&scan.conditions))];
+            return Ok((
+                format!("Index Scan using {} on {table}", index.name()),
+                details,
+            ));
+        }
         let conditions = |are_bounds: bool| {
             let all = scan.conditions.iter().enumerate();
             all.filter(move |(position, _)| access.conditions.contains(position) == are_bounds)
@@ -55,6 +71,7 @@ impl<'p> Tree<'_, '_, 'p> {
         let mut details = vec![
             ("One-Time Filter", self.conditions(&scan.gate)),
             ("Index Cond", self.conditions(conditions(true))),
+            order,
             ("Filter", self.conditions(conditions(false))),
         ];
         if let Some(entries) = access.entries_max {
@@ -85,6 +102,16 @@ impl<'p> Tree<'_, '_, 'p> {
     fn pushed_rows(&mut self, scan: &'p Scan) -> Result<String> {
         if let Some(obstacle) = obstacle(self.env, scan)? {
             return Ok(format!("not used, because {obstacle}"));
+        }
+        if let Some(nearest) = &scan.access.nearest
+            && let Some((pushed, _)) =
+                self.uncounted(|env| pushed_nearest(Lowering::to_explain(env, scan, &[]), nearest))?
+        {
+            return self.parallel_query(
+                "search for the nearest rows",
+                scan,
+                &pushed.limit(nearest.wanted),
+            );
         }
         let filters = self.counts(address(scan)).key_filters;
         let (pushed, remaining) =

@@ -125,7 +125,7 @@ pub(super) fn type_oid(env: &mut Env<'_, '_>, name: &str) -> Result<u32> {
     let defined = |parts: &[String]| {
         Ok(objects
             .find_type(path, parts)?
-            .and_then(|object| object.as_type()))
+            .and_then(|object| object.type_called(parts)))
     };
     let error = match parse_type(name).and_then(|written| type_of(&written, &defined)) {
         Ok((ty, _)) => return Ok(ty.oid()),

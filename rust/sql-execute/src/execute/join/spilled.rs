@@ -160,7 +160,7 @@ fn is_ordered(plan: &Plan) -> bool {
     plan.walk(&mut |plan| {
         found |= matches!(plan, Plan::Sort { .. })
             || matches!(plan, Plan::Set { order, .. } if !order.is_empty())
-            || matches!(plan, Plan::Scan(scan) if scan.access.ordered);
+            || matches!(plan, Plan::Scan(scan) if scan.access.ordered || scan.access.nearest.is_some());
     });
     found
 }

@@ -164,7 +164,9 @@ impl<'e, 'a, 'p> Lowering<'e, 'a, 'p> {
 fn may_fail(scan: &Scan, condition: &Expr) -> bool {
     condition.contains(&|part| {
         let can_fail = match &part.kind {
-            ExprKind::Call(..) => part.ty.is_integer() || part.ty == Type::Numeric,
+            ExprKind::Call(..) => {
+                part.ty.is_integer() || part.ty == Type::Numeric || part.as_distance().is_some()
+            }
             ExprKind::Cast(text) if matches!(text.ty, Type::Text | Type::Varchar) => {
                 !matches!(part.ty, Type::Text | Type::Varchar | Type::Char)
             }

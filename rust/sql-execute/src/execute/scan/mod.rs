@@ -3,6 +3,7 @@
 pub(super) mod intersection;
 pub(super) mod key_ranges;
 pub(super) mod key_search;
+pub(super) mod nearest;
 pub(super) mod probe_scan;
 pub(super) mod scan_method;
 pub(super) mod tally;

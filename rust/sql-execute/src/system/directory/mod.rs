@@ -320,8 +320,7 @@ impl Directory {
 
     /// All types, with their array types.
     pub(super) fn types(&self) -> impl Iterator<Item = Type> {
-        let scalars =
-            Type::built_in().chain(self.own_objects().filter_map(|object| object.as_type()));
+        let scalars = Type::built_in().chain(self.own_objects().flat_map(|object| object.types()));
         scalars.flat_map(|ty| [Some(ty), ty.array()]).flatten()
     }
 
@@ -338,8 +337,11 @@ impl Directory {
         {
             return table.name.clone();
         }
+        if let Some(extension) = self.extension_of(ty) {
+            return extension.name.sibling(ty.scalar().name());
+        }
         let stored = ty.defined_oid().and_then(|oid| self.objects.get(oid));
-        stored.or_else(|| self.extension_of(ty)).map_or_else(
+        stored.map_or_else(
             || self.settings.path.name(PG_CATALOG, ty.scalar().name()),
             |object| object.name.clone(),
         )

@@ -116,12 +116,11 @@ fn new_expr(
             ));
         };
         if types.iter().all(|(written, _)| *written != used.written) {
-            types.extend(
-                names
-                    .objects
-                    .get(oid)
-                    .and_then(|object| Some((used.written, object.as_type()?))),
-            );
+            types.extend(names.objects.get(oid).and_then(|object| {
+                object
+                    .type_called(&used.written)
+                    .map(|ty| (used.written, ty))
+            }));
         }
     }
     Ok(DomainExpr { text, types })

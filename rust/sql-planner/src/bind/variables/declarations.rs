@@ -83,7 +83,7 @@ impl Binder<'_> {
         match names
             .objects
             .find_type(names.path, path)?
-            .and_then(|object| object.as_type())
+            .and_then(|object| object.type_called(path))
         {
             Some(ty) if ty.fields().is_some() => Ok(Some(ty)),
             _ => self.row_type(path),

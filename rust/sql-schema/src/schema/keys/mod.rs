@@ -6,9 +6,11 @@ mod expressions;
 mod generated;
 mod named_types;
 mod parts;
+mod vectors;
 
 pub(super) use expressions::check_immutable;
 pub(super) use expressions::{refresh_types, replace_types};
 pub(super) use generated::generation_of;
 pub(super) use named_types::parts_naming;
 pub(super) use parts::{converted_key, needs_key, reference_key};
+pub(super) use vectors::vector_options;

@@ -24,6 +24,8 @@ pub(in crate::schema) struct NewPart {
     pub descending: bool,
     /// `None` in a B-tree.
     pub class: Option<&'static OperatorClass>,
+    /// The modifier of the indexed column, or of the cast that is indexed.
+    pub modifier: Modifier,
     /// The labels and the texts of its annotations.
     pub notes: Vec<(String, String)>,
 }
@@ -215,6 +217,11 @@ impl Ddl<'_> {
                 type_declaration(value.ty, Modifier::None),
             ));
         }
+        let modifier = match value.kind {
+            ExprKind::Slot(position) => table.columns[position].modifier,
+            ExprKind::Modify(_, modifier, _) => modifier,
+            _ => Modifier::None,
+        };
         let mut on = self.part_on(table, (value.clone(), slots), &rule)?;
         if matches!(on, IndexOn::Column(_)) && earlier.iter().any(|part| part.on == on) {
             // The engine takes each column once.
@@ -224,6 +231,7 @@ impl Ddl<'_> {
             on,
             descending,
             class,
+            modifier,
             notes,
         })
     }

@@ -131,6 +131,9 @@ impl Ddl<'_> {
         let full_name = self.claim_extension(name, schema)?;
         self.container(&database)?;
         self.allow_format_10()?;
+        if matches!(name, "btree_gin" | "btree_gist" | "pg_trgm" | "vector") {
+            self.allow_format_14()?;
+        }
         self.create_object(full_name, |_| Ok(ObjectBody::Extension))?;
         let created = self.objects()?.extension(&database.database, name).cloned();
         created.map_or(Ok(()), |created| {
@@ -157,8 +160,8 @@ impl Ddl<'_> {
             return Err(missing(ObjectKind::Schema, schema));
         }
         let full_name = self.path().name(schema, name);
-        if Extension::type_of(name).is_some() {
-            self.claim_type(&full_name)?;
+        for ty in Extension::types(name) {
+            self.claim_type(&full_name.sibling(ty.name()))?;
         }
         Ok(full_name)
     }

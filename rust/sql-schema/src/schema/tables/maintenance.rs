@@ -120,7 +120,13 @@ impl Ddl<'_> {
             _ => None,
         };
         match table.map(|table| &table.kind) {
-            Some(RelationKind::Table(table)) => self.require_owner_of(table),
+            Some(RelationKind::Table(table)) => {
+                self.require_owner_of(table)?;
+                self.rebuild_vector_indexes(
+                    table,
+                    (kind == ObjectKind::Index).then_some(&*relation.name.name),
+                )
+            }
             Some(RelationKind::BuiltIn) => self.require_superuser("the catalog"),
             _ => fail(
                 SqlState::WRONG_OBJECT_TYPE,

@@ -1,4 +1,5 @@
-//! PostgreSQL's storage parameters. They have no effect here, but are validated so that a dump restores there.
+//! PostgreSQL's storage parameters. Only those of vector indexes have an effect here. The others are validated so that
+//! a dump restores there.
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
 
@@ -15,6 +16,8 @@ pub(in crate::schema) enum Tuned {
     BloomIndex,
     GinIndex,
     GistIndex,
+    HnswIndex,
+    IvfFlatIndex,
     Column,
 }
 
@@ -26,6 +29,8 @@ impl Tuned {
             "bloom" => Tuned::BloomIndex,
             "gin" => Tuned::GinIndex,
             "gist" => Tuned::GistIndex,
+            "hnsw" => Tuned::HnswIndex,
+            "ivfflat" => Tuned::IvfFlatIndex,
             _ => Tuned::Index,
         }
     }
@@ -95,6 +100,11 @@ const GIST: &[(&str, Values)] = &[
     ("buffering", BooleanOrAuto),
     ("fillfactor", Between(10.0, 100.0)),
 ];
+const HNSW: &[(&str, Values)] = &[
+    ("ef_construction", Between(4.0, 1000.0)),
+    ("m", Between(2.0, 100.0)),
+];
+const IVFFLAT: &[(&str, Values)] = &[("lists", Between(1.0, 32_768.0))];
 const COLUMN: &[(&str, Values)] = &[
     ("n_distinct", Between(-1.0, f64::MAX)),
     ("n_distinct_inherited", Between(-1.0, f64::MAX)),
@@ -113,6 +123,8 @@ fn check(of: Tuned, name: &str, value: &str) -> Result<()> {
         ),
         (Tuned::GinIndex, _) => (&[GIN], name),
         (Tuned::GistIndex, _) => (&[GIST], name),
+        (Tuned::HnswIndex, _) => (&[HNSW], name),
+        (Tuned::IvfFlatIndex, _) => (&[IVFFLAT], name),
         (Tuned::Column, _) => (&[COLUMN], name),
     };
     let Some((_, values)) = lists

@@ -231,7 +231,7 @@ impl Ddl<'_> {
         let defined = |parts: &[String]| {
             Ok(objects
                 .find_type(self.path(), parts)?
-                .and_then(|of| of.as_type()))
+                .and_then(|of| of.type_called(parts)))
         };
         Ok(with_types(text, &|written, _| {
             let (ty, _) = syntax::type_of(written, &defined).ok()?;

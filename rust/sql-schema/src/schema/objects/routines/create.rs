@@ -300,7 +300,7 @@ impl Ddl<'_> {
             return Ok(pseudo);
         }
         let defined = |parts: &[String]| match self.objects()?.find_type(self.path(), parts)? {
-            Some(object) => Ok(self.share_type(object)?.as_type()),
+            Some(object) => Ok(self.share_type(object)?.type_called(parts)),
             None => row_type(parts),
         };
         Ok(Declared::Exact(syntax::type_of(data_type, &defined)?.0))
