@@ -36,6 +36,7 @@ impl Extension {
         extension("btree_gist", "1.7", "support for indexing common datatypes in GiST"),
         extension("citext", "1.6", "data type for case-insensitive character strings"),
         extension("hstore", "1.8", "data type for storing sets of (key, value) pairs"),
+        extension("pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams"),
         extension("pgcrypto", "1.3", "cryptographic functions"),
         Extension::PLPGSQL,
         extension("unaccent", "1.1", "text search dictionary that removes accents"),

@@ -47,6 +47,7 @@
 //! | `builtins` | the functions, operators and aggregates, by topic |
 //! | `custom` | the types that are one file each, such as `inet` |
 //! | `index` | index methods, and the operator classes of inverted indexes |
+//! | `text_search` | full-text search and trigrams |
 //! | `extension` | the modules that `CREATE EXTENSION` switches on |
 //! | `resolve` | overload resolution |
 //! | `implied` | the functions that syntax implies, such as an assignment to a subscript |
@@ -76,6 +77,7 @@ mod seeded;
 mod sql_mode;
 mod style;
 mod template;
+pub mod text_search;
 mod time;
 mod types;
 mod value;

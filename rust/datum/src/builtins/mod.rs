@@ -7,7 +7,7 @@ mod arrays;
 pub(crate) mod binary;
 pub(crate) mod datetime;
 mod degrees;
-mod extensions;
+pub(crate) mod extensions;
 mod floats;
 mod formatting;
 pub(crate) mod hashes;
@@ -62,6 +62,7 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
         series::FUNCTIONS,
         stored_form::FUNCTIONS,
         strings::FUNCTIONS,
+        crate::text_search::TRIGRAM_FUNCTIONS,
         user_types::FUNCTIONS,
         unicode::FUNCTIONS,
         variadic::FUNCTIONS,
@@ -88,10 +89,10 @@ pub fn overloads(name: &str) -> &'static [Function] {
 
 /// Whether PostgreSQL has a function or an operator of this name, which is missing here.
 pub(crate) fn is_unsupported(name: &str) -> bool {
-    const NAMES: &str = "*< *<= *> *>= @@ armor cash_words dearmor decrypt decrypt_iv encrypt encrypt_iv \
+    const NAMES: &str = "*< *<= *> *>= armor cash_words dearmor decrypt decrypt_iv encrypt encrypt_iv \
         pg_current_snapshot pg_get_object_address pg_identify_object_as_address pg_last_committed_xact \
         pg_visible_in_snapshot to_ascii";
-    const PREFIXES: &str = "json_to_ jsonb_to_ lo_ pg_snapshot_ pg_xact_ pgp_ to_ts ts_ txid_";
+    const PREFIXES: &str = "json_to_ jsonb_to_ lo_ pg_snapshot_ pg_xact_ pgp_ txid_";
     // These work on PostgreSQL's own files, WAL, replication and kinds of index, or on XML.
     const FAMILIES: &str = "brin_ cursor_to_xml database_to_xml gin_clean_ loread lowrite pg_backup_ \
         pg_collation_actual_version pg_control_ pg_copy_ pg_create_ pg_database_collation_actual_version \

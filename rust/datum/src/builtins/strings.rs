@@ -171,7 +171,7 @@ pub(super) fn reversed(text: &str) -> Result<String> {
 }
 
 // Each character maps to one character, whatever its neighbours are: `ß` has no upper case.
-fn lower_char(c: char) -> char {
+pub(crate) fn lower_char(c: char) -> char {
     c.to_lowercase().next().unwrap_or(c)
 }
 

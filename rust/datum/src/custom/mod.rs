@@ -57,6 +57,8 @@ pub(crate) static TYPES: &[Type] = &[
     REFCURSOR.ty(),
     TID.ty(),
     TIMETZ.ty(),
+    crate::text_search::TSQUERY.ty(),
+    crate::text_search::TSVECTOR.ty(),
     VARBIT.ty(),
     VECTOR.ty(),
     HALFVEC.ty(),

@@ -118,6 +118,7 @@ static LISTS: &[&[OperatorClass]] = &[
     network::CLASSES,
     range::CLASSES,
     scalar::CLASSES,
+    crate::text_search::CLASSES,
     vector::CLASSES,
 ];
 

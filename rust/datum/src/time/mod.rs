@@ -43,6 +43,8 @@ pub struct Context {
     pub sql_mode: SqlMode,
     /// The session's generator for `setseed`.
     pub random: Option<Arc<SeededRandom>>,
+    /// The settings of text search, unless they are the defaults.
+    pub search: Option<Arc<crate::text_search::SearchSettings>>,
 }
 
 /// Takes the warnings of a statement.

@@ -36,9 +36,11 @@ impl Datum {
                 }
             },
             crate::types::object_names!() => {
-                return Err(Error::unsupported(format!(
-                    "input of type {ty} in this place"
-                )));
+                let found =
+                    crate::text_search::BuiltIn::named(text).filter(|_| ty == Type::RegConfig);
+                found
+                    .ok_or_else(|| Error::unsupported(format!("input of type {ty} in this place")))?
+                    .value()
             }
             Type::Int2Vector | Type::OidVector => Datum::vector(ty, vector_items(text, ty)?),
             Type::Char => Datum::Char(chunked::shared(text)?),

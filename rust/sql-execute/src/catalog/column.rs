@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use aurora_datum::custom::Embedding;
 use aurora_datum::mysql_dates::{is_partial_date, is_partial_datetime};
+use aurora_datum::text_search::{TSVECTOR, stored_vector};
 use aurora_datum::{
     Context, Datum, DomainExpr, Error, Modifier, Numeric, Result, SqlState, Type, UserType,
     format_type,
@@ -257,6 +258,7 @@ impl SqlColumn {
                 Ok(Datum::Char(padded.into()))
             }
             (Type::Json, _) => Ok(Datum::Json(text.into())),
+            (ty, _) if ty == TSVECTOR.ty() => stored_vector(text),
             (ty, _) if self.names_objects() => {
                 let oids = Datum::parse(&Context::default(), text, ty.with_scalar(Type::Oid))?;
                 oids.with_object_names(&|oid| oid.to_string())

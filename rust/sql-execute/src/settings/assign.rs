@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use aurora_datum::text_search::{BuiltIn, DEFAULT_SETTINGS, SearchSettings};
 use aurora_datum::{Encoding, Error, IntervalStyle, Result, SqlState, Zone};
 use aurora_runtime::PqMode;
 
@@ -206,9 +207,23 @@ impl Settings {
             name if IDENTITY.contains(&name) => {
                 return Err(Error::unsupported(format!("changing {name} here")));
             }
+            name @ "default_text_search_config" => {
+                let qualified =
+                    BuiltIn::named(value).map(|of| format!("pg_catalog.{}", of.configuration.name));
+                let value = qualified.unwrap_or_else(|| value.to_owned());
+                self.set_other(name, &value)?;
+                self.search_mut().configuration = value.into();
+            }
             name => self.apply_other(name, value)?,
         }
         Ok(())
+    }
+
+    fn search_mut(&mut self) -> &mut SearchSettings {
+        Arc::make_mut(
+            self.search
+                .get_or_insert_with(|| Arc::new(DEFAULT_SETTINGS.clone())),
+        )
     }
 
     /// Changes a setting that is shown from its text.
@@ -224,6 +239,15 @@ impl Settings {
             }
             "lc_monetary" => {
                 self.styles.has_dollar = value.to_ascii_lowercase().starts_with("en_us")
+            }
+            "pg_trgm.similarity_threshold" => {
+                self.search_mut().thresholds[0] = value.parse().unwrap_or_default()
+            }
+            "pg_trgm.word_similarity_threshold" => {
+                self.search_mut().thresholds[1] = value.parse().unwrap_or_default()
+            }
+            "pg_trgm.strict_word_similarity_threshold" => {
+                self.search_mut().thresholds[2] = value.parse().unwrap_or_default()
             }
             "bytea_output" => self.styles.escapes_bytes = value == "escape",
             "extra_float_digits" => {

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
+use aurora_datum::text_search::SearchSettings;
 use aurora_datum::{Error, Result, SqlState, Styles, Zone};
 use aurora_engine::Isolation;
 use aurora_runtime::PqMode;
@@ -84,6 +85,8 @@ pub struct Settings {
     pub least_severity: usize,
     /// The text of each setting that was set and that no other field shows. An application's own have a dot in their names.
     pub others: Arc<BTreeMap<String, String>>,
+    /// `None` until one of them is set.
+    pub search: Option<Arc<SearchSettings>>,
     pub mysql: MySqlSettings,
     /// What runs the bodies of routines. It is a `Box<dyn RoutineRunner>` of the executor, which lies above the settings.
     pub runner: Option<Arc<dyn Any + Send + Sync>>,
@@ -141,6 +144,7 @@ impl Default for Settings {
             is_standby: false,
             least_severity: severity_rank("notice").unwrap_or(0),
             others: NO_OTHERS.clone(),
+            search: None,
             mysql: MySqlSettings::default(),
             runner: None,
         }

@@ -9,7 +9,7 @@ use sqlparser::ast::{
 use super::names::name_parts;
 
 /// PostgreSQL's types that are not supported, as opposed to names that are no type at all.
-const REFUSED: &str = "box circle line lseg path point polygon tsquery tsvector xml";
+const REFUSED: &str = "box circle line lseg path point polygon xml";
 
 /// Finds a type that is not built in, by the parts of its name.
 type Defined<'a> = &'a dyn Fn(&[String]) -> Result<Option<Type>>;

@@ -193,6 +193,7 @@ impl SqlDatabase {
         Context {
             random: settings.session.as_ref().map(|of| of.random.clone()),
             zone: settings.zone.clone(),
+            search: settings.search.clone(),
             styles: settings.styles,
             transaction_us,
             statement_us,

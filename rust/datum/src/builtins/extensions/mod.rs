@@ -3,5 +3,5 @@
 pub(super) mod citext;
 mod crypt;
 pub(super) mod pgcrypto;
-pub(super) mod unaccent;
+pub(crate) mod unaccent;
 pub(super) mod uuid_ossp;

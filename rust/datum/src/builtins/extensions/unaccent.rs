@@ -85,6 +85,10 @@ static REPLACEMENTS: LazyLock<FxHashMap<char, String>> = LazyLock::new(|| {
 });
 
 fn unaccent(text: &str) -> Result<Datum> {
+    without_accents(text).map(Datum::text)
+}
+
+pub(crate) fn without_accents(text: &str) -> Result<String> {
     let mut out = String::new();
     for piece in Pieces(text) {
         for c in piece?.chars() {
@@ -95,5 +99,5 @@ fn unaccent(text: &str) -> Result<Datum> {
         }
         check_size(out.len())?;
     }
-    Ok(Datum::text(out))
+    Ok(out)
 }

@@ -108,6 +108,12 @@ impl Binder<'_> {
         {
             self.check_relation_literal(name)?;
         }
+        // An index or a generated column can name a built-in configuration, because its OID never changes.
+        if let (ExprKind::Constant(Datum::Text(name)), Type::RegConfig) = (&value.kind, to)
+            && let Some(found) = aurora_datum::text_search::BuiltIn::named(name)
+        {
+            return Ok(Expr::constant(found.value(), to));
+        }
         let value = self.typed(value)?;
         let through = match (value.ty.scalar().is_string(), to.element()) {
             (true, None) => Type::Text,

@@ -1,0 +1,152 @@
+//! The operator classes of text search. The keys of a `tsvector` are its lexemes, and those of a text are its trigrams.
+
+use super::query::{Node, Operator, Tree, TsQuery};
+use super::trigram::{Measure, ratio, trigrams};
+use super::trigram_patterns::{key, of_like, of_regex};
+use super::vector::TsVector;
+use crate::error::Result;
+use crate::index::{IndexOperator, KeyCondition, KeyQuery, Keys, OperatorClass};
+use crate::time::Context;
+use crate::value::Datum;
+
+pub(crate) static CLASSES: &[OperatorClass] = &[
+    of_vectors("gin"),
+    of_vectors("gist"),
+    of_trigrams("gin", "gin_trgm_ops"),
+    of_trigrams("gist", "gist_trgm_ops"),
+];
+
+const fn of_vectors(method: &'static str) -> OperatorClass {
+    OperatorClass {
+        name: "tsvector_ops",
+        method,
+        extension: None,
+        input: "tsvector",
+        is_default: true,
+        keys: Some(lexeme_keys),
+        operators: MATCHES,
+    }
+}
+
+const fn of_trigrams(method: &'static str, name: &'static str) -> OperatorClass {
+    OperatorClass {
+        name,
+        method,
+        extension: Some("pg_trgm"),
+        input: "text",
+        is_default: false,
+        keys: Some(trigram_keys),
+        operators: TRIGRAM_OPERATORS,
+    }
+}
+
+const MATCHES: &[IndexOperator] = &[
+    IndexOperator::new("@@", 0, matching),
+    IndexOperator::new("@@", 1, matching),
+    IndexOperator::new("@@@", 0, matching),
+    IndexOperator::new("@@@", 1, matching),
+];
+
+#[rustfmt::skip]
+const TRIGRAM_OPERATORS: &[IndexOperator] = &[
+    IndexOperator::new("=", 0, |_, a| Ok(KeyQuery::lossy(of_like(a[0].str(), false)))),
+    IndexOperator::new("~~", 0, |_, a| Ok(KeyQuery::lossy(of_like(a[0].str(), true)))),
+    IndexOperator::new("~~*", 0, |_, a| Ok(KeyQuery::lossy(of_like(a[0].str(), true)))),
+    IndexOperator::new("~", 0, |_, a| Ok(KeyQuery::lossy(of_regex(a[0].str())))),
+    IndexOperator::new("~*", 0, |_, a| Ok(KeyQuery::lossy(of_regex(a[0].str())))),
+    IndexOperator::new("%", 0, |c, a| similar(c, a, Measure::Whole)),
+    IndexOperator::new("%", 1, |c, a| similar(c, a, Measure::Whole)),
+    IndexOperator::new("%>", 0, |c, a| similar(c, a, Measure::Word)),
+    IndexOperator::new("<%", 1, |c, a| similar(c, a, Measure::Word)),
+    IndexOperator::new("%>>", 0, |c, a| similar(c, a, Measure::StrictWord)),
+    IndexOperator::new("<<%", 1, |c, a| similar(c, a, Measure::StrictWord)),
+];
+
+fn lexeme_keys(value: &Datum, keys: &mut Keys) -> Result<()> {
+    for (lexeme, _) in value.get::<TsVector>().entries() {
+        keys.push(lexeme.as_bytes());
+    }
+    Ok(())
+}
+
+fn trigram_keys(value: &Datum, keys: &mut Keys) -> Result<()> {
+    for trigram in trigrams(value.str())? {
+        keys.push(&trigram.bytes());
+    }
+    Ok(())
+}
+
+/// No similarity exceeds the share of the wanted trigrams that a text has.
+fn similar(context: &Context, a: &[Datum], measure: Measure) -> Result<KeyQuery> {
+    let wanted = trigrams(a[0].str())?;
+    let least = (0..=wanted.len())
+        .find(|shared| f64::from(ratio(*shared, wanted.len())) >= measure.threshold(context));
+    Ok(KeyQuery::lossy(match least {
+        None => KeyCondition::Or(Vec::new()),
+        Some(0) => KeyCondition::All,
+        Some(least) => KeyCondition::AtLeast(least, wanted.into_iter().map(key).collect()),
+    }))
+}
+
+fn matching(_: &Context, a: &[Datum]) -> Result<KeyQuery> {
+    Ok(match a[0].get::<TsQuery>().root() {
+        Some(root) => condition(root, false, 0),
+        None => KeyQuery::exact(KeyCondition::Or(Vec::new())),
+    })
+}
+
+/// Keys have no positions and no weights. So in a phrase, `!a` does not exclude the documents that have `a`.
+fn condition(tree: Tree<'_>, is_in_phrase: bool, depth: usize) -> KeyQuery {
+    const DEPTH_MAX: usize = 16;
+    let operator = match tree.node() {
+        Node::Term(_, term) => {
+            let make = if term.is_prefix {
+                KeyCondition::Prefix
+            } else {
+                KeyCondition::Key
+            };
+            return KeyQuery {
+                condition: make(term.lexeme.clone().into_bytes()),
+                recheck: term.weights != 0,
+            };
+        }
+        Node::Binary(operator, ..) if depth < DEPTH_MAX => operator,
+        _ => return KeyQuery::lossy(KeyCondition::All),
+    };
+    let is_in_phrase = is_in_phrase || matches!(operator, Operator::Phrase(_));
+    let (mut pending, mut parts, mut excluded, mut recheck) =
+        (vec![tree], Vec::new(), Vec::new(), is_in_phrase);
+    while let Some(operand) = pending.pop() {
+        match operand.node() {
+            Node::Binary(inner, left, right) if inner.code() == operator.code() => {
+                pending.extend([right, left])
+            }
+            Node::Not(negated) if operator == Operator::And && !is_in_phrase => {
+                let part = condition(negated, false, depth + 1);
+                recheck |= part.recheck;
+                excluded.extend((!part.recheck).then_some(part.condition));
+            }
+            _ => {
+                let part = condition(operand, is_in_phrase, depth + 1);
+                recheck |= part.recheck;
+                match part.condition {
+                    KeyCondition::All if operator == Operator::Or => {
+                        return KeyQuery::lossy(KeyCondition::All);
+                    }
+                    KeyCondition::All => {}
+                    other => parts.push(other),
+                }
+            }
+        }
+    }
+    let condition = match operator {
+        _ if parts.is_empty() => return KeyQuery::lossy(KeyCondition::All),
+        Operator::Or => KeyCondition::Or(parts),
+        _ if excluded.is_empty() => KeyCondition::And(parts),
+        _ => KeyCondition::Except(
+            Box::new(KeyCondition::And(parts)),
+            Box::new(KeyCondition::Or(excluded)),
+        ),
+    };
+    KeyQuery { condition, recheck }
+}
