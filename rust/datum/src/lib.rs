@@ -31,7 +31,7 @@
 //! | `types` | types, enums and modifiers |
 //! | `scanner` | a cursor over text, for the input functions |
 //! | `encoding` | the encodings of clients and files |
-//! | `style` | the settings that decide the text of values |
+//! | `style`, `sql_mode` | the settings that decide the text of values, and which are valid |
 //! | `seeded` | the random numbers after `setseed` |
 //! | `float` | text and range checks of floating-point numbers |
 //! | `numeric` | decimal numbers of arbitrary precision |

@@ -28,6 +28,10 @@ pub(crate) static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
             ))
         }),
         ("in_charset(any, text, text) text", in_charset),
+        (
+            "spelled_as_labels(text, int8, text...) text",
+            spelled_as_labels,
+        ),
     ])
 });
 
@@ -40,6 +44,11 @@ pub fn key_function() -> &'static Function {
 /// case and accents.
 pub fn spelling_function() -> &'static Function {
     &FUNCTIONS[1]
+}
+
+/// Replaces each member of a `SET` by the label that equals it.
+pub fn labels_function() -> &'static Function {
+    &FUNCTIONS[6]
 }
 
 /// Gives the greatest of some texts, or after `false` the least.
@@ -182,6 +191,22 @@ fn spelled_as(_: &Context, a: &[Datum]) -> Result<Datum> {
         .map(spell)
         .collect::<Result<String>>()
         .map(Datum::text)
+}
+
+fn spelled_as_labels(_: &Context, a: &[Datum]) -> Result<Datum> {
+    let (order, labels) = (order(&a[1])?, a[2..].iter().map(text));
+    let keys = Vec::from_iter(labels.map(|label| (order.key(label), label)));
+    let mut members = Vec::new();
+    for member in text(&a[0]).trim_end_matches(' ').split(',') {
+        interrupt::spend(32 + member.len())?;
+        let key = order.key(member);
+        members.push(
+            keys.iter()
+                .find(|(own, _)| *own == key)
+                .map_or(member, |(_, label)| *label),
+        );
+    }
+    Ok(Datum::text(members.join(",")))
 }
 
 fn extreme(_: &Context, a: &[Datum]) -> Result<Datum> {

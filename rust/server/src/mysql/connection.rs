@@ -213,7 +213,7 @@ impl Connection<'_> {
         {
             return Ok(text);
         }
-        decode_mysql(bytes)
+        decode_mysql(bytes, self.session.sql_mode())
     }
 
     fn status(&self) -> StatusFlags {

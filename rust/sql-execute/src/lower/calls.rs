@@ -178,14 +178,15 @@ impl Lowering<'_> {
 
     /// The year, the month or the day in MySQL's dialect, where those of the zero date are 0.
     fn date_field(&mut self, field: Function, date: &plan::Expr) -> Option<Expr> {
-        let date = self.expr(date)?;
+        // A definition calls the SQL function, because its column may get partial dates later.
+        let date = self.expr(date).filter(|_| self.purpose == Purpose::Query)?;
         let first = Expr::Literal(Literal::Date(*aurora_page::DATE_DAYS.start()));
         let is_zero = date.clone().compare(Comparison::Lt, first);
         let plain = call(field, [date]);
-        Some(match self.purpose {
-            Purpose::Definition => plain,
-            Purpose::Query => Expr::Case([(is_zero, Expr::int(0))].into(), Some(Arc::new(plain))),
-        })
+        Some(Expr::Case(
+            [(is_zero, Expr::int(0))].into(),
+            Some(Arc::new(plain)),
+        ))
     }
 
     fn like(

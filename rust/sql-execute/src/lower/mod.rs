@@ -250,10 +250,7 @@ impl Lowering<'_> {
         if let Some((_, value)) = self.bound.iter().rfind(|(own, _)| *own == slot) {
             return Some(value.clone());
         }
-        // A column keeps its checks and indexes when it gets its first partial date.
-        let is_kept =
-            |of: &SqlColumn| self.purpose == Purpose::Definition && of.has_partial_dates();
-        let column = (self.column)(slot).filter(|of| of.is_native() || is_kept(of))?;
+        let column = (self.column)(slot).filter(SqlColumn::is_native)?;
         let (scale, whole) = match column.stored {
             DataType::Decimal { precision, scale } => (scale, precision - scale),
             _ => (0, 0),

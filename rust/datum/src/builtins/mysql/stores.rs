@@ -126,10 +126,9 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             None => c.warn(data_truncated(a)).map(|()| Datum::text("")),
         }
     }),
-    // The labels follow a flag that says whether case is ignored.
-    scalar("_store_set(any, text, bool, text...) text", set),
+    scalar("_store_set(any, text, text...) text", set),
     scalar("_set_bits(text, text...) numeric", |_, a| {
-        Ok(unsigned(members(a[0].str(), &a[1..], false).0))
+        Ok(unsigned(members(a[0].str(), &a[1..]).0))
     }),
     // Gives the first value, after a fault with this number and message.
     scalar(
@@ -250,13 +249,10 @@ fn cut_off(c: &Context, a: &[Datum]) -> Error {
 }
 
 /// A bit for each label of a `SET` that a text lists, and whether the text has nothing else.
-fn members(text: &str, labels: &[Datum], ignores_case: bool) -> (u64, bool) {
+fn members(text: &str, labels: &[Datum]) -> (u64, bool) {
     let (mut bits, mut is_whole) = (0, true);
     for member in text.split(',').filter(|_| !text.is_empty()) {
-        let is_it = |label: &Datum| {
-            label.str() == member
-                || ignores_case && label.str().to_lowercase() == member.to_lowercase()
-        };
+        let is_it = |label: &Datum| label.str() == member;
         match labels.iter().take(64).position(is_it) {
             Some(at) => bits |= 1 << at,
             None => is_whole = false,
@@ -268,11 +264,11 @@ fn members(text: &str, labels: &[Datum], ignores_case: bool) -> (u64, bool) {
 /// The stored text of a `SET` has each of its labels once, in the declared order.
 fn set(c: &Context, a: &[Datum]) -> Result<Datum> {
     check_length(&a[0], "SET")?;
-    let labels = &a[3..];
+    let labels = &a[2..];
     let all = u64::MAX >> (64 - labels.len().clamp(1, 64));
     let (bits, is_whole) = match string_of(c, &a[0]) {
         Some(text) => match (
-            members(text.trim_end_matches(' '), labels, a[2].bool()),
+            members(text.trim_end_matches(' '), labels),
             text.parse::<u64>(),
         ) {
             ((0, _), Ok(bits)) if bits <= all => (bits, true),

@@ -49,6 +49,9 @@ impl SystemVariable {
                     .filter(|number| (least..=most).contains(number));
                 number.ok_or_else(wrong)?.to_string()
             }
+            (_, Datum::Int(bits @ 0..), _) if name == "sql_mode" => {
+                SqlMode(bits.cast_unsigned()).to_string()
+            }
             (Kind::Text, _, text) => text,
             _ => {
                 let message = format!("Incorrect argument type to variable '{name}'");

@@ -11,6 +11,7 @@ use crate::bind::scope::Clause;
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
 use crate::catalog::SqlColumn;
 use crate::plan::{Action, Change, ChangeKind, Expr, InTurn, Plan, Query, Target};
+use crate::syntax::mysql::is_delete_ignore;
 use crate::syntax::{name_parts, refuse};
 
 fn not_updatable<T>(name: &str) -> Result<T> {
@@ -147,7 +148,6 @@ impl Binder<'_> {
         column: &SqlColumn,
         ignores: bool,
     ) -> Result<Expr> {
-        let ignores = ignores || !self.has_mode(SqlMode::STRICT);
         let value = self.in_clause(Clause::Plain("UPDATE"), |binder| {
             binder.assigned(tree, column, ignores)
         })?;
@@ -201,7 +201,11 @@ impl Binder<'_> {
             let Some((relation, position, column)) = self.stored_column(slot) else {
                 return not_updatable(&path.join("."));
             };
-            let value = (position, self.updated(&assignment.value, &column, ignores)?);
+            let forgives = ignores || !self.has_mode(SqlMode::STRICT);
+            let value = (
+                position,
+                self.updated(&assignment.value, &column, forgives)?,
+            );
             match changed.iter_mut().find(|(known, _)| *known == relation) {
                 Some((_, values)) => values.push(value),
                 None => changed.push((relation, vec![value])),
@@ -287,6 +291,6 @@ impl Binder<'_> {
             ))
         };
         let targets = relations.into_iter().map(target).collect::<Result<_>>()?;
-        Ok(self.in_turn(plan, targets, false))
+        Ok(self.in_turn(plan, targets, is_delete_ignore(self.text)))
     }
 }

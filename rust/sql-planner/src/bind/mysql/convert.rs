@@ -154,7 +154,8 @@ pub(super) fn set_bits(value: Expr, labels: &EnumType) -> Result<Expr> {
 
 /// A value in the class in which arithmetic sees it.
 pub(super) fn number(value: Expr) -> Result<Expr> {
-    let (scale, value) = (scale_of(&value), plain(value)?);
+    let (scale, mut value) = (scale_of(&value), plain(value)?);
+    value.shape.zero_fill = 0;
     if let Some(labels) = value.shape.labels {
         let place = |value| cast(cast(value, Type::Enum(labels)), Type::Int8);
         let position = match labels.name.as_str() {

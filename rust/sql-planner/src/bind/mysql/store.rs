@@ -5,7 +5,7 @@ use aurora_datum::{Datum, Result, SqlMode, Type};
 
 use super::compare::keys_of;
 use super::convert::{
-    bit_string, call, cast, converted, converted_to, in_charset, is_read_as_number, number,
+    apply, bit_string, call, cast, converted, converted_to, in_charset, is_read_as_number, number,
     rounded, whole_number,
 };
 use super::types::{Class, bit_number, integer, is_binary, is_bit, shape_of};
@@ -14,6 +14,7 @@ use crate::bind::expr::coerce::folded;
 use crate::bind::expr::literal::text_constant;
 use crate::catalog::mysql::{Charset, MySqlType};
 use crate::catalog::{ColumnDefault, SqlColumn};
+use crate::collation::labels_function;
 use crate::plan::{Expr, ExprKind, Shape};
 
 fn float(value: f64) -> Expr {
@@ -107,6 +108,24 @@ fn stored_label(value: Expr, labels: &[String], column: &SqlColumn) -> Result<Ex
     call("_store_enum", arguments.collect::<Vec<_>>())
 }
 
+fn stored_set(mut value: Expr, labels: &[String], column: &SqlColumn) -> Result<Expr> {
+    let with_labels = |first: [Expr; 2]| {
+        Vec::from_iter(
+            first
+                .into_iter()
+                .chain(labels.iter().map(|label| text_constant(label))),
+        )
+    };
+    if let (Some(order), Class::Text) = (column.collation().order(), Class::of(&value)) {
+        let arguments = with_labels([converted(value, Class::Text)?, Expr::of_order(order)]);
+        value = apply(labels_function(), arguments, Type::Text);
+    }
+    call(
+        "_store_set",
+        with_labels([value, text_constant(&column.name)]),
+    )
+}
+
 /// A column's value as `ALTER TABLE` hands it to a column of another type. That is not always as an assignment would.
 pub fn copied(value: Expr, to: &SqlColumn) -> Result<Expr> {
     let class = Class::of(&value);
@@ -191,15 +210,7 @@ impl Binder<'_> {
                     ],
                 )?
             }
-            MySqlType::Set(labels) => {
-                let mut arguments = vec![
-                    value,
-                    name,
-                    Expr::boolean(column.collation().ignores_case()),
-                ];
-                arguments.extend(labels.iter().map(|label| text_constant(label)));
-                call("_store_set", arguments)?
-            }
+            MySqlType::Set(labels) => stored_set(value, labels, column)?,
             MySqlType::Date => call("_store_date", [moment(value)?, name, digits, truncates])?,
             MySqlType::Time(_) => call("_store_time", [value, name, digits, truncates])?,
             MySqlType::DateTime(_) => {

@@ -1,6 +1,6 @@
 //! The functions on dates and times whose type depends on their arguments.
 
-use aurora_datum::{Datum, Result, SqlState, Type};
+use aurora_datum::{Context, Datum, Result, SqlMode, SqlState, Type};
 use sqlparser::ast;
 
 use super::convert::{call, cast, converted, fraction_digits, rounded, wrong_count};
@@ -8,6 +8,7 @@ use super::fault;
 use super::types::{Class, FRACTION_MAX, as_computed, decimal_shape, integer, scaled};
 use crate::bind::expr::literal::text_constant;
 use crate::bind::{Binder, syntax_error, unsupported};
+use crate::execute::evaluate_constant;
 use crate::plan::{Expr, ExprKind, Shape};
 
 /// The digits of a second's fraction, as a type or a function such as `NOW` takes them.
@@ -170,8 +171,19 @@ fn literal(name: &str, text: Expr) -> Result<Expr> {
         "time literal" => (Class::Time, true),
         _ => (Class::DateTime, has_time),
     };
-    match converted(text, class)? {
+    let lenient = Context {
+        sql_mode: SqlMode::ALLOW_INVALID_DATES,
+        ..Context::default()
+    };
+    match converted(text.clone(), class)? {
         value if fits && matches!(value.kind, ExprKind::Constant(_)) => Ok(value),
+        // The mode decides whether a date outside the calendar is valid.
+        value if fits && class != Class::Time && evaluate_constant(&value, 0, &lenient).is_ok() => {
+            converted(
+                scaled(call("_compared_datetime", [text])?, value.shape.scale),
+                class,
+            )
+        }
         _ => fault(
             SqlState::INVALID_DATETIME_FORMAT,
             1525,

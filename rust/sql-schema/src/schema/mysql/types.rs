@@ -61,7 +61,7 @@ pub(super) fn type_of(
     let ty = match number_type(def)? {
         Some(ty) => ty,
         None if def.unsigned => return malformed(def),
-        None => other_type(def, collation.charset())?,
+        None => other_type(ddl, def, collation.charset())?,
     };
     Ok(match ty.is_text() {
         true => (ty, own),
@@ -162,7 +162,7 @@ fn set_pattern(labels: &[String]) -> String {
     pattern + "$"
 }
 
-fn other_type(def: &ColumnDefinition, charset: Charset) -> Result<MySqlType> {
+fn other_type(ddl: &Ddl<'_>, def: &ColumnDefinition, charset: Charset) -> Result<MySqlType> {
     let name = def.type_name.trim_start_matches('n');
     let is_bytes = charset == Charset::Binary || name.ends_with("binary") || name.ends_with("blob");
     let width = u64::from(if is_bytes {
@@ -187,7 +187,19 @@ fn other_type(def: &ColumnDefinition, charset: Charset) -> Result<MySqlType> {
         ("char" | "binary", _) if is_bytes => MySqlType::Binary(argument.unwrap_or(1) as u32),
         ("char", _) => MySqlType::Char(argument.unwrap_or(1) as u32),
         ("varchar" | "varbinary", Some(length)) if length > ROW_BYTES_MAX / width => {
-            return too_big(def, 1074, "length", ROW_BYTES_MAX / width);
+            if ddl.settings.mysql.is_strict || def.default.is_some() {
+                return too_big(def, 1074, "length", ROW_BYTES_MAX / width);
+            }
+            let kinds = if is_bytes {
+                "VARBINARY to BLOB"
+            } else {
+                "VARCHAR to TEXT"
+            };
+            ddl.settings.note(
+                1246,
+                format!("Converting column '{}' from {kinds}", def.name),
+            );
+            lob(LobSize::holding(length.saturating_mul(width)))
         }
         ("varchar" | "varbinary", Some(length)) if is_bytes => MySqlType::Varbinary(length as u32),
         ("varchar", Some(length)) => MySqlType::Varchar(length as u32),

@@ -197,12 +197,16 @@ impl Iterator for Lexer<'_> {
 
 /// The bytes that a string stands for. It may have a letter before its quote.
 pub(super) fn unescaped(written: &[u8]) -> Vec<u8> {
+    unquoted(written, true)
+}
+
+fn unquoted(written: &[u8], has_escapes: bool) -> Vec<u8> {
     let written = &written[usize::from(written[0].is_ascii_alphabetic())..];
     let (quote, mut out) = (written[0], Vec::with_capacity(written.len()));
     let mut bytes = written[1..written.len() - 1].iter().copied();
     while let Some(byte) = bytes.next() {
         match byte {
-            b'\\' if quote != b'`' => match bytes.next() {
+            b'\\' if has_escapes && quote != b'`' => match bytes.next() {
                 Some(b'0') => out.push(0),
                 Some(b'b') => out.push(8),
                 Some(b'n') => out.push(b'\n'),
@@ -302,7 +306,7 @@ pub fn statements(mut text: &str) -> impl Iterator<Item = &str> + Clone {
 }
 
 /// The text of what a MySQL client has sent. A string that is not UTF-8 becomes a hexadecimal literal.
-pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>> {
+pub fn decode(bytes: &[u8], mode: SqlMode) -> Result<Cow<'_, str>> {
     if let Ok(text) = str::from_utf8(bytes) {
         return Ok(Cow::Borrowed(text));
     }
@@ -311,11 +315,11 @@ pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>> {
         str::from_utf8(part).map_err(|_| Error::new(SqlState::CHARACTER_NOT_IN_REPERTOIRE, message))
     };
     let (mut text, mut copied) = (String::with_capacity(2 * bytes.len()), 0);
-    for (kind, place) in Lexer::new(bytes) {
+    for (kind, place) in Lexer::in_mode(bytes, mode) {
         let written = &bytes[place.clone()];
         if kind == Kind::String && str::from_utf8(written).is_err() {
             text.extend([checked(&bytes[copied..place.start])?, " X'"]);
-            for byte in unescaped(written) {
+            for byte in unquoted(written, !mode.has(SqlMode::NO_BACKSLASH_ESCAPES)) {
                 _ = write!(text, "{byte:02x}");
             }
             text.push('\'');

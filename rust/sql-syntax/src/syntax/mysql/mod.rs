@@ -24,7 +24,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 pub use lexer::{decode, placeholder_count, source, statements, token_count, tokens};
 pub use literals::lift_literals;
 pub use load::{FieldTarget, FileFormat, LoadData};
-pub use modes::{asks_for_found_rows, in_default_syntax, with_ansi_quotes};
+pub use modes::{asks_for_found_rows, in_default_syntax, is_delete_ignore, with_ansi_quotes};
 pub use outline::Outline;
 pub use session_tree::{BinlogStatement, Given, SessionStatement, Shown};
 pub use variables::{Scope, Variable, variables_in};

@@ -97,3 +97,12 @@ pub fn asks_for_found_rows(text: &str) -> bool {
     Lexer::new(text.as_bytes())
         .any(|(_, place)| text[place].eq_ignore_ascii_case("sql_calc_found_rows"))
 }
+
+/// Whether a `DELETE` has the option `IGNORE`, for which the parser's tree has no place.
+pub fn is_delete_ignore(text: &str) -> bool {
+    let words = Lexer::new(text.as_bytes()).map(|(_, place)| &text[place]);
+    let mut options = words.skip_while(|word| !is_among(word, "delete")).skip(1);
+    options
+        .find(|word| !is_among(word, "low_priority quick"))
+        .is_some_and(|word| is_among(word, "ignore"))
+}

@@ -142,9 +142,7 @@ fn rewritten(tokens: &[TokenWithSpan]) -> Result<Vec<TokenWithSpan>> {
             (_, K::LOCK) if begins_with(rest, "lock in share mode") => (4, &["FOR", "SHARE"]),
             (_, K::TABLE) if at == 0 => (1, &["SELECT", "*", "FROM"]),
             (_, K::IGNORE) if is_first && before == K::UPDATE => (1, &["OR", "IGNORE"]),
-            (_, K::IGNORE) if before == K::DELETE => {
-                return Err(Error::unsupported("DELETE IGNORE"));
-            }
+            (_, K::IGNORE) if before == K::DELETE => (1, &[]),
             (_, K::INTO) if !matches!(before, K::INSERT | K::REPLACE | K::IGNORE) => {
                 return Err(Error::unsupported("SELECT ... INTO"));
             }
