@@ -3,13 +3,15 @@
 import contextlib
 import json
 import struct
+from collections import Counter
 from collections.abc import Iterator
 
 import pymysql
 from pymysqlreplication import BinLogStreamReader
 
-from tests.mysql.servers import HOST, Server, ask
-from tests.support import eventually
+import aurora_engine as au
+from tests.mysql.servers import HOST, Server, ask, serving
+from tests.support import PATIENCE_S, eventually
 
 SYSTEM = ("mysql", "sys", "information_schema", "performance_schema", "postgres")
 
@@ -58,6 +60,25 @@ def contents(server: Server) -> dict:
             if kind == "BASE TABLE"
         ]
         return {name: rows(connection, name) for name in names}
+
+
+def stored_state(server: Server) -> dict:
+    """The rows of all tables, with their invisible columns, and the names of triggers and routines."""
+    columns = "select column_name from information_schema.columns where table_schema = %s and table_name = %s"
+    state = {}
+    with server.connect() as connection:
+        for database in databases(connection):
+            for table, kind in ask(connection, f"show full tables from `{database}`"):
+                if kind == "BASE TABLE":
+                    names = [
+                        name for (name,) in ask(connection, f"{columns} order by ordinal_position", (database, table))
+                    ]
+                    found = ask(connection, f"select `{'`, `'.join(names)}` from `{database}`.`{table}`")
+                    state[database, table] = (names, Counter(found))
+            for kind in ("trigger", "routine"):
+                query = f"select {kind}_name from information_schema.{kind}s where {kind}_schema = %s"
+                state |= {(database, name): kind for (name,) in ask(connection, query, (database,))}
+    return state
 
 
 def run(server: Server, *statements: str) -> list[tuple]:
@@ -117,3 +138,25 @@ class RealReplica:
         query = f"select gtid_subset('{uuid}:{numbers.rpartition('-')[2]}', @@gtid_executed)"
         assert eventually(lambda: run(self.mysql, query) == [(1,)] or self.fault(), every_s=0.05)
         assert not self.fault(), self.fault()
+
+
+@contextlib.contextmanager
+def follower(source, monkeypatch, **start):
+    monkeypatch.setenv("MYSQL_PWD", source.password)
+    with au.open(memory=True) as db, serving(db) as ours:
+        db.follow_mysql(f"mysql://{source.user}@{HOST}:{source.port}", **start or {"after": log_end(source)[2]})
+        yield ours
+
+
+def play(source, script):
+    run(source, "create database shop", "use shop", *script.split(";"))
+
+
+def catch_up(ours):
+    ours.db.catch_up_with_mysql(timeout=PATIENCE_S)
+
+
+def dumped(source, path):
+    options = ("--single-transaction", "--source-data=2", "--hex-blob", "--routines", "--databases", "shop")
+    path.write_text(source.run("mysqldump", *options).stdout)
+    return path

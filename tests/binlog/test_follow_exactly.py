@@ -5,11 +5,9 @@ import dataclasses
 
 import pytest
 
-import aurora_engine as au
 from aurora_engine import exceptions as ex
-from tests.binlog.peers import TYPE_ROWS, TYPES, contents, log_end, run
-from tests.mysql.servers import HOST, needs_mysql, running_mysql, serving
-from tests.support import PATIENCE_S
+from tests.binlog.peers import TYPE_ROWS, TYPES, catch_up, contents, dumped, follower, play, run
+from tests.mysql.servers import needs_mysql, running_mysql
 
 ADD_ID = "alter table t add id int auto_increment unique"
 ONE_ROW = "create table t (k int primary key); insert into t values (1)"
@@ -96,28 +94,6 @@ STOPPED = {
     "Data too long": """
         create table t (s text); insert into t values ('abc'); set sql_mode = ''; alter table t modify s char(1)""",
 }
-
-
-@contextlib.contextmanager
-def follower(source, monkeypatch, **start):
-    monkeypatch.setenv("MYSQL_PWD", source.password)
-    with au.open(memory=True) as db, serving(db) as ours:
-        db.follow_mysql(f"mysql://{source.user}@{HOST}:{source.port}", **start or {"after": log_end(source)[2]})
-        yield ours
-
-
-def play(source, script):
-    run(source, "create database shop", "use shop", *script.split(";"))
-
-
-def catch_up(ours):
-    ours.db.catch_up_with_mysql(timeout=PATIENCE_S)
-
-
-def dumped(source, path):
-    options = ("--single-transaction", "--source-data=2", "--hex-blob", "--databases", "shop")
-    path.write_text(source.run("mysqldump", *options).stdout)
-    return path
 
 
 @pytest.mark.parametrize("name", FOLLOWED)
