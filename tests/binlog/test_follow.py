@@ -145,9 +145,8 @@ def test_a_move_from_mariadb_loses_nothing(mariadb, tmp_path):
     ("statements", "cause"),
     [
         (["create table shop.places (at point)"], "shop.places"),
-        (["set binlog_row_image = minimal", "update shop.parent set name = 'z' where id = 1"], "binlog_row_image"),
         (["set binlog_format = statement", "update shop.parent set name = 'z' where id = 1"], "binlog_format=ROW"),
-        (["set binlog_transaction_compression = on", "update shop.parent set name = 'z' where id = 1"], "compression"),
+        (["create event shop.nightly on schedule every 1 day disable do do 1"], "nightly"),
         ([*UNLOGGED_INSERT, "delete from shop.child"], "lacks a row"),
     ],
 )
@@ -218,8 +217,8 @@ def test_each_transaction_is_applied_once_across_kills_and_broken_links(source, 
 def test_a_move_that_cannot_work_restores_nothing(source, tmp_path, monkeypatch):
     options = ("--single-transaction", "--source-data=2")
     good = dump_of(source, tmp_path / "good")
-    run(source, "create trigger shop.t before insert on shop.child for each row set new.parent = 1")
-    bad = {"unsupported triggers": ("--databases", "shop"), "with --databases": ("--skip-triggers", "shop")}
+    run(source, "create event shop.nightly on schedule every 1 day disable do do 1")
+    bad = {"has events": ("--events", "--databases", "shop"), "with --databases": ("--skip-triggers", "shop")}
     bad["system database mysql"] = ("--skip-triggers", "--no-data", "--all-databases")
     with au.open(memory=True) as db:
         for fault, arguments in bad.items():

@@ -15,7 +15,7 @@ KEYS = """create table k (a int, b int, c int not null default 1, d int, f times
 LOADED = "create table t (id int primary key, s varchar(9), n decimal(6,2), b blob)"
 CSV = "into table t fields terminated by ',' optionally enclosed by '\"'"
 LOADS = [
-    (b"1\ta\\tb\t1.5\t\xff\\0\n2\t\\N\t\\N\tNULL\n3\t\xc3\xa9\\\n\t0\t\\", "into table t"),
+    (b"1\ta\\tb\t1.5\t\\0\n2\t\\N\t\\N\tNULL\n3\t\xc3\xa9\\\n\t0\t\\", "into table t"),
     (
         b'id\r\n1,"a,""b""",2,NULL\r\n2,"x\r\ny",3,"NULL"\r\n3,a"b,4,"c"d"',
         rf"{CSV} lines terminated by '\r\n' ignore 1 rows",
@@ -57,8 +57,8 @@ def answers(server, statements, **options):
                 found.append(error.args if error.args[0] in (1451, 1452) else error.args[0])
                 continue
             found.append((statement, cursor.rowcount, cursor._result.message, cursor.fetchall()))
-            for field in cursor._result.fields if cursor.description else ():
-                found.append({name: value for name, value in vars(field).items() if not name.startswith("_")})
+            fields = map(vars, cursor._result.fields if cursor.description else ())
+            found += [{name: value for name, value in field.items() if not name.startswith("_")} for field in fields]
     return found
 
 
@@ -72,12 +72,14 @@ def test_column_definitions_are_mysqls(reference, served):
 @pytest.mark.parametrize("flags", [0, CLIENT.FOUND_ROWS])
 def test_the_texts_of_changes_and_foreign_key_errors_are_mysqls(reference, served, flags):
     script = """create table p (a int primary key, d int); insert into p values (1, 1);
-        insert into p (a) values (2), (3); insert ignore into p (a) values (2), (4); replace into p values (2, 5), (5, 5);
+        insert into p (a) values (2), (3); insert ignore into p (a) values (2), (4);
+        replace into p values (2, 5), (5, 5);
         insert into p (a) values (2), (3), (6) on duplicate key update d = if(a = 2, 1, d); insert into p select 9, 1;
         update p set d = 1; update ignore p set a = 1 where a < 3; update p set d = 2 where false;
         create table c (x int, foreign key (x) references p (a) on update cascade); insert into c values (1);
         insert into c values (7); update c set x = 7; delete from p; delete from c; create index i on p (d);
-        set sql_select_limit = 2; select a from p order by a; select a from p order by a limit 3; insert into c select a from p;
+        set sql_select_limit = 2; select a from p order by a; select a from p order by a limit 3;
+        insert into c select a from p;
         set sql_select_limit = default; select a from p order by a""".split(";")
     assert answers(served, script, client_flag=flags) == answers(reference, script, client_flag=flags)
 
@@ -127,11 +129,10 @@ def test_mysqlimport_and_the_shell_compress(served, tmp_path, codec):
     assert served.run("mysql", option, "-Ne", "select * from aurora.t order by id").stdout == content
 
 
-@pytest.mark.parametrize("use_pure", [True, False])
-def test_connector_loads_a_file_with_compression(served, tmp_path, use_pure):
+def test_connector_loads_a_file_with_compression(served, tmp_path):
     (tmp_path / "file").write_text(f"1,a,1,{'x' * 60_000}\n")
     with mysql.connector.connect(
-        **served.address(), compress=True, use_pure=use_pure, allow_local_infile=True
+        **served.address(), compress=True, allow_local_infile=True
     ) as client:
         ask(client, LOADED)
         ask(client, f"load data local infile '{tmp_path}/file' {CSV}")

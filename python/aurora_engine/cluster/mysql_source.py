@@ -80,8 +80,9 @@ class MySqlFollowing(Regions):
             changes |= {state.BINLOG_POSITION: after, state.TIME: None, state.BEHIND_SINCE: None}
         if found is not None:
             check_login(self, source, found.position)
-            mysql_dump.restore(self, found)
+            triggers = mysql_dump.restore(self, found)
             mysql_floats.complete(self, source, found.databases)
+            mysql_dump.create_triggers(self, triggers)
         if not state.update(self, changes, {state.READ_ONLY: stored.get(state.READ_ONLY)}):
             message = "the cluster was promoted or demoted during the call; check replication(), then retry"
             raise InvalidOption(

@@ -16,6 +16,12 @@ _OFFSET = re.compile(rb"(?:-- )?CHANGE (?:MASTER|REPLICATION SOURCE) TO \w+_FILE
 _GTIDS = re.compile(rb"(?:/\* )?SET @@GLOBAL\.GTID_PURGED=(?:/\*!80000 '\+'\*/ )?'([^']*)'")
 _FOR_REPLICA = re.compile(rb"SET (?:@@SESSION\.SQL_LOG_BIN|@MYSQLDUMP_TEMP_LOG_BIN|GLOBAL gtid_slave_pos)\b")
 _USE = re.compile(rb"USE `((?:[^`]|``)+)`;")
+_CHARSET = re.compile(rb"/\*!\d+ SET character_set_client\s*= (\S+)")
+_TRIGGER, _EVENT = b"/*!50003 CREATE*/", b"/*!50106 CREATE*/"
+# The settings that a dump gives each stored program.
+_PROGRAM_SETTING = b"/*!50003 SET "
+# MySQL's latin1 is Windows-1252, with control characters in its five gaps.
+_LATIN1 = {byte: bytes([byte]).decode("cp1252", "ignore") or chr(byte) for byte in range(0x80, 0xA0)}
 _LAST_LINE = b"-- Dump completed"
 _SYSTEM_DATABASES = {"mysql", "sys"}
 _SHOWN_CHARS = 200
@@ -32,14 +38,21 @@ _log = logging.getLogger("aurora_engine")
 
 
 def _statements(path: Path) -> Iterator[bytes]:
-    """A dump ends each statement with its line, and escapes the line breaks in its strings."""
+    """A dump ends each statement with its line, and escapes the line breaks in its strings.
+
+    A stored program is written as it was typed, and ends with another delimiter.
+    """
     lines: list[bytes] = []
+    delimiter = b";"
     with path.open("rb") as file:
         for line in file:
-            if lines or not line.startswith((b"--", b"\n", b"/*M!999999")) or _OFFSET.match(line):
+            if not lines and line.startswith(b"DELIMITER "):
+                delimiter = line.split()[-1]
+            elif lines or not line.startswith((b"--", b"\n", b"/*M!999999")) or _OFFSET.match(line):
                 lines.append(line)
-                if line.rstrip().endswith((b";", b";*/", b"; */")):
-                    yield b"".join(lines)
+                if line.rstrip().endswith((b";", b";*/", b"; */") if delimiter == b";" else delimiter):
+                    statement = b"".join(lines)
+                    yield statement if delimiter == b";" else statement.rstrip().removesuffix(delimiter)
                     lines.clear()
     if lines:
         yield b"".join(lines)
@@ -70,9 +83,9 @@ def read(path: Path) -> Dump:
             offset = b":".join(found.groups()).decode(errors="replace")
         elif found := _USE.match(statement):
             databases.add(_text(found[1]).replace("``", "`"))
-        elif statement.startswith(b"DELIMITER"):
-            message = "the dump has unsupported triggers, routines or events; remove them, or dump with --skip-triggers"
-            raise _refusal(message, "a dump without triggers, routines and events", "one with some")
+        elif statement.startswith(_EVENT):
+            message = "the dump has events, which are not supported; dump again without --events"
+            raise _refusal(message, "a dump without events", "one with some")
         elif statement.startswith(b"CREATE TABLE") and not databases:
             message = "the dump does not name its database; dump again with --databases"
             raise _refusal(message, "a dump made with --databases", "one that does not name its database")
@@ -97,23 +110,44 @@ def _text(statement: bytes) -> str:
         raise _refusal(message, "a dump made with --hex-blob, in UTF-8", "other bytes") from error
 
 
-def restore(cluster: _engine.Cluster, dump: Dump) -> None:
-    """Runs the dump's statements, apart from those that set a MySQL replica up. It replaces no table."""
+def restore(cluster: _engine.Cluster, dump: Dump) -> list[str]:
+    """Runs the dump's statements, apart from those that set a MySQL replica up. It replaces no table.
+
+    Returns the statements for ``create_triggers``, so that rows can still be corrected without firing one.
+    """
+    triggers, charset = [], b""
     with cluster.sql_session(dialect="mysql") as session:
         in_use = session.sql("SELECT DISTINCT table_schema FROM information_schema.tables").to_list()
         if taken := sorted(dump.databases.intersection(name for (name,) in in_use)):
             message = f"the database {taken[0]!r} has tables already; drop it, or restore the dump into a new cluster"
             raise InvalidOption(message, option="dump", expected="databases without tables", got=taken[0])
         for statement in _statements(dump.path):
-            if not any(pattern.match(statement) for pattern in (_OFFSET, _GTIDS, _FOR_REPLICA)):
-                text = _text(statement)
-                try:
-                    session.sql(text)
-                except AuroraError as error:
-                    error.add_note(f"in the dump's statement: {text[:_SHOWN_CHARS]}")
-                    error.add_note("the statements before it were restored; start again in a new cluster")
-                    raise
+            if any(pattern.match(statement) for pattern in (_OFFSET, _GTIDS, _FOR_REPLICA)):
+                continue
+            charset = found[1] if (found := _CHARSET.match(statement)) else charset
+            text = statement.decode("latin1").translate(_LATIN1) if charset == b"latin1" else _text(statement)
+            if statement.startswith((_TRIGGER, _PROGRAM_SETTING, b"USE ")):
+                triggers.append(text)
+            if not statement.startswith(_TRIGGER):
+                _run(session, text)
         warn_of_references(session)
+    return triggers
+
+
+def create_triggers(cluster: _engine.Cluster, statements: list[str]) -> None:
+    """Ends a ``restore``."""
+    with cluster.sql_session(dialect="mysql") as session:
+        for text in statements:
+            _run(session, text)
+
+
+def _run(session: _engine.SqlSession, text: str) -> None:
+    try:
+        session.sql(text)
+    except AuroraError as error:
+        error.add_note(f"in the dump's statement: {text[:_SHOWN_CHARS]}")
+        error.add_note("the statements before it were restored; start again in a new cluster")
+        raise
 
 
 def quoted(*parts: str) -> str:

@@ -1,7 +1,7 @@
 """Completes the ``FLOAT`` values of a restored dump, which has only six of their digits, from the source.
 
-The source may have changed a row since the dump. Its log then replaces the whole row, so no snapshot is needed.
-The exception is a cascade that changes the row's key, because the log lacks it.
+The source may have changed a row since the dump. Its log then has the new value, so no snapshot is needed.
+The exception is a changed key: the log lacks a cascade, and a minimal image lacks the row's other columns.
 """
 
 from __future__ import annotations
@@ -20,7 +20,8 @@ from aurora_engine.replication.mysql_source import query
 _COLUMNS = """
     SELECT table_schema, table_name, column_name, data_type, column_key = 'PRI', extra LIKE '%on update%'
     FROM information_schema.columns JOIN information_schema.tables USING (table_schema, table_name)
-    WHERE table_type = 'BASE TABLE' ORDER BY BINARY table_schema, BINARY table_name
+    WHERE table_type = 'BASE TABLE' AND NOT (data_type = 'float' AND extra LIKE '% GENERATED%')
+    ORDER BY BINARY table_schema, BINARY table_name
 """
 _CASCADING_COLUMNS = """
     SELECT k.table_schema, k.table_name, column_name FROM information_schema.key_column_usage k
@@ -91,6 +92,9 @@ def _complete_column(
     kept = "".join(f", {quoted(column.name)} = {quoted(column.name)}" for column in columns if column.sets_on_update)
     found = "".join(f" AND {quoted(column.name)} = ?" for column in key)
     update, fault = f"UPDATE {table} SET {name} = ?{kept} WHERE {name} = ?{found}", None
+    mover = "a cascade" if any(column.cascades for column in key) else None
+    if "MINIMAL" in itertools.chain(*query(source, "SELECT @@global.binlog_row_image")):
+        mover = "an update with a minimal image"
     for rows in query(source, f"SELECT CONCAT_WS(',', {fields}) FROM {table}"):
         changes = []
         for value, *parts in (row.split(",") for row in rows):
@@ -101,7 +105,7 @@ def _complete_column(
             return "the table needs a primary key without a FLOAT"
         session.sql("BEGIN")
         for parameters in changes:
-            if not session.sql(update, parameters).rowcount and any(column.cascades for column in key):
-                fault = "a cascade may have changed a row's key since the dump"
+            if not session.sql(update, parameters).rowcount and mover:
+                fault = f"{mover} may have changed a row's key since the dump"
         session.sql("COMMIT")
     return fault

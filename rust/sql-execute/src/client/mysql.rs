@@ -20,7 +20,7 @@ pub struct Warning {
 pub enum Tally {
     /// Of `UPDATE`.
     Updated { matched: u64, changed: u64 },
-    /// Of `INSERT` and `REPLACE` with several rows.
+    /// Of `INSERT` and `REPLACE` with several rows, and of `ALTER TABLE`.
     Inserted { records: u64, duplicates: u64 },
     /// Of `LOAD DATA`.
     Loaded {

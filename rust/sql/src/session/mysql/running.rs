@@ -118,7 +118,15 @@ impl Session {
                 .or(state.current.given_id)
                 .unwrap_or(0),
             warnings: state.current.warning_count,
-            tally: state.current.tally.filter(|_| affected_rows.is_some()),
+            tally: match affected_rows {
+                Some(_) => state.current.tally,
+                None => outcome
+                    .is_command(&["ALTER TABLE", "CREATE INDEX", "DROP INDEX"])
+                    .then_some(Tally::Inserted {
+                        records: 0,
+                        duplicates: 0,
+                    }),
+            },
         }
     }
 
