@@ -44,18 +44,29 @@ FOLLOWED = {
     "a time zone": f"""
         {ONE_ROW}; set time_zone = '+05:30'; alter table t add a datetime default now(), add b timestamp default now();
         alter table t modify b datetime""",
+    "a parent that only its collation finds": """
+        create table p (k varchar(5) primary key) collate utf8mb4_general_ci; insert into p values ('s');
+        create table c (k varchar(5), foreign key (k) references p (k) on delete cascade) collate utf8mb4_general_ci;
+        insert into c values ('ß')""",
+    "numbers in the order of general_ci": f"""
+        create table t (k char(2) primary key) collate utf8mb4_general_ci; insert into t values ('a_'), ('ab');
+        {ADD_ID}""",
+    "a fraction that is cut off": """
+        create table t (at datetime(3)); insert into t values ('2024-01-01 10:00:00.9');
+        set sql_mode = 'TIME_TRUNCATE_FRACTIONAL'; alter table t modify at datetime""",
+    "the bytes of latin1": """
+        create table t (s text charset latin1); insert into t values ('é'); alter table t modify s blob""",
+    "a value that is adjusted": """
+        create table t (s text); insert into t values ('abc'); set sql_mode = ''; alter table t modify s char(1)""",
 }
 
 STOPPED = {
-    "storage engine MyISAM": "create table t (k int) engine = MyISAM",
+    "orders its rows": f"create table t (k int primary key) engine = MyISAM; insert into t values (2), (1); {ADD_ID}",
+    "converts its values differently": "create table t (b bit(8)); insert into t values (1); alter table t modify b text",
     "without transactions": f"""
         {ONE_ROW}; set default_storage_engine = MyISAM;
         create table c (k int, foreign key (k) references t (k) on delete cascade);
         insert into c values (1); delete from t""",
-    "parent by the foreign key": """
-        create table p (k varchar(5) primary key) collate utf8mb4_general_ci; insert into p values ('s');
-        create table c (k varchar(5), foreign key (k) references p (k) on delete cascade) collate utf8mb4_general_ci;
-        insert into c values ('ß')""",
     "differs from the source in column v": """
         create table t (k int primary key, v text); insert into t values (1, repeat('a', 20000));
         set sql_log_bin = 0; update t set v = concat(v, 'b'); set sql_log_bin = 1; delete from t""",
@@ -70,9 +81,6 @@ STOPPED = {
         insert into t values ('Ã©')""",
     "auto_increment_increment": f"{ONE_ROW}; set auto_increment_increment = 5, auto_increment_offset = 2; {ADD_ID}",
     "has no key": f"create table t (k int); insert into t values (2), (1); {ADD_ID}",
-    "sort these keys differently": f"""
-        create table t (k char(2) primary key) collate utf8mb4_general_ci; insert into t values ('a_'), ('ab');
-        {ADD_ID}""",
     "'s' has a JSON number": """
         create table t (s text); insert into t values ('[12345678901234567.89]'); alter table t modify s json""",
     "'j' has a JSON number": "create table t (j json); insert into t values ('[1e20]'); alter table t modify j text",
@@ -81,18 +89,10 @@ STOPPED = {
     "cp1251": "set character_set_server = cp1251; create database eastern",
     "on a connection in ascii": """
         set character_set_connection = ascii; create table t (s varchar(5) default 'é')""",
-    "NO_UNSIGNED_SUBTRACTION": "set sql_mode = 'NO_UNSIGNED_SUBTRACTION'; create table t (k int)",
-    "converts its values differently": """
-        create table t (at datetime(3)); insert into t values ('2024-01-01 10:00:00.9');
-        set sql_mode = 'TIME_TRUNCATE_FRACTIONAL'; alter table t modify at datetime""",
-    "column 's' has a new type": """
-        create table t (s text charset latin1); insert into t values ('é'); alter table t modify s blob""",
     "lc_time_names": f"""
         {ONE_ROW}; set lc_time_names = de_DE; alter table t add m varchar(9) default (monthname('2024-03-01'))""",
     "a query instead of its rows": """
         set binlog_format = statement; create table t as select connection_id() as id""",
-    "Data too long": """
-        create table t (s text); insert into t values ('abc'); set sql_mode = ''; alter table t modify s char(1)""",
 }
 
 

@@ -7,7 +7,6 @@
 //! | module | contents |
 //! |---|---|
 //! | `config` | the options of a server, and its TLS identity |
-//! | `latin1` | MySQL's character set of that name |
 //! | `binlog` | MySQL's binary log, made from the change log |
 //! | `shared` | the connections, counters and events of a server |
 //! | `compression` | the compressed form of MySQL's protocol |
@@ -25,7 +24,6 @@ mod config;
 mod conversation;
 mod follow;
 mod incoming;
-mod latin1;
 mod mysql;
 mod peer;
 mod postgres;

@@ -30,7 +30,8 @@ use aurora_sql_syntax::{error, password, program, recurse, syntax};
 pub use catalog::mysql::{
     Charset, Collation, IntSize, KeyKind, KeySource, LobSize, MySqlCheck, MySqlColumn,
     MySqlDefault, MySqlForeignKey, MySqlKey, MySqlKeyPart, MySqlTable, MySqlType, RowText,
-    StoredColumn, is_portable, mysql_name, mysql_string, namespace_in, portable_name,
+    StoredColumn, is_like_myisam, is_portable, mysql_name, mysql_string, namespace_in,
+    portable_name,
 };
 pub use catalog::partitions::is_hidden_check;
 pub use catalog::routines::{HostCode, HostFunction};

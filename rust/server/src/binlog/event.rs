@@ -4,7 +4,7 @@
 //! | time: 4 | kind: 1 | server id: 4 | length: 4 | offset of its end: 4 | flags: 2 | body | CRC-32: 4 |
 //! ```
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Error, Result, SqlMode, SqlState};
 use aurora_sql::{Collation, MYSQL_VERSION};
 use bytes::BufMut;
 
@@ -78,8 +78,10 @@ const WITHOUT_USE: u16 = 8;
 const ARTIFICIAL: u16 = 0x20;
 const CRC32: u8 = 1;
 pub(crate) const NO_FOREIGN_KEY_CHECKS: u32 = 1 << 26;
-/// `NO_AUTO_VALUE_ON_ZERO`, `STRICT_TRANS_TABLES` and `ALLOW_INVALID_DATES`: a schema change keeps every value, or fails.
-const KEEPING_MODE: u64 = 1 << 19 | 1 << 21 | 1 << 25;
+/// With it, a schema change keeps every value or fails.
+const KEEPING_MODE: SqlMode = SqlMode::STRICT_TRANS_TABLES
+    .with(SqlMode::NO_AUTO_VALUE_ON_ZERO)
+    .with(SqlMode::ALLOW_INVALID_DATES);
 /// The length of the fixed part of each kind of event, from kind 1 on.
 const FIXED_BYTES: [u8; 41] = [
     0, 13, 0, 8, 0, 0, 0, 0, 4, 0, 4, 0, 0, 0, 98, 0, 4, 26, 8, 0, 0, 0, 8, 8, 8, 2, 0, 0, 0, 10,
@@ -242,7 +244,7 @@ pub(crate) fn query(database: &str, text: &str) -> (u16, Vec<u8>) {
     let mut settings = vec![setting::FLAGS];
     settings.put_u32_le(NO_FOREIGN_KEY_CHECKS);
     settings.push(setting::SQL_MODE);
-    settings.put_u64_le(KEEPING_MODE);
+    settings.put_u64_le(KEEPING_MODE.0);
     settings.push(setting::CHARSETS);
     settings.extend(Collation::DEFAULT.id().to_le_bytes().repeat(3));
     settings.extend([setting::TIME_ZONE, 6].iter().chain(b"+00:00"));

@@ -12,7 +12,6 @@ use mysql_common::io::BufMutExt;
 
 use super::input::Input;
 use super::values;
-use crate::latin1;
 
 const NAME_CHARS_MAX: usize = 64;
 /// The flags of a row event.
@@ -25,6 +24,7 @@ mod field {
     pub const DEFAULT_CHARSET: u8 = 2;
     pub const CHARSETS: u8 = 3;
     pub const NAMES: u8 = 4;
+    pub const SET_LABELS: u8 = 5;
     pub const LABELS: u8 = 6;
     pub const KEY: u8 = 8;
     pub const KEY_WITH_PREFIXES: u8 = 9;
@@ -185,26 +185,29 @@ fn table_map(table: &Table, declared: &MySqlTable) -> Result<Vec<u8>> {
 }
 
 /// What `binlog_row_metadata=FULL` adds to a table map.
-fn optional_fields(table: &MySqlTable) -> [(u8, Vec<u8>); 7] {
+fn optional_fields(table: &MySqlTable) -> [(u8, Vec<u8>); 8] {
     let [
         mut charsets,
         mut names,
         mut labels,
+        mut set_labels,
         mut label_charsets,
         mut key,
-    ] = [(); 5].map(|()| Vec::<u8>::new());
+    ] = [(); 6].map(|()| Vec::<u8>::new());
     for column in &table.columns {
         names.put_lenenc_str(column.name.as_bytes());
         let collation = column.collation.id().into();
         match &column.ty {
-            MySqlType::Enum(own) => {
+            MySqlType::Enum(own) | MySqlType::Set(own) => {
+                let labels = if matches!(column.ty, MySqlType::Set(_)) {
+                    &mut set_labels
+                } else {
+                    &mut labels
+                };
                 label_charsets.put_lenenc_int(collation);
                 labels.put_lenenc_int(own.len() as u64);
                 for label in own {
-                    labels.put_lenenc_str(&match column.collation.charset() {
-                        Charset::Latin1 => label.chars().filter_map(latin1::byte_of).collect(),
-                        _ => label.clone().into_bytes(),
-                    });
+                    labels.put_lenenc_str(&column.collation.charset().encode(label));
                 }
             }
             ty if ty.length().is_some() => charsets.put_lenenc_int(collation),
@@ -226,6 +229,7 @@ fn optional_fields(table: &MySqlTable) -> [(u8, Vec<u8>); 7] {
         (field::CHARSETS, charsets),
         (field::NAMES, names),
         (field::LABEL_CHARSETS, label_charsets),
+        (field::SET_LABELS, set_labels),
         (field::LABELS, labels),
         (
             if has_prefix {
@@ -237,7 +241,10 @@ fn optional_fields(table: &MySqlTable) -> [(u8, Vec<u8>); 7] {
         ),
         (
             field::VISIBILITY,
-            bitmap(table.columns.iter().map(|_| true), true),
+            bitmap(
+                table.columns.iter().map(|column| !column.is_invisible),
+                true,
+            ),
         ),
     ]
 }

@@ -5,7 +5,7 @@
 //! | `input` | reads fields that a peer has sent |
 //! | `gtid` | sets of transactions, and the GTIDs of a change log |
 //! | `event` | the header and the checksum of events, and those without rows |
-//! | `decimal`, `json`, `values` | values in a row event |
+//! | `decimal`, `json`, `times`, `values` | values in a row event |
 //! | `layout` | a table's map, and its rows |
 //! | `alter`, `statements` | schema changes as MySQL's statements |
 //! | `transactions` | the events of an entry |
@@ -24,6 +24,7 @@ pub(crate) mod json;
 pub(crate) mod layout;
 mod show;
 mod statements;
+mod times;
 mod transactions;
 pub(crate) mod values;
 

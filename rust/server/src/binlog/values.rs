@@ -2,22 +2,13 @@
 
 use aurora_datum::{Context, Datum, Error, Numeric, Result, SqlState, Type};
 use aurora_page::{DataType, Value};
-use aurora_sql::{Charset, IntSize, MySqlColumn, MySqlType};
+use aurora_sql::{IntSize, MySqlColumn, MySqlType};
 use bytes::BufMut;
-use chrono::{Datelike, NaiveDate};
+
 use mysql_common::constants::ColumnType;
 
 use super::input::Input;
-use super::{decimal, json};
-use crate::latin1;
-
-const SECOND_US: i64 = 1_000_000;
-const DAY_S: i64 = 86_400;
-/// The number of 1970-01-01, if 0001-01-01 is day 1.
-const EPOCH_DAY: i32 = 719_163;
-/// What is added to a `time` and to a `datetime`, so that negative ones sort first.
-const TIME_ZERO: u64 = 1 << 23;
-const DATETIME_ZERO: u64 = 1 << 39;
+use super::{decimal, json, times};
 
 /// The most bytes of a string, and the bytes of its length.
 fn string_limits(column: &MySqlColumn) -> (u64, usize) {
@@ -27,10 +18,6 @@ fn string_limits(column: &MySqlColumn) -> (u64, usize) {
     }
     let bytes = length * u64::from(column.collation.charset().char_bytes_max());
     (bytes, 1 + usize::from(bytes > 255))
-}
-
-fn label_bytes(labels: &[String]) -> usize {
-    1 + usize::from(labels.len() > 255)
 }
 
 fn int_bytes(ty: &MySqlType) -> usize {
@@ -72,20 +59,13 @@ pub(crate) fn describe(column: &MySqlColumn, out: &mut Vec<u8>) -> u8 {
             (MYSQL_TYPE_VARCHAR, &[bytes as u8, (bytes >> 8) as u8])
         }
         MySqlType::Text(_) | MySqlType::Blob(_) => (MYSQL_TYPE_BLOB, &[length_bytes as u8]),
-        MySqlType::Enum(labels) => (
+        MySqlType::Enum(_) => (
             MYSQL_TYPE_STRING,
-            &[MYSQL_TYPE_ENUM as u8, label_bytes(labels) as u8],
+            &[MYSQL_TYPE_ENUM as u8, column.ty.label_bytes() as u8],
         ),
-        MySqlType::Set(labels) => (
+        MySqlType::Set(_) => (
             MYSQL_TYPE_STRING,
-            &[
-                MYSQL_TYPE_SET as u8,
-                if labels.len() > 32 {
-                    8
-                } else {
-                    labels.len().div_ceil(8) as u8
-                },
-            ],
+            &[MYSQL_TYPE_SET as u8, column.ty.label_bytes() as u8],
         ),
         MySqlType::Date => (MYSQL_TYPE_DATE, &[]),
         MySqlType::Time(digits) => (MYSQL_TYPE_TIME2, &[*digits]),
@@ -131,8 +111,22 @@ pub(super) fn put(
             out.put_f64_le(*value);
         }
         (MySqlType::Enum(labels), Value::Text(text)) => {
-            let at = labels.iter().position(|label| label == text)?;
-            out.put_uint_le(at as u64 + 1, label_bytes(labels));
+            // The empty text stands for an invalid label, whose number is 0.
+            let number = labels
+                .iter()
+                .position(|label| label == text)
+                .map(|at| at as u64 + 1);
+            out.put_uint_le(
+                number.or(text.is_empty().then_some(0))?,
+                column.ty.label_bytes(),
+            );
+        }
+        (MySqlType::Set(labels), Value::Text(text)) => {
+            let mut bits = 0_u64;
+            for member in text.split(',').filter(|_| !text.is_empty()) {
+                bits |= 1 << labels.iter().position(|label| label == member)?;
+            }
+            out.put_uint_le(bits, column.ty.label_bytes());
         }
         (MySqlType::Json, Value::Json(text) | Value::Text(text)) => {
             let Ok(Datum::Jsonb(parsed)) = Datum::parse(&Context::default(), text, Type::Jsonb)
@@ -152,11 +146,8 @@ pub(super) fn put(
             )?;
         }
         (_, Value::Bytes(bytes)) => put_string(out, column, bytes)?,
-        (MySqlType::Date, Value::Date(days)) => {
-            let (year, month, day) = civil((*days).into())?;
-            out.put_uint_le(year << 9 | month << 5 | day, 3);
-        }
-        (ty, Value::Time(us) | Value::Timestamp(us)) => put_time(out, ty, *us)?,
+        (MySqlType::Date, Value::Date(days)) => times::put_date(out, *days)?,
+        (ty, Value::Time(us) | Value::Timestamp(us)) => times::put(out, ty, *us)?,
         _ => return None,
     }
     Some(())
@@ -179,16 +170,9 @@ fn put_text(out: &mut Vec<u8>, column: &MySqlColumn, text: &str) -> Option<()> {
     if text.len() > length && text.chars().count() > length {
         return None;
     }
-    match column.collation.charset() {
-        _ if text.is_ascii() => put_string(out, column, text.as_bytes()),
-        Charset::Latin1 => {
-            let bytes: Vec<u8> = text.chars().map(latin1::byte_of).collect::<Option<_>>()?;
-            put_string(out, column, &bytes)
-        }
-        Charset::Ascii => None,
-        Charset::Utf8mb3 if text.chars().any(|char| char.len_utf8() > 3) => None,
-        _ => put_string(out, column, text.as_bytes()),
-    }
+    let charset = column.collation.charset();
+    (text.is_ascii() || text.chars().all(|char| charset.has(char)))
+        .then(|| put_string(out, column, &charset.encode(text)))?
 }
 
 fn put_string(out: &mut Vec<u8>, column: &MySqlColumn, bytes: &[u8]) -> Option<()> {
@@ -197,47 +181,6 @@ fn put_string(out: &mut Vec<u8>, column: &MySqlColumn, bytes: &[u8]) -> Option<(
         out.put_uint_le(bytes.len() as u64, length_bytes);
         out.put_slice(bytes);
     })
-}
-
-fn civil(days: i64) -> Option<(u64, u64, u64)> {
-    let date =
-        NaiveDate::from_num_days_from_ce_opt((days + i64::from(EPOCH_DAY)).try_into().ok()?)?;
-    let year = u64::try_from(date.year())
-        .ok()
-        .filter(|year| *year <= 9999)?;
-    Some((year, date.month().into(), date.day().into()))
-}
-
-fn days_of(year: u64, month: u64, day: u64) -> Option<i32> {
-    let date = NaiveDate::from_ymd_opt(year as i32, month as u32, day as u32)?;
-    Some(date.num_days_from_ce() - EPOCH_DAY)
-}
-
-/// The bytes of a second's fraction, and the microseconds of its unit.
-fn fraction_form(digits: u8) -> (usize, i64) {
-    let bytes = digits.min(6).div_ceil(2);
-    (bytes.into(), 100_i64.pow((3 - bytes).into()))
-}
-
-fn put_time(out: &mut Vec<u8>, ty: &MySqlType, us: i64) -> Option<()> {
-    let (seconds, fraction) = (us.div_euclid(SECOND_US), us.rem_euclid(SECOND_US));
-    let (digits, of_day) = (ty.fraction_digits()?, seconds.rem_euclid(DAY_S) as u64);
-    let clock = (of_day / 3600) << 12 | (of_day / 60 % 60) << 6 | (of_day % 60);
-    match ty {
-        _ if fraction % 10_i64.pow(6 - u32::from(digits.min(6))) != 0 => return None,
-        MySqlType::Time(_) => out.put_uint(TIME_ZERO + clock, 3),
-        MySqlType::Timestamp(_) => out.put_i32(seconds.try_into().ok().filter(|of| *of > 0)?),
-        _ => {
-            let (year, month, day) = civil(seconds.div_euclid(DAY_S))?;
-            out.put_uint(
-                DATETIME_ZERO | (year * 13 + month) << 22 | day << 17 | clock,
-                5,
-            );
-        }
-    }
-    let (bytes, unit) = fraction_form(digits);
-    out.put_uint((fraction / unit) as u64, bytes);
-    Some(())
 }
 
 /// Reads a value that is not null.
@@ -271,21 +214,17 @@ pub(crate) fn take(input: &mut Input<'_>, column: &MySqlColumn) -> Result<Datum>
         MySqlType::Float { .. } => Datum::Float4(f32::from_bits(input.number(4)? as u32)),
         MySqlType::Double { .. } => Datum::Float8(f64::from_bits(input.number(8)?)),
         MySqlType::Enum(labels) => {
-            let at = (input.number(label_bytes(labels) as u64)? as usize).wrapping_sub(1);
-            let label = labels
-                .get(at)
-                .ok_or_else(|| lacking("a value without a label"))?;
-            Datum::text(label.as_str())
+            let at = (input.number(ty.label_bytes() as u64)? as usize).checked_sub(1);
+            let label = at.map_or(Some(""), |at| labels.get(at).map(String::as_str));
+            Datum::text(label.ok_or_else(|| lacking("a value without a label"))?)
         }
         MySqlType::Json => parse(&json::decode(input.counted(4)?)?, Type::Jsonb)?,
         MySqlType::Char(_) | MySqlType::Varchar(_) | MySqlType::Text(_) => {
             let bytes = input.counted(string_limits(column).1 as u64)?;
-            match column.collation.charset() {
-                Charset::Latin1 => Datum::text(latin1::text_of(bytes)),
-                _ => Datum::text(
-                    str::from_utf8(bytes).map_err(|_| lacking("text that is not UTF-8"))?,
-                ),
-            }
+            let text = column.collation.charset().decode(bytes);
+            Datum::text(
+                &*text.ok_or_else(|| lacking("bytes that are invalid in its character set"))?,
+            )
         }
         MySqlType::Binary(_) | MySqlType::Varbinary(_) | MySqlType::Blob(_) => {
             let mut bytes = input.counted(string_limits(column).1 as u64)?.to_vec();
@@ -295,38 +234,20 @@ pub(crate) fn take(input: &mut Input<'_>, column: &MySqlColumn) -> Result<Datum>
             }
             Datum::Bytes(bytes.into())
         }
-        MySqlType::Set(_) => return Err(aurora_datum::Error::unsupported("a SET in a binary log")),
-        MySqlType::Date => {
-            let packed = input.number(3)?;
-            let days = days_of(packed >> 9, packed >> 5 & 15, packed & 31);
-            Datum::Date(days.ok_or_else(|| lacking("a zero or invalid date"))?)
+        MySqlType::Set(labels) => {
+            let bits = input.number(ty.label_bytes() as u64)?;
+            if bits.unbounded_shr(labels.len() as u32) != 0 {
+                return Err(lacking("a value without a label"));
+            }
+            let members = labels
+                .iter()
+                .enumerate()
+                .filter(|(at, _)| bits >> at & 1 == 1);
+            Datum::text(Vec::from_iter(members.map(|(_, label)| label.as_str())).join(","))
         }
+        MySqlType::Date => times::take_date(input)?,
         MySqlType::Time(digits) | MySqlType::DateTime(digits) | MySqlType::Timestamp(digits) => {
-            take_time(input, ty, *digits)?
-                .ok_or_else(|| lacking("a zero or invalid date, or a negative time"))?
+            times::take(input, ty, *digits)?
         }
-    })
-}
-
-fn take_time(input: &mut Input<'_>, ty: &MySqlType, digits: u8) -> Result<Option<Datum>> {
-    let whole = input.big_endian(match ty {
-        MySqlType::Time(_) => 3,
-        MySqlType::Timestamp(_) => 4,
-        _ => 5,
-    })?;
-    let (bytes, unit) = fraction_form(digits);
-    let fraction = input.big_endian(bytes as u64)? as i64 * unit;
-    let us = |seconds: i64| seconds * SECOND_US + fraction;
-    let seconds =
-        |clock: u64| ((clock >> 12) * 3600 + (clock >> 6 & 63) * 60 + (clock & 63)) as i64;
-    Ok(match ty {
-        MySqlType::Time(_) => (whole.checked_sub(TIME_ZERO)).map(|of| Datum::Time(us(seconds(of)))),
-        MySqlType::Timestamp(_) => (whole > 0).then(|| Datum::TimestampTz(us(whole as i64))),
-        _ => whole.checked_sub(DATETIME_ZERO).and_then(|packed| {
-            let days = days_of((packed >> 22) / 13, (packed >> 22) % 13, packed >> 17 & 31)?;
-            Some(Datum::Timestamp(us(
-                i64::from(days) * DAY_S + seconds(packed & 0x1_ffff)
-            )))
-        }),
     })
 }

@@ -4,10 +4,10 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Error, Field, Result, SqlState};
 use aurora_engine::Attempt;
 use aurora_session::{Interruptible, LogFault, StateChanges, Transaction};
-use aurora_sql::{OrSql, SqlDatabase};
+use aurora_sql::{OrSql, Session, SqlDatabase, is_like_myisam};
 
 use super::link::{END, Link, MySqlSource, OK};
 use super::payload;
@@ -59,7 +59,7 @@ fn unsupported(kind: u8) -> Error {
 /// Such a table ignores its foreign keys, and numbers its rows in another order. The log does not name a default engine.
 fn other_engine(table: &str) -> Error {
     refused(format!(
-        "table {table} has a storage engine without transactions at the source, such as MyISAM; convert it to InnoDB, and follow from a new dump"
+        "table {table} has a storage engine without transactions at the source, and either foreign keys or no ENGINE=MyISAM; convert it to InnoDB, and follow from a new dump"
     ))
 }
 
@@ -337,13 +337,23 @@ impl MySqlApplier {
                 self.rows.last_table = None;
                 return Ok(true);
             }
-            kind::TABLE_MAP => self.rows.map_table(event, &batch.txn, waiter)?,
+            kind::TABLE_MAP => self.rows.map_table(event.body, &batch.txn, waiter)?,
             kind::WRITE_ROWS_V1
             | kind::UPDATE_ROWS_V1
             | kind::DELETE_ROWS_V1
             | kind::PARTIAL_UPDATE_ROWS
             | kind::WRITE_ROWS..=kind::DELETE_ROWS => {
-                self.rows.apply(event, &batch.txn, waiter)?;
+                let mut extended = None;
+                while let Err(error) = self.rows.apply(event, &batch.txn, waiter) {
+                    let column = error.field(Field::Column).map(str::to_owned);
+                    if error.state() != SqlState::COLUMN_NOT_EXTENDED || column == extended {
+                        return Err(error);
+                    }
+                    Session::mysql(self.database.clone(), "", &waiter)?
+                        .extend_column_in(&batch.txn, error, &waiter)?;
+                    (batch.changes_schema, extended) = (true, column);
+                    self.rows.map_again(&batch.txn, waiter)?;
+                }
             }
             kind::QUERY => {
                 match statements::apply(
@@ -356,7 +366,12 @@ impl MySqlApplier {
                     Effect::Begin => self.within = Within::Block,
                     // Rows of a transactional engine end with an XID instead.
                     Effect::Commit => {
-                        return match self.rows.last_table.take() {
+                        return match self
+                            .rows
+                            .last_table
+                            .take()
+                            .filter(|table| !(is_like_myisam(table) && table.references.is_empty()))
+                        {
                             Some(table) => Err(other_engine(&table.name)),
                             None => Ok(true),
                         };

@@ -29,6 +29,8 @@ pub(super) struct RowApplier {
     targets: FxHashMap<String, Arc<Target>>,
     /// The tables of the source's statement, by their number there. Those of the source itself have no target.
     mapped: FxHashMap<u64, Option<Arc<Target>>>,
+    /// The table maps that have named them.
+    maps: Vec<Vec<u8>>,
     /// The next auto-increment number of each table that has got rows.
     numbers: FxHashMap<String, i64>,
     /// The table of the last row event, until the end of the source's transaction takes it.
@@ -41,13 +43,27 @@ impl RowApplier {
         self.targets.clear();
     }
 
+    /// Looks the tables of the source's statement up again, after a change of one.
+    pub fn map_again(&mut self, txn: &Transaction, waiter: Interruptible<'_>) -> Result<()> {
+        self.forget_tables();
+        std::mem::take(&mut self.maps)
+            .iter()
+            .try_for_each(|body| self.map_table(body, txn, waiter))
+    }
+
+    fn end_statement(&mut self) {
+        self.mapped.clear();
+        self.maps.clear();
+    }
+
     pub fn map_table(
         &mut self,
-        event: &Event<'_>,
+        body: &[u8],
         txn: &Transaction,
         waiter: Interruptible<'_>,
     ) -> Result<()> {
-        let map = TableMap::read(event.body)?;
+        let map = TableMap::read(body)?;
+        self.maps.push(body.to_vec());
         if is_system(map.database) {
             self.mapped.insert(map.id, None);
             return Ok(());
@@ -82,6 +98,7 @@ impl RowApplier {
         Ok(())
     }
 
+    /// It reads all images first, so it has changed nothing if a column must be extended for one of their values.
     pub fn apply(
         &mut self,
         event: &Event<'_>,
@@ -99,13 +116,16 @@ impl RowApplier {
             .get(&id)
             .cloned()
             .ok_or_else(|| input.malformed())?;
+        let images = target
+            .as_ref()
+            .map(|of| of.read_images(event.kind, input))
+            .transpose()?;
         if flags & ENDS_STATEMENT != 0 {
-            self.mapped.clear();
+            self.end_statement();
         }
-        let Some(target) = target else {
+        let Some((target, [before, after])) = target.zip(images) else {
             return Ok(());
         };
-        let [before, after] = target.read_images(event.kind, input)?;
         self.last_table = Some(target.layout.table.clone());
         let (tables, has_checked) = (Tables { txn, waiter }, flags & WITHOUT_FOREIGN_KEYS == 0);
         let checks_here = has_checked && target.reaches_inexact_key;
@@ -180,7 +200,7 @@ impl RowApplier {
 
     /// Lets the commit store the counters, since a read-only cluster cannot reserve numbers.
     pub fn finish(&mut self, txn: &Transaction, waiter: Interruptible<'_>) -> Result<()> {
-        self.mapped.clear();
+        self.end_statement();
         let stored = txn.later_step(waiter, |_, txn| {
             self.numbers
                 .drain()

@@ -3,28 +3,18 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Error, Result, SqlMode, SqlState};
 use aurora_session::Interruptible;
-use aurora_sql::{LoggedSettings, Request, Session, SqlDatabase, mysql_string};
+use aurora_sql::{
+    Charset, LoggedSettings, Request, Session, SqlDatabase, decode_mysql, mysql_string,
+};
 use mysql_common::collations::{Collation, CollationId};
 
 use super::rows::is_system;
 use crate::binlog::event::{NO_FOREIGN_KEY_CHECKS, Query};
-use crate::latin1;
 
-/// The bits of `sql_mode` that give a statement a meaning that no session has here.
-const REFUSED_MODES: [(u32, &str); 8] = [
-    (0, "REAL_AS_FLOAT"),
-    (1, "PIPES_AS_CONCAT"),
-    (2, "ANSI_QUOTES"),
-    (6, "NO_UNSIGNED_SUBTRACTION"),
-    (9, "ORACLE"),
-    (20, "NO_BACKSLASH_ESCAPES"),
-    (29, "HIGH_NOT_PRECEDENCE"),
-    (31, "PAD_CHAR_TO_FULL_LENGTH"),
-];
-const NO_AUTO_VALUE_ON_ZERO: u32 = 19;
-const TIME_TRUNCATE_FRACTIONAL: u32 = 32;
+/// The bits of `sql_mode` that MariaDB does not share with MySQL.
+const MARIADB_ORACLE: u32 = 9;
 const MARIADB_EMPTY_STRING_IS_NULL: u32 = 32;
 const MARIADB_TIME_ROUND_FRACTIONAL: u32 = 34;
 const FIRST_UNKNOWN_MODE: u32 = 35;
@@ -53,15 +43,45 @@ fn has_mode(query: &Query<'_>, bit: u32) -> bool {
 
 pub(super) fn text_of<'b>(query: &Query<'b>) -> Result<Cow<'b, str>> {
     let [client, connection, _] = query.collations.map(|id| collation(id).charset);
-    // The source has converted the literals to the connection's character set, which may lack some of their characters.
-    let is_whole = connection == client || connection == "utf8mb4";
-    match str::from_utf8(query.text) {
-        Ok(text) if text.is_ascii() || is_whole && client.starts_with("utf8") => Ok(text.into()),
-        _ if is_whole && client == "latin1" => Ok(latin1::text_of(query.text).into()),
-        _ => Err(refused(format!(
-            "a statement in the character set {client} on a connection in {connection} cannot be read; use utf8mb4 at the source"
-        ))),
+    let text = match [client, connection].map(Charset::named) {
+        _ if query.text.is_ascii() => decode_mysql(query.text).ok(),
+        // The source has converted the literals to the connection's character set, which may lack some of their characters.
+        [Some(from), Some(to)] => match from {
+            Charset::Latin1 => from.decode(query.text),
+            _ => decode_mysql(query.text).ok(),
+        }
+        .filter(|text| from == to || text.chars().all(|char| to.has(char))),
+        _ => None,
+    };
+    text.ok_or_else(|| refused(format!(
+"a statement in the character set {client} on a connection in {connection} cannot be read; use utf8mb4 at the source"
+)))
+}
+
+/// The statement's SQL modes, as MySQL has them.
+fn mode_of(query: &Query<'_>, source: Source) -> Result<SqlMode> {
+    let own = [
+        (MARIADB_ORACLE, "ORACLE"),
+        (MARIADB_EMPTY_STRING_IS_NULL, "EMPTY_STRING_IS_NULL"),
+    ];
+    if let Some((_, name)) = own
+        .iter()
+        .find(|(bit, _)| source.is_mariadb && has_mode(query, *bit))
+    {
+        return Err(refused(format!(
+            "the SQL mode {name} is not supported; remove it at the source"
+        )));
     }
+    if query.sql_mode >> FIRST_UNKNOWN_MODE != 0 {
+        return Err(refused("a statement has an unknown SQL mode"));
+    }
+    let mode = SqlMode(query.sql_mode);
+    Ok(
+        match source.is_mariadb && !has_mode(query, MARIADB_TIME_ROUND_FRACTIONAL) {
+            true => mode.with(SqlMode::TIME_TRUNCATE_FRACTIONAL),
+            false => mode,
+        },
+    )
 }
 
 /// The settings that a session cannot be given with `SET`.
@@ -90,36 +110,16 @@ pub(super) fn logged(query: &Query<'_>, source: Source) -> Result<LoggedSettings
         skips_numbers: query.skips_numbers,
         has_unknown_zone: is_system_zone && !source.is_in_utc,
         has_other_time_names: query.time_names != 0,
-        cuts_fractions: match source.is_mariadb {
-            true => !has_mode(query, MARIADB_TIME_ROUND_FRACTIONAL),
-            false => has_mode(query, TIME_TRUNCATE_FRACTIONAL),
-        },
-        is_transcoded: collation(query.collations[1]).charset == "latin1",
     })
 }
 
-/// A session with the other settings. It is always strict, so a value that the source has adjusted stops the replica.
+/// A session with the other settings.
 pub(super) fn session_of(
     database: &Arc<SqlDatabase>,
     query: &Query<'_>,
     source: Source,
     waiter: Interruptible<'_>,
 ) -> Result<Session> {
-    let own = source
-        .is_mariadb
-        .then_some((MARIADB_EMPTY_STRING_IS_NULL, "EMPTY_STRING_IS_NULL"));
-    if let Some((_, name)) = REFUSED_MODES
-        .into_iter()
-        .chain(own)
-        .find(|(bit, _)| has_mode(query, *bit))
-    {
-        return Err(refused(format!(
-            "the SQL mode {name} is not supported; remove it at the source"
-        )));
-    }
-    if query.sql_mode >> FIRST_UNKNOWN_MODE != 0 {
-        return Err(refused("a statement has an unknown SQL mode"));
-    }
     let name = if is_system(query.database) {
         ""
     } else {
@@ -127,14 +127,19 @@ pub(super) fn session_of(
     };
     let mut session = Session::mysql(database.clone(), name, &waiter)?;
     let mut text = format!(
-        "SET foreign_key_checks = {}, sql_mode = 'STRICT_TRANS_TABLES{}'",
+        "SET foreign_key_checks = {}, sql_mode = '{}'",
         u8::from(query.flags & NO_FOREIGN_KEY_CHECKS == 0),
-        if has_mode(query, NO_AUTO_VALUE_ON_ZERO) {
-            ",NO_AUTO_VALUE_ON_ZERO"
-        } else {
-            ""
-        },
+        mode_of(query, source)?,
     );
+    // A statement in any other character set is ASCII.
+    let [client, connection, _] = query.collations.map(aurora_sql::Collation::with_id);
+    if let Some((client, connection)) = client.zip(connection) {
+        text += &format!(
+            ", character_set_client = '{}', collation_connection = '{}'",
+            client.charset().name(),
+            connection.name()
+        );
+    }
     if let Some(zone) = query.time_zone {
         text += &format!(", time_zone = {}", mysql_string(zone));
     }

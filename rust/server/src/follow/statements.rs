@@ -49,7 +49,11 @@ pub(super) fn apply(
         ["begin", ..] => return Ok(Effect::Begin),
         ["commit", ..] => return Ok(Effect::Commit),
         ["savepoint", ..] => _ = txn.savepoint(waiter, Some(savepoint(1))).or_sql()?,
-        ["rollback", "to", _] => txn.rollback_to_named(waiter, &savepoint(2)).or_sql()?,
+        ["rollback", "to", _] => {
+            txn.rollback_to_named(waiter, &savepoint(2)).or_sql()?;
+            // It may have undone the extension of a column.
+            return Ok(Effect::Schema);
+        }
         // Accounts are not followed.
         ["grant" | "revoke", ..]
         | ["create" | "alter" | "drop" | "rename", "user" | "role", _]

@@ -85,13 +85,35 @@ impl Session {
             }
             other => other,
         };
-        let (number, action, table, constraint) = match cause {
+        let (number, action, table, constraint, parent, parts) = match cause {
             EngineError::ParentMissing {
-                table, constraint, ..
-            } => (1452, "add or update a child", table, constraint),
+                table,
+                constraint,
+                parent,
+                parts,
+                ..
+            } => (
+                1452,
+                "add or update a child",
+                table,
+                constraint,
+                parent,
+                parts,
+            ),
             EngineError::ParentReferenced {
-                table, constraint, ..
-            } => (1451, "delete or update a parent", table, constraint),
+                table,
+                constraint,
+                parent,
+                parts,
+                ..
+            } => (
+                1451,
+                "delete or update a parent",
+                table,
+                constraint,
+                parent,
+                parts,
+            ),
             _ => return None,
         };
         let catalog = EngineCatalog::seen_by(&self.database.db, None, Via(host)).ok()?;
@@ -100,16 +122,25 @@ impl Session {
             MySqlTable::of(&*find(table)?, &find).ok()?,
             FullName::of_stored(table),
         );
-        // The key that ALTER TABLE has failed to add is not in the catalog.
+
         let key = child
             .foreign_keys
             .iter()
-            .find(|key| key.member.as_ref() == Some(constraint))?;
+            .find(|key| key.member.as_ref() == Some(constraint));
+        let definition = match key {
+            Some(key) => child.foreign_key_definition(key, &name.database),
+            // The key that ALTER TABLE has failed to add is not in the catalog.
+            None => format!(
+                "CONSTRAINT {} FOREIGN KEY ({}) REFERENCES {}",
+                mysql_name(constraint),
+                Vec::from_iter(parts.iter().map(|part| mysql_name(&part.column))).join(", "),
+                mysql_name(&FullName::of_stored(parent).name)
+            ),
+        };
         let message = format!(
-            "Cannot {action} row: a foreign key constraint fails ({}.{}, {})",
+            "Cannot {action} row: a foreign key constraint fails ({}.{}, {definition})",
             mysql_name(&name.database),
-            mysql_name(&name.name),
-            child.foreign_key_definition(key, &name.database)
+            mysql_name(&name.name)
         );
         Some(Error::new(error.state(), message).mysql(number))
     }

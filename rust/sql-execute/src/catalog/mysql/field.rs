@@ -15,6 +15,7 @@ mod flag {
     pub const ENUM: u16 = 1 << 8;
     pub const AUTO_INCREMENT: u16 = 1 << 9;
     pub const TIMESTAMP: u16 = 1 << 10;
+    pub const SET: u16 = 1 << 11;
     pub const NO_DEFAULT: u16 = 1 << 12;
     pub const ON_UPDATE_NOW: u16 = 1 << 13;
     pub const PART_OF_KEY: u16 = 1 << 14;
@@ -52,6 +53,7 @@ fn length_of(ty: &MySqlType) -> Option<u32> {
         MySqlType::Bool => Some(1),
         MySqlType::Bit(bits) => Some((*bits).into()),
         MySqlType::Enum(labels) => labels.iter().map(chars).max(),
+        MySqlType::Set(labels) => Some(chars(&labels.join(","))),
         _ => ty.length(),
     }
 }
@@ -97,6 +99,7 @@ impl MySqlTable {
             (flag::ENUM, matches!(ty, MySqlType::Enum(_))),
             (flag::AUTO_INCREMENT, column.is_auto),
             (flag::TIMESTAMP, is_timestamp && takes_time),
+            (flag::SET, matches!(ty, MySqlType::Set(_))),
             (flag::NO_DEFAULT, !has_default),
             (flag::ON_UPDATE_NOW, is_timestamp && column.sets_on_update),
             (flag::PART_OF_KEY, self.keys.iter().any(has_column)),

@@ -111,3 +111,11 @@ pub fn namespace_in(table: &Table, row: &[Value]) -> Option<FullName> {
         _ => None,
     }
 }
+
+/// Whether a table was declared with an engine that keeps its rows as InnoDB does, but has no transactions or foreign keys.
+pub fn is_like_myisam(table: &Table) -> bool {
+    matches!(
+        super::notes::engine_of(table).as_deref(),
+        Some("myisam" | "aria" | "memory" | "heap")
+    )
+}

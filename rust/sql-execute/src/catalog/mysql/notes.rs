@@ -34,6 +34,9 @@ pub const TARGET: &str = "mysql target";
 pub struct TableNote {
     pub collation: Collation,
     pub row_format: Option<String>,
+    /// The storage engine that InnoDB has replaced, in lower case.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub engine: Option<String>,
 }
 
 /// How a generated column was declared. The engine stores the values of a virtual one too.
@@ -116,6 +119,11 @@ pub fn has(table: &Table, member: &str, label: &str) -> bool {
 pub fn pads(table: &Table, position: u16) -> bool {
     let column = Subject::Column(table.schema.columns()[usize::from(position)].id);
     read(table, column, COLUMN).is_some_and(|of: Declared| of.collation.pads())
+}
+
+/// The storage engine that a table was declared with, unless that is InnoDB.
+pub fn engine_of(table: &Table) -> Option<String> {
+    read(table, Subject::Table, TABLE).and_then(|of: TableNote| of.engine)
 }
 
 /// The name of the check that enforces the MySQL type of a column.

@@ -251,6 +251,16 @@ impl MySqlType {
         }
     }
 
+    /// The bytes in which MySQL stores an `enum` or a `set`; 0 for other types.
+    pub fn label_bytes(&self) -> usize {
+        match self {
+            MySqlType::Enum(labels) => 1 + usize::from(labels.len() > 255),
+            MySqlType::Set(labels) if labels.len() > 32 => 8,
+            MySqlType::Set(labels) => labels.len().div_ceil(8),
+            _ => 0,
+        }
+    }
+
     /// Whether it has a character set.
     pub fn is_text(&self) -> bool {
         matches!(

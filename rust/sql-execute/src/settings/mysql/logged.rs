@@ -17,8 +17,4 @@ pub struct LoggedSettings {
     pub has_unknown_zone: bool,
     /// Whether `lc_time_names` was not `en_US`.
     pub has_other_time_names: bool,
-    /// Whether the fraction of a second was cut off, and not rounded.
-    pub cuts_fractions: bool,
-    /// Whether its text had other bytes than it has in UTF-8.
-    pub is_transcoded: bool,
 }

@@ -136,7 +136,10 @@ impl Ddl<'_> {
                     design.convert(design.collation)?;
                 }
             }
-            Action::SetEngine(name) => self.substitute_engine(name, &design.name.name)?,
+            Action::SetEngine(name) => {
+                self.substitute_engine(name, &design.name.name)?;
+                design.engine = Some(name.to_ascii_lowercase()).filter(|name| name != "innodb");
+            }
             Action::SetComment(comment) => design.comment.clone_from(comment),
             Action::SetRowFormat(format) => design.row_format.clone_from(format),
             Action::SetNextNumber(next) => {

@@ -27,6 +27,8 @@ pub(super) struct Design {
     pub checks: Vec<MySqlCheck>,
     pub collation: Collation,
     pub row_format: Option<String>,
+    /// The storage engine that InnoDB replaces.
+    pub engine: Option<String>,
     pub comment: String,
     pub next_auto_value: Option<i64>,
     /// The id of the next new column.
@@ -43,6 +45,7 @@ impl Design {
             checks: Vec::new(),
             collation,
             row_format: None,
+            engine: None,
             comment: String::new(),
             next_auto_value: None,
             next_id: 0,
@@ -413,6 +416,7 @@ impl Ddl<'_> {
             foreign_keys: shown.foreign_keys,
             checks: shown.checks,
             row_format: shown.row_format,
+            engine: crate::catalog::mysql::notes::engine_of(table),
             comment: shown.comment,
             next_id: table.schema.next_id(),
             ..Design::new(FullName::of_stored(&table.name), shown.collation)

@@ -39,8 +39,6 @@ fn conversion_fault(
     const DIFFERS: &str = "has a new type to which MySQL converts its values differently";
     let (from, to) = (old.mysql_type(), new.mysql_type());
     let is_bit = |ty: &MySqlType| matches!(ty, MySqlType::Bit(_));
-    let is_latin1 = |of: &SqlColumn| of.collation().charset() == Charset::Latin1;
-    let is_bytes = |ty: &MySqlType| ty.length().is_some() && !ty.is_text();
     let has_fraction = from.fraction_digits() > Some(0);
     let needs_day = matches!(from, MySqlType::Time(_))
         && matches!(
@@ -52,13 +50,7 @@ fn conversion_fault(
     }
     let differs = is_bit(&from) && to.int_range().is_none()
         || is_bit(&to) && from.int_range().is_none()
-        || is_latin1(old) && is_bytes(&to)
-        || is_bytes(&from) && is_latin1(new)
-        || has_fraction && to.fraction_digits().is_none() && to.length().is_none()
-        || logged.cuts_fractions
-            && to.fraction_digits().is_some_and(|digits| {
-                from != MySqlType::Date && from.fraction_digits().unwrap_or(u8::MAX) > digits
-            });
+        || has_fraction && to.fraction_digits().is_none() && to.length().is_none();
     differs.then_some(DIFFERS)
 }
 
@@ -98,23 +90,13 @@ impl Ddl<'_> {
         let Some(logged) = self.logged() else {
             return Ok(());
         };
-        let has_fraction = column.ty.fraction_digits().is_some_and(|digits| {
-            let fraction = text.rsplit_once('.').map_or("", |(_, fraction)| fraction);
-            fraction
-                .bytes()
-                .skip(digits.into())
-                .any(|digit| matches!(digit, b'1'..=b'9'))
-        });
+
         let fault = if logged.has_unknown_zone && (is_expression || is_instant(&column.ty)) {
             UNKNOWN_ZONE
         } else if logged.has_other_time_names && is_expression {
             "has a default that may depend on lc_time_names; set that to en_US at the source"
         } else if is_expression && may_read_unlogged_setting(text) {
             "has a default that may depend on default_week_format or div_precision_increment, which the log lacks; use a literal at the source"
-        } else if logged.is_transcoded && !text.is_ascii() && !column.ty.is_text() {
-            "has a default whose bytes depend on the client's character set; use utf8mb4 at the source"
-        } else if logged.cuts_fractions && has_fraction {
-            "has a default with more digits than its type; leave them out at the source"
         } else {
             return Ok(());
         };
@@ -131,6 +113,13 @@ impl Ddl<'_> {
             let digits = first.ty.fraction_digits().unwrap_or(0);
             first.sql.default = ColumnDefault::Expression(now_expression(digits));
             first.declare(|of| of.sets_on_update = true);
+        }
+    }
+
+    /// Only InnoDB has foreign keys. The source has ignored those of another table, so they must not cascade here.
+    pub(super) fn drop_ignored_foreign_keys(&self, design: &mut Design) {
+        if self.logged().is_some() && design.engine.is_some() {
+            design.foreign_keys.clear();
         }
     }
 

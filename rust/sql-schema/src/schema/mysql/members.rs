@@ -251,6 +251,7 @@ impl Plan<'_> {
         let table = TableNote {
             collation: design.collation,
             row_format: design.row_format.clone(),
+            engine: design.engine.clone(),
         };
         set(Subject::Table, notes::TABLE, notes::text(&table));
         set(Subject::Table, note::COMMENT, design.comment.clone());

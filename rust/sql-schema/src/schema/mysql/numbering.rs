@@ -42,7 +42,12 @@ impl Ddl<'_> {
                     })
         };
         let design = self.design_of(old.table())?;
-        let key = design.keys.iter().find(is_clustered);
+        // The other engines have no clustered index.
+        let key = design
+            .keys
+            .iter()
+            .find(is_clustered)
+            .filter(|_| design.engine.is_none() || self.logged().is_none());
         let (mut order, mut sorts_otherwise) = (Vec::new(), false);
         for part in key.iter().flat_map(|key| &key.parts) {
             if let Some(at) = part.column().and_then(position) {
@@ -84,7 +89,7 @@ impl Ddl<'_> {
             }
             // The log has the order of the commits, and not that of the inserts.
             if key.is_none() && rows.len() > 1 {
-                let fault = "is numbered in an order that the log does not tell, as the table has no key; follow from a newer dump";
+                let fault = "is numbered in an order that the log does not tell, as the table has no key that orders its rows; follow from a newer dump";
                 return Err(unrepeatable(column.name(), fault));
             }
         }

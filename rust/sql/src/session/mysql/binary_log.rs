@@ -10,7 +10,7 @@ use crate::session::planning::Command;
 use crate::session::schema_change::change_schema;
 use crate::session::{Request, Session};
 use crate::settings::LoggedSettings;
-use crate::syntax::mysql::BinlogStatement;
+use crate::syntax::mysql::{BinlogStatement, in_default_syntax};
 
 /// The result of a `SHOW` statement.
 #[derive(Default)]
@@ -38,6 +38,11 @@ impl Session {
         (time_us, logged): (i64, LoggedSettings),
         request: Request<'_>,
     ) -> Result<()> {
+        let text = in_default_syntax(request.text, self.sql_mode());
+        let request = Request {
+            text: &text,
+            ..request
+        };
         let Command::SchemaChange(change) = self.admit(request)? else {
             return Err(Error::unsupported("this statement in a binary log"));
         };

@@ -32,7 +32,7 @@ fn value_bytes(column: &MySqlColumn) -> u32 {
             precision, scale, ..
         } => packed(precision - scale) + packed(*scale),
         MySqlType::Bit(bits) => bits.div_ceil(8).into(),
-        MySqlType::Enum(labels) => 1 + u32::from(labels.len() > 255),
+        MySqlType::Enum(_) | MySqlType::Set(_) => column.ty.label_bytes() as u32,
         MySqlType::Date | MySqlType::Time(_) => 3 + fraction,
         MySqlType::Float { .. } | MySqlType::Timestamp(_) => 4 + fraction,
         MySqlType::DateTime(_) => 5 + fraction,
