@@ -77,6 +77,7 @@ nav:
       - reference/keys.md
       - reference/sql/collations.md
       - reference/sql/tables.md
+      - reference/sql/gin.md
       - reference/sql/partitions.md
       - reference/sql/views.md
       - reference/sql/plpgsql.md
@@ -150,6 +151,7 @@ nav:
           - design/query.md
           - design/sql.md
           - design/planner.md
+          - design/inverted-indexes.md
           - design/sql-execution.md
           - design/sql-catalog.md
           - design/calls-and-policies.md

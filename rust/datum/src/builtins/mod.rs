@@ -94,7 +94,7 @@ pub(crate) fn is_unsupported(name: &str) -> bool {
         pg_visible_in_snapshot to_ascii";
     const PREFIXES: &str = "json_to_ jsonb_to_ lo_ pg_snapshot_ pg_xact_ pgp_ txid_";
     // These work on PostgreSQL's own files, WAL, replication and kinds of index, or on XML.
-    const FAMILIES: &str = "brin_ cursor_to_xml database_to_xml gin_clean_ loread lowrite pg_backup_ \
+    const FAMILIES: &str = "brin_ cursor_to_xml database_to_xml loread lowrite pg_backup_ \
         pg_collation_actual_version pg_control_ pg_copy_ pg_create_ pg_database_collation_actual_version \
         pg_drop_replication_slot pg_event_trigger_ pg_extension_config_dump pg_extension_update_paths \
         pg_get_catalog_foreign_keys pg_get_multixact_members pg_get_wal_resource_managers \

@@ -1,14 +1,14 @@
 //! The properties of relations, indexes and types. In the bodies, `a` holds the arguments.
 
-use aurora_datum::{Datum, Modifier, Result, Type, Vector};
+use aurora_datum::index::METHODS;
+use aurora_datum::{Datum, Modifier, Result, SqlState, Type, Vector};
 
 use super::call::{Scalar, integer, oid, optional, text};
 use super::object_names::convert;
 use super::reflection::type_text;
+use crate::error::fail;
 use crate::execute::env::Env;
-use crate::system::{
-    BTREE, DEFAULT_TABLESPACE, Relation, RelationKind, digits, interval_type, lengths,
-};
+use crate::system::{DEFAULT_TABLESPACE, Relation, RelationKind, digits, interval_type, lengths};
 
 /// The bits for UPDATE, INSERT and DELETE.
 const ALL_CHANGES: i64 = 0b11100;
@@ -39,19 +39,30 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         let table = d.relation(relation).and_then(|of| of.as_table());
         Ok(Datum::Bool(table.is_some_and(|of| d.objects.is_limited_by_policies(d.settings.identity.current().oid, of))))
     }),
-    ("pg_indexam_has_property(oid, text) bool stable", |_, a| Ok(match oid(&a[0]) {
-        BTREE => property(&a[1], &[("can_order can_unique can_multi_col can_include", true), ("can_exclude", false)]),
-        _ => Datum::Null,
+    ("pg_indexam_has_property(oid, text) bool stable", |_, a| Ok(match METHODS.iter().find(|of| of.oid == oid(&a[0])) {
+        Some(of) => property(&a[1], &[
+            ("can_order can_unique", of.name == "btree"), ("can_multi_col", matches!(of.name, "btree" | "gist" | "gin" | "brin")),
+            ("can_include", matches!(of.name, "btree" | "gist" | "spgist")), ("can_exclude", matches!(of.name, "btree" | "hash" | "gist" | "spgist")),
+        ]),
+        None => Datum::Null,
     })),
-    ("pg_index_has_property(regclass, text) bool stable", |env, a| of_relation(env, a, &|of| match of.kind {
-        RelationKind::Index(_) => property(&a[1], &[("clusterable index_scan bitmap_scan backward_scan", true)]),
+    // A commit adds its entries to the index itself, so none is ever pending.
+    ("gin_clean_pending_list(regclass) int8 volatile", |env, a| match env.directory()?.relation(oid(&a[0])) {
+        Some(of) if matches!(&of.kind, RelationKind::Index(index) if index.method == "gin") => Ok(Datum::Int(0)),
+        other => fail(SqlState::WRONG_OBJECT_TYPE, format!("\"{}\" is not a GIN index", other.map_or("", |of| of.name.name.as_str()))),
+    }),
+    ("pg_index_has_property(regclass, text) bool stable", |env, a| of_relation(env, a, &|of| match &of.kind {
+        RelationKind::Index(index) => property(&a[1], &[
+            ("clusterable", matches!(index.method.as_str(), "btree" | "gist")), ("index_scan", !matches!(index.method.as_str(), "gin" | "brin")),
+            ("bitmap_scan", true), ("backward_scan", matches!(index.method.as_str(), "btree" | "hash")),
+        ]),
         _ => Datum::Null,
     })),
     ("pg_index_column_has_property(regclass, int4, text) bool stable", |env, a| of_relation(env, a, &|of| {
         let RelationKind::Index(index) = &of.kind else { return Datum::Null };
         index.parts.get((integer(&a[1]) - 1) as usize).map_or(Datum::Null, |part| property(&a[2], &[
             ("asc", !part.descending), ("desc", part.descending), ("nulls_first", part.nulls_first), ("nulls_last", !part.nulls_first),
-            ("orderable returnable search_array search_nulls", true), ("distance_orderable", false),
+            ("orderable returnable search_array search_nulls", index.method == "btree"), ("distance_orderable", false),
         ]))
     })),
     ("oidvectortypes(oidvector) text stable", |env, a| {

@@ -90,6 +90,17 @@ impl Ddl<'_> {
                         format!("cannot cluster on partial index \"{name}\""),
                     );
                 }
+                if let Some(name) = index
+                    && tuning::of_index(table.table(), name, note::METHOD)
+                        .is_some_and(|method| !matches!(method, "gist" | "hash" | "brin"))
+                {
+                    return fail(
+                        SqlState::FEATURE_NOT_SUPPORTED,
+                        format!(
+                            "cannot cluster on index \"{name}\" because access method does not support clustering"
+                        ),
+                    );
+                }
                 self.mark_index(table.table(), tuning::CLUSTERED, index.as_deref())
             }
             Tuning::ReplicaIdentity(letter, index) => {
