@@ -115,3 +115,25 @@ def test_tables_of_other_interfaces_arrive_in_mysql(served, mysql):
         for values, number in [("NULL, 1.5", 1062), ("NULL, 0", 3819), ("'b', 2", 1452)]:
             with pytest.raises(pymysql.MySQLError, match=str(number)):
                 ask(connection, f"INSERT INTO item (tag, price) VALUES ({values})")
+
+
+def test_character_sets_and_generated_columns_survive_a_round_trip(served_module, mysql):
+    script = """
+        CREATE TABLE t (
+            l varchar(9) CHARSET latin1 COLLATE latin1_general_cs DEFAULT 'é', b blob, d json, i int INVISIBLE,
+            v varchar(20) AS (CONCAT(l, '-', i)), s text AS (d->>'$.a') STORED,
+            PRIMARY KEY (b(2)), UNIQUE (l) INVISIBLE, KEY ((i + 1))
+        ) CHARSET utf8;
+        INSERT INTO t (l, b, d, i) VALUES ('é€', x'ff0001', '{"a": "ł"}', 1), ('É€', 'b', NULL, 2);
+        SET sql_generate_invisible_primary_key = ON;
+        CREATE TABLE u (a varchar(9), e enum('x', 'y')) CHARSET binary;
+        INSERT INTO u VALUES (x'fe', 'y');
+    """.encode()
+    found = []
+    for server, name in ((served_module, "sets"), (mysql, "sets"), (served_module, "sets_again")):
+        create(server, name, script)
+        script = run(server, "mysqldump", "--set-gtid-purged=OFF", name)
+        with server.connect(name) as connection:
+            queries = ("SELECT *, i FROM t ORDER BY l", "SELECT *, my_row_id FROM u", "DESCRIBE t", "SHOW CREATE TABLE u")
+            found.append([ask(connection, query) for query in queries])
+    assert found[0] == found[1] == found[2]
