@@ -90,6 +90,7 @@ nav:
       - reference/server.md
       - reference/mysql.md
       - reference/mysql/schema.md
+      - reference/mysql/collations.md
       - reference/mysql/sessions.md
       - reference/mysql/replication.md
       - reference/s3.md

@@ -13,8 +13,26 @@ from tests.sql.generator import Statement
 from tests.sql.language import test_generated
 from tests.support import count
 
+COLLATIONS = ["0900_ai_ci", "unicode_520_ci", "0900_bin", "general_ci", "bin", "0900_as_cs"]
 # Equal texts of different lengths, and scripts in which two characters share a weight.
-TEXTS = ["'ß'", "'ss'", "'ssa'", "'ßa'", "'aßc'", "'assc'", "'á'", "'เก'", "'aเก'", "'aเกา'", "'й'", "'иa'", "'王a'"]
+TEXTS = [
+    "'a '",
+    "'a  b'",
+    "'a\\t'",
+    "'ß'",
+    "'ss'",
+    "'ssa'",
+    "'ßa'",
+    "'aßc'",
+    "'assc'",
+    "'á'",
+    "'เก'",
+    "'aเก'",
+    "'aเกา'",
+    "'й'",
+    "'иa'",
+    "'王a'",
+]
 
 
 class MySqlStatements(access_generator.PostgresStatements):
@@ -37,7 +55,7 @@ class MySqlStatements(access_generator.PostgresStatements):
 
     def __init__(self, seed: int) -> None:
         super().__init__(seed)
-        self.columns = self.columns.format("utf8mb4_0900_bin" if seed % 3 == 2 else "utf8mb4_0900_ai_ci")
+        self.columns = self.columns.format(f"utf8mb4_{COLLATIONS[seed % len(COLLATIONS)]}")
 
     def keys(self, table: str) -> list[str]:
         """Only a page is ordered by text, because a group may show any of its equal texts."""

@@ -45,7 +45,9 @@ def test_every_character_has_the_rank_that_it_has_in_mysql(served, reference):
 def test_random_texts_sort_and_match_as_in_mysql(served, reference):
     choices = random.Random(1).choices
     letters = "aAäÅsSßeéEiIıchl  \t\u0301\u00a0й王😀"
-    texts = ["." * (at % 2 * at % 45) + "".join(choices(letters, k=at % 5)) + "-" * (at % 4 // 3 * 40) for at in range(900)]
+    texts = [
+        "." * (at % 2 * at % 45) + "".join(choices(letters, k=at % 5)) + "-" * (at % 4 // 3 * 40) for at in range(900)
+    ]
     pairs = [one + other for one in "acdlnsz" for other in "aehjlsyzž"]
     patterns = ["%a%", "%ss%", "%.ae%", "%e_", "a%", "%i%s%", "%s-%", "% ", "_", "%..a%"]
     matches = ", ".join(f"SUM(id * (c LIKE '{pattern}'))" for pattern in patterns)

@@ -150,13 +150,6 @@ def test_a_column_tells_its_database_its_table_and_its_own_name(served, query, o
         assert [f"{of.db.decode()} {of.table_name} {of.org_table} {of.org_name}" for of in fields] == origins
 
 
-def test_latin1_is_converted_in_results_and_refused_in_statements(served):
-    served.db.sql("create table t as select 'é€😀' as a")
-    with served.connect(charset="latin1") as connection:
-        assert ask(connection, "select a from t") == [("é€?",)]
-        assert refusal(connection, "insert into t values ('é')") == 1235
-
-
 def test_statements_that_differ_in_their_literals_keep_their_own_names_and_values(served):
     with served.connect() as connection:
         ask(connection, "create table t (id int primary key, a varchar(9))")

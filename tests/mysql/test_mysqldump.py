@@ -134,6 +134,11 @@ def test_character_sets_and_generated_columns_survive_a_round_trip(served_module
         create(server, name, script)
         script = run(server, "mysqldump", "--set-gtid-purged=OFF", name)
         with server.connect(name) as connection:
-            queries = ("SELECT *, i FROM t ORDER BY l", "SELECT *, my_row_id FROM u", "DESCRIBE t", "SHOW CREATE TABLE u")
+            queries = (
+                "SELECT *, i FROM t ORDER BY l",
+                "SELECT *, my_row_id FROM u",
+                "DESCRIBE t",
+                "SHOW CREATE TABLE u",
+            )
             found.append([ask(connection, query) for query in queries])
     assert found[0] == found[1] == found[2]

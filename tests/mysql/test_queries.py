@@ -141,7 +141,7 @@ def test_a_forgiven_fault_leaves_a_warning(served):
         "SELECT MATCH (a) AGAINST ('x')",
         "SELECT SOUNDEX('a')",
         "SELECT RAND(1)",
-        "SELECT CONVERT('é' USING latin1)",
+        "SELECT CONVERT('é' USING latin2)",
         "SELECT 'a' INTERSECT ALL SELECT 'A'",
         "DELETE IGNORE FROM t",
         "CALL p()",

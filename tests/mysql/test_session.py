@@ -756,7 +756,6 @@ def test_plain_reads_see_the_snapshot_under_the_rows_that_the_transaction_has_ch
         "set @@global.autocommit = 0",
         "set sql_log_bin = 0",
         "set auto_increment_increment = 2",
-        "set names utf8mb4 collate utf8mb4_bin",
         "select @a := 1",
         "commit release",
         "flush logs",

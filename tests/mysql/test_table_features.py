@@ -12,7 +12,12 @@ def test_a_temporary_table_belongs_to_its_session(served):
         ask(one, "CREATE TEMPORARY TABLE t SELECT 1 a")
         assert refusal(other, "TABLE t") == 1146
         ask(other, "CREATE TEMPORARY TABLE t SELECT 2 a")
-        for statement in ("CREATE DATABASE d", "USE d", "CREATE TEMPORARY TABLE t SELECT 3 a", "ALTER TABLE t ADD KEY (a)"):
+        for statement in (
+            "CREATE DATABASE d",
+            "USE d",
+            "CREATE TEMPORARY TABLE t SELECT 3 a",
+            "ALTER TABLE t ADD KEY (a)",
+        ):
             ask(one, statement)
         assert ask(one, "SELECT * FROM aurora.t x, t y") + ask(other, "TABLE t") == [(1, 3), (2,)]
         assert count() == 2
@@ -51,7 +56,13 @@ def test_other_interfaces_compute_generated_columns_and_follow_collations(served
 
 
 def test_queries_use_an_index_unless_it_is_invisible(served):
-    conditions = {"on_s": "s LIKE 'ab%'", "on_t": "t = 'ab'", "on_b": "b = 'abcd'", "on_e": "REVERSE(s) = 'a'", "on_c": "c LIKE 'ab%'"}
+    conditions = {
+        "on_s": "s LIKE 'ab%'",
+        "on_t": "t = 'ab'",
+        "on_b": "b = 'abcd'",
+        "on_e": "REVERSE(s) = 'a'",
+        "on_c": "c LIKE 'ab%'",
+    }
     with served.connect() as connection:
         ask(
             connection,

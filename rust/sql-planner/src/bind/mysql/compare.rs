@@ -36,7 +36,10 @@ fn collation_key(text: Expr, order: Order) -> Result<Expr> {
 /// What is equal for the values that MySQL finds equal.
 pub fn equality_key(value: Expr) -> Result<Expr> {
     match (order_of(&value), value.ty) {
-        (Some(order), _) if value.shape.labels.is_none() => collation_key(value, order),
+        (Some(order), _) if value.shape.labels.is_none() => {
+            compared_in([&value]).map_err(|error| error.mysql(1271))?;
+            collation_key(value, order)
+        }
         (_, Type::Record | Type::Json) => plain(value),
         _ => Ok(value),
     }

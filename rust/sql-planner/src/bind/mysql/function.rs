@@ -290,6 +290,10 @@ fn unary(name: &str, value: Expr) -> Result<Expr> {
     let (class, collation) = (Class::of(&value), collation_of([&value]));
     let on_text = |name, value| shared_call(name, [converted(value, Class::Text)?]);
     match (name, class) {
+        ("binary collation", _) => Ok(value.with_shape(Shape {
+            text_collation: collation.text_collation.charset().binary_collation(),
+            ..collation
+        })),
         ("charset", _) => Ok(text_constant(described(&value).0.charset().name())),
         ("collation", _) => Ok(text_constant(described(&value).0.name())),
         ("coercibility", _) => Ok(integer(described(&value).1)),

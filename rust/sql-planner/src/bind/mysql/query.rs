@@ -10,9 +10,12 @@ use crate::bind::expr::record;
 use crate::bind::query::select::Output;
 use crate::bind::scope::Column;
 use crate::bind::{Binder, Rows, syntax_error};
-use crate::plan::{Comparison, Expr, ExprKind, JoinKind, Plan, Query, SetKind, Slot};
+use crate::plan::{
+    Comparison, Expr, ExprKind, Frame, FrameBound, FrameExclusion, FrameUnit, JoinKind, Plan,
+    Query, SetKind, Slot, Window, WindowCall, WindowFunction,
+};
+use crate::syntax::Dialect;
 use crate::syntax::mysql::asks_for_found_rows;
-use crate::syntax::{Dialect, refuse};
 
 /// A greater count stands for this one, so that an offset can be added to it.
 const ROWS_MAX: i64 = i64::MAX / 2;
@@ -119,15 +122,41 @@ impl Binder<'_> {
         })
     }
 
-    /// INTERSECT or EXCEPT on text that ignores case.
+    /// Numbers the rows that have the same key, and adds the number to the key. Each row then has at most one match.
+    fn numbering_copies(&mut self, input: Plan, key: &mut Vec<Expr>) -> Plan {
+        let (slot, partition) = (self.new_slot("copy"), key.clone());
+        key.push(Expr::slot(slot, Type::Int8));
+        let frame = Frame {
+            unit: FrameUnit::Rows,
+            start: FrameBound::CurrentRow,
+            end: FrameBound::CurrentRow,
+            exclusion: FrameExclusion::NoOthers,
+        };
+        let calls = vec![WindowCall {
+            slot,
+            function: WindowFunction::RowNumber,
+            arguments: Vec::new(),
+            filter: None,
+            frame,
+        }];
+        Plan::Window(Box::new(Window {
+            input,
+            partition,
+            order: Vec::new(),
+            calls,
+            presorted: 0,
+            keep: Vec::new(),
+        }))
+    }
+
+    /// INTERSECT or EXCEPT on text that compares by its collation keys.
     pub(in crate::bind) fn matching_rows(
         &mut self,
         (kind, all): (SetKind, bool),
-        left: Query,
-        right: Query,
+        mut left: Query,
+        mut right: Query,
         columns: Vec<Column>,
     ) -> Result<Rows> {
-        refuse(&[(all, "INTERSECT ALL or EXCEPT ALL on text that ignores case")])?;
         let in_slots = |slots: &[Slot]| -> Vec<Column> {
             columns
                 .iter()
@@ -138,26 +167,33 @@ impl Binder<'_> {
                 })
                 .collect()
         };
-        // Unlike their fields, two records are equal if both have a null.
-        let key = |columns: &[Column]| -> Result<Expr> {
-            Ok(record(
-                columns
-                    .iter()
-                    .map(|column| self.group_value(column.expr()))
-                    .collect::<Result<_>>()?,
-            ))
-        };
         let (own, other) = (in_slots(&left.slots), in_slots(&right.slots));
-        let matches = vec![Expr::compare(Comparison::Eq, key(&own)?, key(&other)?)];
+        let key = |columns: &[Column]| -> Result<Vec<Expr>> {
+            columns
+                .iter()
+                .map(|column| self.group_value(column.expr()))
+                .collect()
+        };
+        let (mut own_key, mut other_key) = (key(&own)?, key(&other)?);
+        if all {
+            left.plan = self.numbering_copies(left.plan, &mut own_key);
+            right.plan = self.numbering_copies(right.plan, &mut other_key);
+        }
+        // Unlike their fields, two records are equal if both have a null.
+        let matches = vec![Expr::compare(
+            Comparison::Eq,
+            record(own_key),
+            record(other_key),
+        )];
         let kind = if kind == SetKind::Intersect {
             JoinKind::Semi
         } else {
             JoinKind::Anti
         };
-        let plan = self.distinct_by(
-            left.plan.joined(kind, right.plan, matches),
-            own.iter().map(Column::expr),
-        )?;
+        let mut plan = left.plan.joined(kind, right.plan, matches);
+        if !all {
+            plan = self.distinct_by(plan, own.iter().map(Column::expr))?;
+        }
         Ok(Rows { plan, columns: own })
     }
 

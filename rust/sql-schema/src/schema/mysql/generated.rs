@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Error, Result};
+use aurora_datum::{Error, Result, Type, Volatility};
 use aurora_engine::{Generation, ReferenceAction};
 use aurora_scan::expr::{ColumnName, Expr};
 
@@ -15,6 +15,7 @@ use crate::catalog::mysql::notes::Generated;
 use crate::catalog::mysql::{
     Collation, IntSize, KeyKind, MySqlKey, MySqlKeyPart, MySqlType, PRIMARY,
 };
+use crate::plan::{self, ExprKind};
 use crate::schema::Ddl;
 use crate::syntax::mysql::ddl::Action;
 use crate::syntax::{mysql, refuse};
@@ -22,6 +23,17 @@ use crate::syntax::{mysql, refuse};
 const ROW_ID: &str = "my_row_id";
 /// A column has copies of the expressions of the generated columns that it reads, so its own could grow exponentially.
 const PARTS_MAX: usize = 1000;
+
+/// Whether an operation depends on more than its operands and the time zone, as `NOW()` does.
+fn varies_beyond_zone(part: &plan::Expr) -> bool {
+    let mut has_instant = part.ty == Type::TimestampTz;
+    part.each_operand(&mut |operand| has_instant |= operand.ty == Type::TimestampTz);
+    match (&part.kind, part.own_volatility()) {
+        (ExprKind::Cast(_), _) | (_, Volatility::Immutable) => false,
+        (ExprKind::Call(..), Volatility::Stable) => !has_instant || part.slots().is_empty(),
+        _ => true,
+    }
+}
 
 impl Column {
     pub fn is_virtual(&self) -> bool {
@@ -143,9 +155,10 @@ impl Ddl<'_> {
                 self.binding(|names| bind_generated((&text, Some(names)), &tree, &columns, column))
             });
             let (value, slots) = bound.map_err(Error::without_position)?;
+            let is_in_zone = self.stored_expr(&columns, &value, slots).is_none();
             let stored = self
-                .stored_expr(&columns, &value, slots)
-                .and_then(|_| self.translating(&columns, slots, |to| to.value_for(&value, column)));
+                .translating(&columns, slots, |to| to.value_for(&value, column))
+                .filter(|_| !is_in_zone || !value.contains(&varies_beyond_zone));
             let Some(stored) = stored else {
                 let message = format!(
                     "Expression of generated column '{}' depends on more than its row",
@@ -153,6 +166,9 @@ impl Ddl<'_> {
                 );
                 return fault(3763, message);
             };
+            if is_in_zone && column.generation.is_none() {
+                self.settings.warn(1105, format!("Generated column '{}' is computed in UTC, whatever the time zone of a session", column.name));
+            }
             let generation = Generation {
                 expr: design
                     .with_plain_inputs(&design.with_ids(&stored)?)?

@@ -284,8 +284,16 @@ fn with_keywords(parser: &mut Parser<'_>, function: &Ident) -> Parse<Option<Expr
             let value = cast_to_type(parser, value)?;
             let has_set =
                 take(parser, "charset") || take(parser, "character") && take(parser, "set");
-            return Ok(Some(match has_set {
-                true => call("convert", span, vec![value, set(parser)?]),
+            let named = match has_set {
+                true => Some(set(parser)?),
+                false => take(parser, "ascii").then(|| text_literal("latin1".to_owned(), span)),
+            };
+            let value = match named {
+                Some(set) => call("convert", span, vec![value, set]),
+                None => value,
+            };
+            return Ok(Some(match take(parser, "binary") {
+                true => call("binary collation", span, vec![value]),
                 false => value,
             }));
         }
