@@ -7,6 +7,7 @@ from typing import Any
 
 from aurora_engine._files.libraries import library
 from aurora_engine._schema.native import Convert
+from aurora_engine._schema.vectors import VectorEncoder
 from aurora_engine._util.json_text import Pairs, json_text
 from aurora_engine.exceptions import StreamFailed
 
@@ -18,7 +19,9 @@ def flat_arrow(data: Any, encoders: Mapping[str, Convert]) -> Any:
         values = data.column(index)
         if isinstance(field.type, arrow.BaseExtensionType):
             values = arrow.chunked_array([chunk.storage for chunk in values.chunks], field.type.storage_type)
-        if arrow.types.is_nested(values.type) or (arrow.types.is_duration(values.type) and field.name in encoders):
+        if isinstance(vectors := encoders.get(field.name), VectorEncoder):
+            data = data.set_column(index, field.name, vectors.arrow(arrow, values))
+        elif arrow.types.is_nested(values.type) or (arrow.types.is_duration(values.type) and field.name in encoders):
             if any(_arrow_loses_digits(arrow, chunk) for chunk in values.chunks):
                 raise _nanoseconds(field.name)
             plain, encode = _marking_maps(arrow, values.type), _encoder(encoders, field.name)
@@ -31,7 +34,11 @@ def flat_polars(frame: Any, encoders: Mapping[str, Convert]) -> Any:
     """Does the same for a Polars frame."""
     polars = library("polars")
     for values in frame.get_columns():
-        if values.dtype.is_nested() or (values.dtype == polars.Duration and values.name in encoders):
+        if isinstance(vectors := encoders.get(values.name), VectorEncoder):
+            arrow = library("pyarrow")
+            stored = vectors.arrow(arrow, arrow.chunked_array([values.to_arrow()]))
+            frame = frame.with_columns(polars.Series(values.name, stored))
+        elif values.dtype.is_nested() or (values.dtype == polars.Duration and values.name in encoders):
             if _polars_loses_digits(polars, values):
                 raise _nanoseconds(values.name)
             encode = _encoder(encoders, values.name)

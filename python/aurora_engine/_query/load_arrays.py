@@ -47,6 +47,10 @@ def _array(arrow: Any, values: Any) -> Any:
         return values.to_arrow()  # as Python objects, its times would lose their nanoseconds
     if library_of(values) != "numpy":
         return values if isinstance(values, arrow.Array | arrow.ChunkedArray) else arrow.array(values)
+    if values.ndim == 2 and values.size and values.dtype.name in ("float16", "float32", "float64"):
+        numbers = values.ravel()
+        numbers = numbers.astype("float32") if values.dtype.name == "float16" else numbers
+        return arrow.FixedSizeListArray.from_arrays(_array(arrow, numbers), values.shape[1])
     # Arrow would end a fixed-width string at its first zero, and has no arrays of several dimensions.
     if values.ndim > 1 or values.dtype.kind in "SUT":
         empty = {"S": arrow.large_binary(), "U": arrow.large_string()}.get(values.dtype.kind)

@@ -22,6 +22,7 @@ from aurora_engine._query.load_objects import plain_frame
 from aurora_engine._query.load_times import check_times
 from aurora_engine._schema.native import Convert
 from aurora_engine._schema.rows import AnyRow, ArrowRows, RowInput
+from aurora_engine._schema.vectors import VectorEncoder
 from aurora_engine._util.arguments import invalid_option
 from aurora_engine._util.progress import Totals
 from aurora_engine.exceptions import AuroraError, SchemaError, StreamFailed
@@ -64,11 +65,14 @@ def source_of(
         for name in dates if isinstance(dates := options.get("date_format"), Mapping) else ():
             if name not in types:
                 raise invalid_option("date_format", f"formats for the columns {', '.join(types)}", repr(name))
+        vectors = [name for name, encode in encoders.items() if isinstance(encode, VectorEncoder)]
+        types |= {name: ("text", types[name][1]) for name in vectors}
         into = Destination(types, [name for name, _ in schema.key], types, set(defaulted), table, encoders)
         reader = Reader(files, into, options)
         rows = reader.count_rows()
         size = None if rows is not None else sum(file.path.stat().st_size for file in files)
-        return Source(reader.parts(), rows, size, reader.position, files, reader.locate)
+        parts = (library("pyarrow").table(part) for part in reader.parts()) if vectors else reader.parts()
+        return Source(parts, rows, size, reader.position, files, reader.locate)
     data = in_arrow(data, list(types))
     rows = row_count(data)
     # Readers of these libraries do not know their rows; what others count may be gone once it is read.
@@ -139,7 +143,10 @@ def stored_stream(data: Any, columns: Sequence[str], encoders: Mapping[str, Conv
     if library_of(data) == "polars" and hasattr(data, "height"):
         return casts.polars(flat_polars(data, encoders))
     schema = getattr(data, "schema", None) if library_of(data) == "pyarrow" else None
-    if schema is None or not (_has_nesting(schema) or any(map(casts.changes, schema))) or extension_faults(schema):
+    if schema is None:
+        return data
+    has_vectors = any(isinstance(encode, VectorEncoder) for encode in encoders.values())
+    if not (has_vectors or _has_nesting(schema) or any(map(casts.changes, schema))) or extension_faults(schema):
         return data
     arrow = library("pyarrow")
     if row_count(data) is not None:

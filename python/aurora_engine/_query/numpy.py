@@ -9,7 +9,7 @@ def to_numpy(table: Any) -> dict[str, Any]:
     """Returns the columns of a ``pyarrow.Table`` as NumPy arrays, by name.
 
     Contiguous number, date and timestamp columns without nulls are not copied. A column with nulls becomes a masked
-    array. Strings, bytes, decimals and times of day become object arrays.
+    array. Strings, bytes, decimals and times of day become object arrays. Vectors become a matrix with one row each.
     """
     return {name: _column(column) for name, column in zip(table.column_names, table.columns, strict=True)}
 
@@ -24,6 +24,11 @@ def _column(column: Any) -> Any:
         array = pa.concat_arrays(array.chunks) if array.num_chunks else pa.array([], column.type)
     if isinstance(array, pa.ExtensionArray):
         array = array.storage
+    if pa.types.is_fixed_size_list(array.type):
+        size = array.type.list_size
+        matrix = array.values.slice(array.offset * size, len(array) * size).to_numpy().reshape(-1, size)
+        nulls = array.is_null().to_numpy(zero_copy_only=False)
+        return np.ma.MaskedArray(matrix, mask=np.repeat(nulls, size)) if array.null_count else matrix
     if array.null_count == 0:
         return array.to_numpy(zero_copy_only=False)
     mask = array.is_null().to_numpy(zero_copy_only=False)

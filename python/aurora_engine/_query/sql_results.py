@@ -17,6 +17,7 @@ SqlDialect: TypeAlias = Literal["postgresql", "mysql"] | None
 
 _NUMBERS = frozenset(("smallint", "integer", "bigint", "real", "double precision", "numeric"))
 _DECIMAL_DIGITS_MAX = 38
+_FIRST_USER_OID = 16_384
 
 
 def format_table(
@@ -55,7 +56,12 @@ def to_arrow(result: SqlResult) -> Any:
     import pyarrow as pa  # noqa: PLC0415 - an optional dependency
 
     described = enumerate(zip(result.types, result._description or (), strict=True))  # noqa: SLF001 - made for this
-    arrays = [_arrow_column(pa, result, index, kind, column[3:]) for index, (kind, column) in described]
+    arrays = [
+        result._vector_column(index, column[2])  # noqa: SLF001 - made for this
+        if kind in ("vector", "halfvec") and column[1] < _FIRST_USER_OID
+        else _arrow_column(pa, result, index, kind, column[3:])
+        for index, (kind, column) in described
+    ]
     return pa.Table.from_arrays(arrays, names=result.columns)
 
 

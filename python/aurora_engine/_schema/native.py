@@ -21,6 +21,7 @@ from weakref import WeakKeyDictionary
 
 from aurora_engine._engine import sql_text_of, sql_value_of
 from aurora_engine._schema.types import ADDRESSES, Stored, declared_type, unwrap, zoned
+from aurora_engine._schema.vectors import VECTOR_TYPE, VectorEncoder
 from aurora_engine._util.arguments import describe
 from aurora_engine._util.json_text import json_text
 from aurora_engine.exceptions import AuroraError, InvalidValue, TypeMismatch, ValueOutOfRange
@@ -80,8 +81,10 @@ class NumberEncoder:
         return encode(self._column, Any, self._sql_type, str(Decimal(value) if isinstance(value, int) else value))
 
 
-def encoder(cls: type | None, column: str, sql_type: str = "") -> Encoder | None:
+def encoder(cls: type | None, column: str, sql_type: str = "") -> Encoder | VectorEncoder | None:
     """Returns the encoder of a column, if it takes native values."""
+    if VECTOR_TYPE.fullmatch(sql_type):
+        return VectorEncoder(column, sql_type)
     annotation = annotations_of(cls).get(column)
     if annotation is not None:
         return Encoder(column, annotation, sql_type or declared_type(annotation, column))

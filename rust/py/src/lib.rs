@@ -107,7 +107,7 @@ mod _engine {
         server::Listener,
         sql::result::{SqlResult, SqlRows},
         sql::session::{SqlSession, split_sql, sql_statements},
-        sql::stored_text::{sql_text_of, sql_value_of},
+        sql::stored_text::{sql_text_of, sql_value_of, sql_vector_of},
         statement::commit::PyCommit,
         statement::range::RowIterator,
         table::batches::Batches,

@@ -9,3 +9,4 @@ pub(crate) mod row_shape;
 pub(crate) mod scalars;
 pub(crate) mod schema;
 pub(crate) mod to_py;
+pub(crate) mod vectors;

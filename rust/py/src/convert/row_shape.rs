@@ -3,8 +3,10 @@
 //! A row class keeps every column in a slot. Setting a slot through its descriptor's own function skips the class's
 //! `__setattr__` (which refuses) and every lookup by name: making a row of three columns takes about 100 ns.
 
+use crate::convert::vectors::decode_vector;
 use crate::interpreter::hooks::hooks;
 use aurora_page::Schema;
+use aurora_vector::Element;
 use pyo3::exceptions::PyTypeError;
 use pyo3::ffi;
 use pyo3::intern;
@@ -24,6 +26,8 @@ pub struct RowShape {
     kind: Kind,
     /// For each column, the function that makes its native value, such as a list. Empty if no column has one.
     decoders: Vec<Option<Py<PyAny>>>,
+    /// The positions of the table's vector columns, and their kinds.
+    vectors: Vec<(u16, Element)>,
 }
 
 enum Kind {
@@ -46,15 +50,18 @@ impl RowShape {
     /// schema has only its first columns. None has the `hidden` one.
     pub fn new(
         (class, declared): (&Bound<'_, PyType>, &Bound<'_, PyType>),
-        schema: &Schema,
+        table: &aurora_engine::Table,
         hidden: Option<usize>,
     ) -> PyResult<RowShape> {
+        let schema = &table.schema;
+        let vectors = (0..schema.columns().len())
+            .filter_map(|at| Some((at as u16, table.declaration(at)?.vector_shape()?.element)));
         let all = schema.columns().len();
         let known = declared_columns(class)?.map_or(Ok(all), |names| names.len())?;
         let shown = (0..all as u16).filter(|column| Some(usize::from(*column)) != hidden);
         let columns: Vec<u16> = shown.take(known).collect();
         let whole = columns.len() == all;
-        RowShape::of((class, declared), schema, columns, whole)
+        RowShape::of((class, declared), schema, columns, whole, vectors.collect())
     }
 
     fn of(
@@ -62,6 +69,7 @@ impl RowShape {
         schema: &Schema,
         columns: Vec<u16>,
         whole: bool,
+        vectors: Vec<(u16, Element)>,
     ) -> PyResult<RowShape> {
         let py = class.py();
         let name = |column: &u16| &*schema.columns()[usize::from(*column)].name;
@@ -86,6 +94,7 @@ impl RowShape {
                 .bind(py)
                 .call1((declared, &names))?
                 .extract()?,
+            vectors,
             columns,
             whole,
             names,
@@ -111,7 +120,13 @@ impl RowShape {
                     .cast_into()?
             }
         };
-        RowShape::of((&class, self.declared.bind(py)), schema, columns, false)
+        RowShape::of(
+            (&class, self.declared.bind(py)),
+            schema,
+            columns,
+            false,
+            self.vectors.clone(),
+        )
     }
 
     /// The class of the rows.
@@ -166,7 +181,15 @@ impl RowShape {
     ) -> PyResult<()> {
         let value = match self.decoders.get(index) {
             Some(Some(decode)) if !value.is_none() => decode.bind(value.py()).call1((value,))?,
-            _ => value,
+            _ if self.vectors.is_empty() => value,
+            _ => match self
+                .vectors
+                .iter()
+                .find(|(at, _)| *at == self.columns[index])
+            {
+                Some((_, element)) => decode_vector(*element, value)?,
+                None => value,
+            },
         };
         match &self.kind {
             Kind::Slots(slots) => slots.set(row, index, &value),

@@ -13,6 +13,7 @@ use pyo3::types::{PyDict, PyTuple};
 use pyo3_arrow::PyRecordBatch;
 
 use crate::convert::to_py::to_py;
+use crate::convert::vectors::{VectorColumns, vector_to_py};
 use crate::interpreter::attach::attached;
 use crate::interpreter::exit::protect_thread;
 use crate::interpreter::lock::lock;
@@ -23,10 +24,18 @@ use crate::session::{Gil, OrRaise, raise_session};
 pub type Pending = Arc<Mutex<Option<PyErr>>>;
 
 /// A row of a result as a dictionary.
-pub fn dict<'py>(py: Python<'py>, answer: &Answer, row: &[Value]) -> PyResult<Bound<'py, PyDict>> {
+pub fn dict<'py>(
+    py: Python<'py>,
+    (answer, vectors): (&Answer, &VectorColumns),
+    row: &[Value],
+) -> PyResult<Bound<'py, PyDict>> {
     let dict = PyDict::new(py);
-    for (column, value) in answer.schema().columns().iter().zip(row) {
-        dict.set_item(&column.name, to_py(py, value.as_ref(), column.data_type)?)?;
+    for (at, (column, value)) in answer.schema().columns().iter().zip(row).enumerate() {
+        let object = match vectors.read(at, value.as_ref()) {
+            Some(vector) => vector_to_py(py, &vector)?,
+            None => to_py(py, value.as_ref(), column.data_type)?,
+        };
+        dict.set_item(&column.name, object)?;
     }
     Ok(dict)
 }
@@ -104,18 +113,18 @@ enum Items {
 
 /// The result of a query, read lazily. Like a generator, it is exhausted after an exception.
 #[pyclass(module = "aurora_engine._engine", frozen)]
-pub struct AnswerIterator(Mutex<Option<(Answer, Items)>>);
+pub struct AnswerIterator(Mutex<Option<(Answer, Items)>>, VectorColumns);
 
 impl AnswerIterator {
-    pub fn dicts(answer: Answer) -> AnswerIterator {
-        AnswerIterator(Mutex::new(Some((
-            answer,
-            Items::Dicts(Vec::new().into_iter()),
-        ))))
+    pub fn dicts(answer: Answer, vectors: VectorColumns) -> AnswerIterator {
+        AnswerIterator(
+            Mutex::new(Some((answer, Items::Dicts(Vec::new().into_iter())))),
+            vectors,
+        )
     }
 
-    pub fn batches(answer: Answer) -> AnswerIterator {
-        AnswerIterator(Mutex::new(Some((answer, Items::Batches))))
+    pub fn batches(answer: Answer, vectors: VectorColumns) -> AnswerIterator {
+        AnswerIterator(Mutex::new(Some((answer, Items::Batches))), vectors)
     }
 }
 
@@ -124,17 +133,20 @@ impl Items {
         &mut self,
         py: Python<'py>,
         answer: &mut Answer,
+        vectors: &VectorColumns,
     ) -> PyResult<Option<Bound<'py, PyAny>>> {
         let Items::Dicts(rows) = self else {
             let batch = answer
                 .next_batch(Gil(py))
                 .or_raise(py)?
-                .map(PyRecordBatch::new);
+                .map(|batch| vectors.batch(batch).map(PyRecordBatch::new))
+                .transpose()
+                .map_err(|error| raise_session(py, Error::Internal(error.to_string())))?;
             return batch.map(|batch| batch.into_pyarrow(py)).transpose();
         };
         loop {
             if let Some(row) = rows.next() {
-                return Ok(Some(dict(py, answer, &row)?.into_any()));
+                return Ok(Some(dict(py, (&*answer, vectors), &row)?.into_any()));
             }
             let Some(more) = answer.next_rows(Gil(py)).or_raise(py)? else {
                 return Ok(None);
@@ -155,7 +167,7 @@ impl AnswerIterator {
         let mut open = lock(py, &self.0);
         let next = open
             .as_mut()
-            .map_or(Ok(None), |(answer, items)| items.next(py, answer));
+            .map_or(Ok(None), |(answer, items)| items.next(py, answer, &self.1));
         if !matches!(next, Ok(Some(_))) {
             *open = None;
         }

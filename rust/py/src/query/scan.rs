@@ -12,6 +12,7 @@ use pyo3_arrow::input::AnyArray;
 
 use crate::convert::arrow_stream::stream_capsule;
 use crate::convert::schema::PySchema;
+use crate::convert::vectors::VectorColumns;
 use crate::exceptions::{describe, invalid_argument, invalid_option};
 use crate::expr::expression::{Expr, named};
 use crate::interpreter::allocator::keep_a_while;
@@ -103,6 +104,10 @@ impl Scan {
         self.table.get().hide_key(self.scan.clone())
     }
 
+    fn vectors(&self) -> VectorColumns {
+        VectorColumns::of(&self.shown())
+    }
+
     fn join_scan(&self, py: Python<'_>, other: &Scan, on: &JoinOn) -> PyResult<Scan> {
         let joined = self.scan.clone().join(Gil(py), &other.scan, on);
         let joined = joined.or_raise(py)?;
@@ -176,7 +181,9 @@ fn computed_of(computed: Option<&Bound<'_, PyDict>>) -> PyResult<Vec<Named>> {
 impl Scan {
     fn __iter__<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
         let Some(cursor) = self.scan.cursor().or_raise(py)? else {
-            return Ok(Bound::new(py, AnswerIterator::dicts(self.run(py)?))?.into_any());
+            return Ok(
+                Bound::new(py, AnswerIterator::dicts(self.run(py)?, self.vectors()))?.into_any(),
+            );
         };
         let (txn, table) = (self.scan.transaction().clone(), self.table.clone_ref(py));
         Ok(Bound::new(py, RowIterator::of(txn, table, None, cursor))?.into_any())
@@ -292,7 +299,14 @@ impl Scan {
     }
 
     fn __arrow_c_schema__<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyCapsule>> {
-        PySchema::of(self.shown().output().or_raise(py)?).to_capsule(py)
+        let (output, vectors) = (self.shown().output().or_raise(py)?, self.vectors());
+        if vectors.is_empty() {
+            return PySchema::of(output).to_capsule(py);
+        }
+        Ok(pyo3_arrow::ffi::to_schema_pycapsule(
+            py,
+            vectors.schema(&aurora_scan::to_arrow_schema(&output)),
+        )?)
     }
 
     #[pyo3(signature = (requested_schema=None))]
@@ -302,8 +316,10 @@ impl Scan {
         requested_schema: Option<Bound<'py, PyCapsule>>,
     ) -> PyResult<Bound<'py, PyCapsule>> {
         let answer = self.run(py)?;
-        let schema = aurora_scan::to_arrow_schema(answer.schema());
-        let batches = Stream::new(answer, self.pending.clone());
+        let vectors = self.vectors();
+        let schema = vectors.schema(&aurora_scan::to_arrow_schema(answer.schema()));
+        let batches =
+            Stream::new(answer, self.pending.clone()).map(move |batch| vectors.batch(batch?));
         stream_capsule(py, &schema, batches, requested_schema)
     }
 
@@ -369,16 +385,17 @@ impl Scan {
     /// The result as a list of dictionaries.
     fn to_dicts<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyList>> {
         let (out, mut answer) = (PyList::empty(py), self.run(py)?);
+        let vectors = self.vectors();
         while let Some(rows) = answer.next_rows(Gil(py)).or_raise(py)? {
             rows.iter()
-                .try_for_each(|row| out.append(dict(py, &answer, row)?))?;
+                .try_for_each(|row| out.append(dict(py, (&answer, &vectors), row)?))?;
         }
         Ok(out)
     }
 
     /// The result as pyarrow record batches, read lazily.
     fn batches(&self, py: Python<'_>) -> PyResult<AnswerIterator> {
-        self.run(py).map(AnswerIterator::batches)
+        Ok(AnswerIterator::batches(self.run(py)?, self.vectors()))
     }
 
     /// Describes the plan and where it runs. With `analyze`, runs the query and reports its work.

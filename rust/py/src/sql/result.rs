@@ -1,11 +1,14 @@
 //! The result of a SQL statement.
 
+use aurora_datum::custom::Embedding;
 use aurora_datum::{Context, Datum, Error, Modifier, SqlState};
 use aurora_sql::{Outcome, OutputColumn};
+use aurora_vector::{Element, Shape};
 use parking_lot::{Mutex, MutexGuard};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyString, PyTuple};
 
+use crate::convert::vectors::vectors_to_arrow;
 use crate::host::with_host;
 use crate::interpreter::hooks::hooks;
 use crate::interpreter::lock::lock;
@@ -234,6 +237,36 @@ impl SqlResult {
                 value => datum_to_py(py, value),
             }
         })
+    }
+
+    /// A column of dense vectors as a pyarrow array. Its lists have a fixed size if all vectors agree on one.
+    fn _vector_column(
+        &self,
+        py: Python<'_>,
+        index: usize,
+        declared: Option<u32>,
+    ) -> PyResult<Py<PyAny>> {
+        let (outcome, mut vectors) = (self.whole(py)?, Vec::<Datum>::new());
+        while let Some(row) = outcome.row(vectors.len()).or_raise(py)? {
+            vectors.push(row.get(index).cloned().unwrap_or_default());
+        }
+        let mut sizes = vectors
+            .iter()
+            .filter_map(|it| Some(it.downcast::<Embedding>()?.dimensions() as u32));
+        let dimensions = sizes
+            .next()
+            .or(declared)
+            .filter(|first| sizes.all(|size| size == *first));
+        let array = vectors_to_arrow(
+            Shape {
+                element: Element::Float32,
+                dimensions,
+            },
+            &vectors,
+        );
+        pyo3_arrow::PyArray::from_array_ref(array)
+            .to_pyarrow(py)
+            .map(Bound::unbind)
     }
 
     /// The result as a pyarrow table.

@@ -10,6 +10,7 @@ use smallvec::SmallVec;
 
 use crate::convert::pytypes::types;
 use crate::convert::to_py::{json_to_py, timestamp_to_py, to_py, utc_to_py};
+use crate::convert::vectors::vector_to_py;
 use crate::session::raise_sql;
 
 /// A row as a tuple.
@@ -71,6 +72,7 @@ pub fn datum_to_py<'py>(py: Python<'py>, datum: &Datum) -> PyResult<Bound<'py, P
                 .bind(py)
                 .call_method1("fromisoformat", (text(),)),
         ),
+        Datum::Custom(value) if value.ty().embedding().is_some() => vector_to_py(py, datum),
         Datum::Custom(value) => custom_to_py(py, value.ty(), &text()),
         Datum::Array(array) => nested_lists(py, array.items(), &array.lengths()),
         Datum::Record(record) => Ok(row_to_py(py, &record.values)?.into_any()),

@@ -190,7 +190,7 @@ impl PyTable {
         Ok(PyTable {
             hidden,
             names: handle.table.schema.columns().iter().map(name).collect(),
-            shape: RowShape::new((class, declared), &handle.table.schema, hidden)?,
+            shape: RowShape::new((class, declared), &handle.table, hidden)?,
             described: Arc::new(PySchema::without(&handle.table.schema, hidden)),
             declared: declared.clone().unbind(),
             defaults: defaults::of_columns(declared, &handle.table)?,

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{Index, RangeSpec, Stop, Txn};
+use aurora_engine::{Declaration, Index, RangeSpec, Stop, Txn};
 use aurora_page::{Schema, Value};
 use aurora_runtime::PqMode;
-use aurora_scan::expr::Expr;
+use aurora_scan::expr::{ColumnName, Expr};
 use aurora_scan::{Aggregate, AggregateFunction};
 
 use crate::error::{Error, Result};
@@ -129,6 +129,25 @@ impl Scan {
             return Ok(self.schema().clone());
         }
         Ok(self.prepare()?.job.plan().output().clone())
+    }
+
+    /// For each column of the result that is a column of the table, its SQL declaration.
+    pub fn declarations(&self) -> Vec<Option<&Declaration>> {
+        let table = &self.table.table;
+        if table.definition.declarations.is_empty() || self.query.groups.is_some() {
+            return Vec::new();
+        }
+        let declaration = |(_, expr): Named| match expr {
+            Expr::Column(ColumnName::Name(name)) => {
+                table.declaration(table.schema.column_index(&name)?)
+            }
+            _ => None,
+        };
+        self.query
+            .current_columns(self.schema())
+            .into_iter()
+            .map(declaration)
+            .collect()
     }
 
     /// Keeps the rows for which a condition is true or, after [`Scan::aggregate`], the groups.

@@ -240,7 +240,8 @@ impl Embedding {
         &self.bytes
     }
 
-    fn dimensions(&self) -> usize {
+    /// The number of its dimensions.
+    pub fn dimensions(&self) -> usize {
         self.element.dimensions(&self.bytes)
     }
 

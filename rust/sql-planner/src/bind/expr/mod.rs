@@ -346,7 +346,17 @@ impl Binder<'_> {
         }
     }
 
-    pub(super) fn operator(&mut self, symbol: &str, operands: Vec<Expr>) -> Result<Expr> {
+    pub(super) fn operator(&mut self, symbol: &str, mut operands: Vec<Expr>) -> Result<Expr> {
+        // Python's lists and NumPy's arrays arrive as arrays. In a distance, they can only mean a vector.
+        if let ("<->" | "<#>" | "<=>" | "<+>", [vector, query]) = (symbol, &mut operands[..])
+            && vector.ty.embedding().is_some()
+            && matches!(
+                (&query.kind, query.ty.element()),
+                (ExprKind::Parameter(_), Some(Type::Int4 | Type::Float8))
+            )
+        {
+            *query = Expr::new(ExprKind::Cast(Box::new(query.clone())), vector.ty);
+        }
         if symbol == "#="
             && let Some(row) = self.populated_value(symbol, &operands)?
         {
