@@ -62,7 +62,7 @@ FOLLOWED = {
 
 STOPPED = {
     "orders its rows": f"create table t (k int primary key) engine = MyISAM; insert into t values (2), (1); {ADD_ID}",
-    "converts its values differently": "create table t (b bit(8)); insert into t values (1); alter table t modify b text",
+    "converts its values differently": "create table t (b bit); insert into t values (1); alter table t modify b text",
     "without transactions": f"""
         {ONE_ROW}; set default_storage_engine = MyISAM;
         create table c (k int, foreign key (k) references t (k) on delete cascade);

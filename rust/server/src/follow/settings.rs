@@ -44,11 +44,11 @@ fn has_mode(query: &Query<'_>, bit: u32) -> bool {
 pub(super) fn text_of<'b>(query: &Query<'b>) -> Result<Cow<'b, str>> {
     let [client, connection, _] = query.collations.map(|id| collation(id).charset);
     let text = match [client, connection].map(Charset::named) {
-        _ if query.text.is_ascii() => decode_mysql(query.text).ok(),
+        _ if query.text.is_ascii() => decode_mysql(query.text, SqlMode(query.sql_mode)).ok(),
         // The source has converted the literals to the connection's character set, which may lack some of their characters.
         [Some(from), Some(to)] => match from {
             Charset::Latin1 => from.decode(query.text),
-            _ => decode_mysql(query.text).ok(),
+            _ => decode_mysql(query.text, SqlMode(query.sql_mode)).ok(),
         }
         .filter(|text| from == to || text.chars().all(|char| to.has(char))),
         _ => None,
