@@ -37,10 +37,21 @@ pub fn lower(
     column: &dyn Fn(Slot) -> Option<SqlColumn>,
     constant: &mut dyn FnMut(&plan::Expr) -> Option<Datum>,
 ) -> Option<Expr> {
-    lower_with(Purpose::Definition, expr, column, &mut |need| match need {
-        Need::Value(part) => constant(part),
-        Need::Members(_) | Need::Switch(_) => None,
+    lower_with(Purpose::Definition, expr, column, &mut |need| {
+        need.value().and_then(&mut *constant)
     })
+}
+
+/// Whether the storage layer can evaluate an expression of a query.
+pub fn can_push_down(
+    expr: &plan::Expr,
+    column: &dyn Fn(Slot) -> Option<SqlColumn>,
+    constant: &mut dyn FnMut(&plan::Expr) -> Option<Datum>,
+) -> bool {
+    lower_with(Purpose::Query, expr, column, &mut |need| {
+        need.value().and_then(&mut *constant)
+    })
+    .is_some()
 }
 
 /// What the caller computes, for a part of the expression.
@@ -50,6 +61,15 @@ pub(crate) enum Need<'e> {
     Members(&'e plan::Expr),
     /// Any value, if this switch takes its second way for all rows.
     Switch(&'e plan::Expr),
+}
+
+impl<'e> Need<'e> {
+    fn value(self) -> Option<&'e plan::Expr> {
+        match self {
+            Need::Value(part) => Some(part),
+            Need::Members(_) | Need::Switch(_) => None,
+        }
+    }
 }
 
 /// As [`lower`], for a caller that can run hashed subqueries.

@@ -7,7 +7,7 @@ use aurora_page::DataType;
 use crate::catalog::mysql::notes;
 use crate::catalog::{AccessPaths, SqlTable};
 use crate::execute::SMALL_TABLE_ROWS;
-use crate::lower::lower;
+use crate::lower::can_push_down;
 use crate::optimize::Optimizer;
 use crate::optimize::cost::{Estimate, Goal, ROW_COST, SEEK_COST, subquery_cost};
 use crate::optimize::estimate::{TABLE_ROWS_MIN, UNKNOWN_SHARE};
@@ -638,7 +638,7 @@ impl Optimizer<'_> {
         };
         let mut conditions = scan.conditions.iter();
         scan.conditions.is_empty()
-            || conditions.any(|condition| lower(condition, &column, &mut value).is_some())
+            || conditions.any(|condition| can_push_down(condition, &column, &mut value))
     }
 
     /// Whether an index is likely to have all columns that the statement reads. `prune` has the last word.
