@@ -10,4 +10,4 @@ pub mod schema;
 
 use aurora_sql_execute::{catalog, client, execute, plan, settings, stored, system};
 use aurora_sql_planner::{bind, optimize};
-use aurora_sql_syntax::{error, recurse, syntax};
+use aurora_sql_syntax::{error, program, recurse, syntax};

@@ -48,7 +48,7 @@ pub use schema::{
     is_hashed, keyless_spec, sort_key_of,
 };
 pub use session::install_sql_calls;
-pub use session::{BinaryLog, ClientFiles, Summary, TextRows};
+pub use session::{BinaryLog, CallResult, ClientFiles, Summary, TextRows};
 pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};
 pub use session::{Portal, PreparedStatement, RESULT_CHANGED};
 pub use settings::{LoggedSettings, MYSQL_VERSION};

@@ -273,7 +273,40 @@ impl Connection<'_> {
             .then_some(&upload as &dyn ClientFiles);
         let outcome = self.session.start(statement, files, self.peer);
         upload.finish()?;
+        self.send_call_results(false)?;
         outcome
+    }
+
+    /// Sends the results of a procedure. Its OK packet or its error follows them.
+    fn send_call_results(&mut self, is_binary: bool) -> Result<()> {
+        for mut result in self.session.take_call_results() {
+            if result.is_outputs && !self.client_can(Can::CLIENT_PS_MULTI_RESULTS) {
+                continue;
+            }
+            if !self.client_can(Can::CLIENT_MULTI_RESULTS)
+                && !self.client_can(Can::CLIENT_MULTI_STATEMENTS)
+            {
+                let message =
+                    "the procedure returns a result set; connect with CLIENT_MULTI_RESULTS";
+                return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message).mysql(1312));
+            }
+            let mut status = self.status() | StatusFlags::SERVER_MORE_RESULTS_EXISTS;
+            status.set(StatusFlags::SERVER_PS_OUT_PARAMS, result.is_outputs);
+            self.begin_result(
+                &result.columns,
+                (!self.client_can(Can::CLIENT_DEPRECATE_EOF)).then_some(status),
+            );
+            let format = self.row_format(&result.columns, is_binary);
+            for index in 0..result.rows.len() {
+                let row = result.rows.row(index)?;
+                self.peer
+                    .out()
+                    .try_packet(|out| format.put(out, row, &result.context))?;
+                self.peer.flush_if_full()?;
+            }
+            self.end(0, status);
+        }
+        Ok(())
     }
 
     /// Sends the rows as they come, and the end of the statement.
@@ -425,7 +458,9 @@ impl Connection<'_> {
             statement.prepared.clone(),
         );
         timed(place, peer, &prepared.text, || {
-            let mut outcome = self.session.start_prepared(&prepared, &parameters, peer)?;
+            let outcome = self.session.start_prepared(&prepared, &parameters, peer);
+            self.send_call_results(true)?;
+            let mut outcome = outcome?;
             // Many small cursors would exceed the budget. So rows get none while memory is short, as the protocol allows.
             let has_room = || outcome.fetched() == 0 || !aurora_memory::is_short();
             if !(wants_cursor && outcome.columns().is_some() && has_room()) {

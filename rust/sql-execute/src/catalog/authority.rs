@@ -339,6 +339,9 @@ impl<'a, W: Waiter> Authority<'a, W> {
                     &|_, grant| grant.privileges.intersects(need.any_of),
                 ) {
             true => Ok(()),
+            false if need.any_of == Privileges::EXECUTE => {
+                Err(denied(&need.on, need.any_of).mysql(1370))
+            }
             false => Err(denied(&need.on, need.any_of)),
         }
     }

@@ -14,6 +14,7 @@ use super::guarded::Guarded;
 use super::members::hashed_oid;
 use super::names::FullName;
 use super::objects::{Object, Use, View};
+use super::routines::TriggerBody;
 use super::storage::declared_type;
 use crate::syntax::tables::{TriggerEvent, TriggerMode, TriggerTiming};
 use crate::syntax::with_column_names;
@@ -34,7 +35,10 @@ pub struct Trigger {
     pub columns: Vec<u16>,
     pub is_row: bool,
     pub condition: Option<TriggerCondition>,
+    /// It is 0 if the trigger has a `body`.
     pub function: u32,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub body: Option<Box<TriggerBody>>,
     pub arguments: Vec<String>,
     pub old_table: Option<String>,
     pub new_table: Option<String>,
@@ -63,13 +67,17 @@ pub struct TriggerConstraint {
 }
 
 impl Trigger {
-    /// A table's triggers in the order in which they fire, which is that of their names.
+    /// A table's triggers in the order in which they fire, which is that of their names unless they are MySQL's.
     pub fn of_table(table: &Table) -> Result<Vec<Trigger>> {
         let notes = table.definition.annotations.iter();
         let own = notes.filter(|((subject, label), _)| {
             *subject == Subject::Table && label.starts_with(TRIGGER_NOTE)
         });
-        own.map(|(_, text)| Trigger::from_note(text)).collect()
+        let mut all = own
+            .map(|(_, text)| Trigger::from_note(text))
+            .collect::<Result<Vec<_>>>()?;
+        all.sort_by_key(|of| of.body.as_ref().map(|body| body.position));
+        Ok(all)
     }
 
     pub fn from_note(text: &str) -> Result<Trigger> {

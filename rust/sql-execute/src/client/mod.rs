@@ -33,7 +33,7 @@ pub use advisory::{AdvisoryLocks, lock_key, lock_name};
 pub use claims::Claims;
 pub use counters::{Counted, Counters, Event, Totals};
 pub use exports::Export;
-pub use mysql::{Checkpoint, MySqlState, Tally};
+pub use mysql::{Checkpoint, MySqlState, Tally, Warning};
 pub use outbox::{CHANNEL_BYTES_MAX, ChannelRequest, Notification, Outbox};
 
 use crate::plan::OutputColumn;

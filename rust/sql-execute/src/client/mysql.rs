@@ -3,6 +3,8 @@
 use aurora_datum::{Datum, Type};
 use rustc_hash::FxHashMap;
 
+use crate::error::Signaled;
+
 /// The most warnings that are kept of a statement. It is `max_error_count`.
 const WARNINGS_MAX: usize = 1024;
 
@@ -13,6 +15,7 @@ pub struct Warning {
     pub level: &'static str,
     pub number: u16,
     pub message: String,
+    pub signaled: Option<Signaled>,
 }
 
 /// The counts in the text that ends a data change. Drivers read the changed rows from it.
@@ -76,13 +79,18 @@ impl Diagnostics {
     }
 
     pub fn add(&mut self, level: &'static str, number: u16, message: String) {
+        self.push(Warning {
+            level,
+            number,
+            message,
+            signaled: None,
+        });
+    }
+
+    pub fn push(&mut self, warning: Warning) {
         self.warning_count += 1;
         if self.warnings.len() < WARNINGS_MAX {
-            self.warnings.push(Warning {
-                level,
-                number,
-                message,
-            });
+            self.warnings.push(warning);
         }
     }
 }
@@ -97,6 +105,8 @@ pub struct MySqlState {
     pub last_insert_id: u64,
     pub row_count: i64,
     pub found_rows: u64,
+    /// The OIDs of the stored programs that are running, outermost first.
+    pub programs: Vec<u32>,
     /// By their names in lower case.
     pub user_variables: FxHashMap<String, (Datum, Type)>,
 }

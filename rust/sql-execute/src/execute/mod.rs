@@ -67,7 +67,7 @@ pub use expression::invocation::{
     Invocation, Returned, RoutineRunner, Series, TriggerData, check_routine_depth, in_routine,
     install_default_runner, routine_depth, trigger_depth,
 };
-pub use expression::nested::check_not_in_use;
+pub use expression::nested::{check_not_in_use, is_within_write};
 pub use expression::standalone::{Evaluator, display_alone, evaluate_alone, within_limit};
 pub use external::{resolve_external, session_functions, target_of, with_present_names};
 pub use host::{Host, Timed, Via};

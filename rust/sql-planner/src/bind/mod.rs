@@ -169,7 +169,8 @@ pub use routine::{
 };
 pub use user_types::{DomainRule, bind_domain_check, bind_domain_default, bind_domain_rules};
 pub use variables::{
-    Meaning, ParameterNames, ValueType, bind_conversion, bind_named, bind_variable_types,
+    Meaning, ParameterNames, ValueType, bind_conversion, bind_embedded, bind_named,
+    bind_variable_types,
 };
 
 /// Binds a query, an insert, an update or a delete. A parameter of unknown type takes the type of its first use.
@@ -482,7 +483,7 @@ impl<'a> Binder<'a> {
         self.note_columns_read(&action);
         let known = |ty| if ty == Type::Unknown { Type::Text } else { ty };
         let forgives = match &action {
-            Action::Query(_) => self.is_mysql(),
+            Action::Query(_) => self.is_mysql() && self.procedure.is_none(),
             Action::Change(change) => change
                 .in_turn
                 .as_ref()

@@ -1,6 +1,6 @@
 //! MySQL's number and SQLSTATE for an error.
 
-use aurora_datum::Error;
+use aurora_datum::{Error, SqlState};
 use aurora_engine::EngineError;
 use aurora_runtime::Error as ClusterError;
 
@@ -20,6 +20,7 @@ const NUMBERS: &[(u16, &[&str])] = &[
     (1210, &["22023", "42P02", "42P18"]), (1213, &["40001", "40P01"]), (1215, &["42830"]), (1235, &["0A000"]),
     (1238, &["55P02"]), (1242, &["21000"]), (1243, &["26000"]), (1290, &["25006"]),
     (1292, &["22007", "22008"]), (1300, &["22021"]), (1305, &["42883", "3B001"]), (1317, &["57014"]),
+    (1339, &["20000"]), (1369, &["44000"]),
     (1347, &["42809"]), (1365, &["22012"]), (1366, &["22P02", "22P05", "22000"]), (1406, &["22001"]),
     (1436, &["54001"]), (1452, &["23503"]), (1467, &["2200H"]), (1568, &["25001"]), (1690, &["22003"]),
     (1835, &["08P01"]),
@@ -33,6 +34,18 @@ const STATES: &[(&str, &[u16])] = &[
     ("02000", &[1329]),
     ("08004", &[1040, 1251]),
     ("08S01", &[1043, 1047, 1053, 1153, 1156, 1158, 1159]),
+    ("0A000", &[1312, 1314, 1336, 1415]),
+    ("0K000", &[1645]),
+    ("0Z002", &[3004]),
+    ("20000", &[1339]),
+    ("24000", &[1325, 1326]),
+    ("2F003", &[1303]),
+    ("2F005", &[1321]),
+    ("35000", &[1758]),
+    ("42000", &[
+        1304, 1308, 1309, 1310, 1313, 1318, 1319, 1320, 1323, 1324, 1327, 1330, 1331, 1332, 1333, 1337, 1338, 1370,
+        1403, 1407, 1413, 1414, 1641,
+    ]),
     ("21000", &[1222, 1241, 1242]),
     ("21S01", &[1058, 1136]),
     ("22001", &[1406]),
@@ -79,9 +92,39 @@ pub fn mysql_code(error: &Error) -> (u16, &'static str) {
         .mysql_number()
         .or_else(of_engine)
         .unwrap_or_else(of_state);
-    let state = STATES.iter().find(|(_, numbers)| numbers.contains(&number));
-    (number, state.map_or("HY000", |(state, _)| state))
+    (
+        number,
+        Signaled::of(error).map_or_else(|| mysql_state(number), |of| of.state.0),
+    )
 }
+
+/// The SQLSTATE that MySQL gives an error or a warning with this number.
+pub fn mysql_state(number: u16) -> &'static str {
+    let state = STATES.iter().find(|(_, numbers)| numbers.contains(&number));
+    state.map_or("HY000", |(state, _)| state)
+}
+
+/// What `SIGNAL` has given a condition besides its number and its message. An error has it as its cause.
+#[derive(Clone, Debug)]
+pub struct Signaled {
+    pub state: SqlState,
+    /// Such as `table_name`.
+    pub items: Vec<(&'static str, String)>,
+}
+
+impl Signaled {
+    pub fn of(error: &Error) -> Option<&Signaled> {
+        std::error::Error::source(error)?.downcast_ref()
+    }
+}
+
+impl std::fmt::Display for Signaled {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "SIGNAL SQLSTATE '{}'", self.state.0)
+    }
+}
+
+impl std::error::Error for Signaled {}
 
 /// The errors that MySQL tells apart, and PostgreSQL does not.
 fn engine_number(error: &EngineError) -> Option<u16> {

@@ -10,9 +10,11 @@
 //! | `scopes` | which variable a name stands for |
 //! | `sql` | bodies in SQL |
 //! | `plpgsql` | bodies in PL/pgSQL |
+//! | `mysql` | the bodies of MySQL's stored programs |
 
 mod conditions;
 mod lexer;
+pub mod mysql;
 mod plpgsql;
 mod scopes;
 mod sql;

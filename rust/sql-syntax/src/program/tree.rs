@@ -2,6 +2,7 @@
 
 use aurora_datum::{Field, Result, SqlState, Type};
 
+use super::mysql;
 use crate::error::fail;
 use crate::syntax::{Direction, check_syntax};
 
@@ -58,6 +59,8 @@ pub struct Program {
     pub moves_backwards: bool,
     /// The names of the declared variables that hide another.
     pub shadowing: Vec<String>,
+    /// Set for one of MySQL's stored programs.
+    pub mysql: Option<mysql::Declarations>,
 }
 
 impl Program {
@@ -111,6 +114,12 @@ pub enum VariableType {
     RowOf(String),
     /// `%TYPE` of a variable or of a column.
     Like(Reference),
+    /// The type with this index among those of a stored program: its parameters, its result, and then its declarations.
+    MySql(usize),
+    /// That of the column with the variable's name. It stands for `NEW.name` or `OLD.name` in one of MySQL's triggers.
+    Column {
+        is_new: bool,
+    },
     /// The type of whatever is assigned to it.
     Any,
 }
@@ -226,6 +235,7 @@ pub enum Action {
         targets: Vec<Target>,
     },
     Close(VariableId),
+    MySql(mysql::Operation),
     EndTransaction {
         commits: bool,
         chains: bool,

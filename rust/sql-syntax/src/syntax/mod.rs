@@ -59,6 +59,7 @@ pub use object_tree::{Creation, ObjectAction, ObjectKind, ObjectStatement, Part,
 pub use objects::parse_sequence_options;
 pub use privileges::{Privileges, Securable};
 pub use queries::query_text;
+pub(crate) use reader::Reader;
 pub use roles::{
     DatabaseLimits, GrantTarget, Granting, ListedPrivilege, RoleName, RoleOptions, RoleStatement,
     SettingChange, may_hold_password,
@@ -70,6 +71,7 @@ pub use stored::{
     called_function, parenthesized, relation_oids, unparenthesized, with_column_ids,
     with_column_names, with_column_references, with_relations, with_types, with_usual_case,
 };
+pub(crate) use tokens::is_word;
 pub use type_marks::{marked_types, renumber_type_marks, with_type_marks, without_type_marks};
 pub use types::{type_in_view, type_of};
 pub use user_types::{ALL_FIELDS, DomainAction, FieldAction, RangeOptions};

@@ -7,7 +7,7 @@ use super::tokens::begins_with;
 use super::unexpected;
 
 #[derive(Clone)]
-pub(super) struct Reader<'a> {
+pub(crate) struct Reader<'a> {
     pub text: &'a str,
     pub rest: &'a [TokenWithSpan],
 }

@@ -25,7 +25,7 @@ const OBJECT_OPTIONS: &str =
     "or replace constraint temp temporary global local unlogged recursive trusted procedural";
 
 /// Whether a token is this word, without quotes.
-pub(super) fn is_word(token: &TokenWithSpan, wanted: &str) -> bool {
+pub(crate) fn is_word(token: &TokenWithSpan, wanted: &str) -> bool {
     matches!(&token.token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(wanted))
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aurora_datum::{CompositeField, Datum, Error, Result};
 
 use crate::bind::{Namespace, ParameterNames, ValueType};
-use crate::client::Notice;
+use crate::client::{Notice, SessionState};
 use crate::execute::{Evaluator, RowFile};
 use crate::plan::{Action, OutputColumn, ProcedureCall, Statement};
 use crate::settings::Settings;
@@ -138,4 +138,22 @@ pub(crate) trait Backend {
     fn fetch(&mut self, cursor: &str, direction: Direction, wanted: Wanted) -> Result<Answer>;
 
     fn close(&mut self, cursor: &str) -> Result<()>;
+
+    fn for_mysql(&mut self) -> Result<&mut dyn MySqlBackend> {
+        Err(Error::unsupported(
+            "a stored program of MySQL in this place",
+        ))
+    }
+}
+
+/// What one of MySQL's stored programs needs besides.
+pub(crate) trait MySqlBackend {
+    /// It has the diagnostics area.
+    fn state(&self) -> &Arc<SessionState>;
+
+    /// Keeps the rows of a query for the client.
+    fn send(&mut self, result: Answer) -> Result<()>;
+
+    /// Puts an error into the diagnostics area. It fails with the error if no handler may catch that.
+    fn catch(&mut self, error: Error) -> Result<()>;
 }

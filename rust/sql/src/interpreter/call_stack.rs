@@ -21,6 +21,7 @@ type Caller = (Arc<Title>, Place, Option<Arc<str>>);
 /// How a context names a routine.
 pub(super) struct Title {
     pub is_sql: bool,
+    is_mysql: bool,
     name: String,
 }
 
@@ -42,12 +43,17 @@ impl Title {
         } else {
             object.signature()
         };
-        Title { is_sql, name }
+        Title {
+            is_sql,
+            is_mysql: call.routine().language == Language::MySql,
+            name,
+        }
     }
 
     pub fn line(&self, place: Place) -> String {
         let name = &self.name;
         match (self.is_sql, place) {
+            _ if self.is_mysql => format!("MySQL stored program {name}"),
             (true, Place::Step(number, _)) => format!("SQL function \"{name}\" statement {number}"),
             (true, _) => format!("SQL function \"{name}\""),
             (false, Place::Outside) => format!("PL/pgSQL function {name}"),

@@ -16,7 +16,7 @@ use crate::program::{
 const ASSERT_FAILURE: SqlState = SqlState("P0004");
 
 /// The SQLSTATE with this code or condition name.
-fn state_named(name: &str) -> Result<SqlState> {
+pub(super) fn state_named(name: &str) -> Result<SqlState> {
     const CODES_MAX: usize = 100_000;
     /// A [`SqlState`] is static, so each code that a routine has raised stays in memory.
     static CODES: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());

@@ -73,7 +73,26 @@ impl<'a> Frame<'a> {
             self.renew()?;
         }
         variant.version = self.version;
-        if is_value && first_word(text).eq_ignore_ascii_case("select") {
+        if is_value && self.instance.is_mysql() {
+            // Only an expression that names nothing but variables is bound here. Any other runs, or fails, as a statement.
+            let bound = self
+                .backend
+                .bind(&|names| match Dialect::MySql.parse(text)? {
+                    Parsed::Sql(tree) if Dialect::MySql.parameter_count(text) == 0 => {
+                        bind_named(text, &tree, names, &variant.names)
+                    }
+                    _ => syntax_error("the expression needs a session"),
+                });
+            variant.simple = bound.ok().and_then(|statement| {
+                Simple::of(
+                    statement,
+                    &variant.names,
+                    &variant.sources,
+                    self.types.len(),
+                )
+            });
+            interrupt::confirm()?;
+        } else if is_value && first_word(text).eq_ignore_ascii_case("select") {
             let statement = self
                 .backend
                 .bind(&|names| match Dialect::Postgres.parse(text)? {
@@ -129,6 +148,14 @@ impl<'a> Frame<'a> {
         if self.values.len() < simple.slot_count {
             self.values.resize(simple.slot_count, Datum::Null);
         }
+        if self.instance.is_mysql() {
+            // NOW() advances from one statement of a procedure to the next.
+            return self.backend.evaluator()?.within(&simple.statement).value(
+                expr,
+                &mut self.values,
+                self.host,
+            );
+        }
         let mut compute = || self.evaluator.value(expr, &mut self.values, self.host);
         if simple.statement.needs.routines.is_none() {
             return compute();
@@ -168,7 +195,8 @@ impl<'a> Frame<'a> {
     fn only_value(&mut self, id: SqlId) -> Result<(Datum, ValueType)> {
         let mut answer = self.query(&Query::Written(id), Wanted::First(2))?;
         let ty = match answer.columns().unwrap_or_default() {
-            [only] => only.ty,
+            [only] if self.instance.is_mysql() => ValueType::shaped(only.ty, only.shape),
+            [only] => only.ty.into(),
             columns => return syntax_error(format!("query returned {} columns", columns.len())),
         };
         if answer.rows.len() > 1 {
@@ -177,10 +205,7 @@ impl<'a> Frame<'a> {
                 "query returned more than one row",
             );
         }
-        Ok((
-            answer.first_row()?.first().cloned().unwrap_or_default(),
-            ty.into(),
-        ))
+        Ok((answer.first_row()?.first().cloned().unwrap_or_default(), ty))
     }
 
     pub fn evaluate_as(&mut self, id: SqlId, ty: Type) -> Result<Datum> {

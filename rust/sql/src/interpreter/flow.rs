@@ -63,7 +63,7 @@ impl Frame<'_> {
         Ok(flow)
     }
 
-    fn act(&mut self, action: &Action) -> Result<Flow> {
+    pub fn act(&mut self, action: &Action) -> Result<Flow> {
         if !matches!(
             action,
             Action::Block(_) | Action::Choose { .. } | Action::Jump { .. } | Action::Return(_)
@@ -72,6 +72,7 @@ impl Frame<'_> {
         }
         match action {
             Action::Block(block) => return self.block(block),
+            Action::MySql(operation) => return self.operate(operation),
             Action::Loop(label, iteration, steps) => {
                 return self.run_loop(iteration, (*label, steps));
             }

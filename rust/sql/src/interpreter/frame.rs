@@ -9,6 +9,7 @@ use aurora_datum::{Array, Context, Datum, Declared, Error, Result, SqlState, int
 use super::backend::Backend;
 use super::call_stack::{Place, with_line};
 use super::instance::Instance;
+use super::mysql::ProgramState;
 use crate::bind::ValueType;
 use crate::error::fail;
 use crate::execute::{Evaluator, Host, Returned, RowFile, Series, TriggerData};
@@ -43,6 +44,7 @@ pub(super) struct Frame<'a> {
     pub result: Option<Datum>,
     /// The rows of a set so far.
     pub rows: Option<RowFile>,
+    pub mysql: ProgramState,
 }
 
 /// What follows a step.
@@ -90,6 +92,7 @@ pub(crate) fn run(
         row_count: 0,
         handled: Vec::new(),
         result: None,
+        mysql: ProgramState::default(),
     };
     let images = trigger.map(|of| [of.old.clone(), of.new.clone()]);
     match series {
@@ -155,6 +158,9 @@ impl Frame<'_> {
             .zip(arguments)
         {
             self.store(variable, value, &instance.types[variable])?;
+        }
+        if instance.is_mysql() {
+            return self.run_stored_program(images);
         }
         if let (Some(trigger), Some(mut images)) = (self.trigger, images) {
             for (value, variable) in self.values.iter_mut().zip(&instance.program.variables) {

@@ -6,6 +6,7 @@ use aurora_datum::{CompositeField, Error, Modifier, Result, SqlState, Type};
 use parking_lot::Mutex;
 
 use super::call_stack::{Title, statement_line};
+use super::mysql::TriggerRow;
 use super::simple::{Simple, Source};
 use crate::bind::{Meaning, Namespace, ParameterNames, ValueType, bind_variable_types};
 use crate::catalog::RoutineKind;
@@ -25,6 +26,7 @@ pub(crate) struct Instance {
     pub(super) result: ValueType,
     /// The names of a trigger's transition tables.
     tables: Vec<String>,
+    pub(super) row: TriggerRow,
     /// The first variant of each SQL text.
     pub(super) variants: Vec<OnceLock<Box<Variant>>>,
     /// The queries that convert a value from one type to another.
@@ -102,9 +104,14 @@ impl Instance {
             }
             None => ValueType::from(call.result),
         };
-        let (types, statement) =
+        let (mut types, statement) =
             bind_variable_types(names, &program, (&call.parameters, result.ty))?;
+        let row = match &routine.mysql {
+            Some(stored) => TriggerRow::resolve(stored, &program, trigger, &mut types)?,
+            None => TriggerRow::default(),
+        };
         let instance = Instance {
+            row,
             call: call.clone(),
             title: Arc::new(Title::of(call)),
             variants: program.texts.iter().map(|_| OnceLock::new()).collect(),
@@ -127,16 +134,34 @@ impl Instance {
         let is_same = Arc::ptr_eq(&self.call, call)
             || Arc::ptr_eq(&self.call.object, &call.object)
                 && self.call.result == call.result
-                && self.call == *call;
+                && self.call == *call
+            || trigger.is_some() && self.is_same_trigger(call);
         is_same
             && trigger.is_none_or(|of| {
                 of.row_type == self.result.ty
+                    && self.row.fits(of.columns)
                     && of
                         .transition_tables
                         .iter()
                         .map(|(name, _)| name)
                         .eq(&self.tables)
             })
+    }
+
+    #[inline]
+    pub(super) fn is_mysql(&self) -> bool {
+        self.program.mysql.is_some()
+    }
+
+    /// Each plan has its own copy of the body of a MySQL trigger.
+    fn is_same_trigger(&self, call: &RoutineCall) -> bool {
+        let [own, other] = [&*self.call, call].map(|of| {
+            (
+                of.routine().mysql.as_ref().map(|of| of.created_us),
+                &of.routine().source,
+            )
+        });
+        self.is_mysql() && own == other
     }
 
     /// Whether it was made for the same stored copy of the objects that it can name.
@@ -189,6 +214,7 @@ impl Instance {
         let (sql, mut sources, mut assumptions) = (&self.program.texts[id], Vec::new(), Vec::new());
         let mut names = ParameterNames {
             precedence: self.program.precedence,
+            is_mysql_expression: self.is_mysql() && sql.is_expression,
             ..ParameterNames::default()
         };
         for reference in &sql.references {

@@ -21,6 +21,7 @@
 //! | `errors` | `RAISE`, handlers and diagnostics |
 //! | `statements`, `cursors` | the steps that run SQL |
 //! | `flow` | blocks, conditions and loops |
+//! | `mysql` | the steps that only MySQL's stored programs have |
 
 mod arithmetic;
 mod assignment;
@@ -32,10 +33,11 @@ mod expressions;
 mod flow;
 mod frame;
 mod instance;
+mod mysql;
 mod results;
 mod simple;
 mod statements;
 
-pub(crate) use backend::{Answer, Backend, CursorUse, Embedded, Origin, Wanted};
+pub(crate) use backend::{Answer, Backend, CursorUse, Embedded, MySqlBackend, Origin, Wanted};
 pub(crate) use frame::run;
 pub(crate) use instance::Instance;

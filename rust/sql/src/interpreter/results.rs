@@ -38,10 +38,11 @@ impl Frame<'_> {
                 } else {
                     "function"
                 };
-                return fail(
+                return Err(Error::new(
                     SqlState("2F005"),
                     format!("control reached end of {kind} without RETURN"),
-                );
+                )
+                .mysql(1321));
             }
         }))
     }

@@ -98,6 +98,7 @@ fn type_of(expr: &Expr, names: &ParameterNames) -> ValueType {
         CompositeField::new(name.clone(), (ty, Modifier::None))
     };
     match &expr.kind {
+        _ if names.is_mysql_expression => ValueType::shaped(expr.ty, expr.shape),
         _ if expr.ty != Type::Record => expr.ty.into(),
         ExprKind::Parameter(index) => names.types[*index].clone(),
         ExprKind::Record(names, values) => {

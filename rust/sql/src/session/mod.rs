@@ -56,7 +56,7 @@ mod violation;
 
 pub use connection::{Session, TransactionStatus};
 pub use database::SqlDatabase;
-pub use mysql::{BinaryLog, Summary, TextRows};
+pub use mysql::{BinaryLog, CallResult, Summary, TextRows};
 pub use outcome::Outcome;
 pub use portals::Portal;
 pub use request::{ClientFiles, Parameter, RESULT_CHANGED, Request};

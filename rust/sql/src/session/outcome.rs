@@ -133,6 +133,14 @@ impl Outcome {
         }
     }
 
+    /// The procedure, if it is the outcome of a `CALL`.
+    pub(super) fn procedure(&self) -> Option<&ProcedureCall> {
+        match &self.source {
+            Source::Call(procedure) => Some(procedure),
+            _ => None,
+        }
+    }
+
     pub(super) fn into_origin(self) -> Origin {
         match self.source {
             Source::Plan(statement) => Origin::Plan(statement),

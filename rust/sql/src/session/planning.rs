@@ -192,7 +192,13 @@ impl SqlDatabase {
         path: &Arc<SearchPath>,
     ) -> Result<(Arc<Prepared>, u64)> {
         let planned = match data {
-            Data::Planned(plan) if !plan.writes() && !plan.statement.tables.is_empty() => plan,
+            Data::Planned(plan)
+                if !plan.writes()
+                    && (!plan.statement.tables.is_empty()
+                        || plan.statement.needs.routines.is_some()) =>
+            {
+                plan
+            }
             data => return self.begin_statement(request, data, txn, context, path),
         };
         txn.begin_repeatable_read(Via(request.host)).or_sql()?;

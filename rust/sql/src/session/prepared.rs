@@ -12,7 +12,7 @@ use sqlparser::ast;
 
 use super::explain;
 use super::request::{Request, data_statement};
-use crate::bind::{Namespace, bind, bind_named};
+use crate::bind::{Namespace, bind, bind_embedded};
 use crate::catalog::routines::HostFunctions;
 use crate::catalog::{EngineCatalog, ObjectEdits, SearchPath};
 use crate::error::OrSql;
@@ -69,7 +69,7 @@ impl Prepared {
         let (mut names, host_version) = (Namespace::new(&catalog, path)?, host_functions.version());
         names.host_functions = request.embedding.is_none().then_some(host_functions);
         let mut statement = Arc::new(match request.names() {
-            Some(variables) => bind_named(request.text, tree, &names, variables)?,
+            Some(variables) => bind_embedded(request.text, tree, &names, variables, &types)?,
             None => bind(request.text, tree, &names, &types)?,
         });
         if !statement.parameters.is_empty() && request.embedding.is_none() {

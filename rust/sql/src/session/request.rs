@@ -239,7 +239,7 @@ pub(super) fn data_statement(
         (S::Query(_) | S::Insert(_) | S::Update { .. } | S::Delete(_) | S::Merge(_), _) => {
             Ok((tree, explain))
         }
-        (S::Call(_), None) if dialect == Dialect::Postgres => Ok((tree, None)),
+        (S::Call(_), None) => Ok((tree, None)),
         (_, None) => Err(Error::unsupported(command_name(tree))),
         (_, Some(_)) => Err(Error::unsupported(format!(
             "EXPLAIN of {}",

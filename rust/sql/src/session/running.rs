@@ -41,7 +41,9 @@ impl SqlDatabase {
                 Command::Control(control) => without_session(&control, defaults),
                 Command::SchemaChange(tree) => self.autocommit_schema(request, &tree, defaults),
                 Command::Data(data) => match self.plan_alone(request, data, defaults)? {
-                    plan if plan.statement.calls_volatile_routine() && !defaults.is_mysql() => {
+                    plan if plan.statement.calls_volatile_routine()
+                        || plan.statement.procedure.is_some() =>
+                    {
                         self.run_in_new_session(request)
                     }
                     plan => self.autocommit(request, Data::Planned(plan), defaults),
@@ -52,7 +54,14 @@ impl SqlDatabase {
 
     /// Gives the routines of a statement a session, for their cursors, settings, locks and temporary tables.
     fn run_in_new_session(self: &Arc<Self>, request: Request<'_>) -> Result<Outcome> {
-        let mut session = Session::new(self.clone());
+        let mut session = match request.dialect {
+            Dialect::Postgres => Session::new(self.clone()),
+            Dialect::MySql => Session::mysql(
+                self.clone(),
+                &self.mysql_defaults.path.database,
+                request.host,
+            )?,
+        };
         let outcome = session.run(request);
         session.close(request.host);
         outcome
@@ -105,17 +114,19 @@ impl SqlDatabase {
             .then(|| txn.savepoint(waiter, None))
             .transpose()
             .or_sql()?;
-        let outcome = Timed::starting(request.host, None).watch(|| {
-            match command.runs_procedure() && !settings.is_mysql() {
+        let outcome =
+            Timed::starting(request.host, None).watch(|| match command.runs_procedure() {
                 true => self.clone().in_inner_session(
                     txn,
                     &settings,
                     (transaction_us, context.statement_us),
-                    |session| session.run_command(request),
+                    |session| match settings.is_mysql() {
+                        true => session.run_mysql(request),
+                        false => session.run_command(request),
+                    },
                 ),
                 false => self.run_in_block(request, command, txn, &settings, context),
-            }
-        });
+            });
         if let Some(savepoint) = savepoint {
             txn.leave_savepoint(waiter, savepoint, outcome.is_err())
                 .or_sql()?;

@@ -91,6 +91,7 @@ impl Objects {
             (Securable::Schema, "CREATE") => Privileges::USAGE | Privileges::CREATE,
             (Securable::Schema, _) => Privileges::USAGE,
             (Securable::Sequence, "INSERT") => Privileges::USAGE,
+            (Securable::Function, "EXECUTE") => Privileges::EXECUTE,
             (Securable::Table, "DROP") => Privileges::TRUNCATE,
             (Securable::Table, _) => Privileges::named(&privilege.to_ascii_lowercase())
                 .map_or(Privileges::NONE, |one| one & Securable::Table.privileges()),

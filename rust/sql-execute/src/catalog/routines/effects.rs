@@ -10,6 +10,7 @@ use aurora_datum::Volatility;
 
 use crate::catalog::names::SearchPath;
 use crate::catalog::{Object, Objects};
+use crate::syntax::mysql::ddl::programs::ProgramKind;
 use crate::syntax::routines::called_names;
 
 /// Whether the built-in function with this name needs a transaction that can write.
@@ -29,6 +30,16 @@ impl Objects {
                 return true;
             }
             let own_path = object.embedded_path();
+            if let Some(stored) = &routine.mysql {
+                let names = stored
+                    .calls
+                    .iter()
+                    .filter_map(|parts| own_path.mysql_name(parts).ok());
+                pending.extend(
+                    names.flat_map(|name| self.stored_routines(ProgramKind::Function, &name)),
+                );
+                continue;
+            }
             for parts in called_names(&routine.source) {
                 if parts.last().is_some_and(|name| is_writing_function(name)) {
                     return true;

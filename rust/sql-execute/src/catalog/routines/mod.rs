@@ -6,6 +6,7 @@
 mod effects;
 mod embedded;
 mod host;
+mod mysql;
 mod program;
 mod stored;
 
@@ -16,6 +17,7 @@ use serde::{Deserialize, Serialize};
 
 pub use effects::is_writing_function;
 pub use host::{HostCode, HostFunction, HostFunctions};
+pub use mysql::{StoredProgram, TriggerBody, no_program};
 
 use super::names::SearchPath;
 use super::objects::{Object, ObjectBody, Objects};
@@ -27,6 +29,7 @@ use crate::syntax::routines::{marked_routine, marked_routines};
 pub enum Language {
     Sql,
     PlPgSql,
+    MySql,
     /// The language of an aggregate, which has no body.
     Internal,
     /// A function of the program that embeds the database. It is never stored.
@@ -92,6 +95,9 @@ pub struct Routine {
     pub aggregation: Option<Aggregation>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cast_context: Option<CastContext>,
+    /// Set if its language is MySQL's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mysql: Option<Box<StoredProgram>>,
     /// The body of a function of the embedding program.
     #[serde(skip)]
     pub code: Option<Arc<dyn HostCode>>,
@@ -119,6 +125,7 @@ impl Routine {
             rows: None,
             aggregation: None,
             cast_context: None,
+            mysql: None,
             code: None,
         }
     }

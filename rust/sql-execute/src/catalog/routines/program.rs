@@ -4,6 +4,7 @@ use aurora_datum::{Declared, Error, Result, SqlState};
 
 use super::{Language, Routine, RoutineKind};
 use crate::error::fail;
+use crate::program::mysql::parse_mysql_body;
 use crate::program::{Header, Precedence, Program, Returns, parse_plpgsql, parse_sql_body};
 
 impl Routine {
@@ -39,6 +40,11 @@ impl Routine {
         match self.language {
             Language::Sql => parse_sql_body(&self.source, &header),
             Language::PlPgSql => parse_plpgsql(&self.source, &header, precedence),
+            Language::MySql => parse_mysql_body(
+                &self.source,
+                &header,
+                self.mysql.as_ref().and_then(|of| of.trigger),
+            ),
             Language::Internal | Language::Host => Err(Error::unsupported(format_args!(
                 "a call of {name} in this place"
             ))),

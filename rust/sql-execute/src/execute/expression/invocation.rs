@@ -10,6 +10,7 @@ use std::sync::{Arc, OnceLock};
 use aurora_datum::{Context, Datum, Error, Result, RowIter, SqlState, Type};
 use aurora_session::Transaction;
 
+use crate::catalog::SqlColumn;
 use crate::execute::Host;
 use crate::plan::RoutineCall;
 use crate::recurse;
@@ -52,6 +53,8 @@ pub struct TriggerData<'a> {
     pub arguments: &'a [String],
     /// The composite type of the relation's rows, and so of the function's result.
     pub row_type: Type,
+    /// The relation's columns. A row lacks the hidden ones.
+    pub columns: &'a [SqlColumn],
     pub old: Datum,
     pub new: Datum,
     /// Each has a name, and a value that `unnest` turns into its rows.

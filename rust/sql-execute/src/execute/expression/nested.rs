@@ -107,3 +107,8 @@ impl Env<'_, '_> {
         result.map_err(|error| waiter.explain(error))
     }
 }
+
+/// Whether a statement around the running routine changes or locks rows.
+pub fn is_within_write() -> bool {
+    RUNNING.with_borrow(|all| all.iter().any(|of| of.writes))
+}

@@ -75,6 +75,12 @@ impl Evaluator {
         &self.0
     }
 
+    /// The same for an expression of a statement that may turn faults into warnings.
+    #[must_use]
+    pub fn within(&self, statement: &Arc<Statement>) -> Evaluator {
+        Evaluator(Run::new(self.inputs_for(statement.clone(), Vec::new())))
+    }
+
     /// The inputs of a statement in the same transaction, with the same settings.
     pub fn inputs_for(&self, statement: Arc<Statement>, parameters: Vec<Datum>) -> Inputs {
         Inputs {

@@ -108,6 +108,20 @@ pub(super) fn rows(listing: &Listing<'_>) -> Result<Rows> {
             },
         ));
     }
+    for routine in objects.all().filter(|of| {
+        of.rights.owner != object.oid && of.rights.listed().any(|grant| grant.grantee == object.oid)
+    }) {
+        let kind = routine.as_routine().and_then(|of| of.program_kind());
+        let [database, own] =
+            [&routine.name.database, &routine.name.name].map(|part| mysql_name(part));
+        lines.extend(kind.map(|kind| {
+            format!(
+                "GRANT EXECUTE ON {} {database}.{own} TO {}",
+                kind.keyword(),
+                account(name)
+            )
+        }));
+    }
     for membership in &role.member_of {
         let option = if membership.is_admin {
             " WITH ADMIN OPTION"

@@ -64,7 +64,7 @@ impl Listed {
 }
 
 /// A relation that has nothing but columns. Each has a name, a type, a collation, and whether it takes null.
-fn plain_shape(
+pub(super) fn plain_shape(
     columns: impl Iterator<Item = (String, (MySqlType, Collation, bool))>,
 ) -> MySqlTable {
     let column = |(id, (name, (ty, collation, nullable)))| MySqlColumn {

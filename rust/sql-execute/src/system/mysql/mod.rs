@@ -3,13 +3,14 @@
 //! | module | contents |
 //! |---|---|
 //! | `listing` | the databases, tables and views that a user may see |
-//! | `tables`, `constraints`, `grants` | the rows about them |
+//! | `tables`, `constraints`, `grants`, `programs` | the rows about them |
 //! | `information_schema`, `show` | the relations |
 
 mod constraints;
 mod grants;
 mod information_schema;
 mod listing;
+mod programs;
 mod show;
 mod tables;
 
@@ -108,13 +109,20 @@ pub fn rows_of(number: usize, listing: &Listing<'_>, pattern: Option<&Datum>) ->
     let Some(pattern) = pattern else {
         return Ok(rows);
     };
+    let column = match of.name {
+        "show triggers" => 2,
+        "show procedure status" | "show function status" => 1,
+        _ => 0,
+    };
     // Only the names of databases and tables have a case.
-    let is_exact = of.name.contains("table") || of.name.contains("databases");
+    let is_exact =
+        of.name == "show triggers" || of.name.contains("table") || of.name.contains("databases");
     let like = resolve_operator(if is_exact { "~~" } else { "~~*" }, &[Type::Text; 2])?;
     let mut kept = Vec::new();
     for row in rows {
         if let Body::Scalar(like) = like.function.body
-            && like(&Default::default(), &[row[0].clone(), pattern.clone()])? == Datum::Bool(true)
+            && like(&Default::default(), &[row[column].clone(), pattern.clone()])?
+                == Datum::Bool(true)
         {
             kept.push(row);
         }

@@ -4,14 +4,25 @@ use aurora_datum::Result;
 
 use super::information_schema::{character_sets, collations, engines, none};
 use super::listing::Listing;
-use super::{Declaration, grants, relation, tables};
+use super::{Declaration, grants, programs, relation, tables};
 use crate::catalog::mysql::{Charset, mysql_name};
+use crate::syntax::mysql::ddl::programs::ProgramKind::{self, Function, Procedure};
 use crate::system::rows::{Rows, row};
 
 /// The columns at these positions.
 fn picked(rows: Rows, positions: &[usize]) -> Rows {
     let pick = |row: &Vec<_>| positions.iter().map(|at| Clone::clone(&row[*at])).collect();
     rows.iter().map(pick).collect()
+}
+
+const ROUTINE_STATUS: &str = "Db Name Type Language Definer Modified:timestamp Created:timestamp Security_type Comment \
+    character_set_client collation_connection Database-Collation";
+
+fn routine_status(listing: &Listing<'_>, kind: ProgramKind) -> Rows {
+    picked(
+        programs::routines(listing, Some(kind)),
+        &[2, 3, 4, 17, 27, 24, 23, 22, 26, 28, 29, 30],
+    )
 }
 
 fn table_status(listing: &Listing<'_>) -> Result<Rows> {
@@ -54,15 +65,20 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation("show triggers",
         "Trigger Event Table Statement Timing Created:timestamp sql_mode Definer character_set_client \
          collation_connection Database-Collation",
-        |l| l.subject().and(none(l))),
+        |l| Ok(picked(programs::triggers(l, Some(&l.subject()?.database))?, &[2, 3, 6, 9, 11, 16, 17, 18, 19, 20, 21]))),
     relation("show events",
         "Db Name Definer Time-zone Type Execute-at:timestamp Interval-value Interval-field Starts:timestamp \
          Ends:timestamp Status Originator:int8 character_set_client collation_connection Database-Collation",
         |l| l.subject().and(none(l))),
-    relation("show routines",
-        "Db Name Type Language Definer Modified:timestamp Created:timestamp Security_type Comment character_set_client \
-         collation_connection Database-Collation",
-        none),
+    relation("show procedure status", ROUTINE_STATUS, |l| Ok(routine_status(l, Procedure))),
+    relation("show function status", ROUTINE_STATUS, |l| Ok(routine_status(l, Function))),
+    relation("show create procedure", "Procedure sql_mode Create-Procedure character_set_client collation_connection Database-Collation",
+        |l| programs::create_routine(l, Procedure)),
+    relation("show create function", "Function sql_mode Create-Function character_set_client collation_connection Database-Collation",
+        |l| programs::create_routine(l, Function)),
+    relation("show create trigger",
+        "Trigger sql_mode SQL-Original-Statement character_set_client collation_connection Database-Collation Created:timestamp",
+        programs::create_trigger),
     relation("show columns", "Field Type Null Key Default Extra",
         |l| Ok(picked(tables::columns(l, &l.shown_relation()?)?, &[3, 15, 6, 16, 5, 17]))),
     relation("show full columns", "Field Type Collation Null Key Default Extra Privileges Comment",

@@ -126,6 +126,7 @@ impl Defined<'_> {
         match self.routine.language {
             Language::Sql => (SQL_LANGUAGE, "sql"),
             Language::PlPgSql => (PLPGSQL_LANGUAGE, "plpgsql"),
+            Language::MySql => (INTERNAL_LANGUAGE, "mysql"),
             Language::Internal | Language::Host => (INTERNAL_LANGUAGE, "internal"),
         }
     }

@@ -147,6 +147,8 @@ impl Directory {
         let function = match self.objects.get(trigger.function) {
             Some(of) if self.is_visible(&of.name, has_namesake) => quoted(&of.name.name),
             Some(of) => qualified(&of.name),
+            // No server has this function, so a restore fails instead of losing the trigger.
+            None if trigger.body.is_some() => "mysql_trigger".to_owned(),
             None => SUPPRESS_REDUNDANT_UPDATES.1.to_owned(),
         };
         let arguments = trigger

@@ -36,6 +36,7 @@ impl Binder<'_> {
             ast::Statement::Insert(insert) => self.mysql_insert(insert),
             ast::Statement::Update(update) => self.mysql_update(update),
             ast::Statement::Delete(delete) => self.mysql_delete(delete),
+            ast::Statement::Call(call) => self.mysql_call(call),
             _ => unsupported("this kind of statement"),
         }
     }

@@ -79,7 +79,10 @@ impl Binder<'_> {
                 return syntax_error("DEFAULT is not allowed in this context");
             }
             Tree::Identifier(_) | Tree::CompoundIdentifier(_) => {
-                let value = self.mysql_column(&path_of(tree)?)?;
+                let path = path_of(tree)?;
+                let value = self
+                    .program_variable(&path)
+                    .unwrap_or_else(|| self.mysql_column(&path))?;
                 self.with_padding(value)
             }
             Tree::Value(value) => {
@@ -160,7 +163,8 @@ impl Binder<'_> {
             ast::Value::SingleQuotedByteStringLiteral(digits) => bits(digits, 2, 8),
             ast::Value::Null => null(),
             other => {
-                let value = self.literal(other)?;
+                let shifted = self.after_variables(other);
+                let value = self.literal(shifted.as_ref().unwrap_or(other))?;
                 self.typed(value)?
             }
         })

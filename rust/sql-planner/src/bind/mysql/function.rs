@@ -169,7 +169,7 @@ impl Binder<'_> {
             ("default", [column]) => self.default_value(column),
             _ => {
                 let arguments = self.exprs(trees)?;
-                self.scalar_call(name, arguments)
+                self.built_in_or_stored(&name_parts(&function.name)?, arguments)
             }
         }
     }

@@ -14,6 +14,7 @@
 //! | `modes` | what the SQL modes change in an expression |
 //! | `group`, `query` | `GROUP BY`, `DISTINCT`, set operations and results |
 //! | `store`, `change`, `insert` | data changes |
+//! | `programs` | calls of stored programs, and their variables |
 
 mod aggregate;
 mod arithmetic;
@@ -30,6 +31,7 @@ mod group;
 mod insert;
 mod modes;
 mod names;
+mod programs;
 mod query;
 mod store;
 mod temporal;
@@ -45,6 +47,7 @@ pub(super) use compare::{
 pub(super) use convert::{converted_to, rounded};
 pub(super) use group::determined_by;
 pub(super) use names::{Names, named};
+pub(super) use programs::MySqlValue;
 pub(super) use query::{check_derived, check_distinct_order, count_found_rows};
 pub(super) use store::copied;
 pub(super) use types::{as_computed, catalog_shape, shape_of};

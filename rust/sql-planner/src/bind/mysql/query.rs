@@ -198,8 +198,15 @@ impl Binder<'_> {
     }
 
     pub(in crate::bind) fn mysql_row_count(&mut self, tree: &ast::Expr) -> Result<Expr> {
+        let is_parameter = match tree {
+            ast::Expr::Value(value) => matches!(value.value, ast::Value::Placeholder(_)),
+            ast::Expr::Identifier(name) => self
+                .program_variable(std::slice::from_ref(&name.value))
+                .is_some(),
+            _ => false,
+        };
         match tree {
-            ast::Expr::Value(value) if matches!(value.value, ast::Value::Placeholder(_)) => {
+            _ if is_parameter => {
                 let counts = vec![converted(self.expr(tree)?, Class::Int)?, integer(ROWS_MAX)];
                 Ok(Expr::new(
                     ExprKind::Extreme(std::cmp::Ordering::Less, counts),

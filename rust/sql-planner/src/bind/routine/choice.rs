@@ -61,7 +61,7 @@ pub(super) struct Fit {
 }
 
 impl Fit {
-    fn of(object: Arc<Object>, given: &Given) -> Option<Fit> {
+    pub fn of(object: Arc<Object>, given: &Given) -> Option<Fit> {
         let routine = object.as_routine()?;
         let all = &routine.parameters;
         // CALL also lists the outputs.

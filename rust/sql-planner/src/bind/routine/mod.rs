@@ -225,6 +225,24 @@ impl<'a> Binder<'a> {
             .unwrap_or_else(|| self.real_call(instance))
     }
 
+    /// Calls a function from MySQL's dialect. The arguments are its first inputs, and the others have defaults.
+    pub(super) fn positional_call(
+        &mut self,
+        object: Arc<Object>,
+        arguments: Vec<Expr>,
+    ) -> Result<Option<Expr>> {
+        let given = choice::Given::of(arguments);
+        let Some(fit) = choice::Fit::of(object, &given) else {
+            return Ok(None);
+        };
+        let dialect = std::mem::replace(&mut self.dialect, crate::syntax::Dialect::Postgres);
+        let call = self
+            .instantiate(fit, given)
+            .map(|instance| Some(self.real_call(instance)));
+        self.dialect = dialect;
+        call
+    }
+
     /// A call that runs the routine's body.
     fn real_call(&mut self, mut instance: Instance) -> Expr {
         if instance.call.routine().code.is_some() {

@@ -28,7 +28,9 @@ pub fn bind_variable_types(
             VariableType::Result => result.into(),
             VariableType::Trigger(which) => trigger_type(*which, result).into(),
             VariableType::BuiltIn(ty) => (*ty).into(),
-            VariableType::Any => Type::Unknown.into(),
+            VariableType::Any | VariableType::MySql(_) | VariableType::Column { .. } => {
+                Type::Unknown.into()
+            }
             VariableType::Like(reference) => binder.type_like(reference, &types)?,
             VariableType::RowOf(text) => {
                 let path = split_names(text, '.').unwrap_or_default();

@@ -13,6 +13,7 @@ use sqlparser::ast;
 pub use declarations::{bind_conversion, bind_variable_types};
 
 use crate::bind::expr::without_parentheses;
+use crate::bind::mysql::MySqlValue;
 use crate::bind::{Binder, Namespace};
 use crate::error::fail;
 use crate::plan::{Expr, ExprKind, Shape, Statement};
@@ -27,6 +28,8 @@ pub struct ValueType {
     pub modifier: Modifier,
     /// The fields of an anonymous record, if they are known.
     record: Option<Arc<RecordType>>,
+    /// Set in a stored program of MySQL.
+    pub(in crate::bind) mysql: Option<Arc<MySqlValue>>,
 }
 
 #[derive(Debug, PartialEq)]
@@ -45,6 +48,7 @@ impl ValueType {
             ty,
             modifier,
             record: None,
+            mysql: None,
         }
     }
 
@@ -106,6 +110,8 @@ pub struct ParameterNames {
     /// `$1` is a name like any other.
     pub names: Vec<(Vec<String>, Meaning)>,
     pub precedence: Precedence,
+    /// Whether the statement stands for an expression of a stored program.
+    pub is_mysql_expression: bool,
 }
 
 impl Eq for ParameterNames {}
@@ -125,6 +131,7 @@ impl ParameterNames {
             types: arguments.iter().map(|(_, ty)| (*ty).into()).collect(),
             names: names.collect(),
             precedence: Precedence::Column,
+            is_mysql_expression: false,
         }
     }
 
@@ -156,6 +163,10 @@ impl ParameterNames {
             domain: ty.scalar_domain(),
             ..Shape::default()
         };
+        let shape = self.types[index]
+            .mysql
+            .as_ref()
+            .map_or(shape, |of| of.shape);
         Expr::new(ExprKind::Parameter(index), ty.base()).with_shape(shape)
     }
 }
@@ -167,9 +178,26 @@ pub fn bind_named(
     names: &Namespace<'_>,
     variables: &Arc<ParameterNames>,
 ) -> Result<Statement> {
+    bind_embedded(text, tree, names, variables, &[])
+}
+
+/// The same with the `types` of all parameters. In MySQL's dialect, those for `@name` follow the routine's variables.
+pub fn bind_embedded(
+    text: &str,
+    tree: &ast::Statement,
+    names: &Namespace<'_>,
+    variables: &Arc<ParameterNames>,
+    types: &[Type],
+) -> Result<Statement> {
     let mut binder = Binder::of_statement(text, names, &[]);
     binder.parameters = variables.base_types().collect();
+    binder
+        .parameters
+        .extend(types.iter().skip(variables.types.len()));
     binder.variables = Some(variables.clone());
+    if variables.is_mysql_expression {
+        return binder.program_expression(tree);
+    }
     let (action, columns) = binder.statement(tree)?;
     binder.finish(action, columns)
 }

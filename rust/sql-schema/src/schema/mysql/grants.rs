@@ -45,6 +45,9 @@ impl Ddl<'_> {
                 let privileges = listed(names, PrivilegeLevel::Table)?;
                 return self.grant_on_table(&privileges, &self.full_name(path)?, (grantees, to));
             }
+            Level::Routine(kind, path) => {
+                return self.grant_on_routine(names, *kind, path, (grantees, to));
+            }
             Level::Database(name) => (
                 Some(self.database_name(name.as_deref())?.database),
                 PrivilegeLevel::Database,

@@ -15,7 +15,7 @@
 //! | `modes` | extended columns, and other storage engines |
 //! | `numbering` | the values of a new auto-increment column |
 //! | `apply` | creates or changes the engine's table |
-//! | `tables`, `create_as`, `databases`, `views`, `accounts`, `grants` | the statements |
+//! | `tables`, `create_as`, `databases`, `views`, `programs`, `triggers`, `accounts`, `grants` | the statements |
 
 mod accounts;
 mod actions;
@@ -32,10 +32,12 @@ mod logged_values;
 mod members;
 mod modes;
 mod numbering;
+mod programs;
 mod references;
 mod rules;
 mod tables;
 mod temporary;
+mod triggers;
 mod types;
 mod views;
 
@@ -157,6 +159,7 @@ impl Ddl<'_> {
             Statement::DropTemporary { names, is_optional } => {
                 self.drop_temporary_tables(names, *is_optional)
             }
+            Statement::Program(statement) => self.run_on_program(statement),
             Statement::View(view) => self.create_mysql_view(view),
             Statement::Account(statement) => self.run_on_accounts(statement),
         }?;

@@ -151,6 +151,12 @@ impl Ddl<'_> {
         self.require_mysql(&Guarded::Table(table.table().clone()), "DROP")?;
         claim()?;
         if old.database != new.database {
+            if !super::triggers::mysql_triggers(table.table())?.is_empty() {
+                return fault(
+                    1435,
+                    "Trigger in wrong schema; drop the table's triggers first",
+                );
+            }
             let directory = self.directory_of(&old.database)?;
             let is_bound = has_dependents(&directory, &Item::Table(old.stored()))
                 || table.columns.iter().any(uses_object);

@@ -61,7 +61,7 @@ impl Ddl<'_> {
             (None, false) => return fault(1050, format!("Table '{}' already exists", name.name)),
             _ => {}
         }
-        let (view, rights) = (self.mysql_view(def)?, self.definer(def)?);
+        let (view, rights) = (self.mysql_view(def)?, self.definer(def.definer.as_ref())?);
         if view.uses.iter().any(|used| used.name == name) {
             return fault(
                 1462,
@@ -85,14 +85,14 @@ impl Ddl<'_> {
         })
     }
 
-    /// A view's owner. A dump names the users of its source, which need not exist here.
-    fn definer(&self, def: &ViewDefinition) -> Result<Rights> {
+    /// The owner of a view or a stored program. A dump names the users of its source, which need not exist here.
+    pub(super) fn definer(&self, named: Option<&String>) -> Result<Rights> {
         let objects = self.objects()?;
-        let named = def.definer.clone().filter(|name| {
+        let named = named.cloned().filter(|name| {
             let exists = objects.named_role(name).is_ok();
             if !exists {
                 let message = format!(
-                    "The definer '{name}' does not exist; the view belongs to the current user"
+                    "The definer '{name}' does not exist; the current user takes its place"
                 );
                 self.settings.note(1449, message);
             }

@@ -10,6 +10,8 @@ use std::ops::Range;
 use aurora_datum::{Error, Result, SqlMode, SqlState};
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
+use super::compound::inner_semicolons;
+
 /// The code in `/*!NNNNN ... */` runs if its number is at most this one.
 const VERSION: u32 = 80_499;
 
@@ -18,7 +20,7 @@ pub(super) const CONCAT: &str = "|||";
 
 /// Longer symbols come first.
 #[rustfmt::skip]
-static SYMBOLS: [(&str, Token); 33] = [
+static SYMBOLS: [(&str, Token); 34] = [
     (CONCAT, Token::PGCubeRoot),
     (",", Token::Comma), ("(", Token::LParen), (")", Token::RParen), ("=", Token::Eq), (".", Token::Period),
     (";", Token::SemiColon), ("<=>", Token::Spaceship), ("->>", Token::LongArrow), ("->", Token::Arrow),
@@ -27,6 +29,7 @@ static SYMBOLS: [(&str, Token); 33] = [
     ("@@", Token::AtAt), ("@", Token::AtSign), ("<", Token::Lt), (">", Token::Gt), ("+", Token::Plus),
     ("-", Token::Minus), ("*", Token::Mul), ("/", Token::Div), ("%", Token::Mod), ("&", Token::Ampersand),
     ("|", Token::Pipe), ("^", Token::Caret), ("~", Token::Tilde), ("!", Token::ExclamationMark),
+    (":", Token::Colon),
 ];
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -253,15 +256,21 @@ pub fn token_count(text: &str) -> usize {
 
 /// The tokens of a single statement, without white space, comments and final semicolons.
 pub fn tokens(text: &str) -> Result<Vec<TokenWithSpan>> {
+    tokens_keeping(text, inner_semicolons(text))
+}
+
+/// The same with so many of the first semicolons.
+pub(crate) fn tokens_keeping(text: &str, mut semicolons: usize) -> Result<Vec<TokenWithSpan>> {
     let (mut tokens, mut placeholders, mut has_ended) = (Vec::new(), 0, false);
     for (kind, Range { start, end }) in Lexer::new(text.as_bytes()) {
         let fault = match token_of(kind, &text[start..end], &mut placeholders) {
-            Some(Token::SemiColon) => {
+            Some(Token::SemiColon) if semicolons == 0 => {
                 has_ended = true;
                 continue;
             }
             Some(_) if has_ended => "the text has several statements; run them one at a time",
             Some(token) => {
+                semicolons -= usize::from(token == Token::SemiColon);
                 let [start, end] = [start, end].map(|at| Location::new(1, at as u64 + 1));
                 tokens.push(TokenWithSpan::new(token, Span::new(start, end)));
                 continue;
@@ -291,9 +300,11 @@ pub fn placeholder_count(text: &str) -> usize {
 pub fn statements(mut text: &str) -> impl Iterator<Item = &str> + Clone {
     std::iter::from_fn(move || {
         let (whole, mut start, mut is_blank) = (std::mem::take(&mut text), 0, true);
+        let mut inner = inner_semicolons(whole);
         for (_, place) in Lexer::new(whole.as_bytes()) {
             match (whole.as_bytes()[place.start], is_blank) {
                 (b';', true) => start = place.end,
+                (b';', false) if inner > 0 => inner -= 1,
                 (b';', false) => {
                     text = &whole[place.end..];
                     return Some(&whole[start..place.start]);

@@ -1,5 +1,6 @@
 //! MySQL's statements. The tokens come from a lexer of our own, and `sqlparser` reads the clauses around expressions.
 
+mod compound;
 pub mod ddl;
 mod expr;
 mod lexer;
@@ -9,6 +10,7 @@ mod modes;
 mod operand;
 mod outline;
 mod respell;
+mod restrictions;
 mod session;
 mod session_reader;
 mod session_tree;
@@ -21,11 +23,13 @@ use sqlparser::ast;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
+pub(crate) use lexer::tokens_keeping;
 pub use lexer::{decode, placeholder_count, source, statements, token_count, tokens};
 pub use literals::lift_literals;
 pub use load::{FieldTarget, FileFormat, LoadData};
 pub use modes::{asks_for_found_rows, in_default_syntax, is_delete_ignore, with_ansi_quotes};
 pub use outline::Outline;
+pub(crate) use session_reader::{count_until, text_of, user_variable};
 pub use session_tree::{BinlogStatement, Given, SessionStatement, Shown};
 pub use variables::{Scope, Variable, variables_in};
 
@@ -33,10 +37,9 @@ use super::tokens::is_word;
 use super::{Parsed, limits, run_parser, unexpected};
 
 /// The first words of queries and data changes.
-const PARSED: &str = "select insert replace update delete with values table explain";
+const PARSED: &str = "select insert replace update delete with values table explain call";
 /// The first words of MySQL's statements that no part of the parser knows.
-const REFUSED: &str = "binlog cache call change clone get handler help import install load \
-    resignal restart shutdown signal uninstall xa";
+const REFUSED: &str = "binlog cache change clone handler help import install load restart shutdown uninstall xa";
 
 /// Parses one statement. Call it, and drop the tree, inside [`super::with_large_stack`].
 pub fn parse(text: &str) -> Result<Parsed> {
@@ -60,8 +63,12 @@ fn parse_statement(text: &str) -> Result<Parsed> {
     if !is_among(PARSED) && first.token != Token::LParen {
         return Err(unexpected(text, Some(first)));
     }
+    let is_call = is_word(first, "call");
     let tokens = variables::as_parameters(text, tokens)?;
-    let statement = parse_all(text, tokens, |parser| parser.parse_statement())?;
+    let statement = parse_all(text, tokens, |parser| match is_call {
+        true => operand::call_statement(parser),
+        false => parser.parse_statement(),
+    })?;
     Ok(Parsed::Sql(Box::new(statement)))
 }
 

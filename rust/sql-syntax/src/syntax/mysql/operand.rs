@@ -80,8 +80,16 @@ pub(super) fn text_literal(text: String, span: Span) -> Expr {
 }
 
 fn function(name: Ident, list: ast::FunctionArgumentList, over: Option<ast::WindowType>) -> Expr {
-    Expr::Function(ast::Function {
-        name: vec![name].into(),
+    Expr::Function(function_tree(vec![name], list, over))
+}
+
+fn function_tree(
+    path: Vec<Ident>,
+    list: ast::FunctionArgumentList,
+    over: Option<ast::WindowType>,
+) -> ast::Function {
+    ast::Function {
+        name: path.into(),
         uses_odbc_syntax: false,
         parameters: ast::FunctionArguments::None,
         args: ast::FunctionArguments::List(list),
@@ -89,7 +97,7 @@ fn function(name: Ident, list: ast::FunctionArgumentList, over: Option<ast::Wind
         filter: None,
         null_treatment: None,
         over,
-    })
+    }
 }
 
 fn argument_list(arguments: Vec<Expr>) -> ast::FunctionArgumentList {
@@ -169,7 +177,10 @@ fn named(parser: &mut Parser<'_>, is_reserved: bool, first: Ident) -> Parse<Expr
             while parser.consume_token(&Token::Period) {
                 path.push(parser.parse_identifier()?);
             }
-            Ok(Expr::CompoundIdentifier(path))
+            match parser.peek_token_ref().token {
+                Token::LParen => stored_call(parser, path).map(Expr::Function),
+                _ => Ok(Expr::CompoundIdentifier(path)),
+            }
         }
         Token::LParen if !is_reserved || is_among(RESERVED_FUNCTIONS) || is_among(NILADIC) => {
             parser.advance_token();
@@ -369,4 +380,23 @@ fn cast_to_type(parser: &mut Parser<'_>, value: Expr) -> Parse<Expr> {
         parser.expect_token(&Token::RParen)?;
     }
     Ok(cast(value, &ty, modifiers))
+}
+
+/// The call of a stored routine, after its name.
+fn stored_call(parser: &mut Parser<'_>, path: Vec<Ident>) -> Parse<ast::Function> {
+    let mut arguments = Vec::new();
+    if parser.consume_token(&Token::LParen) && !parser.consume_token(&Token::RParen) {
+        arguments = parser.parse_comma_separated(Parser::parse_expr)?;
+        parser.expect_token(&Token::RParen)?;
+    }
+    Ok(function_tree(path, argument_list(arguments), None))
+}
+
+pub(super) fn call_statement(parser: &mut Parser<'_>) -> Parse<ast::Statement> {
+    parser.advance_token();
+    let mut path = vec![parser.parse_identifier()?];
+    if parser.consume_token(&Token::Period) {
+        path.push(parser.parse_identifier()?);
+    }
+    stored_call(parser, path).map(ast::Statement::Call)
 }

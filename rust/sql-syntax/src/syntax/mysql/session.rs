@@ -59,6 +59,12 @@ fn statement(r: &mut Reader<'_>) -> Result<Option<SessionStatement>> {
         () if r.take("release savepoint") => S::Release(folded_name(r)?),
         () if !is_about_user && r.take("set") => set(r)?,
         () if r.take("load data") => S::Load(Box::new(super::load::parse(r)?)),
+        () if ["signal", "resignal", "get"]
+            .iter()
+            .any(|word| begins_with(r.rest, word)) =>
+        {
+            S::Program(rest(r)?)
+        }
         () if r.take("use") => S::Use(name(r)?),
         () if r.take("do") => S::Do(format!("SELECT {}", rest(r)?)),
         () if r.take("kill") => {

@@ -33,7 +33,7 @@ pub(super) fn number(r: &mut Reader<'_>) -> Result<u64> {
 }
 
 /// The text of tokens. It has no comments, since one with code may begin or end among them.
-pub(super) fn text_of(text: &str, tokens: &[TokenWithSpan]) -> String {
+pub(crate) fn text_of(text: &str, tokens: &[TokenWithSpan]) -> String {
     let (mut joined, mut end) = (String::new(), None);
     for token in tokens {
         let gap = if end.is_some_and(|end| end != token.span.start) {
@@ -56,7 +56,7 @@ pub(super) fn rest(r: &mut Reader<'_>) -> Result<String> {
 }
 
 /// The number of tokens before the first one outside parentheses that passes a test.
-pub(super) fn count_until(
+pub(crate) fn count_until(
     tokens: &[TokenWithSpan],
     is_end: impl Fn(&TokenWithSpan) -> bool,
 ) -> usize {
@@ -78,7 +78,7 @@ pub(super) fn variable(r: &mut Reader<'_>) -> Option<Variable> {
     Some(variable)
 }
 
-pub(super) fn user_variable(r: &mut Reader<'_>) -> Result<String> {
+pub(crate) fn user_variable(r: &mut Reader<'_>) -> Result<String> {
     let found = variable(r).filter(|variable| variable.scope == Scope::User);
     Ok(found.ok_or_else(|| r.unexpected())?.name)
 }

@@ -56,6 +56,8 @@ pub enum SessionStatement {
         variables: Vec<String>,
     },
     Deallocate(String),
+    /// SIGNAL, RESIGNAL or GET DIAGNOSTICS, which runs as the body of a procedure.
+    Program(String),
     Show(Shown),
 }
 

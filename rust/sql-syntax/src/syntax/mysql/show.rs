@@ -26,7 +26,7 @@ enum Form {
 
 /// Each kind with its spellings.
 #[rustfmt::skip]
-const KINDS: [(&str, &[&str], Form); 18] = [
+const KINDS: &[(&str, &[&str], Form)] = &[
     ("databases", &["databases", "schemas"], Form::Plain),
     ("tables", &["tables"], Form::InDatabase),
     ("full tables", &["full tables"], Form::InDatabase),
@@ -40,7 +40,11 @@ const KINDS: [(&str, &[&str], Form); 18] = [
     ("create view", &["create view"], Form::Relation),
     ("create database if", &["create database if not exists", "create schema if not exists"], Form::Database),
     ("create database", &["create database", "create schema"], Form::Database),
-    ("routines", &["procedure status", "function status"], Form::Plain),
+    ("procedure status", &["procedure status"], Form::Plain),
+    ("function status", &["function status"], Form::Plain),
+    ("create procedure", &["create procedure"], Form::Relation),
+    ("create function", &["create function"], Form::Relation),
+    ("create trigger", &["create trigger"], Form::Relation),
     ("collation", &["collation"], Form::Plain),
     ("character set", &["character set", "char set", "charset"], Form::Plain),
     ("engines", &["engines", "storage engines"], Form::Plain),
@@ -95,7 +99,7 @@ impl Words<'_> {
     fn show(&mut self) -> Result<Option<Show>> {
         #[rustfmt::skip]
         self.refuse(&[
-            "create procedure", "create function", "create trigger", "create event", "create user", "extended",
+            "create event", "create user", "extended",
             "open tables", "privileges",
         ])?;
         let found = KINDS

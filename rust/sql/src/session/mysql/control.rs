@@ -61,6 +61,7 @@ impl Session {
             }
             S::Do(query) => drop(self.evaluate(request, query)?),
             S::Load(load) => return self.load_data(request, load),
+            S::Program(text) => self.run_as_program(request, text)?,
             S::Use(name) => self.use_database(name, host)?,
             S::Kill { id, only_query } => {
                 let [Datum::Int(id)] = self.evaluate_row(request, id)?[..] else {

@@ -11,6 +11,7 @@
 //! | `locks` | `LOCK TABLES` and `FLUSH TABLES WITH READ LOCK` |
 //! | `maintenance` | `CHECK TABLE` and its relatives |
 //! | `prepared` | prepared statements |
+//! | `procedures` | `CALL` |
 //! | `show` | `SHOW` of variables, warnings and connections |
 //! | `records`, `load` | `LOAD DATA LOCAL` |
 //! | `control` | runs the statements that control the session |
@@ -23,6 +24,7 @@ mod load;
 mod locks;
 mod maintenance;
 mod prepared;
+mod procedures;
 mod records;
 mod running;
 mod show;
@@ -32,6 +34,7 @@ mod variables;
 use std::sync::Arc;
 
 pub use binary_log::{BinaryLog, TextRows};
+pub use procedures::CallResult;
 pub use running::Summary;
 
 /// What only a session of MySQL has.
@@ -42,5 +45,10 @@ pub(super) struct MySqlParts {
     started_us: i64,
     /// Whether its table locks are those of `FLUSH TABLES WITH READ LOCK`.
     locks_all: bool,
+    results: Vec<CallResult>,
+    /// How many of its `CALL` statements are running.
+    call_depth: usize,
+    /// The user variables that the running `EXECUTE` has named.
+    placeholder_names: Vec<String>,
     temporary_changes: Vec<temporary::TemporaryChange>,
 }

@@ -48,6 +48,10 @@ impl Session {
             .unwrap_or(nulls);
         let request = Request::new(text, &parameters, host);
         match self.admit(request)? {
+            // The results of a procedure are known only when it runs.
+            Command::Data(data) if data.is_call() => {
+                drop(self.current_plan(request.to_describe(), data)?)
+            }
             Command::Data(data) => {
                 statement.columns = self.current_plan(request.to_describe(), data)?.columns()
             }
@@ -94,8 +98,9 @@ impl Session {
             }
             // Its names keep the meaning that they had before a USE.
             (None, Some(path)) if !Arc::ptr_eq(path, &self.settings.path) => {
-                let current =
-                    std::mem::replace(&mut Arc::make_mut(&mut self.settings).path, path.clone());
+                // A procedure may have prepared it as another user.
+                let path = Arc::new(path.for_user(self.settings.identity.current()));
+                let current = std::mem::replace(&mut Arc::make_mut(&mut self.settings).path, path);
                 let outcome = self.dispatch_mysql(request);
                 Arc::make_mut(&mut self.settings).path = current;
                 outcome
@@ -138,7 +143,9 @@ impl Session {
             .clone();
         statement.check_count(variables.len(), SqlState::INVALID_PARAMETER_VALUE)?;
         let values: Vec<_> = variables.iter().map(|name| self.user_value(name)).collect();
+        self.mysql.placeholder_names = variables.to_vec();
         let outcome = self.run_prepared(&statement, &values, host);
+        self.mysql.placeholder_names.clear();
         self.within_select_limit(&statement.text, outcome)
     }
 

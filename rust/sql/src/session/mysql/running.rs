@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result};
 
+use super::procedures::check_targets_unused;
 use crate::catalog::OBJECTS_TABLE;
-use crate::client::Tally;
-use crate::error::{OrSql, mysql_code};
+use crate::client::{Tally, Warning};
+use crate::error::{OrSql, Signaled, mysql_code};
 use crate::execute::{Host, RowFile, Via};
 use crate::plan::Action;
 use crate::session::planning::{Command, Data};
@@ -134,11 +135,17 @@ impl Session {
     pub fn fail_mysql(&mut self, error: Error, host: &dyn Host) -> Error {
         let error = self.report(error, host);
         let (number, _) = mysql_code(&error);
-        if number == DEADLOCK {
+        let signaled = Signaled::of(&error).cloned();
+        if number == DEADLOCK && signaled.is_none() {
             self.rollback();
         }
         let mut state = self.state.mysql.lock();
-        state.current.add("Error", number, error.to_string());
+        state.current.push(Warning {
+            level: "Error",
+            number,
+            message: error.to_string(),
+            signaled,
+        });
         (state.row_count, state.current.generated_id) = (-1, None);
         error
     }
@@ -147,7 +154,8 @@ impl Session {
     pub(in crate::session) fn run_mysql(&mut self, request: Request<'_>) -> Result<Outcome> {
         self.clear_diagnostics();
         let text = &*in_default_syntax(request.text, self.sql_mode());
-        match self.fetch_mysql(Request { text, ..request }) {
+        let outcome = self.fetch_mysql(Request { text, ..request });
+        match self.with_first_result(outcome) {
             Ok(outcome) => {
                 self.finish(&outcome);
                 Ok(outcome)
@@ -193,6 +201,11 @@ impl Session {
     /// A plan for the newest definitions. It leaves the snapshot of an open transaction alone.
     pub(super) fn current_plan(&self, request: Request<'_>, data: Data) -> Result<Arc<Prepared>> {
         let (source, settings) = (self.source(), &self.settings);
+        if let (Some(_), Some(txn)) = (&self.inner, self.begun()) {
+            return Ok(source
+                .valid_plan(request, data, txn, &self.context()?, &settings.path, true)?
+                .0);
+        }
         let (fresh, context) = (source.begin(request.host, settings, true)?, self.context()?);
         // Only the open transaction sees the temporary tables that it has created.
         let txn = self
@@ -208,7 +221,10 @@ impl Session {
             .watch(|| self.run_mysql_command(request))
     }
 
-    fn run_mysql_command(&mut self, request: Request<'_>) -> Result<Outcome> {
+    pub(in crate::session) fn run_mysql_command(
+        &mut self,
+        request: Request<'_>,
+    ) -> Result<Outcome> {
         // `@@read_only` must not be one statement late.
         self.refresh_role(request.host)?;
         if !self.mysql.temporary_changes.is_empty() {
@@ -233,6 +249,9 @@ impl Session {
             }
             Command::Data(data) => {
                 let prepared = self.planned(request, data)?;
+                if prepared.statement.procedure.is_some() {
+                    return self.call_mysql(request, prepared);
+                }
                 self.extending_columns(request, |session| {
                     session.run_plan(request, prepared.clone())
                 })
@@ -259,10 +278,27 @@ impl Session {
         Ok(outcome)
     }
 
-    fn run_plan(&mut self, request: Request<'_>, prepared: Arc<Prepared>) -> Result<Outcome> {
+    pub(super) fn run_plan(
+        &mut self,
+        request: Request<'_>,
+        prepared: Arc<Prepared>,
+    ) -> Result<Outcome> {
         let (statement, waiter) = (&prepared.statement, Via(request.host));
-        self.check_table_locks(statement)?;
-        let uses_tables = !statement.tables.is_empty()
+        match self.inner {
+            // LOCK TABLES need not name the tables of triggers and functions.
+            Some(_) => check_targets_unused(statement)?,
+            None => self.check_table_locks(statement)?,
+        }
+        // The writes of a function must all happen within the statement's savepoint.
+        let request = match statement.calls_volatile_routine() {
+            true => Request {
+                reading: Reading::Whenever,
+                ..request
+            },
+            false => request,
+        };
+        let uses_tables = self.inner.is_some()
+            || !statement.tables.is_empty()
             || statement.needs.routines.is_some()
             || statement
                 .assumed
@@ -294,7 +330,8 @@ impl Session {
                 .autocommit(request, Data::Planned(prepared), &settings);
         }
         let (txn, began_us) = self.transaction(request.host)?;
-        let context = self.database.context(&settings, Some(began_us))?;
+        let mut context = self.database.context(&settings, Some(began_us))?;
+        context.statement_us = self.statement_us.unwrap_or(context.statement_us);
         let changes_rows =
             matches!(statement.action, Action::Change(_)) || statement.calls_volatile_routine();
         let savepoint = changes_rows

@@ -96,6 +96,9 @@ impl Session {
 
     /// Runs the query of a statement that controls the session, with that statement's parameters.
     pub(super) fn evaluate(&mut self, request: Request<'_>, text: &str) -> Result<Outcome> {
+        if request.embedding.is_some() {
+            return self.fetch_mysql(Request { text, ..request });
+        }
         let count = placeholder_count(text).min(request.parameters.len());
         self.fetch_mysql(Request::new(
             text,
@@ -195,7 +198,7 @@ impl Session {
         Ok(Outcome::command(format!("SELECT {}", outcome.fetched())))
     }
 
-    fn assign_user_variables(&self, values: Vec<(&String, Datum)>) -> Result<()> {
+    pub(super) fn assign_user_variables(&self, values: Vec<(&String, Datum)>) -> Result<()> {
         let variables = &mut self.state.mysql.lock().user_variables;
         let bytes_of = |name: &str, value: &Datum| VARIABLE_BYTES + name.len() + value.heap_bytes();
         let old = values
@@ -229,7 +232,7 @@ impl Session {
     }
 }
 
-fn first_row(outcome: &Outcome) -> Result<Vec<Datum>> {
+pub(super) fn first_row(outcome: &Outcome) -> Result<Vec<Datum>> {
     let (row, columns) = (
         outcome.row(0)?.unwrap_or_default(),
         outcome.columns().unwrap_or_default(),

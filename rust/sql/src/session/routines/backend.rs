@@ -14,13 +14,16 @@ use crate::catalog::{EngineCatalog, Language};
 use crate::client::{Assignment, Client, Notice};
 use crate::error::{OrSql, fail};
 use crate::execute::{Evaluator, Host, Returned, RowFile, TriggerData, Via};
-use crate::interpreter::{self, Answer, Backend, CursorUse, Embedded, Instance, Origin, Wanted};
+use crate::interpreter::{
+    self, Answer, Backend, CursorUse, Embedded, Instance, MySqlBackend, Origin, Wanted,
+};
 use crate::plan::{RoutineCall, Statement};
 use crate::session::connection::Session;
 use crate::session::outcome::Outcome;
 use crate::session::planning::Command;
 use crate::session::prepared::Prepared;
 use crate::session::request::{Embedding, Parameter, Reading, Request};
+use crate::session::schema_change::SchemaChange;
 use crate::settings::Settings;
 use crate::syntax::{Control, CursorOptions, Direction, Named, first_word, with_large_stack};
 
@@ -37,9 +40,9 @@ pub(super) struct Caller<'a> {
     pub may_commit: bool,
 }
 
-struct InSession<'a> {
-    session: &'a mut Session,
-    caller: Caller<'a>,
+pub(super) struct InSession<'a> {
+    pub session: &'a mut Session,
+    pub caller: Caller<'a>,
     kept: &'a Kept,
     is_volatile: bool,
     /// For each savepoint: its index in the block, and an inner session's changes of settings until then.
@@ -81,7 +84,9 @@ impl Session {
         call: &Arc<RoutineCall>,
         Caller { host, trigger, .. }: Caller<'_>,
     ) -> Result<Arc<Kept>> {
-        let txn = self.transaction(host)?.0;
+        let txn = (call.routine().language != Language::MySql)
+            .then(|| self.transaction(host))
+            .transpose()?;
         // A session in this process may last for one statement, so only a client has a cache of its own.
         let cache = Shared::of(&self.state)
             .filter(|_| self.past.is_none() && self.state.activity.get().is_some());
@@ -91,6 +96,11 @@ impl Session {
         {
             return Ok(kept);
         }
+        let Some((txn, _)) = txn else {
+            return self
+                .stored_instance(call, trigger)
+                .inspect(|kept| cache.insert(call, trigger, kept));
+        };
         let (catalog, path) = (
             EngineCatalog::of(&txn, Via(host))?,
             self.settings.path.clone(),
@@ -129,7 +139,7 @@ impl Session {
             &kept.validity,
             kept.path == self.settings.path,
         ) else {
-            return Ok(false);
+            return Ok(kept.validity.is_none() && kept.path == self.settings.path);
         };
         let branch = txn.database().cluster().or_sql()?.engine().branch();
         txn.later_step(Via(host), |engine, txn| {
@@ -156,6 +166,8 @@ pub(in crate::session) fn check_embedded(
     use Control as C;
     let name = || first_word(request.text).to_ascii_uppercase();
     match command {
+        Command::Control(C::MySql(statement)) => statement.check_in_function(),
+        Command::SchemaChange(SchemaChange::MySql(statement)) => statement.check_in_program(false),
         Command::Control(
             C::Begin(_)
             | C::Commit { .. }
@@ -212,10 +224,10 @@ impl InSession<'_> {
         work(self, request)
     }
 
-    fn answer(&mut self, mut outcome: Outcome, wanted: Wanted) -> Result<Answer> {
+    pub(super) fn answer(&mut self, mut outcome: Outcome, wanted: Wanted) -> Result<Answer> {
         // A statement without a result needs no file, and finding the cluster's directory allocates.
-        let mut rows = RowFile::new(
-            self.session.begun().filter(|_| outcome.columns().is_some()),
+        let mut rows = RowFile::beside(
+            outcome.columns().map(|_| &self.session.database.db),
             outcome.columns().map_or(0, <[_]>::len),
         );
         loop {
@@ -247,9 +259,12 @@ impl Backend for InSession<'_> {
     }
 
     fn evaluator(&mut self) -> Result<Evaluator> {
-        let txn = self.session.transaction(self.caller.host)?.0;
+        // A procedure of MySQL may run outside a transaction.
+        let txn = (!self.session.settings.is_mysql())
+            .then(|| self.session.transaction(self.caller.host))
+            .transpose()?;
         Ok(Evaluator::new(
-            Some(txn),
+            txn.map(|(txn, _)| txn),
             self.session.settings.clone(),
             self.session.context()?,
         ))
@@ -260,6 +275,9 @@ impl Backend for InSession<'_> {
     }
 
     fn bind(&mut self, bind: &dyn Fn(&Namespace<'_>) -> Result<Statement>) -> Result<Statement> {
+        if self.session.settings.is_mysql() {
+            return self.session.without_catalog(bind);
+        }
         let txn = self.session.transaction(self.caller.host)?.0;
         let catalog = EngineCatalog::of(&txn, Via(self.caller.host))?;
         with_large_stack(|| bind(&Namespace::new(&catalog, &self.session.settings.path)?))
@@ -271,6 +289,11 @@ impl Backend for InSession<'_> {
         } else {
             Reading::AtOnce
         };
+        if self.session.settings.is_mysql() {
+            return self.with_request(statement, reading, |this, request| {
+                this.run_mysql(request, wanted)
+            });
+        }
         let is_written = statement.is_written;
         let answer = self.with_request(statement, reading, |this, request| {
             if let Some(answer) = this.repeated.run(this.session, request)? {
@@ -407,6 +430,10 @@ impl Backend for InSession<'_> {
                 .fetch(cursor, direction, wanted == Wanted::Count, self.caller.host)?;
         let answer = self.answer(outcome, wanted)?;
         self.end_statement().map(|()| answer)
+    }
+
+    fn for_mysql(&mut self) -> Result<&mut dyn MySqlBackend> {
+        Ok(self)
     }
 
     fn close(&mut self, cursor: &str) -> Result<()> {

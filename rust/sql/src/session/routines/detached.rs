@@ -37,7 +37,7 @@ fn unavailable<T>(what: &str) -> Result<T> {
     )))
 }
 
-struct WithoutTables<'a>(&'a Arc<Objects>);
+pub(super) struct WithoutTables<'a>(pub &'a Arc<Objects>);
 
 impl Catalog for WithoutTables<'_> {
     fn table(&self, _: &str) -> Result<Option<Arc<SqlTable>>> {

@@ -109,12 +109,7 @@ impl SqlDatabase {
         (transaction_us, statement_us): (i64, i64),
         work: impl FnOnce(&mut Session) -> Result<T>,
     ) -> Result<T> {
-        let settings = if settings.is_mysql() {
-            in_postgres_dialect(settings)
-        } else {
-            settings.clone()
-        };
-        let mut session = Session::with_settings(self, settings);
+        let mut session = Session::with_settings(self, settings.clone());
         let lent = session.take_lent();
         session.inner = Some(Inner {
             assignments: Vec::new(),
@@ -146,7 +141,7 @@ impl SqlDatabase {
 }
 
 /// The settings for a routine that a statement of MySQL has set off, as through a trigger.
-fn in_postgres_dialect(settings: &Settings) -> Arc<Settings> {
+pub(super) fn in_postgres_dialect(settings: &Settings) -> Arc<Settings> {
     let mut settings = settings.clone();
     settings.path = Arc::new(SearchPath {
         dialect: Dialect::Postgres,

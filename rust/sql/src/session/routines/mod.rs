@@ -15,6 +15,7 @@
 //! | `backend` | runs a routine's statements in a session |
 //! | `repeated` | keeps the changes of a loop or a trigger ready to run again |
 //! | `detached` | the same for a check or an index, without a session |
+//! | `mysql` | what differs for MySQL's stored programs |
 //! | `runner` | the calls from the executor |
 //! | `procedures` | `CALL` and `DO` |
 
@@ -22,6 +23,7 @@ mod backend;
 mod detached;
 mod inner;
 mod instances;
+mod mysql;
 mod procedures;
 mod repeated;
 mod runner;

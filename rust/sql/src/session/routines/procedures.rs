@@ -121,7 +121,10 @@ impl Session {
         caller: Caller<'_>,
     ) -> Result<Returned> {
         let host = caller.host;
-        if !call.routine().is_security_definer && call.routine().settings.is_empty() {
+        if !call.routine().is_security_definer
+            && call.routine().settings.is_empty()
+            && call.routine().mysql.is_none()
+        {
             let run = || in_routine(false, || self.interpret(call, arguments, caller));
             return interrupt::watching_only(&|| Timed::starting(host, None).check(), run);
         }

@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 
 use super::backend::Caller;
 use super::detached;
+use super::inner::in_postgres_dialect;
 use crate::catalog::{Object, User, present_objects};
 use crate::error::{OrSql, fail};
 use crate::execute::{
@@ -67,10 +68,19 @@ impl RoutineRunner for Runner {
             ),
             invocation.host,
         );
+        let is_mysql = invocation.call.routine().mysql.is_some();
+        let converted = (invocation.settings.is_mysql() && !is_mysql)
+            .then(|| in_postgres_dialect(invocation.settings));
         let run = || {
-            database.in_inner_session(txn, invocation.settings, times, |session| {
-                session.run_function(invocation, arguments)
-            })
+            database.in_inner_session(
+                txn,
+                converted.as_ref().unwrap_or(invocation.settings),
+                times,
+                |session| match is_mysql {
+                    true => session.run_stored_function(invocation, arguments),
+                    false => session.run_function(invocation, arguments),
+                },
+            )
         };
         interrupt::watching_only(&|| Timed::starting(host, None).check(), || match invocation
             .call
@@ -157,7 +167,7 @@ impl Session {
     }
 
     /// A query of the past may call a body that has been replaced since. That must not get its owner's privileges.
-    fn owner_of(&self, routine: &Object, host: &dyn Host) -> Result<User> {
+    pub(super) fn owner_of(&self, routine: &Object, host: &dyn Host) -> Result<User> {
         let is_present = self.settings.read_at.is_empty();
         let objects = present_objects(
             &self.database.db,

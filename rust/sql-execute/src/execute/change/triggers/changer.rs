@@ -258,6 +258,21 @@ impl<'p> Changer<'p> {
         })
     }
 
+    /// Whether the target has one of MySQL's triggers before, or after, an event.
+    pub(in crate::execute::change) fn has_mysql_trigger(
+        &self,
+        env: &mut Env<'_, 'p>,
+        event: TriggerEvent,
+        is_after: bool,
+    ) -> Result<bool> {
+        Ok(self.target.table.has_triggers()
+            && env.with_events(|_, firing, events| {
+                let operation =
+                    events.operation(firing, &self.target.table, event, &self.intent.updated)?;
+                Ok(events.has_mysql_trigger(operation, is_after))
+            })?)
+    }
+
     /// Refuses to overwrite a change that a function of the same UPDATE has made to a row.
     pub(in crate::execute::change) fn check_not_changed_by_routine(
         &self,
@@ -309,7 +324,12 @@ impl<'p> Changer<'p> {
             }
             let row = self.row_in_slots(env);
             events.capture(operation, sides(event, old, &row))?;
-            events.after_row(firing, operation, sides(event, old, &row))
+            match events.has_mysql_trigger(operation, true) {
+                true => {
+                    env.at_newest(|_| events.after_row(firing, operation, sides(event, old, &row)))
+                }
+                false => events.after_row(firing, operation, sides(event, old, &row)),
+            }
         })
     }
 

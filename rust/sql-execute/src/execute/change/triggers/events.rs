@@ -34,6 +34,8 @@ pub(in crate::execute) struct Events {
     queue: RowFile,
     /// How many foreign key actions have begun.
     actions_begun: usize,
+    /// Whether one is running. As in MySQL, it fires none of that dialect's triggers.
+    pub(super) is_in_action: bool,
     /// The operations that have begun since statement triggers were last queued.
     unended: Vec<usize>,
     /// The tables that actions have changed, each with the settings of its owner.
@@ -146,6 +148,7 @@ impl Events {
             operations: Vec::new(),
             queue: RowFile::new(Some(firing.txn), 5),
             actions_begun: 0,
+            is_in_action: false,
             unended: Vec::new(),
             children: Vec::new(),
         }
@@ -279,7 +282,8 @@ impl Events {
         let (of, set) = (&self.operations[operation], &self.operations[operation].set);
         let mut images = [set.image(old, true), set.image(new.as_deref(), false)];
         for index in of.triggers(false, true) {
-            if set.passes(firing, index, &images)? {
+            let is_skipped = self.is_in_action && set.all[index].trigger.body.is_some();
+            if !is_skipped && set.passes(firing, index, &images)? {
                 // The function can change the new record in place if nobody else holds it.
                 let given = [
                     images[0].clone(),
@@ -298,7 +302,14 @@ impl Events {
         Ok(true)
     }
 
-    /// Queues the AFTER triggers of a row that has been written.
+    /// Whether one of MySQL's triggers fires before, or after, each row.
+    pub(super) fn has_mysql_trigger(&self, operation: usize, is_after: bool) -> bool {
+        let of = &self.operations[operation];
+        of.triggers(is_after, true)
+            .any(|index| of.set.all[index].trigger.body.is_some())
+    }
+
+    /// Queues the AFTER triggers of a row that has been written. Those of MySQL fire at once.
     pub(super) fn after_row(
         &mut self,
         firing: Firing<'_>,
@@ -314,7 +325,12 @@ impl Events {
         );
         let images = rows.map(|row| of.set.image(row, true));
         for index in of.triggers(true, true) {
-            if of.set.passes(firing, index, &images)? {
+            if of.set.all[index].trigger.body.is_some() {
+                if !self.is_in_action {
+                    of.set
+                        .call(firing, (index, of.event), images.clone(), &[])?;
+                }
+            } else if of.set.passes(firing, index, &images)? {
                 let head = [
                     Datum::Int(operation as i64),
                     Datum::Int(index as i64),

@@ -10,8 +10,8 @@ use aurora_engine::Timing;
 
 use super::{Firing, SessionCheck, TriggerSupport};
 use crate::catalog::{
-    Catalog, FullName, SUPPRESS_REDUNDANT_UPDATES, SqlColumn, SqlTable, Trigger, TriggerTarget,
-    missing,
+    Catalog, FullName, Object, ObjectBody, Rights, SUPPRESS_REDUNDANT_UPDATES, SqlColumn, SqlTable,
+    Trigger, TriggerTarget, missing,
 };
 use crate::error::fail;
 use crate::execute::rows::is_identical;
@@ -99,6 +99,7 @@ impl Ready {
     pub fn runs_in_series(&self) -> bool {
         self.is_volatile()
             && self.trigger.constraint_timing() == Timing::Immediate
+            && self.trigger.body.is_none()
             && self.trigger.old_table.is_none()
             && self.trigger.new_table.is_none()
     }
@@ -146,7 +147,14 @@ impl TriggerSet {
         );
         let mut all = Vec::new();
         for trigger in target.triggers()? {
-            let function = objects.get(trigger.function);
+            let own = trigger.body.as_ref().map(|body| {
+                let routine = ObjectBody::Routine(Arc::new(body.routine.clone()));
+                Arc::new(Object {
+                    rights: Rights::owned_by(body.definer),
+                    ..Object::new(trigger.oid, target.name().sibling(&trigger.name), routine)
+                })
+            });
+            let function = own.as_ref().or_else(|| objects.get(trigger.function));
             if function.is_none() && trigger.function != SUPPRESS_REDUNDANT_UPDATES.0 {
                 return Err(missing(ObjectKind::Function, &trigger.function.to_string()));
             }
@@ -302,6 +310,7 @@ impl TriggerSet {
             relation: &self.name.name,
             arguments: &trigger.arguments,
             row_type: self.row_type,
+            columns: &self.columns,
             old,
             new,
             transition_tables,

@@ -69,7 +69,8 @@ impl Events {
             Some(assignments) => RowChange::Update(action.key, assignments),
             None => RowChange::Delete(action.key),
         };
-        Writer {
+        self.is_in_action = true;
+        let written = Writer {
             firing,
             table: &table,
             target: &target,
@@ -77,8 +78,9 @@ impl Events {
             events: self,
             last_key: None,
         }
-        .write(change)
-        .map(drop)
+        .write(change);
+        self.is_in_action = false;
+        written.map(drop)
     }
 
     /// A table that an action changes, and the settings for its BEFORE triggers. As in PostgreSQL, those run as its owner.

@@ -123,6 +123,7 @@ impl Ddl<'_> {
             is_row: create.is_row,
             condition,
             function,
+            body: None,
             arguments: create.arguments.clone(),
             old_table: create.old_table.clone(),
             new_table: create.new_table.clone(),
@@ -147,7 +148,7 @@ impl Ddl<'_> {
     }
 
     /// The triggers of temporary tables draw from the cluster's OIDs too, because other sessions list them.
-    pub(super) fn new_trigger_oid(&self) -> Result<u32> {
+    pub(in crate::schema) fn new_trigger_oid(&self) -> Result<u32> {
         self.new_oid(&FullName::new("", "", ""))
     }
 

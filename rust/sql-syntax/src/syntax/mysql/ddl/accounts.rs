@@ -143,14 +143,16 @@ impl Words<'_> {
             Ok(name.join(" ").to_ascii_uppercase())
         })?;
         self.expect_word("on")?;
-        self.refuse(&["function", "procedure"])?;
-        self.take("table");
-        let level = self.level()?;
+        let level = match self.routine_kind() {
+            Some(kind) => Level::Routine(kind, self.path()?),
+            None => self.level()?,
+        };
         let grantees = grantees(self, "with grant option")?;
         Ok(AccountStatement::Privileges(privileges, level, grantees))
     }
 
     fn level(&mut self) -> Result<Level> {
+        self.take("table");
         if self.take_token(&Token::Mul) {
             return match self.take_token(&Token::Period) {
                 true => self.expect(&Token::Mul).map(|()| Level::Cluster),

@@ -31,8 +31,34 @@ const REFUSED_TYPES: [&str; 9] = [
 impl Words<'_> {
     /// Its keys and checks are added to `more`.
     pub(super) fn column(&mut self, more: &mut Vec<Action>) -> Result<ColumnDefinition> {
+        let name = self.identifier()?;
+        let mut column = self.column_type(name, more)?;
+        while self.attribute(&mut column, more)? {}
+        Ok(column)
+    }
+
+    /// The type of a variable, a parameter or a result.
+    pub(crate) fn data_type(&mut self, name: String) -> Result<ColumnDefinition> {
+        const ATTRIBUTES: [&str; 8] = [
+            "unsigned",
+            "signed",
+            "zerofill",
+            "binary",
+            "character set",
+            "char set",
+            "charset",
+            "collate",
+        ];
+        let mut column = self.column_type(name, &mut Vec::new())?;
+        while ATTRIBUTES.iter().any(|words| self.is_next(words))
+            && self.attribute(&mut column, &mut Vec::new())?
+        {}
+        Ok(column)
+    }
+
+    fn column_type(&mut self, name: String, more: &mut Vec<Action>) -> Result<ColumnDefinition> {
         let mut column = ColumnDefinition {
-            name: self.identifier()?,
+            name,
             ..ColumnDefinition::default()
         };
         self.refuse(&REFUSED_TYPES)?;
@@ -50,7 +76,6 @@ impl Words<'_> {
             _ if self.is_at_paren() => column.arguments = self.enclosed(Words::number)?,
             _ => {}
         }
-        while self.attribute(&mut column, more)? {}
         Ok(column)
     }
 

@@ -2,6 +2,7 @@
 
 mod accounts;
 mod column;
+pub mod programs;
 mod table;
 mod tree;
 mod words;
@@ -14,7 +15,7 @@ pub use tree::{
     ForeignKeyDefinition, Grantees, KeyDefinition, Level, Maintenance, Member, Path, Place, Source,
     Statement, ViewDefinition,
 };
-pub(super) use words::Words;
+pub(crate) use words::Words;
 pub use words::shown_expression;
 
 use crate::syntax::reader::Reader;
@@ -30,8 +31,8 @@ const VERBS: [&str; 13] = [
 
 /// What MySQL can create, alter or drop, and this engine cannot.
 #[rustfmt::skip]
-const REFUSED: [&str; 13] = [
-    "trigger", "procedure", "function", "aggregate function", "event", "fulltext", "spatial",
+const REFUSED: &[&str] = &[
+    "aggregate function", "event", "fulltext", "spatial",
     "tablespace", "undo tablespace", "logfile group", "server", "resource group", "instance",
 ];
 
@@ -62,7 +63,7 @@ impl Words<'_> {
         let Some(verb) = self.take_any(&VERBS) else {
             return Ok(None);
         };
-        self.refuse(&REFUSED)?;
+        if let Some(statement) = self.program_statement(verb)? { return Ok(Some(Statement::Program(statement))); } self.refuse(REFUSED)?;
         match verb {
             "analyze" => return self.maintenance(Maintenance::Analyze),
             "check" => return self.maintenance(Maintenance::Check),
@@ -182,7 +183,7 @@ impl Words<'_> {
             self.expect(&Token::Eq)?;
             definer = self.account_at()?.0;
         }
-        self.refuse(&REFUSED)?;
+        self.refuse(REFUSED)?;
         self.refuse(&["sql security invoker"])?;
         self.take("sql security definer");
         self.expect_word("view")?;

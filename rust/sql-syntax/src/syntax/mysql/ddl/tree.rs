@@ -1,5 +1,6 @@
 //! What MySQL's schema changes are parsed into. An expression or a query stays text, so no tree here is deep.
 
+use super::programs::{ProgramKind, ProgramStatement};
 use crate::syntax::RoleOptions;
 
 /// A table or a view, with or without its database.
@@ -44,6 +45,7 @@ pub enum Statement {
         is_optional: bool,
     },
     View(ViewDefinition),
+    Program(ProgramStatement),
     Account(AccountStatement),
 }
 
@@ -228,6 +230,7 @@ pub enum Level {
     /// Without a name, the session's.
     Database(Option<String>),
     Table(Path),
+    Routine(ProgramKind, Path),
 }
 
 impl Statement {
@@ -245,6 +248,7 @@ impl Statement {
             Statement::Drop { is_view: true, .. } => "DROP VIEW",
             Statement::Drop { .. } | Statement::DropTemporary { .. } => "DROP TABLE",
             Statement::View(_) => "CREATE VIEW",
+            Statement::Program(statement) => statement.tag(),
             Statement::Account(statement) => match statement {
                 AccountStatement::Create(..) => "CREATE USER",
                 AccountStatement::Alter(..) => "ALTER USER",

@@ -14,7 +14,7 @@ use crate::syntax::tokens::begins_with;
 
 const NAME_CHARS_MAX: usize = 64;
 
-pub(in crate::syntax::mysql) struct Words<'a>(pub Reader<'a>);
+pub(crate) struct Words<'a>(pub Reader<'a>);
 
 impl<'a> Deref for Words<'a> {
     type Target = Reader<'a>;

@@ -1,0 +1,295 @@
+//! The rows about stored procedures, functions and triggers. Those of PostgreSQL's dialect are left out, so a dump has none.
+
+use std::sync::Arc;
+
+use aurora_datum::{Datum, Result};
+
+use super::listing::{Listed, Listing, plain_shape};
+use super::tables::{self, CATALOG};
+use crate::catalog::mysql::notes::Declared;
+use crate::catalog::mysql::{mysql_name, mysql_string};
+use crate::catalog::routines::{StoredProgram, no_program};
+use crate::catalog::{FullName, Guarded, Object, ParameterMode, Routine, Trigger};
+use crate::syntax::Privileges;
+use crate::syntax::mysql::ddl::programs::ProgramKind;
+use crate::syntax::tables::{TriggerEvent, TriggerTiming};
+use crate::system::information_schema::yes;
+use crate::system::rows::{Rows, row};
+
+struct Shown<'a> {
+    object: &'a Arc<Object>,
+    routine: &'a Routine,
+    stored: &'a StoredProgram,
+    kind: ProgramKind,
+    /// Whether the user may read its body.
+    is_open: bool,
+}
+
+fn moment(us: i64) -> Datum {
+    Datum::Timestamp(us - us % 1_000_000)
+}
+
+fn encodings(of: &StoredProgram) -> Vec<Datum> {
+    row![
+        of.client_charset,
+        of.connection_collation,
+        of.database_collation
+    ]
+}
+
+/// The values from `DATA_TYPE` to `COLUMN_TYPE` that a column of a type would have.
+fn described(listing: &Listing<'_>, declared: &Declared) -> Vec<Datum> {
+    let shape = plain_shape(
+        [(
+            String::new(),
+            (declared.ty.clone(), declared.collation, true),
+        )]
+        .into_iter(),
+    );
+    let rows = tables::columns(
+        listing,
+        &Listed {
+            name: FullName::new("", "", ""),
+            source: None,
+            shape,
+        },
+    );
+    rows.into_iter()
+        .flatten()
+        .flatten()
+        .skip(7)
+        .take(9)
+        .collect()
+}
+
+impl Shown<'_> {
+    fn result(&self) -> Option<&Declared> {
+        self.stored
+            .types
+            .get(self.routine.parameters.len())
+            .filter(|_| self.kind == ProgramKind::Function)
+    }
+
+    fn definition(&self, definer: &str) -> String {
+        let (stored, routine) = (self.stored, self.routine);
+        let mut text = format!(
+            "CREATE DEFINER={}@`%` {} {}({})",
+            mysql_name(definer),
+            self.kind.keyword(),
+            mysql_name(&stored.name),
+            stored.parameter_text
+        );
+        if let Some(Declared { ty, collation, .. }) = self.result() {
+            text.extend([" RETURNS ", ty.to_string().as_str()]);
+            if ty.is_text() {
+                text.extend([" CHARSET ", collation.charset().name()]);
+                text.extend(
+                    [" COLLATE ", collation.name()]
+                        .into_iter()
+                        .filter(|_| !collation.is_default()),
+                );
+            }
+        }
+        let comment = self
+            .object
+            .comment
+            .as_ref()
+            .map(|text| format!("COMMENT {}", mysql_string(text)));
+        let characteristics = [
+            Some(stored.data_access.as_str()).filter(|of| *of != "CONTAINS SQL"),
+            stored.is_deterministic.then_some("DETERMINISTIC"),
+            (!routine.is_security_definer).then_some("SQL SECURITY INVOKER"),
+            comment.as_deref(),
+        ];
+        text.extend(
+            characteristics
+                .into_iter()
+                .flatten()
+                .flat_map(|line| ["\n    ", line]),
+        );
+        text + "\n" + routine.source.as_str()
+    }
+}
+
+fn visible_routines<'a>(listing: &'a Listing<'_>) -> Vec<Shown<'a>> {
+    let (objects, role) = (&listing.objects, listing.role());
+    let mut all = Vec::from_iter(objects.all().filter_map(|object| {
+        let routine = object.as_routine()?;
+        let (stored, on) = (routine.mysql.as_deref()?, Guarded::Object(object.clone()));
+        let is_open = objects.owns(role, &on) || objects.allows_in(role, "", "SELECT");
+        let manages = ["CREATE ROUTINE", "ALTER ROUTINE"]
+            .iter()
+            .any(|of| objects.allows_in(role, &object.name.database, of));
+        (is_open || manages || listing.allows(&on, Privileges::EXECUTE)).then_some(Shown {
+            object,
+            routine,
+            stored,
+            kind: routine.program_kind()?,
+            is_open,
+        })
+    }));
+    all.sort_by_key(|of| {
+        (
+            &of.object.name.database,
+            of.kind as u8,
+            &of.object.name.name,
+        )
+    });
+    all
+}
+
+#[rustfmt::skip]
+pub(super) fn routines(listing: &Listing<'_>, kind: Option<ProgramKind>) -> Rows {
+    let row = |of: &Shown<'_>| {
+        let Shown { object, routine, stored, .. } = of;
+        [
+            row![stored.name, CATALOG, object.name.database, stored.name, of.kind.keyword()],
+            of.result().map_or_else(|| row!["", (), (), (), (), (), (), (), ()], |ty| described(listing, ty)),
+            row![
+                "SQL", of.is_open.then_some(&routine.source), (), "SQL", "SQL", yes(stored.is_deterministic),
+                stored.data_access, (), if routine.is_security_definer { "DEFINER" } else { "INVOKER" },
+                moment(stored.created_us), moment(stored.altered_us), stored.sql_mode,
+                object.comment.as_deref().unwrap_or_default(), format!("{}@%", listing.owner_name(object)),
+            ],
+            encodings(stored),
+        ].concat()
+    };
+    visible_routines(listing).iter().filter(|of| kind.is_none_or(|kind| of.kind == kind)).map(row).collect()
+}
+
+pub(super) fn parameters(listing: &Listing<'_>) -> Rows {
+    let mut rows = Vec::new();
+    for of in visible_routines(listing) {
+        let row = |own: Vec<Datum>, ty: &Declared| {
+            [
+                row![CATALOG, of.object.name.database, of.stored.name],
+                own,
+                described(listing, ty),
+                row![of.kind.keyword()],
+            ]
+            .concat()
+        };
+        rows.extend(of.result().map(|ty| row(row![0, (), ()], ty)));
+        for (number, (parameter, ty)) in
+            (1_usize..).zip(of.routine.parameters.iter().zip(&of.stored.types))
+        {
+            let mode = match parameter.mode {
+                ParameterMode::Out => "OUT",
+                ParameterMode::InOut => "INOUT",
+                _ => "IN",
+            };
+            rows.push(row(row![number, mode, parameter.name], ty));
+        }
+    }
+    rows
+}
+
+pub(super) fn create_routine(listing: &Listing<'_>, kind: ProgramKind) -> Result<Rows> {
+    let name = listing.subject()?;
+    let oid = listing.objects.stored_program(kind, &name).map(|of| of.oid);
+    let of = visible_routines(listing)
+        .into_iter()
+        .find(|of| Some(of.object.oid) == oid)
+        .ok_or_else(|| no_program(kind, &name))?;
+    let text = of
+        .is_open
+        .then(|| of.definition(listing.owner_name(of.object)));
+    Ok(vec![
+        [
+            row![of.stored.name, of.stored.sql_mode, text],
+            encodings(of.stored),
+        ]
+        .concat(),
+    ])
+}
+
+struct ShownTrigger {
+    table: FullName,
+    name: String,
+    timing: TriggerTiming,
+    event: TriggerEvent,
+    definer: String,
+    source: String,
+    stored: Box<StoredProgram>,
+}
+
+/// By table, event and timing, and then in the order in which they fire.
+fn visible_triggers(listing: &Listing<'_>, database: Option<&str>) -> Result<Vec<ShownTrigger>> {
+    let mut all = Vec::new();
+    for stored in listing
+        .catalog
+        .tables()?
+        .iter()
+        .filter(|of| of.has_triggers)
+    {
+        let table = FullName::of_stored(&stored.name);
+        if database.is_some_and(|name| name != table.database)
+            || !listing.allows(&Guarded::Table(stored.clone()), Privileges::TRIGGER)
+        {
+            continue;
+        }
+        all.extend(Trigger::of_table(stored)?.into_iter().filter_map(|of| {
+            let body = of.body.filter(|_| of.parent.is_none())?;
+            Some(ShownTrigger {
+                table: table.clone(),
+                name: of.name,
+                timing: of.timing,
+                event: *of.events.first()?,
+                definer: listing
+                    .objects
+                    .get(body.definer)
+                    .map(|role| role.name.name.clone())
+                    .unwrap_or_default(),
+                source: body.routine.source,
+                stored: body.routine.mysql?,
+            })
+        }));
+    }
+    all.sort_by_cached_key(|of| {
+        (
+            of.table.clone(),
+            of.event != TriggerEvent::Insert,
+            of.event == TriggerEvent::Delete,
+            of.timing == TriggerTiming::After,
+        )
+    });
+    Ok(all)
+}
+
+#[rustfmt::skip]
+pub(super) fn triggers(listing: &Listing<'_>, database: Option<&str>) -> Result<Rows> {
+    let all = visible_triggers(listing, database)?;
+    let groups = all.chunk_by(|a, b| (&a.table, a.timing, a.event) == (&b.table, b.timing, b.event));
+    let rows = groups.flat_map(|group| (1_usize..).zip(group)).map(|(order, of)| [
+        row![
+            CATALOG, of.table.database, of.name, of.event.keyword(), CATALOG, of.table.database, of.table.name, order, (),
+            of.source, "ROW", of.timing.keywords(), (), (), "OLD", "NEW", moment(of.stored.created_us), of.stored.sql_mode,
+            format!("{}@%", of.definer),
+        ],
+        encodings(&of.stored),
+    ].concat());
+    Ok(rows.collect())
+}
+
+pub(super) fn create_trigger(listing: &Listing<'_>) -> Result<Rows> {
+    let name = listing.subject()?;
+    let mut all = visible_triggers(listing, Some(&name.database))?.into_iter();
+    let of = all
+        .find(|of| of.name.to_lowercase() == name.name.to_lowercase())
+        .ok_or_else(|| no_program(ProgramKind::Trigger, &name))?;
+    let [definer, name, table] =
+        [&of.definer, &of.name, &of.table.name].map(|name| mysql_name(name));
+    let (timing, event) = (of.timing.keywords(), of.event.keyword());
+    let text = format!(
+        "CREATE DEFINER={definer}@`%` TRIGGER {name} {timing} {event} ON {table} FOR EACH ROW {}",
+        of.source
+    );
+    Ok(vec![
+        [
+            row![of.name, of.stored.sql_mode, text],
+            encodings(&of.stored),
+            row![moment(of.stored.created_us)],
+        ]
+        .concat(),
+    ])
+}

@@ -1,0 +1,245 @@
+//! Runs MySQL's stored programs. Their statements take the path of a client's, so those of a procedure commit one by one.
+
+use std::mem::{replace, take};
+use std::sync::Arc;
+
+use aurora_datum::{Datum, Error, Result, SqlState, Volatility};
+
+use super::backend::{Caller, InSession};
+use super::detached::WithoutTables;
+use super::instances::Kept;
+use crate::bind::Namespace;
+use crate::catalog::routines::StoredProgram;
+use crate::catalog::{Objects, RoutineKind};
+use crate::client::SessionState;
+use crate::error::Signaled;
+use crate::execute::{Host, Invocation, Returned, TriggerData, is_within_write};
+use crate::interpreter::{Answer, Instance, MySqlBackend, Wanted};
+use crate::plan::RoutineCall;
+use crate::session::connection::Session;
+use crate::session::request::Request;
+use crate::session::running::is_from_schema_change;
+use crate::settings::{Settings, SystemVariable};
+use crate::syntax::{Dialect, with_large_stack};
+
+fn variable<'s>(settings: &'s Settings, name: &str) -> Result<&'s str> {
+    Ok(match settings.others.get(name) {
+        Some(text) => text.as_str(),
+        None => SystemVariable::named(name)?.default,
+    })
+}
+
+impl Session {
+    /// What is bound without the catalog stays valid, and needs no transaction.
+    pub(super) fn without_catalog<T>(
+        &self,
+        bind: &dyn Fn(&Namespace<'_>) -> Result<T>,
+    ) -> Result<T> {
+        with_large_stack(|| {
+            bind(&Namespace::new(
+                &WithoutTables(&Objects::initial()),
+                &self.settings.path,
+            )?)
+        })
+    }
+
+    pub(super) fn stored_instance(
+        &self,
+        call: &Arc<RoutineCall>,
+        trigger: Option<&TriggerData<'_>>,
+    ) -> Result<Arc<Kept>> {
+        let (instance, _) =
+            self.without_catalog(&|names| Instance::new(call, trigger, names, &self.settings))?;
+        Ok(Arc::new(Kept {
+            instance,
+            path: self.settings.path.clone(),
+            validity: None,
+            plans: Default::default(),
+        }))
+    }
+
+    /// Runs a function or a trigger in this inner session. The calling statement keeps its own counts and warnings.
+    pub(super) fn run_stored_function(
+        &mut self,
+        invocation: Invocation<'_>,
+        arguments: Vec<Datum>,
+    ) -> Result<Returned> {
+        let Invocation { call, trigger, .. } = invocation;
+        if !self.settings.is_mysql() {
+            Arc::make_mut(&mut Arc::make_mut(&mut self.settings).path).dialect = Dialect::MySql;
+        }
+        // Within a change, MySQL's reads see the newest rows. A function that only reads has its caller's snapshot.
+        let is_volatile = call.routine().volatility == Volatility::Volatile;
+        if self.settings.modes.keeps_snapshot
+            && (trigger.is_some() || !is_volatile || is_within_write())
+        {
+            Arc::make_mut(&mut self.settings).modes.keeps_snapshot = false;
+        }
+        let mut state = self.state.mysql.lock();
+        let outer = take(&mut state.current);
+        let kept = (
+            take(&mut state.previous),
+            state.last_insert_id,
+            state.row_count,
+            state.found_rows,
+        );
+        drop(state);
+        let returned = self.run_stored_program(call, arguments, trigger, invocation.host);
+        let state = &mut *self.state.mysql.lock();
+        (
+            state.previous,
+            state.last_insert_id,
+            state.row_count,
+            state.found_rows,
+        ) = kept;
+        let own = replace(&mut state.current, outer).warnings;
+        own.into_iter()
+            .filter(|_| trigger.is_none())
+            .for_each(|warning| state.current.push(warning));
+        returned
+    }
+
+    /// Runs a program in its own database, with the settings of its creation, and as its definer if it asks for that.
+    pub(in crate::session) fn run_stored_program(
+        &mut self,
+        call: &Arc<RoutineCall>,
+        arguments: Vec<Datum>,
+        trigger: Option<&TriggerData<'_>>,
+        host: &dyn Host,
+    ) -> Result<Returned> {
+        let caller = Caller {
+            host,
+            client: None,
+            trigger,
+            may_commit: false,
+        };
+        let Some(stored) = &call.routine().mysql else {
+            return self.interpret(call, arguments, caller);
+        };
+        self.check_recursion(call, stored)?;
+        let (outer, owner) = (self.settings.clone(), call.object.rights.owner);
+        if call.routine().is_security_definer && owner != outer.identity.current().oid {
+            let mut identity = outer.identity.clone();
+            identity.definer = Some(
+                self.owner_of(&call.object, host)
+                    .map_err(|error| error.mysql(1449))?,
+            );
+            Arc::make_mut(&mut self.settings).set_identity(identity);
+        }
+        self.state.mysql.lock().programs.push(call.object.oid);
+        let returned = self
+            .switch_to(
+                &call.object.name.database,
+                &stored.sql_mode,
+                &stored.connection_collation,
+            )
+            .and_then(|()| self.interpret(call, arguments, caller));
+        self.state.mysql.lock().programs.pop();
+        // Any other SET of a procedure outlasts it.
+        if !Arc::ptr_eq(&self.settings, &outer) && call.routine().kind == RoutineKind::Procedure {
+            Arc::make_mut(&mut self.settings).set_identity(outer.identity.clone());
+            self.switch_to(
+                &outer.path.database,
+                variable(&outer, "sql_mode")?,
+                variable(&outer, "collation_connection")?,
+            )?;
+        }
+        returned
+    }
+
+    fn switch_to(&mut self, database: &str, sql_mode: &str, collation: &str) -> Result<()> {
+        if self.settings.path.database != database {
+            database.clone_into(
+                &mut Arc::make_mut(&mut Arc::make_mut(&mut self.settings).path).database,
+            );
+        }
+        for (name, value) in [("sql_mode", sql_mode), ("collation_connection", collation)] {
+            if variable(&self.settings, name)? != value {
+                Arc::make_mut(&mut self.settings).set_mysql(name, value.to_owned())?;
+            }
+        }
+        Ok(())
+    }
+
+    fn check_recursion(&self, call: &RoutineCall, stored: &StoredProgram) -> Result<()> {
+        let depth = self
+            .state
+            .mysql
+            .lock()
+            .programs
+            .iter()
+            .filter(|oid| **oid == call.object.oid)
+            .count();
+        let (number, message) = match call.routine().kind {
+            _ if depth == 0 => return Ok(()),
+            RoutineKind::Procedure => match variable(&self.settings, "max_sp_recursion_depth")?
+                .parse::<usize>()
+                .unwrap_or(0)
+            {
+                limit if depth <= limit => return Ok(()),
+                limit => (
+                    1456,
+                    format!(
+                        "Recursive limit {limit} was exceeded for routine {}; raise max_sp_recursion_depth",
+                        stored.name
+                    ),
+                ),
+            },
+            _ => (
+                1424,
+                "Recursive stored functions and triggers are not allowed.".to_owned(),
+            ),
+        };
+        Err(Error::new(SqlState::STATEMENT_TOO_COMPLEX, message).mysql(number))
+    }
+}
+
+impl InSession<'_> {
+    pub(super) fn run_mysql(&mut self, request: Request<'_>, wanted: Wanted) -> Result<Answer> {
+        let outcome = self.session.run_mysql_command(request)?;
+        if outcome.procedure().is_some()
+            || request
+                .names()
+                .is_some_and(|names| names.is_mysql_expression)
+        {
+            return self.answer(outcome, wanted);
+        }
+        self.session.finish(&outcome);
+        let answer = self.answer(outcome, wanted)?;
+        if answer.columns().is_some() {
+            let found = &mut self.session.state.mysql.lock().found_rows;
+            *found = answer.count.max(*found);
+        }
+        Ok(answer)
+    }
+}
+
+impl MySqlBackend for InSession<'_> {
+    fn state(&self) -> &Arc<SessionState> {
+        &self.session.state
+    }
+
+    fn send(&mut self, result: Answer) -> Result<()> {
+        self.session.keep_result(
+            result.columns().unwrap_or_default().to_vec(),
+            result.rows,
+            false,
+        )
+    }
+
+    fn catch(&mut self, error: Error) -> Result<()> {
+        let class = error
+            .state()
+            .0
+            .get(..2)
+            .filter(|_| Signaled::of(&error).is_none());
+        // A function cannot roll its caller's transaction back, or plan its caller's statement again.
+        let ends_caller =
+            class == Some("40") || is_from_schema_change(&error) || !self.session.is_in_block();
+        if matches!(class, Some("57" | "08")) || self.session.inner.is_some() && ends_caller {
+            return Err(error);
+        }
+        self.session.fail_mysql(error, self.caller.host);
+        Ok(())
+    }
+}
