@@ -65,7 +65,7 @@ pub use information_schema::{digits, interval_type, lengths};
 pub use kept::Kept;
 pub use lookup::{KeyKind, Sought, key_kind, relation_number, rows_per_table};
 pub use monitoring::{Locks, table_usage};
-pub use oids::{BTREE, DEFAULT_TABLESPACE};
+pub use oids::DEFAULT_TABLESPACE;
 pub use operators::OPERATORS;
 pub use procedures::{Defined, Procedure, procedures};
 pub use row_types::find_types;
