@@ -235,7 +235,7 @@ fmt: $(VENV)/.dev ## Format Rust and Python
 	$(PY) -m ruff format $(PYTHON_PATHS)
 
 .PHONY: record-sql
-record-sql: debug-engine postgres ## Record PostgreSQL's answers in tests/sql/cases; FILES=path for some files
+record-sql: debug-engine postgres $(if $(FILES),$(findstring pgvector,$(FILES)),pgvector) ## Record PostgreSQL's answers in tests/sql/cases; FILES=path for some files
 	$(PY) -m tests.sql.record $(FILES)
 
 .PHONY: record-mysql

@@ -15,6 +15,7 @@ SERVED = (
     "serve_large_update",
     "serve_routines",
     "serve_search",
+    "serve_vectors",
     "serve_loads",
     "serve_catalog",
     "serve_sharing",

@@ -6,13 +6,14 @@ from collections.abc import Iterable
 
 from aurora_engine.exceptions import UnknownTable
 from aurora_engine.verifier.checked import Checks, ProgressCallback
-from aurora_engine.verifier.damage import Problem
+from aurora_engine.verifier.damage import Problem, within
 from aurora_engine.verifier.report import TableReport
 from aurora_engine.verifier.storage.volume import Volume
 from aurora_engine.verifier.tables.catalogue import Index, Table
 from aurora_engine.verifier.tables.digest import Digest
 from aurora_engine.verifier.tables.inverted import derived_entries, key_entries
 from aurora_engine.verifier.tables.rows import batches
+from aurora_engine.verifier.tables.vectors import VectorCheck, records
 
 Recorded = dict[str, tuple[int, str]]
 """Each table's row count and digest, as the source cluster recorded them."""
@@ -64,11 +65,15 @@ class Rebuild:
                 raise UnknownTable(f'table "{name}" does not exist; available tables: {existing}', table=name)
 
     def _rebuild_table(self, table: Table, recorded: tuple[int, str] | None) -> TableReport:
-        indexes = [index for index in table.indexes if index.ready]
+        ready = [index for index in table.indexes if index.ready]
+        indexes = [index for index in ready if not index.vectors]
+        vector_checks = [VectorCheck(table, index, index.vectors) for index in ready if index.vectors]
         rows = Digest([column.type for column in table.schema.columns])
         derived = [Digest([column.type for column in index.schema.columns]) for index in indexes]
         for batch in batches(self._volume, table):
             rows.add(batch)
+            for vectors in vector_checks:
+                vectors.add(batch)
             for index, digest in zip(indexes, derived, strict=True):
                 if index.key_lists:
                     digest.add(derived_entries(table, index, index.key_lists, batch))
@@ -76,11 +81,14 @@ class Rebuild:
                     digest.add([batch[column] for column in index.columns])
         for index, digest in zip(indexes, derived, strict=True):
             self._compare_index(table, index, digest)
+        for vectors in vector_checks:
+            with self._checks.collect_problems(), within(f"index {table.name}.{vectors.index.name}{self._suffix}"):
+                vectors.compare(records(self._volume, vectors.index))
         if recorded is not None and recorded != (rows.rows, rows.hex):
             expected = f"{_rows(recorded[0])}, digest {recorded[1]}, as the source recorded"
             self._problem(f"table {table.name}", expected, f"{_rows(rows.rows)}, digest {rows.hex}")
         columns = tuple(str(column) for column in table.schema.columns)
-        return TableReport(table.name, rows.rows, rows.hex, columns, tuple(i.name for i in indexes), recorded)
+        return TableReport(table.name, rows.rows, rows.hex, columns, tuple(i.name for i in ready), recorded)
 
     def _compare_index(self, table: Table, index: Index, expected: Digest) -> None:
         """Checks that an index has exactly the entries that its rows give."""

@@ -44,6 +44,7 @@ FIRST_USER_OBJECT: Final = 16
 _LIVE: Final = 1
 _INDEX, _EXTENDED_INDEX, _OTHER_INDEX = 1, 10, 13
 _BYTES: Final = DataType(13)
+_UUID: Final = DataType(14)
 _DESCENDING, _NULL_MARK, _EXPRESSION = 1, 2, 4
 _NULLS_EQUAL: Final = 2
 _KNOWN_TAGS: Final = frozenset((*range(1, 14), 32))
@@ -62,6 +63,17 @@ class KeyLists:
 
 
 @dataclass(frozen=True, slots=True)
+class VectorSource:
+    """Where a vector index gets its vectors, and the codes of its options. ``m`` is 0 for IVFFlat."""
+
+    expressions: KeyLists
+    column: int | None
+    element: int
+    metric: int
+    m: int
+
+
+@dataclass(frozen=True, slots=True)
 class Index:
     """An index. ``columns`` gives the position of each of its columns in the table."""
 
@@ -74,6 +86,7 @@ class Index:
     schema: Schema
     key_lists: KeyLists | None = None
     """Set for an inverted index, whose first column is not in ``columns``."""
+    vectors: VectorSource | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,20 +150,27 @@ def _indexes(schema: Schema, stored_schema: bytes, data: bytes) -> tuple[Index, 
         check(tag in _KNOWN_TAGS, "a known tag", tag, at)
         if tag in (_INDEX, _EXTENDED_INDEX) and (index := _index(schema, Cursor(content, "an index"), tag)):
             found.append(index)
-        if tag == _OTHER_INDEX and (index := _inverted_index(schema, stored_schema, Cursor(content, "an index"))):
-            found.append(index)
+        if tag == _OTHER_INDEX:
+            found.append(_search_index(schema, stored_schema, Cursor(content, "an index")))
     return tuple(found)
 
 
-def _inverted_index(schema: Schema, stored_schema: bytes, cursor: Cursor) -> Index | None:
+def _search_index(schema: Schema, stored_schema: bytes, cursor: Cursor) -> Index:
     number, root, _, ready, _ = cursor.u64(), cursor.u64(), cursor.u8(), cursor.flag(), cursor.u64()
-    name, parts = cursor.name(2), []
+    name, parts, column_id = cursor.name(2), [], 0
     for _ in range(cursor.u16()):
-        _, flags = cursor.u16(), cursor.u8()
+        column_id, flags = cursor.u16(), cursor.u8()
         parts.append(cursor.take(cursor.u32()) if flags & _EXPRESSION else b"")
     _timing, condition, _kind = cursor.u8(), cursor.take(cursor.u32()), cursor.u8()
+    expressions = KeyLists(stored_schema, tuple(parts), condition)
     if cursor:
-        return None
+        ids = [column.id for column in schema.columns]
+        check(len(parts) == 1 and (any(parts) or column_id in ids), "one column or expression", column_id)
+        space, _dimensions, m = cursor.u8(), cursor.u32(), cursor.u8()
+        source = VectorSource(expressions, None if parts[0] else ids.index(column_id), space >> 4, space & 15, m)
+        stored = (Column(0, "key", _UUID, nullable=False), Column(1, "record", _BYTES, nullable=False))
+        tree = Schema(1, stored, (KeyPart(0, descending=False),))
+        return Index(name, number, root, unique=False, ready=ready, columns=(), schema=tree, vectors=source)
     columns, key = [Column(0, "key", _BYTES, nullable=False)], [KeyPart(0, descending=False)]
     for position, part in enumerate(schema.key, 1):
         columns.append(replace(schema.columns[part.column], id=position))
@@ -163,7 +183,7 @@ def _inverted_index(schema: Schema, stored_schema: bytes, cursor: Cursor) -> Ind
         ready=ready,
         columns=tuple(part.column for part in schema.key),
         schema=Schema(1, tuple(columns), tuple(key)),
-        key_lists=KeyLists(stored_schema, tuple(parts), condition),
+        key_lists=expressions,
     )
 
 

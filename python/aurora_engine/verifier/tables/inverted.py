@@ -26,16 +26,20 @@ from aurora_engine.verifier.tables.rows import Batch
 _EXCLUSION_PART: Final = b"\xff"
 
 
-def derived_entries(table: Table, index: Index, lists: KeyLists, batch: Batch) -> Batch:
-    """Returns the entries that a batch of rows must have."""
+def computed_values(table: Table, index: Index, lists: KeyLists, batch: Batch) -> list[list[bytes]]:
+    """Returns the values of each part of an index for a batch of rows. A row that the index leaves out has no bytes."""
     kinds = [column.type for column in table.schema.columns]
     rows = [write_row(cells, kinds) for cells in zip(*batch, strict=True)]
+    try:
+        return [_engine.index_key_lists(lists.schema, part, lists.condition, rows) for part in lists.parts]
+    except ValueError as error:
+        raise damaged("rows that can be indexed", error, None, f"index {table.name}.{index.name}") from error
+
+
+def derived_entries(table: Table, index: Index, lists: KeyLists, batch: Batch) -> Batch:
+    """Returns the entries that a batch of rows must have."""
     entries: Batch = [[] for _ in index.schema.columns]
-    for number, part in enumerate(lists.parts):
-        try:
-            computed = _engine.index_key_lists(lists.schema, part, lists.condition, rows)
-        except ValueError as error:
-            raise damaged("rows that can be indexed", error, None, f"index {table.name}.{index.name}") from error
+    for number, computed in enumerate(computed_values(table, index, lists, batch)):
         for row, key_list in enumerate(computed):
             cursor, keys = Cursor(key_list, "a key list"), []
             while cursor:

@@ -14,6 +14,8 @@ fn invalid(error: impl ToString) -> PyErr {
 
 /// Returns the key list of one part of an inverted index for each row. All arguments have their stored form, and an empty
 /// `condition` holds for every row.
+///
+/// For a vector index, it returns the vectors. Without a `part`, a row that meets the condition gives one byte.
 #[pyfunction]
 pub fn index_key_lists<'py>(
     schema: &[u8],
@@ -30,7 +32,7 @@ pub fn index_key_lists<'py>(
             .map_err(invalid)
     };
     let (part, condition) = (
-        bind(part)?,
+        (!part.is_empty()).then(|| bind(part)).transpose()?,
         (!condition.is_empty())
             .then(|| bind(condition))
             .transpose()?,
@@ -43,11 +45,15 @@ pub fn index_key_lists<'py>(
         {
             return Ok(Vec::new());
         }
+        let Some(part) = &part else {
+            return Ok(vec![1]);
+        };
         let list = part
             .evaluate(&value)
-            .and_then(|list| list.into_value(DataType::Bytes));
+            .and_then(|list| list.into_value(part.data_type().unwrap_or(DataType::Bytes)));
         Ok(match list.map_err(invalid)? {
             Value::Bytes(list) => list,
+            Value::Text(bits) => bits.into_bytes(),
             _ => Vec::new(),
         })
     };
