@@ -78,6 +78,7 @@ nav:
       - reference/sql/collations.md
       - reference/sql/tables.md
       - reference/sql/gin.md
+      - reference/sql/vectors.md
       - reference/sql/partitions.md
       - reference/sql/views.md
       - reference/sql/plpgsql.md
@@ -118,6 +119,7 @@ nav:
           - reference/formats/node.md
           - reference/formats/manifest.md
           - reference/formats/sql-calls.md
+          - reference/formats/vector-indexes.md
           - reference/formats/backup.md
           - reference/formats/change-log.md
   - Design:
@@ -153,6 +155,7 @@ nav:
           - design/sql.md
           - design/planner.md
           - design/inverted-indexes.md
+          - design/vectors.md
           - design/sql-execution.md
           - design/sql-catalog.md
           - design/calls-and-policies.md
