@@ -54,6 +54,6 @@ pub use session::{Portal, PreparedStatement, RESULT_CHANGED};
 pub use settings::{LoggedSettings, MYSQL_VERSION};
 pub use syntax::mysql::{BinlogStatement, Outline};
 pub use syntax::mysql::{
-    decode as decode_mysql, in_default_syntax, statements as mysql_statements,
+    decode as decode_mysql, first_statement as first_mysql_statement, in_default_syntax,
 };
 pub use syntax::{Dialect, check_syntax, split, statements};

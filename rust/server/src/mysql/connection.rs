@@ -6,7 +6,7 @@ use std::sync::Arc;
 use aurora_datum::{Error, Result, SqlMode, SqlState, decode_text};
 use aurora_sql::{
     Charset, ClientFiles, Collation, FieldType, MySqlField, Outcome, OutputColumn, Session, Signal,
-    Summary, TransactionStatus, decode_mysql, mysql_statements,
+    Summary, TransactionStatus, decode_mysql, first_mysql_statement,
 };
 use mysql_common::constants::{CapabilityFlags as Can, StatusFlags};
 use mysql_common::io::{BufMutExt, ParseBuf};
@@ -253,12 +253,14 @@ impl Connection<'_> {
             return Err(Error::new(SqlState::SYNTAX_ERROR, "Query was empty").mysql(1065));
         }
         let is_script = self.client_can(Can::CLIENT_MULTI_STATEMENTS) && text.contains(';');
-        let mut statements = mysql_statements(if is_script { text } else { "" });
-        let (place, peer, mut next) = (self.place, self.peer, statements.next().or(Some(text)));
-        while let Some(statement) = next {
-            next = statements.next();
+        let first =
+            first_mysql_statement(if is_script { text } else { "" }, self.session.sql_mode());
+        let (place, peer, mut next) = (self.place, self.peer, first.or(Some((text, ""))));
+        while let Some((statement, rest)) = next {
             timed(place, peer, statement, || {
                 let outcome = self.start(statement)?;
+                // The statement may have changed the mode, which decides where a string ends.
+                next = first_mysql_statement(rest, self.session.sql_mode());
                 self.answer(outcome, false, next.is_some())
             })?;
             peer.flush_if_full()?;

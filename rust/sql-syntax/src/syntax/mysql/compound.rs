@@ -5,6 +5,8 @@
 
 use std::iter::Peekable;
 
+use aurora_datum::SqlMode;
+
 use super::lexer::Lexer;
 
 const CHARACTERISTICS: &str = "comment language sql not deterministic contains no reads modifies data security definer invoker";
@@ -21,10 +23,10 @@ fn is_among(token: &[u8], words: &str) -> bool {
 }
 
 /// The number of semicolons within the first statement of a text.
-pub(super) fn inner_semicolons(text: &str) -> usize {
+pub(super) fn inner_semicolons(text: &str, mode: SqlMode) -> usize {
     let mut scanner = Scanner {
         text: text.as_bytes(),
-        tokens: Lexer::new(text.as_bytes()).peekable(),
+        tokens: Lexer::in_mode(text.as_bytes(), mode).peekable(),
     };
     while scanner.take(";") {}
     let (mut depth, mut count) = (0, 0);

@@ -256,7 +256,7 @@ pub fn token_count(text: &str) -> usize {
 
 /// The tokens of a single statement, without white space, comments and final semicolons.
 pub fn tokens(text: &str) -> Result<Vec<TokenWithSpan>> {
-    tokens_keeping(text, inner_semicolons(text))
+    tokens_keeping(text, inner_semicolons(text, SqlMode(0)))
 }
 
 /// The same with so many of the first semicolons.
@@ -296,24 +296,18 @@ pub fn placeholder_count(text: &str) -> usize {
     placeholders.count()
 }
 
-/// The statements of a MySQL script, without those that have only white space and comments.
-pub fn statements(mut text: &str) -> impl Iterator<Item = &str> + Clone {
-    std::iter::from_fn(move || {
-        let (whole, mut start, mut is_blank) = (std::mem::take(&mut text), 0, true);
-        let mut inner = inner_semicolons(whole);
-        for (_, place) in Lexer::new(whole.as_bytes()) {
-            match (whole.as_bytes()[place.start], is_blank) {
-                (b';', true) => start = place.end,
-                (b';', false) if inner > 0 => inner -= 1,
-                (b';', false) => {
-                    text = &whole[place.end..];
-                    return Some(&whole[start..place.start]);
-                }
-                _ => is_blank = false,
-            }
+/// The first statement of a MySQL script that has more than white space and comments, and the text after it.
+pub fn first_statement(script: &str, mode: SqlMode) -> Option<(&str, &str)> {
+    let (mut start, mut is_blank, mut inner) = (0, true, inner_semicolons(script, mode));
+    for (_, place) in Lexer::in_mode(script.as_bytes(), mode) {
+        match (script.as_bytes()[place.start], is_blank) {
+            (b';', true) => start = place.end,
+            (b';', false) if inner > 0 => inner -= 1,
+            (b';', false) => return Some((&script[start..place.start], &script[place.end..])),
+            _ => is_blank = false,
         }
-        (!is_blank).then(|| &whole[start..])
-    })
+    }
+    (!is_blank).then(|| (&script[start..], ""))
 }
 
 /// The text of what a MySQL client has sent. A string that is not UTF-8 becomes a hexadecimal literal.

@@ -24,7 +24,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 pub(crate) use lexer::tokens_keeping;
-pub use lexer::{decode, placeholder_count, source, statements, token_count, tokens};
+pub use lexer::{decode, first_statement, placeholder_count, source, token_count, tokens};
 pub use literals::lift_literals;
 pub use load::{FieldTarget, FileFormat, LoadData};
 pub use modes::{asks_for_found_rows, in_default_syntax, is_delete_ignore, with_ansi_quotes};
@@ -39,7 +39,8 @@ use super::{Parsed, limits, run_parser, unexpected};
 /// The first words of queries and data changes.
 const PARSED: &str = "select insert replace update delete with values table explain call";
 /// The first words of MySQL's statements that no part of the parser knows.
-const REFUSED: &str = "binlog cache change clone handler help import install load restart shutdown uninstall xa";
+const REFUSED: &str =
+    "binlog cache change clone handler help import install load restart shutdown uninstall xa";
 
 /// Parses one statement. Call it, and drop the tree, inside [`super::with_large_stack`].
 pub fn parse(text: &str) -> Result<Parsed> {

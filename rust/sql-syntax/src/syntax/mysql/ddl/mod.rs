@@ -63,7 +63,10 @@ impl Words<'_> {
         let Some(verb) = self.take_any(&VERBS) else {
             return Ok(None);
         };
-        if let Some(statement) = self.program_statement(verb)? { return Ok(Some(Statement::Program(statement))); } self.refuse(REFUSED)?;
+        if let Some(statement) = self.program_statement(verb)? {
+            return Ok(Some(Statement::Program(statement)));
+        }
+        self.refuse(REFUSED)?;
         match verb {
             "analyze" => return self.maintenance(Maintenance::Analyze),
             "check" => return self.maintenance(Maintenance::Check),
