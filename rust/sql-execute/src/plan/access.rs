@@ -24,7 +24,8 @@ pub struct Access {
     /// In the order of their places.
     pub reordered: Vec<Reordered>,
     /// If the index has all columns that the scan reads, the position of each in its entries.
-    pub entry_columns: Option<Vec<usize>>,
+    /// A column has none if only conditions read it that hold for all entries in the range.
+    pub entry_columns: Option<Vec<Option<usize>>>,
     pub intersection: Option<Box<Intersection>>,
     /// Set for a range of an index whose size only the run can tell. With more entries, the whole table is read in batches.
     pub entries_max: Option<usize>,

@@ -11,7 +11,7 @@ use crate::lower::can_push_down;
 use crate::optimize::Optimizer;
 use crate::optimize::cost::{Estimate, Goal, ROW_COST, SEEK_COST, subquery_cost};
 use crate::optimize::estimate::{TABLE_ROWS_MIN, UNKNOWN_SHARE};
-use crate::optimize::facts::{Choice, Fact, Facts, is_own};
+use crate::optimize::facts::{Choice, Fact, Facts, is_own, settled_columns};
 use crate::optimize::inverted::{PUSHED_RECHECK_COST, RECHECK_COST, SearchSize};
 use crate::optimize::nearest::wanted_distance;
 use crate::optimize::partial::{PROVEN_BRANCHES_MAX, implied_by};
@@ -75,11 +75,12 @@ fn comparisons(condition: &Expr) -> usize {
 }
 
 /// The position in an index's entries of each of some columns, if it has them all.
+/// A column of `None` is not needed.
 pub(super) fn entry_columns(
     table: &SqlTable,
     index: &Index,
-    columns: impl Iterator<Item = usize>,
-) -> Option<Vec<usize>> {
+    columns: impl Iterator<Item = Option<usize>>,
+) -> Option<Vec<Option<usize>>> {
     let places = key_columns(table, Some(index));
     let place = |position: usize| {
         // An entry stays as it is when 0 becomes -0.
@@ -91,7 +92,9 @@ pub(super) fn entry_columns(
             .iter()
             .position(|own| *own == Some(position) && !is_float)
     };
-    columns.map(place).collect()
+    columns
+        .map(|column| column.map_or(Some(None), |position| place(position).map(Some)))
+        .collect()
 }
 
 /// The index, if the access is one search of one.
@@ -602,7 +605,7 @@ impl Optimizer<'_> {
         }
         let read_cost = match &access.searches[..] {
             [Search { index: None, .. }] => 1.0,
-            _ if only_index(access).is_some_and(|index| self.has_read_columns(scan, index)) => 1.0,
+            _ if self.has_read_columns(scan, access) => 1.0,
             _ if table_rows <= SMALL_TABLE_ROWS => SMALL_INDEX_ROW_COST,
             _ => INDEX_ROW_COST,
         };
@@ -642,7 +645,18 @@ impl Optimizer<'_> {
     }
 
     /// Whether an index is likely to have all columns that the statement reads. `prune` has the last word.
-    pub(super) fn has_read_columns(&self, scan: &Scan, index: &Index) -> bool {
+    pub(super) fn has_read_columns(&self, scan: &Scan, access: &Access) -> bool {
+        let Some(index) = only_index(access) else {
+            return false;
+        };
+        let settled = settled_columns(scan, access);
+        let is_tested = |slot: &Slot| {
+            !settled.contains(slot)
+                && scan
+                    .conditions
+                    .iter()
+                    .any(|of| of.contains(&|part| part.as_slot() == Some(*slot)))
+        };
         let is_filtered = |position: &usize| {
             index
                 .filter()
@@ -651,11 +665,11 @@ impl Optimizer<'_> {
         let read = scan
             .columns
             .iter()
-            .filter(|(_, slot)| self.read.contains(slot));
+            .filter(|(_, slot)| self.read.contains(slot) || is_tested(slot));
         let read = read
             .map(|(position, _)| *position)
             .filter(|position| !is_filtered(position));
-        entry_columns(&scan.table, index, read).is_some()
+        entry_columns(&scan.table, index, read.map(Some)).is_some()
     }
 }
 

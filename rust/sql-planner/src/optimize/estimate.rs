@@ -417,7 +417,14 @@ impl Optimizer<'_> {
     }
 
     fn column(&self, expr: &Expr) -> Option<ColumnEstimate> {
-        self.columns.get(&expr.as_slot()?).copied()
+        // This cast keeps all values apart. MySQL's `BIGINT UNSIGNED` needs it to meet an auto-increment key.
+        let slot = match &expr.kind {
+            ExprKind::Cast(of) if of.ty.is_integer() && expr.ty == aurora_datum::Type::Numeric => {
+                of.as_slot()
+            }
+            _ => expr.as_slot(),
+        };
+        self.columns.get(&slot?).copied()
     }
 
     pub(super) fn distinct(&self, expr: &Expr) -> f64 {

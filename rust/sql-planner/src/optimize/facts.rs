@@ -12,7 +12,9 @@ use crate::optimize::bounds::{
     array_bound, network_bounds, start_of_like, start_of_regex, time_bound,
 };
 use crate::optimize::implied::{implied, native_column};
-use crate::plan::{Comparison, Expr, ExprKind, Plan, Quantifier, Restriction, Scan};
+use crate::plan::{
+    Access, Comparison, Expr, ExprKind, Plan, Quantifier, Restriction, Scan, Search, Slot,
+};
 use crate::recurse;
 
 /// What a part of a key can hold.
@@ -429,4 +431,62 @@ fn true_unless(test: &Expr) -> Option<&Expr> {
         ExprKind::Same(value, truth) if **truth == Expr::boolean(true) => Some(value),
         _ => None,
     }
+}
+
+/// Whether computing a value cannot fail.
+fn is_given(value: &Expr) -> bool {
+    matches!(
+        value.collated().unwrap_or(value).kind,
+        ExprKind::Constant(_) | ExprKind::Parameter(_)
+    )
+}
+
+/// For `collation_key(column) = constant`, the column's slot and both sides.
+pub(super) fn collated_equality(condition: &Expr) -> Option<(Slot, &Expr, &Expr)> {
+    let ExprKind::Compare(Comparison::Eq, key, value) = &condition.kind else {
+        return None;
+    };
+    is_given(value).then_some((key.collated()?.as_slot()?, &**key, &**value))
+}
+
+/// The columns whose conditions hold for every entry that a search finds, although its index has only their collation keys.
+///
+/// With an index on `(status, day)`, `SELECT day ... WHERE status = 'open'` therefore needs no row of the table.
+pub(super) fn settled_columns(scan: &Scan, access: &Access) -> Vec<Slot> {
+    let [
+        Search {
+            index: Some(index),
+            ranges,
+        },
+    ] = &access.searches[..]
+    else {
+        return Vec::new();
+    };
+    let [range] = &ranges[..] else {
+        return Vec::new();
+    };
+    let settled = |condition: &Expr| {
+        let (slot, key, value) = collated_equality(condition)?;
+        let Subject::Computed(key) = subject_of(scan, key)? else {
+            return None;
+        };
+        // A search ignores the points from the first one that it cannot compute.
+        let points = range.points.iter().map_while(|point| match point {
+            Restriction::Compare(Comparison::Eq, own) if is_given(own) => Some(own),
+            _ => None,
+        });
+        let is_key =
+            |part: &IndexSource| matches!(part, IndexSource::Expr(of) if *of.expr() == key);
+        points
+            .zip(index.parts())
+            .any(|(own, (part, _))| own == value && is_key(part))
+            .then_some(slot)
+    };
+    let mut slots = Vec::from_iter(scan.conditions.iter().filter_map(settled));
+    slots.retain(|slot| {
+        scan.conditions
+            .iter()
+            .all(|of| !of.slots().contains(slot) || settled(of).is_some())
+    });
+    slots
 }

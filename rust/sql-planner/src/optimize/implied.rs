@@ -63,6 +63,15 @@ pub(super) fn implied(
         let all = for_number(column.ty, restriction).into_iter();
         return all.map(|implied| ((**column).clone(), implied)).collect();
     }
+    // A join looks a decimal up in a key of integers. In MySQL, a `BIGINT UNSIGNED` refers so to an auto-increment key.
+    if let (ExprKind::Cast(column), Type::Numeric, Compare(Eq, value)) =
+        (&expr.kind, expr.ty, restriction)
+        && column.ty.is_integer()
+        && column.as_slot().is_some()
+        && !value.slots().is_empty()
+    {
+        return vec![((**column).clone(), restriction.clone())];
+    }
     let text = for_text(expr, restriction).or_else(|| for_label(scan, expr, restriction));
     Vec::from_iter(text.or_else(|| for_collation_key(scan, expr, restriction)))
 }

@@ -28,7 +28,7 @@ impl Optimizer<'_> {
         (chosen, share): (&Candidate, f64),
         others: &[Candidate],
     ) -> Option<Box<Intersection>> {
-        let index = only_index(chosen)?.index.as_ref()?;
+        only_index(chosen)?;
         let lookups = self.avoidable(chosen.rows * share * INDEX_ROW_COST);
         let cost = |other: &Candidate| other.rows * ENTRY_COST + other.seeks * SEEK_COST;
         let gain =
@@ -42,7 +42,7 @@ impl Optimizer<'_> {
                 && other.access.exprs().all(is_fixed)
         });
         let best = useful.max_by(|a, b| gain(a).total_cmp(&gain(b)))?;
-        if self.is_cheap(gain(best)) || self.has_read_columns(scan, index) {
+        if self.is_cheap(gain(best)) || self.has_read_columns(scan, &chosen.access) {
             return None;
         }
         Some(Box::new(Intersection {

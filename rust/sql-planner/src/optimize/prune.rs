@@ -7,6 +7,7 @@ use crate::catalog::AccessPaths;
 use crate::catalog::partitions::parent_id;
 use crate::optimize::access::{entry_columns, only_index};
 use crate::optimize::conditions::can_fail;
+use crate::optimize::facts::{collated_equality, settled_columns};
 use crate::optimize::paths::key_columns;
 use crate::optimize::{Optimizer, take};
 use crate::plan::{
@@ -26,6 +27,10 @@ pub(super) fn read_slots(statement: &Statement) -> SlotSet {
         });
     }
     fn add_expr(expr: &Expr, read: &mut SlotSet) {
+        // An index may settle such a condition without the column.
+        if collated_equality(expr).is_some() {
+            return;
+        }
         read.extend(expr.as_slot());
         expr.each_operand(&mut |operand| add_expr(operand, read));
         if let ExprKind::Subquery(subquery) = &expr.kind {
@@ -227,6 +232,7 @@ impl Optimizer<'_> {
             *plan = simpler;
         }
         self.keep_rows(plan);
+        let mut settled = Vec::new();
         match plan {
             // A volatile function may be called only for its effect.
             Plan::Compute { input, columns }
@@ -261,7 +267,11 @@ impl Optimizer<'_> {
                 slots.retain(|slot| needed.contains(slot));
             }
             Plan::Scan(scan) if scan.access.is_key_lookup(&scan.table) => {}
-            Plan::Scan(scan) => scan.conditions.iter_mut().for_each(compute_once),
+            Plan::Scan(scan) => {
+                settled = settled_columns(scan, &scan.access);
+                settled.retain(|slot| !needed.contains(slot));
+                scan.conditions.iter_mut().for_each(compute_once);
+            }
             Plan::Filter { conditions, .. } => conditions.iter_mut().for_each(compute_once),
             Plan::Join(join) => join.conditions.iter_mut().for_each(compute_once),
             _ => {}
@@ -291,7 +301,10 @@ impl Optimizer<'_> {
                     compute_once(&mut nearest.distance);
                 }
                 if let Some(index) = only_index(&scan.access) {
-                    let columns = scan.columns.iter().map(|(position, _)| *position);
+                    let columns = scan
+                        .columns
+                        .iter()
+                        .map(|(position, slot)| (!settled.contains(slot)).then_some(*position));
                     scan.access.entry_columns = entry_columns(&scan.table, index, columns);
                 }
             }

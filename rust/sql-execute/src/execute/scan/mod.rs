@@ -41,6 +41,8 @@ pub(super) struct TableScan<'p> {
     is_tested: Vec<bool>,
     /// The gate of a partition, and the conditions with a subquery that are the same for all rows.
     gates: Vec<&'p Expr>,
+    /// The conditions that an index's entries must pass, if their range has settled the others.
+    entry_tests: Option<Vec<&'p Expr>>,
     tally: Tally<'p>,
     /// The rows that have failed the conditions, in all runs.
     rejected: usize,
@@ -84,6 +86,7 @@ impl<'p> TableScan<'p> {
     pub fn new(scan: &'p Scan) -> TableScan<'p> {
         TableScan {
             gates: gates_of(scan),
+            entry_tests: entry_tests(scan),
             tally: Tally::new(scan),
             scan,
             is_pushed: None,
@@ -107,7 +110,10 @@ impl<'p> TableScan<'p> {
             self.tally.rows += 1;
             let is_tested = &self.is_tested;
             reader.decode(env, scan, &row, |at| is_tested.get(at) != Some(&false))?;
-            let passes = env.passes(&scan.conditions)?;
+            let passes = match &self.entry_tests {
+                Some(tests) if reader.gives_entries => env.passes(tests.iter().copied())?,
+                _ => env.passes(&scan.conditions)?,
+            };
             if passes && is_wanted && !is_tested.is_empty() {
                 reader.decode(env, scan, &row, |at| !is_tested[at])?;
             } else if !(passes && is_wanted) && is_tested.is_empty() {
@@ -151,6 +157,26 @@ fn gates_of(scan: &Scan) -> Vec<&Expr> {
         .take_while(|condition| condition.has_subquery())
         .filter(|condition| condition.slots().is_empty() && !condition.is_volatile());
     scan.gate.iter().chain(gates).collect()
+}
+
+#[inline]
+fn entry_tests(scan: &Scan) -> Option<Vec<&Expr>> {
+    let places = scan
+        .access
+        .entry_columns
+        .as_ref()
+        .filter(|all| all.contains(&None))?;
+    let absent = scan
+        .columns
+        .iter()
+        .zip(places)
+        .filter(|(_, place)| place.is_none());
+    let absent = SlotSet::from_iter(absent.map(|((_, slot), _)| *slot));
+    Some(Vec::from_iter(
+        scan.conditions
+            .iter()
+            .filter(|of| of.slots().is_disjoint(&absent)),
+    ))
 }
 
 fn tested_columns(scan: &Scan) -> Vec<bool> {
@@ -271,8 +297,9 @@ impl Reader {
             .as_ref()
             .filter(|_| self.gives_entries);
         for (at, &(position, slot)) in scan.columns.iter().enumerate() {
-            if is_chosen(at) {
-                let place = places.map_or(position, |places| places[at]);
+            if is_chosen(at)
+                && let Some(place) = places.map_or(Some(position), |places| places[at])
+            {
                 env.slots[slot] =
                     env.read_value(&scan.table.columns[position], place, (row, self.at))?;
             }
