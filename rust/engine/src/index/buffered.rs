@@ -20,11 +20,13 @@ use crate::index::maintain::indexed_value;
 use crate::locks::LockWaitPolicy;
 use crate::read::cursor::RangeSpec;
 use crate::read::merged;
+use crate::schema::definition::IndexKind;
 use crate::schema::index::{Entry, Index};
-use crate::schema::inverted::remove_common;
+use crate::schema::inverted::{entry_prefix, push_key, remove_common};
 use crate::schema::table::Table;
 use crate::storage::row::RowView;
 use crate::txn::deferred::Violation;
+use crate::txn::inserted_keys::RowKeys;
 use crate::txn::{EntryWrites, Isolation, Row, StaleEntries, Txn, Write};
 
 /// The number of index entries that a long search reads in one batch.
@@ -68,8 +70,8 @@ impl<V: Volume> Engine<V> {
             let has_every_row = |index: &&Arc<Index>| index.filter().is_none();
             let unbuffered = table.indexes.iter().filter(has_every_row).count();
             return Ok(EntryWrites {
-                writes: Vec::new(),
                 unbuffered,
+                ..EntryWrites::default()
             });
         }
         // The transaction holds the row's lock, and has verified that the row is unchanged since its snapshot.
@@ -108,6 +110,13 @@ impl<V: Volume> Engine<V> {
         }
         for index in table.indexes.iter().filter(|index| write.may_change(index)) {
             if index.is_inverted() {
+                if let (None, Some(row), IndexKind::Inverted) = (&before, &after, index.def.kind)
+                    && !txn.has_drafted(table)
+                    && !txn.writes.inserted.is_full()
+                {
+                    self.derive_inserted(txn, (table, index), (key, row), &mut entries)?;
+                    continue;
+                }
                 self.derive_inverted(
                     txn,
                     (table, index),
@@ -174,6 +183,34 @@ impl<V: Volume> Engine<V> {
         Ok(entries)
     }
 
+    /// Appends the keys of a new row in an inverted index.
+    #[inline(never)]
+    fn derive_inserted(
+        &self,
+        txn: &Txn,
+        (table, index): (&Table, &Index),
+        (key, row): (&[u8], &RowView),
+        entries: &mut EntryWrites,
+    ) -> Attempt<()> {
+        let (view, mut prefixes, mut longest) =
+            (self.view_of(&txn.point), Vec::with_capacity(256), 0_usize);
+        let mut value =
+            |column: u16| indexed_value(&view, table, index, column, row.value(column.into())?);
+        index.visit_keys(table, &mut value, &mut |stored| {
+            let prefix = entry_prefix(stored);
+            longest = longest.max(prefix.len() + key.len());
+            push_key(&mut prefixes, &prefix);
+            entries.unbuffered += 1;
+        })?;
+        entries.inserted.push(RowKeys {
+            table: table.id,
+            tree: index.tree.id,
+            row: KeyBuf::from_slice(key),
+            prefixes,
+        });
+        index.check_key_length(table, self.geometry.page_bytes, longest)
+    }
+
     /// Appends the changes of an inverted index between two versions of a row.
     #[inline(never)]
     fn derive_inverted(
@@ -229,6 +266,9 @@ impl<V: Volume> Engine<V> {
     /// Adds the entries to the write buffer. The caller has checked the size limits.
     pub(crate) fn put_entries(&self, txn: &mut Txn, entries: EntryWrites) -> Attempt<()> {
         txn.writes.unbuffered += entries.unbuffered;
+        for keys in entries.inserted {
+            txn.writes.inserted.add(keys);
+        }
         for (tree, key, write) in entries.writes {
             txn.writes.put(&tree, key, write, (u64::MAX, u64::MAX))?;
         }

@@ -25,11 +25,14 @@ const TERMINATOR_BYTES: usize = 2;
 /// Encodes a key list: each key follows its length as a little-endian `u16`. The keys must be distinct and ascending.
 pub fn pack_keys<'k>(keys: impl Iterator<Item = &'k [u8]>) -> Vec<u8> {
     let mut list = Vec::with_capacity(16 * keys.size_hint().0);
-    for key in keys {
-        list.extend_from_slice(&(key.len() as u16).to_le_bytes());
-        list.extend_from_slice(key);
-    }
+    keys.for_each(|key| push_key(&mut list, key));
     list
+}
+
+#[inline]
+pub(crate) fn push_key(list: &mut Vec<u8>, key: &[u8]) {
+    list.extend_from_slice(&(key.len() as u16).to_le_bytes());
+    list.extend_from_slice(key);
 }
 
 pub(crate) fn unpack_keys(mut list: &[u8]) -> impl Iterator<Item = &[u8]> {

@@ -6,6 +6,7 @@ pub(crate) mod conflicts;
 pub(crate) mod deferred;
 pub(crate) mod drafts;
 mod frozen;
+pub(crate) mod inserted_keys;
 pub(crate) mod lock_scopes;
 mod lookup;
 pub(crate) mod prepared;

@@ -16,6 +16,7 @@ use crate::spill::Merges;
 use crate::storage::overflow::Spill;
 use crate::txn::drafts::Draft;
 use crate::txn::frozen::Views;
+use crate::txn::inserted_keys::{InsertedKeys, InsertedLists, RowKeys};
 use crate::txn::lookup::cursor_from;
 use crate::txn::runs::{Runs, WriteCursor};
 use crate::txn::savepoint::SavepointState;
@@ -69,8 +70,9 @@ pub(crate) enum Row {
 #[derive(Default)]
 pub(crate) struct EntryWrites {
     pub writes: Vec<(Arc<Table>, KeyBuf, Write)>,
-    /// The number of entries that the commit will remove, but whose removal is not in `writes`.
+    /// The number of entries that the commit will change, but that are not in `writes`.
     pub unbuffered: usize,
+    pub inserted: Vec<RowKeys>,
 }
 
 /// A table that a transaction changes.
@@ -126,7 +128,7 @@ pub(crate) struct SharedRows {
     runs: Option<Arc<Runs>>,
     bytes: u64,
     unbuffered: usize,
-    indexes_with_final_entries: Vec<ObjectId>,
+    final_lists: Vec<Arc<InsertedLists>>,
 }
 
 impl std::fmt::Debug for SharedRows {
@@ -177,11 +179,11 @@ pub(crate) struct Writes {
     pub(super) tables: FxHashMap<ObjectId, WrittenTable>,
     /// The size of `rows` and `unsorted`.
     pub(super) bytes: u64,
-    /// The number of index entries that the commit will remove, but whose removal is not in `rows`. They count toward
+    /// The number of index entries that the commit will change, but that are not in `rows`. They count toward
     /// the limit on changes.
     pub unbuffered: usize,
-    /// The [`Writes::indexes_with_final_entries`] of the follower whose changes this buffer has adopted.
-    pub adopted_indexes: Vec<ObjectId>,
+    /// The entries of new rows in inverted indexes.
+    pub inserted: InsertedKeys,
     /// Savepoints, the newest last.
     pub savepoint_stack: Vec<SavepointState>,
     /// The number of savepoints ever created.
@@ -283,10 +285,11 @@ impl Writes {
         self.runs.is_some()
     }
 
-    /// The size of the changes and undo logs in memory.
+    /// The size of the changes and undo logs in memory. Before the first spill, it includes what the commit will need for
+    /// the entries in `inserted`, so that too many of them cause a spilled commit.
     #[inline]
     pub fn memory_bytes(&self) -> u64 {
-        self.bytes + self.undo_bytes
+        self.bytes + self.undo_bytes + self.inserted.commit_bytes * u64::from(self.runs.is_none())
     }
 
     /// The size of the changes in memory and in files.
@@ -310,7 +313,7 @@ impl Writes {
             runs: self.runs.clone(),
             bytes: self.bytes,
             unbuffered: self.unbuffered,
-            indexes_with_final_entries: self.indexes_with_final_entries(),
+            final_lists: self.final_lists(),
         })
     }
 
@@ -319,8 +322,7 @@ impl Writes {
         self.rows = Shareable::Shared(shared.rows.clone());
         self.unsorted.clear();
         self.runs.clone_from(&shared.runs);
-        self.adopted_indexes
-            .clone_from(&shared.indexes_with_final_entries);
+        self.inserted.adopted.clone_from(&shared.final_lists);
         (self.bytes, self.unbuffered) = (shared.bytes, shared.unbuffered);
         self.tables = tables
             .iter()

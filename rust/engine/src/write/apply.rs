@@ -39,11 +39,13 @@ impl<V: Volume> Engine<V> {
         let since = txn.loads_since();
         let mut changed_keys = ChangedKeys::default();
         let mut derived = IndexChanges::for_drafts(&txn.writes.drafts);
-        let mut buffered = Vec::new();
-        for tree in writes.indexes_with_final_entries() {
-            let mut indexes = heads.values().flat_map(|head| &head.indexes);
-            buffered.extend(indexes.find(|index| index.tree.id == tree));
-            derived.skipped.push(tree);
+        let mut inserted = Vec::new();
+        for lists in writes.final_lists() {
+            let mut indexes = (heads.values())
+                .flat_map(|head| head.indexes.iter().map(move |index| (&**head, &**index)));
+            derived.skipped.push(lists.tree);
+            let of = indexes.find(|(_, index)| index.tree.id == lists.tree);
+            inserted.extend(of.map(|of| (of, lists)));
         }
         let mut changes = writes.iter();
         // Allow the change log three times the transaction limit, because an update logs two whole row images,
@@ -91,18 +93,14 @@ impl<V: Volume> Engine<V> {
         let applied = derived
             .apply(edit, seen, &mut changed_keys, &head_of)
             .and_then(|()| {
-                buffered.iter().try_for_each(|index| {
-                    edit.add_buffered_entries(index, writes, &mut changed_keys)
-                })
+                inserted
+                    .iter()
+                    .try_for_each(|(of, lists)| edit.add_lists(*of, lists, &mut changed_keys))
             });
         if let Err(Stop::NeedPage { .. }) = applied {
             let mut probes = derived.probes(edit, &head_of);
-            for tree in buffered.iter().map(|index| &index.tree) {
-                probes.extend(
-                    writes
-                        .of(tree.id)
-                        .map(|(key, _)| (tree.clone(), key.clone())),
-                );
+            for ((_, index), lists) in &inserted {
+                probes.extend(lists.first_entries().map(|key| (index.tree.clone(), key)));
             }
             *txn.probes.lock() = probes;
         }

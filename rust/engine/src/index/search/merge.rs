@@ -11,7 +11,7 @@ use aurora_page::KeyBuf;
 use aurora_proto::Volume;
 use smallvec::SmallVec;
 
-use super::plan::{ListFacts, Node, gather_unsorted, plan};
+use super::plan::{ListFacts, Node, Source, gather_unsorted, plan};
 use super::postings::Postings;
 use super::row_key::RowKey;
 use super::{EntryRange, KeySearch};
@@ -20,6 +20,7 @@ use crate::error::Attempt;
 use crate::read::cursor::RangeSpec;
 use crate::schema::table::Table;
 use crate::txn::Txn;
+use crate::txn::inserted_keys::InsertedKeys;
 
 /// A call returns after so many blocks or windows, so that its caller can be interrupted.
 const STEPS_PER_CALL: usize = 64;
@@ -37,7 +38,7 @@ pub(super) struct Merge<K> {
 
 enum Phase<K> {
     /// Opens these ranges.
-    Open(Vec<EntryRange>),
+    Open(Vec<Source>),
     /// Each element names the lists to read into a new one. The second field is the new list that is being filled.
     Gather(VecDeque<Vec<usize>>, Box<Postings<K>>),
     /// The next window begins at this key.
@@ -51,10 +52,10 @@ struct Lists<K> {
 }
 
 impl<K: RowKey> Merge<K> {
-    pub fn new(table: &Arc<Table>, search: &KeySearch) -> Merge<K> {
+    pub fn new(table: &Arc<Table>, search: &KeySearch, own: Option<&InsertedKeys>) -> Merge<K> {
         let mut ranges = Vec::new();
         Merge {
-            root: Node::of(search, &mut ranges),
+            root: Node::of(search, own, &mut ranges),
             lists: Lists {
                 table: table.clone(),
                 all: Vec::with_capacity(ranges.len()),
@@ -81,7 +82,10 @@ impl<K: RowKey> Merge<K> {
             match &mut self.phase {
                 _ if self.ready.len() >= READY_KEYS_MIN => break,
                 Phase::Open(ranges) => match ranges.get(all.len()) {
-                    Some(range) => all.push(Postings::open(engine, txn, table, range)?),
+                    Some(Source::Inserted(rows)) => all.push(Postings::of_rows(rows)),
+                    Some(Source::Range(range)) => {
+                        all.push(Postings::open(engine, txn, table, range)?)
+                    }
                     None => self.phase = self.plan(),
                 },
                 Phase::Gather(pending, list) => {
@@ -130,11 +134,11 @@ impl<K: RowKey> Merge<K> {
             self.lists.all.clear();
             self.is_exact = false;
             let (range, shared_prefix) = (RangeSpec::default(), Some(KeyBuf::new()));
-            return Phase::Open(vec![EntryRange {
+            return Phase::Open(vec![Source::Range(EntryRange {
                 index: None,
                 range,
                 shared_prefix,
-            }]);
+            })]);
         };
         let mut gathered = Vec::new();
         self.root = plan.node;

@@ -177,14 +177,17 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<SearchCursor> {
         self.check_definition_in(txn, table)?;
         txn.freeze_snapshot();
+        let inserted = &txn.writes.inserted;
+        let own = (txn.writes.table(table.id).is_some() || inserted.has_table(table.id))
+            .then_some(inserted);
         Ok(SearchCursor {
             table: table.clone(),
             point: txn.point.clone(),
             merge: match has_integer_key(table) {
-                true => Keyed::Integer(Merge::new(table, search)),
-                false => Keyed::Encoded(Merge::new(table, search)),
+                true => Keyed::Integer(Merge::new(table, search, own)),
+                false => Keyed::Encoded(Merge::new(table, search, own)),
             },
-            had_writes_at_open: txn.writes.table(table.id).is_some(),
+            had_writes_at_open: own.is_some(),
             round: Vec::new(),
             found: Vec::new(),
             round_rows: ROUND_ROWS_MIN,

@@ -1,6 +1,9 @@
 //! Orders and simplifies a search once the sizes of its ranges are known.
 
+use aurora_page::KeyBuf;
+
 use super::{EntryRange, KeySearch};
+use crate::txn::inserted_keys::InsertedKeys;
 
 /// Sorting so many entries costs as much as looking up and rechecking one row.
 pub const SORTED_ENTRIES_PER_ROW: f64 = 64.0;
@@ -10,6 +13,13 @@ pub const SORTED_ENTRIES_MAX: f64 = 2_000_000.0;
 
 /// A union of more posting lists is sorted as a whole, because each window visits every list.
 const MERGED_LISTS_MAX: usize = 64;
+
+/// Where the primary keys of a list come from.
+pub(super) enum Source {
+    Range(EntryRange),
+    /// The rows that the transaction has inserted into a range.
+    Inserted(Vec<KeyBuf>),
+}
 
 /// A [`KeySearch`] whose ranges are numbered.
 pub(super) enum Node {
@@ -22,23 +32,34 @@ pub(super) enum Node {
 impl Node {
     pub const NO_ROWS: Node = Node::AtLeast(1, Vec::new());
 
-    /// Moves the ranges of a search to `ranges`, and flattens nested unions and intersections.
-    pub fn of(search: &KeySearch, ranges: &mut Vec<EntryRange>) -> Node {
+    /// Moves the ranges of a search to `ranges`, and flattens nested unions and intersections. `own` is set if the
+    /// transaction has changed the table.
+    pub fn of(search: &KeySearch, own: Option<&InsertedKeys>, ranges: &mut Vec<Source>) -> Node {
         match search {
             KeySearch::Entries(range) => {
-                ranges.push(EntryRange::clone(range));
-                Node::List(ranges.len() - 1)
+                let first = ranges.len();
+                ranges.push(Source::Range(EntryRange::clone(range)));
+                let inserted = own
+                    .zip(range.index.as_ref())
+                    .map(|(own, index)| own.rows_between(index.tree.id, range.ends()));
+                let Some(rows) = inserted.filter(|rows| !rows.is_empty()) else {
+                    return Node::List(first);
+                };
+                ranges.push(Source::Inserted(rows));
+                Node::AtLeast(1, vec![Node::List(first), Node::List(first + 1)])
             }
-            KeySearch::Except(sets) => {
-                Node::Except(Box::new(sets.each_ref().map(|set| Node::of(set, ranges))))
-            }
-            KeySearch::AtLeast(1, sets) if sets.len() == 1 => Node::of(&sets[0], ranges),
+            // The transaction's entries may be stale, so they cannot rule a row out.
+            KeySearch::Except(sets) if own.is_some() => Node::of(&sets[0], own, ranges),
+            KeySearch::Except(sets) => Node::Except(Box::new(
+                sets.each_ref().map(|set| Node::of(set, own, ranges)),
+            )),
+            KeySearch::AtLeast(1, sets) if sets.len() == 1 => Node::of(&sets[0], own, ranges),
             KeySearch::AtLeast(needed, sets) => {
                 let (needs_all, mut nodes) =
                     (*needed == sets.len(), Vec::with_capacity(sets.len()));
                 for set in sets {
-                    match Node::of(set, ranges) {
-                        Node::AtLeast(own, inner) if needs_all && own == inner.len() => {
+                    match Node::of(set, own, ranges) {
+                        Node::AtLeast(count, inner) if needs_all && count == inner.len() => {
                             nodes.extend(inner)
                         }
                         Node::AtLeast(1, inner) if *needed == 1 => nodes.extend(inner),

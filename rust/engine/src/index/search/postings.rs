@@ -88,6 +88,16 @@ impl<K: RowKey> Postings<K> {
         }
     }
 
+    /// A list of encoded primary keys in any order.
+    pub fn of_rows(rows: &[KeyBuf]) -> Postings<K> {
+        Postings {
+            keys: rows.iter().map(K::decoded).collect(),
+            unread: 0..rows.len(),
+            size: rows.len() as f64,
+            ..Postings::empty()
+        }
+    }
+
     /// Reads the first block, and estimates the rest.
     pub fn open<V: Volume>(
         engine: &Engine<V>,

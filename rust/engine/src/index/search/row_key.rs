@@ -39,6 +39,8 @@ pub(super) trait RowKey: Ord + Clone {
     fn of_entry(entry: &RowView, columns: KeyColumns<'_>) -> Attempt<Self>;
 
     fn encoded(self, table: &Table) -> KeyBuf;
+
+    fn decoded(key: &KeyBuf) -> Self;
 }
 
 fn encode<'v>(table: &Table, values: impl IntoIterator<Item = ValueRef<'v>>) -> KeyBuf {
@@ -89,6 +91,14 @@ impl RowKey for i64 {
         }
     }
 
+    fn decoded(key: &KeyBuf) -> i64 {
+        // The key is big-endian, with its sign bit flipped.
+        let biased = key
+            .iter()
+            .fold(0_i64, |number, byte| number << 8 | i64::from(*byte));
+        biased.wrapping_sub(1_i64 << (8 * key.len() - 1))
+    }
+
     fn encoded(self, table: &Table) -> KeyBuf {
         // The successor of a key may exceed the column's type.
         let number = match table.schema.key_column(table.schema.key()[0]).data_type {
@@ -121,6 +131,10 @@ impl RowKey for KeyBuf {
     fn of_entry(entry: &RowView, columns: KeyColumns<'_>) -> Attempt<KeyBuf> {
         let values = columns.positions.iter().map(|at| entry.value(*at));
         Ok(encode(columns.table, values.collect::<Attempt<Vec<_>>>()?))
+    }
+
+    fn decoded(key: &KeyBuf) -> KeyBuf {
+        key.clone()
     }
 
     fn encoded(self, _: &Table) -> KeyBuf {

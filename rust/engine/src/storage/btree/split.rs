@@ -55,10 +55,42 @@ impl Edit<'_> {
         rank: usize,
         row: &[u8],
     ) -> Attempt<()> {
+        self.split_leaf_with(table, key, found, (rank, row), false)
+    }
+
+    /// The same for an entry of an inverted index whose posting list has this `prefix`. A list that has filled the leaf and
+    /// grows at its end keeps the leaf to itself, so that its leaves become full and its entries are not moved again.
+    pub fn split_posting_leaf(
+        &mut self,
+        tree: &Table,
+        (prefix, key): (&[u8], &[u8]),
+        found: &Found,
+        rank: usize,
+        row: &[u8],
+    ) -> Attempt<()> {
+        let ends_run = {
+            let page = self.page(found.leaf)?;
+            let leaf = LeafRef::new(&page)?;
+            let is_in_list =
+                |rank: usize| rank < leaf.len() && leaf.key_at(rank).starts_with(prefix);
+            rank > leaf.len() / 2 && is_in_list(0) && !is_in_list(rank)
+        };
+        self.split_leaf_with(tree, key, found, (rank, row), ends_run)
+    }
+
+    /// If the row `ends_run` of ascending inserts, the leaf splits next to it.
+    fn split_leaf_with(
+        &mut self,
+        table: &Table,
+        key: &[u8],
+        found: &Found,
+        (rank, row): (usize, &[u8]),
+        ends_run: bool,
+    ) -> Attempt<()> {
         self.effects.footprint.split_leaves.push(found.leaf);
         let is_last = LeafRef::new(&*self.page(found.leaf)?)?.len() == rank;
-        let rightmost = is_last && self.is_rightmost(found)?;
-        if rightmost && found.leaf != table.root && rank > 0 {
+        let appends = is_last && (ends_run || self.is_rightmost(found)?);
+        if appends && found.leaf != table.root && rank > 0 {
             let only = Rows::new(&table.schema, vec![row.to_vec()])?;
             if let Some(layout) = only.layout(table, 0..1, self.geometry.page_bytes)? {
                 let range = 0..1;
@@ -66,7 +98,11 @@ impl Edit<'_> {
             }
         }
         let (rows, keys) = self.rows_with(table, found.leaf, rank, row, key)?;
-        let groups = self.groups(table, &rows, rightmost)?;
+        let groups = self.groups(
+            table,
+            &rows,
+            (appends || ends_run).then_some(rank + usize::from(!is_last)),
+        )?;
         let bounds = bounds_of(&groups, &keys);
         if found.leaf == table.root {
             return self.root_leaf_becomes_inner(table, &rows, &groups, &bounds);
@@ -124,20 +160,16 @@ impl Edit<'_> {
         Ok(true)
     }
 
-    /// Divides rows into groups that each fit a leaf: two halves, or more if row sizes are very uneven. With
-    /// `ascending`, only the last row is split off.
+    /// Divides rows into groups that each fit a leaf: two halves, or more if row sizes are very uneven. The
+    /// second group begins at `split_at` if that is given.
     pub(super) fn groups(
         &self,
         table: &Table,
         rows: &Rows,
-        ascending: bool,
+        split_at: Option<usize>,
     ) -> Attempt<Vec<Group>> {
         let count = rows.rows.len();
-        let middle = if ascending {
-            count - 1
-        } else {
-            rows.middle(0..count)
-        };
+        let middle = split_at.unwrap_or_else(|| rows.middle(0..count));
         let mut groups = Vec::new();
         let mut pending = vec![middle..count, 0..middle];
         while let Some(range) = pending.pop() {

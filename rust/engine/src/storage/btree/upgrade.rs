@@ -109,7 +109,7 @@ impl Edit<'_> {
     /// Spreads upgraded rows that no longer fit over several leaves.
     fn divide_leaf(&mut self, table: &Table, leaf: PageId, old: &OldLeaf) -> Attempt<()> {
         let (rows, keys) = (&old.rows, &old.keys);
-        let groups = self.groups(table, rows, false)?;
+        let groups = self.groups(table, rows, None)?;
         let bounds = bounds_of(&groups, keys);
         if leaf == table.root {
             return self.root_leaf_becomes_inner(table, rows, &groups, &bounds);
