@@ -109,9 +109,53 @@ def comparison(random: Random) -> str:
     )
 
 
+def ranges(name: str, element: str, bounds: list[object], indexes: list[str]) -> Kind:
+    """``bounds`` are in ascending order."""
+
+    def span(random: Random) -> str:
+        ends = sorted(random.choices(range(len(bounds)), k=2))
+        low, high = (bounds[at] if random.random() < 0.9 else "" for at in ends)
+        return f"{random.choice('[(')}{low},{high}{random.choice(')]')}"
+
+    def value(random: Random) -> str:
+        spans = ",".join(span(random) for _ in range(random.randrange(3)))
+        return f"'{{{spans}}}'::{name}" if "multi" in name else f"'{span(random)}'::{name}"
+
+    def condition(random: Random) -> str:
+        if random.random() < 0.2:
+            return f"v @> '{random.choice(bounds)}'::{element}"
+        operator = random.choice(["&&", "&&", "@>", "<@", "=", "<<", ">>", "&<", "&>", "-|-"])
+        return f" {operator} ".join(random.sample(["v", value(random)], 2))
+
+    return Kind(name, indexes, value, condition, ("btree_gist",))
+
+
+def network(random: Random) -> str:
+    address = random.choice(["10.0.0.0", "10.0.0.255", "10.0.1.7", "10.128.0.1", "255.255.255.255", "::1", "a00::"])
+    return f"'{address}{random.choice(['', '/0', '/8', '/9', '/23', '/24'])}'::inet"
+
+
+def network_condition(random: Random) -> str:
+    operator = random.choice(["<<", "<<=", ">>", ">>=", "&&", "=", "<", "<="])
+    return f" {operator} ".join(random.sample(["v", network(random)], 2))
+
+
+def prefix_condition(random: Random) -> str:
+    return random.choice([comparison(random), f"v ^@ {text(random)}", f"v LIKE '{word(random)}%'"])
+
+
+INTEGERS = [-(2**63), -300, -1, 0, 1, 3, 4, 5, 15, 16, 17, 64, 2**40, 2**63 - 2]
+NUMBERS = ["-Infinity", "-1e400", -1, "-1e-400", 0, 1, "1.00000000000000000001", 1.5, 1000, "Infinity", "NaN"]
+TIMES = ["-infinity", "1960-01-01", "2030-01-01", "2030-01-01 00:00:00.000001", "2030-01-02", "infinity"]
+GIST = ["gist (v)", "gist (m, v)"]
 GIN = ["gin (v)", "gin (m, v)"]
 
 KINDS = {
+    "integer range": ranges("int8range", "int8", INTEGERS, [*GIST, "spgist (v)", "brin (v, m)"]),
+    "numeric range": ranges("numrange", "numeric", NUMBERS, GIST),
+    "multirange": ranges("tsmultirange", "timestamp", TIMES, GIST),
+    "network": Kind("inet", ["gist (v inet_ops)", "spgist (v)", "brin (v)"], network, network_condition),
+    "text prefix": Kind("text", ["spgist (v)", "bloom (v, m)"], text, prefix_condition, ("bloom",)),
     "jsonb": Kind("jsonb", [*GIN, "gin (v jsonb_path_ops)"], jsonb, jsonb_condition),
     "jsonb expression": Kind(
         "jsonb",
