@@ -78,6 +78,7 @@ nav:
       - reference/sql/collations.md
       - reference/sql/tables.md
       - reference/sql/gin.md
+      - reference/sql/gist.md
       - reference/sql/vectors.md
       - reference/sql/partitions.md
       - reference/sql/views.md

@@ -11,7 +11,7 @@ from aurora_engine.verifier.report import TableReport
 from aurora_engine.verifier.storage.volume import Volume
 from aurora_engine.verifier.tables.catalogue import Index, Table
 from aurora_engine.verifier.tables.digest import Digest
-from aurora_engine.verifier.tables.inverted import derived_entries, key_entries
+from aurora_engine.verifier.tables.inverted import derived_entries
 from aurora_engine.verifier.tables.rows import batches
 from aurora_engine.verifier.tables.vectors import VectorCheck, records
 
@@ -95,7 +95,7 @@ class Rebuild:
         got = Digest([column.type for column in index.schema.columns])
         with self._checks.collect_problems():
             for batch in batches(self._volume, index):
-                got.add(key_entries(batch) if index.key_lists else batch)
+                got.add(batch)
             if (got.rows, got.hex) != (expected.rows, expected.hex):
                 wanted = f"the {_entries(expected.rows)} derived from the rows, digest {expected.hex}"
                 self._problem(f"index {table.name}.{index.name}", wanted, f"{_entries(got.rows)}, digest {got.hex}")

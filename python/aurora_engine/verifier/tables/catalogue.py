@@ -43,6 +43,7 @@ TABLES: Final = 1
 FIRST_USER_OBJECT: Final = 16
 _LIVE: Final = 1
 _INDEX, _EXTENDED_INDEX, _OTHER_INDEX = 1, 10, 13
+_EXCLUSION_KIND: Final = 3
 _BYTES: Final = DataType(13)
 _UUID: Final = DataType(14)
 _DESCENDING, _NULL_MARK, _EXPRESSION = 1, 2, 4
@@ -60,6 +61,7 @@ class KeyLists:
     schema: bytes
     parts: tuple[bytes, ...]
     condition: bytes
+    is_exclusion: bool
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,8 +163,8 @@ def _search_index(schema: Schema, stored_schema: bytes, cursor: Cursor) -> Index
     for _ in range(cursor.u16()):
         column_id, flags = cursor.u16(), cursor.u8()
         parts.append(cursor.take(cursor.u32()) if flags & _EXPRESSION else b"")
-    _timing, condition, _kind = cursor.u8(), cursor.take(cursor.u32()), cursor.u8()
-    expressions = KeyLists(stored_schema, tuple(parts), condition)
+    _timing, condition, kind = cursor.u8(), cursor.take(cursor.u32()), cursor.u8()
+    expressions = KeyLists(stored_schema, tuple(parts), condition, kind == _EXCLUSION_KIND)
     if cursor:
         ids = [column.id for column in schema.columns]
         check(len(parts) == 1 and (any(parts) or column_id in ids), "one column or expression", column_id)

@@ -6,7 +6,7 @@
     key        number of the part u8 | one key of that part's list
     key list   per key: length u16 | bytes
 
-An exclusion constraint has one more entry for each row, in part 255.
+An exclusion constraint has one more entry for each row, which ``claims`` derives.
 
 A key list is the result of a SQL expression such as ``to_tsvector('english', body)``. The verifier has no SQL
 functions, so it passes the rows that it has read to the engine's evaluator. It uses no other code of the engine.
@@ -14,16 +14,13 @@ functions, so it passes the rows that it has read to the engine's evaluator. It 
 
 from __future__ import annotations
 
-from typing import Final
-
 from aurora_engine import _engine
 from aurora_engine.verifier.damage import damaged
 from aurora_engine.verifier.encoding.cursor import Cursor
 from aurora_engine.verifier.encoding.rowcodec import write_row
 from aurora_engine.verifier.tables.catalogue import Index, KeyLists, Table
+from aurora_engine.verifier.tables.claims import split_claim
 from aurora_engine.verifier.tables.rows import Batch
-
-_EXCLUSION_PART: Final = b"\xff"
 
 
 def computed_values(table: Table, index: Index, lists: KeyLists, batch: Batch) -> list[list[bytes]]:
@@ -39,18 +36,13 @@ def computed_values(table: Table, index: Index, lists: KeyLists, batch: Batch) -
 def derived_entries(table: Table, index: Index, lists: KeyLists, batch: Batch) -> Batch:
     """Returns the entries that a batch of rows must have."""
     entries: Batch = [[] for _ in index.schema.columns]
-    for number, computed in enumerate(computed_values(table, index, lists, batch)):
-        for row, key_list in enumerate(computed):
-            cursor, keys = Cursor(key_list, "a key list"), []
+    for row, results in enumerate(zip(*computed_values(table, index, lists, batch), strict=True)):
+        key_lists, keys = split_claim(results) if lists.is_exclusion else (list(results), [])
+        for number, key_list in enumerate(key_lists):
+            cursor = Cursor(key_list, "a key list")
             while cursor:
                 keys.append(bytes([number]) + cursor.take(cursor.u16()))
-            entries[0].extend(keys)
-            for cells, column in zip(entries[1:], index.columns, strict=True):
-                cells.extend([batch[column][row]] * len(keys))
+        entries[0].extend(keys)
+        for cells, column in zip(entries[1:], index.columns, strict=True):
+            cells.extend([batch[column][row]] * len(keys))
     return entries
-
-
-def key_entries(stored: Batch) -> Batch:
-    """Returns the stored entries that come from key lists."""
-    kept = [row for row, key in enumerate(stored[0]) if isinstance(key, bytes) and key[:1] != _EXCLUSION_PART]
-    return [[cells[row] for row in kept] for cells in stored]
