@@ -80,7 +80,18 @@ class Catalog:
         )
 
 
-SEARCHES: dict[str, tuple[str, Callable[[Catalog], str]]] = {
+Searches = dict[str, tuple[str, Callable[[Catalog], str]]]
+SCANS: Searches = {
+    "jsonb ->> without an index": (
+        "SELECT id, name FROM products WHERE attributes ->> 'brand' = %s",
+        lambda catalog: catalog.words(1)[0],
+    ),
+    "jsonb @> without an index": (
+        "SELECT count(*) FROM products WHERE attributes @> %s::jsonb",
+        lambda catalog: catalog.attributes("size", "in_stock"),
+    ),
+}
+SEARCHES: Searches = {
     "jsonb @>, the rows with one value": (
         "SELECT id, name FROM products WHERE attributes @> %s::jsonb",
         lambda catalog: catalog.attributes("brand"),
@@ -143,11 +154,11 @@ def _search_milliseconds(url: str, query: str, arguments: list[str], answers: se
     return elapsed / len(arguments) * 1e3
 
 
-def searches(context: Context, urls: tuple[str, str]) -> Iterator[Row]:
+def searches(context: Context, urls: tuple[str, str], timed: Searches, count: int) -> Iterator[Row]:
     """Time each search with the same arguments on both servers."""
     catalog = Catalog()
-    for what, (query, argument) in SEARCHES.items():
-        arguments = [argument(catalog) for _ in range(QUERIES)]
+    for what, (query, argument) in timed.items():
+        arguments = [argument(catalog) for _ in range(count)]
         answers: set[int] = set()
         ours, theirs = (partial(_search_milliseconds, url, query, arguments, answers) for url in urls)
         yield in_turns(GROUP, what, "ms", ours, ("PostgreSQL", theirs, Budget("<=", 1.5)), context.rounds)
@@ -178,9 +189,10 @@ def run(context: Context) -> Iterator[Row]:
         urls, rows = (our_url, server.url), context.scaled(ROWS)
         report.progress(f"loading {rows:,} products")
         load(urls, rows)
+        yield from searches(context, urls, SCANS, 3)
         for kind, column in INDEXES.items():
             ours, theirs = (partial(_build_seconds, url, column) for url in urls)
             peer = "PostgreSQL", theirs, Budget("<=", 2)
             yield in_turns(GROUP, f"build of the {kind} index on {rows:,} rows", "s", ours, peer, 1, warm_up=False)
-        yield from searches(context, urls)
+        yield from searches(context, urls, SEARCHES, QUERIES)
         yield from inserts(context, urls)
