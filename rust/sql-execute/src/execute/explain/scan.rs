@@ -6,7 +6,7 @@ use super::{Details, Tree, identity};
 use crate::execute::env::{Env, address};
 use crate::execute::parallel_query::push_down::{Lowering, project};
 use crate::execute::parallel_query::push_groups::grouped_table;
-use crate::execute::scan::nearest::{enabled_index, pushed_nearest};
+use crate::execute::scan::nearest::{enabled_index, pushed_nearest, queued_changes};
 use crate::execute::scan::scan_method::obstacle;
 use crate::plan::{Aggregate, Expr, Scan, Search};
 
@@ -57,7 +57,10 @@ impl<'p> Tree<'_, '_, 'p> {
             self.conditions(access.nearest.as_ref().map(|nearest| &nearest.distance)),
         );
         if let Some(index) = vector_index {
-            let details = vec![order, ("Filter", self.conditions(&scan.conditions))];
+            let mut details = vec![order, ("Filter", self.conditions(&scan.conditions))];
+            if self.env.run.analyze {
+                details.push(("Queued Changes", queued_changes(self.env, scan, index)?));
+            }
             return Ok((
                 format!("Index Scan using {} on {table}", index.name()),
                 details,

@@ -18,7 +18,7 @@ use aurora_page::{DataType, ValueRef};
 use aurora_runtime::InstanceVolume;
 use aurora_scan::each_row;
 use aurora_scan::expr::Expr as Lowered;
-use aurora_vector::{Failure, Method, Neighbor, compare_distances};
+use aurora_vector::{Failure, Key, Method, Neighbor, compare_distances};
 
 use super::is_shut;
 use super::scan_method::starts_pushed;
@@ -106,6 +106,21 @@ pub(in crate::execute) fn enabled_index<'p>(
         .get("enable_indexscan")
         .is_none_or(|value| value == "on");
     nearest.index.as_deref().filter(|_| is_enabled)
+}
+
+/// For EXPLAIN: the number of changes that the linker has yet to handle.
+pub(in crate::execute) fn queued_changes(
+    env: &Env<'_, '_>,
+    scan: &Scan,
+    index: &Index,
+) -> Result<String> {
+    let queue = with_reader(env, scan, index, |reader| {
+        reader.queue(Key(0), CANDIDATES_MAX)
+    })?;
+    Ok(match queue.len() {
+        CANDIDATES_MAX => format!("at least {CANDIDATES_MAX}"),
+        count => count.to_string(),
+    })
 }
 
 fn setting(env: &Env<'_, '_>, name: &str) -> Result<usize> {
