@@ -1,5 +1,6 @@
 //! The operator classes of text search. The keys of a `tsvector` are its lexemes, and those of a text are its trigrams.
 
+use super::fulltext;
 use super::query::{Node, Operator, Tree, TsQuery};
 use super::trigram::{Measure, ratio, trigrams};
 use super::trigram_patterns::{key, of_like, of_regex};
@@ -14,7 +15,19 @@ pub(crate) static CLASSES: &[OperatorClass] = &[
     of_vectors("gist"),
     of_trigrams("gin", "gin_trgm_ops"),
     of_trigrams("gist", "gist_trgm_ops"),
+    FULLTEXT,
 ];
+
+/// The class of MySQL's `FULLTEXT` indexes. PostgreSQL's dialect cannot name its method.
+pub const FULLTEXT: OperatorClass = OperatorClass {
+    name: "words",
+    method: "fulltext",
+    extension: None,
+    input: "bytea",
+    is_default: true,
+    keys: Some(fulltext::word_keys),
+    operators: &[IndexOperator::new("mysql_matches", 0, fulltext::key_query)],
+};
 
 const fn of_vectors(method: &'static str) -> OperatorClass {
     OperatorClass {

@@ -1,5 +1,7 @@
 //! The SQL functions and operators of full-text search. Those that read the catalog are in the executor.
 
+use std::cell::RefCell;
+
 use rustc_hash::FxHashSet;
 
 use super::SearchSettings;
@@ -25,21 +27,21 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("to_tsvector(T) tsvector stable for text json jsonb", to_tsvector),
     scalar("T_to_tsvector(regconfig, T, jsonb) tsvector for json jsonb", to_tsvector),
     scalar("T_to_tsvector(T, jsonb) tsvector stable for json jsonb", to_tsvector),
-    scalar("to_tsquery(regconfig, text) tsquery", to_tsquery),
-    scalar("to_tsquery(text) tsquery stable", to_tsquery),
-    scalar("plainto_tsquery(regconfig, text) tsquery", plainto_tsquery),
-    scalar("plainto_tsquery(text) tsquery stable", plainto_tsquery),
-    scalar("phraseto_tsquery(regconfig, text) tsquery", phraseto_tsquery),
-    scalar("phraseto_tsquery(text) tsquery stable", phraseto_tsquery),
-    scalar("websearch_to_tsquery(regconfig, text) tsquery", websearch_to_tsquery),
-    scalar("websearch_to_tsquery(text) tsquery stable", websearch_to_tsquery),
+    scalar("to_tsquery(regconfig, text) tsquery", |c, a| to_query(c, a, Syntax::Operators)),
+    scalar("to_tsquery(text) tsquery stable", |c, a| to_query(c, a, Syntax::Operators)),
+    scalar("plainto_tsquery(regconfig, text) tsquery", |c, a| to_query(c, a, Syntax::Plain)),
+    scalar("plainto_tsquery(text) tsquery stable", |c, a| to_query(c, a, Syntax::Plain)),
+    scalar("phraseto_tsquery(regconfig, text) tsquery", |c, a| to_query(c, a, Syntax::Phrase)),
+    scalar("phraseto_tsquery(text) tsquery stable", |c, a| to_query(c, a, Syntax::Phrase)),
+    scalar("websearch_to_tsquery(regconfig, text) tsquery", |c, a| to_query(c, a, Syntax::Web)),
+    scalar("websearch_to_tsquery(text) tsquery stable", |c, a| to_query(c, a, Syntax::Web)),
     scalar("ts_headline(regconfig, T, tsquery, text?) T for text json jsonb", ts_headline),
     scalar("ts_headline(T, tsquery, text?) T stable for text json jsonb", ts_headline),
 
     scalar("@@ @@@ ts_match_vq(tsvector, tsquery) bool", |_, a| matches(&a[0], &a[1])),
     scalar("@@ @@@ ts_match_qv(tsquery, tsvector) bool", |_, a| matches(&a[1], &a[0])),
     scalar("@@ ts_match_tq(text, tsquery) bool stable", |c, a| matches(&to_tsvector(c, &a[..1])?, &a[1])),
-    scalar("@@ ts_match_tt(text, text) bool stable", |c, a| matches(&to_tsvector(c, &a[..1])?, &plainto_tsquery(c, &a[1..])?)),
+    scalar("@@ ts_match_tt(text, text) bool stable", |c, a| matches(&to_tsvector(c, &a[..1])?, &to_query(c, &a[1..], Syntax::Plain)?)),
     scalar("ts_rank(tsvector, tsquery, int4?) float4", |_, a| Ranking::new(a)?.standard().map(Float4)),
     scalar("ts_rank(float4[], tsvector, tsquery, int4?) float4", |_, a| Ranking::new(a)?.standard().map(Float4)),
     scalar("ts_rank_cd(tsvector, tsquery, int4?) float4", |_, a| Ranking::new(a)?.cover_density().map(Float4)),
@@ -125,20 +127,49 @@ fn to_tsvector(c: &Context, a: &[Datum]) -> Result<Datum> {
     configured(c, a).and_then(|(of, a)| to_vector(of, &a[0], a.get(1).map(Datum::jsonb)))
 }
 
-fn to_tsquery(c: &Context, a: &[Datum]) -> Result<Datum> {
-    configured(c, a).and_then(|(of, a)| with_operators(Some(of), a[0].str()))
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Syntax {
+    Operators,
+    Plain,
+    Phrase,
+    Web,
 }
 
-fn plainto_tsquery(c: &Context, a: &[Datum]) -> Result<Datum> {
-    configured(c, a).and_then(|(of, a)| plain(of, a[0].str(), Operator::And))
-}
-
-fn phraseto_tsquery(c: &Context, a: &[Datum]) -> Result<Datum> {
-    configured(c, a).and_then(|(of, a)| plain(of, a[0].str(), Operator::Phrase(1)))
-}
-
-fn websearch_to_tsquery(c: &Context, a: &[Datum]) -> Result<Datum> {
-    configured(c, a).and_then(|(of, a)| web_search(of, a[0].str()))
+/// A call with a parameter or with the session's configuration runs for each row, so the thread keeps its last result.
+fn to_query(c: &Context, a: &[Datum], syntax: Syntax) -> Result<Datum> {
+    const KEPT_BYTES_MAX: usize = 1024;
+    struct Call {
+        syntax: Syntax,
+        arguments: Vec<Datum>,
+        default: String,
+        result: Datum,
+    }
+    thread_local!(static LAST: RefCell<Option<Call>> = const { RefCell::new(None) });
+    let default = &*SearchSettings::of(c).configuration;
+    let is_same =
+        |last: &&Call| last.syntax == syntax && last.arguments == a && last.default == default;
+    if let Some(result) =
+        LAST.with_borrow(|last| Some(last.as_ref().filter(is_same)?.result.clone()))
+    {
+        return Ok(result);
+    }
+    let (configuration, rest) = configured(c, a)?;
+    let text = rest[0].str();
+    let result = match syntax {
+        Syntax::Operators => with_operators(Some(configuration), text),
+        Syntax::Plain => plain(configuration, text, Operator::And),
+        Syntax::Phrase => plain(configuration, text, Operator::Phrase(1)),
+        Syntax::Web => web_search(configuration, text),
+    }?;
+    if text.len() <= KEPT_BYTES_MAX {
+        LAST.set(Some(Call {
+            syntax,
+            arguments: a.to_vec(),
+            default: default.to_owned(),
+            result: result.clone(),
+        }));
+    }
+    Ok(result)
 }
 
 fn ts_headline(c: &Context, a: &[Datum]) -> Result<Datum> {

@@ -9,6 +9,7 @@
 //! | `matching`, `rank`, `headline`, `rewrite` | the algorithms |
 //! | `functions` | their SQL functions and operators |
 //! | `trigram`, `trigram_patterns` | the extension `pg_trgm` |
+//! | `fulltext` | MySQL's `MATCH ... AGAINST` |
 //! | `classes` | the keys of indexes, and the conditions on them |
 
 mod checksum;
@@ -17,6 +18,7 @@ mod configuration;
 mod dictionary;
 mod document;
 mod french;
+pub mod fulltext;
 mod functions;
 mod headline;
 mod matching;
@@ -32,6 +34,7 @@ mod vector;
 use std::borrow::Cow;
 
 pub(crate) use classes::CLASSES;
+pub use classes::FULLTEXT;
 pub use configuration::{BuiltIn, Configuration};
 pub use dictionary::{Dictionary, Language};
 pub use functions::{stored_vector, tokens_of, vector_of_texts};

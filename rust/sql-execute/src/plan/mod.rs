@@ -9,6 +9,7 @@ mod change;
 mod collated;
 mod estimates;
 mod expr;
+pub mod fulltext;
 mod keys;
 mod nearest;
 mod nulls;

@@ -106,6 +106,7 @@ fn find_function(name: &str, declared: &[String], count: usize) -> Option<&'stat
     let mut all = KEY_FUNCTIONS
         .iter()
         .chain(&*CASE_FUNCTIONS)
+        .chain(&*crate::plan::fulltext::FUNCTIONS)
         .chain(built_in_functions())
         .chain(aurora_datum::mysql_functions())
         .chain(&*crate::collation::FUNCTIONS)

@@ -313,7 +313,7 @@ impl Binder<'_> {
             .map(|level| &level.scope)
     }
 
-    fn visible_relations(&self) -> impl Iterator<Item = &Relation> {
+    pub(super) fn visible_relations(&self) -> impl Iterator<Item = &Relation> {
         self.scopes().flat_map(|scope| &scope.relations)
     }
 

@@ -103,6 +103,7 @@ impl MySqlTable {
             Some(match key.kind {
                 KeyKind::Primary => format!("PRIMARY KEY ({parts})"),
                 KeyKind::Unique => format!("UNIQUE KEY {name} ({parts})"),
+                KeyKind::Plain if key.is_fulltext => format!("FULLTEXT KEY {name} ({parts})"),
                 KeyKind::Plain => format!("KEY {name} ({parts})"),
             }),
             key.names_method.then(|| "USING BTREE".to_owned()),

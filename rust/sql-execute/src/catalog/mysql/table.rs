@@ -62,6 +62,9 @@ pub struct MySqlKey {
     /// Whether queries do not use it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_invisible: bool,
+    /// Whether it is a `FULLTEXT` key. Its kind is then [`KeyKind::Plain`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_fulltext: bool,
     /// Whether it was made for a foreign key. It then gives way to another key that can serve that.
     pub is_implicit: bool,
     /// Its place among the keys of its kind.
@@ -157,6 +160,7 @@ impl MySqlKey {
             comment: String::new(),
             names_method: false,
             is_invisible: false,
+            is_fulltext: false,
             is_implicit: false,
             rank: usize::MAX,
             member: None,
@@ -168,7 +172,9 @@ impl MySqlKey {
     pub fn begins_with(&self, columns: &[u16]) -> bool {
         let is_whole =
             |(part, id): (&MySqlKeyPart, &u16)| part.column() == Some(*id) && part.prefix.is_none();
-        self.parts.len() >= columns.len() && self.parts.iter().zip(columns).all(is_whole)
+        !self.is_fulltext
+            && self.parts.len() >= columns.len()
+            && self.parts.iter().zip(columns).all(is_whole)
     }
 }
 
@@ -244,10 +250,11 @@ impl MySqlTable {
     }
 
     /// MySQL lists first the keys that could serve best as the primary key.
-    fn class_of(&self, key: &MySqlKey) -> (KeyKind, [bool; 3]) {
+    fn class_of(&self, key: &MySqlKey) -> (KeyKind, [bool; 4]) {
         let any = |test: &dyn Fn(&MySqlKeyPart) -> bool| key.parts.iter().any(test);
         let is_unique = key.kind == KeyKind::Unique;
         let faults = [
+            key.is_fulltext,
             is_unique && any(&|part| self.is_nullable(part)),
             is_unique && any(&|part| part.prefix.is_some()),
             any(&|part| part.column().is_none()),

@@ -18,6 +18,7 @@
 //! | `transactions` | transaction IDs |
 //! | `cursors` | WHERE CURRENT OF |
 //! | `mysql` | `LAST_INSERT_ID`, `GET_LOCK` and their relatives |
+//! | `relevance` | the value of `MATCH ... AGAINST` |
 //! | `cluster` | replicas, snapshots, backtrack and failover |
 
 mod access;
@@ -35,6 +36,7 @@ mod procedures;
 mod properties;
 mod reflection;
 mod relations;
+mod relevance;
 mod sequences;
 mod session;
 mod statistics;
@@ -52,7 +54,7 @@ use super::env::{Env, internal};
 use crate::system::FIRST_RELATION;
 use call::{Scalar, Set};
 
-const SCALARS: [&[(&str, Scalar)]; 18] = [
+const SCALARS: [&[(&str, Scalar)]; 19] = [
     session::FUNCTIONS,
     privileges::FUNCTIONS,
     partitions::FUNCTIONS,
@@ -64,6 +66,7 @@ const SCALARS: [&[(&str, Scalar)]; 18] = [
     cursors::FUNCTIONS,
     transactions::FUNCTIONS,
     mysql::FUNCTIONS,
+    relevance::FUNCTIONS,
     object_names::FUNCTIONS,
     addresses::FUNCTIONS,
     properties::FUNCTIONS,

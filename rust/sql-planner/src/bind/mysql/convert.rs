@@ -335,7 +335,10 @@ pub(super) fn fraction_digits(value: &Expr) -> u8 {
 pub fn converted_to(value: Expr, ty: Type) -> Result<Expr> {
     match (ty, Class::of(&value)) {
         (Type::Bool, _) if value.ty == Type::Bool => Ok(value),
-        (Type::Bool, _) => compare_with_zero(number(value)?),
+        (Type::Bool, _) => match crate::plan::fulltext::as_condition(&value) {
+            Some(condition) => Ok(condition),
+            None => compare_with_zero(number(value)?),
+        },
         (Type::Json, _) => call("_json_value", [rounded(bit_for_json(value)?)?]),
         (Type::Jsonb, Class::Text) => call("_json", [value]),
         (Type::Jsonb, Class::Null | Class::Json) => converted(value, Class::Json),

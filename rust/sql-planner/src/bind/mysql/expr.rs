@@ -194,7 +194,14 @@ impl Binder<'_> {
         }
         let right = self.expr(right)?;
         match (comparison, operator) {
-            (Some(comparison), _) => self.compare(comparison, left, right),
+            (Some(comparison), _) => {
+                let search = super::fulltext::implied_search(&left, comparison, &right);
+                let compared = self.compare(comparison, left, right)?;
+                Ok(match search {
+                    Some(search) => Expr::new(ExprKind::And(vec![search, compared]), Type::Bool),
+                    None => compared,
+                })
+            }
             (_, Binary::Spaceship) => self.same(left, right),
             (_, Binary::Arrow) => self.scalar_call("json_extract", vec![left, right]),
             (_, Binary::LongArrow) => {

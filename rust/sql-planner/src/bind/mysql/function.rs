@@ -165,6 +165,9 @@ impl Binder<'_> {
             ("date_sub" | "subdate", [start, ast::Expr::Interval(interval)]) => {
                 self.with_interval(start, interval, -1)
             }
+            ("match against", [mode, text, columns @ ..]) => {
+                self.match_against(mode, text, columns)
+            }
             ("values", [column]) => self.inserted_value(column),
             ("default", [column]) => self.default_value(column),
             _ => {

@@ -9,7 +9,7 @@
 //! | `collations`, `compare` | common collations, comparisons and `LIKE` |
 //! | `arithmetic` | operators and functions whose type follows that of a number |
 //! | `temporal` | the same for dates and times |
-//! | `cast`, `function`, `extreme`, `aggregate` | the other calls |
+//! | `cast`, `function`, `extreme`, `aggregate`, `fulltext` | the other calls |
 //! | `names`, `expr` | columns, literals, and the dispatch over the syntax |
 //! | `modes` | what the SQL modes change in an expression |
 //! | `group`, `query` | `GROUP BY`, `DISTINCT`, set operations and results |
@@ -26,6 +26,7 @@ mod compare;
 mod convert;
 mod expr;
 mod extreme;
+mod fulltext;
 mod function;
 mod group;
 mod insert;
@@ -45,6 +46,7 @@ pub(super) use compare::{
     order_of,
 };
 pub(super) use convert::{converted_to, rounded};
+pub(super) use fulltext::relevance_order;
 pub(super) use group::determined_by;
 pub(super) use names::{Names, named};
 pub(super) use programs::MySqlValue;

@@ -160,6 +160,10 @@ impl Binder<'_> {
         self.level.locks.append(&mut self.passed_locks);
         let from = self.from(&select.from)?;
         let conditions = self.where_clause(select.selection.as_ref())?;
+        let by_relevance = match self.is_mysql() && tail.order.is_empty() {
+            true => mysql::relevance_order(&conditions)?,
+            false => None,
+        };
         let mut plan = from.filtered(conditions);
         self.define_windows(&select.named_window)?;
         let mut outputs = self.outputs(&select.projection, expected)?;
@@ -224,6 +228,7 @@ impl Binder<'_> {
             window.input = plan;
             plan = Plan::Window(Box::new(window));
         }
+        plan = plan.sorted(Vec::from_iter(by_relevance.filter(|_| !is_derived)));
         self.arranged(plan, outputs, arrangement, tail)
     }
 

@@ -279,6 +279,7 @@ impl Design {
         }
         (key.comment, key.names_method) = (def.comment.clone(), def.names_method);
         key.is_invisible = def.is_invisible;
+        key.is_fulltext = def.is_fulltext;
         self.keys.push(key);
         Ok(())
     }

@@ -34,6 +34,9 @@ impl Design {
 impl Ddl<'_> {
     /// The index for a key, without a name.
     pub(super) fn index_for(&self, design: &Design, key: &MySqlKey) -> Result<IndexSpec> {
+        if key.is_fulltext {
+            return self.fulltext_index(design, key);
+        }
         let unique = key.kind != KeyKind::Plain;
         let keyed = |text: Expr, order: Option<Order>| match order {
             Some(order) => order.key_of(text),

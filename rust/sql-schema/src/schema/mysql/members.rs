@@ -123,6 +123,7 @@ fn can_share(design: &Design, key: &MySqlKey, reference: &ReferenceSpec) -> bool
             .is_some_and(|column| column.order().is_none() || !reference.keys.is_empty())
     };
     (key.kind, key.is_adopted) == (KeyKind::Plain, false)
+        && !key.is_fulltext
         && key
             .parts
             .iter()

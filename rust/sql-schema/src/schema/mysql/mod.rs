@@ -25,6 +25,7 @@ mod create_as;
 mod databases;
 mod design;
 mod expressions;
+mod fulltext;
 mod generated;
 mod grants;
 mod logged;

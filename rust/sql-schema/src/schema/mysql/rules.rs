@@ -178,6 +178,10 @@ impl Design {
                 if own.iter().filter(|id| **id == column.id).count() > 1 {
                     return fault(1060, format!("Duplicate column name '{}'", column.name()));
                 }
+                if key.is_fulltext {
+                    part.prefix = None;
+                    continue;
+                }
                 // An existing key loses a prefix that a changed column no longer has room for.
                 if key.member.is_some() && !column.ty.is_lob() && part.prefix > column.ty.length() {
                     part.prefix = None;

@@ -151,6 +151,7 @@ pub(super) fn operand(parser: &mut Parser<'_>) -> Parse<Expr> {
         Token::Word(word) => match word.keyword {
             Keyword::NULL => Value::Null,
             Keyword::TRUE | Keyword::FALSE => Value::Boolean(word.keyword == Keyword::TRUE),
+            Keyword::MATCH => return match_against(parser, span),
             Keyword::CASE => return case(parser),
             Keyword::INTERVAL => return interval(parser),
             Keyword::EXISTS => {
@@ -209,6 +210,35 @@ fn named(parser: &mut Parser<'_>, is_reserved: bool, first: Ident) -> Parse<Expr
         }
         _ => Ok(Expr::Identifier(first)),
     }
+}
+
+/// The arguments of the call are whether it is in boolean mode, the text and the columns.
+fn match_against(parser: &mut Parser<'_>, span: Span) -> Parse<Expr> {
+    let is_enclosed = parser.consume_token(&Token::LParen);
+    let mut arguments = parser.parse_comma_separated(operand)?;
+    if is_enclosed {
+        parser.expect_token(&Token::RParen)?;
+    }
+    expect(parser, "against")?;
+    parser.expect_token(&Token::LParen)?;
+    let (text, mut is_boolean) = (expression(parser, Level::Predicate)?, false);
+    if take(parser, "in") {
+        is_boolean = take(parser, "boolean");
+        if !is_boolean {
+            expect(parser, "natural")?;
+            expect(parser, "language")?;
+        }
+        expect(parser, "mode")?;
+    }
+    parser.expect_token(&Token::RParen)?;
+    arguments.splice(
+        ..0,
+        [
+            Expr::Value(Value::Boolean(is_boolean).with_span(span)),
+            text,
+        ],
+    );
+    Ok(call("match against", span, arguments))
 }
 
 fn case(parser: &mut Parser<'_>) -> Parse<Expr> {

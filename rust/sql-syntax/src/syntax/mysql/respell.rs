@@ -81,7 +81,7 @@ fn refused(rest: &[TokenWithSpan]) -> Option<&'static str> {
     Some(match &rest[0].token {
         Token::Assignment => "an assignment in an expression",
 
-        Token::Word(_) if is("match") && opens(1) => "MATCH ... AGAINST",
+        Token::Word(_) if is("with query expansion") => "WITH QUERY EXPANSION",
         Token::Word(_) if is("json_table") && opens(1) => "JSON_TABLE",
         Token::Word(_) if is("partition") && opens(1) => "PARTITION",
         Token::Word(_) if is("sounds like") => "SOUNDS LIKE",

@@ -145,10 +145,7 @@ pub(super) fn fit_keys(table: &mut MySqlTable) {
         if key.parts.len() > PARTS_MAX
             || key.parts.iter().map(bytes_of).fold(0, u32::saturating_add) > KEY_BYTES_MAX
         {
-            if !matches!(
-                key.kind,
-                KeyKind::Primary | KeyKind::Unique | KeyKind::Plain
-            ) {
+            if key.is_fulltext {
                 continue;
             }
             key.parts.truncate(PARTS_MAX);

@@ -32,7 +32,7 @@ const VERBS: [&str; 13] = [
 /// What MySQL can create, alter or drop, and this engine cannot.
 #[rustfmt::skip]
 const REFUSED: &[&str] = &[
-    "aggregate function", "event", "fulltext", "spatial",
+    "aggregate function", "event", "spatial",
     "tablespace", "undo tablespace", "logfile group", "server", "resource group", "instance",
 ];
 
@@ -76,7 +76,7 @@ impl Words<'_> {
             _ => {}
         }
         #[rustfmt::skip]
-        let kinds = ["database", "schema", "table", "tables", "unique index", "index"];
+        let kinds = ["database", "schema", "table", "tables", "unique index", "fulltext index", "index"];
         Ok(Some(match (verb, self.take_any(&kinds)) {
             ("create", Some("database" | "schema")) => Statement::CreateDatabase {
                 is_optional: self.take("if not exists"),
@@ -106,8 +106,8 @@ impl Words<'_> {
             ("alter", Some("table")) => self.alter_table()?,
             ("drop", Some("table" | "tables")) => self.drop_relations(false)?,
             ("drop", None) if self.take("view") => self.drop_relations(true)?,
-            ("create", Some(kind @ ("unique index" | "index"))) => {
-                self.create_index(kind != "index")?
+            ("create", Some(kind @ ("unique index" | "fulltext index" | "index"))) => {
+                self.create_index(kind)?
             }
             ("drop", Some("index")) => self.drop_index()?,
             ("rename", Some("table" | "tables")) => {

@@ -82,10 +82,11 @@ impl Words<'_> {
     }
 
     fn constraint(&mut self) -> Result<Option<Action>> {
-        self.refuse(&["fulltext", "spatial"])?;
+        self.refuse(&["spatial"])?;
         let (is_named, name) = (self.is_next("constraint"), self.constraint_name()?);
         #[rustfmt::skip]
-        let kinds = ["primary key", "unique key", "unique index", "unique", "key", "index", "foreign key", "check"];
+        let kinds = ["primary key", "unique key", "unique index", "unique", "key", "index", "foreign key", "check",
+            "fulltext key", "fulltext index", "fulltext"];
         Ok(Some(match self.take_any(&kinds) {
             None => return self.require(!is_named).map(|()| None),
             Some("check") => self.check(name)?,
@@ -99,6 +100,7 @@ impl Words<'_> {
                     name: self.optional_identifier()?.or(name),
                     is_primary: kind == "primary key",
                     is_unique: kind.starts_with("unique"),
+                    is_fulltext: kind.starts_with("fulltext"),
                     ..KeyDefinition::default()
                 };
                 self.key_options(&mut key)?;
@@ -256,10 +258,11 @@ impl Words<'_> {
         Ok(found)
     }
 
-    pub(super) fn create_index(&mut self, is_unique: bool) -> Result<Statement> {
+    pub(super) fn create_index(&mut self, kind: &str) -> Result<Statement> {
         let mut key = KeyDefinition {
             name: Some(self.identifier()?),
-            is_unique,
+            is_unique: kind == "unique index",
+            is_fulltext: kind == "fulltext index",
             ..KeyDefinition::default()
         };
         self.key_options(&mut key)?;

@@ -173,6 +173,7 @@ pub struct KeyDefinition {
     pub name: Option<String>,
     pub is_primary: bool,
     pub is_unique: bool,
+    pub is_fulltext: bool,
     pub parts: Vec<KeyPart>,
     pub comment: String,
     pub names_method: bool,
