@@ -93,6 +93,7 @@ nav:
       - reference/mysql.md
       - reference/mysql/schema.md
       - reference/mysql/collations.md
+      - reference/mysql/modes.md
       - reference/mysql/sessions.md
       - reference/mysql/replication.md
       - reference/s3.md

@@ -85,3 +85,30 @@ def test_access_paths_change_no_answer(seed):
             connection.query(f"SET aurora_access_paths = '{mode}'")
             engines[f"access paths {mode}"] = asking(connection)
         test_generated.compare(engines, MySqlStatements(seed).script(60), [])
+
+
+def test_an_equality_in_a_collation_needs_only_the_index(served):
+    query = "SELECT id FROM t WHERE status = 'OPEN' AND day <> 2 ORDER BY day"
+    with served.connect() as connection:
+        connection.query("SET aurora_access_paths = 'force'")
+        connection.query("CREATE TABLE t (id int PRIMARY KEY, status varchar(9), day int, KEY (status, day))")
+        connection.query("INSERT INTO t VALUES (1, 'open', 3), (2, 'Open', 1), (3, 'opened', 1), (4, 'open', 2)")
+        assert "Index Only Scan" in str(servers.ask(connection, f"EXPLAIN {query}"))
+        assert servers.ask(connection, query) == [(2,), (1,)]
+        assert servers.ask(connection, "SELECT id FROM t WHERE status = 'open' AND status = 'opened'") == []
+        assert servers.ask(connection, "SELECT status FROM t WHERE status = 'open' AND day = 1") == [("Open",)]
+        connection.begin()
+        connection.query("UPDATE t SET status = 'done' WHERE status = 'open' AND day = 1")
+        assert servers.ask(connection, query) == [(1,)]
+
+
+def test_a_join_looks_a_decimal_up_in_an_auto_increment_key(served):
+    query = "SELECT parent.id FROM child JOIN parent ON parent.id = child.{} WHERE child.id = {}"
+    with served.connect() as connection:
+        connection.query("CREATE TABLE parent (id bigint unsigned AUTO_INCREMENT PRIMARY KEY)")
+        connection.query("INSERT INTO parent VALUES " + ", ".join(["()"] * 500))
+        connection.query("CREATE TABLE child (id int PRIMARY KEY, wide bigint unsigned, exact decimal(3, 1))")
+        connection.query("INSERT INTO child VALUES (1, 7, 7), (2, 18446744073709551615, 7.5)")
+        for column in ("wide", "exact"):
+            assert "Key Lookup on parent" in str(servers.ask(connection, "EXPLAIN " + query.format(column, 1)))
+            assert [servers.ask(connection, query.format(column, key)) for key in (1, 2)] == [[(7,)], []]

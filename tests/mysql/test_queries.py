@@ -137,13 +137,11 @@ def test_a_forgiven_fault_leaves_a_warning(served):
 @pytest.mark.parametrize(
     "statement",
     [
-        "SELECT SQL_CALC_FOUND_ROWS 1",
         "SELECT MATCH (a) AGAINST ('x')",
         "SELECT SOUNDEX('a')",
         "SELECT RAND(1)",
         "SELECT CONVERT('é' USING latin2)",
         "SELECT 'a' INTERSECT ALL SELECT 'A'",
-        "DELETE IGNORE FROM t",
         "CALL p()",
     ],
 )

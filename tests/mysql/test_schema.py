@@ -167,12 +167,9 @@ def test_names_reach_across_databases(served, admin):
 @pytest.mark.parametrize(
     "statement",
     [
-        "CREATE TABLE t (a set('a'))",
-        "CREATE TABLE t (a int zerofill)",
-        "CREATE TABLE t (a float(5, 2))",
         "CREATE TABLE t (a text, FULLTEXT (a))",
         "CREATE TABLE t (a blob, UNIQUE (a(3)))",
-        "CREATE TABLE t (a int) ENGINE = MyISAM",
+        "CREATE TABLE t (a int) ENGINE = BLACKHOLE",
         "CREATE TABLE t (a int) PARTITION BY HASH (a)",
         "CREATE TABLE t (a json CHECK (json_length(a) > 0))",
         "CREATE TABLE t (a int DEFAULT (rand() * 9))",

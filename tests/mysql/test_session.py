@@ -750,7 +750,6 @@ def test_plain_reads_see_the_snapshot_under_the_rows_that_the_transaction_has_ch
 @pytest.mark.parametrize(
     "statement",
     [
-        "set sql_mode = 'ANSI_QUOTES'",
         "set global max_connections = 1",
         "set global transaction read only",
         "set @@global.autocommit = 0",
@@ -758,7 +757,6 @@ def test_plain_reads_see_the_snapshot_under_the_rows_that_the_transaction_has_ch
         "set auto_increment_increment = 2",
         "select @a := 1",
         "commit release",
-        "flush logs",
         "xa start 'a'",
     ],
 )
