@@ -6,7 +6,7 @@
 //! | `dictionary`, `french`, `configuration` | turn tokens into lexemes |
 //! | `vector`, `query`, `query_syntax`, `checksum` | the types `tsvector` and `tsquery` |
 //! | `document` | makes vectors and headlines from text and JSON |
-//! | `matching`, `rank`, `headline`, `rewrite` | the algorithms |
+//! | `matching`, `rank`, `headline`, `rewrite`, `statistics` | the algorithms |
 //! | `functions` | their SQL functions and operators |
 //! | `trigram`, `trigram_patterns` | the extension `pg_trgm` |
 //! | `fulltext` | MySQL's `MATCH ... AGAINST` |
@@ -26,6 +26,7 @@ mod query;
 mod query_syntax;
 mod rank;
 mod rewrite;
+mod statistics;
 mod tokens;
 mod trigram;
 mod trigram_patterns;
@@ -38,6 +39,7 @@ pub use classes::FULLTEXT;
 pub use configuration::{BuiltIn, Configuration};
 pub use dictionary::{Dictionary, Language};
 pub use functions::{stored_vector, tokens_of, vector_of_texts};
+pub use statistics::LexemeCounts;
 pub use tokens::TOKEN_KINDS;
 pub(crate) use trigram::FUNCTIONS as TRIGRAM_FUNCTIONS;
 

@@ -29,6 +29,7 @@ pub mod routines;
 mod sequence;
 mod storage;
 mod temporary;
+pub mod text_search;
 mod triggers;
 pub mod tuning;
 mod user_types;
@@ -76,8 +77,7 @@ pub use sequence::Sequence;
 pub use storage::{declared_type, type_declaration};
 pub use temporary::{PG_TEMP, TemporarySchema};
 pub use triggers::{
-    SUPPRESS_REDUNDANT_UPDATES, TRIGGER_NOTE, Trigger, TriggerCondition, TriggerConstraint,
-    TriggerTarget,
+    BUILT_IN_TRIGGERS, TRIGGER_NOTE, Trigger, TriggerCondition, TriggerConstraint, TriggerTarget,
 };
 pub use user_types::{DOMAIN_CHECK_PREFIX, is_domain_check};
 

@@ -27,6 +27,7 @@ use super::role::Role;
 use super::routines::Routine;
 use super::sequence::Sequence;
 use super::temporary::{PG_TEMP, TemporarySchema};
+use super::text_search::{DictionarySource, Mapping};
 use super::triggers::Trigger;
 use crate::syntax::{Dialect, ObjectKind, Privileges, Securable};
 
@@ -57,6 +58,8 @@ pub enum ObjectBody {
     Schema,
     Extension,
     Collation(Locale),
+    SearchConfiguration(Mapping),
+    SearchDictionary(DictionarySource),
     View(View),
     /// With the stable id of the table and the id of the column that own it.
     Sequence(Sequence, Option<(u64, u16)>),
@@ -165,6 +168,7 @@ pub enum Used {
     Relation(u32),
     Type(u32),
     Collation(u32),
+    SearchConfiguration(u32),
     System,
 }
 
@@ -210,6 +214,8 @@ impl Object {
             ObjectBody::Schema => ObjectKind::Schema,
             ObjectBody::Extension => ObjectKind::Extension,
             ObjectBody::Collation(_) => ObjectKind::Collation,
+            ObjectBody::SearchConfiguration(_) => ObjectKind::SearchConfiguration,
+            ObjectBody::SearchDictionary(_) => ObjectKind::SearchDictionary,
             ObjectBody::View(_) => ObjectKind::View,
             ObjectBody::Sequence(..) => ObjectKind::Sequence,
             ObjectBody::Type(_) | ObjectBody::Enum(_) => ObjectKind::Type,
@@ -224,7 +230,9 @@ impl Object {
             ObjectBody::Database => Securable::Database,
             ObjectBody::Schema => Securable::Schema,
             ObjectBody::Routine(_) => Securable::Function,
-            ObjectBody::Collation(_) => Securable::Type,
+            ObjectBody::Collation(_)
+            | ObjectBody::SearchConfiguration(_)
+            | ObjectBody::SearchDictionary(_) => Securable::Type,
             ObjectBody::View(_) => Securable::Table,
             ObjectBody::Sequence(..) => Securable::Sequence,
             ObjectBody::Type(_)
@@ -390,6 +398,7 @@ impl Objects {
     fn find(&self, name: [&str; 3], is_type: bool) -> Option<&Arc<Object>> {
         self.with_name(name).find(|of| match of.kind() {
             ObjectKind::Function | ObjectKind::Collation => false,
+            kind if kind.is_of_text_search() => false,
             ObjectKind::Extension => is_type && of.as_type().is_some(),
             kind => (kind == ObjectKind::Type) == is_type,
         })
@@ -538,6 +547,8 @@ pub fn missing(kind: ObjectKind, name: &str) -> Error {
         ObjectKind::Schema => SqlState::INVALID_SCHEMA_NAME,
         ObjectKind::Function => SqlState::UNDEFINED_FUNCTION,
         ObjectKind::Collation
+        | ObjectKind::SearchConfiguration
+        | ObjectKind::SearchDictionary
         | ObjectKind::Domain
         | ObjectKind::Type
         | ObjectKind::Index

@@ -65,7 +65,10 @@ impl References {
     fn add_uses(&mut self, uses: &[Use]) {
         self.0
             .extend(uses.iter().filter_map(|used| match used.target {
-                Used::Relation(oid) | Used::Type(oid) | Used::Collation(oid) => Some(oid),
+                Used::Relation(oid)
+                | Used::Type(oid)
+                | Used::Collation(oid)
+                | Used::SearchConfiguration(oid) => Some(oid),
                 Used::Table(_) | Used::System => None,
             }));
     }
@@ -119,6 +122,7 @@ impl Object {
                 .0
                 .extend(role.member_of.iter().flat_map(|of| [of.role, of.grantor])),
             ObjectBody::Routine(routine) => all.add_routine(routine),
+            ObjectBody::SearchConfiguration(mapping) => all.0.extend(mapping.iter().flatten()),
             _ => {}
         }
         if let Some(domain) = self.as_domain() {

@@ -22,8 +22,12 @@ use crate::syntax::with_column_names;
 /// The label of a trigger's annotation is this prefix and its name. The text is JSON.
 pub const TRIGGER_NOTE: &str = "trigger:";
 
-/// The OID and the name of the built-in trigger function.
-pub const SUPPRESS_REDUNDANT_UPDATES: (u32, &str) = (1291, "suppress_redundant_updates_trigger");
+/// The OIDs and the names of the built-in trigger functions.
+pub const BUILT_IN_TRIGGERS: [(u32, &str); 3] = [
+    (1291, "suppress_redundant_updates_trigger"),
+    (3752, "tsvector_update_trigger"),
+    (3753, "tsvector_update_trigger_column"),
+];
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Trigger {
@@ -67,6 +71,14 @@ pub struct TriggerConstraint {
 }
 
 impl Trigger {
+    /// The name of its function, if that is built in.
+    pub fn built_in(&self) -> Option<&'static str> {
+        BUILT_IN_TRIGGERS
+            .iter()
+            .find(|of| of.0 == self.function)
+            .map(|of| of.1)
+    }
+
     /// A table's triggers in the order in which they fire, which is that of their names unless they are MySQL's.
     pub fn of_table(table: &Table) -> Result<Vec<Trigger>> {
         let notes = table.definition.annotations.iter();

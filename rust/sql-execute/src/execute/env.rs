@@ -144,6 +144,8 @@ pub(super) struct CatalogCaches {
     pub relations: FxHashMap<usize, Arc<Kept>>,
     /// How many values it has looked up in each of them.
     pub lookups: FxHashMap<usize, usize>,
+    /// The text search configurations that it has looked up, by name or OID.
+    pub configurations: FxHashMap<Datum, Datum>,
     /// For each `MATCH ... AGAINST`, the share of the table's rows that have each of its words.
     pub word_shares: FxHashMap<Vec<Datum>, Vec<f64>>,
     /// The sequences that it has locked, with the tables of their counters, by their argument and the check that passed.

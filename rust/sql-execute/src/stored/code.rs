@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
+use aurora_datum::text_search::Configuration;
 use aurora_datum::{
     Body, Coercion, CompositeField, Context, Datum, Function, Modifier, Type, built_in_functions,
 };
@@ -48,6 +49,8 @@ pub(super) struct Code {
 #[serde(rename_all = "snake_case")]
 enum Step {
     Constant(Option<String>),
+    /// The definition of a user's text search configuration.
+    Configuration(Vec<Vec<String>>),
     Slot(Slot),
     /// The name, and the declared types of the parameters.
     Call(String, Vec<String>),
@@ -236,7 +239,10 @@ impl Code {
 impl Step {
     fn of(kind: &ExprKind) -> Option<Step> {
         Some(match kind {
-            ExprKind::Constant(value) => Step::Constant(value.to_text(&Context::default())),
+            ExprKind::Constant(value) => match value.downcast::<Configuration>() {
+                Some(of) => Step::Configuration(of.stored()),
+                None => Step::Constant(value.to_text(&Context::default())),
+            },
             ExprKind::Slot(slot) => Step::Slot(*slot),
             ExprKind::Call(function, of) => {
                 Step::Call(function.name.to_owned(), parameters(function, of.len()))
@@ -318,6 +324,9 @@ impl Step {
         Some(match self {
             Step::Slot(slot) | Step::Let(slot) | Step::TestArray { slot, .. } if slot >= slots => {
                 return None;
+            }
+            Step::Configuration(stored) => {
+                ExprKind::Constant(Datum::custom(Configuration::from_stored(&stored)?))
             }
             Step::Constant(None) => ExprKind::Constant(Datum::Null),
             Step::Constant(Some(text)) => {

@@ -9,6 +9,7 @@ use super::oids::{
     PG_AUTHID, PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_TRIGGER, PG_TYPE,
 };
 use super::policies::PG_POLICY;
+use super::standard::text_search::{PG_TS_CONFIG, PG_TS_DICT};
 use crate::catalog::{ObjectBody, policies};
 
 /// A comment.
@@ -29,6 +30,8 @@ pub fn descriptions(d: &Directory) -> impl Iterator<Item = Described<'_>> {
         _ if of.name.database != d.database() => None,
         ObjectBody::Extension => Some((of.oid, PG_EXTENSION, 0, &of.comment)),
         ObjectBody::Collation(_) => Some((of.oid, PG_COLLATION, 0, &of.comment)),
+        ObjectBody::SearchConfiguration(_) => Some((of.oid, PG_TS_CONFIG, 0, &of.comment)),
+        ObjectBody::SearchDictionary(_) => Some((of.oid, PG_TS_DICT, 0, &of.comment)),
         ObjectBody::Routine(_) => Some((of.oid, d.routine_class(of.oid), 0, &of.comment)),
         ObjectBody::Schema => Some((of.oid, PG_NAMESPACE, 0, &of.comment)),
         ObjectBody::Enum(_) | ObjectBody::Type(_) => Some((of.oid, PG_TYPE, 0, &of.comment)),

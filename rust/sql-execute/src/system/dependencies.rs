@@ -4,17 +4,16 @@ use aurora_datum::{Declared, Type};
 
 use super::collations::PG_COLLATION;
 use super::directory::{ConstraintKind, Directory, Relation, RelationKind};
-use super::extensions::{
-    PG_EXTENSION, PG_LANGUAGE, PG_TS_DICT, PG_TS_TEMPLATE, PLPGSQL_EXTENSION, PLPGSQL_LANGUAGE,
-    UNACCENT,
-};
+use super::extensions::{PG_EXTENSION, PG_LANGUAGE, PLPGSQL_EXTENSION, PLPGSQL_LANGUAGE};
 use super::oids::{
     PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_NAMESPACE, PG_REWRITE, PG_TRIGGER, PG_TYPE,
 };
 use super::policies::PG_POLICY;
 use super::procedures::Defined;
 use super::rows::{Rows, row};
+use super::standard::text_search::{PG_TS_CONFIG, PG_TS_DICT, PG_TS_TEMPLATE};
 use super::view_text::present_name;
+use crate::catalog::text_search::UNACCENT;
 use crate::catalog::{FullName, RoutineKind, Used, View};
 use crate::syntax::routines::marked_routines;
 use crate::syntax::{Mentions, marked_types, relation_oids};
@@ -99,7 +98,24 @@ impl Dependencies<'_> {
     fn add_marked(&mut self, own: Address, text: &str) {
         self.add_calls(own, marked_routines(text));
         for oid in marked_types(text) {
-            self.add(own, (PG_TYPE, oid, 0), NORMAL);
+            let is_configuration = self
+                .directory
+                .objects
+                .get(oid)
+                .is_some_and(|of| of.kind().is_of_text_search());
+            self.add(
+                own,
+                (
+                    if is_configuration {
+                        PG_TS_CONFIG
+                    } else {
+                        PG_TYPE
+                    },
+                    oid,
+                    0,
+                ),
+                NORMAL,
+            );
         }
     }
 

@@ -29,11 +29,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
          subtwophasestate:\"char\" subdisableonerr:bool subconninfo:text subslotname:name subsynccommit:text \
          subpublications:text[]"),
     empty(3576, "pg_transform", "oid:oid trftype:oid trflang:oid trffromsql:regproc trftosql:regproc"),
-    empty(3602, "pg_ts_config", "oid:oid cfgname:name cfgnamespace:oid cfgowner:oid cfgparser:oid"),
-    empty(3603, "pg_ts_config_map", "mapcfg:oid maptokentype:int4 mapseqno:int4 mapdict:oid"),
-    empty(3601, "pg_ts_parser",
-        "oid:oid prsname:name prsnamespace:oid prsstart:regproc prstoken:regproc prsend:regproc prsheadline:regproc \
-         prslextype:regproc"),
     empty(1418, "pg_user_mapping", "oid:oid umuser:oid umserver:oid umoptions:text[]"),
     empty(FIRST + 2, "pg_publication_tables",
         "pubname:name schemaname:name tablename:name attnames:name[] rowfilter:text"),

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use aurora_datum::{Extension, Type, quoted};
 
 use super::directory::{ConstraintKind, Directory, FIRST_VIEW};
-use super::handlers::handler;
 use super::index_methods::class_of;
 use super::oids::{CATALOG_SCHEMA, OWNER};
 use super::rows::{Declaration, Rows, relation, row};
@@ -17,10 +16,6 @@ use crate::syntax::with_function_names;
 pub(super) const PG_PROC: u32 = 1255;
 pub(super) const PG_LANGUAGE: u32 = 2612;
 pub(super) const PG_EXTENSION: u32 = 3079;
-pub(super) const PG_TS_DICT: u32 = 3600;
-pub(super) const PG_TS_TEMPLATE: u32 = 3764;
-/// This extension has a dictionary and a template of text search, with its own name and OID.
-pub(super) const UNACCENT: &str = "unaccent";
 /// `pg_dump` takes an OID below 16,384 for built in, and leaves the object out.
 pub(super) const PLPGSQL_EXTENSION: u32 = 15_100;
 pub(super) const PLPGSQL_LANGUAGE: u32 = 15_101;
@@ -37,10 +32,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |d| Extension::ALL.iter().map(|of| {
             row![of.name, of.version, is_installed(d, of), true, true, !is_fixed(of), is_fixed(of).then_some(PG_CATALOG), (), of.comment]
         }).collect()),
-    relation(PG_TS_DICT, "pg_ts_dict", "oid:oid dictname:name dictnamespace:oid dictowner:oid dicttemplate:oid dictinitoption:text",
-        |d| Vec::from_iter(d.extension(UNACCENT).map(|of| row![of.oid, UNACCENT, d.schema_oid(&of.name), OWNER, of.oid, "rules = 'unaccent'"]))),
-    relation(PG_TS_TEMPLATE, "pg_ts_template", "oid:oid tmplname:name tmplnamespace:oid tmplinit:regproc tmpllexize:regproc",
-        |d| Vec::from_iter(d.extension(UNACCENT).map(|of| row![of.oid, UNACCENT, d.schema_oid(&of.name), handler(""), handler("")]))),
 ];
 
 fn is_fixed(of: &Extension) -> bool {
@@ -85,6 +76,7 @@ impl Directory {
 
     /// A stored text in which the operators, functions and types of extensions have the schema that the search needs.
     pub(super) fn with_extension_names(&self, text: &str) -> String {
+        let text = &self.with_configuration_names(text.to_owned());
         self.with_present_routines(&match self.objects.extensions(self.database()).next() {
             Some(_) => self.requalified(text, &|_| {}),
             None => text.to_owned(),

@@ -9,7 +9,7 @@ use aurora_datum::{CustomType, Datum, Type};
 use rustc_hash::FxHashMap;
 
 use super::types::operator_classes;
-use crate::catalog::{SUPPRESS_REDUNDANT_UPDATES, signature_oid};
+use crate::catalog::{BUILT_IN_TRIGGERS, signature_oid};
 
 /// The OID and the name of a type, which may be one that no value has here.
 pub(super) type Described = (u32, String);
@@ -92,7 +92,9 @@ pub(super) static HANDLERS: LazyLock<Vec<Handler>> = LazyLock::new(|| {
         let parameters = parameters.iter().copied().map(described).collect();
         all.push(Handler { oid, name: name.to_owned(), parameters, result: described(result), volatility });
     };
-    add(SUPPRESS_REDUNDANT_UPDATES.0, SUPPRESS_REDUNDANT_UPDATES.1, &[], (2279, "trigger"), "v");
+    for (oid, name) in BUILT_IN_TRIGGERS {
+        add(oid, name, &[], (2279, "trigger"), "v");
+    }
     // `more` has the further parameters of the functions that make a value.
     let mut add_conversions = |ty: (u32, &str), stem: &str, oids: [u32; 4], volatility: &'static str, more: &[(u32, &str)]| {
         add(oids[0], &format!("{stem}in"), &[&[CSTRING], more].concat(), ty, &volatility[..1]);

@@ -98,6 +98,7 @@ fn declarations() -> impl Iterator<Item = (&'static str, &'static Declaration)> 
         .chain(partitions::RELATIONS)
         .chain(standard::triggers::CATALOG)
         .chain(extensions::RELATIONS)
+        .chain(standard::text_search::CATALOG)
         .chain(settings::RELATIONS)
         .chain(empty::RELATIONS)
         .map(|of| (PG_CATALOG, of));

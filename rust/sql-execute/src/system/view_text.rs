@@ -30,10 +30,12 @@ impl Directory {
     /// The text of a view, with the names by which the search now finds all that it uses.
     pub(super) fn with_present_names(&self, view: &View, text: String) -> String {
         let used = |written: &[String], is_type: bool| {
-            let mut uses = view
-                .uses
-                .iter()
-                .filter(|used| !matches!(used.target, Used::Collation(_)));
+            let mut uses = view.uses.iter().filter(|used| {
+                !matches!(
+                    used.target,
+                    Used::Collation(_) | Used::SearchConfiguration(_)
+                )
+            });
             uses.find(|used| {
                 used.written == written && matches!(used.target, Used::Type(_)) == is_type
             })
@@ -80,7 +82,7 @@ impl Directory {
             Used::Table(id) => self.table_with(id).or_else(|| self.named(&used.name)),
             Used::Relation(oid) => self.relation(oid),
             Used::System => self.named(&used.name),
-            Used::Type(_) | Used::Collation(_) => None,
+            Used::Type(_) | Used::Collation(_) | Used::SearchConfiguration(_) => None,
         }
     }
 

@@ -90,7 +90,12 @@ impl<'a> Binder<'a> {
     pub(super) fn recorded(&self, parts: &[String], is_type: bool) -> Option<Use> {
         let uses = &self.current_view()?.uses;
         uses.iter()
-            .filter(|used| !matches!(used.target, Used::Collation(_)))
+            .filter(|used| {
+                !matches!(
+                    used.target,
+                    Used::Collation(_) | Used::SearchConfiguration(_)
+                )
+            })
             .find(|used| used.written == parts && matches!(used.target, Used::Type(_)) == is_type)
             .cloned()
     }
@@ -286,7 +291,10 @@ impl<'a> Binder<'a> {
                 }
                 table.map(|table| self.depend_on(table)).transpose()?
             }
-            Used::Relation(oid) | Used::Type(oid) | Used::Collation(oid) => {
+            Used::Relation(oid)
+            | Used::Type(oid)
+            | Used::Collation(oid)
+            | Used::SearchConfiguration(oid) => {
                 let object = names.objects.get(oid).cloned();
                 Some(object.map_or(Found::Serial(oid), Found::Object))
             }

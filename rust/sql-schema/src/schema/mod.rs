@@ -219,7 +219,7 @@ impl<'a> Ddl<'a> {
             .binding(|names| crate::bind::marked_on_row(names, expr, table.name, table.columns))?;
         let text = table.text_of(marked.as_ref().unwrap_or(expr));
         self.share_routines(&text)?;
-        self.mark_types(table, expr, text)
+        self.mark_types(table, expr, self.mark_configurations(text)?)
     }
 
     /// Binds a check, an index expression or a conversion. The slot of a column is its position.

@@ -48,6 +48,7 @@ pub use extensions::with_function_names;
 pub use faults::{FaultStatement, Simulated};
 pub use from_items::{Mentions, with_from_items};
 pub use identity::sequence_name;
+pub use keys::text_search;
 pub use keys::{
     CollationSource, conflict_elements, names_collation, shown_condition, with_collations,
 };

@@ -7,6 +7,7 @@ use sqlparser::ast::DataType;
 
 use super::databases::DatabaseOptions;
 use super::keys::CollationSource;
+use super::keys::text_search::{SearchAction, SearchOption};
 use super::roles::{RoleName, RoleStatement};
 use super::routines::RoutineStatement;
 use super::tables::{Maintenance, Persistence, PolicyStatement, Tuning};
@@ -32,9 +33,11 @@ pub enum ObjectKind {
     /// Also a procedure or an aggregate.
     Function,
     MaterializedView,
+    SearchConfiguration,
+    SearchDictionary,
 }
 
-pub(super) const KINDS: [(&str, ObjectKind); 13] = [
+pub(super) const KINDS: [(&str, ObjectKind); 15] = [
     ("database", ObjectKind::Database),
     ("schema", ObjectKind::Schema),
     ("extension", ObjectKind::Extension),
@@ -48,7 +51,18 @@ pub(super) const KINDS: [(&str, ObjectKind); 13] = [
     ("role", ObjectKind::Role),
     ("function", ObjectKind::Function),
     ("materialized view", ObjectKind::MaterializedView),
+    ("text search configuration", ObjectKind::SearchConfiguration),
+    ("text search dictionary", ObjectKind::SearchDictionary),
 ];
+
+impl ObjectKind {
+    pub fn is_of_text_search(self) -> bool {
+        matches!(
+            self,
+            ObjectKind::SearchConfiguration | ObjectKind::SearchDictionary
+        )
+    }
+}
 
 impl fmt::Display for ObjectKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -102,6 +116,8 @@ pub enum Creation {
         version: Option<String>,
     },
     Collation(CollationSource),
+    /// A configuration or a dictionary.
+    Search(ObjectKind, Vec<SearchOption>),
     Sequence(SequenceOptions),
     Enum(Vec<String>),
     Composite(Vec<FieldAction>),
@@ -119,6 +135,7 @@ pub enum ObjectAction {
     /// With the version, if one is named.
     UpdateExtension(Option<String>),
     Tune(Tuning),
+    Search(SearchAction),
     Sequence(SequenceOptions),
     /// `beside` has a label, and whether the new one follows it.
     AddLabel {
@@ -194,6 +211,7 @@ impl Creation {
             Creation::Schema(..) => ObjectKind::Schema,
             Creation::Extension { .. } => ObjectKind::Extension,
             Creation::Collation(_) => ObjectKind::Collation,
+            Creation::Search(kind, _) => *kind,
             Creation::Sequence(_) => ObjectKind::Sequence,
             Creation::Domain(_) => ObjectKind::Domain,
             Creation::Composite(_) | Creation::Range(_) | Creation::Enum(_) => ObjectKind::Type,

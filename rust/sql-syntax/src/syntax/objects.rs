@@ -60,8 +60,16 @@ impl Reader<'_> {
         if persistence != Persistence::Permanent && !begins_with(self.rest, "sequence") {
             return Ok(None);
         }
-        let Some(kind @ (Collation | Database | Schema | Sequence | Type | ObjectKind::Domain)) =
-            self.kind()
+        let Some(
+            kind @ (Collation
+            | Database
+            | Schema
+            | Sequence
+            | Type
+            | ObjectKind::Domain
+            | ObjectKind::SearchConfiguration
+            | ObjectKind::SearchDictionary),
+        ) = self.kind()
         else {
             return Ok(None);
         };
@@ -73,6 +81,7 @@ impl Reader<'_> {
             false => self.name_of(kind)?,
         };
         let what = match kind {
+            _ if kind.is_of_text_search() => Creation::Search(kind, self.search_options()?),
             Collation => Creation::Collation(self.collation_source()?),
             Sequence => Creation::Sequence(SequenceOptions {
                 persistence: Some(persistence),
@@ -135,6 +144,11 @@ impl Reader<'_> {
             && let Some(tuning) = self.tuning()?
         {
             ObjectAction::Tune(tuning)
+        } else if kind.is_of_text_search() {
+            match self.take("set schema") {
+                true => ObjectAction::SetSchema(self.identifier()?),
+                false => ObjectAction::Search(self.search_action(kind)?),
+            }
         } else if kind == ObjectKind::Domain {
             match self.take("set schema") {
                 true => ObjectAction::SetSchema(self.identifier()?),

@@ -12,13 +12,18 @@ const START: &str = "/*type ";
 const END: &str = "*/";
 
 /// The word before a piece's mark, and the OID in that.
-fn mark_of<'t>(piece: &Piece<'t>) -> Option<(&'t str, u32)> {
+pub(super) fn mark_of<'t>(piece: &Piece<'t>) -> Option<(&'t str, u32)> {
     let (word, oid) = piece
         .text
         .trim_end()
         .strip_suffix(END)?
         .rsplit_once(START)?;
     Some((word, oid.parse().ok()?))
+}
+
+/// A name with a mark. The literal that names a text search configuration gets one too.
+pub(super) fn marked(name: &str, oid: u32) -> String {
+    format!("{name}{START}{oid}{END}")
 }
 
 /// Marks the names of types in casts, before literals and in calls.
@@ -32,12 +37,7 @@ pub fn with_type_marks(text: &str, oid_of: &dyn Fn(&[String]) -> Option<u32>) ->
             Some(Token::LParen) => path.len() > 1 || overloads(&path[0]).is_empty(),
             next => matches!(next, Some(Token::SingleQuotedString(_))),
         };
-        is_type.then(|| {
-            (
-                count,
-                format!("{}{START}{oid}{END}", joined(&pieces[at..at + count])),
-            )
-        })
+        is_type.then(|| (count, marked(&joined(&pieces[at..at + count]), oid)))
     })
 }
 
@@ -65,7 +65,7 @@ pub fn renumber_type_marks(text: &mut String, new_oid: &dyn Fn(u32) -> u32) {
     if text.contains(START) {
         *text = edited(text, |pieces, at| {
             let (word, oid) = mark_of(&pieces[at])?;
-            Some((1, format!("{word}{START}{}{END}", new_oid(oid))))
+            Some((1, marked(word, new_oid(oid))))
         });
     }
 }

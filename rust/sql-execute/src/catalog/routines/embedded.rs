@@ -11,6 +11,7 @@ use aurora_datum::Extension;
 
 use crate::catalog::names::{DEFAULT_DATABASE, FullName, PUBLIC, SearchPath};
 use crate::catalog::{Object, Objects};
+use crate::syntax::ObjectKind;
 use crate::syntax::routines::all_names;
 
 impl Object {
@@ -18,6 +19,16 @@ impl Object {
     pub fn stored_copy(&self) -> Object {
         let name = FullName::new(DEFAULT_DATABASE, &self.name.schema, &self.name.name);
         Object::new(self.oid, name, self.body.clone())
+    }
+
+    /// Whether this is a routine whose body may have the name of another object in a literal.
+    pub fn may_name(&self, other: &Object) -> bool {
+        self.name.database == other.name.database
+            && self.as_routine().is_some_and(|of| {
+                of.source
+                    .to_lowercase()
+                    .contains(&other.name.name.to_lowercase())
+            })
     }
 
     /// Where a function finds names if no session calls it.
@@ -60,6 +71,14 @@ impl Objects {
                     .filter_map(|schema| self.schema(database, schema))
                     .cloned(),
             );
+            pending.extend(
+                object
+                    .search_mapping()
+                    .iter()
+                    .flatten()
+                    .filter_map(|oid| self.get(*oid))
+                    .cloned(),
+            );
             let Some(routine) = object.as_routine() else {
                 continue;
             };
@@ -76,6 +95,11 @@ impl Objects {
             pending.extend(
                 self.operations()
                     .filter(|of| of.may_apply_in(&object))
+                    .cloned(),
+            );
+            pending.extend(
+                self.of_kind(ObjectKind::SearchConfiguration)
+                    .filter(|of| object.may_name(of))
                     .cloned(),
             );
             let path = object.embedded_path();

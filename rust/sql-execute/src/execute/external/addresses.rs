@@ -74,12 +74,17 @@ fn identify(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Option<Identified>> {
             ["oid", "collnamespace", "collname"],
             Type::RegCollation,
         ),
+        "pg_ts_config" => (
+            "text search configuration",
+            ["oid", "cfgnamespace", "cfgname"],
+            Type::RegConfig,
+        ),
         "pg_ts_dict" => (
             "text search dictionary",
             ["oid", "dictnamespace", "dictname"],
             Type::RegDictionary,
         ),
-        // The only template has the OID and the name of its dictionary.
+        // The template of `unaccent` has the OID and the name of its dictionary.
         "pg_ts_template" => (
             "text search template",
             ["oid", "tmplnamespace", "tmplname"],

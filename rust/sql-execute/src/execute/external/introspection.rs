@@ -34,13 +34,6 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         let directory = env.directory()?;
         Ok(directory.relation(oid(&a[0])).map_or(Datum::Null, |of| Datum::Bool(matches!(of.kind, RelationKind::Table(_)))))
     }),
-    // PostgreSQL gives null for an OID that no such object has.
-    ("pg_ts_config_is_visible pg_ts_parser_is_visible(oid) bool stable", |_, _| Ok(Datum::Null)),
-    ("pg_ts_dict_is_visible pg_ts_template_is_visible(oid) bool stable", |env, a| {
-        let d = env.directory()?;
-        let found = d.extension("unaccent").filter(|of| of.oid == oid(&a[0]));
-        Ok(found.map_or(Datum::Null, |of| Datum::Bool(d.searches(&of.name.schema))))
-    }),
     // No function is written in SQL, and the built-in tablespaces have no location of their own.
     ("pg_tablespace_location(oid) text stable", |_, _| Ok(Datum::text(""))),
 ];

@@ -18,6 +18,7 @@
 //! | `transactions` | transaction IDs |
 //! | `cursors` | WHERE CURRENT OF |
 //! | `mysql` | `LAST_INSERT_ID`, `GET_LOCK` and their relatives |
+//! | `text_search` | configurations, dictionaries and `ts_stat` |
 //! | `relevance` | the value of `MATCH ... AGAINST` |
 //! | `cluster` | replicas, snapshots, backtrack and failover |
 
@@ -40,6 +41,7 @@ mod relevance;
 mod sequences;
 mod session;
 mod statistics;
+mod text_search;
 mod transactions;
 
 use std::sync::LazyLock;
@@ -54,7 +56,7 @@ use super::env::{Env, internal};
 use crate::system::FIRST_RELATION;
 use call::{Scalar, Set};
 
-const SCALARS: [&[(&str, Scalar)]; 19] = [
+const SCALARS: [&[(&str, Scalar)]; 20] = [
     session::FUNCTIONS,
     privileges::FUNCTIONS,
     partitions::FUNCTIONS,
@@ -66,6 +68,7 @@ const SCALARS: [&[(&str, Scalar)]; 19] = [
     cursors::FUNCTIONS,
     transactions::FUNCTIONS,
     mysql::FUNCTIONS,
+    text_search::FUNCTIONS,
     relevance::FUNCTIONS,
     object_names::FUNCTIONS,
     addresses::FUNCTIONS,
@@ -75,7 +78,7 @@ const SCALARS: [&[(&str, Scalar)]; 19] = [
     access::FUNCTIONS,
     monitoring::FUNCTIONS,
 ];
-const SETS: [&[(&str, Set)]; 8] = [
+const SETS: [&[(&str, Set)]; 9] = [
     access::SETS,
     statistics::SETS,
     addresses::SETS,
@@ -84,6 +87,7 @@ const SETS: [&[(&str, Set)]; 8] = [
     session::SETS,
     sequences::SETS,
     cluster::SETS,
+    text_search::SETS,
 ];
 
 /// Sorted by name.

@@ -9,6 +9,7 @@ use smallvec::SmallVec;
 use super::call::{Scalar, oid, text};
 use super::procedures;
 use super::reflection::{self, parts_of};
+use super::text_search;
 use crate::catalog::{PG_CATALOG, missing};
 use crate::error::fail;
 use crate::execute::env::Env;
@@ -110,6 +111,9 @@ fn name_in(d: &Directory, oid: u32, ty: Type) -> Option<String> {
         Type::RegClass => Some(d.relation_text(oid)),
         Type::RegType => reflection::type_text(d, oid),
         Type::RegNamespace => d.schemas().find(|of| of.0 == oid).map(|of| quoted(of.1)),
+        Type::RegConfig | Type::RegDictionary => {
+            text_search::name_of(d, text_search::kind_of(ty), oid)
+        }
         Type::RegRole => d.objects.role(oid).map(|_| quoted(&d.role_name(oid))),
         _ => {
             let all = candidates(d, ty);
@@ -135,6 +139,14 @@ pub(super) fn oid_of(env: &mut Env<'_, '_>, name: &str, ty: Type) -> Result<u32>
     match ty {
         Type::RegClass => reflection::relation_oid(env, name),
         Type::RegType => reflection::type_oid(env, name),
+        Type::RegConfig | Type::RegDictionary => Ok(env
+            .objects()?
+            .find_search_object(
+                text_search::kind_of(ty),
+                &env.run.settings.path,
+                &parts_of(name)?,
+            )?
+            .oid),
         Type::RegRole => Ok(env.objects()?.named_role(&single()?)?.0.oid),
         Type::RegNamespace => {
             let (name, d) = (single()?, env.directory()?);
@@ -154,7 +166,7 @@ struct Candidate<'d> {
     arguments: SmallVec<[u32; 4]>,
 }
 
-/// The objects that a type can name. Text search has only the dictionary of `unaccent`.
+/// The objects that a type can name.
 #[rustfmt::skip]
 fn candidates(d: &Directory, ty: Type) -> Vec<Candidate<'_>> {
     match ty {
@@ -173,9 +185,6 @@ fn candidates(d: &Directory, ty: Type) -> Vec<Candidate<'_>> {
         Type::RegCollation => select(d, "pg_collation", ["oid", "collnamespace", "collname"]).iter().filter_map(|[own, schema, name]| Some(Candidate {
             oid: oid(own), schema: d.schema_name(schema)?, name: text(name).to_owned().into(), arguments: SmallVec::new(),
         })).collect(),
-        Type::RegDictionary => d.extension("unaccent").into_iter().map(|of| Candidate {
-            oid: of.oid, schema: &of.name.schema, name: "unaccent".into(), arguments: SmallVec::new(),
-        }).collect(),
         _ => Vec::new(),
     }
 }
@@ -237,9 +246,7 @@ fn search(env: &mut Env<'_, '_>, written: &str, ty: Type) -> Result<u32> {
     let (kind, state) = match ty {
         Type::RegProc | Type::RegProcedure => ("function", SqlState::UNDEFINED_FUNCTION),
         Type::RegOper | Type::RegOperator => ("operator", SqlState::UNDEFINED_FUNCTION),
-        Type::RegCollation => ("collation", SqlState::UNDEFINED_OBJECT),
-        Type::RegConfig => ("text search configuration", SqlState::UNDEFINED_OBJECT),
-        _ => ("text search dictionary", SqlState::UNDEFINED_OBJECT),
+        _ => ("collation", SqlState::UNDEFINED_OBJECT),
     };
     match &found[..] {
         [] => fail(state, format!("{kind} \"{written}\" does not exist")),

@@ -15,6 +15,7 @@ mod empty;
 mod limits;
 mod privileges;
 mod routines;
+pub(super) mod text_search;
 pub(super) mod triggers;
 mod usage;
 

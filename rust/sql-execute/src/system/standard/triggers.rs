@@ -3,7 +3,7 @@
 use aurora_datum::{Datum, Type, quoted};
 use aurora_engine::Timing;
 
-use crate::catalog::{SUPPRESS_REDUNDANT_UPDATES, Trigger, TriggerTarget};
+use crate::catalog::{Trigger, TriggerTarget};
 use crate::syntax::tables::{TriggerEvent, TriggerTiming};
 use crate::system::definitions::{condition_text, qualified};
 use crate::system::directory::{Directory, FIRST_VIEW, Relation, RelationKind};
@@ -149,7 +149,7 @@ impl Directory {
             Some(of) => qualified(&of.name),
             // No server has this function, so a restore fails instead of losing the trigger.
             None if trigger.body.is_some() => "mysql_trigger".to_owned(),
-            None => SUPPRESS_REDUNDANT_UPDATES.1.to_owned(),
+            None => trigger.built_in().unwrap_or_default().to_owned(),
         };
         let arguments = trigger
             .arguments

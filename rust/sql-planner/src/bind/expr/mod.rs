@@ -368,6 +368,9 @@ impl Binder<'_> {
             self.check_like_rows(left, right)?;
         }
         let operands = self.arguments(&resolved, operands)?;
+        if symbol == "@@" && operands[0].ty == Type::Text {
+            return self.text_match(operands);
+        }
         self.collated_call(resolved.function, operands, resolved.result)
     }
 

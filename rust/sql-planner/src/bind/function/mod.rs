@@ -6,6 +6,7 @@ pub(super) mod calls;
 pub(super) mod hypothetical;
 mod operator_names;
 pub(super) mod overloads;
+mod text_search;
 pub(super) mod window;
 
 use std::cmp::Ordering;
@@ -28,6 +29,7 @@ use crate::error::{fail, not_an_aggregate};
 use crate::execute::resolve_external;
 use crate::plan::{Comparison, Derivation, Expr, ExprKind, SetCall};
 use crate::syntax::overloads::prefix_symbol;
+use crate::syntax::text_search::CONFIGURED_FUNCTIONS;
 use crate::syntax::{name_of, name_parts, refuse};
 
 /// A call as it was written.
@@ -219,6 +221,12 @@ impl Binder<'_> {
     ) -> Result<Vec<Expr>> {
         self.note_overload(resolved.function.extension);
         self.note_call(resolved.function, arguments.len());
+        if matches!(resolved.function.name, "ts_stat" | "_ts_rewrite") {
+            self.needs.routines = self
+                .needs
+                .routines
+                .max(Some(aurora_datum::Volatility::Stable));
+        }
         self.needs.outbox |= resolved.function.name == "pg_notify";
         self.writes |= crate::catalog::is_writing_function(resolved.function.name);
         arguments
@@ -235,6 +243,9 @@ impl Binder<'_> {
 
     fn resolved_call(&mut self, resolved: &Resolved, arguments: Vec<Expr>) -> Result<Expr> {
         let arguments = self.arguments(resolved, arguments)?;
+        if CONFIGURED_FUNCTIONS.contains(&resolved.function.name) {
+            return self.configured_call(resolved.function.name, arguments);
+        }
         self.collated_call(resolved.function, arguments, resolved.result)
     }
 
@@ -298,6 +309,17 @@ impl Binder<'_> {
             ("unaccent", [dictionary, text]) if dictionary.ty == Type::RegDictionary => {
                 let dictionary = self.cast(dictionary.clone(), Type::Text)?;
                 self.call(name, vec![dictionary, text.clone()])?
+            }
+            ("ts_rewrite", [_, _]) => self.call("_ts_rewrite", arguments.to_vec())?,
+            ("set_limit", [limit]) => {
+                let limit = self.expect(limit.clone(), Type::Float4, name)?;
+                let arguments = vec![
+                    text_constant("pg_trgm.similarity_threshold"),
+                    self.cast(limit, Type::Text)?,
+                    Expr::boolean(false),
+                ];
+                let shown = self.call("set_config", arguments)?;
+                self.cast(shown, Type::Float4)?
             }
             // Dumps of releases before 13 spell SIMILAR TO with it.
             ("similar_escape", [pattern, escape]) => {

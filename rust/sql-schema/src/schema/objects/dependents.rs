@@ -184,7 +184,7 @@ fn views_that(directory: &Directory, uses: impl Fn(&Use) -> bool) -> Vec<Item> {
     })
 }
 
-fn views_using(directory: &Directory, target: Used) -> Vec<Item> {
+pub(super) fn views_using(directory: &Directory, target: Used) -> Vec<Item> {
     views_that(directory, |used| used.target == target)
 }
 
@@ -213,7 +213,7 @@ pub(super) fn view_with_type(directory: &Directory, oid: u32) -> Option<String> 
         Used::Type(own) => directory.type_with(own).is_some_and(|ty| ty.uses(oid)),
         Used::Table(id) => directory.table_with(id).is_some_and(has_it),
         Used::Relation(own) => directory.relation(own).is_some_and(has_it),
-        Used::Collation(_) | Used::System => false,
+        Used::Collation(_) | Used::SearchConfiguration(_) | Used::System => false,
     };
     let uses_it = |view: &View| view.uses.iter().any(brings_it);
     let plain = objects(directory).find(|of| of.as_view().is_some_and(uses_it));
@@ -451,6 +451,9 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
             .flat_map(|(_, table)| super::collations::dependents(table, object))
             .chain(views_using(directory, Used::Collation(object.oid)))
             .collect(),
+        ObjectBody::SearchConfiguration(_) | ObjectBody::SearchDictionary(_) => {
+            super::text_search::dependents(directory, object)
+        }
         ObjectBody::Role(_) => Vec::new(),
         ObjectBody::Routine(_) => callers(directory, object.oid),
         ObjectBody::View(_) | ObjectBody::Sequence(..) => naming(directory, object.oid),

@@ -62,6 +62,7 @@ pub(super) fn dependents(directory: &Directory, extension: &Object) -> Vec<Item>
     let mut items: Vec<Item> = members
         .map(|(table, name)| Item::Member(table, name))
         .collect();
+    items.extend(super::text_search::dependents(directory, extension));
     let is_own = |ty: Type| ty.extension() == Some(extension.name.name.as_str());
     items.extend(types_that(directory.own_objects(), &is_own, &|expr| {
         names_it(&expr.text)

@@ -158,6 +158,15 @@ impl Ddl<'_> {
                 Some(found) if found.is_predefined() => return Err(part_of_catalog(&found.name)),
                 found => found.and_then(|found| objects.get(found.oid)),
             },
+            _ if kind.is_of_text_search() => match objects.find_search_object(kind, path, name) {
+                Ok(found) => Some(
+                    objects
+                        .get(found.oid)
+                        .filter(|of| of.kind() == kind)
+                        .ok_or_else(|| part_of_catalog(&found.name.name))?,
+                ),
+                Err(_) => None,
+            },
             ObjectKind::Function => marked_routine(name).and_then(|oid| objects.get(oid)),
             ObjectKind::Role => objects.named(&FullName::of_role(&name[0])),
             ObjectKind::Type | ObjectKind::Domain => objects.find_type(path, name)?,

@@ -24,6 +24,7 @@ mod roles;
 mod routines;
 mod sequences;
 mod store;
+mod text_search;
 mod types;
 mod view_options;
 mod views;
@@ -67,6 +68,7 @@ impl Ddl<'_> {
                     version.as_deref(),
                 ),
                 Creation::Collation(source) => self.create_collation(name, *is_optional, source),
+                Creation::Search(kind, options) => self.create_search_object(*kind, name, options),
                 Creation::Sequence(options) => self.create_sequence(name, *is_optional, options),
                 Creation::Composite(fields) => self.create_composite(name, fields),
                 Creation::Domain(domain) => self.create_domain(name, &domain.0, &domain.1),
@@ -227,6 +229,7 @@ impl Ddl<'_> {
                     format!("this action on a {} is not supported", found.kind()),
                 ),
             },
+            ObjectAction::Search(action) => self.alter_search_object(found.object()?, action),
             ObjectAction::SetOwner(to) => self.set_owner(&found, to),
             ObjectAction::Sequence(options) => self.alter_sequence(&found, options),
             ObjectAction::AddLabel {

@@ -165,7 +165,10 @@ impl Ddl<'_> {
             objects.check_schema(self.path(), &used.written)?;
             match used.target {
                 Used::Table(_) => self.share(&used.name.stored())?,
-                Used::Relation(oid) | Used::Type(oid) | Used::Collation(oid) => drop(
+                Used::Relation(oid)
+                | Used::Type(oid)
+                | Used::Collation(oid)
+                | Used::SearchConfiguration(oid) => drop(
                     objects
                         .get(oid)
                         .map(|of| self.share_object(of))

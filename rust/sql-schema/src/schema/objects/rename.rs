@@ -89,6 +89,9 @@ impl Ddl<'_> {
         if object.as_routine().is_some() {
             return self.move_routine(&moved);
         }
+        if object.kind().is_of_text_search() {
+            return self.move_search_object(&moved);
+        }
         if let ObjectBody::Collation(_) = object.body {
             return self.move_collation(object, &moved);
         }

@@ -174,9 +174,10 @@ impl Renumbering {
         for used in uses {
             match &mut used.target {
                 Used::Table(id) => *id = self.table(*id),
-                Used::Relation(oid) | Used::Type(oid) | Used::Collation(oid) => {
-                    *oid = self.oid(*oid)
-                }
+                Used::Relation(oid)
+                | Used::Type(oid)
+                | Used::Collation(oid)
+                | Used::SearchConfiguration(oid) => *oid = self.oid(*oid),
                 Used::System => {}
             }
         }
@@ -205,6 +206,10 @@ impl Renumbering {
             ObjectBody::Sequence(_, Some((owner, _))) => *owner = self.table(*owner),
             ObjectBody::Type(definition) => *definition = self.definition(definition),
             ObjectBody::Routine(routine) => self.routine(Arc::make_mut(routine)),
+            ObjectBody::SearchConfiguration(mapping) => mapping
+                .iter_mut()
+                .flatten()
+                .for_each(|oid| *oid = self.oid(*oid)),
             ObjectBody::View(view) => self.view(view),
             _ => {}
         }

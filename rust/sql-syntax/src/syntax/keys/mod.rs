@@ -5,6 +5,7 @@ mod collations;
 mod columns;
 mod conditions;
 mod conflict;
+pub mod text_search;
 
 pub(super) use classes::respell_class_parameters;
 pub use collations::{CollationSource, names_collation, with_collations};

@@ -19,6 +19,7 @@ mod checks;
 mod deferred;
 mod events;
 mod set;
+mod text_search;
 mod transition;
 mod writer;
 

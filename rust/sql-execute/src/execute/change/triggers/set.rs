@@ -8,10 +8,11 @@ use aurora_datum::{
 };
 use aurora_engine::Timing;
 
+use super::text_search::update_vector;
 use super::{Firing, SessionCheck, TriggerSupport};
 use crate::catalog::{
-    Catalog, FullName, Object, ObjectBody, Rights, SUPPRESS_REDUNDANT_UPDATES, SqlColumn, SqlTable,
-    Trigger, TriggerTarget, missing,
+    Catalog, FullName, Object, ObjectBody, Rights, SqlColumn, SqlTable, Trigger, TriggerTarget,
+    missing,
 };
 use crate::error::fail;
 use crate::execute::rows::is_identical;
@@ -62,7 +63,7 @@ pub(super) struct Ready {
     pub trigger: Trigger,
     /// The names of the columns after UPDATE OF.
     columns: Vec<String>,
-    /// `None` for the built-in function.
+    /// `None` for a built-in function.
     call: Option<Arc<RoutineCall>>,
     /// With the number of its slots.
     condition: Option<(Expr, usize)>,
@@ -155,7 +156,7 @@ impl TriggerSet {
                 })
             });
             let function = own.as_ref().or_else(|| objects.get(trigger.function));
-            if function.is_none() && trigger.function != SUPPRESS_REDUNDANT_UPDATES.0 {
+            if function.is_none() && trigger.built_in().is_none() {
                 return Err(missing(ObjectKind::Function, &trigger.function.to_string()));
             }
             let listed = target
@@ -297,7 +298,12 @@ impl TriggerSet {
     ) -> Result<Datum> {
         let Ready { trigger, call, .. } = &self.all[index];
         let Some(call) = call else {
-            return suppress_redundant_update(trigger, event, &old, new);
+            return match trigger.built_in() {
+                Some(name) if name.starts_with("tsvector") => {
+                    update_vector(firing, trigger, self.row_type, [old, new])
+                }
+                _ => suppress_redundant_update(trigger, event, &old, new),
+            };
         };
         let _running = Running::new(&self.name);
         let data = TriggerData {
@@ -354,6 +360,6 @@ fn suppress_redundant_update(
     };
     fail(
         SqlState("39P01"),
-        format!("{}: must be called {needed}", SUPPRESS_REDUNDANT_UPDATES.1),
+        format!("suppress_redundant_updates_trigger: must be called {needed}"),
     )
 }

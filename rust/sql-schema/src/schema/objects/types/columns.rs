@@ -76,6 +76,12 @@ impl Alteration<'_> {
             return Ok(());
         };
         self.ddl.allow_format_10()?;
+        if matches!(
+            table.columns[position].ty.scalar().name(),
+            "tsvector" | "tsquery"
+        ) {
+            self.ddl.allow_format_14()?;
+        }
         if !TableSpec::of(table.table()).needs_level_10() {
             // Only a later change of the table gets the mark that makes a region replica follow.
             self.apply(SchemaChange::Annotate(

@@ -8,8 +8,8 @@ use sqlparser::ast;
 use super::name_taken;
 use crate::bind::{bind_new_trigger_condition, marked_trigger_condition};
 use crate::catalog::{
-    FullName, Guarded, PG_CATALOG, SUPPRESS_REDUNDANT_UPDATES, Trigger, TriggerCondition,
-    TriggerConstraint, TriggerTarget, no_relation, visible_column,
+    BUILT_IN_TRIGGERS, FullName, Guarded, PG_CATALOG, Trigger, TriggerCondition, TriggerConstraint,
+    TriggerTarget, no_relation, visible_column,
 };
 use crate::error::{fail, no_column_in, repeated_column};
 use crate::schema::Ddl;
@@ -153,9 +153,10 @@ impl Ddl<'_> {
     }
 
     fn trigger_function(&self, parts: &[String]) -> Result<u32> {
-        let (built_in, built_in_name) = SUPPRESS_REDUNDANT_UPDATES;
         let (schema, name) = self.path().split(parts)?;
-        if name == built_in_name && schema.is_none_or(|schema| schema == PG_CATALOG) {
+        if let Some((built_in, _)) = BUILT_IN_TRIGGERS.into_iter().find(|of| of.1 == name)
+            && schema.is_none_or(|schema| schema == PG_CATALOG)
+        {
             return Ok(built_in);
         }
         let function = self.objects()?.trigger_function(self.path(), parts)?;
