@@ -57,3 +57,4 @@ pub use syntax::mysql::{
     decode as decode_mysql, first_statement as first_mysql_statement, in_default_syntax,
 };
 pub use syntax::{Dialect, check_syntax, split, statements};
+pub use system::mysql::LoggedProgram;

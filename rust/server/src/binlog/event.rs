@@ -239,14 +239,21 @@ pub(crate) struct Query<'b> {
     pub microseconds: u64,
 }
 
-/// The flags and the body of a query event.
-pub(crate) fn query(database: &str, text: &str) -> (u16, Vec<u8>) {
+/// The flags and the body of a query event. A stored program has its `own` mode and connection collation.
+pub(crate) fn query(
+    database: &str,
+    text: &str,
+    own: Option<(SqlMode, Collation)>,
+) -> (u16, Vec<u8>) {
+    let (mode, connection) = own.unwrap_or((KEEPING_MODE, Collation::DEFAULT));
     let mut settings = vec![setting::FLAGS];
     settings.put_u32_le(NO_FOREIGN_KEY_CHECKS);
     settings.push(setting::SQL_MODE);
-    settings.put_u64_le(KEEPING_MODE.0);
+    settings.put_u64_le(mode.0);
     settings.push(setting::CHARSETS);
-    settings.extend(Collation::DEFAULT.id().to_le_bytes().repeat(3));
+    for collation in [Collation::DEFAULT, connection, Collation::DEFAULT] {
+        settings.put_u16_le(collation.id());
+    }
     settings.extend([setting::TIME_ZONE, 6].iter().chain(b"+00:00"));
     // The thread's id and the statement's duration.
     let mut out = vec![0; 8];

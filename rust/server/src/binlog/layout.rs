@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{RowImages, Table};
+use aurora_engine::{INTERNAL_PREFIX, RowImages, Table};
 use aurora_page::Value;
 use aurora_sql::{Charset, FullName, KeyKind, KeySource, MySqlColumn, MySqlTable, MySqlType};
 use bytes::BufMut;
@@ -42,6 +42,10 @@ pub(super) fn unfit(what: impl std::fmt::Display) -> Error {
 
 pub(super) fn is_unfit(error: &Error) -> bool {
     error.state() == SqlState::DATA_EXCEPTION
+}
+
+pub(super) fn is_internal(table: &Table) -> bool {
+    table.name.starts_with(INTERNAL_PREFIX)
 }
 
 /// The MySQL database of a table or a schema. That of a schema other than `public` has both names.

@@ -7,7 +7,7 @@
 //! | `event` | the header and the checksum of events, and those without rows |
 //! | `decimal`, `json`, `times`, `values` | values in a row event |
 //! | `layout` | a table's map, and its rows |
-//! | `alter`, `statements` | schema changes as MySQL's statements |
+//! | `alter`, `programs`, `statements` | schema changes as MySQL's statements |
 //! | `transactions` | the events of an entry |
 //! | `files` | cuts the log into files |
 //! | `dump` | answers a replica's request |
@@ -22,6 +22,7 @@ pub(crate) mod gtid;
 pub(crate) mod input;
 pub(crate) mod json;
 pub(crate) mod layout;
+mod programs;
 mod show;
 mod statements;
 mod times;

@@ -5,15 +5,16 @@
 
 use std::sync::Arc;
 
-use aurora_datum::Result;
-use aurora_engine::{INTERNAL_PREFIX, LogEntry, LogEvent, ReferenceAction, Table};
+use aurora_datum::{Result, SqlMode};
+use aurora_engine::{LogEntry, LogEvent, ReferenceAction, Table};
 use aurora_sql::{
-    DEFAULT_DATABASE, FullName, KeyKind, MySqlDefault, MySqlForeignKey, MySqlTable, is_portable,
-    mysql_name, namespace_in, portable_name,
+    Collation, DEFAULT_DATABASE, FullName, KeyKind, MySqlDefault, MySqlForeignKey, MySqlTable,
+    is_portable, mysql_name, namespace_in, portable_name,
 };
 
 use super::alter::clauses;
-use super::layout::{database_of, declared, names_of, unfit};
+use super::layout::{database_of, declared, is_internal, names_of, unfit};
+use super::programs;
 
 /// Gives those tables of an entry that it has a definition of.
 type Find<'a> = &'a dyn Fn(&str) -> Option<Arc<Table>>;
@@ -22,6 +23,8 @@ pub(super) struct Statement {
     /// The current database; empty for none.
     pub database: String,
     pub text: String,
+    /// Those of a stored program.
+    pub settings: Option<(SqlMode, Collation)>,
 }
 
 /// The statements that come before the entry's rows, and those that come after them.
@@ -31,14 +34,11 @@ pub(super) struct Statements {
     pub last: Vec<Statement>,
 }
 
-pub(super) fn is_internal(table: &Table) -> bool {
-    table.name.starts_with(INTERNAL_PREFIX)
-}
-
 fn anywhere(text: String) -> Statement {
     Statement {
         database: String::new(),
         text,
+        settings: None,
     }
 }
 
@@ -51,7 +51,11 @@ fn full_name(table: &Table) -> Result<String> {
 fn about(verb: &str, table: &Table, rest: &str) -> Result<Statement> {
     let (database, name) = names_of(&table.name)?;
     let text = format!("{verb} TABLE {}{rest}", mysql_name(&name));
-    Ok(Statement { database, text })
+    Ok(Statement {
+        database,
+        text,
+        settings: None,
+    })
 }
 
 fn alter(table: &Table, clauses: &[String]) -> Result<Option<Statement>> {
@@ -69,6 +73,13 @@ pub(super) fn of(entry: &LogEntry) -> Result<Statements> {
             .iter()
             .map(|name| verb("CREATE DATABASE IF NOT", name)),
     );
+    let (old_programs, new_programs) = programs::of(entry)?;
+    all.first
+        .extend(old_programs.into_iter().map(|of| Statement {
+            database: of.database,
+            text: of.drop,
+            settings: None,
+        }));
     let changes = entry.events.iter().filter_map(|event| match event {
         LogEvent::Schema {
             before,
@@ -104,7 +115,11 @@ pub(super) fn of(entry: &LogEntry) -> Result<Statements> {
         let (new, (database, name)) = (replicated(table, &find)?, names_of(&table.name)?);
         let Some(before) = before else {
             let text = new.create_table(&FullName::new(&database, "", &name), None);
-            creates.push(Statement { database, text });
+            creates.push(Statement {
+                database,
+                text,
+                settings: None,
+            });
             continue;
         };
         let (gone, added) = foreign_key_changes((before, &find_old), (table, &find), &new);
@@ -128,6 +143,12 @@ pub(super) fn of(entry: &LogEntry) -> Result<Statements> {
         all.last.extend(alter(table, &added.collect::<Vec<_>>())?);
     }
     all.first.extend(alters.into_iter().chain(creates));
+    all.last
+        .extend(new_programs.into_iter().map(|of| Statement {
+            database: of.database,
+            text: of.create,
+            settings: Some(of.settings),
+        }));
     (all.last).extend(dropped.iter().map(|name| verb("DROP DATABASE IF", name)));
     Ok(all)
 }
@@ -177,6 +198,7 @@ fn rename(tables: &[(&Arc<Table>, &Arc<Table>)]) -> Result<Option<Statement>> {
     Ok(Some(Statement {
         database: names_of(&first.name)?.0,
         text: format!("RENAME TABLE {}", steps.join(", ")),
+        settings: None,
     }))
 }
 

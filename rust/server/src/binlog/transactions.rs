@@ -12,8 +12,8 @@ use rustc_hash::FxHashMap;
 
 use super::event::{self, Event, kind};
 use super::gtid::Uuid;
-use super::layout::{Layout, declared};
-use super::statements::{self, Statement, is_internal};
+use super::layout::{Layout, declared, is_internal};
+use super::statements::{self, Statement};
 
 /// A row event ends with the row that exceeds this many bytes.
 const ROWS_BYTES: usize = 32 << 10;
@@ -56,8 +56,7 @@ impl Writer<'_> {
         self.sink.event(start, &event)
     }
 
-    fn query(&mut self, database: &str, text: &str) -> Result<()> {
-        let (flags, body) = event::query(database, text);
+    fn query(&mut self, (flags, body): (u16, Vec<u8>)) -> Result<()> {
         self.put(kind::QUERY, flags, &body)
     }
 }
@@ -98,16 +97,20 @@ impl<'a> Encoder<'a> {
                 &event::gtid(uuid, entry.position, entry.time_us, part.is_some()),
             )?;
             if let Some(statement) = part {
-                out.query(&statement.database, &statement.text)?;
+                out.query(event::query(
+                    &statement.database,
+                    &statement.text,
+                    statement.settings,
+                ))?;
                 continue;
             }
-            out.query("", "BEGIN")?;
+            out.query(event::query("", "BEGIN", None))?;
             if has_rows {
                 (entry.events.iter())
                     .try_for_each(|event| self.put_rows(entry.position, event, out))?;
                 out.put(kind::XID, 0, &entry.position.to_le_bytes())?;
             } else {
-                out.query("", "COMMIT")?;
+                out.query(event::query("", "COMMIT", None))?;
             }
         }
         Ok(())

@@ -99,12 +99,17 @@ impl MySqlDefault {
     }
 }
 
+/// The object that a row of an internal table stands for.
+pub fn object_in(table: &Table, row: &[Value]) -> Option<Object> {
+    match row {
+        [_, Value::Text(json)] if table.name == OBJECTS_TABLE => serde_json::from_str(json).ok(),
+        _ => None,
+    }
+}
+
 /// The database, or the schema other than `public`, that a row of an internal table stands for.
 pub fn namespace_in(table: &Table, row: &[Value]) -> Option<FullName> {
-    let object: Object = match row {
-        [_, Value::Text(json)] if table.name == OBJECTS_TABLE => serde_json::from_str(json).ok()?,
-        _ => return None,
-    };
+    let object = object_in(table, row)?;
     match object.body {
         ObjectBody::Database => Some(object.name),
         ObjectBody::Schema if object.name.schema != PUBLIC => Some(object.name),

@@ -41,7 +41,7 @@ pub use definition::action_words;
 pub use digits::Digits;
 pub use extended::column_to_extend;
 pub use field::DeclaredField;
-pub use logged::{StoredColumn, is_like_myisam, namespace_in};
+pub use logged::{StoredColumn, is_like_myisam, namespace_in, object_in};
 pub use names::no_table;
 pub use portable::{is_portable, portable_name};
 pub use privileges::{GRANT_OPTION, PRIVILEGES, PrivilegeLevel, WideGrant};

@@ -15,6 +15,9 @@ use crate::syntax::tables::{TriggerEvent, TriggerTiming};
 pub struct StoredProgram {
     /// As it was written. The object of a routine has it in lower case.
     pub name: String,
+    /// The name that its definer had at its creation. The binary log cannot look a role up.
+    #[serde(default)]
+    pub definer: String,
     pub parameter_text: String,
     /// Those of the parameters, of a function's result, and of the body's declarations.
     pub types: Vec<Declared>,

@@ -19,6 +19,7 @@ use std::sync::LazyLock;
 use aurora_datum::{Body, Datum, Function, Result, Type, resolve_operator};
 
 pub use listing::Listing;
+pub use programs::LoggedProgram;
 
 use super::FIRST_RELATION;
 use super::rows::Rows;

@@ -2,13 +2,15 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Datum, Result};
+use aurora_datum::{Datum, Result, SqlMode};
+use aurora_engine::Table;
+use aurora_page::Value;
 
 use super::listing::{Listed, Listing, plain_shape};
 use super::tables::{self, CATALOG};
 use crate::catalog::mysql::notes::Declared;
-use crate::catalog::mysql::{mysql_name, mysql_string};
-use crate::catalog::routines::{StoredProgram, no_program};
+use crate::catalog::mysql::{Collation, mysql_name, mysql_string, object_in};
+use crate::catalog::routines::{StoredProgram, TriggerBody, no_program};
 use crate::catalog::{FullName, Guarded, Object, ParameterMode, Routine, Trigger};
 use crate::syntax::Privileges;
 use crate::syntax::mysql::ddl::programs::ProgramKind;
@@ -62,7 +64,18 @@ fn described(listing: &Listing<'_>, declared: &Declared) -> Vec<Datum> {
         .collect()
 }
 
-impl Shown<'_> {
+impl<'a> Shown<'a> {
+    fn of(object: &'a Arc<Object>, is_open: bool) -> Option<Shown<'a>> {
+        let routine = object.as_routine()?;
+        Some(Shown {
+            object,
+            routine,
+            stored: routine.mysql.as_deref()?,
+            kind: routine.program_kind()?,
+            is_open,
+        })
+    }
+
     fn result(&self) -> Option<&Declared> {
         self.stored
             .types
@@ -114,19 +127,14 @@ impl Shown<'_> {
 fn visible_routines<'a>(listing: &'a Listing<'_>) -> Vec<Shown<'a>> {
     let (objects, role) = (&listing.objects, listing.role());
     let mut all = Vec::from_iter(objects.all().filter_map(|object| {
-        let routine = object.as_routine()?;
-        let (stored, on) = (routine.mysql.as_deref()?, Guarded::Object(object.clone()));
+        object.as_routine()?;
+        let on = Guarded::Object(object.clone());
         let is_open = objects.owns(role, &on) || objects.allows_in(role, "", "SELECT");
         let manages = ["CREATE ROUTINE", "ALTER ROUTINE"]
             .iter()
             .any(|of| objects.allows_in(role, &object.name.database, of));
-        (is_open || manages || listing.allows(&on, Privileges::EXECUTE)).then_some(Shown {
-            object,
-            routine,
-            stored,
-            kind: routine.program_kind()?,
-            is_open,
-        })
+        Shown::of(object, is_open)
+            .filter(|_| is_open || manages || listing.allows(&on, Privileges::EXECUTE))
     }));
     all.sort_by_key(|of| {
         (
@@ -213,6 +221,40 @@ struct ShownTrigger {
     stored: Box<StoredProgram>,
 }
 
+impl ShownTrigger {
+    fn all_of(
+        table: &Table,
+        definer: &dyn Fn(&TriggerBody) -> Option<String>,
+    ) -> Result<Vec<ShownTrigger>> {
+        let shown = |of: Trigger| {
+            let body = of.body.filter(|_| of.parent.is_none())?;
+            Some(ShownTrigger {
+                table: FullName::of_stored(&table.name),
+                name: of.name,
+                timing: of.timing,
+                event: *of.events.first()?,
+                definer: definer(&body).unwrap_or_default(),
+                source: body.routine.source,
+                stored: body.routine.mysql?,
+            })
+        };
+        Ok(Trigger::of_table(table)?
+            .into_iter()
+            .filter_map(shown)
+            .collect())
+    }
+
+    fn definition(&self) -> String {
+        let [definer, name, table] =
+            [&self.definer, &self.name, &self.table.name].map(|name| mysql_name(name));
+        let (timing, event) = (self.timing.keywords(), self.event.keyword());
+        format!(
+            "CREATE DEFINER={definer}@`%` TRIGGER {name} {timing} {event} ON {table} FOR EACH ROW {}",
+            self.source
+        )
+    }
+}
+
 /// By table, event and timing, and then in the order in which they fire.
 fn visible_triggers(listing: &Listing<'_>, database: Option<&str>) -> Result<Vec<ShownTrigger>> {
     let mut all = Vec::new();
@@ -228,22 +270,12 @@ fn visible_triggers(listing: &Listing<'_>, database: Option<&str>) -> Result<Vec
         {
             continue;
         }
-        all.extend(Trigger::of_table(stored)?.into_iter().filter_map(|of| {
-            let body = of.body.filter(|_| of.parent.is_none())?;
-            Some(ShownTrigger {
-                table: table.clone(),
-                name: of.name,
-                timing: of.timing,
-                event: *of.events.first()?,
-                definer: listing
-                    .objects
-                    .get(body.definer)
-                    .map(|role| role.name.name.clone())
-                    .unwrap_or_default(),
-                source: body.routine.source,
-                stored: body.routine.mysql?,
-            })
-        }));
+        all.extend(ShownTrigger::all_of(stored, &|body| {
+            listing
+                .objects
+                .get(body.definer)
+                .map(|role| role.name.name.clone())
+        })?);
     }
     all.sort_by_cached_key(|of| {
         (
@@ -277,13 +309,7 @@ pub(super) fn create_trigger(listing: &Listing<'_>) -> Result<Rows> {
     let of = all
         .find(|of| of.name.to_lowercase() == name.name.to_lowercase())
         .ok_or_else(|| no_program(ProgramKind::Trigger, &name))?;
-    let [definer, name, table] =
-        [&of.definer, &of.name, &of.table.name].map(|name| mysql_name(name));
-    let (timing, event) = (of.timing.keywords(), of.event.keyword());
-    let text = format!(
-        "CREATE DEFINER={definer}@`%` TRIGGER {name} {timing} {event} ON {table} FOR EACH ROW {}",
-        of.source
-    );
+    let text = of.definition();
     Ok(vec![
         [
             row![of.name, of.stored.sql_mode, text],
@@ -292,4 +318,86 @@ pub(super) fn create_trigger(listing: &Listing<'_>) -> Result<Rows> {
         ]
         .concat(),
     ])
+}
+
+/// A stored program as the binary log creates it.
+#[derive(PartialEq)]
+pub struct LoggedProgram {
+    /// Its database.
+    pub database: String,
+    /// The statement that creates it.
+    pub create: String,
+    /// The statement that drops it, if it exists.
+    pub drop: String,
+    /// The mode and the connection's collation with which it was created.
+    pub settings: (SqlMode, Collation),
+}
+
+impl LoggedProgram {
+    fn new(
+        database: &str,
+        kind: ProgramKind,
+        stored: &StoredProgram,
+        create: String,
+    ) -> LoggedProgram {
+        // Its strings are stored with the default escapes.
+        let mode = SqlMode::parse(&stored.sql_mode).unwrap_or_default().0
+            & !SqlMode::NO_BACKSLASH_ESCAPES.0;
+        LoggedProgram {
+            database: database.to_owned(),
+            create,
+            drop: format!(
+                "DROP {} IF EXISTS {}",
+                kind.keyword(),
+                mysql_name(&stored.name)
+            ),
+            settings: (
+                SqlMode(mode),
+                Collation::named(&stored.connection_collation).unwrap_or(Collation::DEFAULT),
+            ),
+        }
+    }
+
+    /// The triggers of a table, in the order in which they fire.
+    pub fn triggers_of(table: &Table) -> Result<Vec<LoggedProgram>> {
+        let all = ShownTrigger::all_of(table, &|body| {
+            Some(body.routine.mysql.as_ref()?.definer.clone())
+        })?;
+        Ok(all
+            .iter()
+            .map(|of| {
+                LoggedProgram::new(
+                    &of.table.database,
+                    ProgramKind::Trigger,
+                    &of.stored,
+                    of.definition(),
+                )
+            })
+            .collect())
+    }
+
+    /// The procedure or the function that a row of an internal table stands for.
+    pub fn routine_in(table: &Table, row: &[Value]) -> Option<LoggedProgram> {
+        let object = Arc::new(object_in(table, row)?);
+        let shown = Shown::of(&object, true)?;
+        let mut stored = shown.stored.clone();
+        // A MySQL with a binary log refuses any other function. It does not hold a function to this claim.
+        if shown.kind == ProgramKind::Function
+            && !stored.is_deterministic
+            && stored.data_access != "NO SQL"
+        {
+            "READS SQL DATA".clone_into(&mut stored.data_access);
+        }
+        let create = Shown {
+            stored: &stored,
+            ..shown
+        }
+        .definition(&stored.definer);
+        Some(LoggedProgram::new(
+            &object.name.database,
+            shown.kind,
+            &stored,
+            create,
+        ))
+    }
 }

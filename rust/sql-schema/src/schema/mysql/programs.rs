@@ -174,8 +174,15 @@ impl Ddl<'_> {
             None if routine.outputs().count() > 0 => Declared::Exact(Type::Record),
             None => Declared::Void,
         };
+        let objects = self.objects()?;
+        let named = new
+            .definer
+            .clone()
+            .filter(|name| objects.named_role(name).is_ok());
+        let definer = named.unwrap_or_else(|| self.settings.identity.current_user().to_string());
         routine.mysql = Some(Box::new(StoredProgram {
             name: name.name.clone(),
+            definer,
             parameter_text: new.parameter_text.clone(),
             types: Vec::new(),
             trigger: new.trigger.as_ref().map(|of| (of.timing, of.event)),
