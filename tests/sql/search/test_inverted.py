@@ -56,22 +56,24 @@ def db():
 def test_a_transaction_sees_its_own_changes_and_commits_them(tmp_path, options):
     with au.open(tmp_path / "db", **options) as db, db.sql_session() as session:
         run(session, TABLE, INDEX)
-        # The first transaction changes only rows that it has inserted.
-        for first in (1, 301):
+        undone = ["SAVEPOINT s", insert(301, 600).replace("i % 3", "1"), "ROLLBACK TO s"]
+        for statements in [insert(1, 300)], [*undone, insert(301, 600)], [insert(601, 700), *CHANGES]:
             before = found(db)
-            run(
-                session,
-                "BEGIN",
-                insert(first, first + 299),
-                "SAVEPOINT s",
-                "DELETE FROM docs",
-                "ROLLBACK TO s",
-                *CHANGES,
-            )
+            run(session, "BEGIN", *statements)
             own = found(session)
             assert found(db) == before != own
             session.sql("COMMIT")
             assert found(db) == own
+    verify(tmp_path / "db")
+
+
+@pytest.mark.parametrize("key", ["i", "i * 7919 % 6007 - 3000"], ids=["ascending", "scattered"])
+def test_posting_lists_grow_over_many_leaves(tmp_path, key):
+    with au.open(tmp_path / "db") as db:
+        run(db, TABLE, INDEX)
+        for first in range(0, 6000, 1000):
+            db.sql(insert(first, first + 999).replace("SELECT i,", f"SELECT {key},"))
+        assert len(found(db)[0]) == 2000
     verify(tmp_path / "db")
 
 
@@ -82,11 +84,12 @@ def test_the_row_api_and_loads_maintain_the_index(tmp_path):
         db.load("docs", [{"id": n, "n": 0, "body": {"new": n}} for n in range(290, 310)], on_conflict="replace")
         docs = db.table("docs")
         db.insert_many(docs, [{"id": 400, "n": 0, "body": {"a": 2, "l": list(range(9000))}}])
-        db.update(docs, 1, body={"new": "x" * 100_000})
-        db.delete(docs, 4)
+        with db.transaction() as tx:
+            tx.update(docs, 1, body={"new": "x" * 100_000})
+            tx.delete(docs, 4)
         assert [len(rows) for rows in found(db)] == [95, 1, 21]
-        with pytest.raises(au.Error, match="search it with SQL"):
-            list(db.range(docs.index("by_body")))
+        with db.view() as view, pytest.raises(au.AuroraError, match="search it with SQL"):
+            list(view.range(docs.index("by_body")))
     verify(tmp_path / "db")
 
 
@@ -123,7 +126,7 @@ def test_serializable_transactions_conflict_only_on_the_keys_that_they_searched(
             second.sql("COMMIT")
 
     race([301, 302], [303, 304])
-    with pytest.raises(au.Error) as raised:
+    with pytest.raises(au.AuroraError) as raised:
         race([401, 402], [402, 401])
     assert raised.value.sqlstate == "40001"
 
@@ -144,9 +147,11 @@ def test_replicas_clones_backtracks_and_restores_have_the_index(tmp_path):
         db.add_replica("second")
         old = found(db)
         db.snapshot("old")
-        run(db, *CHANGES)
+        with db.transaction() as tx:
+            run(tx, *CHANGES)
         new = found(db)
-        eventually(lambda: db.reader.sql(f"SELECT id FROM docs WHERE {SEARCHES[2]} ORDER BY id").to_list() == new[2])
+        with db.reader.view(after=tx.committed, timeout=PATIENCE_S) as view:
+            assert found(view) == new
         db.failover("second")
         assert found(db) == new != old
         with db.clone(tmp_path / "clone") as clone:
@@ -181,7 +186,7 @@ def test_verify_reports_a_missing_entry(tmp_path, monkeypatch):
 
 def test_a_value_with_too_many_keys_is_refused(db):
     huge = "INSERT INTO docs SELECT 0, 0, jsonb_agg(n) FROM generate_series(0, 500000) n"
-    with pytest.raises(au.Error, match="more than 500000 distinct index keys") as raised:
+    with pytest.raises(au.AuroraError, match="more than 500000 distinct index keys") as raised:
         db.sql(huge)
     assert raised.value.sqlstate == "54000"
     run(db, "DROP INDEX by_body", huge)

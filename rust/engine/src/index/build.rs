@@ -30,8 +30,9 @@ use crate::txn::Commit;
 
 /// The number of rows that one MTR indexes. Other transactions can commit between batches.
 const BATCH: usize = 256;
-/// A batch also ends once its rows have so many entries.
-const BATCH_ENTRIES: usize = 4096;
+/// A batch also ends once its rows have so many entries. A cache miss repeats the batch, so the limit then falls to
+/// [`BATCH`] and grows again.
+const BATCH_ENTRIES_MAX: usize = 4096;
 
 /// A build in progress.
 pub struct IndexBuild {
@@ -44,6 +45,7 @@ pub struct IndexBuild {
     /// The key at which the scan resumes; `None` at the end.
     from: Option<KeyBuf>,
     rows: u64,
+    batch_entries: usize,
     /// The [`Engine::branch`] when the build began, to detect a timeline switch.
     branch: u64,
 }
@@ -88,6 +90,7 @@ impl<V: Volume> Engine<V> {
             keys: Vec::new(),
             from: Some(KeyBuf::new()),
             rows: 0,
+            batch_entries: BATCH,
         })
     }
 
@@ -98,17 +101,21 @@ impl<V: Volume> Engine<V> {
             self.read_keys(build)?;
         }
         let batch = &build.keys[..build.keys.len().min(BATCH)];
-        let count = Cell::new(0);
+        let (count, most) = (
+            Cell::new(0),
+            std::mem::replace(&mut build.batch_entries, BATCH),
+        );
         let add = |edit: &mut Edit<'_>, _: &_| {
             // Fail after a timeline switch, because the part already scanned may now have different rows.
             edit.check_branch(build.branch)?;
             let head = self.check_still_live(&build.table, edit.at)?;
-            count.set(edit.add_entries(&head, build.index_of(&head, edit.at)?, batch)?);
+            count.set(edit.add_entries(&head, build.index_of(&head, edit.at)?, batch, most)?);
             Ok(())
         };
         if !batch.is_empty() {
             self.mutate_system(now_us, add, |_, _, ()| {})?;
         }
+        build.batch_entries = BATCH_ENTRIES_MAX.min(most + BATCH);
         build.keys.drain(..count.get());
         build.rows += count.get() as u64;
         Ok(BuildProgress {
@@ -237,10 +244,16 @@ impl IndexBuild {
 impl Edit<'_> {
     /// Adds the missing entries for the latest versions of the first rows with these keys. Returns the number of those
     /// rows.
-    fn add_entries(&mut self, table: &Table, index: &Index, keys: &[KeyBuf]) -> Attempt<usize> {
+    fn add_entries(
+        &mut self,
+        table: &Table,
+        index: &Index,
+        keys: &[KeyBuf],
+        entries_max: usize,
+    ) -> Attempt<usize> {
         let mut entries = Vec::with_capacity(keys.len());
         let mut rows = 0;
-        while rows < keys.len() && entries.len() < BATCH_ENTRIES {
+        while rows < keys.len() && entries.len() < entries_max {
             entries.extend(self.entries_at(table, index, &self.find(table, &keys[rows])?, true)?);
             rows += 1;
         }

@@ -65,11 +65,10 @@ impl<'t> IndexChanges<'t> {
 }
 
 impl InsertedLists {
-    /// The key of each list's first entry, for prefetching.
-    pub fn first_entries(&self) -> impl Iterator<Item = KeyBuf> {
-        self.lists
-            .iter()
-            .map(|(prefix, list)| self.entry(prefix, list[0]))
+    /// The keys of all entries, for prefetching.
+    pub fn entries(&self) -> impl Iterator<Item = KeyBuf> {
+        (self.lists.iter())
+            .flat_map(move |(prefix, list)| list.iter().map(move |row| self.entry(prefix, *row)))
     }
 
     #[inline]

@@ -100,7 +100,7 @@ impl<V: Volume> Engine<V> {
         if let Err(Stop::NeedPage { .. }) = applied {
             let mut probes = derived.probes(edit, &head_of);
             for ((_, index), lists) in &inserted {
-                probes.extend(lists.first_entries().map(|key| (index.tree.clone(), key)));
+                probes.extend(lists.entries().map(|key| (index.tree.clone(), key)));
             }
             *txn.probes.lock() = probes;
         }

@@ -114,10 +114,13 @@ impl<'t, W: Waiter> Appender<'t, W> {
     }
 
     fn is_full(&self) -> bool {
-        let (changes, budget) = (
-            self.rows.len() * (1 + self.table.indexes.len()),
-            aurora_memory::limit(),
-        );
+        /// The assumed entries of a row in an inverted index.
+        const KEYS: usize = 8;
+        let indexes = self.table.indexes.iter();
+        let entries: usize = indexes
+            .map(|index| if index.is_inverted() { KEYS } else { 1 })
+            .sum();
+        let (changes, budget) = (self.rows.len() * (1 + entries), aurora_memory::limit());
         changes >= KEPT_CHANGES_MAX.min(budget / BUDGET_PER_CHANGE)
             || self.bytes >= KEPT_BYTES_MAX.min(budget / BUDGET_PER_BYTE)
     }

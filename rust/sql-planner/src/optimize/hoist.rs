@@ -7,6 +7,7 @@ use aurora_datum::{Datum, Type, Volatility};
 use crate::catalog::AccessPaths;
 use crate::optimize::Optimizer;
 use crate::optimize::conditions::{can_fail, substitute};
+use crate::optimize::inverted::has_inverted_index;
 use crate::optimize::prune::{fixed_by, has_unique_key};
 use crate::optimize::unnest::searchable_in;
 use crate::plan::{
@@ -42,7 +43,15 @@ pub(super) fn keeps_insert_id(statement: &mut Statement) -> bool {
 fn is_search(column: &Expr, value: &Expr, inputs: &[Plan], outer: &SlotSet) -> bool {
     value.slots().is_disjoint(outer)
         && !column.has_subquery()
-        && searchable_in(inputs, column).is_some()
+        && (searchable_in(inputs, column).is_some() || has_inverted_index(inputs, column))
+}
+
+/// If an inverted index may serve an operator, returns the position of the argument that it searches for.
+fn searched_argument(arguments: &[Expr], inputs: &[Plan], outer: &SlotSet) -> Option<usize> {
+    let [a, b] = arguments else { return None };
+    [(b, a), (a, b)].into_iter().position(|(column, value)| {
+        has_inverted_index(inputs, column) && is_search(column, value, inputs, outer)
+    })
 }
 
 /// Whether each branch of a condition restricts an indexed column.
@@ -58,6 +67,7 @@ fn has_searches(condition: &Expr, inputs: &[Plan], outer: &SlotSet) -> bool {
         ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, column, list) => {
             is_search(column, list, inputs, outer)
         }
+        ExprKind::Call(_, arguments) => searched_argument(arguments, inputs, outer).is_some(),
         ExprKind::IsNull(column) => {
             column.as_slot().is_some() && searchable_in(inputs, column).is_some()
         }
@@ -142,6 +152,8 @@ impl Optimizer<'_> {
             ExprKind::Compare(_, a, b) | ExprKind::CompareArray(_, _, a, b) => [a, b]
                 .iter()
                 .any(|it| it.has_subquery() && !is_harmless(it)),
+            ExprKind::Call(_, arguments) => searched_argument(arguments, inputs, outer)
+                .is_some_and(|at| arguments[at].has_subquery() && !is_harmless(&arguments[at])),
             _ => false,
         };
         let may_skip_effects = matches!(condition.kind, ExprKind::Or(_) | ExprKind::And(_))
@@ -167,6 +179,15 @@ impl Optimizer<'_> {
             ExprKind::And(_) | ExprKind::Or(_) => {
                 return condition
                     .each_operand_mut(&mut |part| self.hoist_compared(part, inputs, outer, rows));
+            }
+            ExprKind::Call(_, arguments) => {
+                if let Some(at) = searched_argument(arguments, inputs, outer)
+                    && rows.len() < VALUES_MAX
+                    && arguments[at].has_subquery()
+                {
+                    rows.push(self.hoist(&mut arguments[at]));
+                }
+                return;
             }
             ExprKind::Compare(Comparison::Ne, ..) => return,
             ExprKind::Compare(_, left, right) if left.has_subquery() => (right, left),

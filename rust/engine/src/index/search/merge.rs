@@ -34,6 +34,8 @@ pub(super) struct Merge<K> {
     /// The keys that were found but not taken yet.
     pub ready: VecDeque<K>,
     pub is_exact: bool,
+    /// If set, no key is ready until all are found, and they are taken from the end.
+    pub is_reverse: bool,
 }
 
 enum Phase<K> {
@@ -63,6 +65,7 @@ impl<K: RowKey> Merge<K> {
             phase: Phase::Open(ranges),
             ready: VecDeque::new(),
             is_exact: true,
+            is_reverse: false,
         }
     }
 
@@ -71,8 +74,17 @@ impl<K: RowKey> Merge<K> {
     }
 
     pub fn take(&mut self, most: usize) -> Vec<KeyBuf> {
-        let keys = self.ready.drain(..most.min(self.ready.len()));
-        keys.map(|key| key.encoded(&self.lists.table)).collect()
+        let count = most.min(self.ready.len());
+        let encoded = |key: K| key.encoded(&self.lists.table);
+        match self.is_reverse {
+            true => self
+                .ready
+                .drain(self.ready.len() - count..)
+                .rev()
+                .map(encoded)
+                .collect(),
+            false => self.ready.drain(..count).map(encoded).collect(),
+        }
     }
 
     /// See [`super::SearchCursor::advance`].
@@ -80,7 +92,7 @@ impl<K: RowKey> Merge<K> {
         for _ in 0..STEPS_PER_CALL {
             let Lists { table, all } = &mut self.lists;
             match &mut self.phase {
-                _ if self.ready.len() >= READY_KEYS_MIN => break,
+                _ if self.ready.len() >= READY_KEYS_MIN && !self.is_reverse => break,
                 Phase::Open(ranges) => match ranges.get(all.len()) {
                     Some(Source::Inserted(rows)) => all.push(Postings::of_rows(rows)),
                     Some(Source::Range(range)) => {
@@ -120,7 +132,8 @@ impl<K: RowKey> Merge<K> {
                 Phase::Done => break,
             }
         }
-        Ok(Some(self.ready.len()))
+        let is_waiting = self.is_reverse && !matches!(self.phase, Phase::Done);
+        Ok(Some(if is_waiting { 0 } else { self.ready.len() }))
     }
 
     /// Returns the phase that follows the opening.

@@ -210,6 +210,14 @@ impl SearchCursor {
             }
     }
 
+    /// Makes a new cursor give its rows in descending key order. It then finds all keys before it reads a row.
+    pub fn reverse(&mut self) {
+        match &mut self.merge {
+            Keyed::Integer(merge) => merge.is_reverse = true,
+            Keyed::Encoded(merge) => merge.is_reverse = true,
+        }
+    }
+
     /// Whether it has yet to open some of its ranges.
     pub fn is_opening(&self) -> bool {
         match &self.merge {

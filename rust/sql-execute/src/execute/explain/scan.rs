@@ -31,7 +31,7 @@ impl<'p> Tree<'_, '_, 'p> {
             .and_then(|nearest| enabled_index(self.env, nearest));
         let method = match &access.searches[..] {
             [] => "Empty Scan".to_owned(),
-            _ if access.probes.is_some() => format!("Bitmap Index Scan using {names}"),
+            _ if access.probes.is_some() => format!("Bitmap Index Scan{backward} using {names}"),
             [_, _, ..] => format!("Index Union using {names}"),
             _ if access.entry_columns.is_some() => {
                 format!("Index Only Scan{backward} using {names}")

@@ -170,6 +170,9 @@ impl<'p> Operator<'p> for ProbeScan<'p> {
             .unwrap_or(KeySearch::all_of(Vec::new()));
         let mut cursor =
             env.step(|engine, txn| engine.search_inverted(txn, scan.table.table(), &search))?;
+        if scan.access.reverse {
+            cursor.reverse();
+        }
         // All ranges must be opened at one snapshot, which a wait for a lock can move before the first row is read.
         while cursor.is_opening() {
             env.check_interrupt()?;

@@ -4,7 +4,7 @@ mod matching;
 mod size;
 
 use aurora_datum::Result;
-use aurora_engine::SORTED_ENTRIES_PER_ROW;
+use aurora_engine::{SORTED_ENTRIES_MAX, SORTED_ENTRIES_PER_ROW};
 
 use crate::optimize::Optimizer;
 use crate::optimize::access::Candidate;
@@ -13,7 +13,7 @@ use crate::optimize::cost::{Goal, SEEK_COST};
 use crate::optimize::estimate::{TABLE_ROWS_MIN, UNKNOWN_SHARE};
 use crate::optimize::facts::Facts;
 use crate::optimize::paths::{Order, Path};
-use crate::plan::{Access, Probe, Probes, Scan};
+use crate::plan::{Access, Expr, Plan, Probe, Probes, Scan};
 use matching::Matcher;
 pub(super) use size::SearchSize;
 
@@ -39,6 +39,22 @@ impl SearchSize {
         let lookup = LOOKUP_COST.min((1.0 + table_rows / rows) * PASSED_ROW_COST);
         self.entries * ENTRY_COST / rows + lookup + if self.is_exact { 0.0 } else { RECHECK_COST }
     }
+}
+
+/// Whether a scan among some inputs has an inverted index that reads a column of an expression.
+pub(super) fn has_inverted_index(inputs: &[Plan], expr: &Expr) -> bool {
+    let (slots, mut found) = (expr.slots(), false);
+    for input in inputs {
+        input.walk(&mut |plan| {
+            if let Plan::Scan(scan) = plan
+                && let Some(position) = slots.iter().find_map(|slot| scan.position_of(*slot))
+            {
+                let mut indexes = scan.table.table().indexes.iter();
+                found |= indexes.any(|index| index.is_inverted() && index.reads(position));
+            }
+        });
+    }
+    found
 }
 
 impl Optimizer<'_> {
@@ -107,7 +123,14 @@ impl Optimizer<'_> {
             .for_each(|(_, probe)| probe.add_trees(&mut access.searches));
         access.probes = Some(Box::new(Probes { all, output: None }));
         let order = Path::new(&scan.table, None).order(scan, &facts.certain, &goal.order, 0);
-        let is_given = order.reverse != Some(true) && order.reordered.is_empty();
+        // A backward search keeps all its keys in memory, so their number must be known.
+        let is_backward = order.reverse == Some(true);
+        let is_small =
+            size.entries <= SORTED_ENTRIES_MAX && access.exprs().all(Expr::is_standalone);
+        let is_given = order.reordered.is_empty() && (!is_backward || is_small);
+        if is_given && is_backward {
+            size.unsorted += std::mem::take(&mut size.entries) * ENTRY_COST / SORTED_ENTRY_COST;
+        }
         Ok(Some(Candidate {
             access,
             rows: size.rows,
