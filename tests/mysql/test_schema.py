@@ -167,7 +167,7 @@ def test_names_reach_across_databases(served, admin):
 @pytest.mark.parametrize(
     "statement",
     [
-        "CREATE TABLE t (a text, FULLTEXT (a))",
+        "CREATE TABLE t (a text, FULLTEXT (a) WITH PARSER ngram)",
         "CREATE TABLE t (a blob, UNIQUE (a(3)))",
         "CREATE TABLE t (a int) ENGINE = BLACKHOLE",
         "CREATE TABLE t (a int) PARTITION BY HASH (a)",

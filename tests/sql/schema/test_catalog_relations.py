@@ -54,7 +54,6 @@ LACKING = {
     "triggers, with which PostgreSQL enforces foreign keys": "pg_trigger",
     "rules other than those of views": "pg_rules",
     "functions written in SQL": "routine_routine_usage",
-    "text search configurations and parsers": "pg_ts_config pg_ts_config_map pg_ts_parser",
     "indexes of the catalog and of TOAST tables": "pg_stat_sys_indexes pg_statio_sys_indexes",
     "configuration files": "pg_file_settings pg_hba_file_rules",
     "memory contexts, shared memory and SLRU caches": "pg_backend_memory_contexts pg_shmem_allocations pg_stat_slru",

@@ -144,6 +144,47 @@ def prefix_condition(random: Random) -> str:
     return random.choice([comparison(random), f"v ^@ {text(random)}", f"v LIKE '{word(random)}%'"])
 
 
+def lexeme(random: Random) -> str:
+    return word(random) or "abc"
+
+
+def tsvector(random: Random) -> str:
+    entries = (f"{lexeme(random)}:{random.randint(1, 5)}{random.choice('ABD')}" for _ in range(random.randrange(6)))
+    return f"'{' '.join(entries)}'::tsvector"
+
+
+def tsquery(random: Random, depth: int, choose: Callable[[Random], str] = lexeme) -> str:
+    form = random.choice(["&", "&", "|", "|", "<->", "<2>", "<0>", "!", "", ""]) if depth else ""
+    if not form:
+        return choose(random) + random.choice(["", "", "", "", ":*", ":A", ":*BD"])
+    left = "" if form == "!" else tsquery(random, depth - 1, choose)
+    return f"({left} {form} {tsquery(random, depth - 1, choose)})"
+
+
+def text_match(random: Random) -> str:
+    return " @@ ".join(random.sample(["v", f"'{tsquery(random, random.randrange(4))}'::tsquery"], 2))
+
+
+def syllables(random: Random, most: int, *others: str) -> str:
+    return "".join(random.choices(["abc", "abc", "bca", "ab", "C", "1", " ", "-", *others], k=random.randint(0, most)))
+
+
+def trigram_condition(random: Random) -> str:
+    regex = syllables(
+        random, 3, "^", "$", ".", "|", "c*", "b+", "a{0,2}", "(abc|bca)", "(?:cab)?", "[ab]", r"\s", r"\y"
+    )
+    return random.choice(
+        [
+            f"v {random.choice(['LIKE', 'ILIKE'])} '%{syllables(random, 3, '%', '_')}%'",
+            f"v {random.choice(['LIKE', '='])} '{syllables(random, 3, '%', '%')}'",
+            f"v {random.choice(['~', '~*'])} '{regex}'",
+            f" {random.choice(['%', '<%', '%>', '<<%', '%>>'])} ".join(
+                random.sample(["v", f"'{syllables(random, 3)}'"], 2)
+            ),
+        ]
+    )
+
+
 INTEGERS = [-(2**63), -300, -1, 0, 1, 3, 4, 5, 15, 16, 17, 64, 2**40, 2**63 - 2]
 NUMBERS = ["-Infinity", "-1e400", -1, "-1e-400", 0, 1, "1.00000000000000000001", 1.5, 1000, "Infinity", "NaN"]
 TIMES = ["-infinity", "1960-01-01", "2030-01-01", "2030-01-01 00:00:00.000001", "2030-01-02", "infinity"]
@@ -171,6 +212,14 @@ KINDS = {
         hstore,
         lambda random: random.choice([existence(random), f"v @> {hstore(random, 2)}"]),
         ("hstore",),
+    ),
+    "tsvector": Kind("tsvector", [*GIN, "gist (v)"], tsvector, text_match),
+    "trigram": Kind(
+        "varchar(99)",
+        ["gin (v gin_trgm_ops)", "gist (v gist_trgm_ops)"],
+        lambda random: f"'{syllables(random, 6)}'",
+        trigram_condition,
+        ("pg_trgm",),
     ),
     "scalar": Kind("varchar(400)", [*GIN, "gist (v, m)"], text, comparison, ("btree_gist",)),
 }

@@ -90,7 +90,11 @@ def session(query_db):
 @pytest.mark.parametrize("write", ["insert_many", "load"])
 def test_generated_filters(query_db, session, write):
     rng = Random(write)
-    texts = [*(document(rng, 3) for _ in range(size(quick=500, full=5000))), None, json.dumps({"b": "x" * 40_000, "a": 1})]
+    texts = [
+        *(document(rng, 3) for _ in range(size(quick=500, full=5000))),
+        None,
+        json.dumps({"b": "x" * 40_000, "a": 1}),
+    ]
     getattr(query_db, write)(query_db.table("docs"), pa.table({"id": range(len(texts)), "d": texts, "j": texts}))
     for test in (condition(rng) for _ in range(200)):
         expected, found = answers(session, f"SELECT id FROM docs WHERE {test}")

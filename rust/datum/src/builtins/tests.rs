@@ -28,6 +28,9 @@ fn inputs(ty: Type) -> &'static str {
         Type::Interval => {
             "0|1 mon -1 day|2147483647 mons 2147483647 days 9223372036854775807 us|-2147483648 mons -2147483648 days -9223372036854775808 us"
         }
+        Type::RegConfig => "simple|french",
+        Type::Oid => "0|3722",
+        Type::Letter => "|A|x",
         Type::Uuid => "ffffffff-ffff-ffff-ffff-ffffffffffff",
         Type::Json | Type::Jsonb => r#"null| "é" |[]|{}|[1,[2]]|{"é":{"1":null},"":[0]}"#,
         Type::Custom(_) => match ty.name() {
@@ -38,6 +41,8 @@ fn inputs(ty: Type) -> &'static str {
             "jsonpath" => "$|strict $.**.keyvalue()|-$[last to 2147483647]|$.datetime() < $x",
             "money" => "0|-0.01|92233720368547758.07|-92233720368547758.08",
             "pg_lsn" => "0/0|FFFFFFFF/FFFFFFFF",
+            "tsquery" => "|é:*A|!é <2> (g & !x)",
+            "tsvector" => "|é g|é:1A,16383 g:3 ' ':2",
             "tid" => "(0,0)|(4294967295,65535)",
             "timetz" => "00:00+15:59|24:00-15:59|12:34:56.789",
             "int4range" | "int8range" | "numrange" => "empty|(,)|[1,3]|[-2147483648,0)",

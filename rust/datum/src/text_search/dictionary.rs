@@ -25,6 +25,7 @@ enum Stemmer {
     Older(Older),
     Newer(Newer),
     French,
+    Lithuanian,
 }
 
 const LANGUAGES: [(&str, Stemmer); 28] = [
@@ -44,7 +45,7 @@ const LANGUAGES: [(&str, Stemmer); 28] = [
     ("indonesian", Stemmer::Newer(Newer::Indonesian)),
     ("irish", Stemmer::Newer(Newer::Irish)),
     ("italian", Stemmer::Older(Older::Italian)),
-    ("lithuanian", Stemmer::Newer(Newer::Lithuanian)),
+    ("lithuanian", Stemmer::Lithuanian),
     ("nepali", Stemmer::Newer(Newer::Nepali)),
     ("norwegian", Stemmer::Older(Older::Norwegian)),
     ("portuguese", Stemmer::Older(Older::Portuguese)),
@@ -100,6 +101,7 @@ impl Language {
         let stem = match LANGUAGES[usize::from(self.0)].1 {
             Stemmer::Older(of) => rust_stemmers::Stemmer::create(of).stem(&word),
             Stemmer::Newer(of) => snowball_stemmers_rs::Stemmer::create(of).stem(&word),
+            Stemmer::Lithuanian => lithuanian_stem(&word),
             Stemmer::French => Cow::Owned(french::stem(&word)),
         };
         match stem {
@@ -107,6 +109,18 @@ impl Language {
             _ => word,
         }
     }
+}
+
+/// Snowball 3 has dropped the endings of one declension. It still has `enį`, which is removed in the same places.
+fn lithuanian_stem(word: &str) -> Cow<'_, str> {
+    const DROPPED: &str = "erį erų eria eriai erie erimi erims ers eryje erys eryse";
+    let stemmer = snowball_stemmers_rs::Stemmer::create(Newer::Lithuanian);
+    let stem = DROPPED.split(' ').find_map(|ending| {
+        let base = word.strip_suffix(ending)?;
+        Some(stemmer.stem(&format!("{base}enį")).into_owned())
+            .filter(|stem| stem.len() <= base.len())
+    });
+    stem.map_or_else(|| stemmer.stem(word), Cow::Owned)
 }
 
 /// A template with its options.
