@@ -144,12 +144,12 @@ fn to_query(c: &Context, a: &[Datum], syntax: Syntax) -> Result<Datum> {
         default: String,
         result: Datum,
     }
-    thread_local!(static LAST: RefCell<Option<Call>> = const { RefCell::new(None) });
+    thread_local!(static LAST: RefCell<Option<Box<Call>>> = const { RefCell::new(None) });
     let default = &*SearchSettings::of(c).configuration;
     let is_same =
         |last: &&Call| last.syntax == syntax && last.arguments == a && last.default == default;
     if let Some(result) =
-        LAST.with_borrow(|last| Some(last.as_ref().filter(is_same)?.result.clone()))
+        LAST.with_borrow(|last| Some(last.as_deref().filter(is_same)?.result.clone()))
     {
         return Ok(result);
     }
@@ -162,12 +162,12 @@ fn to_query(c: &Context, a: &[Datum], syntax: Syntax) -> Result<Datum> {
         Syntax::Web => web_search(configuration, text),
     }?;
     if text.len() <= KEPT_BYTES_MAX {
-        LAST.set(Some(Call {
+        LAST.set(Some(Box::new(Call {
             syntax,
             arguments: a.to_vec(),
             default: default.to_owned(),
             result: result.clone(),
-        }));
+        })));
     }
     Ok(result)
 }

@@ -2,7 +2,7 @@
 //!
 //! Each word is padded with two spaces in front and one behind, so `cat` has `"  c"`, `" ca"`, `"cat"` and `"at "`.
 
-use std::cell::RefCell;
+use std::cell::Cell;
 use std::sync::Arc;
 
 use super::SearchSettings;
@@ -171,8 +171,9 @@ impl Measure {
     }
 
     fn of(self, a: &Datum, b: &Datum) -> Result<f32> {
-        thread_local!(static ARGUMENTS: RefCell<[Remembered; 2]> = RefCell::default());
-        let [mut first, mut second] = ARGUMENTS.take();
+        thread_local!(static ARGUMENTS: Cell<Option<Box<[Remembered; 2]>>> = const { Cell::new(None) });
+        let mut arguments = ARGUMENTS.take().unwrap_or_default();
+        let [first, second] = &mut *arguments;
         let wanted = first.of(a)?;
         let similarity = match self {
             Whole => {
@@ -191,7 +192,7 @@ impl Measure {
             _ => best_stretch(wanted, b.str(), self == StrictWord)?,
         };
         if a.str().len().max(b.str().len()) <= Remembered::BYTES_MAX {
-            ARGUMENTS.set([first, second]);
+            ARGUMENTS.set(Some(arguments));
         }
         Ok(similarity)
     }

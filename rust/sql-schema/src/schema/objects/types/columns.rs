@@ -76,13 +76,14 @@ impl Alteration<'_> {
             return Ok(());
         };
         self.ddl.allow_format_10()?;
-        if matches!(
+        let is_searched = matches!(
             table.columns[position].ty.scalar().name(),
             "tsvector" | "tsquery"
-        ) {
+        );
+        if is_searched {
             self.ddl.allow_format_14()?;
         }
-        if !TableSpec::of(table.table()).needs_level_10() {
+        if is_searched || !TableSpec::of(table.table()).needs_level_10() {
             // Only a later change of the table gets the mark that makes a region replica follow.
             self.apply(SchemaChange::Annotate(
                 Subject::Table,
