@@ -125,20 +125,22 @@ def test_copy_is_checked(db, sessions, rows):
 def test_the_python_api_is_checked(db):
     table = db.table("stay")
     db.load(table, [stay(1, 10, 20), stay(2, 20, 30)])
-    for write in (
-        lambda: db.insert(table, stay(3, 19, 20)),
-        lambda: db.upsert(table, stay(2, 19, 30)),
-        lambda: db.update(table, 2, low=19),
-        lambda: db.insert_many(table, [stay(3, 40, 50), stay(4, 45, 46)]),
-        lambda: db.load(table, [stay(3, 40, 50), stay(4, 19, 20)]),
-    ):
-        with pytest.raises(ex.ExclusionViolation) as caught:
-            write()
-        assert caught.value.constraint == "apart"
-    with pytest.raises(ex.Conflict), db.transaction(isolation="snapshot") as tx:  # noqa: PT012 - the commit fails
+    with pytest.raises(ex.ExclusionViolation):
+        db.load(table, [stay(3, 40, 50), stay(4, 19, 20)])
+    with db.transaction() as tx:
+        for write in (
+            lambda: tx.insert(table, stay(3, 19, 20)),
+            lambda: tx.upsert(table, stay(2, 19, 30)),
+            lambda: tx.update(table, 2, low=19),
+            lambda: tx.insert_many(table, [stay(3, 40, 50), stay(4, 19, 20)]),
+        ):
+            with pytest.raises(ex.ExclusionViolation) as caught:
+                write()
+            assert (caught.value.constraint, caught.value.got) == ("apart", "(1, [10,20))")
+    with pytest.raises(ex.WriteConflict), db.transaction() as tx:  # noqa: PT012 - the commit fails
         tx.insert(table, stay(3, 40, 50))
         with ThreadPoolExecutor() as other:
-            other.submit(db.insert, table, stay(4, 45, 55)).result()
+            other.submit(run, db, book(4, 45, 55)).result()
     assert run(db, "SELECT id FROM stay ORDER BY id") == [(1,), (2,), (4,)]
 
 
@@ -162,10 +164,13 @@ def test_racing_writers_leave_no_overlap(db, writers):
 
     def race(number):
         rng, writer = random.Random(number), writers[number % 2]
-        table, isolation = writer.table("stay"), ["read_committed", "snapshot", "serializable"][number % 3]
+        table, isolation = writer.table("stay"), ["read committed", "snapshot", "serializable"][number % 3]
         for room in range(rooms):
             key, low = 6 * room + number, rng.randrange(10)
-            with contextlib.suppress(ex.ExclusionViolation, ex.Conflict), writer.transaction(isolation=isolation) as tx:
+            with (
+                contextlib.suppress(ex.ExclusionViolation, ex.WriteConflict),
+                writer.transaction(isolation=isolation) as tx,
+            ):
                 tx.insert(table, stay(key, low, low + 5) | {"room": room})
 
     with ThreadPoolExecutor(6) as pool:

@@ -488,7 +488,10 @@ impl Index {
             }
             (_, position) => position.map(|at| table.cell(at.into(), &row[usize::from(at)])),
         };
-        Ok(self.sources.iter().filter_map(cell).collect())
+        Ok(self
+            .parts()
+            .filter_map(|(source, _)| cell(source))
+            .collect())
     }
 
     /// Whether a row meets the condition of a partial index.
