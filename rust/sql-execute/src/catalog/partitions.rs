@@ -24,7 +24,7 @@ pub const PARENT: &str = aurora_engine::PARTITION_OF;
 /// A [`StoredBound`] as JSON.
 pub const BOUND: &str = "partition bound";
 /// The names of the hidden checks.
-pub const BOUND_CHECK: &str = "aurora.partition";
+pub const BOUND_CHECK: &str = crate::error::PARTITION_CHECK;
 pub const NO_ROWS_CHECK: &str = "aurora.partitioned";
 
 /// Its values are texts in the default styles, or null.

@@ -16,7 +16,8 @@ pub struct Change {
     /// Computed with the target's slots holding the new row, or the deleted one.
     pub returning: Vec<Expr>,
     pub in_turn: Option<InTurn>,
-    /// The conditions that CHECK OPTION puts on each new row, with the names of their views.
+    /// The conditions that CHECK OPTION puts on each new row, with the names of their views. That of MySQL's
+    /// `PARTITION (...)` has no name.
     pub view_checks: Vec<(String, Expr)>,
     pub policy_checks: Vec<PolicyCheck>,
 }

@@ -79,8 +79,15 @@ impl Flat {
         Some(())
     }
 
-    /// Puts the conditions and the barriers on top of the rows of its only table.
+    /// Puts its other tables, the conditions and the barriers on top of the rows of its first table.
     pub fn restricted(&self, mut rows: Plan) -> Plan {
+        for other in &self.scans[1..] {
+            rows = rows.joined(
+                JoinKind::Inner,
+                Plan::Scan(Box::new(other.clone())),
+                Vec::new(),
+            );
+        }
         let mut start = 0;
         for &end in &self.barriers {
             rows = rows
@@ -103,11 +110,21 @@ impl Flat {
     }
 
     /// The position of the first table's column that a slot only repeats.
-    pub fn position_of(&self, mut slot: Slot) -> Option<usize> {
+    pub fn position_of(&self, slot: Slot) -> Option<usize> {
+        self.column_of(slot)
+            .filter(|(scan, _)| *scan == 0)
+            .map(|(_, position)| position)
+    }
+
+    /// The same for any table, with the index of its scan.
+    pub fn column_of(&self, mut slot: Slot) -> Option<(usize, usize)> {
         while let Some(value) = self.value_of(slot) {
             slot = value.as_slot()?;
         }
-        self.scans.first()?.position_of(slot)
+        self.scans
+            .iter()
+            .enumerate()
+            .find_map(|(at, scan)| Some((at, scan.position_of(slot)?)))
     }
 
     /// Replaces computed columns by their expressions. These then follow the stored columns when a lock or an assignment

@@ -156,7 +156,7 @@ struct Binder<'a> {
 pub use changing::trigger_condition::{
     bind_new_trigger_condition, bind_trigger_condition, marked_trigger_condition,
 };
-pub use changing::writable_columns;
+pub use changing::{columns_of_tables, writable_columns};
 pub use function::overloads::{marked_on_row, marked_query};
 pub use names::Namespace;
 pub use partial_index::{conjuncts, stored_form, unproven_parts};
@@ -192,8 +192,13 @@ pub fn bind_filling(
     tree: &ast::Statement,
     names: &Namespace<'_>,
     table: FullName,
+    variables: Option<&Arc<ParameterNames>>,
 ) -> Result<Statement> {
     let mut binder = Binder::of_statement(text, names, &[]);
+    binder
+        .parameters
+        .extend(variables.iter().flat_map(|of| of.base_types()));
+    binder.variables = variables.cloned();
     binder.filled = Some(table);
     let (action, columns) = binder.statement(tree)?;
     binder.finish(action, columns)

@@ -13,7 +13,7 @@ use aurora_scan::ScanError;
 use aurora_scan::expr::EvalError;
 use aurora_session::Error as SessionError;
 
-pub use mysql::{Signaled, mysql_code, mysql_state};
+pub use mysql::{PARTITION_CHECK, Signaled, mysql_code, mysql_state};
 
 const CANNOT_CONNECT_NOW: SqlState = SqlState("57P03");
 

@@ -8,6 +8,9 @@ use super::cluster_cause;
 
 const UNKNOWN_ERROR: u16 = 1105;
 
+/// The name of the hidden check that keeps out the rows for which a table has no partition.
+pub const PARTITION_CHECK: &str = "aurora.partition";
+
 /// For each of MySQL's numbers, the SQLSTATEs of PostgreSQL that it stands for.
 #[rustfmt::skip]
 const NUMBERS: &[(u16, &[&str])] = &[
@@ -132,6 +135,7 @@ fn engine_number(error: &EngineError) -> Option<u16> {
     match error {
         E::RowViolation { source, .. } | E::LoadRow { source, .. } => engine_number(source),
         E::IndexExists { .. } => Some(1061),
+        E::CheckViolation { constraint, .. } if constraint == PARTITION_CHECK => Some(1526),
         E::RowTooLarge { .. } => Some(1118),
         E::SchemaChanged { .. } => Some(1412),
         E::ParentReferenced { .. } => Some(1451),

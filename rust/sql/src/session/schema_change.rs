@@ -162,7 +162,16 @@ pub(super) fn change_schema(
                 return tree.with(|tree| change_table(&ddl, request, tree));
             }
             SchemaChange::Object(statement) => with_large_stack(|| ddl.run_object(statement)),
-            SchemaChange::MySql(statement) => with_large_stack(|| ddl.run_mysql(statement)),
+            SchemaChange::MySql(statement) => {
+                let values = |types: &[_]| request.values(types, context);
+                let variables = Arguments {
+                    names: request.names(),
+                    values: &values,
+                    types: &[],
+                    explain: None,
+                };
+                with_large_stack(|| ddl.run_mysql(statement, &variables))
+            }
         };
         tag.map(Outcome::command)
     };

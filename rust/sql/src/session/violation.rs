@@ -26,6 +26,13 @@ impl Session {
                 error.with(Field::Context, lines)
             });
         if self.settings.is_mysql() {
+            if cluster_cause(&error).is_some() && crate::error::mysql_code(&error).0 == 1526 {
+                return Error::new(
+                    error.state(),
+                    "Table has no partition for value of a row; add one",
+                )
+                .mysql(1526);
+            }
             return self
                 .duplicate_entry(&error, host)
                 .or_else(|| self.failed_foreign_key(&error, host))

@@ -185,7 +185,7 @@ fn pairs(values: &[Datum]) -> Result<&[[Datum; 2]]> {
     }
 }
 
-fn unquoted(json: &Jsonb) -> Result<Arc<str>> {
+pub(super) fn unquoted(json: &Jsonb) -> Result<Arc<str>> {
     Ok(match json.node() {
         Node::String(text) => text.clone(),
         _ => json.text()?.into(),

@@ -9,6 +9,7 @@ mod conversions;
 mod dates;
 mod encodings;
 mod json;
+mod json_table;
 mod numbers;
 mod patterns;
 mod stores;
@@ -31,6 +32,7 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
         dates::FUNCTIONS,
         encodings::FUNCTIONS,
         json::FUNCTIONS,
+        json_table::FUNCTIONS,
         numbers::FUNCTIONS,
         patterns::FUNCTIONS,
         stores::FUNCTIONS,

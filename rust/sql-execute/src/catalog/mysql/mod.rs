@@ -5,11 +5,12 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `charset`, `collation`, `types` | character sets, collations and column types |
+//! | `charset`, `collation`, `types`, `written_types` | character sets, collations and column types |
 //! | `text` | quoting, and expressions on a row as text |
 //! | `notes` | what MySQL's statements record in a table's definition |
 //! | `column`, `default` | columns and their defaults |
 //! | `table` | keys, foreign keys and checks |
+//! | `partitions` | `PARTITION BY` |
 //! | `definition` | the text of SHOW CREATE TABLE |
 //! | `field` | what a result's column definition tells about a table's column |
 //! | `portable` | adapts a definition to the limits of a real MySQL |
@@ -27,11 +28,13 @@ mod field;
 mod logged;
 mod names;
 pub mod notes;
+pub mod partitions;
 mod portable;
 mod privileges;
 mod table;
 mod text;
 mod types;
+mod written_types;
 
 pub use charset::Charset;
 pub use collation::Collation;

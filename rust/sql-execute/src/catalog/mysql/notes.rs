@@ -82,6 +82,30 @@ pub struct Declared {
     pub expression: Option<(String, String)>,
 }
 
+impl Declared {
+    /// A type without further attributes.
+    pub fn new(ty: &MySqlType, collation: Collation) -> Declared {
+        Declared {
+            ty: ty.clone(),
+            collation: if ty.is_text() {
+                collation
+            } else {
+                Collation::BINARY
+            },
+            has_own_collation: false,
+            is_limited: false,
+            // A TIMESTAMP loses nothing by being extended from the start.
+            is_extended: matches!(ty, MySqlType::Timestamp(_)),
+            table: String::new(),
+            digits: Default::default(),
+            sets_on_update: false,
+            is_invisible: false,
+            generated: None,
+            expression: None,
+        }
+    }
+}
+
 #[derive(Default, Serialize, Deserialize)]
 pub struct ReferenceNote {
     /// Set if the engine's name is another.

@@ -10,6 +10,8 @@ use crate::execute::env::{Env, Run};
 use crate::plan::{ChangeKind, CheckedRow};
 use crate::syntax::tables::TriggerEvent;
 
+pub(super) const CHECK_OPTION_VIOLATION: SqlState = SqlState("44000");
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum RowEvent {
     Insert,
@@ -80,6 +82,12 @@ impl<'p> Changer<'p> {
         {
             self.test_session_checks(env)?;
         }
+        // MySQL tests these before the write, so that IGNORE can skip the row.
+        if self.change.in_turn.is_some()
+            && matches!(row, CheckedRow::Inserted | CheckedRow::Updated)
+        {
+            self.check_views(env)?;
+        }
         Ok(())
     }
 
@@ -95,6 +103,7 @@ impl<'p> Changer<'p> {
         }
         self.capture_for_target(env, event.into(), old.map(|old| (old, self.slots)))?;
         match event {
+            _ if self.change.in_turn.is_some() => Ok(()),
             RowEvent::Delete => Ok(()),
             RowEvent::Insert | RowEvent::Update => self.check_views(env),
         }
@@ -103,8 +112,15 @@ impl<'p> Changer<'p> {
     pub(super) fn check_views(&self, env: &mut Env<'_, 'p>) -> Result<()> {
         for (view, condition) in &self.change.view_checks {
             if !env.passes([condition])? {
+                if view.is_empty() {
+                    return Err(Error::new(
+                        CHECK_OPTION_VIOLATION,
+                        "Found a row not matching the given partition set",
+                    )
+                    .mysql(1748));
+                }
                 let message = format!("new row violates check option for view \"{view}\"");
-                let error = Error::new(SqlState("44000"), message);
+                let error = Error::new(CHECK_OPTION_VIOLATION, message);
                 return Err(with_failing_row(
                     error,
                     env,

@@ -95,7 +95,8 @@ fn tally(change: &Change, rules: &InTurn, changers: &[Changer<'_>]) -> Option<Ta
 
 /// Whether a write has changed a row. A violation that the statement skips becomes a warning.
 fn took_effect(env: &Env<'_, '_>, rules: &InTurn, written: Result<bool>) -> Result<bool> {
-    const VIOLATIONS: [SqlState; 3] = [
+    const VIOLATIONS: [SqlState; 4] = [
+        super::hooks::CHECK_OPTION_VIOLATION,
         SqlState::UNIQUE_VIOLATION,
         SqlState::FOREIGN_KEY_VIOLATION,
         SqlState::CHECK_VIOLATION,
@@ -225,6 +226,11 @@ fn insert<'p>(
     changer.tried = rows.len() as u64;
     for number in 0..rows.len() {
         restore(env.slots, &source.slots, rows.row(number)?);
+        if has_hooks && changer.follows_mysql_order(env)? {
+            let written = changer.insert_after_triggers(env, values, on_conflict);
+            took_effect(env, rules, written)?;
+            continue;
+        }
         let (mut row, is_generated) = new_row(env, table, values, has_hooks)?;
         if has_hooks {
             restore(env.slots, &change.target.slots, &datums_of(table, &row)?);
@@ -312,7 +318,7 @@ fn new_row<'p>(
 }
 
 /// The position of the auto-increment column that a client can see.
-fn id_position(table: &SqlTable) -> Option<usize> {
+pub(super) fn id_position(table: &SqlTable) -> Option<usize> {
     table
         .table()
         .auto
@@ -427,8 +433,8 @@ impl<'p> Changer<'p> {
 
     /// What must change to give the row in the target's slots these values; `None` if it has them.
     fn changes_of(
-        &self,
-        env: &Env<'_, 'p>,
+        &mut self,
+        env: &mut Env<'_, 'p>,
         assignments: &[(usize, Expr)],
         values: &[Datum],
     ) -> Result<Option<Assigned>> {
@@ -444,7 +450,12 @@ impl<'p> Changer<'p> {
                 changes.push((*position, value.clone()));
             }
         }
-        if changes.is_empty() {
+        if table.has_triggers() && self.follows_mysql_order(env)? {
+            changes = self.changes_after_triggers(env, changes)?;
+            if changes.is_empty() {
+                return Ok(None);
+            }
+        } else if changes.is_empty() {
             // Triggers fire for such a row too, and may change it.
             let unchanged = assignments
                 .iter()
@@ -461,7 +472,10 @@ impl<'p> Changer<'p> {
             assign_auto_increment(env, table, &mut row)?;
         }
         for (position, column) in table.columns.iter().enumerate() {
-            if column.sets_on_update() && !assigns(0, position) {
+            if column.sets_on_update()
+                && !assigns(0, position)
+                && changes.iter().all(|(at, _)| *at != position)
+            {
                 let (context, mut unit) = (&env.run.context, 1);
                 if let Modifier::Precision(digits) = column.modifier {
                     unit = 10_i64.pow(6_u8.saturating_sub(digits).into());
@@ -474,7 +488,7 @@ impl<'p> Changer<'p> {
         Ok(Some(changes))
     }
 
-    fn insert_in_turn(
+    pub(super) fn insert_in_turn(
         &mut self,
         env: &mut Env<'_, 'p>,
         row: Vec<Value>,

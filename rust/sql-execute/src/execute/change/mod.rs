@@ -11,7 +11,7 @@
 //! | `append`, `upsert`, `merge`, `compound` | INSERT ... SELECT, ON CONFLICT, MERGE and changes within WITH |
 //! | `supplied` | COPY |
 //! | `partitions` | the partition of each row |
-//! | `in_turn`, `read_locks` | MySQL's rules |
+//! | `in_turn`, `read_locks`, `mysql_triggers` | MySQL's rules |
 //! | `view` | what subqueries see meanwhile |
 //! | `writer_context` | the session's settings for the engine's checks |
 
@@ -23,6 +23,7 @@ mod in_turn;
 mod locking;
 mod merge;
 mod moved;
+mod mysql_triggers;
 mod partitions;
 pub(super) mod read_locks;
 mod row;
@@ -58,6 +59,8 @@ struct Changer<'p> {
     leaf: Option<usize>,
     /// Set while an update deletes and inserts a row, to move it between partitions.
     is_moving_row: bool,
+    /// Set if the BEFORE triggers of the row that is being updated have fired already.
+    has_fired: bool,
     /// The rows that the statement has changed; `None` if it cannot meet a row twice.
     touched: Option<RowKeys<'p>>,
     /// The rows of the source whose target row was gone when it was locked.
@@ -145,6 +148,7 @@ impl<'p> Changer<'p> {
             slots: &target.slots,
             leaf: None,
             is_moving_row: false,
+            has_fired: false,
             touched: may_meet_a_row_twice(change).then(RowKeys::default),
             missed: RowQueue::new(run, change.source.slots.len()),
             is_group_unchanged: false,

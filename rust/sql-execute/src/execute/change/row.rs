@@ -203,7 +203,9 @@ impl<'p> Changer<'p> {
             changes.push((self.own_position(position) as u16, Value::Null));
         }
         if let Some(old) = &old {
-            if !self.before_row(env, RowEvent::Update, Some(old))? {
+            if !std::mem::take(&mut self.has_fired)
+                && !self.before_row(env, RowEvent::Update, Some(old))?
+            {
                 return Ok(false);
             }
             if self.has_left_partition(env)? {

@@ -89,6 +89,9 @@ fn schemata(listing: &Listing<'_>) -> Result<Rows> {
 
 /// A table without partitions has one row.
 fn partitions(_: &Listing<'_>, of: &Listed) -> Result<Rows> {
+    if let Some(rows) = tables::partitions(of) {
+        return Ok(rows);
+    }
     let rest = [vec![Datum::Null; 19], row!["", "", ()]];
     Ok(Vec::from_iter(of.table().map(|_| named(of, rest.concat()))))
 }

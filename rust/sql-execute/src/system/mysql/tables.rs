@@ -3,11 +3,14 @@
 use aurora_datum::{Datum, Error, Result, SqlMode, SqlState};
 
 use super::listing::{Listed, Listing};
+use crate::catalog::View;
+use crate::catalog::mysql::partitions::{Partitioning, method_name, with_names_of};
 use crate::catalog::mysql::{
     Collation, IntSize, KeyKind, KeySource, MySqlColumn, MySqlDefault, MySqlTable, MySqlType,
-    mysql_name, mysql_string,
+    RowText, mysql_name, mysql_string,
 };
 use crate::syntax::Privileges;
+use crate::syntax::mysql::ddl::partitions::Scheme;
 use crate::system::information_schema::yes;
 use crate::system::rows::{Rows, row};
 
@@ -36,7 +39,9 @@ pub(super) fn table(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
     });
     let options = format
         .map(|name| format!("row_format={name}"))
-        .unwrap_or_default();
+        .into_iter()
+        .chain(Partitioning::of(table).map(|_| "partitioned".to_owned()));
+    let options = Vec::from_iter(options).join(" ");
     Ok(vec![named(
         of,
         row![
@@ -213,6 +218,14 @@ pub(super) fn statistics(_: &Listing<'_>, of: &Listed) -> Result<Rows> {
     Ok(rows)
 }
 
+fn security_of(view: &View) -> &'static str {
+    if view.is_invoker() {
+        "INVOKER"
+    } else {
+        "DEFINER"
+    }
+}
+
 pub(super) fn view(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
     let row = of.view().map(|(object, view)| {
         let definer = format!("{}@%", listing.owner_name(object));
@@ -220,10 +233,12 @@ pub(super) fn view(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
             of,
             row![
                 view.query,
-                "NONE",
-                "NO",
+                view.check_option
+                    .map_or("none", |of| of.name())
+                    .to_ascii_uppercase(),
+                yes(!view.writable.is_empty()),
                 definer,
-                "DEFINER",
+                security_of(view),
                 "utf8mb4",
                 Collation::DEFAULT.name()
             ],
@@ -254,6 +269,7 @@ pub(super) fn create_table(listing: &Listing<'_>) -> Result<Rows> {
     {
         text.truncate(end + "\n)".len());
     }
+    text.extend(Partitioning::of(table).map(|own| own.definition(table)));
     if mode.has(SqlMode::ANSI_QUOTES) {
         text = crate::syntax::mysql::with_ansi_quotes(&text);
     }
@@ -280,8 +296,12 @@ pub(super) fn create_view(listing: &Listing<'_>) -> Result<Rows> {
             mysql_string(&crate::syntax::overloads::without_marks(&view.query))
         ),
     };
+    let option = view
+        .check_option
+        .map(|of| format!(" WITH {} CHECK OPTION", of.name().to_ascii_uppercase()));
+    let (option, security) = (option.unwrap_or_default(), security_of(view));
     let text = format!(
-        "CREATE ALGORITHM=UNDEFINED DEFINER={}@`%` SQL SECURITY DEFINER VIEW {} ({}) AS {query}",
+        "CREATE ALGORITHM=UNDEFINED DEFINER={}@`%` SQL SECURITY {security} VIEW {} ({}) AS {query}{option}",
         mysql_name(listing.owner_name(object)),
         mysql_name(&of.name.name),
         columns.join(","),
@@ -292,4 +312,39 @@ pub(super) fn create_view(listing: &Listing<'_>) -> Result<Rows> {
         "utf8mb4",
         Collation::DEFAULT.name()
     ]])
+}
+
+/// The rows about its partitions, if it has any.
+pub(super) fn partitions(of: &Listed) -> Option<Rows> {
+    let table = of.table()?;
+    let (own, mut rows) = (Partitioning::of(table)?, Vec::new());
+    let expression = |scheme: &Scheme| {
+        (!scheme.parts.is_empty()).then(|| with_names_of(table, &RowText(scheme.parts.join(","))))
+    };
+    let inner = own.subpartitions.as_ref().map(|(scheme, _)| scheme);
+    for (number, partition) in (1_usize..).zip(&own.partitions) {
+        for at in 0..own.subpartitions.as_ref().map_or(1, |(_, count)| *count) {
+            let head = row![
+                partition.name,
+                inner.map(|_| format!("{}sp{at}", partition.name)),
+                number,
+                inner.map(|_| at + 1),
+                method_name(&own.scheme),
+                inner.map(method_name),
+                expression(&own.scheme),
+                inner.and_then(expression),
+                own.has_bounds().then(|| own.description(partition))
+            ];
+            rows.push(named(
+                of,
+                [
+                    head,
+                    vec![Datum::Null; 10],
+                    row![partition.comment, "default", ()],
+                ]
+                .concat(),
+            ));
+        }
+    }
+    Some(rows)
 }

@@ -19,4 +19,4 @@ mod view;
 
 pub(super) use parts::{Part, listed_parts};
 pub(super) use view::ChangedView;
-pub use view::writable_columns;
+pub use view::{columns_of_tables, writable_columns};

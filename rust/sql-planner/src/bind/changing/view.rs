@@ -18,7 +18,7 @@ use crate::catalog::materialized::is_materialized;
 use crate::catalog::{CheckOption, ColumnDefault, FullName, Guarded, Object, SqlColumn, SqlTable};
 use crate::error::no_column_in;
 use crate::plan::{Action, Change, ChangeKind, Expr, Plan, Slot, SlotSet};
-use crate::syntax::{Privileges, name_of, parse_query, refuse};
+use crate::syntax::{Privileges, mysql, name_of, parse_query, refuse};
 
 pub(in crate::bind) struct ChangedView {
     name: FullName,
@@ -61,12 +61,25 @@ pub fn writable_columns(written: &ast::Query, bound: &Action) -> Vec<usize> {
         .collect()
 }
 
+/// The same by MySQL's rules, which also allow inner joins.
+pub fn columns_of_tables(bound: &Action) -> Vec<usize> {
+    let Action::Query(query) = bound else {
+        return Vec::new();
+    };
+    let flat = Flat::of(&query.plan)
+        .filter(|flat| !flat.has_other_rows)
+        .unwrap_or_default();
+    (0..query.slots.len())
+        .filter(|at| flat.column_of(query.slots[*at]).is_some())
+        .collect()
+}
+
 fn not_updatable(view: &Object) -> Error {
     let message = format!(
         "cannot change rows of view \"{}\", because it does more than select from one table; change the table instead",
         view.name.name
     );
-    Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+    Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).mysql(1288)
 }
 
 impl ChangedView {
@@ -160,7 +173,7 @@ impl Binder<'_> {
         object: &Arc<Object>,
     ) -> Result<Arc<SqlTable>> {
         let view = object.as_view().ok_or_else(|| not_updatable(object))?;
-        refuse(&[(self.is_mysql(), "changing rows through a view")])?;
+
         let first_need = self.needs.privileges.len();
         self.need(Guarded::Object(object.clone()), Privileges::SELECT);
         let Rows { plan, mut columns } = self.view_rows(object, view)?;
@@ -170,8 +183,14 @@ impl Binder<'_> {
         for column in &columns {
             self.passed.remove(&column.slot);
         }
-        let flat = Flat::of(&plan)
-            .filter(Flat::has_one_table)
+        let mut flat = Flat::of(&plan)
+            .filter(|flat| {
+                flat.has_one_table()
+                    || self.is_mysql()
+                        && flat.scans.len() > 1
+                        && !flat.has_other_rows
+                        && flat.barriers.is_empty()
+            })
             .ok_or_else(|| not_updatable(object))?;
         // FROM is bound first, so the privileges begin with the views on the way to the table.
         let layers = self.needs.privileges[first_need..]
@@ -193,11 +212,33 @@ impl Binder<'_> {
         let mut needs = first_need..first_need + 1;
         for (layer, view) in layers {
             refuse(&[(
-                view.is_mysql,
-                "changing rows through a view of MySQL's dialect",
+                self.is_mysql() && !layer.triggers.is_empty(),
+                "changing rows through a view with triggers",
             )])?;
-            let query = parse_query(&view.query)?;
-            let select = plain_select(&query).ok_or_else(|| not_updatable(layer))?;
+            let query = if view.is_mysql {
+                mysql::parse_query(&view.query)?
+            } else {
+                parse_query(&view.query)?
+            };
+            let Some(select) = plain_select(&query) else {
+                if flat.scans.len() == 1 || !view.is_mysql {
+                    return Err(not_updatable(layer));
+                }
+                refuse(&[
+                    (
+                        view.uses
+                            .iter()
+                            .any(|of| !matches!(of.target, Used::Table(_))),
+                        "changing rows through a join of views",
+                    ),
+                    (
+                        is_cascaded || view.check_option.is_some() || !checks.is_empty(),
+                        "changing rows through a join with CHECK OPTION",
+                    ),
+                ])?;
+                needs.end += 1;
+                break;
+            };
             is_cascaded |= view.check_option == Some(CheckOption::Cascaded);
             if let Some(condition) = select.selection.as_ref().and_then(|_| conditions.next())
                 && (is_cascaded || view.check_option.is_some())
@@ -205,6 +246,9 @@ impl Binder<'_> {
                 checks.insert(0, (layer.name.name.clone(), condition.clone()));
             }
             needs.end += 1;
+        }
+        if flat.scans.len() > 1 {
+            self.choose_joined_table(object, &mut flat, &columns, needs.end - 1)?;
         }
         let table = self.with_view_defaults(&flat)?;
         let mut layers = vec![(first_need, columns.iter().map(|of| of.slot).collect())];
@@ -219,6 +263,47 @@ impl Binder<'_> {
             read_within,
         });
         Ok(table)
+    }
+
+    /// Makes the table of the first assigned column the first of a join, and gives its privilege the index `need`.
+    fn choose_joined_table(
+        &mut self,
+        view: &Object,
+        flat: &mut Flat,
+        columns: &[Column],
+        need: usize,
+    ) -> Result<()> {
+        let Some(name) = self.level.mysql.first_assigned.take() else {
+            let message = format!(
+                "a change through the join view '{}' must name the columns that it sets",
+                view.name.name
+            );
+            return Err(
+                Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).mysql(1395),
+            );
+        };
+        let column = columns
+            .iter()
+            .find(|of| self.dialect.same_column(&of.name, &name));
+        let scan = column
+            .and_then(|of| flat.column_of(of.slot))
+            .map_or(0, |(scan, _)| scan);
+        flat.scans.swap(0, scan);
+        let own = self.scanned.iter().find(|(_, slots)| {
+            slots
+                .iter()
+                .any(|slot| flat.scans[0].position_of(*slot).is_some())
+        });
+        let own = own.ok_or_else(|| not_updatable(view))?.0;
+        self.needs.privileges.swap(need, own);
+        for (index, _) in self
+            .scanned
+            .iter_mut()
+            .filter(|of| of.0 == need || of.0 == own)
+        {
+            *index = need + own - *index;
+        }
+        Ok(())
     }
 
     /// The table below a view, with the defaults of the views in place of its own. The outermost view decides.
@@ -250,7 +335,11 @@ impl Binder<'_> {
             return column_position(table, name);
         };
         let relation = &view.name.name;
-        let Some(column) = view.columns.iter().find(|column| column.name == name) else {
+        let Some(column) = view
+            .columns
+            .iter()
+            .find(|column| self.dialect.same_column(&column.name, name))
+        else {
             return Err(no_column_in(relation, name));
         };
         let computed = || {
@@ -258,7 +347,14 @@ impl Binder<'_> {
                 "setting the computed column \"{name}\" of view \"{relation}\""
             ))
         };
-        view.flat.position_of(column.slot).ok_or_else(computed)
+        match view.flat.column_of(column.slot) {
+            Some((0, position)) => Ok(position),
+            Some(_) => Err(Error::unsupported(format!(
+                "changing several tables through the join view '{relation}'"
+            ))
+            .mysql(1393)),
+            None => Err(computed().mysql(1348)),
+        }
     }
 
     /// The table's columns, under the names by which the target of ON CONFLICT refers to them.

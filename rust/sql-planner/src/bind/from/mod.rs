@@ -291,6 +291,13 @@ impl Binder<'_> {
     }
 
     fn unlocated_factor(&mut self, factor: &TableFactor) -> Result<Source> {
+        if self.is_mysql() {
+            if let Some(source) = self.json_table(factor)? {
+                return Ok(source);
+            } else if let Some(source) = self.selected_partitions(factor)? {
+                return Ok(source);
+            }
+        }
         if let Some(source) = self.rows_from(factor)? {
             return Ok(source);
         }

@@ -5,6 +5,7 @@ use sqlparser::ast;
 
 use super::fault;
 use super::names::{column_in, unknown_column};
+use super::partitions::without_selection;
 use crate::bind::changing::change::{generated_always, is_default};
 use crate::bind::query::order::Tail;
 use crate::bind::scope::Clause;
@@ -47,15 +48,21 @@ impl Binder<'_> {
         plan: Plan,
         mut targets: Vec<(Target, ChangeKind)>,
         ignores: bool,
-    ) -> Bound {
+    ) -> Result<Bound> {
         self.writes = true;
         let (target, kind) = targets.remove(0);
-        let change = Change {
+        let mut change = Change {
             target,
             source: Query::new(plan, Vec::new()),
             kind,
             returning: Vec::new(),
-            view_checks: Vec::new(),
+            view_checks: Vec::from_iter(
+                self.level
+                    .mysql
+                    .partition_check
+                    .take()
+                    .map(|holds| (String::new(), holds)),
+            ),
             policy_checks: Vec::new(),
             in_turn: Some(InTurn {
                 skips_violations: ignores,
@@ -63,7 +70,10 @@ impl Binder<'_> {
             }),
         };
         self.need_for_change(&change);
-        (Action::Change(Box::new(change)), None)
+        if let Some(view) = self.changed_view.take() {
+            view.complete(&mut change)?;
+        }
+        Ok((Action::Change(Box::new(change)), None))
     }
 
     /// The rows that a change applies to, and the conditions that each meets. Its tables come into scope.
@@ -78,7 +88,12 @@ impl Binder<'_> {
                 if only.joins.is_empty()
                     && matches!(only.relation, ast::TableFactor::Table { .. }) =>
             {
-                self.changed_rows(&only.relation, &[], condition)?.1
+                let (factor, partitions) = without_selection(&only.relation);
+                let (target, plan) = self.changed_rows(&factor, &[], condition)?;
+                self.level.mysql.partition_check =
+                    self.in_partitions(self.level.scope.clone(), &partitions)?;
+                self.level.mysql.view_target = self.changed_view.is_some().then_some(target);
+                plan.filtered(Vec::from_iter(self.level.mysql.partition_check.clone()))
             }
             _ if !tail.is_empty() => {
                 return fault(
@@ -102,7 +117,9 @@ impl Binder<'_> {
             .table
             .clone()
             .map(|(table, slots)| self.target_of(table, slots));
-        target.map_or_else(|| not_updatable(&relation.name), Ok)
+        target
+            .or_else(|| self.level.mysql.view_target.clone())
+            .map_or_else(|| not_updatable(&relation.name), Ok)
     }
 
     /// The value that is assigned to a column; `None` for the next number of the auto-increment column.
@@ -191,6 +208,9 @@ impl Binder<'_> {
             count: limit.as_ref(),
             ..Tail::default()
         };
+        self.level.mysql.first_assigned = assignments
+            .first()
+            .and_then(|of| assigned_path(of).ok()?.pop());
         let (plan, recheck) =
             self.matched_rows(std::slice::from_ref(table), selection.as_ref(), tail)?;
         let mut changed: Vec<(usize, Vec<(usize, Expr)>)> = Vec::new();
@@ -199,7 +219,14 @@ impl Binder<'_> {
             let Some(slot) = column_in(&self.level, &path)?.map(|column| column.slot) else {
                 return unknown_column(&path);
             };
-            let Some((relation, position, column)) = self.stored_column(slot) else {
+            let stored = match &self.level.mysql.view_target {
+                Some(Target { table, .. }) => {
+                    let position = self.target_position(table, &path[path.len() - 1])?;
+                    Some((0, position, table.columns[position].clone()))
+                }
+                None => self.stored_column(slot),
+            };
+            let Some((relation, position, column)) = stored else {
                 return not_updatable(&path.join("."));
             };
             let forgives = ignores || !self.has_mode(SqlMode::STRICT);
@@ -222,7 +249,7 @@ impl Binder<'_> {
             ))
         };
         let targets = changed.into_iter().map(target).collect::<Result<_>>()?;
-        Ok(self.in_turn(plan, targets, ignores))
+        self.in_turn(plan, targets, ignores)
     }
 
     fn mysql_delete(&mut self, delete: &ast::Delete) -> Result<Bound> {
@@ -292,6 +319,6 @@ impl Binder<'_> {
             ))
         };
         let targets = relations.into_iter().map(target).collect::<Result<_>>()?;
-        Ok(self.in_turn(plan, targets, is_delete_ignore(self.text)))
+        self.in_turn(plan, targets, is_delete_ignore(self.text))
     }
 }

@@ -13,17 +13,22 @@ use crate::bind::changing::insert::unique_keys;
 use crate::bind::query::order::Tail;
 use crate::bind::scope::{Clause, Column, Relation, Scope};
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
-use crate::catalog::{FullName, SqlTable};
+use crate::catalog::mysql::MySqlType;
+use crate::catalog::{ColumnDefault, SqlTable, Trigger};
 use crate::plan::{ChangeKind, ConflictAction, Expr, OnConflict, Plan};
+use crate::syntax::tables::{TriggerEvent, TriggerTiming};
 use crate::syntax::{Dialect, name_of, name_parts, refuse};
 
 /// The rows to insert, the value of each listed column, and the tables that ON DUPLICATE KEY UPDATE can name besides.
 type Source = (Plan, Vec<Expr>, Scope);
 
-fn position_of(table: &SqlTable, path: &[String]) -> Result<usize> {
+fn position_of(binder: &Binder<'_>, table: &SqlTable, path: &[String]) -> Result<usize> {
     let Some((name, qualifier)) = path.split_last() else {
         return unknown_column(path);
     };
+    if binder.changed_view.is_some() {
+        return binder.target_position(table, name);
+    }
     let is_own = qualifier
         .last()
         .is_none_or(|named| named == table.short_name());
@@ -39,6 +44,15 @@ fn position_of(table: &SqlTable, path: &[String]) -> Result<usize> {
     found.map_or_else(|| unknown_column(path), Ok)
 }
 
+fn has_before_trigger(table: &SqlTable) -> Result<bool> {
+    let is_one = |of: &Trigger| {
+        of.body.is_some()
+            && of.timing == TriggerTiming::Before
+            && of.events == [TriggerEvent::Insert]
+    };
+    Ok(table.has_triggers() && Trigger::of_table(table.table())?.iter().any(is_one))
+}
+
 fn check_width(values: usize, columns: usize) -> Result<()> {
     match values == columns {
         true => Ok(()),
@@ -51,7 +65,11 @@ fn check_width(values: usize, columns: usize) -> Result<()> {
 }
 
 /// The positions of the columns that get a value.
-fn listed_columns(table: &SqlTable, insert: &ast::Insert) -> Result<Vec<usize>> {
+fn listed_columns(
+    binder: &Binder<'_>,
+    table: &SqlTable,
+    insert: &ast::Insert,
+) -> Result<Vec<usize>> {
     let mut positions = Vec::new();
     for path in insert
         .columns
@@ -59,14 +77,16 @@ fn listed_columns(table: &SqlTable, insert: &ast::Insert) -> Result<Vec<usize>> 
         .map(name_parts)
         .chain(insert.assignments.iter().map(assigned_path))
     {
-        let position = position_of(table, &path?)?;
+        let position = position_of(binder, table, &path?)?;
         if positions.contains(&position) {
             let message = format!("Column '{}' specified twice", table.columns[position].name);
             return fault(SqlState::DUPLICATE_COLUMN, 1110, message);
         }
         positions.push(position);
     }
-    if positions.is_empty() {
+    if let (true, Some(view)) = (positions.is_empty(), &binder.changed_view) {
+        positions = view.leading_positions();
+    } else if positions.is_empty() {
         positions.extend((0..table.columns.len()).filter(|position| {
             !table.columns[*position].hidden && !table.columns[*position].is_invisible()
         }));
@@ -93,12 +113,31 @@ impl Binder<'_> {
         else {
             return unsupported("this form of INSERT");
         };
-        refuse(&[(
-            insert.partitioned.is_some() || insert.returning.is_some(),
-            "this clause of INSERT",
-        )])?;
-        let table = self.table(name)?;
-        let mut positions = listed_columns(&table, insert)?;
+        refuse(&[(insert.returning.is_some(), "this clause of INSERT")])?;
+        let mut listed = insert
+            .columns
+            .iter()
+            .map(name_parts)
+            .chain(insert.assignments.iter().map(assigned_path));
+        self.level.mysql.first_assigned = listed
+            .next()
+            .filter(|_| !insert.replace_into)
+            .and_then(|path| path.ok()?.pop());
+        let table = self
+            .table(name)
+            .map_err(|error| match error.mysql_number() {
+                Some(1288) => error.mysql(1471),
+                Some(1395) if !insert.replace_into => error.mysql(1394),
+                _ => error,
+            })?;
+        let is_filled_later = has_before_trigger(&table)?
+            && !insert.ignore
+            && self
+                .names()?
+                .path
+                .sql_mode
+                .has(aurora_datum::SqlMode::STRICT);
+        let mut positions = listed_columns(self, &table, insert)?;
         let (plan, given, sources) = self.insert_source(insert, &table, &mut positions)?;
         self.security.inserted.clone_from(&positions);
         let mut values = vec![None; table.columns.len()];
@@ -110,15 +149,26 @@ impl Binder<'_> {
             .zip(&table.columns)
             .filter(|(value, _)| value.is_none())
         {
-            *value = self.mysql_default(column)?;
+            // A trigger may still give it a value.
+            let is_left_open = is_filled_later
+                && matches!(column.default, ColumnDefault::None)
+                && !matches!(column.mysql_type(), MySqlType::Enum(_));
+            *value = if is_left_open {
+                Some(Expr::null(column.ty))
+            } else {
+                self.mysql_default(column)?
+            };
         }
-        let (visible, slots) = self.base_columns(table.short_name(), &table);
-        let own = Relation {
-            origin: Some(FullName::of_stored(table.name())),
-            table: Some((table.clone(), slots.clone())),
-            ..Relation::new(table.short_name().to_owned(), visible)
-        };
-        self.level.scope = Scope::of(own);
+        let own = self.scan(table.clone(), None)?;
+        let slots = own.plan.own_slots();
+        if let Some(names) = &insert.partitioned {
+            let names = names
+                .iter()
+                .map(|name| Ok(super::names::path_of(name)?.concat()))
+                .collect::<Result<Vec<_>>>()?;
+            self.level.mysql.partition_check = self.in_partitions(own.scope.clone(), &names)?;
+        }
+        self.level.scope = own.scope;
         self.level.scope.relations.extend(sources.relations);
         self.level.scope.columns.extend(sources.columns);
         let action = match (&insert.on, insert.replace_into) {
@@ -148,7 +198,7 @@ impl Binder<'_> {
                 on_conflict,
             },
         );
-        Ok(self.in_turn(plan, vec![target], insert.ignore))
+        self.in_turn(plan, vec![target], insert.ignore)
     }
 
     fn insert_source(
@@ -244,7 +294,10 @@ impl Binder<'_> {
         (table, positions): (&SqlTable, &[usize]),
         written: &[ast::Assignment],
     ) -> Result<ConflictAction> {
-        let (inserted, excluded) = self.table_columns("new", &table.columns);
+        let (inserted, excluded) = match self.changed_view {
+            Some(_) => self.excluded_columns(table)?,
+            None => self.table_columns("new", &table.columns),
+        };
         if let Some(ast::InsertAliases {
             row_alias,
             col_aliases,
@@ -275,7 +328,7 @@ impl Binder<'_> {
         self.level.mysql.inserted = inserted;
         let mut assignments = Vec::new();
         for assignment in written {
-            let position = position_of(table, &assigned_path(assignment)?)?;
+            let position = position_of(self, table, &assigned_path(assignment)?)?;
             assignments.push((
                 position,
                 self.updated(&assignment.value, &table.columns[position], insert.ignore)?,

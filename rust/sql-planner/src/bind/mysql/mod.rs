@@ -14,6 +14,7 @@
 //! | `modes` | what the SQL modes change in an expression |
 //! | `group`, `query` | `GROUP BY`, `DISTINCT`, set operations and results |
 //! | `store`, `change`, `insert` | data changes |
+//! | `json_table`, `partitions` | the items of `FROM` that only MySQL has |
 //! | `programs` | calls of stored programs, and their variables |
 
 mod aggregate;
@@ -30,8 +31,10 @@ mod fulltext;
 mod function;
 mod group;
 mod insert;
+mod json_table;
 mod modes;
 mod names;
+mod partitions;
 mod programs;
 mod query;
 mod store;

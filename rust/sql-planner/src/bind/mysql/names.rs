@@ -23,6 +23,12 @@ pub struct Names {
     aliases: Vec<(String, Expr, Option<ast::Expr>)>,
     /// The columns of GROUP BY.
     pub grouped: Vec<Slot>,
+    /// The table below the view that an update or a delete names.
+    pub(super) view_target: Option<crate::plan::Target>,
+    /// The first column that a change sets. It selects the table of a view with a join.
+    pub first_assigned: Option<String>,
+    /// What `PARTITION (...)` demands of the rows that a change writes.
+    pub(super) partition_check: Option<Expr>,
     /// The row that ON DUPLICATE KEY UPDATE could not insert.
     pub(super) inserted: Vec<Column>,
 }

@@ -17,6 +17,7 @@ fn pass(action: &Action) -> u8 {
         Action::Drop(Member::Column, _) => 1,
         Action::Drop(..) | Action::SetEncoding(_) | Action::Convert(_) => 0,
         Action::AddKey(_) | Action::AddForeignKey(_) | Action::AddCheck { .. } => 3,
+        Action::Partitions(_) => 4,
         _ => 2,
     }
 }
@@ -140,6 +141,7 @@ impl Ddl<'_> {
                 self.substitute_engine(name, &design.name.name)?;
                 design.engine = Some(name.to_ascii_lowercase()).filter(|name| name != "innodb");
             }
+            Action::Partitions(action) => self.change_partitions(design, action)?,
             Action::SetComment(comment) => design.comment.clone_from(comment),
             Action::SetRowFormat(format) => design.row_format.clone_from(format),
             Action::SetNextNumber(next) => {

@@ -42,24 +42,7 @@ impl Column {
         if ty.is_byte() {
             sql.stored = DataType::Int8;
         }
-        sql.mysql = Some(Arc::new(Declared {
-            ty: ty.clone(),
-            collation: if ty.is_text() {
-                collation
-            } else {
-                Collation::BINARY
-            },
-            has_own_collation: false,
-            is_limited: false,
-            // A TIMESTAMP loses nothing by being extended from the start.
-            is_extended: matches!(ty, MySqlType::Timestamp(_)),
-            table: String::new(),
-            digits: Default::default(),
-            sets_on_update: false,
-            is_invisible: false,
-            generated: None,
-            expression: None,
-        }));
+        sql.mysql = Some(Arc::new(Declared::new(&ty, collation)));
         Ok(Column {
             id: 0,
             sql,

@@ -5,12 +5,13 @@ use aurora_datum::{Error, Modifier, Result, SqlState, Type};
 use super::columns::Column;
 use super::design::Design;
 use super::fault;
-use crate::bind::{bind_filling, bind_query};
+use crate::bind::{bind_filling, bind_named, bind_query};
 use crate::catalog::mysql::{Collation, IntSize, LobSize, MySqlType, column_to_extend, mysql_name};
 use crate::catalog::{ColumnDefault, SqlTable, Use, hashed_oid};
 use crate::error::OrSql;
+use crate::execute::Execution;
 use crate::plan::{FieldType, OutputColumn, Statement};
-use crate::schema::Ddl;
+use crate::schema::{Arguments, Ddl};
 use crate::syntax::mysql::ddl::Action;
 use crate::syntax::{Parsed, mysql, refuse};
 
@@ -90,13 +91,20 @@ impl Ddl<'_> {
         mut design: Design,
         actions: &[Action],
         query: &str,
+        variables: &Arguments<'_>,
     ) -> Result<u64> {
         if self.logged().is_some() {
             let message =
                 "the source has logged a query instead of its rows; set binlog_format=ROW there";
             return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message));
         }
-        let (statement, _) = self.bind_mysql_query(query)?;
+        let statement = match variables.names {
+            Some(own) => {
+                let tree = sqlparser::ast::Statement::Query(mysql::parse_query(query)?);
+                self.binding(|names| bind_named(query, &tree, names, own))?
+            }
+            None => self.bind_mysql_query(query)?.0,
+        };
         refuse(&[(statement.writes, "locking rows in this statement's query")])?;
         let mut names = Vec::new();
         // The columns that only the definition has come first.
@@ -143,10 +151,14 @@ impl Ddl<'_> {
         };
         let fill = || {
             let mut insert = self
-                .binding(|names| bind_filling(&text, &tree, names, created.clone()))
+                .binding(|names| {
+                    bind_filling(&text, &tree, names, created.clone(), variables.names)
+                })
                 .map_err(Error::without_position)?;
             self.optimize(&mut insert)?;
-            let mut execution = self.start_query(insert)?;
+            let values = (variables.values)(&insert.parameters)?;
+            let mut execution =
+                Execution::start(self.inputs(insert.into(), values), self.waiter.0)?;
             execution.fetch(self.waiter.0, usize::MAX, &mut Vec::new())?;
             Ok(execution.changed_rows())
         };

@@ -6,6 +6,7 @@ use aurora_engine::Table;
 use super::columns::Column;
 use super::{error, fault, is_same_name};
 use crate::catalog::mysql::notes::Declared;
+use crate::catalog::mysql::partitions::Partitioning;
 use crate::catalog::mysql::{
     Collation, KEY_BYTES_MAX, KeyKind, KeySource, LobSize, MySqlCheck, MySqlForeignKey, MySqlKey,
     MySqlKeyPart, MySqlTable, MySqlType, PRIMARY, RowText, mysql_string,
@@ -25,6 +26,7 @@ pub(super) struct Design {
     pub keys: Vec<MySqlKey>,
     pub foreign_keys: Vec<MySqlForeignKey>,
     pub checks: Vec<MySqlCheck>,
+    pub partitioning: Option<Partitioning>,
     pub collation: Collation,
     pub row_format: Option<String>,
     /// The storage engine that InnoDB replaces.
@@ -43,6 +45,7 @@ impl Design {
             keys: Vec::new(),
             foreign_keys: Vec::new(),
             checks: Vec::new(),
+            partitioning: None,
             collation,
             row_format: None,
             engine: None,
@@ -416,6 +419,7 @@ impl Ddl<'_> {
             keys: shown.keys,
             foreign_keys: shown.foreign_keys,
             checks: shown.checks,
+            partitioning: Partitioning::of(table),
             row_format: shown.row_format,
             engine: crate::catalog::mysql::notes::engine_of(table),
             comment: shown.comment,

@@ -214,6 +214,7 @@ impl Ddl<'_> {
         plan.add_keys(&targets.unwrap_or_default())?;
         plan.point_to_own_keys(own_targets);
         plan.add_checks(current)?;
+        self.add_partitioning(plan.design, current, &mut plan.new)?;
         Ok(plan.new)
     }
 }

@@ -14,6 +14,7 @@
 //! | `logged` | what a statement from another server's binary log needs |
 //! | `modes` | extended columns, and other storage engines |
 //! | `numbering` | the values of a new auto-increment column |
+//! | `partitions`, `partition_rows` | the partitions of a design, and the actions on their rows |
 //! | `apply` | creates or changes the engine's table |
 //! | `tables`, `create_as`, `databases`, `views`, `programs`, `triggers`, `accounts`, `grants` | the statements |
 
@@ -33,6 +34,8 @@ mod logged_values;
 mod members;
 mod modes;
 mod numbering;
+mod partition_rows;
+mod partitions;
 mod programs;
 mod references;
 mod rules;
@@ -48,7 +51,7 @@ use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::Attempt;
 use aurora_session::{Transaction, Waiter};
 
-use super::Ddl;
+use super::{Arguments, Ddl};
 use crate::catalog::mysql::no_table;
 use crate::catalog::{Catalog, FullName, Guarded, PUBLIC, SearchPath, SqlTable};
 use crate::error::OrSql;
@@ -104,19 +107,19 @@ pub fn ignoring_foreign_keys<T>(
 }
 
 impl Ddl<'_> {
-    /// Runs a statement, and returns its command tag.
-    pub fn run_mysql(&self, statement: &Statement) -> Result<String> {
+    /// Runs a statement, and returns its command tag. Its query can read the `variables` of a stored program.
+    pub fn run_mysql(&self, statement: &Statement, variables: &Arguments<'_>) -> Result<String> {
         self.begin(true)?;
         self.db().allow_format_8(self.waiter).or_sql()?;
         match self.settings.mysql.foreign_key_checks {
-            true => self.dispatch_mysql(statement),
-            false => {
-                ignoring_foreign_keys(self.txn, self.waiter, || self.dispatch_mysql(statement))
-            }
+            true => self.dispatch_mysql(statement, variables),
+            false => ignoring_foreign_keys(self.txn, self.waiter, || {
+                self.dispatch_mysql(statement, variables)
+            }),
         }
     }
 
-    fn dispatch_mysql(&self, statement: &Statement) -> Result<String> {
+    fn dispatch_mysql(&self, statement: &Statement, variables: &Arguments<'_>) -> Result<String> {
         match statement {
             Statement::CreateDatabase {
                 name,
@@ -140,6 +143,7 @@ impl Ddl<'_> {
                 *is_optional,
                 actions,
                 source.as_ref(),
+                variables,
             )? {
                 Some(rows) => return Ok(format!("SELECT {rows}")),
                 None => Ok(()),

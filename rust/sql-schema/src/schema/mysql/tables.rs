@@ -11,8 +11,8 @@ use super::rules::INFIXES;
 use crate::catalog::mysql::no_table;
 use crate::catalog::{Catalog, FullName, Guarded, SqlColumn, SqlTable, short_name};
 use crate::error::{OrSql, mysql_code};
-use crate::schema::Ddl;
 use crate::schema::objects::{Item, check_row_type_unused, has_dependents};
+use crate::schema::{Arguments, Ddl};
 use crate::syntax::mysql::ddl::{Action, Member, Path, Source};
 use crate::syntax::{Privileges, refuse};
 
@@ -51,6 +51,7 @@ impl Ddl<'_> {
         is_optional: bool,
         actions: &[Action],
         source: Option<&Source>,
+        variables: &Arguments<'_>,
     ) -> Result<Option<u64>> {
         if !self.claim_name(&name)? {
             let message = format!("Table '{}' already exists", name.name);
@@ -62,7 +63,9 @@ impl Ddl<'_> {
         let mut design = Design::new(name, collation);
         match source {
             Some(Source::Query(query)) => {
-                return self.create_filled(design, actions, query).map(Some);
+                return self
+                    .create_filled(design, actions, query, variables)
+                    .map(Some);
             }
             Some(Source::Like(model)) => {
                 design = self.design_like(&self.existing_name(model)?, design.name)?

@@ -8,9 +8,10 @@ use aurora_datum::Result;
 
 use super::create_as::result_columns;
 use super::{fault, is_same_name};
+use crate::bind::columns_of_tables;
 use crate::catalog::mysql::no_table;
 use crate::catalog::{
-    FullName, Guarded, Object, ObjectBody, Rights, View, ViewColumn, internal_name,
+    CheckOption, FullName, Guarded, Object, ObjectBody, Rights, View, ViewColumn, internal_name,
     type_declaration,
 };
 use crate::error::OrSql;
@@ -140,16 +141,32 @@ impl Ddl<'_> {
                 mysql: Some((column.ty, column.sql.collation(), column.sql.nullable)),
             });
         }
+        let writable = columns_of_tables(&statement.action);
+        if def.cascades_check.is_some() && writable.is_empty() {
+            return fault(
+                1368,
+                format!(
+                    "CHECK OPTION on non-updatable view '{}'",
+                    def.name.join(".")
+                ),
+            );
+        }
         Ok(View {
             query: def.query.clone(),
             columns,
             uses,
             is_mysql: true,
             has_mysql_join_order: true,
-            check_option: None,
+            check_option: def.cascades_check.map(|cascades| {
+                if cascades {
+                    CheckOption::Cascaded
+                } else {
+                    CheckOption::Local
+                }
+            }),
             security_barrier: None,
-            security_invoker: None,
-            writable: Vec::new(),
+            security_invoker: def.is_invoker.then_some(true),
+            writable,
         })
     }
 }

@@ -3,6 +3,7 @@
 mod compound;
 pub mod ddl;
 mod expr;
+pub mod json_table;
 mod lexer;
 mod literals;
 mod load;
@@ -114,4 +115,9 @@ pub fn in_chars(text: &str, error: Error) -> Error {
     };
     let position = error.position().map(chars);
     error.without_position().at(position)
+}
+
+/// Whether a name needs no quotes.
+pub fn is_plain_name(name: &str) -> bool {
+    matches!(tokens(name).as_deref(), Ok([TokenWithSpan { token: Token::Word(word), .. }]) if word.value == name && !words::is_reserved(word))
 }

@@ -17,6 +17,8 @@ const OPTIONS: &str = "low_priority high_priority delayed quick straight_join sq
     sql_buffer_result sql_no_cache sql_calc_found_rows";
 
 pub(super) fn respelled(text: &str, mut tokens: Vec<TokenWithSpan>) -> Result<Vec<TokenWithSpan>> {
+    super::json_table::respell(text, &mut tokens)?;
+    columns_before_partitions(&mut tokens);
     for at in 0..tokens.len() {
         let is_keyword = is_keyword(&tokens, at);
         if let (Token::Word(word), false) = (&mut tokens[at].token, is_keyword) {
@@ -35,6 +37,29 @@ pub(super) fn respelled(text: &str, mut tokens: Vec<TokenWithSpan>) -> Result<Ve
         is_qualified = *token == Token::Period;
     }
     Ok(tokens)
+}
+
+/// The parser expects `INSERT INTO t (a, b) PARTITION (p)`.
+fn columns_before_partitions(tokens: &mut [TokenWithSpan]) {
+    let after = |start: usize, token: Token| {
+        Some(
+            start
+                + 1
+                + tokens[start..]
+                    .iter()
+                    .position(|next| next.token == token)?,
+        )
+    };
+    if is_among(tokens.first(), "insert replace")
+        && let Some(names) = after(0, Token::LParen)
+        && is_word(&tokens[names - 2], "partition")
+        && let Some(columns) = after(names, Token::RParen)
+        && after(columns, Token::LParen) == Some(columns + 1)
+        && !is_among(tokens.get(columns + 1), "select with")
+        && let Some(end) = after(columns, Token::RParen)
+    {
+        tokens[names - 2..end].rotate_right(end - columns);
+    }
 }
 
 fn keyword(token: Option<&TokenWithSpan>) -> Keyword {
@@ -76,14 +101,12 @@ fn is_keyword(tokens: &[TokenWithSpan], at: usize) -> bool {
 
 /// The clause that begins here, if it is one that is not supported.
 fn refused(rest: &[TokenWithSpan]) -> Option<&'static str> {
-    let opens = |at: usize| rest.get(at).is_some_and(|next| next.token == Token::LParen);
     let is = |words| begins_with(rest, words);
     Some(match &rest[0].token {
         Token::Assignment => "an assignment in an expression",
 
         Token::Word(_) if is("with query expansion") => "WITH QUERY EXPANSION",
-        Token::Word(_) if is("json_table") && opens(1) => "JSON_TABLE",
-        Token::Word(_) if is("partition") && opens(1) => "PARTITION",
+
         Token::Word(_) if is("sounds like") => "SOUNDS LIKE",
         _ => return None,
     })

@@ -66,6 +66,10 @@ impl Statement {
                     of.kind.keyword()
                 ),
             ),
+            Statement::CreateTable {
+                is_temporary: true, ..
+            }
+            | Statement::DropTemporary { .. } => Ok(()),
             _ if is_procedure => Ok(()),
             _ => no_commit(),
         }

@@ -290,7 +290,8 @@ impl Session {
             None => self.check_table_locks(statement)?,
         }
         // The writes of a function must all happen within the statement's savepoint.
-        let request = match statement.calls_volatile_routine() {
+        let calls_routine = statement.calls_volatile_routine();
+        let request = match calls_routine {
             true => Request {
                 reading: Reading::Whenever,
                 ..request
@@ -325,9 +326,11 @@ impl Session {
                 // This is the transaction that SET TRANSACTION was meant for.
                 self.restore(settings.clone());
             }
-            return self
-                .source()
-                .autocommit(request, Data::Planned(prepared), &settings);
+            return self.lending_if(calls_routine, |session| {
+                session
+                    .source()
+                    .autocommit(request, Data::Planned(prepared), &settings)
+            });
         }
         let (txn, began_us) = self.transaction(request.host)?;
         let mut context = self.database.context(&settings, Some(began_us))?;
@@ -339,9 +342,11 @@ impl Session {
             .transpose()
             .or_sql()?;
         let command = Command::Data(Data::Planned(prepared));
-        let outcome = self
-            .source()
-            .run_in_block(request, command, &txn, &settings, context);
+        let outcome = self.lending_if(calls_routine, |session| {
+            session
+                .source()
+                .run_in_block(request, command, &txn, &settings, context)
+        });
         if let Some(savepoint) = savepoint {
             let left = txn.leave_savepoint(waiter, savepoint, outcome.is_err());
             // A part of the statement may remain, so the transaction must not commit.

@@ -84,6 +84,20 @@ impl Session {
         Some(lent.is_lasting)
     }
 
+    /// As [`Session::lending`], but only if the work does.
+    #[inline]
+    pub(in crate::session) fn lending_if<T>(
+        &mut self,
+        calls_routines: bool,
+        work: impl FnOnce(&Session) -> T,
+    ) -> T {
+        if calls_routines {
+            self.lending(work)
+        } else {
+            work(self)
+        }
+    }
+
     /// Does work that may call routines.
     #[inline]
     pub(in crate::session) fn lending<T>(&mut self, work: impl FnOnce(&Session) -> T) -> T {

@@ -1,6 +1,7 @@
 //! The decoders, each with valid inputs to begin from.
 
 mod changes;
+mod mysql_programs;
 mod node;
 mod page;
 mod plpgsql;
@@ -79,6 +80,7 @@ pub fn all() -> Vec<Target> {
     all.extend(changes::targets());
     all.extend(node::targets());
     all.extend(plpgsql::targets());
+    all.extend(mysql_programs::targets());
     all
 }
 

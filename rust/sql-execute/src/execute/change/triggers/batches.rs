@@ -69,7 +69,7 @@ impl<'p> Changer<'p> {
             || !change.view_checks.is_empty()
             || !change.policy_checks.is_empty()
             || change.exprs().into_iter().any(uses_session)
-            || self.has_mysql_trigger(env, Insert, true)?
+            || self.has_mysql_triggers(env)?
         {
             return Ok(false);
         }

@@ -258,19 +258,16 @@ impl<'p> Changer<'p> {
         })
     }
 
-    /// Whether the target has one of MySQL's triggers before, or after, an event.
-    pub(in crate::execute::change) fn has_mysql_trigger(
+    pub(in crate::execute::change) fn has_mysql_triggers(
         &self,
         env: &mut Env<'_, 'p>,
-        event: TriggerEvent,
-        is_after: bool,
     ) -> Result<bool> {
-        Ok(self.target.table.has_triggers()
-            && env.with_events(|_, firing, events| {
-                let operation =
-                    events.operation(firing, &self.target.table, event, &self.intent.updated)?;
-                Ok(events.has_mysql_trigger(operation, is_after))
-            })?)
+        Ok(self.table.has_triggers()
+            && env
+                .with_firing(|_, firing| TriggerSet::of(firing, self.table))?
+                .all
+                .iter()
+                .any(|of| of.trigger.body.is_some()))
     }
 
     /// Refuses to overwrite a change that a function of the same UPDATE has made to a row.
@@ -324,7 +321,7 @@ impl<'p> Changer<'p> {
             }
             let row = self.row_in_slots(env);
             events.capture(operation, sides(event, old, &row))?;
-            match events.has_mysql_trigger(operation, true) {
+            match events.fires_at_once(operation) {
                 true => {
                     env.at_newest(|_| events.after_row(firing, operation, sides(event, old, &row)))
                 }

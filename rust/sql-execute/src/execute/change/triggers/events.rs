@@ -302,10 +302,10 @@ impl Events {
         Ok(true)
     }
 
-    /// Whether one of MySQL's triggers fires before, or after, each row.
-    pub(super) fn has_mysql_trigger(&self, operation: usize, is_after: bool) -> bool {
+    /// Whether one of MySQL's triggers fires after each row.
+    pub(super) fn fires_at_once(&self, operation: usize) -> bool {
         let of = &self.operations[operation];
-        of.triggers(is_after, true)
+        of.triggers(true, true)
             .any(|index| of.set.all[index].trigger.body.is_some())
     }
 

@@ -2,6 +2,7 @@
 
 mod accounts;
 mod column;
+pub mod partitions;
 pub mod programs;
 mod table;
 mod tree;
@@ -18,10 +19,10 @@ pub use tree::{
 pub(crate) use words::Words;
 pub use words::shown_expression;
 
+use crate::syntax::Parsed;
 use crate::syntax::reader::Reader;
 use crate::syntax::roles::without_token;
 use crate::syntax::tokens::begins_with;
-use crate::syntax::{Parsed, refuse};
 
 #[rustfmt::skip]
 const VERBS: [&str; 13] = [
@@ -187,22 +188,32 @@ impl Words<'_> {
             definer = self.account_at()?.0;
         }
         self.refuse(REFUSED)?;
-        self.refuse(&["sql security invoker"])?;
-        self.take("sql security definer");
+        let is_invoker =
+            self.take("sql security") && self.expect_any(&["definer", "invoker"])? == "invoker";
         self.expect_word("view")?;
         let name = self.path()?;
         let columns = self.is_at_paren().then(|| self.enclosed(Words::identifier));
         let columns = columns.transpose()?.unwrap_or_default();
         self.expect_word("as")?;
-        let last = &self.rest[self.rest.len().saturating_sub(2)..];
-        refuse(&[(begins_with(last, "check option"), "WITH CHECK OPTION")])?;
+        let options = [
+            ("with check option", true),
+            ("with cascaded check option", true),
+            ("with local check option", false),
+        ];
+        let length = (0..self.rest.len()).find(|at| {
+            options
+                .iter()
+                .any(|(words, _)| begins_with(&self.rest[*at..], words))
+        });
         Ok(ViewDefinition {
             name,
             may_exist,
             must_exist,
             definer,
             columns,
-            query: self.text_of(usize::MAX),
+            is_invoker,
+            query: self.text_of(length.unwrap_or(usize::MAX)),
+            cascades_check: self.take_choice(options),
         })
     }
 }

@@ -19,8 +19,8 @@ const TUNING: [&str; 10] = [
 ];
 
 #[rustfmt::skip]
-const REFUSED_OPTIONS: [&str; 10] = [
-    "partition by", "tablespace", "data directory", "index directory", "compression", "connection", "union",
+const REFUSED_OPTIONS: [&str; 9] = [
+    "tablespace", "data directory", "index directory", "compression", "connection", "union",
     "insert_method", "secondary_engine", "autoextend_size",
 ];
 
@@ -42,6 +42,9 @@ impl Words<'_> {
             }
             while self.table_option(&mut actions)? {
                 self.take_token(&Token::Comma);
+            }
+            if self.is_next("partition by") {
+                actions.extend(self.partition_action()?.map(Action::Partitions));
             }
             self.refuse(&["ignore", "replace"])?;
             let begins_query = |words: &Self| {
@@ -284,16 +287,17 @@ impl Words<'_> {
         let (name, mut actions) = (self.path()?, Vec::new());
         if !self.rest.is_empty() {
             self.list(|words| words.alteration(&mut actions))?;
+            actions.extend(self.partition_action()?.map(Action::Partitions));
         }
         Ok(Statement::AlterTable(name, actions))
     }
 
     fn alteration(&mut self, actions: &mut Vec<Action>) -> Result<()> {
-        #[rustfmt::skip]
-        self.refuse(&[
-            "add partition", "drop partition", "truncate partition", "reorganize", "coalesce", "exchange",
-            "remove partitioning", "discard", "import", "order by",
-        ])?;
+        self.refuse(&["discard", "import", "order by"])?;
+        if let Some(action) = self.partition_action()? {
+            actions.push(Action::Partitions(action));
+            return Ok(());
+        }
         let mut more = Vec::new();
         #[rustfmt::skip]
         let verbs = [

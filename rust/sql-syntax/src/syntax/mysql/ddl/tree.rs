@@ -1,5 +1,6 @@
 //! What MySQL's schema changes are parsed into. An expression or a query stays text, so no tree here is deep.
 
+use super::partitions::PartitionAction;
 use super::programs::{ProgramKind, ProgramStatement};
 use crate::syntax::RoleOptions;
 
@@ -77,6 +78,9 @@ pub struct ViewDefinition {
     pub may_exist: bool,
     pub must_exist: bool,
     pub definer: Option<String>,
+    pub is_invoker: bool,
+    /// Set for WITH CHECK OPTION: whether that is CASCADED.
+    pub cascades_check: Option<bool>,
     pub columns: Vec<String>,
     pub query: String,
 }
@@ -116,6 +120,7 @@ pub enum Action {
     SetEngine(String),
     SetRowFormat(Option<String>),
     SetNextNumber(u64),
+    Partitions(PartitionAction),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
