@@ -46,7 +46,8 @@ def test_every_source_loads(db, tmp_path):
 def test_results_are_lists_and_matrices(db):
     items = db.table("items")
     db.insert_many(items, pa.table({"id": [0, 1, 2], "v": [*LISTS["v"], None]}))
-    db.upsert(items, db.get(items, 1))
+    with db.transaction() as tx:
+        tx.upsert(items, tx.get(items, 1))
     assert db.get(items, 0).v == LISTS["v"][0]
     for result in (db.sql("SELECT * FROM items ORDER BY id"), db.scan(items)):
         assert [row["v"] for row in result.to_dicts()] == [*LISTS["v"], None]
@@ -60,9 +61,9 @@ def test_results_are_lists_and_matrices(db):
 
 @pytest.mark.parametrize("wrong", [[1.0, 2.0], [1.0, 2.0, float("nan")], [1.0, None, 3.0], b"12345"])
 def test_no_interface_stores_an_invalid_vector(db, wrong):
-    with pytest.raises(au.Error):
+    with pytest.raises(au.AuroraError):
         db.insert(db.table("items"), (0, wrong))
-    with pytest.raises(au.Error, match=r"vec|nulls|dimensions"):
+    with pytest.raises(au.AuroraError, match=r"vec|nulls|dimensions"):
         db.load("items", pa.table({"id": [0], "v": [wrong]}))
     assert db.sql("SELECT * FROM items").to_list() == []
 

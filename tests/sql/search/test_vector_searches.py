@@ -109,5 +109,5 @@ def test_a_session_can_ask_for_exact_searches(db):
 
 
 def test_a_query_with_other_dimensions_is_refused(db):
-    with pytest.raises(au.Error, match="different vector dimensions 40 and 2"):
+    with pytest.raises(au.AuroraError, match="different vector dimensions 40 and 2"):
         ids(db, SEARCH, "[1,2]")

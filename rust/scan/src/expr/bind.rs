@@ -465,7 +465,7 @@ impl Binder<'_> {
         let kinds: Vec<Kind> = arguments.iter().map(|argument| argument.kind).collect();
         match function.result(&kinds) {
             (_, Some(kind)) => {
-                if kind == Kind::Float {
+                if kind == Kind::Float && function != Function::VectorDistance {
                     let floats = arguments.into_iter().map(|of| coerce(of, kind));
                     arguments = floats.collect();
                 }

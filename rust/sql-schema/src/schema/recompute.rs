@@ -143,11 +143,13 @@ impl Ddl<'_> {
             .map(|index| index.name())
             .filter(|name| only.is_none_or(|only| only == *name))
         {
-            let member = [Member {
-                table: self.lock(&table.name)?.table().clone(),
-                name: name.to_owned(),
-                is_constraint: false,
-            }];
+            if table.is_partitioned {
+                self.each_counterpart(table, name, &|partition, own| {
+                    self.rebuild_vector_indexes(partition.table.table(), Some(own))
+                })?;
+                continue;
+            }
+            let member = [Member::computing(self.lock(&table.name)?.table(), name)];
             member[0].declare(*self, &self.withdraw(&member)?[0])?;
         }
         Ok(())

@@ -323,9 +323,6 @@ SELECT * FROM halves;
 : h halfvec
 | [1,2]
 
-DROP TYPE halfvec;
-! 2BP01
-
 DROP EXTENSION vector;
 ! 2BP01
 

@@ -147,7 +147,9 @@ fn format_type(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     }
     let directory = env.directory()?;
     Ok(Datum::text(match directory.type_with(oid(&a[0])) {
-        Some(ty) if ty.extension().is_some() => directory.type_text(ty, Modifier::None),
+        Some(ty) if ty.extension().is_some() && a[1].is_null() => {
+            directory.type_text(ty, Modifier::None)
+        }
         None if oid(&a[0]) == 0 => "-".to_owned(),
         None => directory
             .listed_type_text(oid(&a[0]))

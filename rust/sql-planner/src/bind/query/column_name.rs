@@ -24,7 +24,8 @@ fn name_with(
         let defined = std::cell::Cell::new(None);
         let ty = type_of(data_type, &|parts| {
             defined.set(parts.last().cloned());
-            Ok(Some(Type::Text))
+            // It stands in for any such type, of which some take a number.
+            Ok(Some(aurora_datum::custom::SPARSEVEC.ty()))
         });
         ty.ok().map(|(ty, _)| {
             (
