@@ -2,7 +2,7 @@
 
 use aurora_datum::{Error, Result, SqlState};
 
-use super::collation::Charset;
+use super::charset::Charset;
 use super::types::{IntSize, LobSize, MySqlType};
 use crate::syntax::mysql::ddl::ColumnDefinition;
 

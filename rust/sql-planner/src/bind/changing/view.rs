@@ -15,7 +15,9 @@ use crate::bind::from::{Source, aliased, plain_table};
 use crate::bind::scope::{Column, set_base};
 use crate::bind::{Binder, Rows};
 use crate::catalog::materialized::is_materialized;
-use crate::catalog::{CheckOption, ColumnDefault, FullName, Guarded, Object, SqlColumn, SqlTable};
+use crate::catalog::{
+    CheckOption, ColumnDefault, FullName, Guarded, Object, SqlColumn, SqlTable, Used,
+};
 use crate::error::no_column_in;
 use crate::plan::{Action, Change, ChangeKind, Expr, Plan, Slot, SlotSet};
 use crate::syntax::{Privileges, mysql, name_of, parse_query, refuse};
