@@ -38,7 +38,7 @@ def compare(server):
         def answer(execute, query, row):
             try:
                 return next(iter(execute(query, row)))[0]
-            except (psycopg.Error, au.Error) as error:
+            except (psycopg.Error, au.AuroraError) as error:
                 return ("error", error.sqlstate)
 
         def compare(expression, rows):

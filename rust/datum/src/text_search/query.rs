@@ -448,6 +448,9 @@ impl QueryBuilder {
         let gap = (left.after + operator.distance() + right.before).min(DISTANCE_MAX);
         let items = left.items + right.items + 1;
         let joined = match (left.items, right.items, operator) {
+            (0, 0, Operator::And | Operator::Or) if left.after > right.before => left,
+            (0, _, Operator::And | Operator::Or) => right,
+            (_, 0, Operator::And | Operator::Or) => left,
             (0, 0, _) => Operand {
                 items: 0,
                 before: gap,
