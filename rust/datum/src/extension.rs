@@ -28,6 +28,9 @@ impl Extension {
     /// The extension that every database has.
     pub const PLPGSQL: Extension = extension("plpgsql", "1.0", "PL/pgSQL procedural language");
 
+    /// The name of the one extension that has operators but no type.
+    pub const TRIGRAMS: &str = "pg_trgm";
+
     /// All, by name.
     #[rustfmt::skip]
     pub const ALL: &[Extension] = &[

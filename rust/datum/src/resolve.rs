@@ -4,6 +4,7 @@ use crate::builtins::{is_unsupported, overloads};
 use crate::cast::rules::{common_type, is_implicit};
 use crate::custom::RANGES;
 use crate::error::{Error, Field, Result, SqlState};
+use crate::extension::Extension;
 use crate::function::{Declared, Function};
 use crate::types::{Category, Type};
 
@@ -119,11 +120,17 @@ fn fault_of(state: SqlState) -> &'static str {
 }
 
 /// An extension's overload of a standard name needs an argument of its type. So it changes no call in a database that
-/// lacks the extension.
+/// lacks the extension. `pg_trgm` has no type: its operators take two strings, and the binder checks that it is installed.
 fn candidates<'a>(overloads: &'a [Function], arguments: &[Type]) -> Vec<Candidate<'a>> {
     let is_standard = overloads.iter().any(|of| of.extension.is_none());
-    let applies =
-        |extension| !is_standard || arguments.iter().any(|ty| ty.extension() == Some(extension));
+    let applies = |extension| {
+        !is_standard
+            || extension == Extension::TRIGRAMS
+                && arguments
+                    .iter()
+                    .all(|ty| ty.is_string() || *ty == Type::Unknown)
+            || arguments.iter().any(|ty| ty.extension() == Some(extension))
+    };
     overloads
         .iter()
         .enumerate()

@@ -155,14 +155,14 @@ fn check_kind_is_supported(tokens: &[TokenWithSpan]) -> Result<()> {
     Ok(())
 }
 
-/// The tokenizer splits `===` and `==>` after the second character.
+/// The tokenizer splits `===`, `==>` and `@@@` after the second character.
 fn join_operator(next: &TokenWithSpan, first: &mut TokenWithSpan) -> bool {
     let joins = matches!(
         (&first.token, &next.token),
-        (Token::DoubleEq, Token::Eq | Token::Gt)
+        (Token::DoubleEq, Token::Eq | Token::Gt) | (Token::AtAt, Token::AtSign)
     ) && first.span.end == next.span.start;
     if joins {
-        first.token = Token::CustomBinaryOperator(format!("=={}", next.token));
+        first.token = Token::CustomBinaryOperator(format!("{}{}", first.token, next.token));
         first.span.end = next.span.end;
     }
     joins

@@ -7,7 +7,7 @@ pub(super) mod literal;
 pub(super) mod styles;
 pub(super) mod subquery;
 
-use aurora_datum::{Result, SqlState, Type, resolve_operator};
+use aurora_datum::{Result, SqlState, Type};
 use sqlparser::ast::{self, BinaryOperator as Binary, UnaryOperator as Unary};
 
 use crate::bind::expr::coerce::folded;
@@ -363,7 +363,7 @@ impl Binder<'_> {
             return Ok(row);
         }
         let types: Vec<Type> = operands.iter().map(|operand| operand.ty).collect();
-        let resolved = resolve_operator(symbol, &types)?;
+        let resolved = self.built_in_operator(symbol, &types)?;
         if let ("*=" | "*<>", [left, right]) = (symbol, &operands[..]) {
             self.check_like_rows(left, right)?;
         }

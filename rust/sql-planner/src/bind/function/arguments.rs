@@ -78,6 +78,31 @@ impl Binder<'_> {
         }
     }
 
+    /// Resolves a built-in operator. A function that an index holds has no catalog in which to look for an extension.
+    pub(crate) fn built_in_operator(
+        &self,
+        symbol: &str,
+        types: &[Type],
+    ) -> Result<aurora_datum::Resolved> {
+        let resolved = aurora_datum::resolve_operator(symbol, types)?;
+        if let (Some(extension @ Extension::TRIGRAMS), Some(names), [left, right]) =
+            (resolved.function.extension, self.names, types)
+            && names
+                .objects
+                .extension(&names.path.database, extension)
+                .is_none()
+            && names.catalog.cluster().is_ok()
+        {
+            let message = format!("operator does not exist: {left} {symbol} {right}");
+            return Err(
+                Error::new(SqlState::UNDEFINED_FUNCTION, message).with_hint(format!(
+                    "cast the operands, or run CREATE EXTENSION {extension}"
+                )),
+            );
+        }
+        Ok(resolved)
+    }
+
     /// Refuses `OPERATOR(schema.symbol)` with a schema that has no operators.
     pub(crate) fn check_operator_schema(&self, operator: &ast::BinaryOperator) -> Result<()> {
         if let ast::BinaryOperator::PGCustomBinaryOperator(path) = operator
@@ -85,7 +110,10 @@ impl Binder<'_> {
             && let parts = [schema.trim_matches('"').to_owned(), symbol.clone()]
             && !parts[0].eq_ignore_ascii_case(PG_CATALOG)
         {
-            for extension in Type::of_extensions().filter_map(Type::extension) {
+            for extension in Type::of_extensions()
+                .filter_map(Type::extension)
+                .chain([Extension::TRIGRAMS])
+            {
                 if self.reaches(extension, &parts)? {
                     return Ok(());
                 }

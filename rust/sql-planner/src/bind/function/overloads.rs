@@ -176,7 +176,7 @@ pub(crate) fn marked_text(
             .routines(names.path, name)
             .is_ok_and(|of| !of.is_empty())
     };
-    if !installed.any(|of| of.as_type().is_some())
+    if !installed.any(|of| of.as_type().is_some() || of.name.name == Extension::TRIGRAMS)
         && !called_names(&text).iter().any(is_routine)
         && names.objects.operations().next().is_none()
         || names.path.dialect != crate::syntax::Dialect::Postgres

@@ -2,9 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{
-    Declared, Modifier, Result, SqlState, Type, choose_overload, comparison_type, resolve_operator,
-};
+use aurora_datum::{Declared, Modifier, Result, SqlState, Type, choose_overload, comparison_type};
 use sqlparser::ast::{self, Expr as Tree};
 
 use super::choice::{Fit, Given, without_domain};
@@ -113,7 +111,9 @@ impl Binder<'_> {
             return Ok(None);
         }
         let mut candidates = Vec::new();
-        if let Some(resolved) = built_in.and_then(|symbol| resolve_operator(symbol, &types).ok()) {
+        if let Some(resolved) =
+            built_in.and_then(|symbol| self.built_in_operator(symbol, &types).ok())
+        {
             candidates.push((
                 Vec::from_iter((0..types.len()).map(|at| resolved.function.parameter(at))),
                 None,
