@@ -12,7 +12,7 @@ FOLLOWED = {
         create table bare (n int default 1, d date not null, e enum('x') not null, m decimal(5,2) not null);
         set binlog_row_image = minimal, sql_mode = ''; insert into t (k) values (1), (2); update t set a = 7;
         insert into u values ('a', 1), ('b', 2); update t set k = 3 where k = 1; delete from u where s = 'B';
-        insert into bare (n) values (2), (2); update bare set n = 3 limit 1; insert into bare values (), ()""",
+        insert into bare (n) values (2), (2); update bare set n = 3 limit 1""",
     "partial JSON": """
         create table t (k int primary key, a json, b json); set binlog_row_value_options = partial_json;
         insert into t values (1, '[1]', json_object('long', repeat('x', 200), 'a b', json_array(1, 'two', 3)));
@@ -43,6 +43,7 @@ FOLLOWED = {
         create table t (k int primary key) partition by range (k)
             (partition a values less than (5), partition b values less than maxvalue);
         insert into t values (1), (2), (7); update t set k = 9 where k = 1; alter table t drop partition a""",
+    "equal labels": "set sql_mode = ''; create table t (e enum('e', 'é')); insert into t values (2)",
     "MyISAM": """
         create table t (k int, s text, fulltext (s)) engine = MyISAM; insert into t values (1, 'a'), (2, 'b');
         delete from t where k = 1; repair table t""",

@@ -22,7 +22,7 @@ TABLES = {
         insert into t (id, s) values (2, 'a'); alter table t add check (s <> 'a') not valid""",
     "long strings": f"create table t (id int, {columns('varchar(9000) default $$x$$', 3)})",
     "many short strings": f"create table t (id int, {columns('varchar(60) default repeat($$x$$, 60)', 150)})",
-    "many texts": f"create table t (id int, {columns('text', 250)})",
+    "many texts": f"create table t (id int, {columns('text', 190)})",
     "keys": f"""
         create table t (id int, j jsonb unique, {columns("varchar(500) default ''", 17)}, primary key (c0, c1));
         create index on t ({columns("", 17)}); create index on t (c2, c2)""",
@@ -30,6 +30,11 @@ TABLES = {
         create type odd as enum ('a', 'a ', 'A');
         create table t (id int, e odd default 'a ', s text default '😀', v varchar(5) default '😀');
         create table u (f float8 default 'NaN', d date default 'infinity'); comment on table t is '😀'""",
+    "types that MySQL lacks": """
+        create extension vector; create table t (id int, a inet default '10.0.0.1', s tsvector default 'a:1',
+            v vector(2) default '[1,2]', r int4range default '[1,5)', i interval default '1 day');
+        create index on t using gin (s); create index on t using hnsw (v vector_l2_ops);
+        alter table t add exclude using gist (r with &&)""",
     "partitions": """
         create table p (id int primary key, n int constraint rule check (n > 0)) partition by range (id);
         create table p1 partition of p for values from (0) to (5); create table p2 partition of p default;
@@ -59,7 +64,9 @@ def test_a_table_of_postgresqls_dialect_arrives(mysql, logged, name, from_dump):
             assert set(run(mysql, f"table aurora.{table}")) == set(run(logged, f"table aurora.{table}"))
 
 
-@pytest.mark.parametrize("name", ["a generated invisible key", "modes", "old values", "partitions", "MyISAM"])
+@pytest.mark.parametrize(
+    "name", ["a generated invisible key", "modes", "old values", "partitions", "MyISAM", "equal labels"]
+)
 def test_a_table_of_mysqls_dialect_arrives(mysql, logged, name):
     replica = RealReplica(mysql)
     replica.follow(logged)

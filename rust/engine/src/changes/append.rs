@@ -172,7 +172,8 @@ impl Edit<'_> {
     }
 
     /// Encodes a no-op schema event for the unchanged parent table of each added or dropped foreign key, because
-    /// consumers need the parent's columns.
+    /// consumers need the parent's columns. A change of types logs the other end of each foreign key too, because MySQL
+    /// has none between different types.
     fn put_parents(&self, effects: &Effects, out: &mut Vec<u8>) -> Attempt<()> {
         let mut parents = std::collections::BTreeSet::new();
         for child in &effects.added {
@@ -181,6 +182,12 @@ impl Edit<'_> {
             let new = (child.definition.references.iter()).filter(|key| !known.contains(key));
             let dropped = (known.iter()).filter(|key| !child.definition.references.contains(key));
             parents.extend(new.chain(dropped).map(|key| &key.parent));
+            if before.is_some_and(|old| {
+                old.id != child.id && old.schema.columns() != child.schema.columns()
+            }) {
+                parents.extend(child.definition.references.iter().map(|key| &key.parent));
+                parents.extend(&child.definition.referenced);
+            }
         }
         for name in parents {
             let is_changed = |new: &Table| {

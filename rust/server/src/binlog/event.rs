@@ -78,10 +78,11 @@ const WITHOUT_USE: u16 = 8;
 const ARTIFICIAL: u16 = 0x20;
 const CRC32: u8 = 1;
 pub(crate) const NO_FOREIGN_KEY_CHECKS: u32 = 1 << 26;
+/// The mode that accepts every stored value.
+pub(super) const LENIENT_MODE: SqlMode =
+    SqlMode::NO_AUTO_VALUE_ON_ZERO.with(SqlMode::ALLOW_INVALID_DATES);
 /// With it, a schema change keeps every value or fails.
-const KEEPING_MODE: SqlMode = SqlMode::STRICT_TRANS_TABLES
-    .with(SqlMode::NO_AUTO_VALUE_ON_ZERO)
-    .with(SqlMode::ALLOW_INVALID_DATES);
+const KEEPING_MODE: SqlMode = LENIENT_MODE.with(SqlMode::STRICT_TRANS_TABLES);
 /// The length of the fixed part of each kind of event, from kind 1 on.
 const FIXED_BYTES: [u8; 41] = [
     0, 13, 0, 8, 0, 0, 0, 0, 4, 0, 4, 0, 0, 0, 98, 0, 4, 26, 8, 0, 0, 0, 8, 8, 8, 2, 0, 0, 0, 10,
@@ -239,7 +240,7 @@ pub(crate) struct Query<'b> {
     pub microseconds: u64,
 }
 
-/// The flags and the body of a query event. A stored program has its `own` mode and connection collation.
+/// The flags and the body of a query event. It may have its `own` mode and connection collation.
 pub(crate) fn query(
     database: &str,
     text: &str,

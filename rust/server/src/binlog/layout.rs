@@ -5,7 +5,9 @@ use std::sync::Arc;
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{INTERNAL_PREFIX, RowImages, Table};
 use aurora_page::Value;
-use aurora_sql::{Charset, FullName, KeyKind, KeySource, MySqlColumn, MySqlTable, MySqlType};
+use aurora_sql::{
+    Charset, FullName, KeyKind, KeySource, MySqlColumn, MySqlTable, MySqlType, StoredColumn,
+};
 use bytes::BufMut;
 use mysql_common::collations::{Collation, CollationId};
 use mysql_common::io::BufMutExt;
@@ -95,6 +97,8 @@ pub(crate) struct Layout {
     pub columns: Vec<(usize, MySqlColumn)>,
     /// The positions of the columns that unique keys read.
     unique: Vec<usize>,
+    /// By position, the columns whose types MySQL has only as text.
+    as_text: Vec<Option<StoredColumn>>,
     /// The body of its table map.
     pub map: Vec<u8>,
 }
@@ -112,7 +116,11 @@ impl Layout {
                 KeySource::Column(id) => vec![*id],
                 KeySource::Expression(text) => text.columns().collect(),
             });
+        let stored = (0..table.schema.columns().len()).map(|at| StoredColumn::of(table, at).ok());
         Ok(Layout {
+            as_text: stored
+                .map(|of| of.filter(StoredColumn::is_shown_as_text))
+                .collect(),
             table: table.clone(),
             unique: unique.filter_map(position).collect(),
             map: table_map(table, &declared)?,
@@ -148,7 +156,12 @@ impl Layout {
         ));
         for (at, column) in self.columns.iter().filter(|(at, _)| !is_null(*at)) {
             let stored = self.table.schema.columns()[*at].data_type;
-            if values::put(out, column, stored, &row[*at]).is_none() {
+            let text = self.as_text[*at]
+                .as_ref()
+                .map(|of| of.text(&row[*at]))
+                .transpose()
+                .map_err(unfit)?;
+            if values::put(out, column, stored, text.as_ref().unwrap_or(&row[*at])).is_none() {
                 let key = self.table.key_of(row).map(|key| self.table.show_key(&key));
                 return Err(unfit(format_args!(
                     "the value of column {} ({}) in the row of table {} with key {}",
@@ -163,11 +176,32 @@ impl Layout {
     }
 }
 
+/// Whether its primary key looks like one of `sql_generate_invisible_primary_key`.
+fn has_generated_key(table: &MySqlTable) -> bool {
+    table
+        .columns
+        .first()
+        .zip(table.keys.first())
+        .is_some_and(|(column, key)| {
+            column.name.eq_ignore_ascii_case("my_row_id")
+                && column.is_invisible
+                && column.is_auto
+                && column.ty.is_big_unsigned()
+                && key.kind == KeyKind::Primary
+                && key.parts.len() == 1
+                && key.begins_with(&[column.id])
+        })
+}
+
 fn table_map(table: &Table, declared: &MySqlTable) -> Result<Vec<u8>> {
     const HAS_EXACT_BIT_LENGTHS: u16 = 1;
+    /// Without it, a replica takes such a key for one that only it has.
+    const HAS_GENERATED_KEY: u16 = 4;
     let (columns, (database, name)) = (&declared.columns, names_of(&table.name)?);
     let (mut out, mut parameters) = (table.id.0.to_le_bytes()[..6].to_vec(), Vec::new());
-    out.put_u16_le(HAS_EXACT_BIT_LENGTHS);
+    out.put_u16_le(
+        HAS_EXACT_BIT_LENGTHS | (HAS_GENERATED_KEY * u16::from(has_generated_key(declared))),
+    );
     for name in [database, name] {
         out.extend([&[name.len() as u8], name.as_bytes(), &[0]].concat());
     }

@@ -9,10 +9,11 @@ use aurora_datum::{Result, SqlMode};
 use aurora_engine::{LogEntry, LogEvent, ReferenceAction, Table};
 use aurora_sql::{
     Collation, DEFAULT_DATABASE, FullName, KeyKind, MySqlDefault, MySqlForeignKey, MySqlTable,
-    is_portable, mysql_name, namespace_in, portable_name,
+    MySqlType, is_portable, mysql_name, namespace_in, portable_name,
 };
 
 use super::alter::clauses;
+use super::event::LENIENT_MODE;
 use super::layout::{database_of, declared, is_internal, names_of, unfit};
 use super::programs;
 
@@ -23,7 +24,7 @@ pub(super) struct Statement {
     /// The current database; empty for none.
     pub database: String,
     pub text: String,
-    /// Those of a stored program.
+    /// Its mode and its connection collation, if it needs its own.
     pub settings: Option<(SqlMode, Collation)>,
 }
 
@@ -109,12 +110,15 @@ pub(super) fn of(entry: &LogEntry) -> Result<Statements> {
     }
     all.first.extend(rename(&renamed)?);
     // A new table may refer to a key that another table has only just got.
-    let (mut alters, mut creates) = (Vec::new(), Vec::new());
+    let (mut alters, mut creates, mut is_lenient) = (Vec::new(), Vec::new(), false);
     for (before, after, is_emptied) in changes.clone() {
         let Some(table) = after else { continue };
         let (new, (database, name)) = (replicated(table, &find)?, names_of(&table.name)?);
+        is_lenient |= has_equal_labels(&new);
+        let partitions = new.partition_clause(table);
         let Some(before) = before else {
-            let text = new.create_table(&FullName::new(&database, "", &name), None);
+            let mut text = new.create_table(&FullName::new(&database, "", &name), None);
+            text.extend(partitions);
             creates.push(Statement {
                 database,
                 text,
@@ -134,15 +138,32 @@ pub(super) fn of(entry: &LogEntry) -> Result<Statements> {
         for check in &mut old.checks {
             check.name = after_rename(&check.name, "_chk_", before, table);
         }
+        // The entry has the rows that a change of partitions has deleted, so the replica must delete none itself.
+        let old_partitions = old.partition_clause(before);
+        if old_partitions != partitions && old_partitions.is_some() {
+            all.first
+                .push(about("ALTER", table, " REMOVE PARTITIONING")?);
+        }
         let middle = relaxed(table, (&old, &new), is_emptied, has_rows(entry, table))?;
         alters.extend(alter(table, &clauses(&old, &middle))?);
         all.last.extend(alter(table, &clauses(&middle, &new))?);
+        if let Some(clause) = partitions.filter(|new| Some(new) != old_partitions.as_ref()) {
+            all.last.push(about("ALTER", table, &clause)?);
+        }
         let added = added
             .iter()
             .map(|key| format!("ADD {}", new.foreign_key_definition(key, &database)));
         all.last.extend(alter(table, &added.collect::<Vec<_>>())?);
     }
     all.first.extend(alters.into_iter().chain(creates));
+    for statement in all
+        .first
+        .iter_mut()
+        .chain(&mut all.last)
+        .filter(|_| is_lenient)
+    {
+        statement.settings = Some((LENIENT_MODE, Collation::DEFAULT));
+    }
     all.last
         .extend(new_programs.into_iter().map(|of| Statement {
             database: of.database,
@@ -151,6 +172,18 @@ pub(super) fn of(entry: &LogEntry) -> Result<Statements> {
         }));
     (all.last).extend(dropped.iter().map(|name| verb("DROP DATABASE IF", name)));
     Ok(all)
+}
+
+/// Whether a collation cannot tell two labels of a column apart. MySQL allows that only without a strict mode.
+fn has_equal_labels(table: &MySqlTable) -> bool {
+    table.columns.iter().any(|column| match &column.ty {
+        MySqlType::Enum(labels) | MySqlType::Set(labels) => {
+            rustc_hash::FxHashSet::from_iter(labels.iter().map(|label| column.collation.key(label)))
+                .len()
+                < labels.len()
+        }
+        _ => false,
+    })
 }
 
 /// The databases that the entry creates, and those that it drops.

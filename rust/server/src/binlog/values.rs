@@ -138,13 +138,7 @@ pub(super) fn put(
             out.put_slice(&bytes);
         }
         (_, Value::Text(text) | Value::Json(text)) => put_text(out, column, text)?,
-        (_, Value::Uuid(bytes)) => {
-            put_text(
-                out,
-                column,
-                &Datum::Uuid(*bytes).to_text(&Context::default())?,
-            )?;
-        }
+
         (_, Value::Bytes(bytes)) => put_string(out, column, bytes)?,
         (MySqlType::Date, Value::Date(days)) => times::put_date(out, *days)?,
         (ty, Value::Time(us) | Value::Timestamp(us)) => times::put(out, ty, *us)?,

@@ -38,7 +38,7 @@ impl SqlTable {
                 return Default::default();
             };
             let field = |column: &MySqlColumn| {
-                let (flags, length) = (table.flags_of(column), length_of(&column.ty));
+                let (flags, length) = (table.flags_of(column), length_of(column));
                 (column.name.clone(), DeclaredField { flags, length })
             };
             table.columns.iter().map(field).collect()
@@ -47,14 +47,17 @@ impl SqlTable {
     }
 }
 
-fn length_of(ty: &MySqlType) -> Option<u32> {
+fn length_of(column: &MySqlColumn) -> Option<u32> {
     let chars = |label: &String| label.chars().count() as u32;
-    match ty {
+    match &column.ty {
+        MySqlType::Float { .. } | MySqlType::Double { .. } if column.digits.zero_fill == 0 => {
+            column.digits.fixed.map(|(all, _)| all.into())
+        }
         MySqlType::Bool => Some(1),
         MySqlType::Bit(bits) => Some((*bits).into()),
         MySqlType::Enum(labels) => labels.iter().map(chars).max(),
         MySqlType::Set(labels) => Some(chars(&labels.join(","))),
-        _ => ty.length(),
+        ty => ty.length(),
     }
 }
 

@@ -1,6 +1,6 @@
 //! What the binary log needs to know about stored rows.
 
-use aurora_datum::{Context, Datum, Result};
+use aurora_datum::{Context, Datum, Result, Type, cast};
 use aurora_engine::Table;
 use aurora_page::Value;
 
@@ -34,6 +34,18 @@ impl StoredColumn {
     /// The value that is stored in this form.
     pub fn datum(&self, value: &Value) -> Result<Datum> {
         self.0.to_datum(value.as_ref())
+    }
+
+    /// Whether MySQL lacks its type, and has text for it.
+    pub fn is_shown_as_text(&self) -> bool {
+        !self.0.ty.is_string() && self.0.mysql_type().is_text()
+    }
+
+    /// That text, as a dump has it. The stored form may be another, or binary.
+    pub fn text(&self, value: &Value) -> Result<Value> {
+        let context = Context::default();
+        let text = cast(&context, self.datum(value)?, self.0.ty, Type::Text)?;
+        Ok(text.to_text(&context).map_or(Value::Null, Value::Text))
     }
 
     /// Whether the engine computes its values.

@@ -406,7 +406,10 @@ impl<'p> Changer<'p> {
                 }
                 _ => self.delete_row(env, key),
             };
-            self.count += u64::from(took_effect(env, rules, written)?);
+            let is_found = written.is_err()
+                && !locked.assignments.is_empty()
+                && env.run.settings.mysql.counts_found_rows;
+            self.count += u64::from(took_effect(env, rules, written)? || is_found);
         }
         Ok(())
     }

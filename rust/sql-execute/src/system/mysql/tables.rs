@@ -269,7 +269,7 @@ pub(super) fn create_table(listing: &Listing<'_>) -> Result<Rows> {
     {
         text.truncate(end + "\n)".len());
     }
-    text.extend(Partitioning::of(table).map(|own| own.definition(table)));
+    text.extend(portable.partition_clause(table));
     if mode.has(SqlMode::ANSI_QUOTES) {
         text = crate::syntax::mysql::with_ansi_quotes(&text);
     }

@@ -20,7 +20,8 @@ use aurora_engine::Table;
 
 use super::column::MySqlColumn;
 use super::default::MySqlDefault;
-use super::table::MySqlTable;
+use super::partitions::Partitioning;
+use super::table::{KeyKind, MySqlKey, MySqlTable};
 use super::types::{LobSize, MySqlType};
 
 pub use names::portable_name;
@@ -42,6 +43,18 @@ impl MySqlTable {
         });
         names::adapt(&mut self, table);
         self
+    }
+
+    /// Its `PARTITION BY` clause, unless another interface has given it what MySQL does not allow beside partitions.
+    pub fn partition_clause(&self, table: &Table) -> Option<String> {
+        let partitioning = Partitioning::of(table)?;
+        let columns = partitioning.columns();
+        let fits = |key: &MySqlKey| {
+            let has = |id: &u16| key.parts.iter().any(|part| part.column() == Some(*id));
+            !key.is_fulltext && (key.kind == KeyKind::Plain || columns.iter().all(has))
+        };
+        let is_linked = !table.references.is_empty() || !table.definition.referenced.is_empty();
+        (!is_linked && self.keys.iter().all(fits)).then(|| partitioning.definition(table))
     }
 
     fn fit_columns_and_keys(&mut self, table: &Table) {

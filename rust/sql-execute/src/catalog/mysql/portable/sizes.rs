@@ -103,7 +103,13 @@ fn shrink(table: &mut MySqlTable, bytes_max: u32, bytes_of: &dyn Fn(&MySqlColumn
         .count()
         .div_ceil(8);
     let mut bytes = nulls as u32 + table.columns.iter().map(bytes_of).sum::<u32>();
-    let mut parts = Vec::from_iter(table.keys.iter_mut().flat_map(|key| &mut key.parts));
+    let mut parts = Vec::from_iter(
+        table
+            .keys
+            .iter_mut()
+            .filter(|key| !key.is_fulltext)
+            .flat_map(|key| &mut key.parts),
+    );
     let mut columns = Vec::from_iter(&mut table.columns);
     columns.sort_by_cached_key(|of| {
         (
