@@ -1,14 +1,17 @@
 //! Changes an HNSW graph. The nodes that a change visits are copied into memory, so the same code serves one insert
 //! into a huge graph and the build of a whole one.
 
-use rustc_hash::FxHashMap;
+use std::sync::OnceLock;
 
-use crate::distance::Space;
+use rustc_hash::{FxHashMap, FxHashSet};
+
 use crate::hnsw::{NODES, Near, explore, links_on, top_level, upper_breadth};
 use crate::kernel::prefetch;
 use crate::records::{
-    Failure, Key, Linker, NodeId, Section, Sink, Store, node_record, read_number, split_node,
+    Failure, InParallel, Key, Linker, NewNode, NodeId, Section, Sink, Store, node_record,
+    read_number, split_node,
 };
+use crate::sketch::Sketcher;
 
 /// A node's position in [`GraphLinker::nodes`].
 type Slot = u32;
@@ -30,42 +33,85 @@ enum Change {
 struct Node {
     id: NodeId,
     /// Empty if the node does not exist, or has not been read.
-    record: Box<[u8]>,
-    vector_bytes: u32,
+    sketch: Box<[u8]>,
     is_read: bool,
     /// One list for each level. Empty until they have been read.
     links: Box<[Vec<Slot>]>,
-    /// The number of the last exploration that saw it.
-    seen_by: u64,
     change: Change,
 }
 
+/// The buffers of a search on one level.
+#[derive(Default)]
+struct Visit {
+    seen: FxHashSet<Slot>,
+    unseen: Vec<Slot>,
+    fresh: Vec<Near<Slot>>,
+}
+
+/// The search for a new node's neighbors, from the top level down.
+struct Descent {
+    nearest: Vec<Near<Slot>>,
+    levels: usize,
+    own_levels: usize,
+    breadth: usize,
+}
+
+impl Descent {
+    /// Returns the near nodes on each level of the new node.
+    fn run(
+        mut self,
+        mut expand: impl FnMut((Slot, usize), &mut Visit) -> Result<(), Failure>,
+    ) -> Result<Vec<Vec<Near<Slot>>>, Failure> {
+        let (mut found, mut visit) = (vec![Vec::new(); self.own_levels], Visit::default());
+        visit.seen.reserve(32 * self.breadth);
+        for level in (0..self.levels).rev() {
+            visit.seen.clear();
+            visit
+                .seen
+                .extend(self.nearest.iter().map(|(_, slot)| *slot));
+            let breadth = if level < self.own_levels {
+                self.breadth
+            } else {
+                upper_breadth(self.breadth)
+            };
+            self.nearest = explore(self.nearest, breadth, |slot, fresh| {
+                expand((slot, level), &mut visit).map(|()| std::mem::swap(fresh, &mut visit.fresh))
+            })?;
+            if let Some(own) = found.get_mut(level) {
+                own.clone_from(&self.nearest);
+            }
+        }
+        Ok(found)
+    }
+}
+
 pub(crate) struct GraphLinker {
-    space: Space,
+    sketcher: Sketcher,
     m: u16,
     breadth: usize,
     nodes: Vec<Node>,
     slots: FxHashMap<NodeId, Slot>,
     start: Option<NodeId>,
-    explorations: u64,
+    /// The records of the nodes that were added since the last flush.
+    added: Vec<(NodeId, Vec<u8>)>,
     bytes: usize,
 }
 
 impl GraphLinker {
     pub fn open(
         store: &dyn Store,
-        space: Space,
+        sketcher: Sketcher,
         m: u16,
         breadth: usize,
     ) -> Result<GraphLinker, Failure> {
         Ok(GraphLinker {
-            space,
+            sketcher,
             m,
             breadth,
             nodes: Vec::new(),
             slots: FxHashMap::default(),
             start: read_number(store, Key::START)?,
-            explorations: 0,
+            added: Vec::new(),
             bytes: 0,
         })
     }
@@ -87,19 +133,18 @@ impl GraphLinker {
     }
 
     fn vector(&self, slot: Slot) -> &[u8] {
-        let node = &self.nodes[slot as usize];
-        &node.record[..node.vector_bytes as usize]
+        &self.nodes[slot as usize].sketch
     }
 
     fn links_max(&self, level: usize) -> usize {
         usize::from(self.m) * if level == 0 { 2 } else { 1 }
     }
 
-    fn set_record(&mut self, slot: Slot, record: Vec<u8>) {
-        self.bytes += record.len() + record.len() / 4;
+    fn set_vector(&mut self, slot: Slot, vector: &[u8]) {
+        let sketch = self.sketcher.sketch(vector);
+        self.bytes += sketch.len();
         let node = self.node(slot);
-        node.vector_bytes = split_node(&record).0.len() as u32;
-        (node.record, node.is_read) = (record.into(), true);
+        (node.sketch, node.is_read) = (sketch, true);
     }
 
     /// Reads the vectors of these nodes, and drops those that do not exist.
@@ -113,7 +158,7 @@ impl GraphLinker {
         if !unread.is_empty() {
             let keys = Vec::from_iter(unread.iter().map(|slot| NODES.key(self.node(*slot).id)));
             store.get(&keys, &mut |at, record| {
-                self.set_record(unread[at], record.to_vec())
+                self.set_vector(unread[at], split_node(record).0)
             })?;
         }
         slots.retain(|slot| !self.vector(*slot).is_empty());
@@ -154,13 +199,15 @@ impl GraphLinker {
     }
 
     fn measure(&self, from: Slot, slots: &[Slot], out: &mut Vec<Near<Slot>>) {
-        const HEAD_BYTES: usize = 256;
+        const HEAD_BYTES: usize = 512;
         for vector in slots.iter().map(|slot| self.vector(*slot)) {
             prefetch(vector.get(..HEAD_BYTES).unwrap_or(vector));
         }
         out.extend(slots.iter().map(|slot| {
             (
-                self.space.rank(self.vector(from), self.vector(*slot)),
+                self.sketcher
+                    .space
+                    .rank(self.vector(from), self.vector(*slot)),
                 *slot,
             )
         }));
@@ -180,7 +227,7 @@ impl GraphLinker {
         for &(rank, slot) in candidates {
             let leads_to_it = |&(own_rank, own): &Near<Slot>| {
                 let (a, b) = (self.vector(own), self.vector(slot));
-                own_rank == rank && a == b || self.space.rank(a, b) < rank
+                own_rank == rank && a == b || self.sketcher.space.rank(a, b) < rank
             };
             if chosen.len() == most {
                 break;
@@ -229,33 +276,75 @@ impl GraphLinker {
         Ok(())
     }
 
-    fn explore(
-        &mut self,
-        store: &dyn Store,
-        (query, level): (Slot, usize),
-        starts: Vec<Near<Slot>>,
-        breadth: usize,
-    ) -> Result<Vec<Near<Slot>>, Failure> {
-        self.explorations += 1;
-        let (number, mut unseen) = (self.explorations, Vec::new());
-        starts
+    /// Appends the neighbors of a node that a search for `query` has not seen. Fails if that needs the store.
+    fn expand(
+        &self,
+        query: Slot,
+        (slot, level): (Slot, usize),
+        visit: &mut Visit,
+    ) -> Result<(), Failure> {
+        let links = self.nodes[slot as usize]
+            .links
+            .get(level)
+            .ok_or("unread links")?;
+        visit.unseen.clear();
+        visit.unseen.extend(
+            links
+                .iter()
+                .filter(|link| **link != query && visit.seen.insert(**link)),
+        );
+        if !visit
+            .unseen
             .iter()
-            .for_each(|(_, slot)| self.node(*slot).seen_by = number);
-        explore(starts, breadth, |slot, fresh| {
-            unseen.clone_from(self.links(store, slot, level)?);
-            // A node that returns after its removal may still have links to it, which would be dead ends.
-            unseen.retain(|slot| {
-                std::mem::replace(&mut self.node(*slot).seen_by, number) != number && *slot != query
-            });
-            self.keep_existing(store, &mut unseen)?;
-            self.measure(query, &unseen, fresh);
-            Ok(())
-        })
+            .all(|link| self.nodes[*link as usize].is_read)
+        {
+            return Err("unread vectors".into());
+        }
+        visit.unseen.retain(|link| !self.vector(*link).is_empty());
+        self.measure(query, &visit.unseen, &mut visit.fresh);
+        Ok(())
+    }
+
+    /// Where the search for a new node's neighbors begins.
+    fn descent(&self, slot: Slot, starts: &[Slot]) -> Descent {
+        let top = |slot: Slot| top_level(self.nodes[slot as usize].id, self.m);
+        Descent {
+            nearest: self.by_distance(slot, starts),
+            levels: starts
+                .iter()
+                .filter(|start| **start != slot)
+                .map(|start| top(*start) + 1)
+                .sum(),
+            own_levels: top(slot) + 1,
+            breadth: self.breadth,
+        }
+    }
+
+    /// Chooses a new node's links on each level. The search may have missed the nodes that are added just before it.
+    fn choose_all(
+        &self,
+        slot: Slot,
+        found: Vec<Vec<Near<Slot>>>,
+        earlier: &[Slot],
+    ) -> Vec<Vec<Slot>> {
+        let earlier = self.by_distance(slot, earlier);
+        let choose = |(level, mut near): (usize, Vec<Near<Slot>>)| {
+            near.extend(
+                earlier
+                    .iter()
+                    .filter(|(_, other)| level < self.nodes[*other as usize].links.len()),
+            );
+            near.sort_unstable();
+            near.dedup();
+            near.truncate(self.breadth);
+            self.choose(&near, self.links_max(level) / 2, self.links_max(level))
+        };
+        found.into_iter().enumerate().map(choose).collect()
     }
 
     /// Any node that remains, for a graph whose start had no neighbor.
     fn any_node(&self, store: &dyn Store) -> Result<Option<NodeId>, Failure> {
-        let in_memory = self.nodes.iter().filter(|node| !node.record.is_empty());
+        let in_memory = self.nodes.iter().filter(|node| !node.sketch.is_empty());
         let mut found = in_memory
             .map(|node| node.id)
             .max_by_key(|id| top_level(*id, self.m));
@@ -285,42 +374,63 @@ impl GraphLinker {
 }
 
 impl Linker for GraphLinker {
+    /// The searches run in parallel as far as their nodes are in memory. The result does not depend on the threads.
     fn add(
         &mut self,
         store: &dyn Store,
-        id: NodeId,
-        row: &[u8],
-        vector: &[u8],
+        nodes: &[NewNode],
+        in_parallel: InParallel,
     ) -> Result<(), Failure> {
-        let (slot, start) = (self.slot(id), self.start.unwrap_or(id));
-        self.set_record(slot, node_record(row, vector));
-        self.node(slot).change = Change::Added;
-        self.links(store, slot, 0)?;
-        let (own_top, top) = (top_level(id, self.m), top_level(start, self.m));
-        let mut starts = vec![self.slot(start)];
+        let slots = Vec::from_iter(nodes.iter().map(|node| self.slot(node.id)));
+        for (NewNode { id, row, vector }, &slot) in nodes.iter().zip(&slots) {
+            let record = node_record(row, vector);
+            self.bytes += record.len();
+            self.added.push((*id, record));
+            self.set_vector(slot, vector);
+            self.node(slot).change = Change::Added;
+            self.links(store, slot, 0)?;
+        }
+        let mut starts = Vec::from_iter(self.start.map(|id| self.slot(id)));
         self.keep_existing(store, &mut starts)?;
-        let mut nearest = self.by_distance(slot, &starts);
-        for level in (0..=top).rev().filter(|_| start != id) {
-            let breadth = if level > own_top {
-                upper_breadth(self.breadth)
-            } else {
-                self.breadth
-            };
-            nearest = self.explore(store, (slot, level), nearest, breadth)?;
-            if level <= own_top {
-                let most = self.links_max(level);
-                for neighbor in self.choose(&nearest, most / 2, most) {
-                    self.connect(store, slot, neighbor, level)?;
+        let chosen = Vec::from_iter(slots.iter().map(|_| OnceLock::new()));
+        in_parallel(slots.len(), &|at| {
+            let slot = slots[at];
+            if let Ok(found) = self
+                .descent(slot, &starts)
+                .run(|node, visit| self.expand(slot, node, visit))
+            {
+                chosen[at].get_or_init(|| self.choose_all(slot, found, &slots[..at]));
+            }
+        });
+        for (at, (&slot, chosen)) in slots.iter().zip(chosen).enumerate() {
+            let chosen = match chosen.into_inner() {
+                Some(chosen) => chosen,
+                None => {
+                    let found = self.descent(slot, &starts).run(|node, visit| {
+                        self.existing_links(store, node.0, node.1)?;
+                        self.expand(slot, node, visit)
+                    })?;
+                    self.choose_all(slot, found, &slots[..at])
                 }
+            };
+            for (level, neighbors) in chosen.into_iter().enumerate() {
+                neighbors
+                    .into_iter()
+                    .try_for_each(|neighbor| self.connect(store, slot, neighbor, level))?;
             }
         }
-        self.start = Some(if own_top > top { id } else { start });
+        // Among equals, this takes the last, so the start moves only to a higher node.
+        self.start = nodes
+            .iter()
+            .map(|node| node.id)
+            .chain(self.start)
+            .max_by_key(|id| top_level(*id, self.m));
         Ok(())
     }
 
     fn remove(&mut self, store: &dyn Store, id: NodeId) -> Result<(), Failure> {
         let (slot, mut successor) = (self.slot(id), None);
-        self.set_record(slot, Vec::new());
+        self.set_vector(slot, &[]);
         self.node(slot).change = Change::Removed;
         for level in 0..=top_level(id, self.m) {
             let neighbors = self.existing_links(store, slot, level)?;
@@ -365,8 +475,10 @@ impl Linker for GraphLinker {
         changed.sort_unstable_by_key(|node| (node.change, node.id));
         let (kept, removed) =
             changed.split_at(changed.partition_point(|node| node.change < Change::Removed));
-        for node in kept.iter().filter(|node| node.change == Change::Added) {
-            sink(NODES.key(node.id), Some(node.record.to_vec()))?;
+        self.added.sort_unstable();
+        for (id, record) in self.added.drain(..) {
+            self.bytes -= record.len();
+            sink(NODES.key(id), Some(record))?;
         }
         for node in kept {
             sink(Section::LINKS.key(node.id), Some(self.links_record(node)))?;

@@ -7,6 +7,7 @@ use crate::element::Shape;
 use crate::hnsw_linker::GraphLinker;
 use crate::ivfflat::ListLinker;
 use crate::records::{Failure, Linker, Neighbor, Store};
+use crate::sketch::Sketcher;
 use crate::{hnsw, ivfflat};
 
 /// How an index is organized. The fields have the names of pgvector's options.
@@ -92,7 +93,7 @@ impl IndexOptions {
         Ok(match self.method {
             Method::Hnsw { m, ef_construction } => Box::new(GraphLinker::open(
                 store,
-                self.space,
+                Sketcher::new(self.space, self.dimensions),
                 m,
                 ef_construction.into(),
             )?),

@@ -5,8 +5,8 @@ use std::collections::BinaryHeap;
 
 use crate::distance::{Metric, Space};
 use crate::records::{
-    Failure, Key, Linker, Neighbor, NodeId, Section, Sink, Store, node_record, read_neighbors,
-    read_number, split_node,
+    Failure, InParallel, Key, Linker, Neighbor, NewNode, NodeId, Section, Sink, Store, node_record,
+    read_neighbors, read_number, split_node,
 };
 
 const SAMPLES_PER_LIST: usize = 50;
@@ -151,13 +151,19 @@ impl Linker for ListLinker {
         Ok(())
     }
 
-    fn add(&mut self, _: &dyn Store, id: NodeId, row: &[u8], vector: &[u8]) -> Result<(), Failure> {
-        let list = self.nearest_list(vector);
-        self.added
-            .push((Section::LINKS.key(id), (list as u64).to_le_bytes().to_vec()));
-        self.added
-            .push((Section::list(list as u32).key(id), node_record(row, vector)));
-        self.added_bytes += row.len() + vector.len() + 4 * size_of::<(Key, Vec<u8>)>();
+    fn add(&mut self, _: &dyn Store, nodes: &[NewNode], _: InParallel) -> Result<(), Failure> {
+        for NewNode { id, row, vector } in nodes {
+            let list = self.nearest_list(vector);
+            self.added.push((
+                Section::LINKS.key(*id),
+                (list as u64).to_le_bytes().to_vec(),
+            ));
+            self.added.push((
+                Section::list(list as u32).key(*id),
+                node_record(row, vector),
+            ));
+            self.added_bytes += row.len() + vector.len() + 4 * size_of::<(Key, Vec<u8>)>();
+        }
         Ok(())
     }
 

@@ -7,6 +7,7 @@
 //! | `element` | how vectors are stored |
 //! | `kernel` | sums over two dense vectors, with AVX2 |
 //! | `distance` | the metrics |
+//! | `sketch` | smaller copies of vectors, for building a graph |
 //! | `records` | the keys and values of an index |
 //! | `hnsw` | searching a graph |
 //! | `hnsw_linker` | changing a graph |
@@ -21,10 +22,13 @@ mod index;
 mod ivfflat;
 mod kernel;
 mod records;
+mod sketch;
 #[cfg(test)]
 mod tests;
 
 pub use distance::{Metric, Space, compare_distances};
 pub use element::{Element, Shape, sparse_bytes, sparse_entries};
 pub use index::{IndexOptions, Method};
-pub use records::{Failure, Key, Linker, Neighbor, NodeId, Section, Sink, Store};
+pub use records::{
+    Failure, InParallel, Key, Linker, Neighbor, NewNode, NodeId, Section, Sink, Store,
+};

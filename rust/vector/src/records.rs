@@ -97,6 +97,19 @@ pub trait Store {
 /// Stores a record, or deletes it for `None`. Readers, and a crash, may see any prefix of the calls.
 pub type Sink<'s> = dyn FnMut(Key, Option<Vec<u8>>) -> Result<(), Failure> + 's;
 
+/// Calls a task once for each number below the count, on any threads.
+pub type InParallel = fn(usize, &(dyn Fn(usize) + Sync));
+
+/// A node to add.
+pub struct NewNode {
+    /// Its id.
+    pub id: NodeId,
+    /// The key of its row.
+    pub row: Vec<u8>,
+    /// Its vector.
+    pub vector: Vec<u8>,
+}
+
 /// Changes an index in memory, and then writes the records that differ. Adding or removing a node twice does no harm.
 pub trait Linker {
     /// How many vectors it wants for [`Linker::train`] before the first node is added.
@@ -109,13 +122,12 @@ pub trait Linker {
         Ok(())
     }
 
-    /// Adds a node for the row with the key `row`.
+    /// Adds a few dozen nodes at most.
     fn add(
         &mut self,
         store: &dyn Store,
-        id: NodeId,
-        row: &[u8],
-        vector: &[u8],
+        nodes: &[NewNode],
+        in_parallel: InParallel,
     ) -> Result<(), Failure>;
 
     /// Removes a node.

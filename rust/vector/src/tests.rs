@@ -3,7 +3,9 @@ use std::ops::Range;
 
 use crate::kernel::{ABSOLUTES, PRODUCTS, PRODUCTS_AND_NORMS, SQUARES, portable_sums, sums};
 use crate::records::mix;
-use crate::{Element, Failure, IndexOptions, Key, Method, Metric, NodeId, Section, Space, Store};
+use crate::{
+    Element, Failure, IndexOptions, Key, Method, Metric, NewNode, NodeId, Section, Space, Store,
+};
 
 const DIMENSIONS: u64 = 64;
 const METHODS: [Method; 2] = [
@@ -74,9 +76,16 @@ impl Index {
             linker.train(self, &vectors).unwrap();
         }
         removed.for_each(|row| linker.remove(self, row).unwrap());
-        added
-            .zip(&vectors)
-            .for_each(|(row, vector)| linker.add(self, row, b"row", vector).unwrap());
+        let nodes = added.zip(vectors).map(|(id, vector)| NewNode {
+            id,
+            row: b"row".to_vec(),
+            vector,
+        });
+        for group in Vec::from_iter(nodes).chunks(64) {
+            linker
+                .add(self, group, |count, task| (0..count).for_each(task))
+                .unwrap();
+        }
         let _ = linker.flush(&mut |key, record| {
             writes = writes.checked_sub(1).ok_or("crash")?;
             self.records.remove(&key);

@@ -5,6 +5,7 @@
 //! queued, and the next pass repeats them.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use aurora_engine::{
@@ -13,13 +14,15 @@ use aurora_engine::{
 use aurora_memory::Allowance;
 use aurora_page::{Lsn, ObjectId};
 use aurora_proto::Manifest;
-use aurora_vector::{Failure, IndexOptions, Key, Linker, Store};
+use aurora_vector::{Failure, IndexOptions, Key, Linker, NewNode, Store};
 use parking_lot::Mutex;
 
 use crate::error::{Error, Result};
 use crate::instance::volume::InstanceVolume;
+use crate::io::parallel::parallel_map;
 use crate::maintenance::Maintenance;
 use crate::util::clock::wall_us;
+use crate::util::cores::cores;
 use crate::util::cpu_yield::yield_cpu;
 use crate::util::interrupt::check_interrupt;
 use crate::util::worker::Rounds;
@@ -31,6 +34,10 @@ const IDLE_POLL: Duration = Duration::from_secs(1);
 /// larger batch rewrites the links of a node less often.
 const BATCH_NODES_MIN: usize = 256;
 const BATCH_NODES_MAX: usize = 32_768;
+/// Nodes are added in groups, whose searches run on several threads. Each search may copy so many vectors into memory.
+const GROUP_NODES: usize = 64;
+const NODES_PER_THREAD: usize = 8;
+const VISITS_PER_NODE: usize = 1000;
 /// An index that needs training stays queued until it has this many rows. Searches are exact meanwhile.
 const SAMPLES_MIN: usize = 1000;
 /// Other commits wait for an MTR, so it has at most this many changes.
@@ -60,6 +67,18 @@ struct Pass<'p> {
 #[derive(Debug, thiserror::Error)]
 #[error("the index has changed since the batch began")]
 struct Superseded;
+
+fn in_parallel(count: usize, task: &(dyn Fn(usize) + Sync)) {
+    let next = AtomicUsize::new(0);
+    let work = || {
+        while let Some(at) = Some(next.fetch_add(1, Ordering::Relaxed)).filter(|at| *at < count) {
+            task(at);
+            yield_cpu();
+        }
+    };
+    let threads = (count / NODES_PER_THREAD).clamp(1, cores());
+    parallel_map("aurora-linker", &vec![(); threads], |()| work());
+}
 
 impl Maintenance {
     /// The body of the linker's thread.
@@ -222,6 +241,11 @@ impl Pass<'_> {
         }
     }
 
+    /// About the most memory that one vector takes, with its bookkeeping.
+    fn vector_bytes(&self) -> usize {
+        4 * self.options.dimensions.min(4000) as usize + 256
+    }
+
     fn is_full(&self, bytes: usize) -> bool {
         bytes > self.memory.bytes() || aurora_memory::is_short()
     }
@@ -234,6 +258,11 @@ impl Pass<'_> {
         queue: &mut Vec<Queued>,
     ) -> Result<Key, Failure> {
         let (is_trained, mut next) = (self.train(reader, linker)?, Key(0));
+        let node_bytes = VISITS_PER_NODE * self.vector_bytes();
+        let (group_max, mut group) = (
+            (self.memory.bytes() / node_bytes).clamp(1, GROUP_NODES),
+            Vec::new(),
+        );
         for queued in std::mem::take(queue) {
             next = Key(queued.key.0 + 1);
             if !is_trained && !queued.row.is_empty() {
@@ -241,16 +270,23 @@ impl Pass<'_> {
             }
             let id = queued.key.id();
             match reader.row_of(id, &queued.row)? {
-                Some((_, vector)) => linker.add(reader, id, &queued.row, &vector)?,
+                Some((_, vector)) => group.push(NewNode {
+                    id,
+                    row: queued.row.clone(),
+                    vector,
+                }),
                 None => linker.remove(reader, id)?,
             }
             queue.push(queued);
+            if group.len() == group_max {
+                linker.add(reader, &std::mem::take(&mut group), in_parallel)?;
+            }
             if self.is_full(linker.bytes()) {
                 break;
             }
             yield_cpu();
         }
-        Ok(next)
+        linker.add(reader, &group, in_parallel).map(|()| next)
     }
 
     /// Returns false if the index needs more rows. The queue is in the order of a hash, so its start is a random sample.
@@ -262,8 +298,7 @@ impl Pass<'_> {
         if linker.samples_wanted() == 0 {
             return Ok(true);
         }
-        let fitting =
-            self.memory.bytes() / (4 * self.options.dimensions as usize + 4 * size_of::<Queued>());
+        let fitting = self.memory.bytes() / self.vector_bytes();
         let queue = reader.queue(
             Key(0),
             linker.samples_wanted().min(fitting).max(SAMPLES_MIN),

@@ -149,6 +149,7 @@ impl Member {
                 index.def.unique,
                 index.def.nulls_equal,
                 method,
+                index.vector_options().map(|options| options.space),
                 names(included_columns(table, index)),
             );
             let kind = if is_key {
