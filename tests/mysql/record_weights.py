@@ -1,6 +1,6 @@
 """Records the weights of MySQL's collations from ``WEIGHT_STRING``: ``python -m tests.mysql.record_weights``.
 
-``rust/scan/src/collation/weights.rs`` describes the file. Indexes store these weights, so a new recording may only add tables.
+``rust/scan/src/collation/weights.rs`` describes the file. Indexes store these weights, so only add tables.
 """
 
 from collections.abc import Iterator

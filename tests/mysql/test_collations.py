@@ -44,7 +44,7 @@ def test_every_character_has_the_rank_that_it_has_in_mysql(served, reference):
 @needs_mysql
 def test_random_texts_sort_and_match_as_in_mysql(served, reference):
     choices = random.Random(1).choices
-    letters = "aAäÅsSßeéEiIıchl  \t\u0301\u00a0й王😀"
+    letters = "aAäÅsSßeéEiI\u0131chl  \t\u0301\u00a0й王😀"
     texts = [
         "." * (at % 2 * at % 45) + "".join(choices(letters, k=at % 5)) + "-" * (at % 4 // 3 * 40) for at in range(900)
     ]
@@ -86,7 +86,7 @@ def test_the_handshake_chooses_the_collation(served):
 def create_sample(db):
     """Made the stored sample, with a release from before feature level 14."""
     for statement in (
-        "CREATE TABLE old (k varchar(9) PRIMARY KEY, b varchar(9) BINARY UNIQUE, t text, x blob, KEY (t(2)), KEY (x(2)))"
+        "CREATE TABLE old (k varchar(9) KEY, b varchar(9) BINARY UNIQUE, t text, x blob, KEY (t(2)), KEY (x(2)))"
         " COLLATE utf8mb4_general_ci",
         "CREATE TABLE child (k varchar(9), FOREIGN KEY (k) REFERENCES old (k)) COLLATE utf8mb4_general_ci",
         "INSERT INTO old VALUES ('ann', 'a', 'ßa', 'abc'), ('ann ', 'a ', '', ''), ('maße', NULL, NULL, NULL)",

@@ -12,7 +12,7 @@ import pymysql
 import pytest
 from pymysql.constants import CLIENT
 
-from tests.mysql.servers import HOST, ask, needs_mysql, refusal
+from tests.mysql.servers import HOST, ask, needs_mysql
 from tests.support import PATIENCE_S, eventually, size
 
 COLUMNS = {
