@@ -21,6 +21,7 @@ def test_a_temporary_table_belongs_to_its_session(served):
             ask(one, statement)
         assert ask(one, "SELECT * FROM aurora.t x, t y") + ask(other, "TABLE t") == [(1, 3), (2,)]
         assert count() == 2
+        assert [row[0] for row in ask(one, "DESCRIBE t")] == ["a"]
     eventually(lambda: count() == 0)
 
 
@@ -41,14 +42,14 @@ def test_a_temporary_table_leaves_the_snapshot_of_its_transaction_alone(served):
             ask(one, statement)
         ask(other, "INSERT INTO t VALUES (1)")
         ask(one, "CREATE TEMPORARY TABLE u SELECT 2 a")
-        assert ask(one, "SELECT a FROM t UNION SELECT a FROM u") == [(2,)]
+        assert ask(one, "TABLE u") + ask(one, "TABLE t") == [(2,)]
 
 
 def test_other_interfaces_compute_generated_columns_and_follow_collations(served):
     db = served.db
     db.sql("CREATE TABLE p (k varchar(9) PRIMARY KEY, r text AS (REVERSE(k)) INVISIBLE)", dialect="mysql")
     db.sql("CREATE TABLE c (k varchar(9), FOREIGN KEY (k) REFERENCES p (k))", dialect="mysql")
-    db.table("p").insert({"k": "ab"})
+    db.insert("p", {"k": "ab"})
     db.sql("insert into c values ('AB')")
     assert db.sql("select * from p").to_list() == [("ab", "ba")]
     definitions = db.sql("select pg_get_constraintdef(oid) from pg_constraint where contype = 'f'")

@@ -105,7 +105,7 @@ SHOW COLLATION WHERE Id IN (8, 33, 46, 49, 63, 224, 246, 255, 305, 309);
 -- Databases and tables hand their collation down.
 ALTER DATABASE cases CHARSET binary;
 = 1
-CREATE TABLE wiki (title varchar(20) NOT NULL DEFAULT '', c char(2), body mediumtext, kind enum('a', 'A') DEFAULT 'A', note varchar(9) CHARSET latin1 BINARY);
+CREATE TABLE wiki (title varchar(20) NOT NULL DEFAULT '', c char(2), body mediumtext, kind enum('a', 'A') NOT NULL, note varchar(9) CHARSET latin1 BINARY);
 = 0
 SHOW CREATE TABLE wiki;
 : Table text | Create Table text

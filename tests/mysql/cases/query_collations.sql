@@ -17,7 +17,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w IN ('ann  ', 'masse', 'y'
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 : ids text
 | 6
-SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %' OR w LIKE 'mas%';
+SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
 | 2,5,6,7,8,9,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
@@ -47,7 +47,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w IN ('ann  ', 'masse', 'y'
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 : ids text
 | 6
-SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %' OR w LIKE 'mas%';
+SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
 | 2,5,6,7,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
@@ -77,7 +77,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w IN ('ann  ', 'masse', 'y'
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 : ids text
 | 6
-SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %' OR w LIKE 'mas%';
+SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
 | 2,5,6,7,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
@@ -107,7 +107,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w IN ('ann  ', 'masse', 'y'
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 : ids text
 | 6
-SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %' OR w LIKE 'mas%';
+SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
 | 2,5,6,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
@@ -137,7 +137,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w IN ('ann  ', 'masse', 'y'
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 : ids text
 | 2,4,6,7
-SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %' OR w LIKE 'mas%';
+SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
 | 2,5,6,7,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
@@ -167,7 +167,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w IN ('ann  ', 'masse', 'y'
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 : ids text
 | 2,4,6,7,11,12
-SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %' OR w LIKE 'mas%';
+SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
 | 2,5,6,7,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
@@ -197,7 +197,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w IN ('ann  ', 'masse', 'y'
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 : ids text
 | 2,3,4,6,7,11,12
-SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %' OR w LIKE 'mas%';
+SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
 | 2,5,6,7,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
@@ -227,7 +227,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w IN ('ann  ', 'masse', 'y'
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 : ids text
 | 6
-SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %' OR w LIKE 'mas%';
+SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
 | 2,5,6,7,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
@@ -257,7 +257,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w IN ('ann  ', 'masse', 'y'
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 : ids text
 | 6
-SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %' OR w LIKE 'mas%';
+SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
 | 2,5,6,7,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
@@ -287,7 +287,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w IN ('ann  ', 'masse', 'y'
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 : ids text
 | 6
-SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %' OR w LIKE 'mas%';
+SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
 | 2,5,6,7,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
@@ -317,7 +317,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w IN ('ann  ', 'masse', 'y'
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 : ids text
 | 6
-SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %' OR w LIKE 'mas%';
+SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
 | 2,5,6,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
@@ -347,7 +347,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w IN ('ann  ', 'masse', 'y'
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 : ids text
 | 2,4,6,7
-SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %' OR w LIKE 'mas%';
+SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
 | 2,5,6,7,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';

@@ -310,6 +310,11 @@ impl Table {
 }
 
 impl Reference {
+    /// Whether it compares text in a collation of MySQL.
+    pub(crate) fn is_collated(&self) -> bool {
+        self.keys.iter().any(|(_, key)| key.collated().is_some())
+    }
+
     /// The specification that recreates this foreign key.
     pub fn spec(&self) -> ReferenceSpec {
         ReferenceSpec {

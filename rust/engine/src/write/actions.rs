@@ -350,7 +350,8 @@ impl<V: Volume> Engine<V> {
         let respelled = &parent_change.respelled;
         // The `respelled` rows already match the parent's new key, so a postponed check would pass. Fail now instead,
         // as InnoDB does.
-        let is_final = action == NoAction && !respelled.is_empty();
+        let may_respell = parent_change.new.is_some() && link.reference().is_collated();
+        let is_final = action == NoAction && (may_respell || !respelled.is_empty());
         if last.is_none() {
             keys.extend_from_slice(respelled);
         }

@@ -54,13 +54,7 @@ impl<V: Volume> Engine<V> {
         link: &Link,
         values: &[Value],
     ) -> Attempt<Option<Spellings>> {
-        if !has_text(values)
-            || link
-                .reference()
-                .keys
-                .iter()
-                .any(|(_, key)| key.collated().is_some())
-        {
+        if !has_text(values) || link.reference().is_collated() {
             return Ok(None);
         }
         let (child, reference) = (&link.child, link.reference());

@@ -75,6 +75,9 @@ impl Translator<'_> {
         if let Some((value, rule)) = expr.as_key() {
             return self.key(value, &rule);
         }
+        if let Some(text) = expr.collated() {
+            return Some(expr.order_argument()?.key_of(self.translate(text)?));
+        }
         let mut below = |operand: &Expr| self.logic(operand, depth + 1);
         let split = match &expr.kind {
             _ if depth == LOGIC_DEPTH_MAX => None,

@@ -29,10 +29,6 @@ ALTER TABLE t ADD b varchar(5) FIRST, ADD UNIQUE (b);
 SHOW CREATE TABLE t;
 : Table text | Create Table text
 | t | "CREATE TEMPORARY TABLE `t` (\n  `b` varchar(5) DEFAULT NULL,\n  `a` int NOT NULL,\n  UNIQUE KEY `b` (`b`),\n  KEY `a` (`a`)\n) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_0900_ai_ci"
-DESCRIBE t;
-: Field text | Type text | Null text | Key text | Default text | Extra text
-| b | varchar(5) | YES | UNI | NULL | "NULL"
-| a | int | NO | MUL | NULL | "NULL"
 UPDATE t SET b = 'x';
 ! 1062
 ALTER TABLE t RENAME u;

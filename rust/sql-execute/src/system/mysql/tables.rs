@@ -116,7 +116,7 @@ pub(super) fn columns(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
     let row = |(number, column): (usize, &MySqlColumn)| {
         let (ty, collation) = (
             &column.ty,
-            Some(column.collation).filter(|_| column.ty.is_text()),
+            Some(column.collation).filter(|of| column.ty.is_text() && *of != Collation::BINARY),
         );
         let default = match &column.default {
             MySqlDefault::None => None,

@@ -24,7 +24,7 @@ use crate::syntax::queries::plain_arguments;
 
 /// These give bytes, and count in bytes, if one of their strings is binary.
 const ON_BYTES: &str = "concat concat_ws substring substr mid left right substring_index trim ltrim rtrim lpad rpad repeat \
-    reverse replace insert elt ord";
+    reverse replace insert elt";
 
 /// MySQL's functions that are missing here. Any other unknown name would be that of a stored function.
 const MISSING: &str = "aes_decrypt aes_encrypt benchmark compress current_role export_set \
@@ -300,7 +300,12 @@ fn unary(name: &str, value: Expr) -> Result<Expr> {
         ("charset", _) => Ok(text_constant(described(&value).0.charset().name())),
         ("collation", _) => Ok(text_constant(described(&value).0.name())),
         ("coercibility", _) => Ok(integer(described(&value).1)),
-        ("length" | "octet_length" | "ord", Class::Text)
+        ("ord", _)
+            if is_binary(&value) || collation.text_collation.charset() == Charset::Latin1 =>
+        {
+            call("ascii", [value])
+        }
+        ("length" | "octet_length", Class::Text)
             if collation.text_collation.charset() == Charset::Latin1 =>
         {
             otherwise(name, vec![converted(value, Class::Bytes)?])

@@ -16,7 +16,7 @@ use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
 use crate::schema::alter_column::is_indexed_without_null;
 use crate::schema::create::{is_auto, spec_with_ids};
-use crate::schema::objects::{Item, has_dependents};
+use crate::schema::objects::{Item, has_dependents_besides};
 use crate::schema::rewrite::{Source, copy_rows};
 use crate::syntax::refuse;
 
@@ -228,6 +228,13 @@ impl Ddl<'_> {
         let mut changed = ids.zip(&old.columns).filter(|(id, column)| {
             !column.hidden && design.column(*id).is_none_or(|new| new.sql.ty != column.ty)
         });
+        let generated = old
+            .columns
+            .iter()
+            .filter(|of| of.mysql_generated().is_some());
+        let generated = Vec::from_iter(
+            generated.map(|of| Item::Column(old.name().to_owned(), of.name.clone())),
+        );
         changed.try_for_each(|(_, column)| {
             let directory = self.directory_of(&design.name.database)?;
             let item = Item::Column(old.name().to_owned(), column.name.clone());
@@ -235,7 +242,7 @@ impl Ddl<'_> {
                 "this change of column '{}', on which a PostgreSQL view or sequence depends,",
                 column.name
             );
-            refuse(&[(has_dependents(&directory, &item), &what)])
+            refuse(&[(has_dependents_besides(&directory, &item, &generated), &what)])
         })
     }
 
@@ -310,7 +317,11 @@ impl Alteration<'_> {
                 return Ok(false);
             }
         }
-        for (stored, column) in before.table().schema.columns().iter().zip(&before.columns) {
+        let mut columns =
+            Vec::from_iter(before.table().schema.columns().iter().zip(&before.columns));
+        // A generated column must go before those that it reads.
+        columns.sort_by_key(|(_, column)| column.generation.is_none());
+        for (stored, column) in columns {
             if !column.hidden && design.column(stored.id).is_none() {
                 self.alter(Alter::DropColumn {
                     name: column.name.clone(),

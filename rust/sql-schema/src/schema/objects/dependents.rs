@@ -561,9 +561,22 @@ pub(in crate::schema) fn still_needed(
 
 /// Whether a view, a sequence or a default depends on an item. A partitioned table depends on its partitions.
 pub(in crate::schema) fn has_dependents(directory: &Directory, item: &Item) -> bool {
+    has_dependents_besides(directory, item, &[])
+}
+
+/// As [`has_dependents`], but the caller takes care of the `handled` ones.
+pub(in crate::schema) fn has_dependents_besides(
+    directory: &Directory,
+    item: &Item,
+    handled: &[Item],
+) -> bool {
     let (owned, others) = dependents(directory, item);
     let is_partition = matches!(item, Item::Table(name) if directory.table(name).is_some_and(|(_, of)| parent_id(of).is_some()));
-    is_partition || !owned.is_empty() || others.iter().any(|other| !other.is_part_of(item))
+    is_partition
+        || !owned.is_empty()
+        || others
+            .iter()
+            .any(|other| !other.is_part_of(item) && !handled.contains(other))
 }
 
 impl Ddl<'_> {

@@ -34,7 +34,9 @@ use std::sync::Arc;
 use aurora_datum::{Error, Result, SqlState};
 
 pub(super) use comment::not_a_table;
-pub(super) use dependents::{Item, check_row_type_unused, has_dependents, still_needed};
+pub(super) use dependents::{
+    Item, check_row_type_unused, has_dependents, has_dependents_besides, still_needed,
+};
 pub(super) use find::{Found, Wanted};
 pub(super) use sequences::no_column;
 

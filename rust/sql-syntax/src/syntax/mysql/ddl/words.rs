@@ -181,7 +181,17 @@ pub fn shown_expression(
         let shown = match &token.token {
             Token::Word(word) => {
                 let follows = |word| at > 0 && begins_with(&tokens[at - 1..], word);
-                let is_other = is_keyword || begins_more || follows("as") || follows("using");
+                // A unit of time may have the name of a column.
+                let is_unit = is_after_operand
+                    || at > 1
+                        && ["extract", "timestampadd", "timestampdiff"]
+                            .iter()
+                            .any(|name| begins_with(&tokens[at - 2..], name));
+                let is_other = is_unit && word.quote_style != Some('`')
+                    || is_keyword
+                    || begins_more
+                    || follows("as")
+                    || follows("using");
                 let named = (!is_other).then(|| column(&word.value)).flatten();
                 named.unwrap_or_else(|| written.to_lowercase())
             }
