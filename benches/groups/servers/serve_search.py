@@ -80,7 +80,7 @@ class Catalog:
         )
 
 
-Searches = dict[str, tuple[str, Callable[[Catalog], str]]]
+Searches = dict[str, tuple[str, "Callable[[Catalog], str]"]]
 SCANS: Searches = {
     "jsonb ->> without an index": (
         "SELECT id, name FROM products WHERE attributes ->> 'brand' = %s",
