@@ -464,3 +464,15 @@ def test_operators_and_casts_move_both_ways(twins, move):
         twins.psql(url, "-c", "INSERT INTO t VALUES ('xl'::varchar)")
         assert twins.query(url, "TABLE v") == [(8,)]
         assert "IS 'letters'" in dump_of(twins, url)
+
+
+def test_inverted_indexes_survive_dumps_in_both_directions(twins, move):
+    script = """
+        CREATE EXTENSION btree_gin; CREATE EXTENSION pg_trgm;
+        CREATE TABLE docs (n int, title text, body jsonb);
+        CREATE INDEX ON docs USING gin (n, title gin_trgm_ops, (body -> 'a') jsonb_path_ops) WITH (fastupdate = off);
+        CREATE INDEX ON docs USING gist (title gist_trgm_ops (siglen = 32)) WHERE n > 0
+    """
+    theirs = twins.new_database("theirs")
+    twins.psql(theirs, "--command", script)
+    assert dump_of(twins, move(move(theirs, "ours"), "theirs")) == dump_of(twins, theirs)

@@ -93,6 +93,14 @@ def test_the_row_api_and_loads_maintain_the_index(tmp_path):
     verify(tmp_path / "db")
 
 
+def test_the_row_api_lists_an_index_of_more_columns_than_its_tree_has(db):
+    db.sql("CREATE INDEX wide ON docs USING gin ((body -> 'a'), (body -> 'l'), body)")
+    index = db.table("docs").index("wide")
+    assert "expression, expression, body" in repr(index)
+    with db.view() as view, pytest.raises(au.AuroraError):
+        view.get(index, (1, 2, 3))
+
+
 def test_an_online_build_includes_concurrent_changes(members):
     builder, writer = members
     run(writer, TABLE, insert(1, 1500))
@@ -179,7 +187,12 @@ def test_verify_reports_a_missing_entry(tmp_path, monkeypatch):
     with au.open(tmp_path / "db") as db:
         run(db, TABLE, "CREATE INDEX by_body ON docs USING gin ((body -> 'l'), body) WHERE id > 5", insert(1, 20))
     verify(tmp_path / "db")
-    monkeypatch.setattr(rebuild, "key_entries", lambda batch: [cells[1:] for cells in batch])
+    stored = rebuild.batches
+
+    def without_first_entry(volume, tree):
+        return ([cells[tree.name == "by_body" :] for cells in batch] for batch in stored(volume, tree))
+
+    monkeypatch.setattr(rebuild, "batches", without_first_entry)
     with au.verify(tmp_path / "db") as report:
         assert [problem.object for problem in report.problems] == ["index docs.by_body"]
 

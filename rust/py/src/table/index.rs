@@ -135,9 +135,11 @@ impl PyIndex {
     fn name_of(&self, part: usize) -> &str {
         let (id, columns) = (self.keyed_column(part), self.table.get().columns());
         let keyed = columns.iter().find(|column| Some(column.id) == id);
-        &keyed
-            .unwrap_or(&self.index.tree.schema.columns()[part])
-            .name
+        match keyed {
+            Some(column) => &column.name,
+            None if self.index.is_inverted() => "expression",
+            None => &self.index.tree.schema.columns()[part].name,
+        }
     }
 
     /// The id of the column whose sort keys a part holds, if it holds such keys.
@@ -224,6 +226,10 @@ impl PyIndex {
 
     fn encode(&self, values: &Bound<'_, PyTuple>) -> PyResult<KeyBuf> {
         let (schema, mut key) = (&self.index.tree.schema, KeyBuf::new());
+        if !self.index.is_ordered() {
+            // Its entries do not begin with these values. The engine refuses the read.
+            return Ok(key);
+        }
         for (at, (part, object)) in schema.key().iter().zip(values.iter_borrowed()).enumerate() {
             let (column, descending) = (schema.key_column(*part), part.descending);
             match self.sort_key(at, &object)? {

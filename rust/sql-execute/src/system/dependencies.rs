@@ -5,6 +5,7 @@ use aurora_datum::{Declared, Type};
 use super::collations::PG_COLLATION;
 use super::directory::{ConstraintKind, Directory, Relation, RelationKind};
 use super::extensions::{PG_EXTENSION, PG_LANGUAGE, PLPGSQL_EXTENSION, PLPGSQL_LANGUAGE};
+use super::index_methods::members_of;
 use super::oids::{
     PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_NAMESPACE, PG_REWRITE, PG_TRIGGER, PG_TYPE,
 };
@@ -186,6 +187,9 @@ impl Dependencies<'_> {
             self.add_schema(own, &of.name);
             for ty in of.types() {
                 self.add((PG_TYPE, ty.oid(), 0), own, MEMBER);
+            }
+            for (catalog, oid) in members_of(&of.name.name) {
+                self.add((catalog, oid, 0), own, MEMBER);
             }
             if of.name.name == UNACCENT {
                 self.add((PG_TS_DICT, of.oid, 0), own, MEMBER);

@@ -9,7 +9,10 @@ use super::oids::{BTREE, CATALOG_SCHEMA, HEAP, OWNER, index_method};
 use super::rows::{Rows, row};
 use super::types::{operator_class, operator_classes};
 
-/// `pg_dump` takes an OID below 16,384 for built in, and leaves the class out.
+pub(super) const PG_AM: u32 = 2601;
+pub(super) const PG_OPCLASS: u32 = 2616;
+pub(super) const PG_OPFAMILY: u32 = 2753;
+/// The OIDs of the classes lie below those of users' objects.
 const FIRST_CLASS: u32 = 16_000;
 
 /// The rows of `pg_am`.
@@ -60,6 +63,16 @@ pub(super) fn families(d: &Directory) -> Rows {
         .iter()
         .map(|class| class[..COLUMNS].into())
         .collect()
+}
+
+/// The catalog and the OID of each method, class and family of an extension. `pg_dump` leaves such members out.
+pub(super) fn members_of(extension: &str) -> Vec<(u32, u32)> {
+    let methods = METHODS.iter().filter(|of| of.extension == Some(extension));
+    let classes = (FIRST_CLASS..)
+        .zip(OperatorClass::all())
+        .filter(|(_, of)| of.extension == Some(extension));
+    let classes = classes.flat_map(|(oid, _)| [(PG_OPCLASS, oid), (PG_OPFAMILY, oid)]);
+    methods.map(|of| (PG_AM, of.oid)).chain(classes).collect()
 }
 
 /// The class of an index's part, unless a B-tree implements it. `declared` may end with the class's parameters.

@@ -15,7 +15,7 @@ use super::directory::{
 };
 use super::extensions::PLPGSQL_LANGUAGE;
 use super::handlers::handler_oid;
-use super::index_methods;
+use super::index_methods::{self, PG_AM, PG_OPCLASS, PG_OPFAMILY};
 use super::oids::{
     DEFAULT_TABLESPACE, GLOBAL_TABLESPACE, HEAP, INTERNAL_LANGUAGE, OWNER, PG_ATTRDEF, PG_AUTHID,
     PG_CLASS, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_REWRITE, PG_TYPE, index_method,
@@ -126,15 +126,15 @@ pub(super) const RELATIONS: &[Declaration] = &[
                 !of.config.refuses_connections, super::roles::connection_limit(of), Xid::FROZEN, Xid::FROZEN, DEFAULT_TABLESPACE,
                 collate, ctype, locale, (), d.acl(of.oid),
             ]).collect()),
-    relation(2601, "pg_am", "oid:oid amname:name amhandler:regproc amtype:\"char\"", index_methods::methods),
+    relation(PG_AM, "pg_am", "oid:oid amname:name amhandler:regproc amtype:\"char\"", index_methods::methods),
     relation(PG_COLLATION, "pg_collation",
         "oid:oid collname:name collnamespace:oid collowner:oid collprovider:\"char\" collisdeterministic:bool collencoding:int4 \
          collcollate:text collctype:text colliculocale:text collversion:text",
         collations),
-    relation(2616, "pg_opclass",
+    relation(PG_OPCLASS, "pg_opclass",
         "oid:oid opcmethod:oid opcname:name opcnamespace:oid opcowner:oid opcfamily:oid opcintype:oid opcdefault:bool opckeytype:oid",
         index_methods::classes),
-    relation(2753, "pg_opfamily", "oid:oid opfmethod:oid opfname:name opfnamespace:oid opfowner:oid",
+    relation(PG_OPFAMILY, "pg_opfamily", "oid:oid opfmethod:oid opfname:name opfnamespace:oid opfowner:oid",
         index_methods::families),
     relation(1213, "pg_tablespace", "oid:oid spcname:name spcowner:oid spcacl:text[] spcoptions:text[]",
         |_| vec![row![DEFAULT_TABLESPACE, "pg_default", OWNER, (), ()], row![GLOBAL_TABLESPACE, "pg_global", OWNER, (), ()]]),

@@ -19,6 +19,8 @@ pub(super) const TABLE_ROWS_MIN: f64 = 100.0;
 const DISTINCT_DEFAULT: f64 = 50.0;
 /// The assumed share of rows that pass a condition about which nothing is known.
 pub(super) const UNKNOWN_SHARE: f64 = 0.25;
+/// The same for a search by containment, overlap, words or similarity.
+pub(super) const SEARCH_SHARE: f64 = 0.005;
 /// The assumed length of an array that is not a constant, and of a function's result.
 pub(super) const LIST_LENGTH: f64 = 10.0;
 /// The counts of ANALYZE are used until the table has grown or shrunk by this factor.
@@ -479,6 +481,11 @@ impl Optimizer<'_> {
                 .map(|operand| self.share([operand]))
                 .sum::<f64>()
                 .min(1.0),
+            ExprKind::Call(function, _)
+                if matches!(function.name, "@>" | "<@" | "&&" | "@@" | "%") =>
+            {
+                SEARCH_SHARE
+            }
             _ => UNKNOWN_SHARE,
         }
     }

@@ -67,6 +67,8 @@ fn identify(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Option<Identified>> {
         "pg_extension" => return Ok(global("extension", "extname")),
         "pg_language" => return Ok(global("language", "lanname")),
         "pg_tablespace" => return Ok(global("tablespace", "spcname")),
+        "pg_opclass" => return Ok(global("operator class", "opcname")),
+        "pg_opfamily" => return Ok(global("operator family", "opfname")),
         "pg_am" => return Ok(global("access method", "amname")),
         "pg_type" => ("type", ["oid", "typnamespace", "typname"], Type::RegType),
         "pg_collation" => (

@@ -7,10 +7,9 @@ use crate::catalog::SqlTable;
 use crate::execute::Cover;
 use crate::optimize::Statistics;
 use crate::optimize::assumptions::Values;
+use crate::optimize::estimate::SEARCH_SHARE;
 use crate::plan::Probe;
 
-/// The assumed share of rows that a search with unknown arguments finds.
-const SEARCH_SHARE: f64 = 0.002;
 /// The most sets of a union or an intersection that are estimated. The others are assumed to be like them.
 const SETS_MAX: usize = 24;
 
