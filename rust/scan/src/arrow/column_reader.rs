@@ -111,12 +111,28 @@ pub(crate) fn source<'a>(data_type: DataType, array: &'a dyn Array) -> Option<So
     })
 }
 
-/// Like [`source`], for values that were read from a table. JSON is not checked again: whatever was stored must be
-/// readable.
+/// Like [`source`], for values that were read from a table. JSON and the ranges of times are not checked again: whatever
+/// was stored must be readable.
 pub(crate) fn stored_source<'a>(data_type: DataType, array: &'a dyn Array) -> Option<Source<'a>> {
-    let texts = (data_type == DataType::Json).then(|| strings(array, ValueRef::Json));
+    let read = match (data_type, array.data_type()) {
+        (DataType::Json, _) => strings(array, ValueRef::Json),
+        (DataType::Date, Arrow::Date32) => Some(primitive::<Date32Type, _>(array, |days| {
+            Ok(ValueRef::Date(days))
+        })),
+        (DataType::Time, Arrow::Time64(TimeUnit::Microsecond)) => {
+            Some(primitive::<Time64MicrosecondType, _>(array, |us| {
+                Ok(ValueRef::Time(us))
+            }))
+        }
+        (DataType::Timestamp { zoned: false }, Arrow::Timestamp(TimeUnit::Microsecond, None)) => {
+            Some(primitive::<TimestampMicrosecondType, _>(array, |us| {
+                Ok(ValueRef::Timestamp(us))
+            }))
+        }
+        _ => None,
+    };
     let nulls = array.nulls();
-    match texts.flatten() {
+    match read {
         Some(read) => Some(Source { nulls, read }),
         None => source(data_type, array),
     }
