@@ -42,6 +42,7 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change, rules: &InTurn)
         changers.push(changer);
     }
     let mut pass = Pass::begin(env)?;
+    let writes = pass.writes;
     if let ChangeKind::Insert {
         values,
         on_conflict,
@@ -65,6 +66,7 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change, rules: &InTurn)
             changer.write_locked(env, rules, rows)?;
         }
     }
+    Pass::keep(env, writes)?;
     end_statement(env, &mut changers)?;
     env.run.settings.note_tally(tally(change, rules, &changers));
     Ok(changers.iter().map(|changer| changer.count).sum())
@@ -213,7 +215,8 @@ fn insert<'p>(
 ) -> Result<()> {
     let (change, has_hooks) = (changer.change, changer.has_hooks(env.run));
     let (source, table) = (&change.source, &*change.target.table);
-    let may_stream = !rules.skips_violations && changer.appended_values(env).is_some();
+    let may_stream =
+        !rules.skips_violations && pass.writes.is_none() && changer.appended_values(env).is_some();
     let Some(mut rows) = locked_source(env, source, may_stream, pass)? else {
         changer.count = append(env, change, &|env| {
             let (row, is_generated) = new_row(env, table, values, false)?;
@@ -560,6 +563,7 @@ impl<'p> Changer<'p> {
             }
             pass.repeat(env)?;
         };
+        Pass::keep(env, pass.writes)?;
         let Some(assigned) = self.changes_of(env, assignments, &values)? else {
             let found = u64::from(env.run.settings.mysql.counts_found_rows);
             self.count += found;

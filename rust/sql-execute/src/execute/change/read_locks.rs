@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aurora_datum::Result;
-use aurora_engine::{Attempt, LockMode, LockWaitPolicy, RowView, Snapshot, Table};
+use aurora_engine::{Attempt, LockMode, LockWaitPolicy, RowView, Savepoint, Snapshot, Table};
 use aurora_page::{KeyBuf, ObjectId};
 use parking_lot::Mutex;
 
@@ -127,21 +127,37 @@ pub(crate) struct Pass {
     /// How often it was repeated.
     pub rereads: usize,
     session: Option<Checkpoint>,
+    /// Set if it calls a routine, whose writes must not be repeated. See [`Pass::keep`].
+    pub writes: Option<Savepoint>,
 }
 
 impl Pass {
     pub fn begin(env: &Env<'_, '_>) -> Result<Pass> {
         let session = env.run.settings.session.as_ref();
+        let may_write = env.run.statement.calls_volatile_routine();
         Ok(Pass {
+            writes: may_write
+                .then(|| env.step(|_, txn| Ok(txn.savepoint(None)?)))
+                .transpose()?,
             snapshot: env.step(|_, txn| Ok(txn.hold_snapshot()))?,
             rereads: 0,
             session: session.map(|session| session.mysql.lock().checkpoint()),
         })
     }
 
-    /// Forgets the rows and the warnings of this pass, and begins the next.
+    /// Keeps the writes of the last pass.
+    pub fn keep(env: &Env<'_, '_>, writes: Option<Savepoint>) -> Result<()> {
+        writes.map_or(Ok(()), |savepoint| {
+            env.step(|_, txn| Ok(txn.release(savepoint)?))
+        })
+    }
+
+    /// Forgets the rows, the writes and the warnings of this pass, and begins the next.
     pub fn repeat(&mut self, env: &mut Env<'_, '_>) -> Result<()> {
         env.caches.release();
+        if let Some(savepoint) = self.writes {
+            env.step(|_, txn| Ok(txn.rollback_to(savepoint)?))?;
+        }
         if let (Some(session), Some(checkpoint)) = (&env.run.settings.session, self.session) {
             session.mysql.lock().restore(checkpoint);
         }

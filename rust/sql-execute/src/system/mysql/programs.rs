@@ -14,6 +14,7 @@ use crate::catalog::routines::{StoredProgram, TriggerBody, no_program};
 use crate::catalog::{FullName, Guarded, Object, ParameterMode, Routine, Trigger};
 use crate::syntax::Privileges;
 use crate::syntax::mysql::ddl::programs::ProgramKind;
+use crate::syntax::mysql::in_syntax_of;
 use crate::syntax::tables::{TriggerEvent, TriggerTiming};
 use crate::system::information_schema::yes;
 use crate::system::rows::{Rows, row};
@@ -29,6 +30,10 @@ struct Shown<'a> {
 
 fn moment(us: i64) -> Datum {
     Datum::Timestamp(us - us % 1_000_000)
+}
+
+fn mode_of(program: &StoredProgram) -> SqlMode {
+    SqlMode::parse(&program.sql_mode).unwrap_or_default()
 }
 
 fn encodings(of: &StoredProgram) -> Vec<Datum> {
@@ -120,7 +125,7 @@ impl<'a> Shown<'a> {
                 .flatten()
                 .flat_map(|line| ["\n    ", line]),
         );
-        text + "\n" + routine.source.as_str()
+        in_syntax_of(&(text + "\n" + routine.source.as_str()), mode_of(stored))
     }
 }
 
@@ -154,7 +159,7 @@ pub(super) fn routines(listing: &Listing<'_>, kind: Option<ProgramKind>) -> Rows
             row![stored.name, CATALOG, object.name.database, stored.name, of.kind.keyword()],
             of.result().map_or_else(|| row!["", (), (), (), (), (), (), (), ()], |ty| described(listing, ty)),
             row![
-                "SQL", of.is_open.then_some(&routine.source), (), "SQL", "SQL", yes(stored.is_deterministic),
+                "SQL", of.is_open.then(|| in_syntax_of(&routine.source, mode_of(stored))), (), "SQL", "SQL", yes(stored.is_deterministic),
                 stored.data_access, (), if routine.is_security_definer { "DEFINER" } else { "INVOKER" },
                 moment(stored.created_us), moment(stored.altered_us), stored.sql_mode,
                 object.comment.as_deref().unwrap_or_default(), format!("{}@%", listing.owner_name(object)),
@@ -234,7 +239,7 @@ impl ShownTrigger {
                 timing: of.timing,
                 event: *of.events.first()?,
                 definer: definer(&body).unwrap_or_default(),
-                source: body.routine.source,
+                source: in_syntax_of(&body.routine.source, mode_of(body.routine.mysql.as_ref()?)),
                 stored: body.routine.mysql?,
             })
         };
@@ -340,9 +345,6 @@ impl LoggedProgram {
         stored: &StoredProgram,
         create: String,
     ) -> LoggedProgram {
-        // Its strings are stored with the default escapes.
-        let mode = SqlMode::parse(&stored.sql_mode).unwrap_or_default().0
-            & !SqlMode::NO_BACKSLASH_ESCAPES.0;
         LoggedProgram {
             database: database.to_owned(),
             create,
@@ -352,7 +354,7 @@ impl LoggedProgram {
                 mysql_name(&stored.name)
             ),
             settings: (
-                SqlMode(mode),
+                mode_of(stored),
                 Collation::named(&stored.connection_collation).unwrap_or(Collation::DEFAULT),
             ),
         }

@@ -85,8 +85,9 @@ impl Binder<'_> {
         if let Some(variable) = self.variable(&[name.to_owned()]) {
             return variable;
         }
-        if !(1..=PARAMETERS_MAX).contains(&number) || !self.is_statement || self.variables.is_some()
-        {
+        // MySQL's user variables are parameters, also within a program.
+        let has_parameters = self.is_statement && (self.variables.is_none() || self.is_mysql());
+        if !(1..=PARAMETERS_MAX).contains(&number) || !has_parameters {
             return fail(
                 SqlState::UNDEFINED_PARAMETER,
                 format!("there is no parameter {name}"),

@@ -141,8 +141,11 @@ impl Ddl<'_> {
         for on in all.filter(mentions) {
             let mut rights = on.rights();
             if rights.owner == role.oid && disowns {
-                // Its query would run with a superuser's privileges.
-                if matches!(&on, Guarded::Object(object) if object.as_view().is_some()) {
+                // Its query or its body would run with a superuser's privileges.
+                if let Guarded::Object(object) = &on
+                    && (object.as_view().is_some()
+                        || object.as_routine().is_some_and(|of| of.is_security_definer))
+                {
                     return fault(
                         4006,
                         format!("user '{name}' is the definer of {on}; drop that first"),

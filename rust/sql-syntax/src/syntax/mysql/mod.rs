@@ -28,7 +28,9 @@ pub(crate) use lexer::tokens_keeping;
 pub use lexer::{decode, first_statement, placeholder_count, source, token_count, tokens};
 pub use literals::lift_literals;
 pub use load::{FieldTarget, FileFormat, LoadData};
-pub use modes::{asks_for_found_rows, in_default_syntax, is_delete_ignore, with_ansi_quotes};
+pub use modes::{
+    asks_for_found_rows, in_default_syntax, in_syntax_of, is_delete_ignore, with_ansi_quotes,
+};
 pub use outline::Outline;
 pub(crate) use session_reader::{count_until, text_of, user_variable};
 pub use session_tree::{BinlogStatement, Given, SessionStatement, Shown};

@@ -85,6 +85,15 @@ fn default_token(mode: SqlMode, kind: Kind, [before, token, after]: [&str; 3]) -
     })
 }
 
+/// Undoes [`in_default_syntax`] as far as the text would otherwise mean something else in that mode.
+pub fn in_syntax_of(text: &str, mode: SqlMode) -> String {
+    rewritten(text, SqlMode(0), &|kind, [_, token, _]| match kind {
+        Kind::String if mode.has(SqlMode::NO_BACKSLASH_ESCAPES) => Some(token.replace(r"\\", r"\")),
+        _ if mode.has(SqlMode::PIPES_AS_CONCAT) && token == CONCAT => Some("||".to_owned()),
+        _ => None,
+    })
+}
+
 /// A definition as a session with `ANSI_QUOTES` shows it.
 pub fn with_ansi_quotes(text: &str) -> String {
     rewritten(text, SqlMode(0), &|kind, [_, token, _]| {
