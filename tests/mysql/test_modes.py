@@ -52,13 +52,13 @@ def test_the_values_are_durable_and_other_interfaces_see_them(tmp_path):
             ("2020-01-01", "99:00:00", "a", "y"),
             ("2020-05-00", "-30:00:00", "", ""),
         ]
-        assert db.get("t", 3)["m"] == dt.timedelta(hours=99)
+        assert db.get(db.table("t"), 3).m == dt.timedelta(hours=99)
         with db.sql_session() as session:
             session.sql("SET aurora_parallel_query = 'force'")
             assert session.sql("SELECT min(m)::text, max(d)::text FROM t").to_list() == [("-30:00:00", "2020-05-00")]
         for key in (1, 2):
             with pytest.raises(ValueError, match="out of range for Python"):
-                db.get("t", key)["d"]
+                db.get(db.table("t"), key)
         for members in ("y,x", "x,", "z"):
             with pytest.raises(au.exceptions.CheckViolation):
                 db.sql("UPDATE t SET s = $1", [members])

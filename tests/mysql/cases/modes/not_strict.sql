@@ -1,7 +1,7 @@
 -- Without strict mode, an invalid value is adjusted.
 SET sql_mode = '';
 = 0
-CREATE TABLE t (id int PRIMARY KEY, i tinyint NOT NULL, v varchar(3) NOT NULL, e enum('b', 'a') NOT NULL, d date NOT NULL, m time NOT NULL, x text NOT NULL DEFAULT '', KEY (e));
+CREATE TABLE t (id int PRIMARY KEY, i tinyint NOT NULL, v varchar(3) NOT NULL, e enum('b', 'a') NOT NULL, d date NOT NULL, m time NOT NULL, x text NOT NULL, KEY (e));
 = 0
 INSERT INTO t (id) VALUES (1);
 = 1
@@ -55,6 +55,7 @@ CREATE TABLE bad (i tinyint DEFAULT 999);
 ! 1067
 CREATE TABLE bad (d date DEFAULT 'junk');
 ! 1067
+CREATE TABLE texts (x text NOT NULL DEFAULT '');
 CREATE TABLE wide (v varchar(70000), b varbinary(70000));
 = 0
 SHOW CREATE TABLE wide;

@@ -54,7 +54,7 @@ SELECT id FROM t WHERE d IN ('0000-00-00', '2020-05-01') ORDER BY id;
 | 3
 | 4
 | 5
-SELECT year(e) y, month(e) m, count(*) FROM t GROUP BY y, m ORDER BY y, m;
+SELECT year(e) + 0 y, month(e) m, count(*) FROM t GROUP BY y, m ORDER BY y, m;
 : y integer | m integer | count(*) integer
 | 0 | 0 | 3
 | 2020 | 4 | 1
