@@ -156,7 +156,11 @@ pub(crate) fn read_irregular(c: &Context, value: &Datum) -> Option<Read> {
         Datum::Date(days @ ..0) => (datetime_of(date_fields(*days), 0), false, true),
         Datum::Date(_) | Datum::Interval(_) => return None,
         // The least number with a month and a day is 101.
-        Datum::Int(1..=100) => return None,
+        Datum::Int(_) | Datum::Numeric(_) | Datum::Float8(_)
+            if (1..=100).contains(&to_integer(c, value).ok()?) =>
+        {
+            return None;
+        }
         _ => {
             let text = date_text(c, value);
             let written = read_fields(&text).filter(|of| of.count >= 3)?;

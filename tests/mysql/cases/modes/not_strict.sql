@@ -56,6 +56,9 @@ CREATE TABLE bad (i tinyint DEFAULT 999);
 CREATE TABLE bad (d date DEFAULT 'junk');
 ! 1067
 CREATE TABLE texts (x text NOT NULL DEFAULT '');
+CREATE TABLE odd (y year, m time, e enum('a', 'b'), s set('a', 'b'), d date);
+INSERT INTO odd VALUES ('x', '', 2.5, 2.5, 2.5);
+SELECT * FROM odd;
 CREATE TABLE wide (v varchar(70000), b varbinary(70000));
 = 0
 SHOW CREATE TABLE wide;

@@ -45,7 +45,11 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("_store_year(any, text) int8", |c, a| {
         let year = integer(c, a, 0, i16::MAX.into())? as i64;
         Ok(Datum::Int(match year {
-            0 if string_of(c, &a[0]).is_none_or(|text| text.len() == 4) => 0,
+            0 if string_of(c, &a[0])
+                .is_none_or(|text| text.len() == 4 || !text.trim_start().starts_with('0')) =>
+            {
+                0
+            }
             0..100 => full_year(year),
             1901..=2155 => year,
             _ => c.warn(out_of_range(a)).map(|()| 0)?,
@@ -115,7 +119,10 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     }),
     // The labels follow the position of the label that was named, which is 0 for none.
     scalar("_store_enum(any, text, int8, text...) text", |c, a| {
-        let written = || a[0].to_mysql_text(0, c)?.trim().parse().ok();
+        let written = || match string_of(c, &a[0]) {
+            Some(text) => text.trim().parse().ok(),
+            None => usize::try_from(whole_part(c, &a[0]).ok()?).ok(),
+        };
         let position = usize::try_from(a[2].int())
             .ok()
             .filter(|at| *at > 0)
@@ -248,6 +255,11 @@ fn cut_off(c: &Context, a: &[Datum]) -> Error {
     }
 }
 
+/// An `ENUM` or a `SET` does not round a number.
+fn whole_part(c: &Context, number: &Datum) -> Result<i128> {
+    rounded(&to_decimal(c, number, "DECIMAL")?.truncate(0)?)
+}
+
 /// A bit for each label of a `SET` that a text lists, and whether the text has nothing else.
 fn members(text: &str, labels: &[Datum]) -> (u64, bool) {
     let (mut bits, mut is_whole) = (0, true);
@@ -274,7 +286,7 @@ fn set(c: &Context, a: &[Datum]) -> Result<Datum> {
             ((0, _), Ok(bits)) if bits <= all => (bits, true),
             (listed, _) => listed,
         },
-        None => (to_integer(c, &a[0])? as u64, true),
+        None => (whole_part(c, &a[0])? as u64, true),
     };
     if !is_whole || bits > all {
         c.warn(data_truncated(a))?;

@@ -29,7 +29,8 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         )))
     }),
     scalar("_store_time(any, text, int8, bool) time", |c, a| {
-        let (us, is_whole) = read_time(c, &a[0]).unwrap_or((0, false));
+        let is_empty = matches!(&a[0], Datum::Text(text) if text.is_empty());
+        let (us, is_whole) = read_time(c, &a[0]).unwrap_or((0, is_empty));
         let us = fitted(&time_value(us), a).interval().micros;
         if !is_whole {
             report(c, a, "time", data_truncated)?;

@@ -3,6 +3,7 @@
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Alter, NewConstraint, SchemaChange, TableSpec};
 use aurora_page::{KeyPart, Schema};
+use aurora_scan::infinity::is_infinite;
 
 use super::columns::Column;
 use super::design::Design;
@@ -358,6 +359,12 @@ impl Alteration<'_> {
             true => self.ddl.initial_value(&column.sql)?,
             false => Some(column.implicit_value(self.ddl.allows_zero_dates())?),
         };
+        if initial
+            .as_ref()
+            .is_some_and(|value| is_infinite(value.as_ref()))
+        {
+            self.ddl.allow_format_10()?;
+        }
         if !initial.map_or(Ok(false), |initial| self.add_in_place(&column.sql, initial))? {
             return Ok(false);
         }
