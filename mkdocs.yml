@@ -50,6 +50,7 @@ nav:
       - how-to/time-travel.md
       - how-to/change-data-capture.md
       - how-to/notifications.md
+      - how-to/search.md
       - how-to/disaster-recovery.md
       - how-to/operate-nodes.md
       - how-to/run-on-several-machines.md
@@ -77,6 +78,7 @@ nav:
       - reference/keys.md
       - reference/sql/collations.md
       - reference/sql/tables.md
+      - reference/sql/text-search.md
       - reference/sql/gin.md
       - reference/sql/gist.md
       - reference/sql/vectors.md
@@ -94,6 +96,7 @@ nav:
       - reference/mysql/schema.md
       - reference/mysql/collations.md
       - reference/mysql/modes.md
+      - reference/mysql/fulltext.md
       - reference/mysql/sessions.md
       - reference/mysql/replication.md
       - reference/s3.md

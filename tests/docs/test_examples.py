@@ -38,6 +38,7 @@ def test_every_example_is_run_here() -> None:
         "migrations.py",
         "partitions.py",
         "partitions_dask.py",
+        "search_docs.py",
         "typed_rows.py",
         "test_retry_logic.py",
         "test_with_clones.py",
@@ -77,6 +78,12 @@ def test_migrations(tmp_path: Path) -> None:
         assert f"{when}: id, email, status; differences from the models: 0" in out
     assert "after the mistake: id, status; differences from the models: 2" in out
     assert "emails: ['ann@example.com', 'bob@example.com', 'ann@example.com']" in out
+
+
+def test_search_docs(tmp_path: Path) -> None:
+    out = run("search_docs.py", "ignoring accents", "xyzzy", cwd=tmp_path)
+    assert "how-to/search.md: Ignore accents (by words and meaning)" in out
+    assert out.endswith("xyzzy\n")
 
 
 def test_partitions(tmp_path: Path) -> None:

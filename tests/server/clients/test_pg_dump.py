@@ -476,3 +476,34 @@ def test_inverted_indexes_survive_dumps_in_both_directions(twins, move):
     theirs = twins.new_database("theirs")
     twins.psql(theirs, "--command", script)
     assert dump_of(twins, move(move(theirs, "ours"), "theirs")) == dump_of(twins, theirs)
+
+
+TEXT_SEARCH = """
+CREATE EXTENSION unaccent;
+CREATE EXTENSION pg_trgm;
+CREATE TEXT SEARCH DICTIONARY stems (TEMPLATE = snowball, Language = french);
+CREATE TEXT SEARCH CONFIGURATION plain (COPY = french);
+ALTER TEXT SEARCH CONFIGURATION plain ALTER MAPPING FOR word WITH unaccent, stems;
+COMMENT ON TEXT SEARCH DICTIONARY stems IS 'keeps stop words';
+CREATE TABLE notes (body text, language regconfig DEFAULT 'french', query tsquery, filled tsvector,
+    words tsvector GENERATED ALWAYS AS (setweight(to_tsvector('plain', body), 'B')) STORED);
+CREATE TRIGGER fill BEFORE INSERT ON notes FOR EACH ROW
+    EXECUTE FUNCTION tsvector_update_trigger(filled, 'public.plain', body);
+CREATE INDEX ON notes USING gin (to_tsvector('plain', body), body gin_trgm_ops);
+CREATE VIEW found AS SELECT similarity(body, 'x') FROM notes WHERE body % 'x' OR words @@ to_tsquery('plain', 'x');
+INSERT INTO notes (body, query) VALUES ('les cafés', 'a:*B <2> !(b | é) & c');
+"""
+
+
+def test_text_search_moves_in_both_directions(twins, move, tmp_path):
+    ours, theirs = twins.new_database("ours"), twins.new_database("theirs")
+    for url in (ours, theirs):
+        twins.psql(url, "--command", TEXT_SEARCH)
+    expected = dump_of(twins, theirs)
+    assert dump_of(twins, move(ours, "theirs")) == expected
+    assert dump_of(twins, move(move(theirs, "ours"), "theirs")) == expected
+    for source, target in ((ours, theirs), (theirs, ours)):
+        twins.psql(source, "--command", rf"\copy (SELECT query, words FROM notes) TO '{tmp_path}/rows' BINARY")
+        twins.psql(target, "--command", "CREATE TABLE copied (query tsquery, words tsvector)")
+        twins.psql(target, "--command", rf"\copy copied FROM '{tmp_path}/rows' BINARY")
+        assert twins.query(target, "TABLE copied") == twins.query(source, "SELECT query, words FROM notes")

@@ -142,7 +142,8 @@ def test_queries_are_rewritten_and_sort(compare):
 
 def test_english_prose(compare, paragraphs):
     compare(
-        "SELECT (v, ts_rank(v, q), ts_rank_cd(v, q), phraseto_tsquery('english', $1), websearch_to_tsquery('english', $1))"
+        "SELECT (v, ts_rank(v, q), ts_rank_cd(v, q),"
+        " phraseto_tsquery('english', $1), websearch_to_tsquery('english', $1))"
         " FROM to_tsvector('english', $1) v, to_tsquery('english', $2) q",
         [[text, query_on(text, seed)] for seed, text in enumerate(paragraphs)],
     )
