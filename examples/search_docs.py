@@ -68,7 +68,7 @@ class Embedder:
         return np.asarray(self.vectors[[self.numbers[of] for of in lexemes if of in self.numbers]].sum(axis=0))
 
 
-def load(db: au.Database) -> Embedder:
+def load(db: au.Cluster) -> Embedder:
     """Store each section of the manual with its words and its embedding."""
     db.sql("CREATE EXTENSION vector")
     db.sql(TABLE)

@@ -27,7 +27,8 @@ def db(tmp_path_factory):
     with au.open(path) as db:
         run(db, *SCHEMA)
     with au.open(path) as db:
-        db.insert("notes", {"id": 0, "title": "Closed Cafés", "words": "zebra:2 close:1"})
+        with db.transaction() as txn:
+            txn.insert("notes", {"id": 0, "title": "Closed Cafés", "words": "zebra:2 close:1"})
         yield db
 
 
@@ -64,7 +65,8 @@ def test_an_index_follows_its_configuration():
 def test_long_and_deep_queries_work(db):
     for query in ("x | " * 10_000 + "zebra", "!!" * 10_000 + "zebra", "(zebra <0> " * 5000 + "zebra" + ")" * 5000):
         found = db.sql(
-            "SELECT ts_rank_cd(words, q) > 0 FROM notes, tsquery($1) q WHERE id = 0 AND words @@ q::text::tsquery",
+            "SELECT ts_rank_cd(words, q) > 0 FROM notes, CAST($1 AS tsquery) q"
+            " WHERE id = 0 AND words @@ q::text::tsquery",
             [query],
         )
         assert found.to_list() == [(True,)]

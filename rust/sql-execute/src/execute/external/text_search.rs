@@ -199,6 +199,8 @@ fn ts_rewrite(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
         BEGIN
             FOR target, substitute IN EXECUTE $2 LOOP
                 result := coalesce(pg_catalog.ts_rewrite(result, target, substitute), result);
+                -- This target never occurs, so the call only sorts the operands, as PostgreSQL does here.
+                result := pg_catalog.ts_rewrite(result, pg_catalog.tsquery_not(result), result);
             END LOOP;
             RETURN result;
         END";

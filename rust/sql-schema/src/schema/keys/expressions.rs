@@ -169,11 +169,11 @@ impl Ddl<'_> {
 
 /// Gives the SQL calls of a table the present versions of their user-defined types.
 pub(in crate::schema) fn refresh_types(spec: &mut TableSpec, objects: &Objects) {
-    // A new version of a function needs its indexes rebuilt, so that copy stays.
+    // A new version of a function or of a text search object needs its indexes rebuilt, so that copy stays.
     let present = |old: &Object| {
         objects
             .get(old.oid)
-            .filter(|of| of.as_routine().is_none())
+            .filter(|of| of.as_routine().is_none() && !of.kind().is_of_text_search())
             .map_or_else(|| old.clone(), |of| Object::clone(of))
     };
     replace_types(
