@@ -122,10 +122,18 @@ pub(super) fn parts_of(name: &str) -> Result<Vec<String>> {
 
 pub(super) fn type_oid(env: &mut Env<'_, '_>, name: &str) -> Result<u32> {
     let (objects, path) = (env.objects()?, &env.run.settings.path);
-    let defined = |parts: &[String]| {
+    let named = |parts: &[String]| -> Result<_> {
         Ok(objects
             .find_type(path, parts)?
             .and_then(|object| object.type_called(parts)))
+    };
+    // The catalog calls the array of `vector` `_vector`.
+    let defined = |parts: &[String]| match (named(parts)?, parts) {
+        (None, [schema @ .., array]) if array.starts_with('_') => {
+            let element = [schema, &[array[1..].to_owned()][..]].concat();
+            Ok(named(&element)?.and_then(|ty| ty.array()))
+        }
+        (found, _) => Ok(found),
     };
     let error = match parse_type(name).and_then(|written| type_of(&written, &defined)) {
         Ok((ty, _)) => return Ok(ty.oid()),
