@@ -7,7 +7,7 @@ INSERT INTO t (id) VALUES (1);
 = 1
 SELECT @@warning_count;
 : @@warning_count integer
-| 4
+| 5
 INSERT INTO t (id, i) VALUES (2, NULL);
 ! 1048
 INSERT INTO t VALUES (2, NULL, NULL, NULL, NULL, NULL, NULL), (3, 999, 'abcd', 'c', '2020-01-01 x', 'x', 1), (4, '1x', 1234, 'a', 5, '10:61', 1 / 0);
@@ -56,9 +56,14 @@ CREATE TABLE bad (i tinyint DEFAULT 999);
 CREATE TABLE bad (d date DEFAULT 'junk');
 ! 1067
 CREATE TABLE texts (x text NOT NULL DEFAULT '');
+= 0
 CREATE TABLE odd (y year, m time, e enum('a', 'b'), s set('a', 'b'), d date);
+= 0
 INSERT INTO odd VALUES ('x', '', 2.5, 2.5, 2.5);
+= 1
 SELECT * FROM odd;
+: y year | m time | e text | s text | d date
+| 0000 | 00:00:00 | b | b | 0000-00-00
 CREATE TABLE wide (v varchar(70000), b varbinary(70000));
 = 0
 SHOW CREATE TABLE wide;
