@@ -128,7 +128,7 @@ fn candidates<'a>(overloads: &'a [Function], arguments: &[Type]) -> Vec<Candidat
             || extension == Extension::TRIGRAMS
                 && arguments
                     .iter()
-                    .all(|ty| ty.is_string() || *ty == Type::Unknown)
+                    .all(|ty| *ty == Type::Unknown || is_implicit(*ty, Type::Text))
             || arguments.iter().any(|ty| ty.extension() == Some(extension))
     };
     overloads

@@ -214,6 +214,12 @@ KINDS = {
         ("hstore",),
     ),
     "tsvector": Kind("tsvector", [*GIN, "gist (v)"], tsvector, text_match),
+    "tsquery": Kind(
+        "tsquery",
+        ["gist (v)"],
+        lambda random: f"'{tsquery(random, 2)}'::tsquery",
+        lambda random: f"v @> '{tsquery(random, 1)}'",
+    ),
     "trigram": Kind(
         "varchar(99)",
         ["gin (v gin_trgm_ops)", "gist (v gist_trgm_ops)"],

@@ -150,6 +150,9 @@ impl OperatorClass {
             "anyenum" => ty.as_enum().is_some(),
             "anyrange" => ty.range_type() == Some(ty),
             "anymultirange" => ty.is_multirange(),
+            "text" if ty == crate::custom::citext::CITEXT.ty() => {
+                self.extension == Some(crate::Extension::TRIGRAMS)
+            }
             "text" | "varchar" => matches!(ty, Type::Text | Type::Varchar),
             "inet" if ty == crate::custom::CIDR.ty() => true,
             name => Type::named_anywhere(name) == Some(ty),

@@ -5,6 +5,7 @@ use super::query::{Node, Operator, Tree, TsQuery};
 use super::trigram::{Measure, ratio, trigrams};
 use super::trigram_patterns::{key, of_like, of_regex};
 use super::vector::TsVector;
+use crate::custom::citext::Citext;
 use crate::error::Result;
 use crate::index::{IndexOperator, KeyCondition, KeyQuery, Keys, OperatorClass};
 use crate::time::Context;
@@ -16,6 +17,16 @@ pub(crate) static CLASSES: &[OperatorClass] = &[
     of_trigrams("gin", "gin_trgm_ops"),
     of_trigrams("gist", "gist_trgm_ops"),
     FULLTEXT,
+    OperatorClass {
+        name: "tsquery_ops",
+        input: "tsquery",
+        keys: Some(term_keys),
+        operators: &[
+            IndexOperator::new("@>", 0, containing),
+            IndexOperator::new("<@", 1, containing),
+        ],
+        ..of_vectors("gist")
+    },
 ];
 
 /// The class of MySQL's `FULLTEXT` indexes. PostgreSQL's dialect cannot name its method.
@@ -62,11 +73,11 @@ const MATCHES: &[IndexOperator] = &[
 
 #[rustfmt::skip]
 const TRIGRAM_OPERATORS: &[IndexOperator] = &[
-    IndexOperator::new("=", 0, |_, a| Ok(KeyQuery::lossy(of_like(a[0].str(), false)))),
-    IndexOperator::new("~~", 0, |_, a| Ok(KeyQuery::lossy(of_like(a[0].str(), true)))),
-    IndexOperator::new("~~*", 0, |_, a| Ok(KeyQuery::lossy(of_like(a[0].str(), true)))),
-    IndexOperator::new("~", 0, |_, a| Ok(KeyQuery::lossy(of_regex(a[0].str())))),
-    IndexOperator::new("~*", 0, |_, a| Ok(KeyQuery::lossy(of_regex(a[0].str())))),
+    IndexOperator::new("=", 0, |_, a| Ok(KeyQuery::lossy(of_like(text(&a[0]), false)))),
+    IndexOperator::new("~~", 0, |_, a| Ok(KeyQuery::lossy(of_like(text(&a[0]), true)))),
+    IndexOperator::new("~~*", 0, |_, a| Ok(KeyQuery::lossy(of_like(text(&a[0]), true)))),
+    IndexOperator::new("~", 0, |_, a| Ok(KeyQuery::lossy(of_regex(text(&a[0]))))),
+    IndexOperator::new("~*", 0, |_, a| Ok(KeyQuery::lossy(of_regex(text(&a[0]))))),
     IndexOperator::new("%", 0, |c, a| similar(c, a, Measure::Whole)),
     IndexOperator::new("%", 1, |c, a| similar(c, a, Measure::Whole)),
     IndexOperator::new("%>", 0, |c, a| similar(c, a, Measure::Word)),
@@ -82,8 +93,32 @@ fn lexeme_keys(value: &Datum, keys: &mut Keys) -> Result<()> {
     Ok(())
 }
 
+fn term_keys(value: &Datum, keys: &mut Keys) -> Result<()> {
+    for term in &value.get::<TsQuery>().distinct {
+        keys.push(term.lexeme.as_bytes());
+    }
+    Ok(())
+}
+
+fn containing(_: &Context, a: &[Datum]) -> Result<KeyQuery> {
+    let terms = a[0].get::<TsQuery>().distinct.iter();
+    let keys = Vec::from_iter(terms.map(|of| KeyCondition::Key(of.lexeme.clone().into_bytes())));
+    Ok(KeyQuery::lossy(if keys.is_empty() {
+        KeyCondition::All
+    } else {
+        KeyCondition::And(keys)
+    }))
+}
+
+/// Trigrams ignore case, so they serve `citext` too.
+fn text(value: &Datum) -> &str {
+    value
+        .downcast::<Citext>()
+        .map_or_else(|| value.str(), |of| &*of.text)
+}
+
 fn trigram_keys(value: &Datum, keys: &mut Keys) -> Result<()> {
-    for trigram in trigrams(value.str())? {
+    for trigram in trigrams(text(value))? {
         keys.push(&trigram.bytes());
     }
     Ok(())
@@ -91,7 +126,7 @@ fn trigram_keys(value: &Datum, keys: &mut Keys) -> Result<()> {
 
 /// No similarity exceeds the share of the wanted trigrams that a text has.
 fn similar(context: &Context, a: &[Datum], measure: Measure) -> Result<KeyQuery> {
-    let wanted = trigrams(a[0].str())?;
+    let wanted = trigrams(text(&a[0]))?;
     let least = (0..=wanted.len())
         .find(|shared| f64::from(ratio(*shared, wanted.len())) >= measure.threshold(context));
     Ok(KeyQuery::lossy(match least {

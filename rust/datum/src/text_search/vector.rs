@@ -266,7 +266,7 @@ impl TsVector {
     pub fn parse(text: &str) -> Result<Datum> {
         let is_position = |item: &str| {
             let number = item.trim_end_matches(|c| c == '*' || weight_of(c).is_some());
-            item.len() <= number.len() + 1
+            item[number.len()..].trim_start_matches(['d', 'D']).len() <= 1
                 && number.bytes().all(|byte| byte.is_ascii_digit())
                 && number.bytes().any(|byte| byte != b'0')
         };

@@ -144,6 +144,10 @@ SELECT to_tsvector(name), name @@ 'cafe', to_tsvector(get_current_ts_config(), n
 : to_tsvector tsvector | ?column? boolean | to_tsvector tsvector
 | 'cafe':2 | t | 'cafe':2
 
+SELECT * FROM to_tsquery('plain', 'cafés') a, to_tsquery('cafés') b;
+: a tsquery | b tsquery
+| 'cafe' | 'cafe'
+
 RESET default_text_search_config;
 = RESET
 
@@ -184,3 +188,45 @@ DROP TEXT SEARCH CONFIGURATION IF EXISTS bare;
 
 DROP TEXT SEARCH DICTIONARY every_word;
 = DROP TEXT SEARCH DICTIONARY
+
+CREATE EXTENSION pg_trgm;
+= CREATE EXTENSION
+
+CREATE EXTENSION citext;
+= CREATE EXTENSION
+
+CREATE FUNCTION bare(text) RETURNS text IMMUTABLE LANGUAGE sql AS $$ SELECT public.unaccent('public.unaccent'::regdictionary, $1) $$;
+= CREATE FUNCTION
+
+CREATE FUNCTION chosen(text) RETURNS regconfig IMMUTABLE LANGUAGE sql AS $$ SELECT $1::regconfig $$;
+= CREATE FUNCTION
+
+CREATE FUNCTION stems(l text, t text) RETURNS tsvector IMMUTABLE LANGUAGE plpgsql AS $$ DECLARE c regconfig := l; BEGIN RETURN to_tsvector(c, t) || to_tsvector(l::regconfig, t); END $$;
+= CREATE FUNCTION
+
+CREATE TABLE people (name citext, language text, v tsvector GENERATED ALWAYS AS (stems(language, bare(name))) STORED);
+= CREATE TABLE
+
+CREATE INDEX ON people USING gin (name gin_trgm_ops, bare(name) gin_trgm_ops, to_tsvector(chosen(language), name));
+= CREATE INDEX
+
+INSERT INTO people VALUES ('Renée Flowers', 'english');
+= INSERT 0 1
+
+SELECT v FROM people WHERE name LIKE '%flow%' AND name % 'flowers' AND bare(name) LIKE '%enee%' AND to_tsvector(chosen(language), name) @@ 'flower';
+: v tsvector
+| 'flower':2,4 'rene':1,3
+
+CREATE FUNCTION loosely(text) RETURNS bool LANGUAGE plpgsql SET pg_trgm.similarity_threshold = 0.01 AS $$ BEGIN RETURN $1 % 'flowers'; END $$;
+= CREATE FUNCTION
+
+CREATE FUNCTION strictly(text) RETURNS bool LANGUAGE plpgsql AS $$ BEGIN PERFORM set_limit(0.99); RETURN $1 % 'flowers'; END $$;
+= CREATE FUNCTION
+
+SELECT loosely('fly'), 'fly' % 'flowers';
+: loosely boolean | ?column? boolean
+| t | f
+
+SELECT strictly('flower');
+: strictly boolean
+| f

@@ -45,6 +45,11 @@ fn or_null(found: Result<Datum>) -> Result<Datum> {
 
 /// Makes a value of such a type from a name or an OID, or an array from an array of them.
 pub(super) fn convert(env: &mut Env<'_, '_>, value: &Datum, ty: Type) -> Result<Datum> {
+    if ty == Type::RegConfig
+        && let Some(found) = text_search::built_in(value)
+    {
+        return Ok(found);
+    }
     let oid = match value {
         Datum::Null => return Ok(Datum::Null),
         Datum::Array(array) => {

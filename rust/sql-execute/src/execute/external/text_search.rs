@@ -3,7 +3,7 @@
 use std::sync::{Arc, LazyLock};
 
 use aurora_datum::text_search::{
-    Dictionary, LexemeCounts, SearchSettings, TOKEN_KINDS, TSQUERY, TSVECTOR, tokens_of,
+    BuiltIn, Dictionary, LexemeCounts, SearchSettings, TOKEN_KINDS, TSQUERY, TSVECTOR, tokens_of,
 };
 use aurora_datum::{Array, Datum, Declared, Result, Type, quoted};
 
@@ -89,11 +89,27 @@ fn default_name(env: &Env<'_, '_>) -> Datum {
     Datum::text(&*SearchSettings::of(&env.run.context).configuration)
 }
 
+/// The built-in `regconfig` with a name or an OID. It needs no catalog, so a function in an index can choose one.
+pub(super) fn built_in(value: &Datum) -> Option<Datum> {
+    let found = match value {
+        Datum::Text(name) => BuiltIn::named(name),
+        _ => BuiltIn::all().iter().find(|of| of.oid == oid(value)),
+    };
+    found.map(BuiltIn::value)
+}
+
 /// The argument for a configuration that is known only at run time. It is called for each row.
 fn configuration(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     let name = a.first().cloned().unwrap_or_else(|| default_name(env));
-    if let Some(known) = env.caches.catalog.configurations.get(&name) {
-        return Ok(known.clone());
+    if let Some(known) = env
+        .caches
+        .catalog
+        .configurations
+        .get(&name)
+        .cloned()
+        .or_else(|| built_in(&name))
+    {
+        return Ok(known);
     }
     let objects = env.objects()?;
     let argument = objects

@@ -519,11 +519,8 @@ impl Binder<'_> {
                     .map(|(name, ty)| add_column(self, name, *ty))
                     .collect(),
             };
-            calls.push(SetCall::new(
-                function,
-                self.arguments(&resolved, arguments)?,
-                slots,
-            ));
+            let (function, arguments) = self.configured_call(&resolved, arguments)?;
+            calls.push(SetCall::new(function, arguments, slots));
         }
         let ordinality =
             with_ordinality.then(|| add_column(self, "ordinality", aurora_datum::Type::Int8));

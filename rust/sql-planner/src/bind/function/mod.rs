@@ -29,7 +29,6 @@ use crate::error::{fail, not_an_aggregate};
 use crate::execute::resolve_external;
 use crate::plan::{Comparison, Derivation, Expr, ExprKind, SetCall};
 use crate::syntax::overloads::prefix_symbol;
-use crate::syntax::text_search::CONFIGURED_FUNCTIONS;
 use crate::syntax::{name_of, name_parts, refuse};
 
 /// A call as it was written.
@@ -242,11 +241,8 @@ impl Binder<'_> {
     }
 
     fn resolved_call(&mut self, resolved: &Resolved, arguments: Vec<Expr>) -> Result<Expr> {
-        let arguments = self.arguments(resolved, arguments)?;
-        if CONFIGURED_FUNCTIONS.contains(&resolved.function.name) {
-            return self.configured_call(resolved.function.name, arguments);
-        }
-        self.collated_call(resolved.function, arguments, resolved.result)
+        let (function, arguments) = self.configured_call(resolved, arguments)?;
+        self.collated_call(function, arguments, resolved.result)
     }
 
     pub(super) fn call_on<'t>(
@@ -307,7 +303,15 @@ impl Binder<'_> {
                 bytes.null_when(value.clone().tested_for_null())
             }
             ("unaccent", [dictionary, text]) if dictionary.ty == Type::RegDictionary => {
-                let dictionary = self.cast(dictionary.clone(), Type::Text)?;
+                // A function in an index has no catalog in which to look the name up.
+                let dictionary = match &dictionary.kind {
+                    ExprKind::Call(cast, written)
+                        if cast.name == "regdictionary" && written[0].ty == Type::Text =>
+                    {
+                        written[0].clone()
+                    }
+                    _ => self.cast(dictionary.clone(), Type::Text)?,
+                };
                 self.call(name, vec![dictionary, text.clone()])?
             }
             ("ts_rewrite", [_, _]) => self.call("_ts_rewrite", arguments.to_vec())?,

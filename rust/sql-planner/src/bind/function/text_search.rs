@@ -2,18 +2,26 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Datum, Result, Type};
+use aurora_datum::{Datum, Function, Resolved, Result, Type};
 
 use crate::bind::Binder;
 use crate::bind::Namespace;
-use crate::bind::expr::coerce::folded;
 use crate::bind::function::resolve;
 use crate::catalog::{Use, Used};
 use crate::plan::{Expr, ExprKind};
+use crate::syntax::text_search::CONFIGURED_FUNCTIONS;
 
 impl Binder<'_> {
-    /// Calls one of [`CONFIGURED_FUNCTIONS`](crate::syntax::text_search::CONFIGURED_FUNCTIONS) with arguments that are cast.
-    pub(super) fn configured_call(&mut self, name: &str, mut arguments: Vec<Expr>) -> Result<Expr> {
+    /// Casts the arguments of any call. If it adds a configuration, it returns the overload that takes one.
+    pub(in crate::bind) fn configured_call(
+        &mut self,
+        resolved: &Resolved,
+        arguments: Vec<Expr>,
+    ) -> Result<(&'static Function, Vec<Expr>)> {
+        let (name, mut arguments) = (resolved.function.name, self.arguments(resolved, arguments)?);
+        if !CONFIGURED_FUNCTIONS.contains(&name) {
+            return Ok((resolved.function, arguments));
+        }
         if let Some(names) = self.names {
             // Without this, the function finds any configuration by itself.
             let needs_catalog =
@@ -36,11 +44,7 @@ impl Binder<'_> {
             };
             arguments.splice(..0, argument);
         }
-        let resolved = resolve(name, &arguments)?;
-        Ok(folded(
-            ExprKind::Call(resolved.function, arguments),
-            resolved.result,
-        ))
+        Ok((resolve(name, &arguments)?.function, arguments))
     }
 
     /// Spells out `text @@ tsquery` and `text @@ text`.
