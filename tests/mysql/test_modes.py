@@ -3,12 +3,13 @@
 import datetime as dt
 import operator
 import random
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from pymysql.constants import CLIENT
 
 import aurora_engine as au
-from tests.mysql.servers import ask, refusal, serving
+from tests.mysql.servers import ask, needs_mysql, refusal, serving
 
 COMPARISONS = {"<": operator.lt, "<=": operator.le, "=": operator.eq, ">=": operator.ge, ">": operator.gt}
 
@@ -95,3 +96,51 @@ def test_checksums_follow_the_rows_but_not_their_order(served):
             ask(connection, f"INSERT INTO {name} VALUES {values}")
         a, b, c = (number for _, number in ask(connection, "CHECKSUM TABLE a, b, c"))
         assert a == b != c
+
+
+@pytest.mark.parametrize(
+    "statements",
+    [
+        ["CREATE PROCEDURE p() BEGIN INSERT INTO log VALUES (1); {insert}; END", "CALL p()"],
+        ["CREATE TRIGGER g AFTER INSERT ON log FOR EACH ROW {insert}", "INSERT INTO log VALUES (1)"],
+        ["CREATE FUNCTION f() RETURNS int BEGIN INSERT INTO log VALUES (1); {insert}; RETURN 1; END", "SELECT f()"],
+        ["BEGIN", "TABLE t", "INSERT INTO log VALUES (1)", "{insert}", "TABLE t", "COMMIT"],
+        ["SET autocommit = 0", "LOCK TABLES t WRITE, log WRITE", "INSERT INTO log VALUES (1)", "{insert}"],
+        ["INSERT INTO log VALUES (1)", "LOAD DATA LOCAL INFILE '{file}' INTO TABLE t"],
+    ],
+    ids=["procedure", "trigger", "function", "transaction", "locked", "load"],
+)
+def test_extending_a_column_repeats_no_write(served, tmp_path, statements):
+    file, insert = tmp_path / "rows", "INSERT INTO t VALUES (0, 0), ('2020-05-00', '30:00')"
+    file.write_text("0000-00-00\t0\n2020-05-00\t30:00\n")
+    setup = ["SET sql_mode = ''", "CREATE TABLE t (d date, m time)", "CREATE TABLE log (n int)"]
+    with served.connect(conv={}, local_infile=True) as connection:
+        for statement in setup + statements:
+            ask(connection, statement.format(insert=insert, file=file))
+        rows = ask(connection, "SELECT d, m FROM t, log ORDER BY d")
+        assert rows == [("0000-00-00", "00:00:00"), ("2020-05-00", "30:00:00")]
+
+
+@needs_mysql
+def test_a_dump_restores_the_older_types(served):
+    columns = "d datetime, s timestamp DEFAULT 0, m time, e enum('a'), v set('a', 'b'), f float(6,2) zerofill"
+    with served.connect(conv={}) as connection:
+        ask(connection, "SET sql_mode = ''")
+        ask(connection, f"CREATE TABLE t ({columns})")
+        ask(connection, "INSERT INTO t VALUES ('2020-00-00', 0, '-99:00', 'x', 3, 1.5)")
+        before = ask(connection, "TABLE t"), ask(connection, "SHOW CREATE TABLE t")
+        dump = served.run("mysqldump", "--set-gtid-purged=OFF", "--no-tablespaces", "aurora").stdout
+        ask(connection, "DROP TABLE t")
+        assert served.run("mysql", "aurora", input=dump).stderr == ""
+        assert (ask(connection, "TABLE t"), ask(connection, "SHOW CREATE TABLE t")) == before
+
+
+def test_sessions_extend_one_column_at_the_same_time(served):
+    def insert(hours):
+        with served.connect() as connection:
+            ask(connection, f"INSERT INTO t VALUES ('{hours}:00')")
+
+    with served.connect() as connection, ThreadPoolExecutor(4) as pool:
+        ask(connection, "CREATE TABLE t (m time)")
+        list(pool.map(insert, range(30, 34)))
+        assert ask(connection, "SELECT count(*), count(DISTINCT m) FROM t") == [(4, 4)]
