@@ -105,7 +105,7 @@ def test_checksums_follow_the_rows_but_not_their_order(served):
         ["CREATE TRIGGER g AFTER INSERT ON log FOR EACH ROW {insert}", "INSERT INTO log VALUES (1)"],
         ["CREATE FUNCTION f() RETURNS int BEGIN INSERT INTO log VALUES (1); {insert}; RETURN 1; END", "SELECT f()"],
         ["BEGIN", "TABLE t", "INSERT INTO log VALUES (1)", "{insert}", "TABLE t", "COMMIT"],
-        ["SET autocommit = 0", "LOCK TABLES t WRITE, log WRITE", "INSERT INTO log VALUES (1)", "{insert}"],
+        ["SET autocommit = 0", "LOCK TABLES t WRITE, log WRITE", "{insert}", "INSERT INTO log VALUES (1)"],
         ["INSERT INTO log VALUES (1)", "LOAD DATA LOCAL INFILE '{file}' INTO TABLE t"],
     ],
     ids=["procedure", "trigger", "function", "transaction", "locked", "load"],
@@ -113,7 +113,7 @@ def test_checksums_follow_the_rows_but_not_their_order(served):
 def test_extending_a_column_repeats_no_write(served, tmp_path, statements):
     file, insert = tmp_path / "rows", "INSERT INTO t VALUES (0, 0), ('2020-05-00', '30:00')"
     file.write_text("0000-00-00\t0\n2020-05-00\t30:00\n")
-    setup = ["SET sql_mode = ''", "CREATE TABLE t (d date, m time)", "CREATE TABLE log (n int)"]
+    setup = ["CREATE TABLE t (d date, m time)", "CREATE TABLE log (n int)", "SET sql_mode = ''"]
     with served.connect(conv={}, local_infile=True) as connection:
         for statement in setup + statements:
             ask(connection, statement.format(insert=insert, file=file))
@@ -144,3 +144,12 @@ def test_sessions_extend_one_column_at_the_same_time(served):
         ask(connection, "CREATE TABLE t (m time)")
         list(pool.map(insert, range(30, 34)))
         assert ask(connection, "SELECT count(*), count(DISTINCT m) FROM t") == [(4, 4)]
+
+
+def test_extending_a_locked_table_never_commits_earlier_writes(served):
+    with served.connect(autocommit=False) as connection:
+        for statement in ("CREATE TABLE t (m time)", "LOCK TABLES t WRITE", "INSERT INTO t VALUES (0)"):
+            ask(connection, statement)
+        assert refusal(connection, "INSERT INTO t VALUES ('30:00')") == 1235
+        connection.rollback()
+        assert ask(connection, "TABLE t") == []

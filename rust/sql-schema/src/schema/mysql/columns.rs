@@ -193,6 +193,12 @@ impl Ddl<'_> {
         }
         let mut column = Column::new(name, ty, collation)?;
         column.declare(|of| of.digits = digits_of(def, &of.ty));
+        // A dump is restored without strict mode. These types lose no speed, so its rows need not wait for the extension.
+        if !self.settings.mysql.is_strict
+            && matches!(column.ty, MySqlType::Time(_) | MySqlType::Enum(_))
+        {
+            column.extend();
+        }
         let is_implicit = matches!(column.ty, MySqlType::Timestamp(_))
             && self.logged().is_some_and(|of| of.has_implicit_timestamps);
         column.sql.nullable = def.nullable.unwrap_or(!is_implicit) && !def.is_auto;

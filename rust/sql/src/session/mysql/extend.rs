@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Error, Result};
+use aurora_datum::{Error, Result, SqlState};
+use aurora_engine::Attempt;
 use aurora_session::Transaction;
 
 use crate::catalog::mysql::column_to_extend;
@@ -40,18 +41,35 @@ impl Session {
                 _ => return Err(error),
             }
             // The change must not commit an open transaction, which may hold locks on the table.
-            if self.is_in_block() {
+            if self.is_in_block() && self.settings.mysql.locked_tables.is_none() {
                 let (txn, waiter) = (self.transaction(request.host)?.0, Via(request.host));
                 let savepoint = txn.savepoint(waiter, None).or_sql()?;
                 let changed = self.extend_column_in(&txn, error, request.host);
                 let left = txn.leave_savepoint(waiter, savepoint, changed.is_err());
                 left.or_sql().inspect_err(|_| self.rollback())?;
                 changed?;
+            } else if self.has_work_to_undo(request.host)? {
+                // The session gives its table locks up for a schema change, but the transaction's writes rely on them.
+                let message = "under LOCK TABLES, a column's first partial date, TIME outside a day or invalid ENUM value \
+                    must be in the transaction's first write; commit, and repeat the statement";
+                return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message));
             } else {
                 self.change_mysql_schema(request, &extension(error)?)?;
             }
             self.state.mysql.lock().current = Default::default();
         }
+    }
+
+    /// Whether the open transaction, if there is one, has writes or savepoints.
+    fn has_work_to_undo(&mut self, host: &dyn Host) -> Result<bool> {
+        if !self.is_in_block() {
+            return Ok(false);
+        }
+        let (txn, _) = self.transaction(host)?;
+        let changes = txn
+            .step(Via(host), |_, txn| Attempt::Ok(txn.changes()))
+            .or_sql()?;
+        Ok(changes > 0 || self.block.iter().any(|block| !block.marks.is_empty()))
     }
 
     /// Extends the column that an error of `COLUMN_NOT_EXTENDED` names, within a transaction. Any other error is returned.
