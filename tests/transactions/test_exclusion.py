@@ -10,6 +10,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from tests.changes.workload import catch_up
 from tests.server.running import serving
 from tests.sql.statements import run, state
 from tests.support import PATIENCE_S, size
@@ -178,3 +179,28 @@ def test_racing_writers_leave_no_overlap(db, writers):
     rows = run(db, "SELECT room, low, high FROM stay ORDER BY room, low")
     assert {room for room, *_ in rows} == set(range(rooms))
     assert all(a[0] != b[0] or a[2] <= b[1] for a, b in itertools.pairwise(rows))
+
+
+@pytest.mark.parametrize(
+    "change", ["RENAME CONSTRAINT apart TO other", "ALTER id TYPE text", "RENAME TO other", "ADD note text"]
+)
+def test_a_schema_change_does_not_lose_a_deferred_violation(db, change):
+    renew = f"ALTER TABLE stay DROP CONSTRAINT apart, ADD {RULE} INITIALLY DEFERRED"
+    with pytest.raises(au.AuroraError) as caught, db.transaction() as tx:
+        run(tx, renew, book(1, 10, 20), book(2, 15, 25), f"ALTER TABLE stay {change}")
+    assert caught.value.sqlstate in (VIOLATION, "55006")
+
+
+def test_a_region_replica_applies_rows_that_take_each_others_place(tmp_path):
+    with (
+        au.open(tmp_path / "us", region="us") as source,
+        source.create_region_replica(tmp_path / "eu", region="eu") as replica,
+    ):
+        run(
+            source, "CREATE EXTENSION btree_gist", "CREATE TABLE stay (id int PRIMARY KEY, room int, low int, high int)"
+        )
+        run(source, book(1, 10, 20), f"ALTER TABLE stay ADD {RULE} DEFERRABLE", book(2, 20, 30))
+        run(source, "UPDATE stay SET low = low + 10, high = high + 10")
+        catch_up(replica, source)
+        assert run(replica, "SELECT id FROM stay WHERE int4range(low, high) @> 25") == [(1,)]
+    assert au.verify(tmp_path / "eu").ok

@@ -132,7 +132,10 @@ impl Ddl<'_> {
         let full_name = self.claim_extension(name, schema)?;
         self.container(&database)?;
         self.allow_format_10()?;
-        if matches!(name, "btree_gin" | "btree_gist" | "pg_trgm" | "vector") {
+        if matches!(
+            name,
+            "bloom" | "btree_gin" | "btree_gist" | "pg_trgm" | "vector"
+        ) {
             self.allow_format_14()?;
         }
         self.create_object(full_name, |_| Ok(ObjectBody::Extension))?;
