@@ -1,7 +1,8 @@
 //! Converts a value that is stored in a column of dates or times. Without strict mode, an invalid one becomes zero.
 //!
 //! The arguments are the value, the column's name, the digits of its second's fraction, and whether further digits are cut
-//! off rather than rounded.
+//! off rather than rounded. A last flag lets the zero date pass in any mode, because a generated column is computed without
+//! a session.
 
 use super::conversions::{round_time, truncate_time};
 use super::stores::{data_truncated, incorrect, out_of_range};
@@ -17,10 +18,10 @@ use crate::value::Datum;
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar(
-        "_store_datetime(any, text, int8, bool) timestamp",
+        "_store_datetime(any, text, int8, bool, bool) timestamp",
         |c, a| datetime(c, a).map(Datum::Timestamp),
     ),
-    scalar("_store_date(any, text, int8, bool) date", |c, a| {
+    scalar("_store_date(any, text, int8, bool, bool) date", |c, a| {
         let us = read(c, a, "date")?;
         // The last moment of 9999, such as Python's `datetime.max`, has no next day.
         let fitted = fitted(&Datum::Timestamp(us), a);
@@ -73,6 +74,7 @@ fn fitted(value: &Datum, a: &[Datum]) -> Datum {
 
 fn read(c: &Context, a: &[Datum], kind: &str) -> Result<i64> {
     match read_value(c, &a[0]).or_else(|| read_irregular(c, &a[0])) {
+        Some(read) if read.us == ZERO_DATETIME && a.get(4).is_some_and(Datum::bool) => Ok(read.us),
         Some(read) if !is_allowed(c.sql_mode, read.us) => zero_instead(c, a, kind),
         Some(read) if read.is_whole => Ok(read.us),
         read => {

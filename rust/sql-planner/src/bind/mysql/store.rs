@@ -164,6 +164,7 @@ impl Binder<'_> {
             text_constant(&column.name),
         );
         let digits = integer(ty.fraction_digits().unwrap_or(0));
+        let keeps_zero = Expr::boolean(column.mysql_generated().is_some() && class.is_temporal());
         let truncates = Expr::boolean(self.has_mode(SqlMode::TIME_TRUNCATE_FRACTIONAL));
         let moment = |value| {
             if class == Class::Time {
@@ -211,11 +212,15 @@ impl Binder<'_> {
                 )?
             }
             MySqlType::Set(labels) => stored_set(value, labels, column)?,
-            MySqlType::Date => call("_store_date", [moment(value)?, name, digits, truncates])?,
+            MySqlType::Date => call(
+                "_store_date",
+                [moment(value)?, name, digits, truncates, keeps_zero],
+            )?,
             MySqlType::Time(_) => call("_store_time", [value, name, digits, truncates])?,
-            MySqlType::DateTime(_) => {
-                call("_store_datetime", [moment(value)?, name, digits, truncates])?
-            }
+            MySqlType::DateTime(_) => call(
+                "_store_datetime",
+                [moment(value)?, name, digits, truncates, keeps_zero],
+            )?,
             MySqlType::Timestamp(_) => {
                 let local = call(
                     "_store_local",

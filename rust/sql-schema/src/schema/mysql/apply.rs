@@ -113,6 +113,7 @@ impl Ddl<'_> {
         self.drop_ignored_foreign_keys(&mut design);
         design.complete()?;
         self.check_constraint_names(&design)?;
+        self.extend_like_parents(&mut design)?;
         self.allow_columns(&design)?;
         let mut members = self.members_for(&mut design, None)?;
         members
@@ -142,6 +143,7 @@ impl Ddl<'_> {
             "ALTER TABLE while an index of the table is being built",
         )])?;
         self.extend_converted(&mut design, &old);
+        self.extend_like_parents(&mut design)?;
         self.allow_columns(&design)?;
         let members = self.members_for(&mut design, Some(old.table()))?;
         self.check_dependents(&design, &old)?;

@@ -1,12 +1,13 @@
 //! What applications for older versions of MySQL need: extended columns, and other storage engines.
 
 use aurora_datum::{Error, Result, SqlMode};
+use aurora_engine::ReferenceAction;
 
 use super::columns::Column;
 use super::design::Design;
-use super::fault;
+use super::{fault, is_same_name};
 use crate::catalog::mysql::MySqlType;
-use crate::catalog::{SqlColumn, SqlTable, position_of_id};
+use crate::catalog::{Catalog, SqlColumn, SqlTable, position_of_id};
 use crate::schema::Ddl;
 
 /// The engines that store their own rows, so that an ordinary table can stand for theirs.
@@ -47,7 +48,58 @@ impl Ddl<'_> {
         let mut design = self.design_of(self.lock(table)?.table())?;
         let at = design.position(column)?;
         design.columns[at].extend();
-        self.change_to(design)
+        self.change_to(design)?;
+        for child in self.table(table)?.table().definition.referenced.iter() {
+            let design = self.design_of(self.table(child)?.table())?;
+            for column in self.lagging_columns(&design)? {
+                self.extend_column(child, &column)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The columns that are not extended, although ON UPDATE CASCADE gives them the values of one that is.
+    fn lagging_columns(&self, design: &Design) -> Result<Vec<String>> {
+        let mut names = Vec::new();
+        for key in design
+            .foreign_keys
+            .iter()
+            .filter(|of| of.on_update == ReferenceAction::Cascade)
+        {
+            let Some(parent) = self.catalog()?.table(&key.parent.stored())? else {
+                continue;
+            };
+            for (id, referred) in key.columns.iter().zip(&key.parent_columns) {
+                let is_ahead = parent
+                    .columns
+                    .iter()
+                    .any(|of| of.is_extended() && is_same_name(&of.name, referred));
+                let lags = |of: &&Column| {
+                    is_ahead
+                        && of.sql.mysql.is_some()
+                        && of.ty.is_extensible()
+                        && !of.sql.is_extended()
+                };
+                names.extend(
+                    design
+                        .column(*id)
+                        .filter(lags)
+                        .map(|of| of.name().to_owned()),
+                );
+            }
+        }
+        Ok(names)
+    }
+
+    /// Extends the columns to which a foreign key cascades the values of an extended one.
+    pub(super) fn extend_like_parents(&self, design: &mut Design) -> Result<()> {
+        let names = self.lagging_columns(design)?;
+        design
+            .columns
+            .iter_mut()
+            .filter(|of| names.contains(&of.sql.name))
+            .for_each(Column::extend);
+        Ok(())
     }
 
     /// Extends the columns whose values may need that once they are converted from those of the old table.
