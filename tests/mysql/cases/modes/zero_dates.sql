@@ -181,6 +181,27 @@ SELECT * FROM parts WHERE d > '2020-01-15' ORDER BY d;
 : id integer | d date
 | 1 | 2020-02-00
 | 4 | 2021-00-00
+CREATE TABLE days (e datetime, d date AS (date(e)));
+= 0
+INSERT INTO days (e) VALUES (0);
+= 1
+SELECT * FROM days;
+: e datetime | d date
+| 0000-00-00 00:00:00 | 0000-00-00
+CREATE TABLE parent (d date PRIMARY KEY);
+= 0
+CREATE TABLE child (d date, FOREIGN KEY (d) REFERENCES parent (d) ON UPDATE CASCADE);
+= 0
+INSERT INTO parent VALUES ('2020-01-01'), ('2020-01-02');
+= 2
+INSERT INTO child SELECT * FROM parent;
+= 2
+UPDATE parent SET d = '2021-00-00' WHERE d = '2020-01-01';
+= 1
+SELECT * FROM child WHERE d > '2020-01-01' ORDER BY d;
+: d date
+| 2020-01-02
+| 2021-00-00
 CREATE TEMPORARY TABLE own (d date);
 = 0
 INSERT INTO own VALUES ('2020-02-00');
