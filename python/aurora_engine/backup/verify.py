@@ -1,4 +1,4 @@
-"""Verifies a backup or a closed cluster with a reader that shares no code with the engine."""
+"""Verifies a backup or a closed cluster with a reader that shares no storage code with the engine."""
 
 from __future__ import annotations
 

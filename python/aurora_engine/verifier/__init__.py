@@ -1,6 +1,6 @@
 """An independent reader that checks every object of a backup or a cluster, and rebuilds every table from bytes.
 
-It shares no code with the engine, and is written to be read as the specification of the formats.
+It shares no storage code with the engine, and is written to be read as the specification of the formats.
 
 | Modules | Subject |
 |---|---|

@@ -122,7 +122,7 @@ impl Walk {
 }
 
 /// Extends a path by the name of a member.
-pub(crate) fn push_name(path: &mut Vec<u8>, name: &str) {
+pub(super) fn push_name(path: &mut Vec<u8>, name: &str) {
     // The rest would be cut off anyway.
     if path.len() < KEY_BYTES_MAX {
         path.extend_from_slice(&name.as_bytes()[..name.len().min(KEY_BYTES_MAX)]);
@@ -131,13 +131,13 @@ pub(crate) fn push_name(path: &mut Vec<u8>, name: &str) {
 }
 
 /// Ends a path with its value.
-pub(crate) fn push_value(path: &mut Vec<u8>, value: &Jsonb) -> Result<()> {
+pub(super) fn push_value(path: &mut Vec<u8>, value: &Jsonb) -> Result<()> {
     path.push(PATH_END);
     sort_key::jsonb(value, path)
 }
 
 /// Finds the documents that have a path, with or without arrays along it.
-pub(crate) fn has_path(path: &[u8]) -> KeyCondition {
+pub(super) fn has_path(path: &[u8]) -> KeyCondition {
     match path {
         [] => All,
         _ => Or(vec![

@@ -9,7 +9,8 @@
 mod array;
 mod condition;
 mod hstore;
-pub(crate) mod json;
+mod json;
+mod json_path;
 mod keys;
 mod network;
 mod range;

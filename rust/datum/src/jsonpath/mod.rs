@@ -7,10 +7,8 @@
 //! | `moment` | the dates and times that `.datetime()` gives |
 //! | `item` | the values that a path yields, and their methods |
 //! | `evaluate` | applies a path to a document |
-//! | `index` | the index keys that a matching document must have |
 
 pub(crate) mod evaluate;
-mod index;
 mod item;
 mod lexer;
 mod moment;

@@ -14,16 +14,16 @@ pub(super) const LAST_LEVEL: u32 = u32::MAX;
 pub(crate) struct Path {
     /// In lax mode, arrays are wrapped and unwrapped as needed, and a missing part is no error.
     pub(super) is_lax: bool,
-    pub(super) expr: Expr,
+    pub(crate) expr: Expr,
 }
 
 /// A source of items, and the steps that each item then takes. In `$.a[0]`, the head is `$`.
-pub(super) struct Expr {
+pub(crate) struct Expr {
     pub head: Head,
     pub steps: Vec<Step>,
 }
 
-pub(super) enum Head {
+pub(crate) enum Head {
     Root,
     Current,
     Last,
@@ -34,7 +34,7 @@ pub(super) enum Head {
     Predicate(Box<Predicate>),
 }
 
-pub(super) enum Predicate {
+pub(crate) enum Predicate {
     /// `&&` or `||`.
     Logic(&'static str, [Expr; 2]),
     /// A comparison or `starts with`.
@@ -50,7 +50,7 @@ pub(super) enum Predicate {
     },
 }
 
-pub(super) enum Step {
+pub(crate) enum Step {
     Key(String),
     AnyKey,
     AnyElement,

@@ -2,21 +2,21 @@
 //!
 //! For example, `$.items[*] ? (@.size == 2)` needs the value 2 below the names `items` and `size`.
 
-use super::tree::{Expr, Head, Path, Predicate, Step};
+use super::KeyCondition::{self, All, And, Or};
+use super::json::{has_path, push_name, push_value};
 use crate::error::Result;
-use crate::index::KeyCondition::{self, All, And, Or};
-use crate::index::json::{has_path, push_name, push_value};
 use crate::json::descend;
 use crate::json::jsonb::Jsonb;
+use crate::jsonpath::tree::{Expr, Head, Path, Predicate, Step};
 
 impl Path {
     /// The condition for `@?`.
-    pub(crate) fn keys_to_exist(&self) -> Result<KeyCondition> {
+    pub(super) fn keys_to_exist(&self) -> Result<KeyCondition> {
         yields(&self.expr, None, None)
     }
 
     /// The condition for `@@`.
-    pub(crate) fn keys_to_match(&self) -> Result<KeyCondition> {
+    pub(super) fn keys_to_match(&self) -> Result<KeyCondition> {
         is_true(&self.expr, None)
     }
 }
