@@ -258,3 +258,11 @@ INSERT INTO plot VALUES (0), (1);
 = INSERT 0 2
 DELETE FROM owner WHERE id = 1;
 ! 23P01
+
+-- A constant admits one row.
+CREATE TABLE theme (is_default bool, EXCLUDE ((true) WITH =) WHERE (is_default));
+= CREATE TABLE
+INSERT INTO theme VALUES (true), (false), (false);
+= INSERT 0 3
+INSERT INTO theme VALUES (true);
+! 23P01

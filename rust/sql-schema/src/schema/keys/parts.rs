@@ -132,8 +132,13 @@ impl Ddl<'_> {
         if is_searchable && !follows_rule && rule.operator_class().is_none() {
             return Ok(plain);
         }
-        self.stored_on(table, slots, |to| to.translate(&rule.key(value)))
-            .map(IndexOn::Expr)
+        // A part of an inverted index must be a call, even if it is a constant.
+        let needs_call = rule.operator_class().is_some() && value.slots().is_empty();
+        self.stored_on(table, slots, |to| match needs_call {
+            true => to.column_key(value, rule),
+            false => to.translate(&rule.key(value)),
+        })
+        .map(IndexOn::Expr)
     }
 
     /// The part that follows `earlier` ones. The place of nulls is only noted: a scan moves them where a query wants them.
