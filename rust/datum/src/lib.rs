@@ -32,6 +32,7 @@
 //! | `scanner` | a cursor over text, for the input functions |
 //! | `encoding` | the encodings of clients and files |
 //! | `style`, `sql_mode` | the settings that decide the text of values, and which are valid |
+//! | `search_settings` | the settings of text search |
 //! | `seeded` | the random numbers after `setseed` |
 //! | `float` | text and range checks of floating-point numbers |
 //! | `numeric` | decimal numbers of arbitrary precision |
@@ -45,9 +46,9 @@
 //! | `mysql` | MySQL's text, conversions, calendar and JSON paths |
 //! | `function` | how functions are declared |
 //! | `builtins` | the functions, operators and aggregates, by topic |
+//! | `text_search` | full-text search and trigrams |
 //! | `custom` | the types that are one file each, such as `inet` |
 //! | `index` | index methods, and the operator classes of inverted indexes |
-//! | `text_search` | full-text search and trigrams |
 //! | `extension` | the modules that `CREATE EXTENSION` switches on |
 //! | `resolve` | overload resolution |
 //! | `implied` | the functions that syntax implies, such as an assignment to a subscript |
@@ -73,6 +74,7 @@ mod numeric;
 mod pattern;
 mod resolve;
 mod scanner;
+mod search_settings;
 mod seeded;
 mod sql_mode;
 mod style;

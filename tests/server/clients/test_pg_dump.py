@@ -501,8 +501,8 @@ def test_text_search_moves_in_both_directions(twins, move, tmp_path):
     for url in (ours, theirs):
         twins.psql(url, "--command", TEXT_SEARCH)
     expected = dump_of(twins, theirs)
-    assert dump_of(twins, move(ours, "theirs")) == expected
-    assert dump_of(twins, move(move(theirs, "ours"), "theirs")) == expected
+    assert dump_of(twins, move(ours, "theirs", "plain", "--no-owner")) == expected
+    assert dump_of(twins, move(move(theirs, "ours"), "theirs", "plain", "--no-owner")) == expected
     for source, target in ((ours, theirs), (theirs, ours)):
         twins.psql(source, "--command", rf"\copy (SELECT query, words FROM notes) TO '{tmp_path}/rows' BINARY")
         twins.psql(target, "--command", "CREATE TABLE copied (query tsquery, words tsvector)")

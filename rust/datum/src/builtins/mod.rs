@@ -62,7 +62,6 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
         series::FUNCTIONS,
         stored_form::FUNCTIONS,
         strings::FUNCTIONS,
-        crate::text_search::TRIGRAM_FUNCTIONS,
         user_types::FUNCTIONS,
         unicode::FUNCTIONS,
         variadic::FUNCTIONS,

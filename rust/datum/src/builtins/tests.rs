@@ -28,7 +28,6 @@ fn inputs(ty: Type) -> &'static str {
         Type::Interval => {
             "0|1 mon -1 day|2147483647 mons 2147483647 days 9223372036854775807 us|-2147483648 mons -2147483648 days -9223372036854775808 us"
         }
-        Type::RegConfig => "simple|french",
         Type::Oid => "0|3722",
         Type::Letter => "|A|x",
         Type::Uuid => "ffffffff-ffff-ffff-ffff-ffffffffffff",
@@ -65,6 +64,12 @@ fn inputs(ty: Type) -> &'static str {
 }
 
 fn samples(context: &Context, ty: Type) -> Vec<Datum> {
+    if ty == Type::RegConfig {
+        return vec![
+            Datum::label(3748, "simple".into()),
+            Datum::label(13_168, "french".into()),
+        ];
+    }
     if ty == Type::Record {
         return vec![Datum::Record(Arc::new(Record {
             names: ["é".into()].into(),

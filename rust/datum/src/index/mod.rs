@@ -8,6 +8,7 @@
 
 mod array;
 mod condition;
+pub mod fulltext;
 mod hstore;
 mod json;
 mod json_path;
@@ -15,12 +16,15 @@ mod keys;
 mod network;
 mod range;
 mod scalar;
+mod text;
+mod trigram_patterns;
 mod vector;
 
 pub use crate::custom::extent::Extent;
 pub use condition::{KeyCondition, KeyQuery};
 pub use keys::{KEY_BYTES_MAX, KEYS_MAX, Keys};
 pub use scalar::ANY_VALUE;
+pub use text::FULLTEXT;
 
 use crate::error::Result;
 use crate::time::Context;
@@ -119,7 +123,7 @@ static LISTS: &[&[OperatorClass]] = &[
     network::CLASSES,
     range::CLASSES,
     scalar::CLASSES,
-    crate::text_search::CLASSES,
+    text::CLASSES,
     vector::CLASSES,
 ];
 
@@ -151,9 +155,7 @@ impl OperatorClass {
             "anyenum" => ty.as_enum().is_some(),
             "anyrange" => ty.range_type() == Some(ty),
             "anymultirange" => ty.is_multirange(),
-            "text" if ty == crate::custom::citext::CITEXT.ty() => {
-                self.extension == Some(crate::Extension::TRIGRAMS)
-            }
+            "text" if ty == crate::custom::citext::CITEXT.ty() => self.extension == Some("pg_trgm"),
             "text" | "varchar" => matches!(ty, Type::Text | Type::Varchar),
             "inet" if ty == crate::custom::CIDR.ty() => true,
             name => Type::named_anywhere(name) == Some(ty),

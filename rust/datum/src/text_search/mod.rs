@@ -8,41 +8,32 @@
 //! | `document` | makes vectors and headlines from text and JSON |
 //! | `matching`, `rank`, `headline`, `rewrite`, `statistics` | the algorithms |
 //! | `functions` | their SQL functions and operators |
-//! | `trigram`, `trigram_patterns` | the extension `pg_trgm` |
-//! | `fulltext` | MySQL's `MATCH ... AGAINST` |
-//! | `classes` | the keys of indexes, and the conditions on them |
+//! | `trigram` | the extension `pg_trgm` |
 
 mod checksum;
-mod classes;
 mod configuration;
 mod dictionary;
 mod document;
 mod french;
-pub mod fulltext;
 mod functions;
 mod headline;
 mod matching;
-mod query;
+pub(crate) mod query;
 mod query_syntax;
 mod rank;
 mod rewrite;
 mod statistics;
-mod tokens;
-mod trigram;
-mod trigram_patterns;
-mod vector;
+pub(crate) mod tokens;
+pub(crate) mod trigram;
+pub(crate) mod vector;
 
-use std::borrow::Cow;
-
-pub(crate) use classes::CLASSES;
-pub use classes::FULLTEXT;
 pub use configuration::{BuiltIn, Configuration};
 pub use dictionary::{Dictionary, Language};
 pub use functions::{stored_vector, tokens_of, vector_of_texts};
 pub use statistics::LexemeCounts;
 pub use tokens::TOKEN_KINDS;
-pub(crate) use trigram::FUNCTIONS as TRIGRAM_FUNCTIONS;
 
+pub use crate::search_settings::{DEFAULT_SETTINGS, SearchSettings};
 use crate::time::Context;
 use crate::types::custom::CustomType;
 
@@ -61,6 +52,8 @@ pub static TSVECTOR: CustomType = CustomType {
 /// `tsquery`
 pub static TSQUERY: CustomType = CustomType {
     storage: "p",
+    // `pg_trgm` has no type of its own that could list them.
+    functions: trigram::FUNCTIONS,
     receive: |context, input, _| query::TsQuery::receive(context, input),
     ..CustomType::new(
         ["_tsquery", "tsquery"],
@@ -68,21 +61,6 @@ pub static TSQUERY: CustomType = CustomType {
         ("tsquery", [3612, 3613, 3641, 3640]),
         |_, text, _| query_syntax::with_operators(None, text),
     )
-};
-
-/// The settings of a session that searches depend on.
-#[derive(Clone, Debug, PartialEq)]
-pub struct SearchSettings {
-    /// `default_text_search_config`
-    pub configuration: Cow<'static, str>,
-    /// The thresholds of `pg_trgm` for similarity, word similarity and strict word similarity.
-    pub thresholds: [f64; 3],
-}
-
-/// The settings of a session that has changed none of them.
-pub static DEFAULT_SETTINGS: SearchSettings = SearchSettings {
-    configuration: Cow::Borrowed("pg_catalog.english"),
-    thresholds: [0.3, 0.6, 0.5],
 };
 
 impl SearchSettings {

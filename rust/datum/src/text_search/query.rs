@@ -20,12 +20,12 @@ use crate::value::binary::Input;
 use crate::value::custom::CustomValue;
 
 /// The limit on the lexemes and operators of one query.
-pub(super) const ITEMS_MAX: usize = 1 << 16;
+pub(crate) const ITEMS_MAX: usize = 1 << 16;
 const DISTANCE_MAX: u16 = 1 << 14;
 
 /// A lexeme of a query.
 #[derive(Debug)]
-pub(super) struct Term {
+pub(crate) struct Term {
     pub lexeme: String,
     /// One bit for each weight that it accepts. Zero accepts all.
     pub weights: u8,
@@ -82,7 +82,7 @@ impl Term {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Operator {
+pub(crate) enum Operator {
     Not,
     And,
     Or,
@@ -137,9 +137,9 @@ enum Item {
 
 /// A subtree: the items of a query up to its root.
 #[derive(Clone, Copy)]
-pub(super) struct Tree<'a>(&'a [Item]);
+pub(crate) struct Tree<'a>(&'a [Item]);
 
-pub(super) enum Node<'a> {
+pub(crate) enum Node<'a> {
     /// With the index of its item.
     Term(usize, &'a Arc<Term>),
     Not(Tree<'a>),
@@ -210,7 +210,7 @@ impl<'a> Tree<'a> {
 }
 
 #[derive(Debug)]
-pub(super) struct TsQuery {
+pub(crate) struct TsQuery {
     /// In postfix order.
     items: Vec<Item>,
     /// One term for each lexeme, sorted.
@@ -355,7 +355,7 @@ impl CustomValue for TsQuery {
 }
 
 /// Appends the sort key of a term. Terms come after operators, in descending order of their signed checksums.
-pub(super) fn write_term_key(out: &mut Vec<u8>, term: &Term) {
+pub(crate) fn write_term_key(out: &mut Vec<u8>, term: &Term) {
     out.push(u8::MAX);
     out.extend((checksum(term.lexeme.as_bytes()) ^ (u32::MAX >> 1)).to_be_bytes());
     out.extend(term.lexeme.bytes().chain([0]));
@@ -377,7 +377,7 @@ fn write_key(out: &mut Vec<u8>, tree: Tree<'_>) {
     });
 }
 
-pub(super) fn too_large() -> Error {
+pub(crate) fn too_large() -> Error {
     SqlState::PROGRAM_LIMIT_EXCEEDED.error(format!(
         "tsquery is too large (max {ITEMS_MAX} lexemes and operators, and {BYTES_MAX} bytes)"
     ))
@@ -394,7 +394,7 @@ struct Operand {
 
 /// Takes a query in postfix order and drops its stop words: `cat <-> the <-> hat` becomes `cat <2> hat`.
 #[derive(Default)]
-pub(super) struct QueryBuilder {
+pub(crate) struct QueryBuilder {
     items: Vec<Item>,
     operands: Vec<Operand>,
     bytes: usize,

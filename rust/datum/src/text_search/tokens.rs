@@ -74,7 +74,7 @@ impl Kind {
 }
 
 /// Whether a character is a letter or a digit in a UTF-8 locale of the C library.
-pub(super) fn is_alphanumeric(c: char) -> bool {
+pub(crate) fn is_alphanumeric(c: char) -> bool {
     // These blocks have the numbers that are not digits, such as fractions and superscripts.
     let is_symbol = || matches!(c, '\u{80}'..='\u{ff}' | '\u{2070}'..='\u{33ff}');
     c.is_alphabetic() || c.is_numeric() && !is_symbol()

@@ -40,7 +40,7 @@ const TEXT_BYTES_MAX: usize = 16 << 20;
 
 /// Three ASCII characters, or three bytes of the checksum of any others.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Trigram(u32);
+pub(crate) struct Trigram(u32);
 
 impl Trigram {
     #[inline]
@@ -64,7 +64,7 @@ impl Trigram {
 
 /// The last two characters of a text that is being read. A space stands for anything between words.
 #[derive(Clone, Copy)]
-pub(super) struct Recent([char; 2]);
+pub(crate) struct Recent([char; 2]);
 
 impl Recent {
     pub const BETWEEN_WORDS: Recent = Recent([' '; 2]);
@@ -106,7 +106,7 @@ fn each_trigram(text: &str, mut visit: impl FnMut(Trigram, bool)) -> Result<()> 
 }
 
 /// The distinct trigrams of a text, sorted.
-pub(super) fn trigrams(text: &str) -> Result<Vec<Trigram>> {
+pub(crate) fn trigrams(text: &str) -> Result<Vec<Trigram>> {
     let mut all = Vec::with_capacity(text.len().min(TEXT_BYTES_MAX) + 1);
     each_trigram(text, |trigram, _| all.push(trigram))?;
     all.sort_unstable();
@@ -157,7 +157,7 @@ impl Remembered {
 
 /// What part of the second text is compared with the first. The order is that of [`SearchSettings::thresholds`].
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Measure {
+pub(crate) enum Measure {
     Whole,
     /// The most similar stretch.
     Word,
@@ -206,7 +206,7 @@ impl Measure {
     }
 }
 
-pub(super) fn ratio(shared: usize, all: usize) -> f32 {
+pub(crate) fn ratio(shared: usize, all: usize) -> f32 {
     shared as f32 / all.max(1) as f32
 }
 

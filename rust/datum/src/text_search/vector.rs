@@ -18,31 +18,31 @@ use crate::value::Datum;
 use crate::value::binary::Input;
 use crate::value::custom::CustomValue;
 
-pub(super) const LEXEME_BYTES_MAX: usize = 2046;
+pub(crate) const LEXEME_BYTES_MAX: usize = 2046;
 /// The limit on the lexemes and positions of one value.
-pub(super) const BYTES_MAX: usize = (1 << 20) - 1;
+pub(crate) const BYTES_MAX: usize = (1 << 20) - 1;
 /// All later words of a document have this position.
-pub(super) const POSITION_MAX: u32 = (1 << 14) - 1;
+pub(crate) const POSITION_MAX: u32 = (1 << 14) - 1;
 /// Further positions of a lexeme are dropped.
-pub(super) const POSITIONS_MAX: usize = 256;
+pub(crate) const POSITIONS_MAX: usize = 256;
 /// The letter of each weight.
-pub(super) const WEIGHTS: [char; 4] = ['D', 'C', 'B', 'A'];
+pub(crate) const WEIGHTS: [char; 4] = ['D', 'C', 'B', 'A'];
 
-pub(super) fn weight_of(letter: char) -> Option<u8> {
+pub(crate) fn weight_of(letter: char) -> Option<u8> {
     let upper = letter.to_ascii_uppercase();
     matches!(upper, 'A'..='D').then(|| b'D' - upper as u8)
 }
 
 /// One occurrence of a lexeme.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Position {
+pub(crate) struct Position {
     pub at: u32,
     pub weight: u8,
 }
 
 /// Reads a list like `2A,7`.
 #[derive(Clone)]
-pub(super) struct Positions<'a>(&'a [u8]);
+pub(crate) struct Positions<'a>(&'a [u8]);
 
 impl Positions<'_> {
     pub fn is_empty(&self) -> bool {
@@ -69,7 +69,7 @@ impl Iterator for Positions<'_> {
 }
 
 /// Reads lexemes with their positions from canonical text.
-pub(super) struct Entries<'a>(pub &'a str);
+pub(crate) struct Entries<'a>(pub &'a str);
 
 impl<'a> Iterator for Entries<'a> {
     type Item = (Cow<'a, str>, Positions<'a>);
@@ -112,7 +112,7 @@ fn read_quoted(text: &str) -> Option<(Cow<'_, str>, &str)> {
 }
 
 /// Reads a lexeme with or without quotes, and returns the rest too. One without quotes ends at a space or one of `ends`.
-pub(super) fn read_lexeme<'a>(text: &'a str, ends: &str) -> Option<(Cow<'a, str>, &'a str)> {
+pub(crate) fn read_lexeme<'a>(text: &'a str, ends: &str) -> Option<(Cow<'a, str>, &'a str)> {
     if let Some(quoted) = text.strip_prefix('\'') {
         return read_quoted(quoted).filter(|(lexeme, _)| !lexeme.is_empty());
     }
@@ -129,7 +129,7 @@ pub(super) fn read_lexeme<'a>(text: &'a str, ends: &str) -> Option<(Cow<'a, str>
     }
 }
 
-pub(super) fn write_lexeme(out: &mut String, lexeme: &str) {
+pub(crate) fn write_lexeme(out: &mut String, lexeme: &str) {
     out.push('\'');
     match lexeme.bytes().any(|byte| byte == b'\'' || byte == b'\\') {
         true => out.push_str(&lexeme.replace('\\', "\\\\").replace('\'', "''")),
@@ -138,7 +138,7 @@ pub(super) fn write_lexeme(out: &mut String, lexeme: &str) {
     out.push('\'');
 }
 
-pub(super) fn check_lexeme(lexeme: &str) -> Result<()> {
+pub(crate) fn check_lexeme(lexeme: &str) -> Result<()> {
     ensure(lexeme.len() <= LEXEME_BYTES_MAX, || {
         SqlState::PROGRAM_LIMIT_EXCEEDED.error(format!(
             "word is too long ({} bytes, max {LEXEME_BYTES_MAX} bytes)",
@@ -147,12 +147,12 @@ pub(super) fn check_lexeme(lexeme: &str) -> Result<()> {
     })
 }
 
-pub(super) fn syntax_error(ty: &str, text: &str) -> Error {
+pub(crate) fn syntax_error(ty: &str, text: &str) -> Error {
     SqlState::SYNTAX_ERROR.error(format!("syntax error in {ty}: \"{}\"", excerpt(text)))
 }
 
 /// Reads a lexeme of the binary form, which ends with a zero byte.
-pub(super) fn receive_lexeme(context: &Context, input: &mut Input<'_>) -> Result<String> {
+pub(crate) fn receive_lexeme(context: &Context, input: &mut Input<'_>) -> Result<String> {
     let mut bytes = Vec::new();
     while let [byte @ 1..=u8::MAX] = input.take()? {
         ensure(bytes.len() < LEXEME_BYTES_MAX, || input.invalid())?;
@@ -184,7 +184,7 @@ fn check_vector_size(size: usize) -> Result<()> {
 
 /// Collects lexemes in any order.
 #[derive(Default)]
-pub(super) struct VectorBuilder<'a> {
+pub(crate) struct VectorBuilder<'a> {
     /// The positions of each are sorted.
     lexemes: FxHashMap<Cow<'a, str>, Vec<Position>>,
     lexeme_bytes: usize,
@@ -256,7 +256,7 @@ fn write_entry(out: &mut String, lexeme: &str, positions: &[Position]) {
 }
 
 #[derive(Debug, PartialEq, Eq, Hash)]
-pub(super) struct TsVector(pub String);
+pub(crate) struct TsVector(pub String);
 
 impl TsVector {
     pub fn entries(&self) -> Entries<'_> {

@@ -21,6 +21,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::error::{Error, Result};
+use crate::search_settings::SearchSettings;
 use crate::seeded::SeededRandom;
 use crate::sql_mode::SqlMode;
 use crate::style::Styles;
@@ -44,7 +45,7 @@ pub struct Context {
     /// The session's generator for `setseed`.
     pub random: Option<Arc<SeededRandom>>,
     /// The settings of text search, unless they are the defaults.
-    pub search: Option<Arc<crate::text_search::SearchSettings>>,
+    pub search: Option<Arc<SearchSettings>>,
 }
 
 /// Takes the warnings of a statement.

@@ -36,11 +36,9 @@ impl Datum {
                 }
             },
             crate::types::object_names!() => {
-                let found =
-                    crate::text_search::BuiltIn::named(text).filter(|_| ty == Type::RegConfig);
-                found
-                    .ok_or_else(|| Error::unsupported(format!("input of type {ty} in this place")))?
-                    .value()
+                return Err(Error::unsupported(format!(
+                    "input of type {ty} in this place"
+                )));
             }
             Type::Int2Vector | Type::OidVector => Datum::vector(ty, vector_items(text, ty)?),
             Type::Char => Datum::Char(chunked::shared(text)?),

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use aurora_datum::text_search::fulltext::{self, Search};
+use aurora_datum::index::fulltext::{self, Search};
 use aurora_datum::{Context, Datum, Error, Function, Result, Type};
 use aurora_scan::collation::Order;
 

@@ -3,7 +3,7 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use aurora_datum::text_search::Configuration;
+use aurora_datum::text_search::{BuiltIn, Configuration};
 use aurora_datum::{
     Body, Coercion, CompositeField, Context, Datum, Function, Modifier, Type, built_in_functions,
 };
@@ -329,6 +329,9 @@ impl Step {
                 ExprKind::Constant(Datum::custom(Configuration::from_stored(&stored)?))
             }
             Step::Constant(None) => ExprKind::Constant(Datum::Null),
+            Step::Constant(Some(name)) if ty == Type::RegConfig => {
+                ExprKind::Constant(BuiltIn::named(&name)?.value())
+            }
             Step::Constant(Some(text)) => {
                 ExprKind::Constant(Datum::parse(&Context::default(), &text, ty).ok()?)
             }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::index::KEY_BYTES_MAX;
-use aurora_datum::text_search::fulltext::Search;
+use aurora_datum::index::fulltext::Search;
 use aurora_datum::{Datum, Result};
 use aurora_engine::{KeySearch, Table};
 

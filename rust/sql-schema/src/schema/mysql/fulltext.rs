@@ -1,6 +1,6 @@
 //! A `FULLTEXT` key is an inverted index with one part, which has the words of all its columns.
 
-use aurora_datum::text_search::FULLTEXT;
+use aurora_datum::index::FULLTEXT;
 use aurora_datum::{Error, Result};
 use aurora_engine::{IndexKind, IndexOn, IndexSpec};
 

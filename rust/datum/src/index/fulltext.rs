@@ -8,10 +8,10 @@
 //!
 //! An empty key ends a column.
 
-use super::tokens::is_alphanumeric;
+use super::{KeyCondition, KeyQuery, Keys};
 use crate::error::{Error, Result, SqlState, check_size, ensure};
-use crate::index::{KeyCondition, KeyQuery, Keys};
 use crate::interrupt::spend;
+use crate::text_search::tokens::is_alphanumeric;
 use crate::time::Context;
 use crate::types::Type;
 use crate::value::Datum;

@@ -2,8 +2,8 @@
 
 use std::str::Chars;
 
-use super::trigram::{Recent, Trigram};
-use crate::index::KeyCondition;
+use super::KeyCondition;
+use crate::text_search::trigram::{Recent, Trigram};
 
 /// Further trigrams of a long pattern would cost more to look up than they save.
 const TRIGRAMS_MAX: usize = 32;

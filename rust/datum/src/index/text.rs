@@ -1,13 +1,13 @@
 //! The operator classes of text search. The keys of a `tsvector` are its lexemes, and those of a text are its trigrams.
 
 use super::fulltext;
-use super::query::{Node, Operator, Tree, TsQuery};
-use super::trigram::{Measure, ratio, trigrams};
 use super::trigram_patterns::{key, of_like, of_regex};
-use super::vector::TsVector;
+use super::{IndexOperator, KeyCondition, KeyQuery, Keys, OperatorClass};
 use crate::custom::citext::Citext;
 use crate::error::Result;
-use crate::index::{IndexOperator, KeyCondition, KeyQuery, Keys, OperatorClass};
+use crate::text_search::query::{Node, Operator, Tree, TsQuery};
+use crate::text_search::trigram::{Measure, ratio, trigrams};
+use crate::text_search::vector::TsVector;
 use crate::time::Context;
 use crate::value::Datum;
 
