@@ -88,6 +88,13 @@ impl Diagnostics {
     }
 
     pub fn push(&mut self, warning: Warning) {
+        // MySQL warns of a null or a missing value once for each column, and not for each row.
+        if level == "Warning"
+            && matches!(number, 1048 | 1364)
+            && self.warnings.iter().any(|of| of.message == message)
+        {
+            return;
+        }
         self.warning_count += 1;
         if self.warnings.len() < WARNINGS_MAX {
             self.warnings.push(warning);
