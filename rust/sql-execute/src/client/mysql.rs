@@ -89,9 +89,9 @@ impl Diagnostics {
 
     pub fn push(&mut self, warning: Warning) {
         // MySQL warns of a null or a missing value once for each column, and not for each row.
-        if level == "Warning"
-            && matches!(number, 1048 | 1364)
-            && self.warnings.iter().any(|of| of.message == message)
+        if warning.level == "Warning"
+            && matches!(warning.number, 1048 | 1364)
+            && self.warnings.iter().any(|of| of.message == warning.message)
         {
             return;
         }
