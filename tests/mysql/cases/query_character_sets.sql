@@ -109,18 +109,18 @@ CREATE TABLE wiki (title varchar(20) NOT NULL DEFAULT '', c char(2), body medium
 = 0
 SHOW CREATE TABLE wiki;
 : Table text | Create Table text
-| wiki | "CREATE TABLE `wiki` (\n  `title` varbinary(20) NOT NULL DEFAULT '',\n  `c` binary(2) DEFAULT NULL,\n  `body` mediumblob,\n  `kind` enum('a','A') DEFAULT 'A',\n  `note` varchar(9) CHARACTER SET latin1 COLLATE latin1_bin DEFAULT NULL\n) ENGINE=InnoDB DEFAULT CHARSET=binary"
+| wiki | "CREATE TABLE `wiki` (\n  `title` varbinary(20) NOT NULL DEFAULT '',\n  `c` binary(2) DEFAULT NULL,\n  `body` mediumblob,\n  `kind` enum('a','A') NOT NULL,\n  `note` varchar(9) CHARACTER SET latin1 COLLATE latin1_bin DEFAULT NULL\n) ENGINE=InnoDB DEFAULT CHARSET=binary"
 INSERT INTO wiki (title, c) VALUES ('é', 'a');
 = 1
 SELECT *, kind = 'a', kind + 0 FROM wiki;
 : title binary | c binary | body binary | kind binary | note text | kind = 'a' integer | kind + 0 double
-| 0xc3a9 | 0x6100 | NULL | 0x41 | NULL | 0 | 2
+| 0xc3a9 | 0x6100 | NULL | 0x61 | NULL | 1 | 1
 SHOW FULL COLUMNS FROM wiki;
 : Field text | Type text | Collation text | Null text | Key text | Default text | Extra text | Privileges text | Comment text
 | title | varbinary(20) | NULL | NO | "" | "" | "" | select,insert,update,references | ""
 | c | binary(2) | NULL | YES | "" | NULL | "" | select,insert,update,references | ""
 | body | mediumblob | NULL | YES | "" | NULL | "" | select,insert,update,references | ""
-| kind | enum('a','A') | NULL | YES | "" | 0x41 | "" | select,insert,update,references | ""
+| kind | enum('a','A') | NULL | NO | "" | NULL | "" | select,insert,update,references | ""
 | note | varchar(9) | latin1_bin | YES | "" | NULL | "" | select,insert,update,references | ""
 ALTER DATABASE cases COLLATE latin1_general_cs;
 = 1

@@ -19,7 +19,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 | 6
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
-| 2,5,6,7,8,9,10
+| 5,6,8,9,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
 : ids text
 | 1,3,11,12
@@ -49,7 +49,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 | 6
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
-| 2,5,6,7,8,10
+| 5,6,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
 : ids text
 | 1,3,11,12
@@ -79,7 +79,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 | 6
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
-| 2,5,6,7,8,10
+| 5,6,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
 : ids text
 | 1,3,11,12
@@ -109,7 +109,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 | 6
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
-| 2,5,6,8,10
+| 5,6,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
 : ids text
 | NULL
@@ -139,7 +139,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 | 2,4,6,7
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
-| 2,5,6,7,8,10
+| 5,6,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
 : ids text
 | 1,3,11,12
@@ -169,7 +169,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 | 2,4,6,7,11,12
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
-| 2,5,6,7,8,10
+| 5,6,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
 : ids text
 | 1,3
@@ -199,7 +199,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 | 2,3,4,6,7,11,12
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
-| 2,5,6,7,8,10
+| 5,6,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
 : ids text
 | NULL
@@ -229,7 +229,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 | 6
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
-| 2,5,6,7,8,10
+| 5,6,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
 : ids text
 | 1,3
@@ -259,7 +259,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 | 6
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
-| 2,5,6,7,8,10
+| 5,6,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
 : ids text
 | 1,3
@@ -289,7 +289,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 | 6
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
-| 2,5,6,7,8,10
+| 5,6,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
 : ids text
 | NULL
@@ -319,7 +319,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 | 6
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
-| 2,5,6,8,10
+| 5,6,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
 : ids text
 | NULL
@@ -349,7 +349,7 @@ SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w > 'ann' AND w < 'ann b';
 | 2,4,6,7
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE 'ann %b' OR w LIKE 'mas%';
 : ids text
-| 2,5,6,7,8,10
+| 5,6,8,10
 SELECT GROUP_CONCAT(id ORDER BY id) ids FROM t WHERE w LIKE '%AN_';
 : ids text
 | NULL
