@@ -221,7 +221,7 @@ def test_a_cascade_finds_a_row_with_another_spelling(mysql, monkeypatch, tmp_pat
         insert into c select {spelled} from p""",
     )
     with follower(mysql, monkeypatch, dump=dumped(mysql, tmp_path / "dump")) as ours:
-        assert "'c_ibfk_1' differently" in caplog.text
+        assert "differently" not in caplog.text
         for script in (
             f"insert into g select k from p; set foreign_key_checks = 0; insert into pair select {spelled}, n from p",
             f"insert into tree select k, {spelled} from p; insert into tree select concat('x', k), {spelled} from p",

@@ -6,6 +6,7 @@ import mysql.connector
 import pytest
 
 import aurora_engine as au
+from aurora_engine.replication.mysql_dump import inexact_references
 from tests.compat.releases import FORMAT_11, unpack
 from tests.mysql import answers
 from tests.mysql.servers import ask, needs_mysql, refusal, running_mysql, serving
@@ -95,8 +96,14 @@ def create_sample(db):
         db.sql(statement, dialect="mysql")
 
 
-def test_stored_columns_keep_their_meaning_until_they_are_converted(tmp_path):
-    with au.open(unpack(FORMAT_11, "mysql_collations", tmp_path)) as db, serving(db) as server, server.connect() as c:
+@pytest.fixture
+def stored(tmp_path):
+    with au.open(unpack(FORMAT_11, "mysql_collations", tmp_path)) as db, serving(db) as server:
+        yield server
+
+
+def test_stored_columns_keep_their_meaning_until_they_are_converted(stored):
+    with stored.connect() as c:
         ask(c, "CREATE TABLE new (k varchar(9)) COLLATE utf8mb4_unicode_ci SELECT 'ANN' k")
         for change in ("COMMENT 'a'", "ADD n int FIRST", "MODIFY b varchar(20) BINARY"):
             for condition in ("k = 'ANN'", "b = 'a'", "t = 'ssa'", "x = 'abc'", "k IN (SELECT k FROM new)"):
@@ -111,3 +118,33 @@ def test_stored_columns_keep_their_meaning_until_they_are_converted(tmp_path):
         ask(c, convert.format("old"))
         assert [refusal(c, f"INSERT INTO old (k) VALUES ('{k}')") for k in ("masse", "ann ")] == [None, 1062]
         assert refusal(c, "INSERT INTO child VALUES ('ANN ')") is None
+
+
+def test_a_stored_foreign_key_finds_a_restored_row_in_another_spelling(stored):
+    with stored.db.sql_session(dialect="mysql") as session, stored.connect() as connection:
+        session.sql("SET foreign_key_checks = 0")
+        session.sql("INSERT INTO child VALUES ('MASSE ')")
+        assert refusal(connection, "DELETE FROM old WHERE k = 'maße'") == 1451
+        (fault,) = inexact_references(session)
+        assert "'child_ibfk_1' differently" in fault
+
+
+def test_a_deferred_check_of_a_stored_child_ignores_an_orphan_in_another_spelling(stored):
+    with stored.connect() as connection, stored.db.sql_session() as session:
+        ask(connection, "SET foreign_key_checks = 0")
+        ask(connection, "UPDATE child SET k = 'de'")
+        session.sql("ALTER TABLE child ALTER CONSTRAINT child_ibfk_1 DEFERRABLE INITIALLY DEFERRED")
+        for statement in ("BEGIN", "INSERT INTO child VALUES ('DE')", "DELETE FROM child WHERE k = 'DE'", "COMMIT"):
+            session.sql(statement)
+        assert ask(connection, "TABLE child") == [("de",)]
+
+
+@pytest.mark.parametrize("action", ["SET NULL", "NO ACTION"])
+def test_one_statement_may_respell_a_stored_parent_and_its_child(stored, action):
+    with stored.connect() as connection:
+        ask(connection, "DELETE FROM old WHERE k <> 'ann'")
+        ask(connection, "ALTER TABLE child DROP FOREIGN KEY child_ibfk_1")
+        ask(connection, f"ALTER TABLE child ADD FOREIGN KEY (k) REFERENCES old (k) ON UPDATE {action}")
+        for first, second, key in (("old", "child", "ANN"), ("child", "old", "ann")):
+            stored.db.sql(f"WITH w AS (UPDATE {first} SET k = '{key}') UPDATE {second} SET k = '{key}'")
+            assert ask(connection, "TABLE child") == [(key,)]

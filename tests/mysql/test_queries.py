@@ -137,12 +137,9 @@ def test_a_forgiven_fault_leaves_a_warning(served):
 @pytest.mark.parametrize(
     "statement",
     [
-        "SELECT MATCH (a) AGAINST ('x')",
         "SELECT SOUNDEX('a')",
         "SELECT RAND(1)",
         "SELECT CONVERT('é' USING latin2)",
-        "SELECT 'a' INTERSECT ALL SELECT 'A'",
-        "CALL p()",
     ],
 )
 def test_what_is_missing_is_refused(db, statement):

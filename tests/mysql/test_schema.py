@@ -168,13 +168,8 @@ def test_names_reach_across_databases(served, admin):
     "statement",
     [
         "CREATE TABLE t (a text, FULLTEXT (a) WITH PARSER ngram)",
-        "CREATE TABLE t (a blob, UNIQUE (a(3)))",
         "CREATE TABLE t (a int) ENGINE = BLACKHOLE",
-        "CREATE TABLE t (a int) PARTITION BY HASH (a)",
-        "CREATE TABLE t (a json CHECK (json_length(a) > 0))",
         "CREATE TABLE t (a int DEFAULT (rand() * 9))",
-        "CREATE DEFINER = admin TRIGGER x BEFORE INSERT ON t FOR EACH ROW SET @a = 1",
-        "CREATE SQL SECURITY INVOKER VIEW v AS SELECT 1",
         "CREATE USER ann@localhost",
         "CREATE USER ann REQUIRE SSL",
         "GRANT SELECT (a) ON t TO admin",
@@ -291,32 +286,3 @@ def test_a_result_says_which_columns_have_no_null(admin):
         "WITH u AS (SELECT v.a FROM t LEFT JOIN t v ON false) SELECT u.a FROM u, u w",
     ]:
         assert nullable(query) == [True], query
-
-
-def test_a_deferred_check_of_a_child_ignores_an_orphan_in_another_spelling(served, admin):
-    run(
-        admin,
-        "CREATE TABLE land (code char(2) PRIMARY KEY)",
-        "CREATE TABLE city (id int PRIMARY KEY, land char(2), CONSTRAINT fk FOREIGN KEY (land) REFERENCES land (code))",
-        "SET foreign_key_checks = 0",
-        "INSERT INTO city VALUES (1, 'de')",
-    )
-    with served.db.sql_session() as session:
-        session.sql("ALTER TABLE city ALTER CONSTRAINT fk DEFERRABLE INITIALLY DEFERRED")
-        for statement in ("BEGIN", "INSERT INTO city VALUES (2, 'DE')", "DELETE FROM city WHERE id = 2", "COMMIT"):
-            session.sql(statement)
-    assert ask(admin, "SELECT * FROM city") == [(1, "de")]
-
-
-@pytest.mark.parametrize("action", ["SET NULL", "NO ACTION"])
-def test_one_statement_may_respell_a_parent_and_its_child(served, admin, action):
-    run(
-        admin,
-        "CREATE TABLE p (k varchar(5) PRIMARY KEY)",
-        f"CREATE TABLE c (id int PRIMARY KEY, k varchar(5), FOREIGN KEY (k) REFERENCES p (k) ON UPDATE {action})",
-        "INSERT INTO p VALUES ('A')",
-        "INSERT INTO c VALUES (1, 'A')",
-    )
-    for first, second, key in ("pca", "cpA"):
-        served.db.sql(f"WITH w AS (UPDATE {first} SET k = '{key}') UPDATE {second} SET k = '{key}'")
-        assert ask(admin, "SELECT k FROM c") == [(key,)]

@@ -49,7 +49,7 @@ def test_other_interfaces_compute_generated_columns_and_follow_collations(served
     db = served.db
     db.sql("CREATE TABLE p (k varchar(9) PRIMARY KEY, r text AS (REVERSE(k)) INVISIBLE)", dialect="mysql")
     db.sql("CREATE TABLE c (k varchar(9), FOREIGN KEY (k) REFERENCES p (k))", dialect="mysql")
-    db.insert("p", {"k": "ab"})
+    db.insert_many("p", [{"k": "ab"}])
     db.sql("insert into c values ('AB')")
     assert db.sql("select * from p").to_list() == [("ab", "ba")]
     definitions = db.sql("select pg_get_constraintdef(oid) from pg_constraint where contype = 'f'")

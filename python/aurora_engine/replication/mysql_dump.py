@@ -164,22 +164,25 @@ def warn_of_references(session: _engine.SqlSession) -> None:
 def inexact_references(session: _engine.SqlSession) -> Iterator[str]:
     """Describes each foreign key with a row that only its collation joins to its parent.
 
-    The replica compares foreign keys as its source does, but the writes after a promotion compare text exactly.
+    The replica compares foreign keys as its source does, but on columns from before feature level 14 the writes after
+    a promotion compare text exactly.
     """
     present = set(session.sql("SELECT table_schema, table_name FROM information_schema.tables").to_list())
     keys = itertools.groupby(session.sql(_FOREIGN_KEYS).to_list(), lambda row: row[:5])
     for (database, table, key, *parent), rows in keys:
-        joined, differing = [], []
+        joined, differing, legacy = [], [], []
         for *_, column, referred, collation in rows:
             own, other = quoted("c", column), quoted("p", referred)
             pads = collation and "_0900_" not in collation
             joined.append(f"RTRIM({own}) = RTRIM({other})" if pads else f"{own} = {other}")
             if collation:
                 differing.append(f"BINARY {own} <> BINARY {other}")
+                legacy += [f"AURORA_LEGACY_COLLATION({name})" for name in (own, other)]
         if not differing or tuple(parent) not in present:
             continue
+        condition = f"({' OR '.join(legacy)}) AND ({' OR '.join(differing)})"
         tables = f"{quoted(database, table)} c JOIN {quoted(*parent)} p ON {' AND '.join(joined)}"
-        if session.sql(f"SELECT 1 FROM {tables} WHERE {' OR '.join(differing)} LIMIT 1").to_list():
+        if session.sql(f"SELECT 1 FROM {tables} WHERE {condition} LIMIT 1").to_list():
             yield (
                 f"a row of {database + '.' + table!r} spells its foreign key {key!r} differently from its parent, "
                 "but after a promotion foreign keys are checked exactly"

@@ -297,6 +297,7 @@ fn unary(name: &str, value: Expr) -> Result<Expr> {
             text_collation: collation.text_collation.charset().binary_collation(),
             ..collation
         })),
+        ("aurora_legacy_collation", _) => Ok(Expr::boolean(collation.text_collation.is_legacy())),
         ("charset", _) => Ok(text_constant(described(&value).0.charset().name())),
         ("collation", _) => Ok(text_constant(described(&value).0.name())),
         ("coercibility", _) => Ok(integer(described(&value).1)),
