@@ -62,7 +62,7 @@ def test_results_are_lists_and_matrices(db):
 @pytest.mark.parametrize("wrong", [[1.0, 2.0], [1.0, 2.0, float("nan")], [1.0, None, 3.0], b"12345"])
 def test_no_interface_stores_an_invalid_vector(db, wrong):
     with pytest.raises(au.AuroraError):
-        db.insert(db.table("items"), (0, wrong))
+        db.insert_many(db.table("items"), [(0, wrong)])
     with pytest.raises(au.AuroraError, match=r"vec|nulls|dimensions"):
         db.load("items", pa.table({"id": [0], "v": [wrong]}))
     assert db.sql("SELECT * FROM items").to_list() == []
