@@ -120,12 +120,12 @@ def test_a_bulk_load_replaces_the_graph_of_an_emptied_table(tmp_path):
 
 
 @pytest.mark.parametrize("method", INDEXES)
-def test_vectors_longer_than_a_row_work_with_a_small_cache(tmp_path, method):
-    # A record of 255 numbers, a key of two bytes and its length fills a part exactly.
-    with au.open(tmp_path / "db", page_bytes=4096, cache_bytes=1 << 20) as db:
-        create(db, 1000, 255)
+def test_records_of_several_parts_work_with_a_small_cache(tmp_path, method):
+    # A record of 511 numbers, a key of two bytes and its length fills a part exactly.
+    with au.open(tmp_path / "db", page_bytes=16 << 10, cache_bytes=4 << 20) as db:
+        create(db, 1000, 511)
         run(db, "ALTER TABLE items ALTER id TYPE smallint", INDEXES[method], CHANGES[0])
-        wait_until_linked(db, 255)
+        wait_until_linked(db, 511)
         check_recall(db)
     verify(tmp_path / "db")
 
@@ -138,7 +138,8 @@ def test_replicas_clones_backtracks_and_restores_have_the_index(tmp_path):
         db.add_replica("second")
         old = ids(db, SEARCH, query)
         db.snapshot("old")
-        assert eventually(lambda: ids(db.reader, SEARCH, query) == old)
+        with db.reader.view(after=db.vdl, timeout=PATIENCE_S) as view:
+            assert ids(view, SEARCH, query) == old
         run(db, *CHANGES)
         db.failover("second")
         with db.clone(tmp_path / "clone") as clone:
@@ -169,13 +170,36 @@ def test_a_region_replica_links_its_own_graph(tmp_path, index):
     verify(tmp_path / "eu")
 
 
+def test_the_table_may_change_under_the_linker(tmp_path):
+    with au.open(tmp_path / "db") as db:
+        create(db, 800)
+        db.sql(HNSW)
+        db.snapshot("built")
+        db.add_replica("second")
+        for disturb in (
+            lambda: db.backtrack(to="built"),
+            db.failover,
+            lambda: db.sql("ALTER TABLE items ADD note text"),
+            lambda: run(db, "DROP INDEX near", HNSW),
+            lambda: (db.sql("DELETE FROM items"), db.load("items", columns(range(800)))),
+            lambda: (db.sql("TRUNCATE items"), db.load("items", columns(range(800)))),
+        ):
+            db.sql("UPDATE items SET v = v + l2_normalize(v)")
+            assert eventually(lambda: "Queued Changes: 1600" not in plan(db, SEARCH, points([0])[0]))
+            disturb()
+            wait_until_linked(db)
+            check_recall(db)
+        assert db.status().background.last_error is None
+    verify(tmp_path / "db")
+
+
 KILLED_WHILE_LINKING = """
 import os, sys
 import aurora_engine as au
 with au.open(sys.argv[1]) as db:
     db.sql("UPDATE items SET v = v + l2_normalize(v)")
-    committed = db.status().vdl
-    while db.status().vdl == committed:
+    committed = db.vdl
+    while db.vdl == committed:
         pass
     os._exit(0)
 """

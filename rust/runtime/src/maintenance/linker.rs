@@ -200,6 +200,18 @@ impl Pass<'_> {
                 check_interrupt(interrupt)?;
                 Ok(instances.run(interrupt, |engine| step(engine, &txn))?)
             };
+            // The pages of a dropped index may already belong to something else.
+            let seen = instances.run(interrupt, |engine| {
+                engine.table(&self.table.name, txn.snapshot())
+            })?;
+            if !seen.is_some_and(|table| {
+                table
+                    .indexes
+                    .iter()
+                    .any(|it| it.tree.id == self.index.tree.id)
+            }) {
+                return Err(Superseded.into());
+            }
             let reader = VectorReader {
                 table: self.table,
                 index: self.index,

@@ -1,6 +1,5 @@
 //! The name that PostgreSQL gives a result column.
 
-use aurora_datum::Type;
 use sqlparser::ast;
 
 use crate::bind::Binder;
