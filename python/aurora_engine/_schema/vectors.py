@@ -45,7 +45,11 @@ class VectorEncoder:
 
         data = numbers.to_numpy().astype(self._numpy_type, copy=False)
         offsets = np.zeros(len(lists) + 1, np.int64)
-        np.cumsum(lists.value_lengths().fill_null(0).to_numpy(), out=offsets[1:])
+        lengths = lists.value_lengths().fill_null(0).to_numpy()
+        np.cumsum(lengths, out=offsets[1:])
+        # The table checks every vector. These samples give the common mistake, a wrong length, a clear error.
+        for length in np.unique(lengths[lengths > 0]):
+            self(np.zeros(length))
         valid = arrow.array(lists.is_valid().to_numpy(zero_copy_only=False)).buffers()[1]
         buffers = [valid, arrow.py_buffer(offsets * data.itemsize), arrow.py_buffer(data)]
         return arrow.Array.from_buffers(arrow.large_binary(), len(lists), buffers)

@@ -198,19 +198,23 @@ impl GraphLinker {
         self.keep_existing(store, &mut links).map(|()| links)
     }
 
+    /// Equal vectors count as points on a line, in the order of their ids. Otherwise they would all link to the same few,
+    /// and those have no room to link back.
+    fn rank(&self, a: Slot, b: Slot) -> i64 {
+        let (a, b) = (&self.nodes[a as usize], &self.nodes[b as usize]);
+        if a.sketch == b.sketch {
+            i64::MIN + (a.id.abs_diff(b.id) >> 2) as i64
+        } else {
+            self.sketcher.space.rank(&a.sketch, &b.sketch)
+        }
+    }
+
     fn measure(&self, from: Slot, slots: &[Slot], out: &mut Vec<Near<Slot>>) {
         const HEAD_BYTES: usize = 512;
         for vector in slots.iter().map(|slot| self.vector(*slot)) {
             prefetch(vector.get(..HEAD_BYTES).unwrap_or(vector));
         }
-        out.extend(slots.iter().map(|slot| {
-            (
-                self.sketcher
-                    .space
-                    .rank(self.vector(from), self.vector(*slot)),
-                *slot,
-            )
-        }));
+        out.extend(slots.iter().map(|slot| (self.rank(from, *slot), *slot)));
     }
 
     fn by_distance(&self, from: Slot, slots: &[Slot]) -> Vec<Near<Slot>> {
@@ -225,10 +229,7 @@ impl GraphLinker {
     fn choose(&self, candidates: &[Near<Slot>], least: usize, most: usize) -> Vec<Slot> {
         let (mut chosen, mut others) = (Vec::<Near<Slot>>::new(), Vec::new());
         for &(rank, slot) in candidates {
-            let leads_to_it = |&(own_rank, own): &Near<Slot>| {
-                let (a, b) = (self.vector(own), self.vector(slot));
-                own_rank == rank && a == b || self.sketcher.space.rank(a, b) < rank
-            };
+            let leads_to_it = |&(_, own): &Near<Slot>| self.rank(own, slot) < rank;
             if chosen.len() == most {
                 break;
             } else if chosen.iter().any(leads_to_it) {

@@ -4,6 +4,7 @@ use aurora_datum::{Datum, Result, Type, resolve_operator};
 
 use crate::catalog::AccessPaths;
 use crate::optimize::Optimizer;
+use crate::optimize::conditions::substitute;
 use crate::optimize::cost::{Estimate, Goal, ROW_COST};
 use crate::optimize::estimate::LIST_LENGTH;
 use crate::optimize::take;
@@ -48,10 +49,15 @@ pub(super) fn compute_after_sort(plan: &mut Plan) {
 
 /// Tells a sort or a window below a limit how many rows are read.
 fn pass_limit(mut plan: &mut Plan, rows: Expr) {
-    let mut order = Vec::new();
+    let mut order = Vec::<SortKey>::new();
     loop {
         plan = match plan {
-            Plan::Compute { input, .. } => input,
+            Plan::Compute { input, columns } => {
+                order
+                    .iter_mut()
+                    .for_each(|key| substitute(&mut key.value, columns));
+                input
+            }
             Plan::Sort {
                 input, keys, first, ..
             } if order.is_empty() => {
