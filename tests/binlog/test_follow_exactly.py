@@ -179,28 +179,31 @@ def test_floats_that_the_user_may_not_read_give_a_warning(mysql, monkeypatch, tm
         run(mysql, "drop user log_reader")
 
 
-@pytest.mark.parametrize("action", ["cascade", "restrict"])
-def test_a_promotion_refuses_a_row_that_its_foreign_key_would_miss(mysql, monkeypatch, caplog, action):
+def test_a_promotion_keeps_a_row_in_another_spelling_with_its_parent(mysql, monkeypatch):
     with follower(mysql, monkeypatch) as ours:
         play(
             mysql,
-            f"""create table p (k varchar(5) primary key); insert into p values ('a'), ('a ');
-            create table c (k varchar(5), foreign key (k) references p (k) on delete {action});
+            """create table p (k varchar(5) primary key); insert into p values ('a'), ('a ');
+            create table c (k varchar(5), foreign key (k) references p (k) on delete cascade);
             insert into c values ('A')""",
         )
         catch_up(ours)
-        with pytest.raises(ex.ReplicationStopped, match="'c_ibfk_1' differently"):
+        ours.db.promote()
+        for server in (mysql, ours):
+            run(server, "insert into shop.c values ('A ')", "delete from shop.p where k = 'a'")
+        assert contents(ours) == contents(mysql)
+
+
+def test_a_promotion_refuses_a_row_that_its_foreign_key_would_miss(mysql, monkeypatch, caplog):
+    # Only a column from an earlier release can have such a row. tests/mysql/test_collations.py finds a real one.
+    monkeypatch.setattr("aurora_engine.replication.mysql_dump.inexact_references", lambda _: iter(["a row differs"]))
+    with follower(mysql, monkeypatch) as ours:
+        play(mysql, ONE_ROW)
+        catch_up(ours)
+        with pytest.raises(ex.ReplicationStopped, match="a row differs"):
             ours.db.promote()
-        if action == "restrict":
-            ours.db.promote(allow_inexact_keys=True)
-            assert "'c_ibfk_1' differently" in caplog.text
-        else:
-            run(mysql, "use shop", "update c join p on c.k = p.k set c.k = p.k")
-            catch_up(ours)
-            ours.db.promote()
-            for server in (mysql, ours):
-                run(server, "delete from shop.p where k = 'a'")
-            assert contents(ours) == contents(mysql)
+        ours.db.promote(allow_inexact_keys=True)
+        assert "a row differs" in caplog.text
 
 
 @pytest.mark.parametrize(
