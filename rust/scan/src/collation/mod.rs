@@ -14,8 +14,6 @@ use std::sync::OnceLock;
 
 use weights::Table;
 
-use crate::expr::{Expr, Function, Literal};
-
 /// Each has the number of a collation with that order, the tables of its levels, and whether it ignores trailing spaces.
 const ORDERS: [(u16, &[&str], bool); 27] = [
     (0, &[], false),
@@ -172,30 +170,5 @@ impl Order {
             );
         }
         keys
-    }
-
-    /// The expression that computes the key of a text.
-    pub fn key_of(self, text: Expr) -> Expr {
-        let number = (self != Order::ICU).then(|| Expr::int(self.number().into()));
-        Expr::Call(
-            Function::CollationKey,
-            std::iter::once(text).chain(number).collect(),
-        )
-    }
-}
-
-impl Expr {
-    /// The reverse of [`Order::key_of`].
-    pub fn collated(&self) -> Option<(&Expr, Order)> {
-        let Expr::Call(Function::CollationKey, arguments) = self else {
-            return None;
-        };
-        match &arguments[..] {
-            [text] => Some((text, Order::ICU)),
-            [text, Expr::Literal(Literal::Exact { unscaled, .. })] => {
-                Some((text, Order::numbered(*unscaled)?))
-            }
-            _ => None,
-        }
     }
 }

@@ -27,6 +27,7 @@ mod calendar;
 mod cast;
 mod cast_kernel;
 mod codec;
+mod collated;
 mod compare;
 mod datum;
 mod display;
