@@ -9,6 +9,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine.verifier import rebuild
 from tests.changes.workload import catch_up
+from tests.server.conftest import serving
 from tests.sql.search.vectors import (
     INDEXES,
     SEARCH,
@@ -106,6 +107,37 @@ def test_an_index_serves_the_transaction_that_creates_it(tmp_path):
         session.sql("COMMIT")
         check_recall(db)
     verify(tmp_path / "db")
+
+
+def test_copy_fills_an_empty_index_and_then_adds_to_it(tmp_path):
+    with au.open(tmp_path / "db") as db, serving(db) as server, server.connect() as connection:
+        create(db, 0)
+        db.sql(HNSW)
+        for batch in (range(200), range(200, 400)):
+            with connection.cursor().copy("COPY items (id, v) FROM STDIN") as copy:
+                for n, point in zip(batch, points(batch).tolist(), strict=True):
+                    copy.write_row((n, str(point)))
+            wait_until_linked(db)
+            check_recall(db)
+    verify(tmp_path / "db")
+
+
+def test_searches_stay_complete_while_writers_move_and_replace_rows(members):
+    create(members[0], 600)
+    members[0].sql(HNSW)
+
+    def churn(writer):
+        db = members[writer % 2]
+        for n in range(writer, 600, 4):
+            [point] = points([n + 1007])
+            db.sql("UPDATE items SET v = $1, id = $2 WHERE id = $3", [point, n if n % 3 else n + 1000, n])
+            assert len(set(ids(db, SEARCH, point))) == 10
+
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(churn, range(4), timeout=PATIENCE_S))
+    wait_until_linked(members[0])
+    check_recall(members[0])
+    assert [db.status().background.last_error for db in members] == [None, None]
 
 
 def test_a_bulk_load_replaces_the_graph_of_an_emptied_table(tmp_path):
