@@ -61,6 +61,9 @@ FOLLOWED = {
 }
 
 STOPPED = {
+    "does not allow": """
+        set sql_mode = 'ALLOW_INVALID_DATES'; create table t (at datetime, n int); insert into t values (20210231, 1);
+        set sql_mode = ''; alter table t modify n text""",
     "orders its rows": f"create table t (k int primary key) engine = MyISAM; insert into t values (2), (1); {ADD_ID}",
     "converts its values differently": "create table t (b bit); insert into t values (1); alter table t modify b text",
     "without transactions": f"""

@@ -25,7 +25,8 @@ FOLLOWED = {
         alter table mysql.beat add n int; rename table mysql.beat to mysql.old; drop table mysql.old""",
     "a generated invisible key": """
         set sql_generate_invisible_primary_key = on; create table t (n int); insert into t values (1), (1);
-        create table u as select * from t; delete from t limit 1; alter table t add m int""",
+        create table u as select * from t; delete from t limit 1; alter table t add m int first;
+        insert into t values (2, 3); set names latin1; create table v (e enum('é')); insert into v values (1)""",
     "a row without a key that one statement changes twice": """
         create table t (k int unique, n int); insert into t values (1, 0);
         insert into t values (1, 0), (1, 0) on duplicate key update n = n + 1""",
@@ -42,7 +43,8 @@ FOLLOWED = {
     "partitions": """
         create table t (k int primary key) partition by range (k)
             (partition a values less than (5), partition b values less than maxvalue);
-        insert into t values (1), (2), (7); update t set k = 9 where k = 1; alter table t drop partition a""",
+        insert into t values (1), (2), (7); update t set k = 9 where k = 1; alter table t drop partition a;
+        alter table t add n int first""",
     "equal labels": "set sql_mode = ''; create table t (e enum('e', 'é')); insert into t values (2)",
     "MyISAM": """
         create table t (k int, s text, fulltext (s)) engine = MyISAM; insert into t values (1, 'a'), (2, 'b');

@@ -17,8 +17,8 @@ from tests.support import size
 
 SEEDS = range(*map(int, os.environ.get("AURORA_BINLOG_SEEDS", f"0..{size(quick=1, full=30)}").split("..")))
 STEPS, STEPS_BETWEEN_COMPARISONS = 60, 15
-# docs/reference/mysql/replication.md lists these under "Schema changes at the source".
-LISTED_STOP = re.compile("the replica could differ from its source")
+# docs/reference/mysql/replication.md lists these among what stops the replica.
+LISTED_STOP = re.compile("the replica could differ from its source|single partition of PARTITION BY KEY")
 
 
 def accepting(execute, refusal):

@@ -88,7 +88,7 @@ def test_programs_arrive_and_fire_only_for_the_replicas_own_writes(mysql, logged
     )
     replica.catch_up(logged)
     assert stored_state(mysql) == stored_state(logged)
-    run(mysql, "create user if not exists admin", "grant all on shop.* to admin")
+    run(mysql, "stop replica", "create user if not exists admin", "grant all on shop.* to admin")
     for server in (mysql, logged):
         run(server, "insert into shop.u values (5)")
     assert stored_state(mysql) == stored_state(logged)

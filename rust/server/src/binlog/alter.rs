@@ -56,16 +56,19 @@ pub(super) fn clauses(before: &MySqlTable, after: &MySqlTable) -> Vec<String> {
 fn column_clauses(before: &MySqlTable, after: &MySqlTable) -> Vec<String> {
     let (kept, dropped): (Vec<_>, Vec<_>) =
         (before.columns.iter()).partition(|old| after.column(old.id).is_some());
-    let keeps_order = kept
+    // The columns before the first that moves need no place. MySQL refuses any clause for a generated key.
+    let unmoved = kept
         .iter()
         .zip(&after.columns)
-        .all(|(old, new)| old.id == new.id);
+        .take_while(|(old, new)| old.id == new.id)
+        .count();
     let dropped = dropped
         .iter()
         .map(|old| format!("DROP COLUMN {}", mysql_name(&old.name)));
     let mut clauses: Vec<String> = dropped.collect();
     for (at, new) in after.columns.iter().enumerate() {
         let definition = new.definition(after.collation);
+        let keeps_order = at < unmoved || unmoved == kept.len();
         let place = match at {
             _ if keeps_order => String::new(),
             0 => " FIRST".to_owned(),

@@ -217,7 +217,7 @@ pub(crate) fn read_gtid(body: &[u8]) -> Result<(Uuid, u64)> {
 }
 
 /// A statement, with those settings of its session that change its meaning.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Query<'b> {
     pub database: &'b str,
     pub text: &'b [u8],

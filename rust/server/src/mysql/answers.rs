@@ -117,6 +117,10 @@ pub(super) fn put_column(
         false => Collation::BINARY,
     };
     let length = match field.is_text && field.length < u32::MAX {
+        // The limit of a `text` is in bytes, which only a conversion multiplies.
+        true if field.ty == FieldType::Blob && charset.is_none() => {
+            field.length / Charset::Utf8mb4.char_bytes_max()
+        }
         true => {
             field.length / Charset::Utf8mb4.char_bytes_max() * collation.charset().char_bytes_max()
         }

@@ -35,6 +35,8 @@ const CAPABILITIES: Can = Can::CLIENT_LONG_PASSWORD
     .union(Can::CLIENT_PLUGIN_AUTH)
     .union(Can::CLIENT_CONNECT_ATTRS)
     .union(Can::CLIENT_PLUGIN_AUTH_LENENC_CLIENT_DATA)
+    // No state is tracked, but without this flag some drivers misread the text of an OK packet.
+    .union(Can::CLIENT_SESSION_TRACK)
     .union(Can::CLIENT_DEPRECATE_EOF);
 
 /// What a client has asked for. A reset of its session starts from this again.

@@ -137,6 +137,7 @@ impl Ddl<'_> {
         self.check_constraint_names(&design)?;
         self.follow_names(&mut design)?;
         let old = self.lock(&stored)?;
+        design.keep_generated_key_first(&old);
         let is_ready = old.table().indexes.iter().all(|index| index.is_ready());
         refuse(&[(
             !is_ready,

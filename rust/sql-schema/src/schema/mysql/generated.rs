@@ -231,3 +231,20 @@ impl Ddl<'_> {
         }
     }
 }
+
+impl Design {
+    /// A generated key stays the first column, even if another is placed `FIRST`.
+    pub(super) fn keep_generated_key_first(&mut self, old: &crate::catalog::SqlTable) {
+        let had_it = old
+            .columns
+            .first()
+            .is_some_and(|of| of.name == ROW_ID && of.is_invisible());
+        if let Some(at) = self
+            .columns
+            .iter()
+            .position(|of| had_it && of.name() == ROW_ID && of.is_auto())
+        {
+            self.columns[..=at].rotate_right(1);
+        }
+    }
+}

@@ -6,7 +6,7 @@ use aurora_datum::{Error, Result, SqlState};
 
 use super::columns::Column;
 use super::design::Design;
-use super::logged_values::has_plain_numbers;
+use super::logged_values::{allows_date, has_plain_numbers};
 use crate::catalog::mysql::{Charset, Collation, MySqlType, now_expression};
 use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
 use crate::schema::Ddl;
@@ -129,6 +129,18 @@ impl Ddl<'_> {
             return Ok(());
         };
         let stored = old.table().schema.columns();
+        // The log does not tell whether the source has copied the table. In a strict mode, such a copy would have failed.
+        for (at, column) in old.columns.iter().enumerate() {
+            if !self.settings.mysql.is_strict
+                && column.has_partial_dates()
+                && !self.all_values(old, at, &|value| allows_date(self.path().sql_mode, value))?
+            {
+                return Err(unrepeatable(
+                    &column.name,
+                    "has a date that the statement's sql_mode does not allow; follow from a newer dump",
+                ));
+            }
+        }
         for column in &design.columns {
             if let Some(at) = stored.iter().position(|of| of.id == column.id)
                 && (old.columns[at].mysql_type() == MySqlType::Json)

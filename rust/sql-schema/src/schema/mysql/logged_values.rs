@@ -1,6 +1,7 @@
 //! Finds the stored values for which a source's schema change may have given another result than this server's.
 
-use aurora_datum::{Context, Result};
+use aurora_datum::mysql_dates::{date_fields, date_of, datetime_fields, is_partial_date};
+use aurora_datum::{Context, Datum, Result, SqlMode};
 
 use crate::catalog::SqlTable;
 use crate::catalog::mysql::{Charset, Collation};
@@ -41,6 +42,20 @@ pub(super) fn has_plain_numbers(json: &str) -> bool {
         .all(|word| is_plain(word.trim()))
 }
 
+/// Whether a mode accepts a value's date. MySQL makes any other the zero date if it copies the table.
+pub(super) fn allows_date(mode: SqlMode, value: &Datum) -> bool {
+    let date = match value {
+        Datum::Date(days) => date_fields(*days),
+        Datum::Timestamp(us) => datetime_fields(*us).0,
+        _ => return true,
+    };
+    match date {
+        _ if !is_partial_date(date_of(date)) => true,
+        [_, 0, _] | [_, _, 0] => !mode.has(SqlMode::NO_ZERO_IN_DATE),
+        _ => mode.has(SqlMode::ALLOW_INVALID_DATES),
+    }
+}
+
 impl Ddl<'_> {
     /// Whether the text of each value in a column passes a test.
     pub(super) fn all_texts(
@@ -49,17 +64,31 @@ impl Ddl<'_> {
         position: usize,
         test: &dyn Fn(&str) -> bool,
     ) -> Result<bool> {
-        let (column, context, mut passes) = (&table.columns[position], Context::default(), true);
-        let is_padded = column.ty == aurora_datum::Type::Char;
+        let (is_padded, context) = (
+            table.columns[position].ty == aurora_datum::Type::Char,
+            Context::default(),
+        );
+        self.all_values(table, position, &|value| {
+            let text = value.to_text(&context).unwrap_or_default();
+            test(if is_padded {
+                text.trim_end_matches(' ')
+            } else {
+                &text
+            })
+        })
+    }
+
+    pub(super) fn all_values(
+        &self,
+        table: &SqlTable,
+        position: usize,
+        test: &dyn Fn(&Datum) -> bool,
+    ) -> Result<bool> {
+        let (column, mut passes) = (&table.columns[position], true);
         let visited = self.edit().visit_rows(table.table(), &mut |row| {
-            passes &= column.to_datum(row[position].as_ref()).is_ok_and(|value| {
-                let text = value.to_text(&context).unwrap_or_default();
-                test(if is_padded {
-                    text.trim_end_matches(' ')
-                } else {
-                    &text
-                })
-            });
+            passes &= column
+                .to_datum(row[position].as_ref())
+                .is_ok_and(|value| test(&value));
             Ok(())
         });
         visited.or_sql().map(|()| passes)
