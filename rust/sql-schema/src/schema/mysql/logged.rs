@@ -35,6 +35,7 @@ fn conversion_fault(
     old: &SqlColumn,
     new: &SqlColumn,
     logged: &LoggedSettings,
+    is_strict: bool,
 ) -> Option<&'static str> {
     const DIFFERS: &str = "has a new type to which MySQL converts its values differently";
     let (from, to) = (old.mysql_type(), new.mysql_type());
@@ -48,7 +49,15 @@ fn conversion_fault(
     if logged.has_unknown_zone && (is_instant(&from) != is_instant(&to) || needs_day) {
         return Some(UNKNOWN_ZONE);
     }
-    let differs = is_bit(&from) && to.int_range().is_none()
+    // MySQL adjusts an invalid value of these by other rules than an assignment's.
+    let is_temporal = |ty: &MySqlType| *ty == MySqlType::Date || ty.fraction_digits().is_some();
+    let adjusts = is_temporal(&to) && !is_temporal(&from) && !from.is_text()
+        || matches!(from, MySqlType::Float { .. } | MySqlType::Double { .. })
+            && to.int_range().is_some()
+        || matches!(to, MySqlType::Enum(_)) && !from.is_text();
+    let differs = adjusts && !is_strict
+        || matches!(to, MySqlType::Set(_)) && !from.is_text()
+        || is_bit(&from) && to.int_range().is_none()
         || is_bit(&to) && from.int_range().is_none()
         || has_fraction && to.fraction_digits().is_none() && to.length().is_none();
     differs.then_some(DIFFERS)
@@ -153,7 +162,12 @@ impl Ddl<'_> {
         }
         let fault = design.columns.iter().find_map(|column| {
             let fault = match stored.iter().position(|of| of.id == column.id) {
-                Some(at) => conversion_fault(&old.columns[at], &column.sql, logged),
+                Some(at) => conversion_fault(
+                    &old.columns[at],
+                    &column.sql,
+                    logged,
+                    self.settings.mysql.is_strict,
+                ),
                 None => filling_fault(column, logged),
             };
             Some(unrepeatable(column.name(), fault?))
