@@ -30,8 +30,8 @@ use crate::util::worker::Rounds;
 /// How often the thread looks at the queues, on a volume that can have vector indexes and on any other.
 const POLL: Duration = Duration::from_millis(100);
 const IDLE_POLL: Duration = Duration::from_secs(1);
-/// A pass begins with small batches, so that a process which soon exits makes progress. They then double, because a
-/// larger batch rewrites the links of a node less often.
+/// A pass begins with small batches, so that a process which soon exits makes progress. They then double while they
+/// fit in memory, because a larger batch rewrites the links of a node less often.
 const BATCH_NODES_MIN: usize = 256;
 const BATCH_NODES_MAX: usize = 32_768;
 /// Nodes are added in groups, whose searches run on several threads. Each search may copy so many vectors into memory.
@@ -241,6 +241,7 @@ impl Pass<'_> {
             };
             from = self.link(&reader, &mut *linker, &mut queue)?;
             drop(txn);
+            nodes = (2 * queue.len()).clamp(BATCH_NODES_MIN, BATCH_NODES_MAX);
             if !queue.is_empty() {
                 linker.flush(&mut |key, record| self.push(RecordChange::Set(key, record)))?;
                 queue
@@ -249,7 +250,6 @@ impl Pass<'_> {
                 self.finish_writing()?;
             }
             kept = Some(linker).filter(|linker| !self.is_full(linker.bytes()));
-            nodes = BATCH_NODES_MAX.min(2 * nodes);
         }
     }
 
