@@ -78,6 +78,17 @@ def test_a_database_arrives_with_its_rows_and_constraints(served_module, mysql, 
     assert (results, results[1:6]) == (outcomes(source, direction), [1062, 1062, 1452, 1452, 3819])
 
 
+@pytest.mark.parametrize("name", ["programs_to_mysql", "programs_from_mysql"])
+def test_programs_views_and_partitions_arrive(served_module, mysql, name):
+    source, target = (served_module, mysql) if "to" in name else (mysql, served_module)
+    create(source, name, Path(__file__).with_name("programs.sql").read_bytes())
+    dump = run(source, "mysqldump", "--routines", "--triggers", "--databases", name)
+    for _ in range(2):
+        run(target, "mysql", script=dump.replace(b"DEFINER=`admin`@`%`", b"DEFINER=CURRENT_USER"))
+    script = b"CALL arrive(2, @n); CALL arrive(9, @n); SELECT @n; TABLE folders; SHOW CREATE TABLE visit"
+    assert run(target, "mysql", name, script=script) == run(source, "mysql", name, script=script)
+
+
 def test_a_dump_of_all_databases_has_every_table(served):
     create(served, "shop", SHOP)
     dump = run(served, "mysqldump", "--all-databases", "--single-transaction", "--routines", "--events")
