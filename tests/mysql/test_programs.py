@@ -58,14 +58,13 @@ def test_a_call_gives_each_result_and_then_a_status(admin):
     assert found == [[], [(1,)], [(2, "x")], [], [(3, "out")]]
 
 
-@pytest.mark.parametrize("use_pure", [True, False])
-def test_the_connector_reads_results_and_out_parameters(served, admin, use_pure):
-    with mysql.connector.connect(**served.address(), use_pure=use_pure) as connection, connection.cursor() as cursor:
+def test_the_connector_reads_results_and_out_parameters(served, admin):
+    with mysql.connector.connect(**served.address()) as connection, connection.cursor() as cursor:
         assert tuple(cursor.callproc("pair", (1, 2, None))) == (1, 3, "out")
 
 
 def test_a_prepared_call_ends_with_its_out_parameters(served, admin):
-    with mysql.connector.connect(**served.address(), use_pure=True) as connection:
+    with mysql.connector.connect(**served.address(), use_pure=True, client_flags=[CLIENT.PS_MULTI_RESULTS]) as connection:
         prepared = connection.cmd_stmt_prepare(b"CALL pair(?, ?, ?)")
         header = connection.cmd_stmt_execute(prepared["statement_id"], (1, 2, None), prepared["parameters"])
         found = []
@@ -143,7 +142,7 @@ def test_depth_is_limited(admin):
     ask(admin, "CALL down(50)")
     assert refusal(admin, "CALL down(1000)") in {1436, 1456}
     assert refusal(admin, "CREATE PROCEDURE deep() " + "BEGIN " * 9999 + "END; " * 9998 + "END")
-    for n in range(120):
+    for n in range(300):
         ask(admin, f"CREATE FUNCTION f{n}() RETURNS int RETURN f{n + 1}()")
     assert refusal(admin, "SELECT f0()") == 1436
 

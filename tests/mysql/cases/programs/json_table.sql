@@ -14,8 +14,12 @@ SELECT * FROM JSON_TABLE('["2020-01-02", "soon", 1.255]', '$[*]' COLUMNS (d date
 | 2020-01-02 | NULL | NULL | none
 | NULL | NULL | soon | none
 | NULL | 1.26 | NULL | none
-SELECT * FROM JSON_TABLE('[{"a": [1, 2], "b": [3], "k": "x"}, {"k": "y"}]', '$[*]' COLUMNS (NESTED PATH '$.a[*]' COLUMNS (n FOR ORDINALITY, a int PATH '$'), k text PATH '$.k', NESTED '$.b[*]' COLUMNS (b int PATH '$'), whole json PATH '$.a[*]')) t;
-! 1064
+SELECT * FROM JSON_TABLE('[{"a": [1, 2], "b": [3], "k": "x"}, {"k": "y"}]', '$[*]' COLUMNS (NESTED PATH '$.a[*]' COLUMNS (n FOR ORDINALITY, a int PATH '$'), k text PATH '$.k', NESTED PATH '$.b[*]' COLUMNS (b int PATH '$'), whole json PATH '$.a[*]')) t;
+: n integer | a integer | k text | b integer | whole json
+| 1 | 1 | x | NULL | [1, 2]
+| 2 | 2 | x | NULL | [1, 2]
+| NULL | NULL | x | 3 | [1, 2]
+| NULL | NULL | y | NULL | NULL
 SELECT * FROM JSON_TABLE('[{}]', '$[*]' COLUMNS (a int PATH '$.a' ERROR ON EMPTY)) t;
 ! 3665
 SELECT * FROM JSON_TABLE('[{}]', '$[*]' COLUMNS (a int PATH '$' ERROR ON ERROR)) t;

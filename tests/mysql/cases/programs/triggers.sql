@@ -27,8 +27,8 @@ INSERT INTO t (name) VALUES ('fixed');
 = 1 id 50
 INSERT INTO t (name) VALUES ('Cy');
 = 1 id 51
-UPDATE t SET n = 10 WHERE id = 1;
-= 1
+UPDATE t SET n = 10, seen = seen WHERE id = 1;
+= 0
 UPDATE t SET n = 0 WHERE id = 1;
 = 0
 UPDATE t SET n = 1 WHERE id = 2;
@@ -43,7 +43,7 @@ REPLACE INTO t (id, name) VALUES (50, 'Di');
 = 2 id 50
 SELECT id, slug, n, seen > '2001-01-01' AS touched FROM t ORDER BY id;
 : id integer | slug text | n integer | touched integer
-| 1 | ann | 0 | 1
+| 1 | ann | 0 | 0
 | 2 | bob | 2 | 1
 | 50 | di | 0 | 0
 | 51 | cy | 0 | 0

@@ -104,6 +104,7 @@ fn cell(kind: &str, found: &[&Jsonb], number: u64) -> Result<Result<Datum, i64>>
         ("ordinality", _) => Datum::text(number.to_string()),
         ("exists", _) => flag(!found.is_empty()),
         (_, []) => return Ok(Err(MISSING)),
+        ("json", [only]) if matches!(only.node(), Node::Null) => Datum::Null,
         ("json", [only]) => Datum::text(only.text()?),
         ("json", _) => Datum::text(Jsonb::array(found.iter().copied().cloned().collect())?.text()?),
         (_, [only]) => match only.node() {

@@ -10,7 +10,7 @@ use super::collation::Collation;
 use super::column::{MySqlColumn, plain_columns, share_of};
 use super::notes::{self, CheckNote, ReferenceNote, TableNote};
 use super::text::RowText;
-use crate::catalog::partitions::whole_key;
+use crate::catalog::partitions::{BOUND_CHECK, parent_id, whole_key};
 use crate::catalog::{FullName, has_foreign_key, has_key, note};
 
 /// The name of every primary key.
@@ -402,7 +402,11 @@ fn foreign_key(
 }
 
 fn checks(table: &Table) -> Vec<MySqlCheck> {
-    let own = table.checks.iter();
+    // `PARTITION BY` stands for the check of MySQL's partitions.
+    let own = table
+        .checks
+        .iter()
+        .filter(|of| of.name != BOUND_CHECK || parent_id(table).is_some());
     let own = own.filter(|of| !of.is_implied && !notes::has(table, &of.name, notes::LIMIT));
     own.map(|check| {
         let noted = notes::of_member(table, &check.name, notes::CHECK);
