@@ -94,6 +94,7 @@ nav:
       - reference/server.md
       - reference/mysql.md
       - reference/mysql/schema.md
+      - reference/mysql/programs.md
       - reference/mysql/collations.md
       - reference/mysql/modes.md
       - reference/mysql/fulltext.md

@@ -64,7 +64,9 @@ def test_the_connector_reads_results_and_out_parameters(served, admin):
 
 
 def test_a_prepared_call_ends_with_its_out_parameters(served, admin):
-    with mysql.connector.connect(**served.address(), use_pure=True, client_flags=[CLIENT.PS_MULTI_RESULTS]) as connection:
+    with mysql.connector.connect(
+        **served.address(), use_pure=True, client_flags=[CLIENT.PS_MULTI_RESULTS]
+    ) as connection:
         prepared = connection.cmd_stmt_prepare(b"CALL pair(?, ?, ?)")
         header = connection.cmd_stmt_execute(prepared["statement_id"], (1, 2, None), prepared["parameters"])
         found = []
@@ -135,6 +137,11 @@ def test_no_handler_keeps_a_loop_from_being_cancelled(served, admin, statement, 
         assert (outcome.result(), ask(other, "SELECT twice(1)")) == (1317, [(2,)])
 
 
+def test_events_and_spatial_types_are_refused(admin):
+    assert refusal(admin, "CREATE EVENT e ON SCHEDULE EVERY 1 DAY DO SET @a = 1") == 1235
+    assert refusal(admin, "CREATE TABLE places (at point)") == 1235
+
+
 def test_depth_is_limited(admin):
     ask(admin, "CREATE PROCEDURE down(n int) IF n > 0 THEN CALL down(n - 1); END IF")
     assert refusal(admin, "CALL down(1)") == 1456
@@ -183,11 +190,12 @@ def test_other_interfaces_meet_the_programs_after_a_restart(tmp_path):
         results(client, SCHEMA + "ALTER TABLE t PARTITION BY RANGE (id) (PARTITION p VALUES LESS THAN (9))")
     with au.open(tmp_path) as db:
         db.sql("INSERT INTO t VALUES (1, twice(5))")
-        db.table("t").insert({"id": 2, "n": 100})
-        with pytest.raises(au.AuroraError, match="negative"):
-            db.table("t").insert({"id": 3, "n": -1})
-        with pytest.raises(au.AuroraError, match="partition"):
-            db.table("t").insert({"id": 9, "n": 1})
+        with db.transaction() as tx:
+            tx.insert(db.table("t"), {"id": 2, "n": 100})
+        with pytest.raises(au.AuroraError, match="negative"), db.transaction() as tx:
+            tx.insert(db.table("t"), {"id": 3, "n": -1})
+        with pytest.raises(au.AuroraError, match="partition"), db.transaction() as tx:
+            tx.insert(db.table("t"), {"id": 9, "n": 1})
         assert db.sql("CALL put(4)", dialect="mysql").scalar() == 222
 
 

@@ -42,6 +42,15 @@ fn ids(key: &MySqlKey) -> Vec<u16> {
     key.parts.iter().filter_map(MySqlKeyPart::column).collect()
 }
 
+/// The size of a moment in MySQL, which takes a prefix of just that size for the whole column.
+fn time_bytes(ty: &MySqlType) -> Option<u32> {
+    match ty {
+        MySqlType::DateTime(digits) => Some(5 + u32::from(*digits).div_ceil(2)),
+        MySqlType::Timestamp(digits) => Some(4 + u32::from(*digits).div_ceil(2)),
+        _ => None,
+    }
+}
+
 /// Checks a key's part on a column, and returns its bytes in MySQL.
 fn part_bytes(part: &mut MySqlKeyPart, column: &Column) -> Result<u32> {
     let (name, length) = (column.name(), column.ty.length());
@@ -60,6 +69,7 @@ fn part_bytes(part: &mut MySqlKeyPart, column: &Column) -> Result<u32> {
         }
         Some(0) => return fault(1391, format!("Key part '{name}' length cannot be 0")),
         Some(_) if !column.ty.is_lob() && part.prefix == length => part.prefix = None,
+        Some(bytes) if Some(bytes) == time_bytes(&column.ty) => part.prefix = None,
         Some(_) if part.prefix > length => {
             return fault(
                 1089,

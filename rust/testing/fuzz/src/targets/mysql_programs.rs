@@ -38,7 +38,11 @@ pub(super) fn targets() -> Vec<Target> {
             );
         }
         let _ = mysql::json_table::parse_definition(&source);
-        with_large_stack(|| mysql::statements(&source).for_each(|text| drop(mysql::parse(text))));
+        let mut script = &*source;
+        while let Some((text, rest)) = mysql::first_statement(script, Default::default()) {
+            with_large_stack(|| drop(mysql::parse(text)));
+            script = rest;
+        }
     };
     let samples = SAMPLES
         .iter()
