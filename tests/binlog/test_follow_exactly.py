@@ -61,6 +61,7 @@ FOLLOWED = {
 }
 
 STOPPED = {
+    "not in its character set": "set names latin1; create table t (e enum('é') charset binary)",
     "'k' has a new type": f"{ONE_ROW}; set sql_mode = ''; alter table t modify k date",
     "does not allow": """
         set sql_mode = 'ALLOW_INVALID_DATES'; create table t (at datetime, n int); insert into t values (20210231, 1);

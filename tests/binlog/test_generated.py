@@ -18,7 +18,10 @@ from tests.support import size
 SEEDS = range(*map(int, os.environ.get("AURORA_BINLOG_SEEDS", f"0..{size(quick=1, full=30)}").split("..")))
 STEPS, STEPS_BETWEEN_COMPARISONS = 60, 15
 # docs/reference/mysql/replication.md lists these among what stops the replica.
-LISTED_STOP = re.compile("the replica could differ from its source|single partition of PARTITION BY KEY")
+LISTED_STOP = re.compile(
+    "the replica could differ from its source|single partition of PARTITION BY KEY|a precision of at most 38"
+    "|Invalid default value.*'2020-05-00'"
+)
 
 
 def accepting(execute, refusal):

@@ -110,7 +110,7 @@ impl Design {
 impl Ddl<'_> {
     pub(super) fn create_from(&self, mut design: Design) -> Result<()> {
         self.provide_primary_key(&mut design)?;
-        self.drop_ignored_foreign_keys(&mut design);
+        self.follow_source(&mut design)?;
         design.complete()?;
         self.check_constraint_names(&design)?;
         self.extend_like_parents(&mut design)?;
@@ -132,7 +132,7 @@ impl Ddl<'_> {
     /// Changes the table that has the design's name. The caller has checked the privileges.
     pub(super) fn change_to(&self, mut design: Design) -> Result<()> {
         let stored = design.name.stored();
-        self.drop_ignored_foreign_keys(&mut design);
+        self.follow_source(&mut design)?;
         design.complete()?;
         self.check_constraint_names(&design)?;
         self.follow_names(&mut design)?;

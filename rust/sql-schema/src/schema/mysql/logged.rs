@@ -76,6 +76,23 @@ fn filling_fault(new: &Column, logged: &LoggedSettings) -> Option<&'static str> 
     }
 }
 
+/// Whether MySQL takes the bytes of a text in a column's definition as they are, or loses some of its characters.
+fn has_unconverted_text(column: &Column, connection: Charset) -> bool {
+    let own = column.sql.collation().charset();
+    let is_raw = matches!(
+        (connection, own),
+        (Charset::Binary, Charset::Latin1) | (Charset::Latin1, Charset::Binary)
+    );
+    match (&column.ty, column.sql.mysql_generated()) {
+        (MySqlType::Enum(labels) | MySqlType::Set(labels), _) => labels
+            .concat()
+            .chars()
+            .any(|char| !char.is_ascii() && (is_raw || !own.has(char))),
+        (_, Some(generated)) => is_raw && !generated.text.0.is_ascii(),
+        _ => false,
+    }
+}
+
 impl Ddl<'_> {
     pub(super) fn logged(&self) -> Option<&LoggedSettings> {
         self.settings.mysql.logged.as_deref()
@@ -125,10 +142,26 @@ impl Ddl<'_> {
         }
     }
 
-    /// Only InnoDB has foreign keys. The source has ignored those of another table, so they must not cascade here.
-    pub(super) fn drop_ignored_foreign_keys(&self, design: &mut Design) {
-        if self.logged().is_some() && design.engine.is_some() {
+    /// Makes a design what the source has made of the same statement, or refuses it.
+    pub(super) fn follow_source(&self, design: &mut Design) -> Result<()> {
+        if self.logged().is_none() {
+            return Ok(());
+        }
+        // Only InnoDB has foreign keys. The source has ignored those of another table, so they must not cascade here.
+        if design.engine.is_some() {
             design.foreign_keys.clear();
+        }
+        let connection = self.path().collation.charset();
+        match design
+            .columns
+            .iter()
+            .find(|column| has_unconverted_text(column, connection))
+        {
+            Some(column) => Err(unrepeatable(
+                column.name(),
+                "has a label or an expression that is not in its character set; use utf8mb4 at the source",
+            )),
+            None => Ok(()),
         }
     }
 
