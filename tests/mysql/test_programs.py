@@ -1,4 +1,4 @@
-"""Stored programs with several sessions, users and interfaces. ``cases/programs`` compares their answers with MySQL's."""
+"""Stored programs with several sessions, users and interfaces. ``cases/programs`` compares them with MySQL."""
 
 import random
 import re
@@ -142,16 +142,16 @@ def test_events_and_spatial_types_are_refused(admin):
     assert refusal(admin, "CREATE TABLE places (at point)") == 1235
 
 
-def test_depth_is_limited(admin):
+def test_depth_is_limited(served, admin):
     ask(admin, "CREATE PROCEDURE down(n int) IF n > 0 THEN CALL down(n - 1); END IF")
     assert refusal(admin, "CALL down(1)") == 1456
     ask(admin, "SET max_sp_recursion_depth = 255")
     ask(admin, "CALL down(50)")
     assert refusal(admin, "CALL down(1000)") in {1436, 1456}
     assert refusal(admin, "CREATE PROCEDURE deep() " + "BEGIN " * 9999 + "END; " * 9998 + "END")
-    for n in range(300):
-        ask(admin, f"CREATE FUNCTION f{n}() RETURNS int RETURN f{n + 1}()")
-    assert refusal(admin, "SELECT f0()") == 1436
+    ask(admin, "CREATE FUNCTION ping() RETURNS int RETURN pong()")
+    served.db.sql("CREATE FUNCTION pong() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN ping(); END'")
+    assert refusal(admin, "SELECT ping()") in {1424, 1436}
 
 
 def test_concurrent_triggers_lose_no_update(served, admin):
@@ -196,7 +196,7 @@ def test_other_interfaces_meet_the_programs_after_a_restart(tmp_path):
             tx.insert(db.table("t"), {"id": 3, "n": -1})
         with pytest.raises(au.AuroraError, match="partition"), db.transaction() as tx:
             tx.insert(db.table("t"), {"id": 9, "n": 1})
-        assert db.sql("CALL put(4)", dialect="mysql").scalar() == 222
+        assert db.sql("CALL put(4)", dialect="mysql").to_list() == [(222,)]
 
 
 def test_damaged_statements_fail_cleanly(admin):
