@@ -542,6 +542,12 @@ impl Optimizer<'_> {
         let Some(narrowest) = candidates.iter().min_by(|a, b| a.rows.total_cmp(&b.rows)) else {
             return Ok((table_rows, [0.0; 2]));
         };
+        // A sample cannot test a search operator, so its index's estimate is the better base.
+        let most = narrowest.rows;
+        let narrowest = candidates
+            .iter()
+            .find(|of| of.search.is_some())
+            .unwrap_or(narrowest);
         let conditions = scan.conditions.iter().enumerate();
         let others =
             conditions.filter(|(position, _)| !narrowest.access.conditions.contains(position));
@@ -549,7 +555,7 @@ impl Optimizer<'_> {
         let is_restricted = narrowest.rows < table_rows;
         if is_restricted && narrowest.rows <= FEW_ROWS || self.is_simple && goal.asks_for_all() {
             let share = self.share(others).max(UNKNOWN_SHARE);
-            return Ok(((narrowest.rows * share).max(1.0), [0.0; 2]));
+            return Ok(((narrowest.rows * share).min(most).max(1.0), [0.0; 2]));
         }
         let sampled = self.sampled(scan, &others)?;
         let skipped = match goal.is_limited() && others.len() < scan.conditions.len() {
@@ -559,7 +565,7 @@ impl Optimizer<'_> {
             }
             false => sampled.skipped,
         };
-        Ok(((narrowest.rows * sampled.share).max(1.0), skipped))
+        Ok(((narrowest.rows * sampled.share).min(most).max(1.0), skipped))
     }
 
     /// `None` if the candidate cannot be read in that way.
