@@ -173,7 +173,8 @@ def inserts(context: Context, urls: tuple[str, str]) -> Iterator[Row]:
 
     for (kind, insert), (rows, clients) in itertools.product(INSERTS.items(), [(BATCH_ROWS, 1), (1, CLIENTS)]):
         last = max(context.scaled(ROWS) - rows, 0)
-        script.write_text(f"\\set id random(0, {last})\n{insert} WHERE id >= :id AND id < :id + {rows};\n")
+        chosen = f"id >= :id AND id < :id + {rows}" if rows > 1 else "id = :id"
+        script.write_text(f"\\set id random(0, {last})\n{insert} WHERE {chosen};\n")
         ours, theirs = (partial(row_rate, url, rows, clients) for url in urls)
         how = f"{rows:,} a statement" if rows > 1 else f"singly by {clients} clients"
         peer = "PostgreSQL", theirs, Budget(">=", 0.6)
