@@ -34,7 +34,8 @@ TABLES = {
         create extension vector; create table t (id int, a inet default '10.0.0.1', s tsvector default 'a:1',
             v vector(2) default '[1,2]', r int4range default '[1,5)', i interval default '1 day');
         create index on t using gin (s); create index on t using hnsw (v vector_l2_ops);
-        alter table t add exclude using gist (r with &&)""",
+        alter table t add exclude using gist (r with &&); insert into t (r) values (null);
+        alter table t add b inet default '10.0.0.2'""",
     "partitions": """
         create table p (id int primary key, n int constraint rule check (n > 0)) partition by range (id);
         create table p1 partition of p for values from (0) to (5); create table p2 partition of p default;

@@ -43,9 +43,17 @@ impl StoredColumn {
 
     /// That text, as a dump has it. The stored form may be another, or binary.
     pub fn text(&self, value: &Value) -> Result<Value> {
-        let context = Context::default();
-        let text = cast(&context, self.datum(value)?, self.0.ty, Type::Text)?;
-        Ok(text.to_text(&context).map_or(Value::Null, Value::Text))
+        Ok(self
+            .shown(value)?
+            .to_text(&Context::default())
+            .map_or(Value::Null, Value::Text))
+    }
+
+    fn shown(&self, value: &Value) -> Result<Datum> {
+        match self.datum(value)? {
+            value if value.is_null() || !self.is_shown_as_text() => Ok(value),
+            value => cast(&Context::default(), value, self.0.ty, Type::Text),
+        }
     }
 
     /// Whether the engine computes its values.
@@ -99,15 +107,13 @@ impl MySqlDefault {
             return Ok(MySqlDefault::None);
         };
         let (ty, initial) = (&column.ty, table.schema.initial(at));
-        Ok(
-            match SqlColumn::of(table, at)?.to_datum(initial.as_ref())? {
-                Datum::Null => MySqlDefault::None,
-                value if ty.is_lob() || *ty == MySqlType::Json => {
-                    MySqlDefault::Expression(ty.literal(&value))
-                }
-                value => MySqlDefault::Value(value),
-            },
-        )
+        Ok(match StoredColumn::of(table, at)?.shown(&initial)? {
+            Datum::Null => MySqlDefault::None,
+            value if ty.is_lob() || *ty == MySqlType::Json => {
+                MySqlDefault::Expression(ty.literal(&value))
+            }
+            value => MySqlDefault::Value(value),
+        })
     }
 }
 
