@@ -48,12 +48,10 @@ pub fn apply_op(page: &mut Page, op: &Op<'_>) -> Result<(), RedoError> {
         Op::LeafTruncate { rank } => LeafMut::new(page)?.truncate(rank.into())?,
         Op::LeafAppend { rows } => LeafMut::new(page)?.append_rows(rows.iter())?,
         Op::LeafUpgrade { content } => upgrade_leaf(page, content)?,
-        Op::LeafChanges { ops } => {
+        Op::LeafChanges { .. } => {
             // Apply the ops to a copy, so that the page stays unchanged if one of them fails.
             let mut changed = page.clone();
-            for op in ops.iter() {
-                apply_op(&mut changed, &Op::parse(op)?)?;
-            }
+            apply_op_in_place(&mut changed, op)?;
             *page = changed;
         }
         Op::InnerInsert { pos, key, child } => {
@@ -90,10 +88,35 @@ pub fn apply_op(page: &mut Page, op: &Op<'_>) -> Result<(), RedoError> {
 /// Applies `record` to `page`, and sets the page's LSN and origin to the record's. Fails unless the record directly
 /// follows the page's newest change [5].
 pub fn apply(page: &mut Page, record: &Record) -> Result<(), RedoError> {
+    apply_with(page, record, apply_op)
+}
+
+/// As [`apply`], but never copies the page. After a failure, the caller must discard the page.
+pub fn apply_in_place(page: &mut Page, record: &Record) -> Result<(), RedoError> {
+    apply_with(page, record, apply_op_in_place)
+}
+
+/// As [`apply_op`], but never copies the page. After a failure, the caller must discard the page.
+#[inline]
+pub fn apply_op_in_place(page: &mut Page, op: &Op<'_>) -> Result<(), RedoError> {
+    match op {
+        Op::LeafChanges { ops } => ops
+            .iter()
+            .try_for_each(|op| apply_op(page, &Op::parse(op)?)),
+        _ => apply_op(page, op),
+    }
+}
+
+#[inline]
+fn apply_with(
+    page: &mut Page,
+    record: &Record,
+    change: impl Fn(&mut Page, &Op<'_>) -> Result<(), RedoError>,
+) -> Result<(), RedoError> {
     let op = Op::parse(&record.op)?;
     check_follows_page((page.id(), page.lsn()), record, op.initializes_page())?;
     let before = page.lsn();
-    apply_op(page, &op)?;
+    change(page, &op)?;
     if matches!(op, Op::Free) {
         // Freeing clears the header. Restore the old LSN, so that the final `stamp` call saves it in the header as the
         // page's previous LSN.

@@ -40,7 +40,9 @@ pub mod op;
 pub mod record;
 pub mod varint;
 
-pub use apply::{apply, apply_op, apply_reference, edit_run, patch_leaf};
+pub use apply::{
+    apply, apply_in_place, apply_op, apply_op_in_place, apply_reference, edit_run, patch_leaf,
+};
 pub use batch::PgBatch;
 pub use error::RedoError;
 pub use history::{CommitPoint, History, Interval};

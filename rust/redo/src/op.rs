@@ -126,7 +126,7 @@ pub enum Op<'a> {
         /// From `leaf_upgrade`: the new layout, and the values for added columns.
         content: &'a [u8],
     },
-    /// Several changes of a leaf's rows, which a large commit has combined into one record.
+    /// Several changes of a leaf's rows, which a commit has combined into one record.
     LeafChanges {
         /// Encoded ops, in the order in which they apply. Each is one of `LeafInsert` to `LeafAppend`.
         ops: RowsRef<'a>,

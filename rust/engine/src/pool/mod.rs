@@ -33,7 +33,7 @@ use std::cell::Cell;
 use std::sync::{Arc, Weak};
 
 use aurora_page::{Lsn, Page, PageId};
-use aurora_redo::{History, Record, RedoError, apply};
+use aurora_redo::{History, Record, RedoError, apply_in_place};
 use frame::Lookup;
 use rustc_hash::{FxHashMap, FxHashSet};
 use shard::{Base, RedoTarget, Shard};
@@ -487,7 +487,7 @@ fn replaces_content(record: &Record) -> bool {
 /// stay as they are.
 fn apply_cached(page: &mut Page, record: &Record) -> Result<(), RedoError> {
     if !record.is_repack() {
-        return apply(page, record);
+        return apply_in_place(page, record);
     }
     page.stamp(record.origin, Lsn::NONE);
     page.stamp(record.origin, record.lsn);

@@ -11,7 +11,7 @@ use aurora_page::{
     Geometry, LeafRef, Lsn, ObjectId, Page, PageId, PageKind, VolumeId, skip_if_bug,
 };
 use aurora_proto::{AssignedLsns, Refused, Volume};
-use aurora_redo::{Mtr, MtrRecord, Op, Prev, Record, RowsRef, apply_op};
+use aurora_redo::{Mtr, MtrRecord, Op, Prev, Record, RowsRef, apply_op, apply_op_in_place};
 use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 
@@ -292,7 +292,7 @@ impl<'p> MtrBuilder<'p> {
         let begins_run = inserts_at_end(&draft.page, op);
         // Match `redo::apply`: freeing clears the header, but the page must still link to its previous record.
         let before = draft.page.lsn();
-        apply_op(&mut draft.page, op)?;
+        apply_op_in_place(&mut draft.page, op)?;
         if matches!(op, Op::Free) {
             draft.page.stamp(self.origin, before);
         }

@@ -1,7 +1,7 @@
 //! Builds a page as of an LSN from its newest usable image and the records after it.
 
 use aurora_page::{Lsn, Opened, Page, PageId};
-use aurora_redo::{History, Op, Record, RedoError, apply, apply_reference};
+use aurora_redo::{History, Op, Record, RedoError, apply_in_place, apply_reference};
 
 use crate::error::StoreError;
 use crate::node::NodeStore;
@@ -162,7 +162,9 @@ impl NodeStore {
 }
 
 fn apply_all(page: &mut Page, records: &[Record]) -> Result<(), StoreError> {
-    let applied = records.iter().try_for_each(|record| apply(page, record));
+    let applied = records
+        .iter()
+        .try_for_each(|record| apply_in_place(page, record));
     applied.map_err(|source| redo_error(page.id(), source))
 }
 
