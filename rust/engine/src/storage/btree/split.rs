@@ -33,9 +33,10 @@ pub(crate) fn separator(left: &[u8], right: &[u8]) -> KeyBuf {
     KeyBuf::from_slice(&right[..right.len().min(common + 1)])
 }
 
-/// Computes the separator between each pair of adjacent groups. `keys` holds the keys of all rows.
-pub(super) fn bounds_of(groups: &[Group], keys: &[KeyBuf]) -> Vec<KeyBuf> {
-    let before = |group: &Group| separator(&keys[group.range.start - 1], &keys[group.range.start]);
+/// Computes the separator between each pair of adjacent groups. `key_at` returns the key of a row.
+pub(super) fn bounds_of(groups: &[Group], key_at: &dyn Fn(usize) -> KeyBuf) -> Vec<KeyBuf> {
+    let before =
+        |group: &Group| separator(&key_at(group.range.start - 1), &key_at(group.range.start));
     groups[1..].iter().map(before).collect()
 }
 
@@ -97,13 +98,20 @@ impl Edit<'_> {
                 return self.grow_right(table, key, found.leaf, &only, &Group { range, layout });
             }
         }
-        let (rows, keys) = self.rows_with(table, found.leaf, rank, row, key)?;
+        let rows = self.rows_with(table, found.leaf, rank, row)?;
         let groups = self.groups(
             table,
             &rows,
             (appends || ends_run).then_some(rank + usize::from(!is_last)),
         )?;
-        let bounds = bounds_of(&groups, &keys);
+        let bounds = {
+            let page = self.page(found.leaf)?;
+            let leaf = LeafRef::new(&page)?;
+            bounds_of(&groups, &|at| match at == rank {
+                true => KeyBuf::from_slice(key),
+                false => leaf.key_at(at - usize::from(at > rank)),
+            })
+        };
         if found.leaf == table.root {
             return self.root_leaf_becomes_inner(table, &rows, &groups, &bounds);
         }
@@ -133,21 +141,12 @@ impl Edit<'_> {
         self.insert_separator(table, 1, &separator(&last, key), page)
     }
 
-    fn rows_with(
-        &self,
-        table: &Table,
-        leaf: PageId,
-        rank: usize,
-        row: &[u8],
-        key: &[u8],
-    ) -> Attempt<(Rows, Vec<KeyBuf>)> {
+    fn rows_with(&self, table: &Table, leaf: PageId, rank: usize, row: &[u8]) -> Attempt<Rows> {
         let page = self.page(leaf)?;
         let leaf = LeafRef::new(&page)?;
         let mut rows: Vec<Vec<u8>> = (0..leaf.len()).map(|rank| leaf.row_bytes(rank)).collect();
-        let mut keys: Vec<KeyBuf> = (0..leaf.len()).map(|rank| leaf.key_at(rank)).collect();
         rows.insert(rank, row.to_vec());
-        keys.insert(rank, KeyBuf::from_slice(key));
-        Ok((Rows::new(&table.schema, rows)?, keys))
+        Rows::new(&table.schema, rows)
     }
 
     /// Whether `found` is in the tree's rightmost leaf.

@@ -110,7 +110,7 @@ impl Edit<'_> {
     fn divide_leaf(&mut self, table: &Table, leaf: PageId, old: &OldLeaf) -> Attempt<()> {
         let (rows, keys) = (&old.rows, &old.keys);
         let groups = self.groups(table, rows, None)?;
-        let bounds = bounds_of(&groups, keys);
+        let bounds = bounds_of(&groups, &|at| keys[at].clone());
         if leaf == table.root {
             return self.root_leaf_becomes_inner(table, rows, &groups, &bounds);
         }
