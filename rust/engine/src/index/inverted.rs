@@ -4,15 +4,15 @@
 //! change can affect. If a transaction has only inserted into a table, no other commit can have changed those rows, and
 //! the commit applies the posting lists that the transaction has kept for its own reads.
 
-use aurora_page::{KeyBuf, LeafRef, Value, encode_row_into};
-use aurora_redo::Op;
+use aurora_page::{KeyBuf, LeafRef, PageId, Value, encode_row_into, row_heap_bytes};
+use aurora_redo::{Op, RowsRef};
 
 use crate::error::Attempt;
 use crate::index::maintain::IndexChanges;
 use crate::schema::index::{Entry, Index};
 use crate::schema::inverted::remove_common;
 use crate::schema::table::Table;
-use crate::storage::btree::{Found, Pages, descend_to};
+use crate::storage::btree::{Pages, descend_to};
 use crate::storage::edit::Edit;
 use crate::txn::Write;
 use crate::txn::changed_keys::ChangedKeys;
@@ -67,8 +67,9 @@ impl<'t> IndexChanges<'t> {
 impl InsertedLists {
     /// The keys of all entries, for prefetching.
     pub fn entries(&self) -> impl Iterator<Item = KeyBuf> {
-        (self.lists.iter())
-            .flat_map(move |(prefix, list)| list.iter().map(move |row| self.entry(prefix, *row)))
+        (self.lists.iter()).flat_map(move |(prefix, list)| {
+            list.iter().map(move |row| self.entry(&prefix.bytes, *row))
+        })
     }
 
     #[inline]
@@ -79,10 +80,66 @@ impl InsertedLists {
     }
 }
 
-/// The place after the entry that was added last. Any greater key below `end` belongs there.
-struct Gap {
-    found: Found,
-    end: Option<KeyBuf>,
+/// Ascending entries for one leaf, which stays unchanged until they are inserted together.
+struct LeafInserts {
+    leaf: PageId,
+    /// The exclusive upper bound of the leaf's keys.
+    upper: Option<KeyBuf>,
+    /// The rank in the unchanged leaf at which the last entry belongs.
+    rank: usize,
+    /// The stored key at that rank, if it was read. A further entry below it needs no search.
+    next_stored: Option<KeyBuf>,
+    /// The encoded ops, as a [`RowsRef`].
+    ops: Vec<u8>,
+    count: usize,
+    heap_bytes: usize,
+}
+
+impl LeafInserts {
+    /// Begins in the leaf where `key` belongs.
+    fn at(edit: &Edit<'_>, tree: &Table, key: &[u8]) -> Attempt<LeafInserts> {
+        let (page, fences) = descend_to(edit, tree, key)?;
+        Ok(LeafInserts {
+            leaf: page.id(),
+            upper: fences.upper,
+            rank: 0,
+            next_stored: None,
+            ops: Vec::with_capacity(256),
+            count: 0,
+            heap_bytes: 0,
+        })
+    }
+
+    /// Adds an entry, which may be the last of its posting list. Returns false if it does not fit, or exists already.
+    fn push(&mut self, leaf: &LeafRef<'_>, (key, row): (&KeyBuf, &[u8]), ends_list: bool) -> bool {
+        let heap_bytes = match row_heap_bytes(leaf, row) {
+            Ok(needed) if leaf.has_room(self.count + 1, self.heap_bytes + needed) => needed,
+            _ => return false,
+        };
+        if self.rank < leaf.len() && self.next_stored.as_ref().is_none_or(|next| key >= next) {
+            let Err(rank) = leaf.search(key) else {
+                return false;
+            };
+            self.rank = rank;
+            self.next_stored = (!ends_list && rank < leaf.len()).then(|| leaf.key_at(rank));
+        }
+        let rank = (self.rank + self.count) as u16;
+        RowsRef::push(&mut self.ops, &Op::LeafInsert { rank, row }.encode());
+        self.count += 1;
+        self.heap_bytes += heap_bytes;
+        true
+    }
+
+    /// Inserts the entries with one redo record. The feature level of inverted indexes includes that of such records.
+    fn apply(self, edit: &mut Edit<'_>) -> Attempt<()> {
+        let ops = RowsRef::parse(&self.ops)?;
+        let first = ops.iter().next();
+        match first {
+            None => Ok(()),
+            Some(only) if self.count == 1 => edit.change(self.leaf, &Op::parse(only)?),
+            Some(_) => edit.change(self.leaf, &Op::LeafChanges { ops }),
+        }
+    }
 }
 
 impl Edit<'_> {
@@ -101,61 +158,47 @@ impl Edit<'_> {
             Vec::<u32>::new(),
             Vec::new(),
         );
+        let mut pending: Option<LeafInserts> = None;
         for (prefix, list) in &inserted.lists {
-            rows.clone_from(list);
+            let prefix = &prefix.bytes[..];
+            list[..].clone_into(&mut rows);
             if !ascends {
                 rows.sort_unstable_by_key(|row| &inserted.rows[*row as usize]);
             }
             let stored = tree
                 .key_values(&inserted.entry(prefix, rows[0]))?
                 .swap_remove(0);
-            let mut gap: Option<Gap> = None;
             for (position, row) in rows.iter().enumerate() {
                 let key = inserted.entry(prefix, *row);
                 let values = std::iter::once(&stored).chain(&primary_keys[*row as usize]);
                 encode_row_into(&mut encoded, &tree.schema, values.map(Value::as_ref));
                 changed_keys.push_entry(tree.id, &key);
-                let mut place = match gap.take() {
-                    Some(gap) if gap.end.as_ref().is_none_or(|end| key < *end) => gap,
-                    _ => self.find_gap(tree, &key, position + 1 < rows.len())?,
+                let is_passed =
+                    |it: &mut LeafInserts| it.upper.as_ref().is_some_and(|upper| key >= *upper);
+                pending
+                    .take_if(is_passed)
+                    .map_or(Ok(()), |it| it.apply(self))?;
+                let inserts = match &mut pending {
+                    Some(inserts) => inserts,
+                    none => none.insert(LeafInserts::at(self, tree, &key)?),
                 };
-                match place.found.rank {
-                    Err(rank) if LeafRef::new(&*self.page(place.found.leaf)?)?.fits(&encoded) => {
-                        self.change(
-                            place.found.leaf,
-                            &Op::LeafInsert {
-                                rank: rank as u16,
-                                row: &encoded,
-                            },
-                        )?;
-                        place.found.rank = Err(rank + 1);
-                        gap = Some(place);
+                let (leaf, ends_list) = (inserts.leaf, position + 1 == rows.len());
+                if !inserts.push(
+                    &LeafRef::new(&*self.page(leaf)?)?,
+                    (&key, &encoded),
+                    ends_list,
+                ) {
+                    pending.take().map_or(Ok(()), |it| it.apply(self))?;
+                    let found = self.find(tree, &key)?;
+                    match found.rank {
+                        Err(rank) => {
+                            self.split_posting_leaf(tree, (prefix, &key), &found, rank, &encoded)?
+                        }
+                        Ok(_) => self.add_entry_at(index, (&key, &encoded), &found)?,
                     }
-                    Err(rank) => {
-                        self.split_posting_leaf(tree, (prefix, &key), &place.found, rank, &encoded)?
-                    }
-                    Ok(_) => self.add_entry_at(index, (&key, &encoded), &place.found)?,
                 }
             }
         }
-        Ok(())
-    }
-
-    /// Finds the place of a key. It finds the end of the gap only if that `is_reused`.
-    fn find_gap(&self, tree: &Table, key: &[u8], is_reused: bool) -> Attempt<Gap> {
-        let found = self.find(tree, key)?;
-        let (Err(rank), true) = (found.rank, is_reused) else {
-            return Ok(Gap {
-                found,
-                end: Some(KeyBuf::new()),
-            });
-        };
-        let page = self.page(found.leaf)?;
-        let leaf = LeafRef::new(&page)?;
-        let end = match rank < leaf.len() {
-            true => Some(leaf.key_at(rank)),
-            false => descend_to(self, tree, key)?.1.upper,
-        };
-        Ok(Gap { found, end })
+        pending.map_or(Ok(()), |it| it.apply(self))
     }
 }

@@ -20,6 +20,7 @@ use smallvec::SmallVec;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::constraints::Reference;
 use crate::schema::index::{Entry, Index};
+use crate::schema::inverted::key_head;
 use crate::schema::table::Table;
 use crate::storage::btree::{Found, Pages, column_map, descend_to_prefix};
 use crate::storage::edit::Edit;
@@ -213,10 +214,8 @@ fn sort_entries<T>(entries: &mut [T], sort_key: impl Fn(&T) -> (ObjectId, &KeyBu
     // Sort by a cached 16-byte prefix first, which decides most comparisons. Long keys are on the heap, where each
     // comparison would miss the CPU cache.
     let head = |entry: &T| {
-        let ((tree, key), mut first) = (sort_key(entry), [0; 16]);
-        let length = key.len().min(first.len());
-        first[..length].copy_from_slice(&key[..length]);
-        (tree, u128::from_be_bytes(first))
+        let (tree, key) = sort_key(entry);
+        (tree, key_head(key))
     };
     entries.sort_by_cached_key(head);
     for ties in entries.chunk_by_mut(|a, b| head(a) == head(b)) {

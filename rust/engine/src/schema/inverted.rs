@@ -44,6 +44,15 @@ pub(crate) fn unpack_keys(mut list: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
+/// The first 16 bytes of a key, padded with zeros. A key with a smaller head is smaller.
+#[inline]
+pub(crate) fn key_head(key: &[u8]) -> u128 {
+    let mut first = [0; 16];
+    let length = key.len().min(first.len());
+    first[..length].copy_from_slice(&key[..length]);
+    u128::from_be_bytes(first)
+}
+
 /// The bytes with which all entries of a stored key begin.
 pub(crate) fn entry_prefix(stored: &[u8]) -> KeyBuf {
     let mut prefix = KeyBuf::new();

@@ -8,14 +8,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, ObjectId};
+use smallvec::SmallVec;
 
-use crate::schema::inverted::unpack_keys;
+use crate::schema::inverted::{key_head, unpack_keys};
 use crate::txn::writes::{Write, Writes};
 
 /// Once the lists of a transaction take this much memory, further entries go to the write buffer, which can spill.
 const LIST_BYTES_MAX: usize = 16 << 20;
 /// The memory of a distinct key or of a row, besides its bytes.
-const ITEM_BYTES: usize = 96;
+const ITEM_BYTES: usize = 112;
 /// The memory that a commit needs for an entry, unless the transaction has spilled.
 const COMMIT_ENTRY_BYTES: u64 = 96;
 
@@ -28,6 +29,23 @@ pub(crate) struct RowKeys {
     pub prefixes: Vec<u8>,
 }
 
+/// The bytes with which the entries of one key begin.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Prefix {
+    /// The first bytes as a number, which decides most comparisons.
+    head: u128,
+    pub bytes: KeyBuf,
+}
+
+impl Prefix {
+    fn new(bytes: &[u8]) -> Prefix {
+        Prefix {
+            head: key_head(bytes),
+            bytes: KeyBuf::from_slice(bytes),
+        }
+    }
+}
+
 /// The posting lists of one index.
 #[derive(Clone)]
 pub(crate) struct InsertedLists {
@@ -36,7 +54,7 @@ pub(crate) struct InsertedLists {
     /// The primary keys, in the order of their insertion.
     pub rows: Vec<KeyBuf>,
     /// For the prefix of each key's entries, positions in `rows`.
-    pub lists: BTreeMap<KeyBuf, Vec<u32>>,
+    pub lists: BTreeMap<Prefix, SmallVec<[u32; 4]>>,
 }
 
 /// The posting lists of all indexes.
@@ -80,7 +98,7 @@ impl InsertedKeys {
         });
         let index = Arc::make_mut(&mut self.indexes[position]);
         for prefix in unpack_keys(&prefixes) {
-            let list = index.lists.entry(KeyBuf::from_slice(prefix)).or_default();
+            let list = index.lists.entry(Prefix::new(prefix)).or_default();
             self.bytes += if list.is_empty() {
                 ITEM_BYTES + prefix.len()
             } else {
@@ -102,8 +120,8 @@ impl InsertedKeys {
         let Some(index) = self.indexes.iter().find(|index| index.tree == tree) else {
             return Vec::new();
         };
-        let lists = (index.lists.range(low..))
-            .take_while(|(prefix, _)| high.as_ref().is_none_or(|high| *prefix < high));
+        let lists = (index.lists.range(Prefix::new(&low)..))
+            .take_while(|(prefix, _)| high.as_ref().is_none_or(|high| prefix.bytes < *high));
         lists
             .flat_map(|(_, list)| list)
             .map(|row| index.rows[*row as usize].clone())

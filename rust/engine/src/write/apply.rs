@@ -47,6 +47,11 @@ impl<V: Volume> Engine<V> {
             let of = indexes.find(|(_, index)| index.tree.id == lists.tree);
             inserted.extend(of.map(|of| (of, lists)));
         }
+        let has_lists = |tree| inserted.iter().any(|(_, lists)| lists.tree == tree);
+        let derives_nothing = |head: &Table| {
+            !head.has_indexes_or_constraints()
+                || !inserted.is_empty() && head.indexes.iter().all(|index| has_lists(index.tree.id))
+        };
         let mut changes = writes.iter();
         // Allow the change log three times the transaction limit, because an update logs two whole row images,
         // including unchanged columns.
@@ -59,7 +64,7 @@ impl<V: Volume> Engine<V> {
             };
             let table = published.for_leaves(table);
             let (found, is_logged) = (edit.find(table, key)?, edit.logs_rows_of(head));
-            if let Some(row) = new_row(write).filter(|_| !head.has_indexes_or_constraints()) {
+            if let Some(row) = new_row(write).filter(|_| derives_nothing(head)) {
                 let run = changes.clone().take_while(|(of, _, _)| *of == object);
                 let rest = run.map_while(|(_, key, write)| Some((key, new_row(write)?)));
                 let taken = edit.append_run(table, &found, (key, row), rest)?;
