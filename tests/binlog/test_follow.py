@@ -146,7 +146,6 @@ def test_a_move_from_mariadb_loses_nothing(mariadb, tmp_path):
     [
         (["create table shop.places (at point)"], "shop.places"),
         (["set binlog_format = statement", "update shop.parent set name = 'z' where id = 1"], "binlog_format=ROW"),
-        (["create event shop.nightly on schedule every 1 day disable do do 1"], "nightly"),
         ([*UNLOGGED_INSERT, "delete from shop.child"], "lacks a row"),
     ],
 )

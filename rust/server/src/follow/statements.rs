@@ -82,9 +82,11 @@ pub(super) fn apply(
         // These change no rows, or what the log has never created here.
         ["flush" | "analyze" | "optimize" | "repair", ..]
         | ["alter", "instance", _]
-        | ["drop", "temporary" | "event", _]
+        | ["drop", "temporary", _]
         | ["create" | "alter" | "drop", "tablespace" | "undo", _] => {}
         _ if is_about_source() => {}
+// A replica of MySQL runs no events either. The log has the rows that they change.
+_ if outline.is_about_event() => {}
         [
             "insert" | "update" | "delete" | "replace" | "load" | "select" | "do" | "with",
             ..,

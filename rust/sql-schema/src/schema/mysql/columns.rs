@@ -83,7 +83,10 @@ impl Column {
             .filter(|_| !matches!(self.ty, MySqlType::Enum(_)))
     }
 
-    /// Stores a `bigint unsigned` as `bigint`, as auto-increment needs.
+    /// Whether it has too many digits to be stored as a number. An index has sort keys in place of its values.
+pub fn is_wide_decimal(&self) -> bool { self.sql.ty == Type::Numeric && !self.sql.is_searchable() }
+
+/// Stores a `bigint unsigned` as `bigint`, as auto-increment needs.
     pub fn narrow(&mut self) {
         if self.ty.is_big_unsigned() {
             (self.sql.ty, self.sql.modifier) = (Type::Int8, Modifier::None);

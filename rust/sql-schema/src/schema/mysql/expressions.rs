@@ -9,7 +9,7 @@ use super::design::Design;
 use super::fault;
 use crate::catalog::SqlColumn;
 use crate::catalog::mysql::{KeyKind, KeySource, MySqlKey, MySqlKeyPart, RowText};
-
+use crate::plan::{self, KeyRule};
 use crate::schema::Ddl;
 use crate::syntax::mysql;
 
@@ -50,7 +50,12 @@ impl Ddl<'_> {
                     return Ok(IndexOn::Expr(keyed(expr, order)));
                 }
             };
-            let ty = design.column(id).map(|column| &column.ty);
+            if let Some(column) = design.column(id).filter(|of| of.is_wide_decimal()) {
+let key = KeyRule::default().key(plan::Expr::slot(0, column.sql.ty));
+let stored = self.stored_expr(std::slice::from_ref(&column.sql), &key, 1).ok_or_else(|| Error::unsupported("a key on this column"))?;
+return design.with_ids(&stored).map(IndexOn::Expr);
+}
+let ty = design.column(id).map(|column| &column.ty);
             let is_short = ty
                 .and_then(|ty| ty.length())
                 .is_some_and(|of| of <= WHOLE_CHARS_MAX);
