@@ -169,7 +169,7 @@ def test_names_reach_across_databases(served, admin):
     [
         "CREATE TABLE t (a text, FULLTEXT (a) WITH PARSER ngram)",
         "CREATE TABLE t (a int) ENGINE = BLACKHOLE",
-        "CREATE TABLE t (a int DEFAULT (rand() * 9))",
+        "CREATE TABLE t (a int, b int DEFAULT (a * 9))",
         "CREATE USER ann@localhost",
         "CREATE USER ann REQUIRE SSL",
         "GRANT SELECT (a) ON t TO admin",

@@ -85,8 +85,8 @@ pub(super) fn apply(
         | ["drop", "temporary", _]
         | ["create" | "alter" | "drop", "tablespace" | "undo", _] => {}
         _ if is_about_source() => {}
-// A replica of MySQL runs no events either. The log has the rows that they change.
-_ if outline.is_about_event() => {}
+        // A replica of MySQL runs no events either. The log has the rows that they change.
+        _ if outline.is_about_event() => {}
         [
             "insert" | "update" | "delete" | "replace" | "load" | "select" | "do" | "with",
             ..,

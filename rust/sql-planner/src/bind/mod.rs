@@ -287,6 +287,9 @@ fn default_for(
         .filter(|default| default.text == text);
     binder.own_range = OwnRange::of(column.ty);
     binder.level.clause = Clause::Default;
+    if let Some(value) = binder.wrapped_default(text, column)? {
+        return Ok((value, binder.slot_names.len()));
+    }
     let value = binder.expr(expr)?;
     Ok((binder.assign(value, column)?, binder.slot_names.len()))
 }

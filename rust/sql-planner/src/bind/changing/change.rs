@@ -213,7 +213,10 @@ impl Binder<'_> {
                 column.declared().0,
             )?,
             ColumnDefault::Expression(text) => {
-                // A default is stored in PostgreSQL's dialect.
+                if let Some(value) = self.wrapped_default(text, column)? {
+                    return Ok(Some(value));
+                }
+                // Any other default is stored in PostgreSQL's dialect.
                 let dialect = std::mem::take(&mut self.dialect);
                 self.own_range = OwnRange::of(column.ty);
                 let value = parse_expr(text).and_then(|tree| self.expr_in(Clause::Default, &tree));

@@ -12,10 +12,12 @@ use super::types::{Class, bit_number, integer, is_binary, is_bit, shape_of};
 use crate::bind::Binder;
 use crate::bind::expr::coerce::folded;
 use crate::bind::expr::literal::text_constant;
+use crate::bind::scope::Clause;
 use crate::catalog::mysql::{Charset, MySqlType};
 use crate::catalog::{ColumnDefault, SqlColumn};
 use crate::collation::labels_function;
 use crate::plan::{Expr, ExprKind, Shape};
+use crate::syntax::{Dialect, mysql};
 
 fn float(value: f64) -> Expr {
     Expr::constant(Datum::Float8(value), Type::Float8)
@@ -249,6 +251,24 @@ impl Binder<'_> {
             }
             _ => cast(stored, column.ty),
         })
+    }
+
+    /// Binds a stored default, if it is in MySQL's dialect.
+    pub(in crate::bind) fn wrapped_default(
+        &mut self,
+        stored: &str,
+        column: &SqlColumn,
+    ) -> Result<Option<Expr>> {
+        let Some(text) = mysql::unwrapped_default(stored) else {
+            return Ok(None);
+        };
+        let tree = mysql::parse_expr(&text)?;
+        let dialect = std::mem::replace(&mut self.dialect, Dialect::MySql);
+        let value = self
+            .expr_in(Clause::Default, &tree)
+            .and_then(|value| self.mysql_store(value, column));
+        self.dialect = dialect;
+        value.map(Some)
     }
 
     /// Gives the zero of a column's type with a warning, or fails with this number.

@@ -84,9 +84,11 @@ impl Column {
     }
 
     /// Whether it has too many digits to be stored as a number. An index has sort keys in place of its values.
-pub fn is_wide_decimal(&self) -> bool { self.sql.ty == Type::Numeric && !self.sql.is_searchable() }
+    pub fn is_wide_decimal(&self) -> bool {
+        self.sql.ty == Type::Numeric && !self.sql.is_searchable()
+    }
 
-/// Stores a `bigint unsigned` as `bigint`, as auto-increment needs.
+    /// Stores a `bigint unsigned` as `bigint`, as auto-increment needs.
     pub fn narrow(&mut self) {
         if self.ty.is_big_unsigned() {
             (self.sql.ty, self.sql.modifier) = (Type::Int8, Modifier::None);
@@ -278,7 +280,7 @@ impl Ddl<'_> {
                 self.settings.warn(1101, message);
                 ColumnDefault::None
             }
-            Some(DefaultClause::Literal(text)) => self.constant_default(column, text, false)?,
+            Some(DefaultClause::Literal(text)) => self.written_default(column, text, false)?,
             Some(DefaultClause::Expression(text)) => {
                 match stored_default(shown.insert(shown_expression(text, &|_| None, mysql_string)?))
                 {
@@ -287,7 +289,7 @@ impl Ddl<'_> {
                             .map_err(|_| column.invalid_default())?;
                         ColumnDefault::Expression(stored)
                     }
-                    None => self.constant_default(column, text, true)?,
+                    None => self.written_default(column, text, true)?,
                 }
             }
         };
@@ -314,31 +316,37 @@ impl Ddl<'_> {
         })
     }
 
-    fn constant_default(
+    fn written_default(
         &self,
         column: &Column,
         text: &str,
         is_expression: bool,
     ) -> Result<ColumnDefault> {
-        self.check_logged_default(column, text, is_expression)?;
         let tree = mysql::parse_expr(text).map_err(Error::without_position)?;
         let value = || {
             let (bound, slots) =
                 self.binding(|names| bind_new_default((text, Some(names)), &tree, &column.sql))?;
-            refuse(&[(
-                is_expression && (bound.has_subquery() || !bound.is_fixed()),
-                "a default other than a constant, NOW(), UTC_TIMESTAMP(), CURDATE(), UUID() or RAND()",
-            )])?;
+            refuse(&[(bound.has_subquery(), "a subquery in a default")])?;
+            if is_expression && !bound.is_fixed() {
+                let stored = mysql::wrapped_default(text);
+                // Every interface must be able to compute it, so it is tried without a session.
+                bind_default(&stored, &tree, &column.sql)?;
+                self.allow_format_14()?;
+                return Ok(ColumnDefault::Expression(stored));
+            }
+            self.check_logged_default(column, text, is_expression)?;
             let value =
                 self.strictly(|ddl| ddl.evaluating(slots, |evaluate| evaluate(&bound, &[])))?;
-            match column.sql.mysql.is_some() && column.sql.needs_extension(&value) {
-                true => Ok(value),
-                false => column.sql.to_value(&value).map(|_| value),
+            if column.sql.mysql.is_none() || !column.sql.needs_extension(&value) {
+                column.sql.to_value(&value)?;
             }
+            Ok::<_, Error>(match value {
+                Datum::Null => ColumnDefault::None,
+                value => ColumnDefault::Value(value),
+            })
         };
         match value() {
-            Ok(Datum::Null) => Ok(ColumnDefault::None),
-            Ok(value) => Ok(ColumnDefault::Value(value)),
+            Ok(default) => Ok(default),
             Err(cause) if cause.state() == SqlState::FEATURE_NOT_SUPPORTED => {
                 Err(cause.without_position())
             }

@@ -80,7 +80,8 @@ impl Design {
         !parts
             .filter_map(|part| Some((part, self.column(part.column()?)?)))
             .any(|(part, column)| {
-                column.is_wide_decimal() || column.sql.mysql_generated().is_some()
+                column.is_wide_decimal()
+                    || column.sql.mysql_generated().is_some()
                     || part.prefix.is_some() && column.ty.length() > Some(KEY_BYTES_MAX / 2)
             })
     }

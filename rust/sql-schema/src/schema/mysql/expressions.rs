@@ -51,11 +51,13 @@ impl Ddl<'_> {
                 }
             };
             if let Some(column) = design.column(id).filter(|of| of.is_wide_decimal()) {
-let key = KeyRule::default().key(plan::Expr::slot(0, column.sql.ty));
-let stored = self.stored_expr(std::slice::from_ref(&column.sql), &key, 1).ok_or_else(|| Error::unsupported("a key on this column"))?;
-return design.with_ids(&stored).map(IndexOn::Expr);
-}
-let ty = design.column(id).map(|column| &column.ty);
+                let key = KeyRule::default().key(plan::Expr::slot(0, column.sql.ty));
+                let stored = self
+                    .stored_expr(std::slice::from_ref(&column.sql), &key, 1)
+                    .ok_or_else(|| Error::unsupported("a key on this column"))?;
+                return design.with_ids(&stored).map(IndexOn::Expr);
+            }
+            let ty = design.column(id).map(|column| &column.ty);
             let is_short = ty
                 .and_then(|ty| ty.length())
                 .is_some_and(|of| of <= WHOLE_CHARS_MAX);

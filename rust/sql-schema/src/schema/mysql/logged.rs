@@ -11,6 +11,7 @@ use crate::catalog::mysql::{Charset, Collation, MySqlType, now_expression};
 use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
 use crate::schema::Ddl;
 use crate::settings::LoggedSettings;
+use crate::syntax::mysql::unwrapped_default;
 
 const UNKNOWN_ZONE: &str =
     "depends on the time zone of the source's machine; set time_zone there to an offset or a name";
@@ -71,6 +72,9 @@ fn filling_fault(new: &Column, logged: &LoggedSettings) -> Option<&'static str> 
     let is_now = (0..=6).any(|digits| *text == now_expression(digits));
     match text.as_str() {
         "gen_random_uuid()" | "random()" => Some("gets random values"),
+        _ if unwrapped_default(text).is_some() => {
+            Some("gets computed values, which the log lacks; follow from a newer dump")
+        }
         _ if logged.has_unknown_zone && !(is_now && is_instant(&new.ty)) => Some(UNKNOWN_ZONE),
         _ => None,
     }

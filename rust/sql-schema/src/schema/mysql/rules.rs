@@ -60,7 +60,9 @@ fn part_bytes(part: &mut MySqlKeyPart, column: &Column) -> Result<u32> {
             format!("JSON column '{name}' cannot be a part of a key"),
         );
     }
-    if !column.is_wide_decimal() { check_indexable(&column.sql)?; }
+    if !column.is_wide_decimal() {
+        check_indexable(&column.sql)?;
+    }
     match part.prefix {
         None if column.ty.is_lob() => {
             let message =

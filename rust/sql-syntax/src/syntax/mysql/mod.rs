@@ -2,6 +2,7 @@
 
 mod compound;
 pub mod ddl;
+mod defaults;
 mod expr;
 pub mod json_table;
 mod lexer;
@@ -24,6 +25,7 @@ use sqlparser::ast;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
+pub use defaults::{unwrapped_default, wrapped_default};
 pub(crate) use lexer::tokens_keeping;
 pub use lexer::{decode, first_statement, placeholder_count, source, token_count, tokens};
 pub use literals::lift_literals;

@@ -56,13 +56,18 @@ impl<'t> Outline<'t> {
     }
 
     /// Whether it creates, changes or drops a scheduled event.
-pub fn is_about_event(&self) -> bool {
- // The log always quotes a definer, so its name is no keyword.
- self.is(0, "create alter drop") && (self.is(1, "event")
-   || self.is(1, "definer") && self.after(KINDS).first().is_some_and(|at| self.is(at - 1, "event")))
-}
+    pub fn is_about_event(&self) -> bool {
+        // The log always quotes a definer, so its name is no keyword.
+        self.is(0, "create alter drop")
+            && (self.is(1, "event")
+                || self.is(1, "definer")
+                    && self
+                        .after(KINDS)
+                        .first()
+                        .is_some_and(|at| self.is(at - 1, "event")))
+    }
 
-/// The databases of all that it changes; `None` if they are not certain.
+    /// The databases of all that it changes; `None` if they are not certain.
     pub fn changed_databases(&self, current: &str) -> Option<Vec<String>> {
         let words = self.first_words();
         let mut first = match words.each_ref().map(String::as_str) {
