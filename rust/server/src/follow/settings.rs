@@ -109,6 +109,10 @@ pub(super) fn logged(query: &Query<'_>, source: Source) -> Result<LoggedSettings
         },
         skips_numbers: query.skips_numbers,
         has_unknown_zone: is_system_zone && !source.is_in_utc,
+        has_other_zone: !is_system_zone
+            && query
+                .time_zone
+                .is_some_and(|zone| !matches!(zone, "+00:00" | "UTC")),
         has_other_time_names: query.time_names != 0,
     })
 }

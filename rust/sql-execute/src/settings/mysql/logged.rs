@@ -15,6 +15,8 @@ pub struct LoggedSettings {
     pub skips_numbers: bool,
     /// Whether it used the time zone of the source's machine, and that is not UTC.
     pub has_unknown_zone: bool,
+    /// Whether it has used an offset or a named zone other than UTC.
+    pub has_other_zone: bool,
     /// Whether `lc_time_names` was not `en_US`.
     pub has_other_time_names: bool,
 }

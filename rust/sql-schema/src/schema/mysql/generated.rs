@@ -140,7 +140,7 @@ impl Design {
 
 impl Ddl<'_> {
     /// Gives each generated column the expression that the engine computes.
-    pub(super) fn bind_generations(&self, design: &mut Design) -> Result<()> {
+    pub(super) fn bind_generations(&self, design: &mut Design, is_altered: bool) -> Result<()> {
         for at in 0..design.columns.len() {
             let column = &design.columns[at].sql;
             let Some(generated) = column.mysql_generated() else {
@@ -166,6 +166,9 @@ impl Ddl<'_> {
                 );
                 return fault(3763, message);
             };
+            if is_in_zone && generated.is_stored && is_altered {
+                self.check_logged_zone(&column.name)?;
+            }
             if is_in_zone && column.generation.is_none() {
                 self.settings.warn(1105, format!("Generated column '{}' is computed in UTC, whatever the time zone of a session", column.name));
             }

@@ -133,6 +133,20 @@ impl Ddl<'_> {
         Err(unrepeatable(column.name(), fault))
     }
 
+    /// Refuses a generated column that the source has computed in another zone than UTC. It logs only a zone that it has used.
+    pub(super) fn check_logged_zone(&self, column: &str) -> Result<()> {
+        match self
+            .logged()
+            .is_some_and(|of| of.has_unknown_zone || of.has_other_zone)
+        {
+            true => Err(unrepeatable(
+                column,
+                "is computed in UTC here; set time_zone to '+00:00' at the source",
+            )),
+            false => Ok(()),
+        }
+    }
+
     /// Without `explicit_defaults_for_timestamp`, the first `TIMESTAMP` column may get the time of each change.
     pub(super) fn add_implicit_default(&self, design: &mut Design) {
         if self.logged().is_some_and(|of| of.has_implicit_timestamps)

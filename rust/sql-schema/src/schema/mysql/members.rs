@@ -179,7 +179,7 @@ impl Ddl<'_> {
     ) -> Result<Members> {
         self.allow_format_for(design)?;
         let links = self.link(design, current)?;
-        self.bind_generations(design)?;
+        self.bind_generations(design, current.is_some())?;
         let targets = current
             .map(|table| self.needed_by_children(design, table))
             .transpose()?;
