@@ -282,6 +282,7 @@ impl Ddl<'_> {
             }
             Some(DefaultClause::Literal(text)) => self.written_default(column, text, false)?,
             Some(DefaultClause::Expression(text)) => {
+                let text = &mysql::with_concat_calls(text, mysql::parse_expr)?;
                 match stored_default(shown.insert(shown_expression(text, &|_| None, mysql_string)?))
                 {
                     Some(stored) => {

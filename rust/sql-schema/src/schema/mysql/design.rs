@@ -254,7 +254,7 @@ impl Design {
 
     /// The text of an expression on a row, with the ids of its columns.
     pub fn row_text(&self, text: &str) -> Result<RowText> {
-        mysql::parse_expr(text).map_err(Error::without_position)?;
+        let text = &mysql::with_concat_calls(text, mysql::parse_expr)?;
         let column = |name: &str| self.named(name).map(|column| RowText::column(column.id));
         shown_expression(text, &column, mysql_string).map(RowText)
     }

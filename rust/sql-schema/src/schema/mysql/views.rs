@@ -18,6 +18,7 @@ use crate::error::OrSql;
 use crate::schema::Ddl;
 use crate::schema::objects::{Item, has_dependents};
 use crate::syntax::mysql::ddl::ViewDefinition;
+use crate::syntax::mysql::{parse_query, with_concat_calls};
 use crate::syntax::{RoleName, refuse};
 
 impl Ddl<'_> {
@@ -152,7 +153,7 @@ impl Ddl<'_> {
             );
         }
         Ok(View {
-            query: def.query.clone(),
+            query: with_concat_calls(&def.query, parse_query)?,
             columns,
             uses,
             is_mysql: true,

@@ -6,8 +6,9 @@ use sqlparser::ast::{self, BinaryOperator as Binary, Expr, Ident, UnaryOperator 
 use sqlparser::dialect::{Dialect, MySqlDialect};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
-use sqlparser::tokenizer::Token;
+use sqlparser::tokenizer::{Span, Token};
 
+use super::concat::note_concat;
 use super::operand::{call, cast, is_subquery, name, operand, take, text_literal};
 use super::words::{is_reserved, is_word};
 use crate::syntax::queries::operands::{quantified_test, subquery};
@@ -147,10 +148,17 @@ fn next_operator(parser: &Parser<'_>) -> Option<(Level, Option<Binary>)> {
 
 /// An expression whose operators bind more tightly than `above`.
 pub(super) fn expression(parser: &mut Parser<'_>, above: Level) -> Parse<Expr> {
+    let start = parser.peek_token_ref().span.start;
     let mut tree = prefixed(parser)?;
     while let Some((level, operator)) = next_operator(parser).filter(|(level, _)| *level > above) {
         let left = Box::new(tree);
         tree = match (operator, level) {
+            (Some(op), Level::Concat) => {
+                let sign = parser.peek_token_ref().span;
+                let tree = binary(parser, left, op, level)?;
+                note_concat(Span::new(start, parser.get_current_token().span.end), sign);
+                tree
+            }
             (Some(op), _) => binary(parser, left, op, level)?,
             (None, Level::Comparison) => truth_test(parser, left)?,
             (None, Level::Collate) => {

@@ -1,6 +1,7 @@
 //! MySQL's statements. The tokens come from a lexer of our own, and `sqlparser` reads the clauses around expressions.
 
 mod compound;
+mod concat;
 pub mod ddl;
 mod defaults;
 mod expr;
@@ -25,6 +26,7 @@ use sqlparser::ast;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
+pub use concat::with_concat_calls;
 pub use defaults::{unwrapped_default, wrapped_default};
 pub(crate) use lexer::tokens_keeping;
 pub use lexer::{decode, first_statement, placeholder_count, source, token_count, tokens};
