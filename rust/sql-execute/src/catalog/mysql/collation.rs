@@ -108,7 +108,7 @@ impl Collation {
     }
 
     /// What its name meant before feature level 14.
-    const fn legacy(self) -> Collation {
+    pub(crate) const fn legacy(self) -> Collation {
         let is_unchanged = self.position == Collation::CODE_POINTS.position
             || self.position == Collation::BINARY.position;
         Collation {

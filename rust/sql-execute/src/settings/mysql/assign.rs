@@ -97,6 +97,12 @@ impl Settings {
     pub fn set_mysql(&mut self, name: &str, mut text: String) -> Result<()> {
         let (is_on, number) = (text == "ON", text.parse().unwrap_or(0));
         match name {
+            "aurora_portable_tables" => self.mysql.shows_portable_tables = is_on,
+            "aurora_legacy_collations" => {
+                self.mysql.has_legacy_collations = is_on;
+                let path = std::sync::Arc::make_mut(&mut self.path);
+                path.collation = self.mysql.meaning_of(path.collation.current());
+            }
             _ if name.starts_with("aurora_") => return self.set(name, Some(&text)),
             "transaction_isolation" | "transaction_read_only" => {
                 return self.default_modes.set_mysql(name, &text);
@@ -152,7 +158,8 @@ impl Settings {
                         format!("Unknown collation: '{text}'; SHOW COLLATION lists the known ones"),
                     )
                 })?;
-                std::sync::Arc::make_mut(&mut self.path).collation = collation;
+                std::sync::Arc::make_mut(&mut self.path).collation =
+                    self.mysql.meaning_of(collation);
                 text = collation.into();
                 self.set_other("character_set_connection", collation.charset().name())?;
             }

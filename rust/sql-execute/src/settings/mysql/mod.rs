@@ -36,6 +36,10 @@ pub struct MySqlSettings {
     pub is_strict: bool,
     pub foreign_key_checks: bool,
     pub keeps_notes: bool,
+    /// Whether literals and new columns compare as before feature level 14.
+    pub has_legacy_collations: bool,
+    /// Whether `SHOW CREATE TABLE` adapts what MySQL would refuse.
+    pub shows_portable_tables: bool,
     /// What a new table without a primary key gets: an invisible one, or else an error.
     pub generates_primary_key: bool,
     pub requires_primary_key: bool,
@@ -70,6 +74,8 @@ impl Default for MySqlSettings {
             is_strict: true,
             foreign_key_checks: true,
             keeps_notes: true,
+            has_legacy_collations: false,
+            shows_portable_tables: true,
             generates_primary_key: false,
             requires_primary_key: false,
             client_charset: Charset::Utf8mb4,
@@ -79,6 +85,16 @@ impl Default for MySqlSettings {
             file_charset: None,
             idle_timeout: None,
             locked_tables: None,
+        }
+    }
+}
+
+impl MySqlSettings {
+    /// What the name of a collation means in this session.
+    pub fn meaning_of(&self, collation: Collation) -> Collation {
+        match self.has_legacy_collations && !collation.is_recent() {
+            true => collation.legacy(),
+            false => collation,
         }
     }
 }

@@ -62,7 +62,9 @@ static ALL: &[SystemVariable] = {
     &[
         of("aurora_access_paths", Text, Free, "on"),
         of("aurora_bulk_numbers", Text, Free, "on"),
+        of("aurora_legacy_collations", Flag, Free, "OFF"),
         of("aurora_parallel_query", Text, Free, "default"),
+        of("aurora_portable_tables", Flag, Free, "ON"),
         of("aurora_query_memory", Text, Free, "2GB"),
         of("aurora_read_at", Text, Free, ""),
         of("auto_increment_increment", ANY, Fixed, "1"),
@@ -220,6 +222,8 @@ impl Settings {
     pub fn show_mysql(&self, variable: &SystemVariable) -> Result<String> {
         let flag = |is_on| if is_on { "ON" } else { "OFF" }.to_owned();
         Ok(match variable.name {
+            "aurora_legacy_collations" => flag(self.mysql.has_legacy_collations),
+            "aurora_portable_tables" => flag(self.mysql.shows_portable_tables),
             name if name.starts_with("aurora_") => self.show(name)?,
             "transaction_isolation" => self
                 .default_modes

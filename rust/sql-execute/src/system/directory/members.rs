@@ -11,8 +11,9 @@ use super::entries::{
 use super::row_expressions::sql_text;
 use crate::catalog::partitions::whole_key;
 use crate::catalog::{
-    FullName, SqlColumn, TextCollation, column_with_id, constraint_name, declared_type, has_key,
-    included_columns, is_unique_constraint, key_name, note, primary_index, visible_indexes,
+    FullName, SqlColumn, TextCollation, TextPart, column_with_id, constraint_name, declared_type,
+    has_key, included_columns, is_unique_constraint, key_name, note, primary_index,
+    visible_indexes,
 };
 use crate::syntax::overloads::without_marks;
 use crate::syntax::{called_function, with_column_names};
@@ -228,6 +229,14 @@ fn column_part(table: &Table, position: u16, descending: bool) -> IndexPart {
     }
 }
 
+/// The column of a key in a MySQL collation such as `utf8mb4_bin`. A plain index is nearly the same, and can be restored.
+fn case_sensitive_column(table: &Table, source: &IndexSource) -> Option<u16> {
+    let part = TextPart::of(source).filter(|part| part.chars.is_none())?;
+    let collation = SqlColumn::of(table, part.column).ok()?.collation();
+    (part.order.is_some() && part.order == collation.order() && !collation.ignores_case())
+        .then_some(part.column as u16)
+}
+
 fn index_entry(owner: &Relation, table: &Table, index: &Index) -> IndexEntry {
     let part = |(at, (source, descending)): (usize, (&IndexSource, bool))| {
         let noted = |label: String| member_note(table, index.name(), &label);
@@ -236,7 +245,10 @@ fn index_entry(owner: &Relation, table: &Table, index: &Index) -> IndexEntry {
             noted(note::operator_class(at)),
         );
         let written = member_text(owner, table, index.name(), &note::expression(at));
-        let (column, text) = match (source, source.column().filter(|_| written.is_none())) {
+        let plain = source
+            .column()
+            .or_else(|| case_sensitive_column(table, source));
+        let (column, text) = match (source, plain.filter(|_| written.is_none())) {
             (IndexSource::Expr(expr), None) => {
                 (0, written.unwrap_or_else(|| sql_text(expr, &table.schema)))
             }

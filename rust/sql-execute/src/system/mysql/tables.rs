@@ -255,7 +255,10 @@ pub(super) fn create_table(listing: &Listing<'_>) -> Result<Rows> {
         ));
     };
     let find = |name: &str| Some(listing.catalog.table(name).ok()??.table().clone());
-    let portable = of.shape.clone().portable(table, &find);
+    let portable = match listing.settings.mysql.shows_portable_tables {
+        true => of.shape.clone().portable(table, &find),
+        false => of.shape.clone(),
+    };
     let mut text = portable.create_table(&of.name, listing.next_number_of(&of)?);
     let lost = rule_count(&of.shape) - rule_count(&portable);
     if lost > 0 {

@@ -66,7 +66,7 @@ impl Ddl<'_> {
                 }
                 // A legacy collation stays until the column gets another, or its table is converted.
                 let before = design.columns[at].sql.collation();
-                if before.current() == new.sql.collation() {
+                if before.current() == new.sql.collation().current() {
                     new.declare(|of| of.collation = before);
                 }
                 design.replace(at, new, def.place.as_ref())?;
@@ -134,7 +134,7 @@ impl Ddl<'_> {
             Action::SetEncoding(encoding) | Action::Convert(encoding) => {
                 design.collation = collation_of(self, encoding)?.unwrap_or(design.collation);
                 if matches!(action, Action::Convert(_)) {
-                    design.convert(design.collation)?;
+                    design.convert(self.settings.mysql.meaning_of(design.collation))?;
                 }
             }
             Action::SetEngine(name) => {

@@ -175,7 +175,10 @@ impl Ddl<'_> {
     /// The column that a definition describes, in a table with this collation. It has no id yet.
     pub(super) fn mysql_column(&self, def: &ColumnDefinition, table: Collation) -> Result<Column> {
         let (ty, own) = type_of(self, def, table)?;
-        let (name, collation) = (&def.name, own.unwrap_or(table));
+        let (name, collation) = (
+            &def.name,
+            self.settings.mysql.meaning_of(own.unwrap_or(table)),
+        );
         if let MySqlType::Enum(labels) | MySqlType::Set(labels) = &ty {
             refuse(&[(
                 labels.len() > LABELS_MAX,
