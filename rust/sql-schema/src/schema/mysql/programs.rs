@@ -102,7 +102,20 @@ impl Ddl<'_> {
             rights: Rights::with_grants(defaults.owner, Some(grants)),
             ..Object::new(self.new_oid(&name)?, name, body)
         };
-        self.store_characteristics(&object, &new.characteristics)
+        // A dump's routine must not gain the privileges of whoever restores it. MySQL's `root` had all of them.
+        let (objects, mut given) = (self.objects()?, new.characteristics.clone());
+        if new
+            .definer
+            .as_ref()
+            .is_some_and(|name| name != "root" && objects.named_role(name).is_err())
+        {
+            given.is_security_definer = Some(false);
+            self.settings.warn(
+                1449,
+                "The routine runs with its caller's privileges, because its definer does not exist",
+            );
+        }
+        self.store_characteristics(&object, &given)
     }
 
     fn store_characteristics(&self, object: &Object, given: &Characteristics) -> Result<()> {

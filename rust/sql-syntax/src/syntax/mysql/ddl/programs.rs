@@ -43,7 +43,7 @@ pub struct NewProgram {
     pub body: String,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Characteristics {
     pub comment: Option<String>,
     pub is_deterministic: Option<bool>,
