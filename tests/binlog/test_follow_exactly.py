@@ -62,7 +62,8 @@ FOLLOWED = {
 
 STOPPED = {
     "not in its character set": "set names latin1; create table t (e enum('é') charset binary)",
-    "'k' has a new type": f"{ONE_ROW}; set sql_mode = ''; alter table t modify k date",
+    "'k' has a new type": """
+        create table t (k float); insert into t values (1e19); set sql_mode = ''; alter table t modify k int""",
     "does not allow": """
         set sql_mode = 'ALLOW_INVALID_DATES'; create table t (at datetime, n int); insert into t values (20210231, 1);
         set sql_mode = ''; alter table t modify n text""",

@@ -132,7 +132,15 @@ fn stored_set(mut value: Expr, labels: &[String], column: &SqlColumn) -> Result<
 pub fn copied(value: Expr, to: &SqlColumn) -> Result<Expr> {
     let class = Class::of(&value);
     match to.mysql_type() {
-        MySqlType::Enum(_) | MySqlType::Json if class.is_number() && !is_bit(&value) => {
+        MySqlType::Set(_) if class.is_temporal() => converted(value, Class::Text),
+        MySqlType::Date
+        | MySqlType::DateTime(_)
+        | MySqlType::Timestamp(_)
+        | MySqlType::Set(_)
+        | MySqlType::Enum(_)
+        | MySqlType::Json
+            if class.is_number() && !is_bit(&value) =>
+        {
             converted(value, Class::Text)
         }
         MySqlType::Year if class.is_temporal() => whole_number(value),

@@ -2,11 +2,11 @@
 //!
 //! The log has no rows for a schema change. So whatever the change computes must come out the same here.
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Datum, Error, Result, SqlState};
 
 use super::columns::Column;
 use super::design::Design;
-use super::logged_values::{allows_date, has_plain_numbers};
+use super::logged_values::{allows_date, converts_alike, has_plain_numbers};
 use crate::catalog::mysql::{Charset, Collation, MySqlType, now_expression};
 use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
 use crate::schema::Ddl;
@@ -31,37 +31,14 @@ fn may_read_unlogged_setting(expression: &str) -> bool {
     between_strings.any(|part| part.contains('/') || part.to_ascii_lowercase().contains("week("))
 }
 
-/// Why the source may have converted a column's values to others than this server would.
-fn conversion_fault(
-    old: &SqlColumn,
-    new: &SqlColumn,
-    logged: &LoggedSettings,
-    is_strict: bool,
-) -> Option<&'static str> {
-    const DIFFERS: &str = "has a new type to which MySQL converts its values differently";
-    let (from, to) = (old.mysql_type(), new.mysql_type());
-    let is_bit = |ty: &MySqlType| matches!(ty, MySqlType::Bit(_));
-    let has_fraction = from.fraction_digits() > Some(0);
-    let needs_day = matches!(from, MySqlType::Time(_))
-        && matches!(
-            to,
-            MySqlType::Date | MySqlType::DateTime(_) | MySqlType::Year
-        );
-    if logged.has_unknown_zone && (is_instant(&from) != is_instant(&to) || needs_day) {
-        return Some(UNKNOWN_ZONE);
-    }
-    // MySQL adjusts an invalid value of these by other rules than an assignment's.
-    let is_temporal = |ty: &MySqlType| *ty == MySqlType::Date || ty.fraction_digits().is_some();
-    let adjusts = is_temporal(&to) && !is_temporal(&from) && !from.is_text()
-        || matches!(from, MySqlType::Float { .. } | MySqlType::Double { .. })
-            && to.int_range().is_some()
-        || matches!(to, MySqlType::Enum(_)) && !from.is_text();
-    let differs = adjusts && !is_strict
-        || matches!(to, MySqlType::Set(_)) && !from.is_text()
-        || is_bit(&from) && to.int_range().is_none()
-        || is_bit(&to) && from.int_range().is_none()
-        || has_fraction && to.fraction_digits().is_none() && to.length().is_none();
-    differs.then_some(DIFFERS)
+/// Whether the conversion between two types depends on the time zone.
+fn needs_zone(from: &MySqlType, to: &MySqlType) -> bool {
+    is_instant(from) != is_instant(to)
+        || matches!(from, MySqlType::Time(_))
+            && matches!(
+                to,
+                MySqlType::Date | MySqlType::DateTime(_) | MySqlType::Year
+            )
 }
 
 /// Why the existing rows may have got other values in a new column at the source.
@@ -183,6 +160,36 @@ impl Ddl<'_> {
         }
     }
 
+    /// Refuses a new type for the column at a position, if the source may have converted one of its values differently.
+    fn check_logged_conversion(
+        &self,
+        old: &SqlTable,
+        at: usize,
+        new: &SqlColumn,
+        logged: &LoggedSettings,
+    ) -> Result<()> {
+        let (from, to) = (old.columns[at].mysql_type(), new.mysql_type());
+        let is_alike =
+            |value: &Datum| converts_alike(value, &from, &to, self.settings.mysql.is_strict);
+        let fault = if from == to || from.is_text() && to.is_text() {
+            return Ok(());
+        } else if logged.has_unknown_zone
+            && needs_zone(&from, &to)
+            && !self.all_values(old, at, &Datum::is_null)?
+        {
+            UNKNOWN_ZONE
+        } else if (from == MySqlType::Json || to == MySqlType::Json)
+            && !self.all_texts(old, at, &has_plain_numbers)?
+        {
+            "has a JSON number that MySQL converts to other digits; follow from a newer dump"
+        } else if !self.all_values(old, at, &is_alike)? {
+            "has a new type to which MySQL converts its values differently; follow from a newer dump"
+        } else {
+            return Ok(());
+        };
+        Err(unrepeatable(&new.name, fault))
+    }
+
     /// Refuses a change after which a table's rows may differ from those at the source.
     pub(super) fn check_logged_change(&self, design: &Design, old: &SqlTable) -> Result<()> {
         let Some(logged) = self.logged() else {
@@ -201,28 +208,17 @@ impl Ddl<'_> {
                 ));
             }
         }
+        let mut fault = None;
         for column in &design.columns {
-            if let Some(at) = stored.iter().position(|of| of.id == column.id)
-                && (old.columns[at].mysql_type() == MySqlType::Json)
-                    != (column.ty == MySqlType::Json)
-                && !self.all_texts(old, at, &has_plain_numbers)?
-            {
-                let fault = "has a JSON number that MySQL converts to other digits; follow from a newer dump";
-                return Err(unrepeatable(column.name(), fault));
+            match stored.iter().position(|of| of.id == column.id) {
+                Some(at) => self.check_logged_conversion(old, at, &column.sql, logged)?,
+                None => {
+                    fault = fault
+                        .or(filling_fault(column, logged)
+                            .map(|why| unrepeatable(column.name(), why)))
+                }
             }
         }
-        let fault = design.columns.iter().find_map(|column| {
-            let fault = match stored.iter().position(|of| of.id == column.id) {
-                Some(at) => conversion_fault(
-                    &old.columns[at],
-                    &column.sql,
-                    logged,
-                    self.settings.mysql.is_strict,
-                ),
-                None => filling_fault(column, logged),
-            };
-            Some(unrepeatable(column.name(), fault?))
-        });
         let Some(fault) = fault else {
             return Ok(());
         };

@@ -1,10 +1,12 @@
 //! Finds the stored values for which a source's schema change may have given another result than this server's.
 
-use aurora_datum::mysql_dates::{date_fields, date_of, datetime_fields, is_partial_date};
+use aurora_datum::mysql_dates::{
+    ZERO_DATETIME, date_fields, date_of, datetime_fields, is_partial_date,
+};
 use aurora_datum::{Context, Datum, Result, SqlMode};
 
 use crate::catalog::SqlTable;
-use crate::catalog::mysql::{Charset, Collation};
+use crate::catalog::mysql::{Charset, Collation, MySqlType};
 use crate::error::OrSql;
 use crate::schema::Ddl;
 
@@ -40,6 +42,47 @@ pub(super) fn has_plain_numbers(json: &str) -> bool {
     between_strings
         .flat_map(|part| part.split([',', ':', '[', ']', '}']))
         .all(|word| is_plain(word.trim()))
+}
+
+/// Whether `ALTER TABLE` is known to convert a value here as in MySQL, whose rules are not those of an assignment.
+pub(super) fn converts_alike(
+    value: &Datum,
+    from: &MySqlType,
+    to: &MySqlType,
+    is_strict: bool,
+) -> bool {
+    const SECOND_US: i64 = 1_000_000;
+    let is_temporal = |ty: &MySqlType| *ty == MySqlType::Date || ty.fraction_digits().is_some();
+    let is_integer = from.int_range().is_some();
+    let fits = |number: f64| {
+        to.int_range().is_none_or(|(least, most)| {
+            (least as f64..(most as f64).min(i64::MAX as f64)).contains(&number)
+        })
+    };
+    match (value, to) {
+        (Datum::Null, _) => true,
+        _ if matches!(from, MySqlType::Bit(_)) => to.int_range().is_some(),
+        (_, MySqlType::Bit(_)) => is_integer,
+        _ if from.is_text() => true,
+        (_, MySqlType::Set(_)) => from.length().is_none(),
+        (_, MySqlType::Enum(_)) => is_strict || from.length().is_none(),
+        _ if is_temporal(to) && !is_temporal(from) => is_strict || is_integer,
+        (Datum::Float4(number), _) => fits(f64::from(*number)),
+        (Datum::Float8(number), _) => fits(*number),
+        _ if from.fraction_digits() <= Some(0)
+            || to.fraction_digits().is_some()
+            || to.length().is_some() =>
+        {
+            true
+        }
+        (Datum::Timestamp(ZERO_DATETIME) | Datum::TimestampTz(ZERO_DATETIME), _) => true,
+        // Only the last second of a day can be rounded to another date.
+        (Datum::Timestamp(us), MySqlType::Date) => {
+            us.rem_euclid(86_400 * SECOND_US) <= 86_399 * SECOND_US
+        }
+        (Datum::Timestamp(us) | Datum::TimestampTz(us) | Datum::Time(us), _) => us % SECOND_US == 0,
+        _ => false,
+    }
 }
 
 /// Whether a mode accepts a value's date. MySQL makes any other the zero date if it copies the table.

@@ -18,11 +18,16 @@ const TUNING: [&str; 10] = [
     "stats_sample_pages", "checksum", "delay_key_write",
 ];
 
-#[rustfmt::skip]
-const REFUSED_OPTIONS: [&str; 9] = [
-    "tablespace", "data directory", "index directory", "compression", "connection", "union",
-    "insert_method", "secondary_engine", "autoextend_size",
+/// The options that say where and how MySQL keeps a table's file. Each has one token as its value.
+const FILE_OPTIONS: [&str; 5] = [
+    "tablespace",
+    "data directory",
+    "index directory",
+    "compression",
+    "autoextend_size",
 ];
+
+const REFUSED_OPTIONS: [&str; 4] = ["connection", "union", "insert_method", "secondary_engine"];
 
 impl Words<'_> {
     pub(super) fn create_table(&mut self, is_temporary: bool) -> Result<Statement> {
@@ -149,12 +154,17 @@ impl Words<'_> {
             match self.take_any(&[
                 "using btree",
                 "using hash",
+                "key_block_size",
                 "comment",
                 "visible",
                 "invisible",
             ]) {
                 None => return Ok(()),
                 Some(word @ ("visible" | "invisible")) => key.is_invisible = word == "invisible",
+                Some("key_block_size") => {
+                    self.take_token(&Token::Eq);
+                    self.number()?;
+                }
                 Some("using btree") => key.names_method = true,
                 Some("comment") => key.comment = self.string()?,
                 Some(_) => {}
@@ -211,6 +221,12 @@ impl Words<'_> {
     /// Returns false if none comes next.
     fn table_option(&mut self, actions: &mut Vec<Action>) -> Result<bool> {
         self.refuse(&REFUSED_OPTIONS)?;
+        if self.take_any(&FILE_OPTIONS).is_some() {
+            self.take_token(&Token::Eq);
+            self.require(!self.rest.is_empty())?;
+            self.skip(1);
+            return Ok(true);
+        }
         let (is_default, mut encoding) = (self.take("default"), Encoding::default());
         while self.encoding(&mut encoding)? {
             self.take("default");
@@ -293,7 +309,17 @@ impl Words<'_> {
     }
 
     fn alteration(&mut self, actions: &mut Vec<Action>) -> Result<()> {
-        self.refuse(&["discard", "import", "order by"])?;
+        self.refuse(&["discard", "import"])?;
+        // InnoDB keeps the order of the primary key too.
+        if self.take("order by") {
+            return self
+                .list(|words| {
+                    words.identifier()?;
+                    words.take_any(&["asc", "desc"]);
+                    Ok(())
+                })
+                .map(drop);
+        }
         if let Some(action) = self.partition_action()? {
             actions.push(Action::Partitions(action));
             return Ok(());
