@@ -155,3 +155,19 @@ def test_character_sets_and_generated_columns_survive_a_round_trip(served_module
             )
             found.append([ask(connection, query) for query in queries])
     assert found[0] == found[1] == found[2]
+
+
+def test_programs_from_a_latin1_connection_keep_their_accents(served_module, mysql):
+    script = """
+        SET NAMES latin1;
+        CREATE TABLE t (word text);
+        CREATE FUNCTION greeting() RETURNS text DETERMINISTIC RETURN 'Grüß';
+        CREATE TRIGGER sign BEFORE INSERT ON t FOR EACH ROW SET NEW.word = concat(NEW.word, ' René');
+    """
+    create(served_module, "accents", script.encode("latin1"))
+    dump = run(served_module, "mysqldump", "--routines", "--databases", "accents")
+    for target in (served_module, mysql):
+        run(target, "mysql", script=dump.replace(b"DEFINER=`admin`@`%`", b"DEFINER=CURRENT_USER"))
+        with target.connect("accents") as connection:
+            ask(connection, "INSERT INTO t VALUES (greeting())")
+            assert ask(connection, "TABLE t")[0] == ("Grüß René",)

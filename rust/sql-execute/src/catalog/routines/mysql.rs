@@ -28,7 +28,6 @@ pub struct StoredProgram {
     pub data_access: String,
     /// The settings at its creation. It runs with this mode and this connection collation.
     pub sql_mode: String,
-    pub client_charset: String,
     pub connection_collation: String,
     pub database_collation: String,
     pub created_us: i64,

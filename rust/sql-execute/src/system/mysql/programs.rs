@@ -36,12 +36,9 @@ fn mode_of(program: &StoredProgram) -> SqlMode {
     SqlMode::parse(&program.sql_mode).unwrap_or_default()
 }
 
+/// `mysqldump` labels a body with the first value. A body is stored as UTF-8, whatever its creator has sent.
 fn encodings(of: &StoredProgram) -> Vec<Datum> {
-    row![
-        of.client_charset,
-        of.connection_collation,
-        of.database_collation
-    ]
+    row!["utf8mb4", of.connection_collation, of.database_collation]
 }
 
 /// The values from `DATA_TYPE` to `COLUMN_TYPE` that a column of a type would have.

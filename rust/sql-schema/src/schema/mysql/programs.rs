@@ -203,7 +203,6 @@ impl Ddl<'_> {
             is_deterministic: new.characteristics.is_deterministic == Some(true),
             data_access: "CONTAINS SQL".to_owned(),
             sql_mode: variable("sql_mode")?,
-            client_charset: variable("character_set_client")?,
             connection_collation: variable("collation_connection")?,
             database_collation: collation.name().to_owned(),
             created_us: self.context.statement_us,
