@@ -1,7 +1,7 @@
 //! Names of types.
 
 use aurora_datum::custom::{BIT, TIMETZ, VARBIT};
-use aurora_datum::{Error, IntervalFields, Modifier, Result, SqlState, Type};
+use aurora_datum::{Error, Extension, IntervalFields, Modifier, Result, SqlState, Type};
 use sqlparser::ast::{
     self, ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo, TimezoneInfo,
 };
@@ -174,10 +174,16 @@ fn undefined(name: &str) -> Error {
     if REFUSED.split(' ').any(|refused| refused == name) {
         return Error::unsupported(format!("type {name}"));
     }
-    Error::new(
+    let error = Error::new(
         SqlState::UNDEFINED_OBJECT,
         format!("type \"{name}\" does not exist"),
-    )
+    );
+    match Extension::type_of(name).and_then(|ty| ty.extension()) {
+        Some(extension) => error.with_hint(format!(
+            "run CREATE EXTENSION \"{extension}\", or name the schema that has it"
+        )),
+        None => error,
+    }
 }
 
 fn invalid(data_type: &DataType) -> Error {

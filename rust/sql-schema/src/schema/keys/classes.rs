@@ -1,7 +1,7 @@
 //! Chooses the operator classes of a new index. Those of a B-tree that a type accepts all have its own equality.
 
 use aurora_datum::index::OperatorClass;
-use aurora_datum::{Result, SqlState, Type};
+use aurora_datum::{Error, Result, SqlState, Type};
 use sqlparser::ast;
 
 use crate::error::fail;
@@ -126,17 +126,46 @@ pub(super) fn shown_class(
 }
 
 fn no_default_class<T>(ty: Type, method: &str) -> Result<T> {
-    fail(
+    let error = Error::new(
         SqlState::UNDEFINED_OBJECT,
         format!("data type {ty} has no default operator class for access method \"{method}\""),
-    )
+    );
+    let names: Vec<&str> = OperatorClass::all()
+        .filter(|class| class.method == method && !class.is_default && class.accepts(ty.base()))
+        .map(|class| class.name)
+        .collect();
+    let mut remedies =
+        Vec::from_iter(OperatorClass::default_for(method, ty.base()).and_then(installation));
+    if !names.is_empty() {
+        remedies.push(format!(
+            "name a class after the column: {}",
+            names.join(", ")
+        ));
+    }
+    Err(match remedies.is_empty() {
+        true => error,
+        false => error.with_hint(remedies.join(", or ")),
+    })
 }
 
 fn unknown_class<T>(name: &str, method: &str) -> Result<T> {
-    fail(
+    let error = Error::new(
         SqlState::UNDEFINED_OBJECT,
         format!("operator class \"{name}\" does not exist for access method \"{method}\""),
+    );
+    Err(
+        match OperatorClass::named(method, name).and_then(installation) {
+            Some(remedy) => error.with_hint(remedy),
+            None => error,
+        },
     )
+}
+
+/// The hint for a class whose extension is missing.
+fn installation(class: &OperatorClass) -> Option<String> {
+    class
+        .extension
+        .map(|name| format!("run CREATE EXTENSION \"{name}\""))
 }
 
 fn wrong_class<T>(name: &str, ty: Type) -> Result<T> {
