@@ -137,7 +137,7 @@ def test_a_forgiven_fault_leaves_a_warning(served):
 @pytest.mark.parametrize(
     "statement",
     [
-        "SELECT SOUNDEX('a')",
+        "SELECT WEIGHT_STRING('a')",
         "SELECT RAND(1)",
         "SELECT CONVERT('é' USING latin2)",
     ],

@@ -1,6 +1,6 @@
 //! Functions on dates and times.
 
-use crate::error::{Result, SqlState};
+use crate::error::{Error, Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::mysql::format;
 use crate::mysql::moment::{
@@ -231,7 +231,41 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             _ => a[0].clone(),
         })
     }),
+    scalar("period_add(int8, int8) int8", |_, a| {
+        let months = months_of_period(a[0].int())?.saturating_add(a[1].int());
+        if months == 0 {
+            return Ok(Datum::Int(0));
+        }
+        let period = period_year(months / 12)
+            .checked_mul(100)
+            .and_then(|year| year.checked_add(months % 12 + 1));
+        period
+            .filter(|_| months > 0)
+            .map(Datum::Int)
+            .ok_or_else(invalid_period)
+    }),
+    scalar("period_diff(int8, int8) int8", |_, a| {
+        Ok(Datum::Int(
+            months_of_period(a[0].int())? - months_of_period(a[1].int())?,
+        ))
+    }),
 ];
+
+/// The months from the year 0 to a period, which is `YYYYMM` or `YYMM`.
+fn months_of_period(period: i64) -> Result<i64> {
+    match period % 100 {
+        month @ 1..=12 => Ok(period_year(period / 100) * 12 + month - 1),
+        _ => Err(invalid_period()),
+    }
+}
+
+fn period_year(year: i64) -> i64 {
+    if year < 100 { full_year(year) } else { year }
+}
+
+fn invalid_period() -> Error {
+    Error::invalid_parameter("Incorrect period; write it as YYYYMM or YYMM").mysql(1210)
+}
 
 /// The days since 1970, unless the month or the day is zero. February 31 counts as a day of March.
 fn days(a: &[Datum]) -> Option<i64> {

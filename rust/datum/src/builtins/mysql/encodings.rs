@@ -1,13 +1,11 @@
-//! Bases, digests, UUIDs and addresses.
-
-use std::net::Ipv4Addr;
+//! Bases, digests and UUIDs.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ring::digest;
 
 use crate::builtins::binary::{digest_of, from_base64, md5};
-use crate::builtins::random::random_bytes;
+use crate::builtins::random::{fill_random, random_bytes};
 use crate::builtins::strings::upper;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
@@ -124,27 +122,13 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         }
         Ok(Datum::text(format_uuid(&id)))
     }),
-    scalar("inet_aton(text) int8", |_, a| {
-        let parts: Option<Vec<u8>> = a[0]
-            .str()
-            .splitn(5, '.')
-            .map(|part| part.parse().ok())
-            .collect();
-        let Some((last, first)) = parts
-            .as_deref()
-            .filter(|parts| parts.len() <= 4)
-            .and_then(<[u8]>::split_last)
-        else {
-            return Ok(Datum::Null);
+    scalar("random_bytes(int8) bytea volatile", |_, a| {
+        let count @ 1..=1024 = a[0].int() else {
+            return Err(Error::out_of_range("the length of RANDOM_BYTES").mysql(1690));
         };
-        let mut bytes = [0, 0, 0, *last];
-        bytes[..first.len()].copy_from_slice(first);
-        Ok(Datum::Int(u32::from_be_bytes(bytes).into()))
-    }),
-    scalar("inet_ntoa(int8) text", |_, a| {
-        Ok(u32::try_from(a[0].int()).map_or(Datum::Null, |bits| {
-            Datum::text(Ipv4Addr::from(bits).to_string())
-        }))
+        let mut bytes = vec![0; count as usize];
+        fill_random(&mut bytes)?;
+        Ok(Datum::Bytes(bytes.into()))
     }),
 ];
 

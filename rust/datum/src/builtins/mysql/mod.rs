@@ -3,6 +3,7 @@
 //! A parameter of type `json` takes any value as JSON, and one of type `jsonb` takes a document. The binder alone calls
 //! the names that begin with an underscore.
 
+mod addresses;
 mod aggregates;
 mod comparands;
 mod conversions;
@@ -26,6 +27,7 @@ const PREFIX: &str = "mysql_";
 /// Sorted by name.
 static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
     let topics = [
+        addresses::FUNCTIONS,
         aggregates::FUNCTIONS,
         comparands::FUNCTIONS,
         conversions::FUNCTIONS,

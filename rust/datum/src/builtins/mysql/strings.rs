@@ -5,7 +5,7 @@ use crate::chunked;
 use crate::error::{Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
 use crate::interrupt::paced;
-use crate::mysql::number::to_decimal;
+use crate::mysql::number::{to_bits, to_decimal};
 use crate::numeric::Numeric;
 use crate::time::Context;
 use crate::value::{Datum, strings};
@@ -156,6 +156,29 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             .cloned()
             .unwrap_or_default())
     }),
+    scalar("make_set(any, text...) text nulls", |c, a| {
+        let Some(bits) = a[0].non_null() else {
+            return Ok(Datum::Null);
+        };
+        let bits = to_bits(c, bits)?;
+        let chosen = (0..u64::BITS)
+            .zip(&a[1..])
+            .filter(|(at, _)| bits >> *at & 1 == 1);
+        joined(
+            c,
+            &Vec::from_iter(chosen.map(|(_, label)| label.clone())),
+            ",",
+        )
+    }),
+    scalar("export_set(any, text, text, text?, int8?) text", |c, a| {
+        let bits = to_bits(c, &a[0])?;
+        let count = a
+            .get(4)
+            .map_or(64, |count| count.int().cast_unsigned().min(64));
+        let labels = (0..count).map(|at| a[if bits >> at & 1 == 1 { 1 } else { 2 }].clone());
+        joined(c, &Vec::from_iter(labels), a.get(3).map_or(",", Datum::str))
+    }),
+    scalar("soundex(text) text", |_, a| soundex(a[0].str())),
     scalar("quote(text) text nulls", |_, a| {
         let Some(text) = a[0].non_null() else {
             return Ok(Datum::text("NULL"));
@@ -266,6 +289,32 @@ fn joined(c: &Context, parts: &[Datum], separator: &str) -> Result<Datum> {
     let parts: Vec<&str> = strings(parts).collect();
     let bytes = parts.iter().map(|part| part.len() + separator.len()).sum();
     within_packet(c, bytes, || parts.join(separator))
+}
+
+/// MySQL's variant has no greatest length, and joins equal digits even across a vowel.
+fn soundex(text: &str) -> Result<Datum> {
+    /// The digits of the letters from A to Z.
+    const DIGITS: &[u8; 26] = b"01230120022455012623010202";
+    let (mut code, mut last) = (String::new(), b'0');
+    for chunk in chunked::text_chunks(text) {
+        for letter in chunk?.chars().map(|letter| letter.to_ascii_uppercase()) {
+            let digit = match letter {
+                'A'..='Z' => DIGITS[letter as usize - 'A' as usize],
+                'À'.. => b'0',
+                _ => continue,
+            };
+            if code.is_empty() {
+                code.push(letter);
+            } else if digit != b'0' && digit != last {
+                code.push(char::from(digit));
+            } else {
+                continue;
+            }
+            last = digit;
+        }
+    }
+    let width = if code.is_empty() { 0 } else { 4 };
+    Ok(Datum::text(format!("{code:0<width$}")))
 }
 
 fn repeated(c: &Context, text: &str, count: i64) -> Result<Datum> {

@@ -24,12 +24,12 @@ use crate::syntax::queries::plain_arguments;
 
 /// These give bytes, and count in bytes, if one of their strings is binary.
 const ON_BYTES: &str = "concat concat_ws substring substr mid left right substring_index trim ltrim rtrim lpad rpad repeat \
-    reverse replace insert elt";
+    reverse replace insert elt make_set export_set";
 
 /// MySQL's functions that are missing here. Any other unknown name would be that of a stored function.
-const MISSING: &str = "aes_decrypt aes_encrypt benchmark compress current_role export_set \
-    format_bytes get_format inet6_aton inet6_ntoa is_ipv4 is_ipv6 is_used_lock json_array_insert json_pretty json_schema_valid \
-    json_search json_storage_size json_value load_file make_set name_const period_add period_diff point random_bytes soundex \
+const MISSING: &str = "aes_decrypt aes_encrypt benchmark compress current_role \
+    format_bytes get_format is_used_lock json_array_insert json_pretty json_schema_valid \
+    json_search json_storage_size json_value load_file name_const point \
     uncompress uuid_short weight_string";
 
 fn is_among(names: &str, name: &str) -> bool {
@@ -230,6 +230,10 @@ impl Binder<'_> {
             }
             ("bin" | "oct" | "conv", _) => {
                 declared(name, arguments.into_iter().map(bit_number).collect())
+            }
+            ("make_set" | "export_set", 1..) => {
+                arguments[0] = arithmetic::bits(arguments[0].clone())?;
+                declared(name, arguments)
             }
             ("pi", 0) => Ok(fixed(call(name, arguments)?, Some(6))),
             ("rand", 1) => unsupported("RAND with a seed"),
