@@ -8,7 +8,7 @@
 
 use std::fmt::Write;
 
-use aurora_datum::{Context, Datum, Error, Jsonb, JsonbNode, Result, SqlState, Type};
+use aurora_datum::{Body, Context, Datum, Jsonb, JsonbNode, Result, Type, mysql_function};
 use bytes::BufMut;
 use mysql_common::constants::ColumnType;
 
@@ -275,7 +275,7 @@ impl Printer {
     }
 }
 
-/// A decimal or a time as MySQL shows it, and as a dump has it.
+/// A decimal, a time or binary data as MySQL shows it, and as a dump has it.
 fn opaque(ty: u8, mut input: Input<'_>) -> Result<String> {
     use ColumnType::{MYSQL_TYPE_DATE, MYSQL_TYPE_DATETIME, MYSQL_TYPE_TIME, MYSQL_TYPE_TIMESTAMP};
     let ty = match ColumnType::try_from(ty) {
@@ -287,8 +287,14 @@ fn opaque(ty: u8, mut input: Input<'_>) -> Result<String> {
             ty @ (MYSQL_TYPE_DATE | MYSQL_TYPE_DATETIME | MYSQL_TYPE_TIMESTAMP | MYSQL_TYPE_TIME),
         ) => ty,
         _ => {
-            let message = "binary data within a JSON value is not supported";
-            return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+            let Some(Body::Scalar(encode)) = mysql_function("to_base64").map(|of| of.body) else {
+                unreachable!("it is declared")
+            };
+            let context = Context::default();
+            let text = encode(&context, &[Datum::Bytes(input.0.into())])?
+                .to_text(&context)
+                .unwrap_or_default();
+            return Ok(format!("\"base64:type{ty}:{}\"", text.replace('\n', "\\n")));
         }
     };
     let packed = input.number(8)? as i64;
