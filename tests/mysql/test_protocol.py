@@ -131,9 +131,7 @@ def test_mysqlimport_and_the_shell_compress(served, tmp_path, codec):
 
 def test_connector_loads_a_file_with_compression(served, tmp_path):
     (tmp_path / "file").write_text(f"1,a,1,{'x' * 60_000}\n")
-    with mysql.connector.connect(
-        **served.address(), compress=True, allow_local_infile=True
-    ) as client:
+    with mysql.connector.connect(**served.address(), compress=True, allow_local_infile=True) as client:
         ask(client, LOADED)
         ask(client, f"load data local infile '{tmp_path}/file' {CSV}")
         assert ask(client, "select length(b) from t") == [(60_000,)]

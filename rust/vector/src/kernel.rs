@@ -115,8 +115,8 @@ fn avx2_sums<const SUM: u8, const WIDTH: usize>(a: &[u8], b: &[u8]) -> [f32; 3] 
             }
         }
     }
-    // SAFETY: Both types are 32 floats.
     let sum = |registers| {
+        // SAFETY: Both types are 32 floats.
         total(unsafe { std::mem::transmute::<[__m256; LANES / 8], [f32; LANES]>(registers) })
     };
     [sum(first), sum(second), sum(third)]

@@ -11,7 +11,7 @@ fn inputs(ty: Type) -> &'static str {
     match ty {
         Type::Bool => "t|f",
         Type::Int2 => "0|-1|-32768|32767",
-        Type::Oid => "0|4294967295",
+        Type::Oid => "0|3722|4294967295",
         Type::Int4 => "0|1|-1|3|-2147483648|2147483647",
         Type::Int8 => "0|1|-1|-9223372036854775808|9223372036854775807",
         Type::Float4 => "0|-1.5|3e38|1e-45|nan|-inf",
@@ -28,7 +28,6 @@ fn inputs(ty: Type) -> &'static str {
         Type::Interval => {
             "0|1 mon -1 day|2147483647 mons 2147483647 days 9223372036854775807 us|-2147483648 mons -2147483648 days -9223372036854775808 us"
         }
-        Type::Oid => "0|3722",
         Type::Letter => "|A|x",
         Type::Uuid => "ffffffff-ffff-ffff-ffff-ffffffffffff",
         Type::Json | Type::Jsonb => r#"null| "é" |[]|{}|[1,[2]]|{"é":{"1":null},"":[0]}"#,
