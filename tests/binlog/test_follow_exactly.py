@@ -13,6 +13,25 @@ ADD_ID = "alter table t add id int auto_increment unique"
 ONE_ROW = "create table t (k int primary key); insert into t values (1)"
 
 FOLLOWED = {
+    "events": f"""
+        create definer = event event e on schedule every 1 day disable do do 1; alter event e rename to f; drop event f;
+        create table event (n int); {ONE_ROW}""",
+    "computed defaults": """
+        create table t (k binary(16) primary key default (uuid_to_bin(uuid())), n int default (unix_timestamp()));
+        set binlog_row_image = minimal; insert into t values (), ()""",
+    "keys on wide decimals": """
+        create table p (k decimal(65, 30) primary key, v decimal(50, 2), key (v)); insert into p values (1, 2), (10, 3);
+        create table c (k decimal(65, 30), foreign key (k) references p (k) on delete cascade);
+        insert into c values (1), (10); update p set v = 4; delete from p where k = 1""",
+    "the options of files": """
+        create table t (k int, key (k) key_block_size = 8) tablespace innodb_file_per_table compression = 'none';
+        alter table t autoextend_size = 4M; alter table t order by k desc""",
+    "binary data in JSON": """
+        create table t (b bit, doc json); insert into t values (1, json_array(b, repeat(x'ff', 70)))""",
+    "values that convert alike": """
+        set sql_mode = ''; create table t (n int, f float, d datetime(3), b bit, s int);
+        insert into t values (10101, 2.5, '2024-01-01 10:00:00.9', null, 7);
+        alter table t modify n date, modify f int, modify d date, modify b text, modify s set('a', 'b')""",
     "columns that keep their types": """
         create table t (b bit(3), w bit(64), at datetime(3)); insert into t values (5, 6, '2024-01-01 10:00:00.9');
         alter table t add n int first""",
@@ -61,6 +80,10 @@ FOLLOWED = {
 }
 
 STOPPED = {
+    "computed in UTC": """
+        set time_zone = '+05:00'; create table t (at timestamp); insert into t values ('2020-01-01 01:00');
+        alter table t add day date as (date(at)) stored""",
+    "gets computed values": f"{ONE_ROW}; alter table t add due date default (curdate() + interval 1 day)",
     "not in its character set": "set names latin1; create table t (e enum('é') charset binary)",
     "'k' has a new type": """
         create table t (k float); insert into t values (1e19); set sql_mode = ''; alter table t modify k int""",

@@ -19,8 +19,7 @@ SEEDS = range(*map(int, os.environ.get("AURORA_BINLOG_SEEDS", f"0..{size(quick=1
 STEPS, STEPS_BETWEEN_COMPARISONS = 60, 15
 # docs/reference/mysql/replication.md lists these among what stops the replica.
 LISTED_STOP = re.compile(
-    "the replica could differ from its source|single partition of PARTITION BY KEY"
-    "|Invalid default value.*'2020-05-00'"
+    "the replica could differ from its source|single partition of PARTITION BY KEY|Invalid default value.*'2020-05-00'"
 )
 
 

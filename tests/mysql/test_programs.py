@@ -108,6 +108,12 @@ def test_definitions_need_their_privileges(admin, ann):
     assert [refusal(admin, text) for text in ("CALL p", "DROP USER ann")] == [1142, 4006]
 
 
+def test_a_routine_of_an_unknown_definer_gains_no_privileges(admin, ann):
+    ask(admin, "CREATE DEFINER = gone PROCEDURE peek() SQL SECURITY DEFINER TABLE log")
+    ask(admin, "GRANT EXECUTE ON PROCEDURE peek TO ann")
+    assert refusal(ann, "CALL peek()") == 1142
+
+
 def test_a_trigger_runs_as_its_definer(admin, ann):
     ask(ann, "INSERT INTO t VALUES (1, 1)")
     assert ask(admin, "TABLE total") == [(2,)]

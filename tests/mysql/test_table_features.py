@@ -75,3 +75,39 @@ def test_queries_use_an_index_unless_it_is_invisible(served):
             assert name in str(ask(connection, f"EXPLAIN SELECT * FROM t WHERE {condition}"))
             ask(connection, f"ALTER TABLE t ALTER INDEX {name} INVISIBLE")
             assert name not in str(ask(connection, f"EXPLAIN SELECT * FROM t WHERE {condition}"))
+
+
+def test_every_interface_computes_a_default(served):
+    with served.connect() as connection:
+        ask(
+            connection,
+            "CREATE TABLE t (id int PRIMARY KEY, s char(40) DEFAULT (concat('a''', hex(uuid_to_bin(uuid())))))",
+        )
+        ask(connection, "INSERT INTO t (id) VALUES (1), (2)")
+        served.db.sql("INSERT INTO t (id) VALUES (3)")
+        served.db.insert_many("t", [{"id": 4}])
+        assert ask(connection, "SELECT count(DISTINCT s), min(length(s)) FROM t") == [(4, 34)]
+
+
+def test_a_key_on_a_wide_decimal_orders_numbers(served):
+    with served.connect() as connection:
+        ask(connection, "CREATE TABLE t (k decimal(65, 30) PRIMARY KEY)")
+        ask(connection, "INSERT INTO t VALUES (10), (9), (-1), (-20)")
+        assert refusal(connection, "INSERT INTO t VALUES (9.0)") == 1062
+        assert ask(connection, "SELECT k FROM t WHERE k > -5 ORDER BY k") == [(-1,), (9,), (10,)]
+
+
+def test_a_view_stores_pipes_as_calls(served):
+    with served.connect() as connection:
+        ask(connection, "SET sql_mode = 'PIPES_AS_CONCAT'")
+        ask(connection, "CREATE VIEW v AS SELECT'é'||(1||2)||upper('a' || 'b'), 30 - 1 || 2 AS n")
+        assert ask(connection, "TABLE v") == [("é12AB", 18)]
+        assert "|||" not in ask(connection, "SHOW CREATE VIEW v")[0][1]
+
+
+def test_a_setting_shows_a_table_without_adapting_it(served):
+    served.db.sql("CREATE TABLE t (n int CONSTRAINT positive CHECK (n > 0))")
+    with served.connect() as connection:
+        assert "`positive`" not in ask(connection, "SHOW CREATE TABLE t")[0][1]
+        ask(connection, "SET aurora_portable_tables = OFF")
+        assert "`positive`" in ask(connection, "SHOW CREATE TABLE t")[0][1]
