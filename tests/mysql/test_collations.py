@@ -166,3 +166,23 @@ def test_postgresqls_dialect_can_restore_a_case_sensitive_key(served):
     served.db.sql("CREATE TABLE t (s varchar(9) COLLATE utf8mb4_bin UNIQUE)", dialect="mysql")
     definitions = served.db.sql("SELECT indexdef FROM pg_indexes WHERE tablename = 't'").to_list()
     assert definitions == [("CREATE UNIQUE INDEX s ON public.t USING btree (s)",)]
+
+
+@pytest.mark.parametrize("collation", ["utf8mb4_bin", "utf8mb4_0900_ai_ci"])
+def test_other_interfaces_use_a_key_in_a_collation(served, collation):
+    db = served.db
+    db.sql(f"CREATE TABLE t (id int PRIMARY KEY, s varchar(9) COLLATE {collation} UNIQUE)", dialect="mysql")
+    db.sql("INSERT INTO t VALUES (1, 'a'), (2, 'b')")
+    db.sql("INSERT INTO t VALUES (3, 'a') ON CONFLICT (s) DO UPDATE SET id = 4")
+    with db.transaction() as txn:
+        assert txn.get(db.table("t").index("s"), "a").id == 4
+    db.sql("CREATE TABLE c (s text REFERENCES t (s) ON UPDATE CASCADE, other text)")
+    db.add_foreign_key("c", "other", parent=db.table("t").index("s"))
+    db.sql("INSERT INTO c VALUES ('a', 'b')")
+    with served.connect() as connection:
+        ask(connection, "ALTER TABLE t ADD n int FIRST")
+        ask(connection, "ALTER TABLE c ADD n int FIRST")
+        assert refusal(connection, "INSERT INTO c (s) VALUES ('x')") == 1452
+        assert refusal(connection, "DELETE FROM t WHERE s = 'b'") == 1451
+        ask(connection, "UPDATE t SET s = 'z' WHERE s = 'a'")
+        assert ask(connection, "SELECT s FROM c") == [("z",)]

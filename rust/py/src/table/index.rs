@@ -5,6 +5,7 @@ use std::sync::Arc;
 use aurora_engine::{Index, IndexSource, Table};
 use aurora_page::{KEY_BYTES_MAX, KeyBuf, Value, encode_part};
 use aurora_runtime::plural;
+use aurora_scan::expr::{ColumnName, Expr};
 use aurora_session::{IndexLookup, Order, index_named, indexed_form};
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
@@ -145,7 +146,10 @@ impl PyIndex {
     /// The id of the column whose sort keys a part holds, if it holds such keys.
     fn keyed_column(&self, part: usize) -> Option<u16> {
         match self.index.parts().nth(part)?.0 {
-            IndexSource::Expr(key) => key.expr().keyed_column(),
+            IndexSource::Expr(key) => match key.expr().collated() {
+                Some((Expr::Column(ColumnName::Id(id)), _)) => Some(*id),
+                _ => key.expr().keyed_column(),
+            },
             IndexSource::Column(_) => None,
         }
     }

@@ -7,6 +7,7 @@ use aurora_engine::{
     Timing,
 };
 use aurora_page::Schema;
+use aurora_scan::collation::Order;
 use aurora_scan::expr::{ColumnName, Expr as Tree};
 use aurora_session::column_position;
 use pyo3::prelude::*;
@@ -158,12 +159,20 @@ fn sort_keys(
         .iter()
         .find(|index| Some(&index.name) == reference.parent_index.as_ref());
     let key = |place: usize| {
-        let IndexOn::Expr(part @ Tree::Sql(call, _)) = &index?.parts.get(place)?.0 else {
+        let IndexOn::Expr(part) = &index?.parts.get(place)?.0 else {
+            return None;
+        };
+        let own = schema
+            .columns()
+            .get(usize::from(reference.columns[place]))?;
+        if let Some((_, order)) = part.collated().filter(|(_, order)| *order != Order::ICU) {
+            return Some((place, order.key_of(Tree::Column(ColumnName::Id(own.id)))));
+        }
+        let Tree::Sql(call, _) = part else {
             return None;
         };
         let id = part.with_ids(parent).ok()?.keyed_column()?;
         let target = parent.columns().iter().find(|column| column.id == id)?;
-        let own = &schema.columns()[usize::from(reference.columns[place])];
         let arguments = vec![Tree::Column(ColumnName::Id(own.id))];
         (own.data_type == target.data_type)
             .then(|| (place, Tree::Sql(call.clone(), arguments.into())))

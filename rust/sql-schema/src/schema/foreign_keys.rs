@@ -8,6 +8,8 @@ use aurora_engine::{
     IndexOn, IndexSpec, ReferenceAction, ReferenceDef, ReferenceSpec, SchemaChange, Subject, Table,
     Timing, can_refer,
 };
+use aurora_scan::collation::Order;
+use aurora_scan::expr::{ColumnName, Expr};
 use sqlparser::ast::{self, ReferentialAction};
 
 use super::Ddl;
@@ -147,6 +149,13 @@ impl Ddl<'_> {
                 && let Some(form) = KeyForm::of(part)
             {
                 keys.push((place, reference_key(self, table, *own, &form)?));
+            } else if let Some((IndexOn::Expr(part), _)) = target.map(|index| &index.parts[place])
+                && let Some((_, order)) = collated_column(part)
+            {
+                keys.push((
+                    place,
+                    order.key_of(Expr::Column(ColumnName::Id(table.ids[*own]))),
+                ));
             } else if !is_stored_alike(&table.columns[*own], &parent_columns[*referred]) {
                 keys.push((
                     place,
@@ -222,11 +231,24 @@ impl Ddl<'_> {
     }
 }
 
+/// The id of the column that a part has in a collation of MySQL. A foreign key cannot follow a legacy collation.
+fn collated_column(part: &Expr) -> Option<(u16, Order)> {
+    match part.collated()? {
+        (Expr::Column(ColumnName::Id(id)), order) if order != Order::ICU => Some((*id, order)),
+        _ => None,
+    }
+}
+
 /// `ids` are those of the table's columns.
 fn referable_columns(index: &IndexSpec, ids: &[u16]) -> Option<Vec<usize>> {
     let column = |(on, _): &(IndexOn, bool)| match on {
         IndexOn::Column(position) => Some(usize::from(*position)),
-        IndexOn::Expr(part) => ids.iter().position(|id| Some(*id) == part.keyed_column()),
+        IndexOn::Expr(part) => {
+            let keyed = part
+                .keyed_column()
+                .or_else(|| Some(collated_column(part)?.0))?;
+            ids.iter().position(|id| *id == keyed)
+        }
     };
     let is_plain = index.unique && index.filter.is_none() && index.timing == Timing::Immediate;
     is_plain.then(|| index.parts.iter().map(column).collect())?

@@ -96,7 +96,9 @@ fn is_named(table: &SqlTable, key: &UniqueKey, elements: &[Expr], predicate: &[E
                 IndexSource::Expr(bound) => bound
                     .expr()
                     .as_key()
-                    .map_or(bound.expr(), |(_, value)| value)
+                    .map(|(_, value)| value)
+                    .or_else(|| Some(bound.expr().collated()?.0))
+                    .unwrap_or(bound.expr())
                     .clone(),
             };
             let parts = index.parts().enumerate();
