@@ -83,6 +83,12 @@ def test_a_join_reads_on_until_it_has_its_rows(db, method):
         )
 
 
+@pytest.mark.parametrize("join", ["CROSS JOIN q", "JOIN q ON v <-> w > 9", "LEFT JOIN q ON id % 20 = 9"])
+def test_the_vector_may_come_from_a_joined_constant(db, method, join):
+    query = f"WITH q AS (SELECT $1::vector AS w) SELECT v <-> w, id FROM items {join} ORDER BY 1, id LIMIT 10"
+    compare(db, method, query)
+
+
 @pytest.mark.parametrize(
     "query",
     [
@@ -90,6 +96,7 @@ def test_a_join_reads_on_until_it_has_its_rows(db, method):
         "SELECT 1 - (v <-> $1) FROM items WHERE kind < 50 ORDER BY $1::vector <-> v LIMIT 3",
         "SELECT name, v <-> $1 AS d FROM items JOIN kinds USING (kind) WHERE name = 'kind 1' ORDER BY d LIMIT 3",
         "SELECT id FROM items ORDER BY v <-> (SELECT $1::vector) LIMIT 3",
+        "WITH q AS (SELECT $1::vector AS w) SELECT id, v <-> w FROM items, q WHERE kind < 90 ORDER BY 2 LIMIT 3",
         "SELECT * FROM (VALUES ($1::vector), (NULL)) q(w), LATERAL (SELECT id FROM items ORDER BY v <-> w LIMIT 3) n",
         "SELECT id, rank() OVER (ORDER BY v <-> $1) FROM items ORDER BY v <-> $1 LIMIT 3",
     ],

@@ -9,7 +9,8 @@ use aurora_vector::{Element, Space};
 use crate::optimize::Optimizer;
 use crate::optimize::cost::{Estimate, Goal, SEEK_COST};
 use crate::optimize::facts::{Facts, Subject, is_own, subject_of};
-use crate::plan::{Expr, ExprKind, Nearest, Scan};
+use crate::plan::{Expr, ExprKind, JoinKind, Nearest, Plan, Scan, Slot};
+use crate::recurse;
 
 /// A search of an index visits about so many vectors for each candidate, and for at least so many candidates.
 const VISITS_PER_CANDIDATE: f64 = 10.0;
@@ -37,6 +38,38 @@ pub(super) fn wanted_distance(scan: &Scan, goal: &Goal) -> Option<Expr> {
         operands.swap(0, own);
     }
     is_fixed.then_some(distance)
+}
+
+/// The vectors that are the same in all rows of a plan, such as `v` in `FROM items, (SELECT $1::vector AS v) q`.
+pub(super) fn constant_columns(plan: &Plan) -> Vec<(Slot, Expr)> {
+    let below = |input: &Plan| recurse(|| constant_columns(input));
+    match plan {
+        Plan::Filter { input, .. } => below(input),
+        Plan::Join(join) => match join.kind {
+            JoinKind::Inner => [below(&join.left), below(&join.right)].concat(),
+            JoinKind::Left | JoinKind::Semi | JoinKind::Anti => below(&join.left),
+            JoinKind::Full => Vec::new(),
+        },
+        Plan::Compute { input, columns } => {
+            let mut constants = below(input);
+            for (slot, value) in columns {
+                let copied = constants
+                    .iter()
+                    .find(|(own, _)| Some(*own) == value.as_slot());
+                let value = copied.map_or(value, |(_, constant)| constant);
+                if value.ty.embedding().is_some()
+                    && value.slots().is_empty()
+                    && !value.is_volatile()
+                    && !value.has_subquery()
+                {
+                    let constant = value.clone();
+                    constants.push((*slot, constant));
+                }
+            }
+            constants
+        }
+        _ => Vec::new(),
+    }
 }
 
 impl Optimizer<'_> {

@@ -7,6 +7,7 @@ use crate::optimize::conditions::{
 };
 use crate::optimize::cost::{Estimate, Goal, Planned, ROW_COST, SEEK_COST, subquery_cost};
 use crate::optimize::estimate::LIST_LENGTH;
+use crate::optimize::nearest::constant_columns;
 use crate::optimize::order::compute_after_sort;
 use crate::optimize::system_lookup::reads_only_catalog;
 use crate::optimize::{Optimizer, take};
@@ -133,6 +134,9 @@ impl Optimizer<'_> {
                 let mut goal = self.goal_below(goal, conditions).translated(|key| {
                     let mut key = key.clone();
                     substitute(&mut key, columns);
+                    if key.as_distance().is_some() {
+                        substitute(&mut key, &constant_columns(input));
+                    }
                     // A nearest scan runs the subquery that gives its vector only once.
                     let is_cheap = !key.has_subquery() || key.as_distance().is_some();
                     (!key.is_volatile() && is_cheap).then_some(key)
