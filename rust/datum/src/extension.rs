@@ -28,8 +28,14 @@ impl Extension {
     /// The extension that every database has.
     pub const PLPGSQL: Extension = extension("plpgsql", "1.0", "PL/pgSQL procedural language");
 
-    /// The name of the one extension that has operators but no type.
+    /// The name of the extension that compares strings by their trigrams.
     pub const TRIGRAMS: &str = "pg_trgm";
+
+    /// The name of the extension that has distances between numbers and between times.
+    pub const DISTANCES: &str = "btree_gist";
+
+    /// The extensions that have operators but no type.
+    pub const WITHOUT_TYPE: [&str; 2] = [Extension::TRIGRAMS, Extension::DISTANCES];
 
     /// All, by name.
     #[rustfmt::skip]

@@ -120,11 +120,12 @@ fn fault_of(state: SqlState) -> &'static str {
 }
 
 /// An extension's overload of a standard name needs an argument of its type. So it changes no call in a database that
-/// lacks the extension. `pg_trgm` has no type: its operators take two strings, and the binder checks that it is installed.
+/// lacks the extension. For one that has no type, the binder checks that it is installed.
 fn candidates<'a>(overloads: &'a [Function], arguments: &[Type]) -> Vec<Candidate<'a>> {
     let is_standard = overloads.iter().any(|of| of.extension.is_none());
     let applies = |extension| {
         !is_standard
+            || extension == Extension::DISTANCES && arguments.iter().any(|ty| *ty != Type::Unknown)
             || extension == Extension::TRIGRAMS
                 && arguments
                     .iter()

@@ -45,6 +45,7 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
         datetime::OPERATORS,
         datetime::FUNCTIONS,
         degrees::FUNCTIONS,
+        extensions::btree_gist::FUNCTIONS,
         extensions::citext::FUNCTIONS,
         extensions::pgcrypto::FUNCTIONS,
         extensions::unaccent::FUNCTIONS,

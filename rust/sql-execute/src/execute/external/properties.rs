@@ -46,11 +46,9 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         ]),
         None => Datum::Null,
     })),
-    // A commit adds its entries to the index itself, so none is ever pending.
-    ("gin_clean_pending_list(regclass) int8 volatile", |env, a| match env.directory()?.relation(oid(&a[0])) {
-        Some(of) if matches!(&of.kind, RelationKind::Index(index) if index.method == "gin") => Ok(Datum::Int(0)),
-        other => fail(SqlState::WRONG_OBJECT_TYPE, format!("\"{}\" is not a GIN index", other.map_or("", |of| of.name.name.as_str()))),
-    }),
+    ("gin_clean_pending_list(regclass) int8 volatile", |env, a| pending_entries(env, &a[0], "gin")),
+    ("brin_summarize_new_values(regclass) int4 volatile", |env, a| pending_entries(env, &a[0], "brin")),
+    ("brin_summarize_range(regclass, int8) int4 volatile", |env, a| pending_entries(env, &a[0], "brin")),
     ("pg_index_has_property(regclass, text) bool stable", |env, a| of_relation(env, a, &|of| match &of.kind {
         RelationKind::Index(index) => property(&a[1], &[
             ("clusterable", matches!(index.method.as_str(), "btree" | "gist")), ("index_scan", !matches!(index.method.as_str(), "gin" | "brin")),
@@ -135,4 +133,20 @@ fn property(name: &Datum, values: &[(&str, bool)]) -> Datum {
     let is_asked = |known: &str| known.eq_ignore_ascii_case(text(name));
     let found = values.iter().find(|of| of.0.split(' ').any(is_asked));
     found.map_or(Datum::Null, |of| Datum::Bool(of.1))
+}
+
+/// A commit adds its entries to the index itself, so none is ever pending.
+fn pending_entries(env: &mut Env<'_, '_>, index: &Datum, method: &str) -> Result<Datum> {
+    match env.directory()?.relation(oid(index)) {
+        Some(of) if matches!(&of.kind, RelationKind::Index(index) if index.method == method) => {
+            Ok(Datum::Int(0))
+        }
+        other => {
+            let name = other.map_or("", |of| of.name.name.as_str());
+            fail(
+                SqlState::WRONG_OBJECT_TYPE,
+                format!("\"{name}\" is not a {} index", method.to_uppercase()),
+            )
+        }
+    }
 }

@@ -64,6 +64,8 @@ impl Binder<'_> {
         };
         let extension = match &parts[..] {
             [schema, name] if schema == INFORMATION_SCHEMA && name.starts_with("_pg_") => None,
+            // The binder rewrites this call, so no function has its name.
+            [.., name] if name == "set_limit" => Some(Extension::TRIGRAMS),
             [.., schema, name] if schema != PG_CATALOG => {
                 Some(Extension::with_function(name).ok_or_else(missing)?)
             }
@@ -85,8 +87,9 @@ impl Binder<'_> {
         types: &[Type],
     ) -> Result<aurora_datum::Resolved> {
         let resolved = aurora_datum::resolve_operator(symbol, types)?;
-        if let (Some(extension @ Extension::TRIGRAMS), Some(names), [left, right]) =
+        if let (Some(extension), Some(names), [left, right]) =
             (resolved.function.extension, self.names, types)
+            && Extension::WITHOUT_TYPE.contains(&extension)
             && names
                 .objects
                 .extension(&names.path.database, extension)
@@ -112,7 +115,7 @@ impl Binder<'_> {
         {
             for extension in Type::of_extensions()
                 .filter_map(Type::extension)
-                .chain([Extension::TRIGRAMS])
+                .chain(Extension::WITHOUT_TYPE)
             {
                 if self.reaches(extension, &parts)? {
                     return Ok(());

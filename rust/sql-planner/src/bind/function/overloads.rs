@@ -176,8 +176,9 @@ pub(crate) fn marked_text(
             .routines(names.path, name)
             .is_ok_and(|of| !of.is_empty())
     };
-    if !installed.any(|of| of.as_type().is_some() || of.name.name == Extension::TRIGRAMS)
-        && !called_names(&text).iter().any(is_routine)
+    if !installed.any(|of| {
+        of.as_type().is_some() || Extension::WITHOUT_TYPE.contains(&of.name.name.as_str())
+    }) && !called_names(&text).iter().any(is_routine)
         && names.objects.operations().next().is_none()
         || names.path.dialect != crate::syntax::Dialect::Postgres
     {
