@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
-from aurora_engine._engine import bounded
+from aurora_engine._engine import bounded, index_key_lists
 from aurora_engine._util.paths import location
 from aurora_engine._util.progress import is_shown
 from aurora_engine.exceptions import MissingExtra
@@ -70,7 +70,7 @@ def verify(
         raise MissingExtra(f"missing library {expected}", expected=expected) from error
     names = None if tables is None else bounded("tables", tables)
     with _told(progress) as told:
-        return Verification(location(url), key, at, names, told, cluster=cluster).run()
+        return Verification(location(url), key, at, names, told, evaluate=index_key_lists, cluster=cluster).run()
 
 
 @contextmanager

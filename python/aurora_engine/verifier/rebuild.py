@@ -11,7 +11,7 @@ from aurora_engine.verifier.report import TableReport
 from aurora_engine.verifier.storage.volume import Volume
 from aurora_engine.verifier.tables.catalogue import Index, Table
 from aurora_engine.verifier.tables.digest import Digest
-from aurora_engine.verifier.tables.inverted import derived_entries
+from aurora_engine.verifier.tables.inverted import Evaluator, derived_entries
 from aurora_engine.verifier.tables.rows import batches
 from aurora_engine.verifier.tables.vectors import VectorCheck, records
 
@@ -34,11 +34,15 @@ class Rebuild:
         volume: The volume as of that commit.
         catalogue: The tables as of that commit.
         checks: Collects the problems found.
+        evaluate: Computes the SQL expressions of indexes.
         suffix: Text such as " at LSN 7" to append to table names in problems. Empty for the commit that was requested.
     """
 
-    def __init__(self, volume: Volume, catalogue: dict[str, Table], checks: Checks, suffix: str = "") -> None:
+    def __init__(
+        self, volume: Volume, catalogue: dict[str, Table], checks: Checks, evaluate: Evaluator, suffix: str = ""
+    ) -> None:
         self._volume, self._catalogue, self._checks, self._suffix = volume, catalogue, checks, suffix
+        self._evaluate = evaluate
 
     def all(
         self, names: Iterable[str] | None, recorded: Recorded, progress: ProgressCallback
@@ -73,10 +77,10 @@ class Rebuild:
         for batch in batches(self._volume, table):
             rows.add(batch)
             for vectors in vector_checks:
-                vectors.add(batch)
+                vectors.add(batch, self._evaluate)
             for index, digest in zip(indexes, derived, strict=True):
                 if index.key_lists:
-                    digest.add(derived_entries(table, index, index.key_lists, batch))
+                    digest.add(derived_entries(table, index, index.key_lists, batch, self._evaluate))
                 else:
                     digest.add([batch[column] for column in index.columns])
         for index, digest in zip(indexes, derived, strict=True):

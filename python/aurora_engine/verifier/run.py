@@ -20,6 +20,7 @@ from aurora_engine.verifier.report import Report, TableReport
 from aurora_engine.verifier.storage.volume import Volume
 from aurora_engine.verifier.tables.catalogue import Table, tables
 from aurora_engine.verifier.tables.change_log import ENTRIES, check_entries
+from aurora_engine.verifier.tables.inverted import Evaluator
 
 
 class Source(Protocol):
@@ -45,6 +46,7 @@ class Verification:
         at: The point in time at which tables are rebuilt.
         names: The tables to rebuild; all if it is ``None``.
         progress: The progress callback.
+        evaluate: Computes the SQL expressions of indexes.
         cluster: The id of the cluster to verify, if the location has backups of several.
     """
 
@@ -56,10 +58,11 @@ class Verification:
         names: Iterable[str] | None,
         progress: ProgressCallback,
         *,
+        evaluate: Evaluator,
         cluster: str | None = None,
     ) -> None:
         self._started = time.monotonic()
-        self._url, self._at, self._progress = url, at, progress
+        self._url, self._at, self._progress, self._evaluate = url, at, progress, evaluate
         self._names = None if names is None else list(names)
         self._checks = Checks()
         self._notes: list[str] = []
@@ -140,7 +143,7 @@ class Verification:
                 recorded = tables_then
             elif self._at is None and self._names is None:
                 others.append((at, then, tables_then))
-        found = Rebuild(volume, catalogue, self._checks).all(self._names, recorded, self._progress)
+        found = Rebuild(volume, catalogue, self._checks, self._evaluate).all(self._names, recorded, self._progress)
         if ENTRIES in catalogue and self._names is None:
             with self._checks.collect_problems():
                 check_entries(volume, catalogue[ENTRIES])
@@ -154,7 +157,7 @@ class Verification:
         before = len(self._checks.all_problems)
         with self._checks.collect_problems():
             volume = source.volume(then)
-            Rebuild(volume, _catalogue(volume), self._checks, of).all(None, recorded, self._progress)
+            Rebuild(volume, _catalogue(volume), self._checks, self._evaluate, of).all(None, recorded, self._progress)
         if len(self._checks.all_problems) == before:
             count = f"{len(recorded)} table{'s' if len(recorded) != 1 else ''}"
             self._notes.append(f"{count}{of}: row counts and digests match the source")

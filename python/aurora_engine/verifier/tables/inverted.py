@@ -9,12 +9,13 @@
 An exclusion constraint has one more entry for each row, which ``claims`` derives.
 
 A key list is the result of a SQL expression such as ``to_tsvector('english', body)``. The verifier has no SQL
-functions, so it passes the rows that it has read to the engine's evaluator. It uses no other code of the engine.
+functions, so its caller supplies the engine's evaluator.
 """
 
 from __future__ import annotations
 
-from aurora_engine import _engine
+from collections.abc import Callable
+
 from aurora_engine.verifier.damage import damaged
 from aurora_engine.verifier.encoding.cursor import Cursor
 from aurora_engine.verifier.encoding.rowcodec import write_row
@@ -22,21 +23,26 @@ from aurora_engine.verifier.tables.catalogue import Index, KeyLists, Table
 from aurora_engine.verifier.tables.claims import split_claim
 from aurora_engine.verifier.tables.rows import Batch
 
+Evaluator = Callable[[bytes, bytes, bytes, list[bytes]], list[bytes]]
+"""Takes a schema, an expression, a condition and rows, all as stored. Returns the expression's value for each row."""
 
-def computed_values(table: Table, index: Index, lists: KeyLists, batch: Batch) -> list[list[bytes]]:
+
+def computed_values(
+    table: Table, index: Index, lists: KeyLists, batch: Batch, evaluate: Evaluator
+) -> list[list[bytes]]:
     """Returns the values of each part of an index for a batch of rows. A row that the index leaves out has no bytes."""
     kinds = [column.type for column in table.schema.columns]
     rows = [write_row(cells, kinds) for cells in zip(*batch, strict=True)]
     try:
-        return [_engine.index_key_lists(lists.schema, part, lists.condition, rows) for part in lists.parts]
+        return [evaluate(lists.schema, part, lists.condition, rows) for part in lists.parts]
     except ValueError as error:
         raise damaged("rows that can be indexed", error, None, f"index {table.name}.{index.name}") from error
 
 
-def derived_entries(table: Table, index: Index, lists: KeyLists, batch: Batch) -> Batch:
+def derived_entries(table: Table, index: Index, lists: KeyLists, batch: Batch, evaluate: Evaluator) -> Batch:
     """Returns the entries that a batch of rows must have."""
     entries: Batch = [[] for _ in index.schema.columns]
-    for row, results in enumerate(zip(*computed_values(table, index, lists, batch), strict=True)):
+    for row, results in enumerate(zip(*computed_values(table, index, lists, batch, evaluate), strict=True)):
         key_lists, keys = split_claim(results) if lists.is_exclusion else (list(results), [])
         for number, key_list in enumerate(key_lists):
             cursor = Cursor(key_list, "a key list")

@@ -16,7 +16,7 @@ from aurora_engine.verifier.encoding.cursor import Cursor
 from aurora_engine.verifier.pages.keys import encoder
 from aurora_engine.verifier.storage.volume import Volume
 from aurora_engine.verifier.tables.catalogue import Index, Table, VectorSource
-from aurora_engine.verifier.tables.inverted import computed_values
+from aurora_engine.verifier.tables.inverted import Evaluator, computed_values
 from aurora_engine.verifier.tables.rows import Batch, batches
 
 _QUEUE, _STATE, _CENTROIDS, _LINKS, _FIRST_LIST = range(5)
@@ -53,14 +53,14 @@ class VectorCheck:
         self._fingerprints: dict[bytes, bytes] = {}
         self._optional: set[bytes] = set()
 
-    def add(self, batch: Batch) -> None:
+    def add(self, batch: Batch, evaluate: Evaluator) -> None:
         """Notes the vectors of some rows."""
         schema, source, key_parts = self._table.schema, self._source, []
         for part in schema.key:
             column = schema.columns[part.column]
             encode = encoder(column.type, nullable=column.nullable, descending=part.descending)
             key_parts.append(map(encode, batch[part.column]))
-        computed = computed_values(self._table, self.index, source.expressions, batch)[0]
+        computed = computed_values(self._table, self.index, source.expressions, batch, evaluate)[0]
         values = computed if source.column is None else batch[source.column]
         for key, is_included, value in zip(map(b"".join, zip(*key_parts, strict=True)), computed, values, strict=True):
             if not is_included or not isinstance(value, bytes):
