@@ -1,6 +1,7 @@
 """The first use of ``xmin`` gives a table a writer table, at feature level 12."""
 
 import aurora_engine as au
+from tests.compat.copies import closed_copies
 from tests.compat.releases import FORMAT_10, unpack
 from tests.sql.schema.test_schema import level, rows
 
@@ -27,13 +28,8 @@ def test_the_stored_sample_opens_whole(tmp_path):
 
 
 def test_it_survives_a_restart_a_clone_and_a_restore(tmp_path):
-    with au.open(tmp_path / "db", backup=tmp_path / "backup") as db:
-        create_sample(db)
-        db.backup_now()
-        db.clone(tmp_path / "clone").close()
-    au.restore(tmp_path / "backup", tmp_path / "restored", wait=True).close()
-    for name in ("db", "clone", "restored"):
-        check_stored(tmp_path / name)
+    for path in closed_copies(tmp_path, create_sample):
+        check_stored(path)
 
 
 def test_a_writer_table_goes_with_its_tree(tmp_path):

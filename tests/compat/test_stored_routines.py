@@ -4,6 +4,7 @@ import pytest
 
 import aurora_engine as au
 from tests.changes.workload import catch_up
+from tests.compat.copies import closed_copies
 from tests.compat.releases import FORMAT_11, unpack
 from tests.spilling import SPILLING, check_verifies
 from tests.sql.schema.test_schema import level, rows, state
@@ -84,13 +85,8 @@ def test_the_stored_sample_opens_whole(tmp_path):
 
 
 def test_it_survives_a_restart_a_clone_and_a_restore(tmp_path):
-    with au.open(tmp_path / "db", backup=tmp_path / "backup", **SPILLING) as db:
-        create_sample(db)
-        db.backup_now()
-        db.clone(tmp_path / "clone").close()
-    au.restore(tmp_path / "backup", tmp_path / "restored", wait=True).close()
-    for name in ("db", "clone", "restored"):
-        check_stored(tmp_path / name)
+    for path in closed_copies(tmp_path, create_sample, **SPILLING):
+        check_stored(path)
 
 
 def test_a_region_replica_receives_it_and_fires_triggers_only_once_promoted(tmp_path):

@@ -8,7 +8,7 @@ use aurora_engine::{Index, IndexSource};
 
 use crate::optimize::facts::{Facts, Subject, is_known, restated, subject_of};
 use crate::optimize::paths::{Path, keyed_value};
-use crate::plan::{Comparison, Expr, ExprKind, OperatorProbe, Probe, Quantifier, Scan, Search};
+use crate::plan::{Expr, ExprKind, OperatorProbe, Probe, Quantifier, Scan, Search};
 use crate::stored::KeyForm;
 
 /// AND and OR are followed to this depth.
@@ -102,12 +102,12 @@ impl<'s> Matcher<'s> {
                 self.operator(function.name, &Vec::from_iter(arguments), None)
             }
             ExprKind::Compare(how, left, right) if have_equal_keys(left.ty, right.ty) => self
-                .operator(symbol(*how), &[left, right], None)
-                .or_else(|| self.operator(symbol(how.mirrored()), &[right, left], None)),
+                .operator(&how.to_string(), &[left, right], None)
+                .or_else(|| self.operator(&how.mirrored().to_string(), &[right, left], None)),
             ExprKind::CompareArray(how, quantifier, value, array)
                 if have_equal_keys(value.ty, array.ty.element()?) =>
             {
-                self.operator(symbol(*how), &[value, array], Some(*quantifier))
+                self.operator(&how.to_string(), &[value, array], Some(*quantifier))
             }
             ExprKind::TestArray(element, quantifier, array, test) => match &test.kind {
                 ExprKind::Call(function, both)
@@ -184,15 +184,4 @@ fn have_equal_keys(a: Type, b: Type) -> bool {
         other => other,
     };
     family(a) == family(b)
-}
-
-fn symbol(comparison: Comparison) -> &'static str {
-    match comparison {
-        Comparison::Eq => "=",
-        Comparison::Ne => "<>",
-        Comparison::Lt => "<",
-        Comparison::Le => "<=",
-        Comparison::Gt => ">",
-        Comparison::Ge => ">=",
-    }
 }
