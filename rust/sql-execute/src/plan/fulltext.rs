@@ -2,21 +2,27 @@
 
 use std::sync::LazyLock;
 
-use aurora_datum::index::fulltext::{self, Search};
+use aurora_datum::index::fulltext::{self, Search, Splitting};
 use aurora_datum::{Context, Datum, Error, Function, Result, Type};
 use aurora_scan::collation::Order;
 
 use super::{Expr, ExprKind};
 
-/// Stored indexes name the first. An `int4` is the number of a collation's order, or null for the order of bytes.
+/// Stored indexes name the first or the last. An `int4` is the number of a collation's order, or null for the order of bytes.
 pub static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
     Function::scalars(&[
         ("mysql_words(int4, any...) bytea nulls", |_, a| {
-            fulltext::document(&a[1..], &key_of(&a[0]))
+            fulltext::document(&a[1..], Splitting::Words, &key_of(&a[0]))
         }),
-        ("mysql_against(int4, bool, text) bytea nulls", parse_search),
+        (
+            "mysql_against(int4, bool, text, bool) bytea nulls",
+            parse_search,
+        ),
         ("mysql_matches(bytea, bytea, text, text) bool", |_, a| {
             search_in(&a[1])?.matches(&a[0]).map(Datum::Bool)
+        }),
+        ("mysql_ngrams(int4, any...) bytea nulls", |_, a| {
+            fulltext::document(&a[1..], Splitting::Ngrams, &key_of(&a[0]))
         }),
     ])
 });
@@ -39,7 +45,11 @@ fn parse_search(_: &Context, a: &[Datum]) -> Result<Datum> {
     } else {
         ""
     };
-    Search::parse(text, a[1] == Datum::Bool(true), &key_of(&a[0])).map(Datum::custom)
+    let splitting = match a[3] {
+        Datum::Bool(true) => Splitting::Ngrams,
+        _ => Splitting::Words,
+    };
+    Search::parse(text, a[1] == Datum::Bool(true), splitting, &key_of(&a[0])).map(Datum::custom)
 }
 
 pub(crate) fn search_in(argument: &Datum) -> Result<&Search> {
@@ -55,13 +65,17 @@ fn collated_call(function: usize, order: Option<Order>, mut arguments: Vec<Expr>
 }
 
 /// The value that a `FULLTEXT` index on these columns indexes.
-pub fn document(order: Option<Order>, columns: Vec<Expr>) -> Expr {
-    collated_call(0, order, columns)
+pub fn document(order: Option<Order>, has_ngrams: bool, columns: Vec<Expr>) -> Expr {
+    collated_call(if has_ngrams { 3 } else { 0 }, order, columns)
 }
 
 /// Parses the text after `AGAINST`.
-pub fn search(order: Option<Order>, is_boolean: bool, text: Expr) -> Expr {
-    collated_call(1, order, vec![Expr::boolean(is_boolean), text])
+pub fn search(order: Option<Order>, has_ngrams: bool, is_boolean: bool, text: Expr) -> Expr {
+    collated_call(
+        1,
+        order,
+        vec![Expr::boolean(is_boolean), text, Expr::boolean(has_ngrams)],
+    )
 }
 
 /// If an expression is a relevance, the condition that its search finds the row. An index can serve that.

@@ -109,6 +109,8 @@ impl MySqlTable {
             key.names_method.then(|| "USING BTREE".to_owned()),
             comment_clause("COMMENT ", &key.comment),
             key.is_invisible.then(|| "/*!80000 INVISIBLE */".to_owned()),
+            key.has_ngrams
+                .then(|| "/*!50100 WITH PARSER `ngram` */ ".to_owned()),
         ])
     }
 

@@ -65,6 +65,9 @@ pub struct MySqlKey {
     /// Whether it is a `FULLTEXT` key. Its kind is then [`KeyKind::Plain`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_fulltext: bool,
+    /// Whether it was declared `WITH PARSER ngram`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_ngrams: bool,
     /// Whether it was made for a foreign key. It then gives way to another key that can serve that.
     pub is_implicit: bool,
     /// Its place among the keys of its kind.
@@ -161,6 +164,7 @@ impl MySqlKey {
             names_method: false,
             is_invisible: false,
             is_fulltext: false,
+            has_ngrams: false,
             is_implicit: false,
             rank: usize::MAX,
             member: None,

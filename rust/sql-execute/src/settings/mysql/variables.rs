@@ -145,6 +145,7 @@ static ALL: &[SystemVariable] = {
         of("net_buffer_length", ANY, Global, "16384"),
         of("net_read_timeout", SECONDS, WithoutEffect, "31536000"),
         of("net_write_timeout", SECONDS, WithoutEffect, "31536000"),
+        of("ngram_token_size", ANY, Global, "2"),
         of("optimizer_search_depth", ANY, WithoutEffect, "62"),
         of("optimizer_switch", Text, WithoutEffect, ""),
         of("performance_schema", Flag, Global, "OFF"),

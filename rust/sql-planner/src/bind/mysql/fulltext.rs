@@ -55,7 +55,7 @@ impl Binder<'_> {
             );
         }
         let columns = self.exprs(columns.iter().copied())?;
-        let Some((columns, [table, index])) = self.fulltext_key(&columns) else {
+        let Some((columns, has_ngrams, [table, index])) = self.fulltext_key(&columns) else {
             return fault(
                 SqlState::UNDEFINED_OBJECT,
                 1191,
@@ -66,7 +66,7 @@ impl Binder<'_> {
             columns[0].shape.text_collation.order(),
             matches!(text.kind, ExprKind::Constant(_)),
         );
-        let mut search = fulltext::search(order, is_boolean, text);
+        let mut search = fulltext::search(order, has_ngrams, is_boolean, text);
         if is_constant {
             search = Expr::constant(
                 evaluate_constant(&search, 0, &Default::default())?,
@@ -74,15 +74,15 @@ impl Binder<'_> {
             );
         }
         relevance(vec![
-            fulltext::document(order, columns),
+            fulltext::document(order, has_ngrams, columns),
             search,
             table,
             index,
         ])
     }
 
-    /// The columns in the order of their key, and the names of its table and its index.
-    fn fulltext_key(&self, columns: &[Expr]) -> Option<(Vec<Expr>, [Expr; 2])> {
+    /// The columns in the order of their key, whether it has n-grams, and the names of its table and its index.
+    fn fulltext_key(&self, columns: &[Expr]) -> Option<(Vec<Expr>, bool, [Expr; 2])> {
         let first = columns.first()?.as_slot()?;
         let (table, slots) = self
             .visible_relations()
@@ -110,6 +110,7 @@ impl Binder<'_> {
                     .collect::<Option<_>>()?;
                 Some((
                     ordered,
+                    key.has_ngrams,
                     [text_constant(&table.name), text_constant(index.name())],
                 ))
             })

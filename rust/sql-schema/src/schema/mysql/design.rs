@@ -284,6 +284,7 @@ impl Design {
         (key.comment, key.names_method) = (def.comment.clone(), def.names_method);
         key.is_invisible = def.is_invisible;
         key.is_fulltext = def.is_fulltext;
+        key.has_ngrams = def.has_ngrams;
         self.keys.push(key);
         Ok(())
     }

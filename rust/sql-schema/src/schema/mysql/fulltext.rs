@@ -49,7 +49,11 @@ impl Ddl<'_> {
             .iter()
             .enumerate()
             .map(|(slot, of)| Expr::slot(slot, of.ty));
-        let keys = KeyRule::inverted(&FULLTEXT).key(fulltext::document(order, values.collect()));
+        let keys = KeyRule::inverted(&FULLTEXT).key(fulltext::document(
+            order,
+            key.has_ngrams,
+            values.collect(),
+        ));
         let stored = self
             .stored_expr(&columns, &keys, columns.len())
             .ok_or_else(|| Error::unsupported("a FULLTEXT index on these columns"))?;

@@ -1,6 +1,6 @@
 //! CREATE TABLE, ALTER TABLE and CREATE INDEX.
 
-use aurora_datum::Result;
+use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::ReferenceAction;
 use sqlparser::tokenizer::Token;
 
@@ -150,7 +150,15 @@ impl Words<'_> {
     /// InnoDB builds a B-tree for USING HASH too.
     fn key_options(&mut self, key: &mut KeyDefinition) -> Result<()> {
         loop {
-            self.refuse(&["with parser"])?;
+            if key.is_fulltext && self.take("with parser") {
+                let name = self.identifier()?;
+                if !name.eq_ignore_ascii_case("ngram") {
+                    let message =
+                        format!("Function '{name}' is not defined; the only parser is ngram");
+                    return Err(Error::new(SqlState::UNDEFINED_FUNCTION, message).mysql(1128));
+                }
+                key.has_ngrams = true;
+            }
             match self.take_any(&[
                 "using btree",
                 "using hash",

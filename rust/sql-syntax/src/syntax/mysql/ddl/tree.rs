@@ -179,6 +179,7 @@ pub struct KeyDefinition {
     pub is_primary: bool,
     pub is_unique: bool,
     pub is_fulltext: bool,
+    pub has_ngrams: bool,
     pub parts: Vec<KeyPart>,
     pub comment: String,
     pub names_method: bool,

@@ -8,6 +8,8 @@
 //!
 //! An empty key ends a column.
 
+mod ngram;
+
 use super::{KeyCondition, KeyQuery, Keys};
 use crate::error::{Error, Result, SqlState, check_size, ensure};
 use crate::interrupt::spend;
@@ -31,6 +33,15 @@ const DEPTH_MAX: usize = 32;
 
 /// Gives the collation key of a word. With `true`, it gives the start of the keys of all words with that prefix.
 pub type KeyOf<'a> = &'a dyn Fn(&str, bool) -> Vec<u8>;
+
+/// How an index splits a text.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Splitting {
+    /// Into words.
+    Words,
+    /// Into overlapping pairs of characters, as `WITH PARSER ngram` asks.
+    Ngrams,
+}
 
 fn is_in_word(c: char) -> bool {
     c == '_' || is_alphanumeric(c)
@@ -98,18 +109,21 @@ struct Token<'a> {
 }
 
 /// The document of the columns of one row, which are strings or null.
-pub fn document(columns: &[Datum], key_of: KeyOf<'_>) -> Result<Datum> {
+pub fn document(columns: &[Datum], splitting: Splitting, key_of: KeyOf<'_>) -> Result<Datum> {
     let mut out = Vec::new();
     for text in crate::value::strings(columns) {
-        for word in words(text) {
-            spend(word.len())?;
-            let Word {
-                key, is_indexed, ..
-            } = Word::new(word, false, key_of);
-            out.push(u8::from(is_indexed));
-            out.extend((key.len() as u16).to_le_bytes());
-            out.extend(key);
-            check_size(out.len())?;
+        let add = |word: Word| {
+            spend(word.key.len())?;
+            out.push(u8::from(word.is_indexed));
+            out.extend((word.key.len() as u16).to_le_bytes());
+            out.extend(word.key);
+            check_size(out.len())
+        };
+        match splitting {
+            Splitting::Words => words(text)
+                .map(|of| Word::new(of, false, key_of))
+                .try_for_each(add)?,
+            Splitting::Ngrams => ngram::Parser::new(key_of).pairs(text).try_for_each(add)?,
         }
         out.extend([0; 3]);
     }
@@ -155,6 +169,14 @@ enum Role {
     /// `~` lowers the relevance of the rows that earlier clauses have found, and finds none itself.
     Noise,
 }
+
+const ROLES: [(char, Role); 5] = [
+    ('+', Role::Required),
+    ('-', Role::Excluded),
+    ('>', Role::Raising),
+    ('<', Role::Lowering),
+    ('~', Role::Noise),
+];
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Clause {
@@ -355,13 +377,6 @@ impl<'a> Parser<'a> {
     }
 
     fn boolean(&mut self, depth: usize) -> Result<Clause> {
-        const ROLES: [(char, Role); 5] = [
-            ('+', Role::Required),
-            ('-', Role::Excluded),
-            ('>', Role::Raising),
-            ('<', Role::Lowering),
-            ('~', Role::Noise),
-        ];
         ensure(depth <= DEPTH_MAX, too_large)?;
         let mut clauses = Vec::new();
         loop {
@@ -428,13 +443,19 @@ pub struct Search {
 
 impl Search {
     /// Reads a search in natural language mode or in boolean mode.
-    pub fn parse(text: &str, is_boolean: bool, key_of: KeyOf<'_>) -> Result<Search> {
+    pub fn parse(
+        text: &str,
+        is_boolean: bool,
+        splitting: Splitting,
+        key_of: KeyOf<'_>,
+    ) -> Result<Search> {
         ensure(text.len() <= SEARCH_BYTES_MAX, too_large)?;
         let (mut parser, mut all) = (Parser { rest: text, key_of }, Vec::new());
-        let root = if is_boolean {
-            parser.boolean(0)?
-        } else {
-            parser.natural()
+        let root = match (splitting, is_boolean) {
+            (Splitting::Words, true) => parser.boolean(0)?,
+            (Splitting::Words, false) => parser.natural(),
+            (Splitting::Ngrams, true) => ngram::Parser::new(key_of).boolean(&mut parser.rest, 0)?,
+            (Splitting::Ngrams, false) => ngram::Parser::new(key_of).natural(text),
         };
         root.add_words(&mut all);
         all.sort_unstable();
