@@ -1,12 +1,20 @@
 //! What a session of MySQL remembers from one statement to the next.
 
-use aurora_datum::{Datum, Type};
+use std::sync::Arc;
+
+use aurora_datum::{Datum, Error, Result, SqlState, Type};
 use rustc_hash::FxHashMap;
 
 use crate::error::Signaled;
 
 /// The most warnings that are kept of a statement. It is `max_error_count`.
 const WARNINGS_MAX: usize = 1024;
+/// The memory for the user variables of a session, and what each takes besides its name and its value.
+const BYTES_MAX: usize = 64 << 20;
+const VARIABLE_BYTES: usize = 4 << 10;
+
+/// By their names in lower case. A checkpoint shares them until one changes.
+type UserVariables = Arc<FxHashMap<String, (Datum, Type)>>;
 
 /// A row of `SHOW WARNINGS`.
 #[derive(Clone, Debug)]
@@ -114,26 +122,61 @@ pub struct MySqlState {
     pub found_rows: u64,
     /// The OIDs of the stored programs that are running, outermost first.
     pub programs: Vec<u32>,
-    /// By their names in lower case.
-    pub user_variables: FxHashMap<String, (Datum, Type)>,
+    pub user_variables: UserVariables,
 }
 
 /// What a read can change in a [`MySqlState`], so that a repeated read does so only once.
-#[derive(Clone, Copy)]
 pub struct Checkpoint {
+    user_variables: UserVariables,
     warning_count: u64,
     last_insert_id: u64,
 }
 
 impl MySqlState {
+    /// Assigns all of these user variables, or none.
+    pub fn assign(&mut self, values: Vec<(&str, Datum)>) -> Result<()> {
+        let variables = Arc::make_mut(&mut self.user_variables);
+        let bytes_of = |name: &str, value: &Datum| VARIABLE_BYTES + name.len() + value.heap_bytes();
+        let old = values
+            .iter()
+            .filter_map(|(name, _)| Some(bytes_of(name, &variables.get(*name)?.0)));
+        let new = values.iter().map(|(name, value)| bytes_of(name, value));
+        let all = variables
+            .iter()
+            .map(|(name, (value, _))| bytes_of(name, value));
+        let bytes = all.chain(new).sum::<usize>().saturating_sub(old.sum());
+        if bytes > BYTES_MAX {
+            let message =
+                "the session's user variables exceed 64 MiB; keep large values in a table";
+            return Err(Error::new(SqlState::OUT_OF_MEMORY, message));
+        }
+        if !values.is_empty() {
+            aurora_memory::check_holder(bytes, &|| false)?;
+        }
+        for (name, value) in values {
+            let ty = match value {
+                Datum::Null => Type::Unknown,
+                Datum::Int(_) => Type::Int8,
+                Datum::Numeric(_) => Type::Numeric,
+                Datum::Float8(_) => Type::Float8,
+                Datum::Bytes(_) => Type::Bytea,
+                _ => Type::Text,
+            };
+            variables.insert(name.to_owned(), (value, ty));
+        }
+        Ok(())
+    }
+
     pub fn checkpoint(&self) -> Checkpoint {
         Checkpoint {
+            user_variables: self.user_variables.clone(),
             warning_count: self.current.warning_count,
             last_insert_id: self.last_insert_id,
         }
     }
 
-    pub fn restore(&mut self, to: Checkpoint) {
+    pub fn restore(&mut self, to: &Checkpoint) {
+        self.user_variables = to.user_variables.clone();
         self.current.warnings.truncate(to.warning_count as usize);
         (self.current.warning_count, self.last_insert_id) = (to.warning_count, to.last_insert_id);
     }

@@ -320,6 +320,11 @@ impl Expr {
         }
     }
 
+    /// Whether it has MySQL's `@name := value`. Its results then depend on which rows it sees, and in what order.
+    pub fn assigns_user_variable(&self) -> bool {
+        self.contains(&|part| matches!(&part.kind, ExprKind::Call(function, _) if function.name == "assign_user_variable"))
+    }
+
     /// Whether the test holds for any operator of its subqueries.
     pub fn has_operator(&self, test: &dyn Fn(&Plan) -> bool) -> bool {
         let mut found =
@@ -431,5 +436,23 @@ impl Subquery {
             is_split.then_some((&**outer, &**inner))
         });
         sides.collect()
+    }
+}
+
+/// Replaces slots by the expressions that compute them.
+pub fn substitute(expr: &mut Expr, columns: &[(Slot, Expr)]) {
+    if let Some((_, value)) = columns
+        .iter()
+        .find(|(slot, _)| expr.as_slot() == Some(*slot))
+    {
+        expr.kind = value.kind.clone();
+        return;
+    }
+    expr.each_operand_mut(&mut |operand| substitute(operand, columns));
+    if let ExprKind::Subquery(subquery) = &mut expr.kind {
+        subquery
+            .query
+            .plan
+            .each_expr_mut(&mut |part| substitute(part, columns));
     }
 }

@@ -33,7 +33,9 @@ pub use change::{
 };
 pub use collated::{CASE_FUNCTIONS, Derivation};
 pub use estimates::Estimates;
-pub use expr::{Comparison, Expr, ExprKind, Quantifier, Subquery, SubqueryKind, XMIN_FUNCTION};
+pub use expr::{
+    Comparison, Expr, ExprKind, Quantifier, Subquery, SubqueryKind, XMIN_FUNCTION, substitute,
+};
 pub use keys::{KEY_FUNCTIONS, KeyRule};
 pub use nearest::Nearest;
 pub use nulls::{is_null_with, rejects_nulls};

@@ -35,7 +35,7 @@ mod system_columns;
 mod user_types;
 mod variables;
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -104,6 +104,9 @@ struct Binder<'a> {
     assumed: Vec<(String, Option<Arc<Table>>)>,
     writes: bool,
     uses_insert_id: bool,
+    /// Whether it is a data change in MySQL's dialect, whose triggers may assign user variables.
+    is_mysql_change: bool,
+    user_variables: OnceCell<mysql::UserVariables>,
     /// See [`bind_filling`].
     filled: Option<FullName>,
     needs: Needs,

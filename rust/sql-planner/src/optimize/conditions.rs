@@ -4,7 +4,7 @@ use aurora_datum::{Datum, Type, Volatility};
 use aurora_page::TIME_US_END;
 
 use crate::optimize::facts::is_indexed;
-use crate::plan::{Comparison, Expr, ExprKind, Plan, Slot, SlotSet};
+use crate::plan::{Comparison, Expr, ExprKind, Plan, Slot, SlotSet, substitute};
 use crate::recurse;
 
 /// An OR of more equalities is tested through a hash table.
@@ -209,24 +209,6 @@ pub(super) fn can_fail(expr: &Expr) -> bool {
             ExprKind::Call(..) | ExprKind::Routine(..) | ExprKind::Cast(_) | ExprKind::Modify(..)
         )
     })
-}
-
-/// Replaces slots by the expressions that compute them.
-pub(super) fn substitute(expr: &mut Expr, columns: &[(Slot, Expr)]) {
-    if let Some((_, value)) = columns
-        .iter()
-        .find(|(slot, _)| expr.as_slot() == Some(*slot))
-    {
-        expr.kind = value.kind.clone();
-        return;
-    }
-    expr.each_operand_mut(&mut |operand| substitute(operand, columns));
-    if let ExprKind::Subquery(subquery) = &mut expr.kind {
-        subquery
-            .query
-            .plan
-            .each_expr_mut(&mut |part| substitute(part, columns));
-    }
 }
 
 /// The sides of an equality if one reads only `left` and the other only `right`, apart from outer slots.

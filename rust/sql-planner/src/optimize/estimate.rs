@@ -9,9 +9,8 @@ use rustc_hash::FxHashMap;
 use crate::execute::evaluating;
 use crate::optimize::Optimizer;
 use crate::optimize::assumptions::{Assumption, has_parameter, is_immutable};
-use crate::optimize::conditions::substitute;
 use crate::optimize::sample::Sample;
-use crate::plan::{Comparison, Expr, ExprKind, Plan, Scan, Search, SetCall, Slot};
+use crate::plan::{Comparison, Expr, ExprKind, Plan, Scan, Search, SetCall, Slot, substitute};
 
 /// A small table is planned as if it had this many rows, because a cached plan outlives its first inserts.
 pub(super) const TABLE_ROWS_MIN: f64 = 100.0;

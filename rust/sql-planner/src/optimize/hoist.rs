@@ -6,12 +6,13 @@ use aurora_datum::{Datum, Type, Volatility};
 
 use crate::catalog::AccessPaths;
 use crate::optimize::Optimizer;
-use crate::optimize::conditions::{can_fail, substitute};
+use crate::optimize::conditions::can_fail;
 use crate::optimize::inverted::has_inverted_index;
 use crate::optimize::prune::{fixed_by, has_unique_key};
 use crate::optimize::unnest::searchable_in;
 use crate::plan::{
     Action, Comparison, Expr, ExprKind, Plan, Quantifier, Slot, SlotSet, Statement, SubqueryKind,
+    substitute,
 };
 use crate::recurse;
 

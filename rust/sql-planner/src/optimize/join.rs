@@ -47,6 +47,23 @@ fn flatten(plan: Plan, inputs: &mut Vec<Plan>, conditions: &mut Vec<Expr>) {
     }
 }
 
+/// Removes the inputs like `(SELECT @rank := 0)`, which MySQL runs before it reads any table. One input always stays.
+fn take_initializers(inputs: &mut Vec<Plan>, all: &mut SlotSet) -> Vec<Plan> {
+    let is_initializer = |plan: &Plan| {
+        matches!(plan, Plan::Compute { input, .. } if matches!(&**input, Plan::Values { rows, .. } if rows.len() == 1))
+            && plan.contains(&Expr::assigns_user_variable)
+            && plan.outer_slots().is_empty()
+    };
+    let mut taken = Vec::new();
+    while inputs.len() > 1
+        && let Some(at) = inputs.iter().position(is_initializer)
+    {
+        *all = &*all - &inputs[at].slots();
+        taken.push(inputs.remove(at));
+    }
+    taken
+}
+
 impl Optimizer<'_> {
     /// Plans inner joins, or a single input, with the conditions on their rows.
     pub(super) fn inner_joins(
@@ -60,6 +77,7 @@ impl Optimizer<'_> {
         // The conditions of a subquery come first, because they may guard a cast or a division in those above.
         conditions.extend(above);
         dissolve_barriers(&mut inputs, &mut conditions);
+        let initializers = take_initializers(&mut inputs, &mut all);
         let mut conditions = self.settled(conditions);
         let insert_id = self.hoist_insert_id(&mut conditions);
         let mut last: Vec<Expr> = conditions
@@ -102,7 +120,12 @@ impl Optimizer<'_> {
             }
         };
         let Planned { mut plan, estimate } = self.filter(planned, last);
-        for row in unnested.first.into_iter().rev().chain(insert_id) {
+        for row in initializers
+            .into_iter()
+            .chain(unnested.first)
+            .rev()
+            .chain(insert_id)
+        {
             plan = row.joined(JoinKind::Inner, plan, Vec::new());
             if let Plan::Join(join) = &mut plan {
                 join.rows = estimate.rows;

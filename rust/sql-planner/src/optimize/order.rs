@@ -4,13 +4,12 @@ use aurora_datum::{Datum, Result, Type, resolve_operator};
 
 use crate::catalog::AccessPaths;
 use crate::optimize::Optimizer;
-use crate::optimize::conditions::substitute;
 use crate::optimize::cost::{Estimate, Goal, ROW_COST};
 use crate::optimize::estimate::LIST_LENGTH;
 use crate::optimize::take;
 use crate::plan::{
     Comparison, Expr, ExprKind, FrameBound, FrameUnit, Plan, SlotSet, SortKey, Window, WindowCall,
-    WindowFunction,
+    WindowFunction, substitute,
 };
 
 /// The number of first keys that two orders share.
@@ -30,6 +29,12 @@ pub(super) fn compute_after_sort(plan: &mut Plan) {
     let Plan::Compute { columns, .. } = &mut **input else {
         return;
     };
+    if columns
+        .iter()
+        .any(|(_, value)| value.assigns_user_variable())
+    {
+        return;
+    }
     let mut read = SlotSet::new();
     keys.iter().for_each(|key| key.value.add_slots(&mut read));
     let late = columns.extract_if(.., |(slot, value)| {

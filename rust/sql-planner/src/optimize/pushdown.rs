@@ -3,7 +3,7 @@
 use aurora_datum::Result;
 
 use crate::optimize::conditions::{
-    split_all, substitute, take_independent, take_on_collation_keys, take_through, varies_by_row,
+    split_all, take_independent, take_on_collation_keys, take_through, varies_by_row,
 };
 use crate::optimize::cost::{Estimate, Goal, Planned, ROW_COST, SEEK_COST, subquery_cost};
 use crate::optimize::estimate::LIST_LENGTH;
@@ -11,7 +11,7 @@ use crate::optimize::nearest::constant_columns;
 use crate::optimize::order::compute_after_sort;
 use crate::optimize::system_lookup::reads_only_catalog;
 use crate::optimize::{Optimizer, take};
-use crate::plan::{Expr, PartitionTree, Plan, SlotSet};
+use crate::plan::{Expr, PartitionTree, Plan, SlotSet, substitute};
 use crate::recurse;
 
 impl Optimizer<'_> {
@@ -127,6 +127,14 @@ impl Optimizer<'_> {
             }
             Plan::Shared { index, .. } => {
                 streamed(self.shared_rows.get(*index).copied().unwrap_or(LIST_LENGTH))
+            }
+            Plan::Compute { input, columns }
+                if columns
+                    .iter()
+                    .any(|(_, value)| value.assigns_user_variable()) =>
+            {
+                let goal = self.goal_below(goal, conditions).translated(|_| None);
+                self.below(input, Vec::new(), &goal)?.streamed(ROW_COST)
             }
             Plan::Compute { input, columns } => {
                 let moved = take_through(conditions, columns, input, SlotSet::new());

@@ -3,10 +3,9 @@
 use aurora_datum::{Result, Type};
 
 use crate::optimize::Optimizer;
-use crate::optimize::conditions::substitute;
 use crate::optimize::cost::{Estimate, Goal, Planned, ROW_COST};
 use crate::optimize::take;
-use crate::plan::{Expr, Plan, Query, SetKind, Slot, SlotSet};
+use crate::plan::{Expr, Plan, Query, SetKind, Slot, SlotSet, substitute};
 
 /// An expression over the columns of a set operation, as one over those of an input.
 fn in_input(expr: &Expr, slots: &[Slot], input: &Query) -> Expr {

@@ -3,12 +3,12 @@
 use aurora_datum::{Datum, Result};
 
 use crate::optimize::access::indexed_by;
-use crate::optimize::conditions::{equality, split, split_all, substitute, take_independent};
+use crate::optimize::conditions::{equality, split, split_all, take_independent};
 use crate::optimize::cost::{Goal, SEEK_COST};
 use crate::optimize::{Optimizer, take};
 use crate::plan::{
     Expr, ExprKind, JoinKind, Plan, Quantifier, Scan, Slot, SlotSet, Subquery, SubqueryKind,
-    is_null_with,
+    is_null_with, substitute,
 };
 
 /// A join that follows the inner joins: its kind, its right side and its conditions.

@@ -158,7 +158,7 @@ impl Pass {
         if let Some(savepoint) = self.writes {
             env.step(|_, txn| Ok(txn.rollback_to(savepoint)?))?;
         }
-        if let (Some(session), Some(checkpoint)) = (&env.run.settings.session, self.session) {
+        if let (Some(session), Some(checkpoint)) = (&env.run.settings.session, &self.session) {
             session.mysql.lock().restore(checkpoint);
         }
         self.snapshot = env.step(|_, txn| Ok(txn.hold_snapshot()))?;

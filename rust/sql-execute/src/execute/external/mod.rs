@@ -20,6 +20,7 @@
 //! | `mysql` | `LAST_INSERT_ID`, `GET_LOCK` and their relatives |
 //! | `text_search` | configurations, dictionaries and `ts_stat` |
 //! | `relevance` | the value of `MATCH ... AGAINST` |
+//! | `user_variables` | MySQL's `@name`, where it changes within a statement |
 //! | `cluster` | replicas, snapshots, backtrack and failover |
 
 mod access;
@@ -43,6 +44,7 @@ mod session;
 mod statistics;
 mod text_search;
 mod transactions;
+mod user_variables;
 
 use std::sync::LazyLock;
 
@@ -56,7 +58,7 @@ use super::env::{Env, internal};
 use crate::system::FIRST_RELATION;
 use call::{Scalar, Set};
 
-const SCALARS: [&[(&str, Scalar)]; 20] = [
+const SCALARS: [&[(&str, Scalar)]; 21] = [
     session::FUNCTIONS,
     privileges::FUNCTIONS,
     partitions::FUNCTIONS,
@@ -70,6 +72,7 @@ const SCALARS: [&[(&str, Scalar)]; 20] = [
     mysql::FUNCTIONS,
     text_search::FUNCTIONS,
     relevance::FUNCTIONS,
+    user_variables::FUNCTIONS,
     object_names::FUNCTIONS,
     addresses::FUNCTIONS,
     properties::FUNCTIONS,

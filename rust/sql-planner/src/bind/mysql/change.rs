@@ -33,6 +33,7 @@ pub(super) fn assigned_path(assignment: &ast::Assignment) -> Result<Vec<String>>
 
 impl Binder<'_> {
     pub(in crate::bind) fn mysql_change(&mut self, tree: &ast::Statement) -> Result<Bound> {
+        self.is_mysql_change = true;
         match tree {
             ast::Statement::Insert(insert) => self.mysql_insert(insert),
             ast::Statement::Update(update) => self.mysql_update(update),

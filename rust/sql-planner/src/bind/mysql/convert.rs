@@ -218,6 +218,9 @@ fn bit_for_json(value: Expr) -> Result<Expr> {
 }
 
 pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
+    if let Some(read) = super::user_variables::widened_read(&value, to) {
+        return read;
+    }
     if to >= Class::Text && value.shape.zero_fill > 0 && is_column(&value) {
         let (width, shape) = (
             integer(value.shape.zero_fill),

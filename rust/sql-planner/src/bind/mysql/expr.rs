@@ -165,7 +165,8 @@ impl Binder<'_> {
             other => {
                 let shifted = self.after_variables(other);
                 let value = self.literal(shifted.as_ref().unwrap_or(other))?;
-                self.typed(value)?
+                let value = self.typed(value)?;
+                self.with_current_value(other, value)?
             }
         })
     }

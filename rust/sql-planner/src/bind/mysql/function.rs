@@ -168,6 +168,7 @@ impl Binder<'_> {
             ("match against", [mode, text, columns @ ..]) => {
                 self.match_against(mode, text, columns)
             }
+            (":=", [variable, value]) => self.assign_user_variable(variable, value),
             ("values", [column]) => self.inserted_value(column),
             ("default", [column]) => self.default_value(column),
             _ => {

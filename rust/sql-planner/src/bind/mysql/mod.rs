@@ -10,6 +10,7 @@
 //! | `arithmetic` | operators and functions whose type follows that of a number |
 //! | `temporal` | the same for dates and times |
 //! | `cast`, `function`, `extreme`, `aggregate`, `fulltext` | the other calls |
+//! | `user_variables` | `@name := value` |
 //! | `names`, `expr` | columns, literals, and the dispatch over the syntax |
 //! | `modes` | what the SQL modes change in an expression |
 //! | `group`, `query` | `GROUP BY`, `DISTINCT`, set operations and results |
@@ -40,6 +41,7 @@ mod query;
 mod store;
 mod temporal;
 mod types;
+mod user_variables;
 
 use aurora_datum::{Error, Result, SqlState};
 
@@ -56,6 +58,7 @@ pub(super) use programs::MySqlValue;
 pub(super) use query::{check_derived, check_distinct_order, count_found_rows};
 pub(super) use store::copied;
 pub(super) use types::{as_computed, catalog_shape, shape_of};
+pub(super) use user_variables::UserVariables;
 
 /// An error with MySQL's number.
 fn fault<T>(state: SqlState, number: u16, message: impl Into<String>) -> Result<T> {

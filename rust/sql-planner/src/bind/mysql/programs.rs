@@ -159,7 +159,7 @@ impl Binder<'_> {
     }
 
     /// A view calls the functions of its own database.
-    fn program_name(&self, parts: &[String]) -> Result<FullName> {
+    pub(super) fn program_name(&self, parts: &[String]) -> Result<FullName> {
         match (parts, self.views.last()) {
             ([name], Some(view)) => Ok(view.name.sibling(name)),
             _ => self.names()?.path.mysql_name(parts),

@@ -594,9 +594,19 @@ impl Binder<'_> {
         // Set-returning functions run side by side, so a key that needs one has all of them run early.
         let are_sets_late =
             is_sorted && !(0..outputs.len()).any(|at| is_set(at) && arrangement.is_key(at));
+        // MySQL assigns variables as it sends a row, unless it needs the values to arrange the rows.
+        let assigns = |at: usize| outputs[at].value.assigns_user_variable();
+        let assigns_last = self.is_mysql()
+            && arrangement.distinct.is_none()
+            && (0..outputs.len()).any(assigns)
+            && !(0..outputs.len()).any(|at| assigns(at) && arrangement.is_key(at));
         let is_late = |at: &usize| match is_set(*at) {
             true => are_sets_late,
-            false => is_sorted && !arrangement.is_key(*at) && outputs[*at].value.is_volatile(),
+            false => {
+                (is_sorted || assigns_last)
+                    && !arrangement.is_key(*at)
+                    && outputs[*at].value.is_volatile()
+            }
         };
         let distinct = arrangement.distinct.as_ref().map(|keys| {
             Vec::from_iter(
@@ -635,6 +645,12 @@ impl Binder<'_> {
                 .into_iter()
                 .map(|(at, ty, shape)| Expr::slot(slots[at], ty).with_shape(shape));
             plan = self.distinct_by(plan, values)?;
+        }
+        if assigns_last {
+            return Ok(Rows::new(
+                self.limit(plan, tail, order)?.computing(late),
+                columns,
+            ));
         }
         let plan = with_set_calls(plan, set_calls, true).computing(late);
         Ok(Rows::new(self.limit(plan, tail, order)?, columns))

@@ -8,8 +8,7 @@ use aurora_datum::{Context, Datum, Type, overloads};
 
 use crate::execute::evaluate_constant;
 use crate::optimize::assumptions::is_immutable;
-use crate::optimize::conditions::substitute;
-use crate::plan::{Comparison, Expr, ExprKind, Partitioning, Quantifier, Slot};
+use crate::plan::{Comparison, Expr, ExprKind, Partitioning, Quantifier, Slot, substitute};
 use crate::syntax::tables::{PartitionBound, RangeLimit, Strategy};
 
 /// What some conditions say about the parts of a partition key.

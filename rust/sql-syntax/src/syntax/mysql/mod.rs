@@ -38,7 +38,7 @@ pub use modes::{
 pub use outline::Outline;
 pub(crate) use session_reader::{count_until, text_of, user_variable};
 pub use session_tree::{BinlogStatement, Given, SessionStatement, Shown};
-pub use variables::{Scope, Variable, variables_in};
+pub use variables::{Scope, Variable, is_assignment, variables_in};
 
 use super::tokens::is_word;
 use super::{Parsed, limits, run_parser, unexpected};

@@ -139,6 +139,10 @@ pub(super) fn operand(parser: &mut Parser<'_>) -> Parse<Expr> {
         }
         Token::HexStringLiteral(digits) => Value::HexStringLiteral(digits),
         Token::SingleQuotedByteStringLiteral(bits) => Value::SingleQuotedByteStringLiteral(bits),
+        Token::Placeholder(name) if parser.consume_token(&Token::Assignment) => {
+            let variable = Expr::Value(Value::Placeholder(name).with_span(span));
+            return Ok(call(":=", span, vec![variable, parser.parse_expr()?]));
+        }
         Token::Placeholder(name) => Value::Placeholder(name),
         Token::LParen => {
             let mut items = parser.parse_comma_separated(Parser::parse_expr)?;

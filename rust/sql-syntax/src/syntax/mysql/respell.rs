@@ -103,8 +103,6 @@ fn is_keyword(tokens: &[TokenWithSpan], at: usize) -> bool {
 fn refused(rest: &[TokenWithSpan]) -> Option<&'static str> {
     let is = |words| begins_with(rest, words);
     Some(match &rest[0].token {
-        Token::Assignment => "an assignment in an expression",
-
         Token::Word(_) if is("with query expansion") => "WITH QUERY EXPANSION",
 
         Token::Word(_) if is("sounds like") => "SOUNDS LIKE",

@@ -4,11 +4,12 @@
 
 use std::ops::Range;
 
-use aurora_datum::{Error, Result};
+use aurora_datum::Result;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::PARSED;
 use super::lexer::{Kind, Lexer, unescaped};
+use crate::syntax::unexpected;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Scope {
@@ -91,6 +92,12 @@ fn find_all(text: &str) -> Vec<(Variable, Range<usize>)> {
     found
 }
 
+/// Whether the text after a variable begins with `:=`.
+pub fn is_assignment(rest: &str) -> bool {
+    let next = Lexer::new(rest.as_bytes()).next();
+    next.is_some_and(|(_, place)| rest.as_bytes()[place.start..].starts_with(b":="))
+}
+
 /// The offset of a token's first byte.
 pub(super) fn start_of(token: &TokenWithSpan) -> usize {
     token.span.start.column as usize - 1
@@ -103,7 +110,7 @@ pub(super) fn as_parameters(text: &str, tokens: Vec<TokenWithSpan>) -> Result<Ve
         return Ok(tokens);
     }
     let (mut tokens, mut replaced) = (tokens.into_iter().peekable(), Vec::new());
-    for (number, (_, place)) in (super::placeholder_count(text) + 1..).zip(variables) {
+    for (number, (variable, place)) in (super::placeholder_count(text) + 1..).zip(variables) {
         replaced.extend(std::iter::from_fn(|| {
             tokens.next_if(|next| start_of(next) < place.start)
         }));
@@ -111,13 +118,8 @@ pub(super) fn as_parameters(text: &str, tokens: Vec<TokenWithSpan>) -> Result<Ve
         let span = own
             .map(|token| token.span)
             .reduce(|first, next| first.union(&next));
-        if tokens
-            .peek()
-            .is_some_and(|next| next.token == Token::Assignment)
-        {
-            return Err(Error::unsupported(
-                "an assignment to a variable outside SET and SELECT ... INTO",
-            ));
+        if variable.scope != Scope::User && is_assignment(&text[place.end..]) {
+            return Err(unexpected(text, tokens.peek()));
         }
         replaced.extend(
             span.map(|span| TokenWithSpan::new(Token::Placeholder(format!("${number}")), span)),

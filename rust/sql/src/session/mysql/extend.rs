@@ -30,6 +30,7 @@ impl Session {
         mut run: impl FnMut(&mut Session) -> Result<Outcome>,
     ) -> Result<Outcome> {
         let mut extended = Vec::new();
+        let variables = self.state.mysql.lock().user_variables.clone();
         loop {
             let error = match run(self) {
                 Err(error) => error,
@@ -56,7 +57,8 @@ impl Session {
             } else {
                 self.change_mysql_schema(request, &extension(error)?)?;
             }
-            self.state.mysql.lock().current = Default::default();
+            let mut state = self.state.mysql.lock();
+            (state.current, state.user_variables) = (Default::default(), variables.clone());
         }
     }
 

@@ -10,9 +10,6 @@ use crate::session::{Outcome, Parameter, Request, Session};
 use crate::settings::{Settings, SystemVariable, unsigned};
 use crate::syntax::mysql::{Given, Scope, Variable, placeholder_count, variables_in};
 
-/// The memory for the user variables of a session, and what each takes besides its name and its value.
-const BYTES_MAX: usize = 64 << 20;
-const VARIABLE_BYTES: usize = 4 << 10;
 const OF_BINARY_LOG: [&str; 6] = [
     "log_bin",
     "server_id",
@@ -199,36 +196,10 @@ impl Session {
     }
 
     pub(super) fn assign_user_variables(&self, values: Vec<(&String, Datum)>) -> Result<()> {
-        let variables = &mut self.state.mysql.lock().user_variables;
-        let bytes_of = |name: &str, value: &Datum| VARIABLE_BYTES + name.len() + value.heap_bytes();
-        let old = values
-            .iter()
-            .filter_map(|(name, _)| Some(bytes_of(name, &variables.get(*name)?.0)));
-        let new = values.iter().map(|(name, value)| bytes_of(name, value));
-        let all = variables
-            .iter()
-            .map(|(name, (value, _))| bytes_of(name, value));
-        let bytes = all.chain(new).sum::<usize>().saturating_sub(old.sum());
-        if bytes > BYTES_MAX {
-            let message =
-                "the session's user variables exceed 64 MiB; keep large values in a table";
-            return Err(Error::new(SqlState::OUT_OF_MEMORY, message));
-        }
-        if !values.is_empty() {
-            aurora_memory::check_holder(bytes, &|| false)?;
-        }
-        for (name, value) in values {
-            let ty = match value {
-                Datum::Null => Type::Unknown,
-                Datum::Int(_) => Type::Int8,
-                Datum::Numeric(_) => Type::Numeric,
-                Datum::Float8(_) => Type::Float8,
-                Datum::Bytes(_) => Type::Bytea,
-                _ => Type::Text,
-            };
-            variables.insert(name.clone(), (value, ty));
-        }
-        Ok(())
+        let values = values
+            .into_iter()
+            .map(|(name, value)| (name.as_str(), value));
+        self.state.mysql.lock().assign(values.collect())
     }
 }
 

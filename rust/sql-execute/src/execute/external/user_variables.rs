@@ -1,0 +1,55 @@
+//! Reads and assigns MySQL's user variables while a statement runs.
+
+use aurora_datum::{Body, Datum, Result, mysql_function};
+
+use super::call::{Scalar, text};
+use super::session::session;
+use crate::execute::env::Env;
+
+/// A variable may get a value of another type at any row, so each read converts to the type that the plan expects.
+#[rustfmt::skip]
+pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
+    ("user_variable_integer(text) int8 volatile", |env, a| number(env, &a[0], "_integer")),
+    ("user_variable_decimal(text) numeric volatile", |env, a| number(env, &a[0], "_decimal")),
+    ("user_variable_double(text) float8 volatile", |env, a| number(env, &a[0], "_double")),
+    ("user_variable_text(text) text volatile", |env, a| Ok(as_text(env, &read(env, &a[0])?))),
+    ("user_variable_bytes(text) bytea volatile", |env, a| Ok(match read(env, &a[0])? {
+        value @ (Datum::Null | Datum::Bytes(_)) => value,
+        other => Datum::Bytes(text(&as_text(env, &other)).as_bytes().into()),
+    })),
+    ("assign_user_variable(text, int8) int8 volatile nulls", assign),
+    ("assign_user_variable(text, numeric) numeric volatile nulls", assign),
+    ("assign_user_variable(text, float8) float8 volatile nulls", assign),
+    ("assign_user_variable(text, text) text volatile nulls", assign),
+    ("assign_user_variable(text, bytea) bytea volatile nulls", assign),
+];
+
+fn read(env: &Env<'_, '_>, name: &Datum) -> Result<Datum> {
+    let state = session(env, "a user variable")?.mysql.lock();
+    Ok(state
+        .user_variables
+        .get(text(name))
+        .map_or(Datum::Null, |(value, _)| value.clone()))
+}
+
+fn as_text(env: &Env<'_, '_>, value: &Datum) -> Datum {
+    value
+        .to_mysql_text(0, &env.run.context)
+        .map_or(Datum::Null, Datum::text)
+}
+
+fn number(env: &Env<'_, '_>, name: &Datum, conversion: &str) -> Result<Datum> {
+    let Some(Body::Scalar(convert)) = mysql_function(conversion).map(|of| of.body) else {
+        unreachable!("the conversion is declared");
+    };
+    match read(env, name)? {
+        Datum::Null => Ok(Datum::Null),
+        value => convert(&env.run.context, &[value]),
+    }
+}
+
+fn assign(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    let mut state = session(env, "a user variable")?.mysql.lock();
+    state.assign(vec![(text(&a[0]), a[1].clone())])?;
+    Ok(a[1].clone())
+}

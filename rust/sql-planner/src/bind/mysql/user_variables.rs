@@ -1,0 +1,211 @@
+//! `@name := value`, and the user variables that may change while their statement runs.
+//!
+//! Any other variable stays a parameter, so that an index can search for it.
+
+use std::collections::BTreeSet;
+
+use aurora_datum::{Result, Type, Volatility};
+use rustc_hash::FxHashMap;
+use sqlparser::ast;
+use sqlparser::tokenizer::Token;
+
+use super::convert::{converted, rounded, shared_call};
+use super::types::{Class, integer};
+use crate::bind::expr::literal::text_constant;
+use crate::bind::scope::Clause;
+use crate::bind::{Binder, syntax_error};
+use crate::plan::{Comparison, Expr, ExprKind, Plan, Shape, substitute};
+use crate::syntax::mysql::ddl::programs::ProgramKind;
+use crate::syntax::mysql::{Scope, is_assignment, placeholder_count, tokens, variables_in};
+
+/// What the names of the functions that read a variable begin with.
+const READ: &str = "user_variable_";
+
+/// The user variables in the text of a statement.
+#[derive(Default)]
+pub struct UserVariables {
+    /// By the placeholders that have replaced them.
+    names: FxHashMap<String, String>,
+    assigned: BTreeSet<String>,
+    /// Whether the statement calls a stored function that may assign any of them.
+    calls_function: bool,
+}
+
+fn read(name: Expr, class: Class) -> Result<Expr> {
+    let kind = match class {
+        Class::Int => "integer",
+        Class::Wide | Class::Decimal => "decimal",
+        Class::Double => "double",
+        Class::Bytes => "bytes",
+        _ => "text",
+    };
+    shared_call(&format!("{READ}{kind}"), [name])
+}
+
+fn name_read_by(value: &Expr) -> Option<&Expr> {
+    match &value.kind {
+        ExprKind::Call(function, arguments) if function.name.starts_with(READ) => arguments.first(),
+        _ => None,
+    }
+}
+
+fn has_read(value: &Expr) -> bool {
+    value.contains(&|part| name_read_by(part).is_some())
+}
+
+/// Reads a numeric variable directly in a wider class. After `SET @sum = 0`, `@sum := @sum + 0.5` must keep the fraction.
+pub(super) fn widened_read(value: &Expr, to: Class) -> Option<Result<Expr>> {
+    let (name, from) = (name_read_by(value)?, Class::of(value));
+    (from.is_number() && from < to && matches!(to, Class::Decimal | Class::Double | Class::Text))
+        .then(|| read(name.clone(), to))
+}
+
+/// The value at a position, found by bisection. The first value has the position `first`.
+fn chosen(position: &Expr, first: i64, mut values: Vec<Expr>, ty: Type) -> Expr {
+    if values.len() == 1 {
+        return values.remove(0);
+    }
+    let later = values.split_off(values.len() / 2);
+    let middle = first + values.len() as i64;
+    let is_early = Expr::compare(Comparison::Lt, position.clone(), integer(middle));
+    Expr::case(
+        vec![
+            is_early,
+            chosen(position, first, values, ty),
+            chosen(position, middle, later, ty),
+        ],
+        ty,
+    )
+}
+
+/// An INSERT collects its source before any trigger fires. This moves the reads of variables from there into its `values`.
+pub(super) fn defer_reads(source: &mut Plan, values: &mut [Expr]) {
+    // The order of the columns would matter.
+    if !source.contains(&has_read)
+        || source.contains(&|of| of.assigns_user_variable() || of.has_routine())
+    {
+        return;
+    }
+    match source {
+        Plan::Compute { columns, .. } => {
+            let moved = Vec::from_iter(columns.extract_if(.., |(_, value)| has_read(value)));
+            values
+                .iter_mut()
+                .for_each(|value| substitute(value, &moved));
+        }
+        Plan::Values { rows, slots } => {
+            for (at, (slot, value)) in slots.iter().zip(values).enumerate() {
+                if value.as_slot() == Some(*slot) && rows.iter().any(|row| has_read(&row[at])) {
+                    let moved = (0_i64..)
+                        .zip(rows.iter_mut())
+                        .map(|(position, row)| std::mem::replace(&mut row[at], integer(position)));
+                    *value = chosen(&Expr::slot(*slot, Type::Int8), 0, moved.collect(), value.ty);
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
+impl Binder<'_> {
+    fn user_variables(&self) -> &UserVariables {
+        self.user_variables.get_or_init(|| {
+            let (mut found, all) = (UserVariables::default(), variables_in(self.text));
+            if all.is_empty() {
+                return found;
+            }
+            for (number, (variable, place)) in (placeholder_count(self.text) + 1..).zip(all) {
+                if variable.scope == Scope::User {
+                    found.assigned.extend(
+                        is_assignment(&self.text[place.end..]).then(|| variable.name.clone()),
+                    );
+                    found.names.insert(format!("${number}"), variable.name);
+                }
+            }
+            found.calls_function = self.calls_volatile_function();
+            found
+        })
+    }
+
+    /// It looks at the text, because a call may come after the variable that it changes.
+    fn calls_volatile_function(&self) -> bool {
+        let is_volatile = |path: &[String]| {
+            let found = self
+                .names?
+                .objects
+                .stored_program(ProgramKind::Function, &self.program_name(path).ok()?)?;
+            Some(found.as_routine()?.volatility == Volatility::Volatile)
+        };
+        let all = Vec::from_iter(
+            tokens(self.text)
+                .unwrap_or_default()
+                .into_iter()
+                .map(|of| of.token),
+        );
+        (0..all.len()).any(|end| {
+            let path = match &all[..end] {
+                [
+                    ..,
+                    Token::Word(database),
+                    Token::Period,
+                    Token::Word(name),
+                    Token::LParen,
+                ] => vec![database.value.clone(), name.value.clone()],
+                [.., Token::Word(name), Token::LParen] => vec![name.value.clone()],
+                _ => return false,
+            };
+            is_volatile(&path) == Some(true)
+        })
+    }
+
+    fn user_variable_name(&self, written: &ast::Value) -> Option<&String> {
+        match written {
+            ast::Value::Placeholder(number) => self.user_variables().names.get(number),
+            _ => None,
+        }
+    }
+
+    /// Replaces the parameter of a variable that may change. As in MySQL, a condition does not see what programs assign.
+    pub(super) fn with_current_value(&self, written: &ast::Value, parameter: Expr) -> Result<Expr> {
+        let Some(name) = self.user_variable_name(written) else {
+            return Ok(parameter);
+        };
+        let all = self.user_variables();
+        let is_result = matches!(
+            self.level.clause,
+            Clause::Output | Clause::Plain("UPDATE" | "VALUES" | "a statement of a stored program")
+        );
+        let may_fire = self.is_mysql_change && self.tables.iter().any(|of| of.has_triggers());
+        match all.assigned.contains(name) || is_result && (all.calls_function || may_fire) {
+            true => read(text_constant(name), Class::of(&parameter)),
+            false => Ok(parameter),
+        }
+    }
+
+    pub(super) fn assign_user_variable(
+        &mut self,
+        variable: &ast::Expr,
+        value: &ast::Expr,
+    ) -> Result<Expr> {
+        let name = match variable {
+            ast::Expr::Value(written) => self.user_variable_name(&written.value),
+            _ => None,
+        };
+        let Some(name) = name.map(|name| text_constant(name)) else {
+            return syntax_error("only a user variable can stand before :=");
+        };
+        // The session passes a parameter for it too.
+        self.expr(variable)?;
+        let value = rounded(self.expr(value)?)?;
+        let class = match Class::of(&value) {
+            class if class.is_number() || class == Class::Bytes => class,
+            _ => Class::Text,
+        };
+        let value = converted(value, class)?;
+        let shape = Shape {
+            labels: None,
+            ..value.shape
+        };
+        Ok(shared_call("assign_user_variable", [name, value])?.with_shape(shape))
+    }
+}
