@@ -155,7 +155,7 @@ impl Ddl<'_> {
             Statement::ExtendColumn { table, column } => self.extend_column(table, column),
             Statement::Truncate(name) => self.truncate_mysql_table(name),
             // The session does the other kinds of maintenance, which change nothing.
-            Statement::Maintain(_, names) => self.analyze_mysql_tables(names),
+            Statement::Maintain(operation, names) => self.analyze_mysql_tables(operation, names),
             Statement::Drop {
                 is_view,
                 names,

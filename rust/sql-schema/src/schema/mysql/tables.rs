@@ -9,11 +9,12 @@ use super::design::Design;
 use super::fault;
 use super::rules::INFIXES;
 use crate::catalog::mysql::no_table;
+use crate::catalog::mysql::partitions::Partitioning;
 use crate::catalog::{Catalog, FullName, Guarded, SqlColumn, SqlTable, short_name};
 use crate::error::{OrSql, mysql_code};
 use crate::schema::objects::{Item, check_row_type_unused, has_dependents};
 use crate::schema::{Arguments, Ddl};
-use crate::syntax::mysql::ddl::{Action, Member, Path, Source};
+use crate::syntax::mysql::ddl::{Action, Maintenance, Member, Path, Source};
 use crate::syntax::{Privileges, refuse};
 
 /// Whether a column relies on a user-defined type or a sequence.
@@ -217,7 +218,11 @@ impl Ddl<'_> {
         }
     }
 
-    pub(super) fn analyze_mysql_tables(&self, paths: &[Path]) -> Result<()> {
+    pub(super) fn analyze_mysql_tables(
+        &self,
+        operation: &Maintenance,
+        paths: &[Path],
+    ) -> Result<()> {
         for path in paths {
             let name = self.existing_name(path)?;
             if self.objects()?.named(&name).is_some() {
@@ -229,6 +234,23 @@ impl Ddl<'_> {
             let table = self.mysql_table(&name)?;
             self.require_on(table.table(), Privileges::SELECT)?;
             self.require_on(table.table(), Privileges::INSERT)?;
+            if let Maintenance::Partitions(_, names) = operation {
+                let Some(own) = Partitioning::of(table.table()) else {
+                    return fault(
+                        1505,
+                        "Partition management on a not partitioned table is not possible",
+                    );
+                };
+                if names.iter().any(|name| own.position(name).is_err()) {
+                    return fault(
+                        1507,
+                        format!(
+                            "Error in list of partitions to {}.{}",
+                            name.database, name.name
+                        ),
+                    );
+                }
+            }
             self.analyze_tables(std::slice::from_ref(table.table()))?;
         }
         Ok(())

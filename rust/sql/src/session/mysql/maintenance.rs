@@ -12,11 +12,23 @@ use crate::session::schema_change::SchemaChange;
 use crate::session::{Outcome, Request, Session};
 use crate::syntax::mysql::ddl::{Maintenance, Path, Statement};
 
-/// The errors that are reported as rows: an unknown database, an unknown table, and a view.
-const REPORTED: [u16; 3] = [1049, 1146, 1347];
+/// The errors that are reported as rows: an unknown database, an unknown table, a view, and wrong partitions.
+const REPORTED: [u16; 5] = [1049, 1146, 1347, 1505, 1507];
 
 /// The kinds and the texts of the messages about one table.
 type Messages = Vec<(&'static str, String)>;
+
+fn word_of(operation: &Maintenance) -> &'static str {
+    match operation {
+        Maintenance::Analyze => "analyze",
+        Maintenance::Histograms { .. } => "histogram",
+        Maintenance::Check => "check",
+        Maintenance::Checksum => "checksum",
+        Maintenance::Optimize => "optimize",
+        Maintenance::Repair => "repair",
+        Maintenance::Partitions(inner, _) => word_of(inner),
+    }
+}
 
 impl Session {
     pub(super) fn maintain(
@@ -25,14 +37,9 @@ impl Session {
         operation: &Maintenance,
         tables: &[Path],
     ) -> Result<Outcome> {
-        let word = match operation {
-            Maintenance::Analyze => "analyze",
-            Maintenance::Histograms { .. } => "histogram",
-            Maintenance::Check => "check",
-            Maintenance::Checksum => return self.checksums(request, tables),
-            Maintenance::Optimize => "optimize",
-            Maintenance::Repair => "repair",
-        };
+        if *operation == Maintenance::Checksum {
+            return self.checksums(request, tables);
+        }
         let mut values = Vec::new();
         self.commit(request.host)?;
         for table in tables {
@@ -50,7 +57,7 @@ impl Session {
             for (kind, text) in messages {
                 values.extend([
                     self.shown_name(table)?,
-                    word.to_owned(),
+                    word_of(operation).to_owned(),
                     kind.to_owned(),
                     text,
                 ]);
@@ -71,12 +78,18 @@ impl Session {
         table: &Path,
     ) -> Result<Messages> {
         let analysis = SchemaChange::MySql(Box::new(Statement::Maintain(
-            Maintenance::Analyze,
+            operation.clone(),
             vec![table.clone()],
         )));
         match operation {
             // Every page that is read from storage has its checksum verified.
             Maintenance::Check | Maintenance::Repair => _ = self.checksum(request, table)?,
+            Maintenance::Partitions(inner, _)
+                if matches!(**inner, Maintenance::Check | Maintenance::Repair) =>
+            {
+                self.change_mysql_schema(request, &analysis)?;
+                self.checksum(request, table)?;
+            }
             _ => _ = self.change_mysql_schema(request, &analysis)?,
         }
         let (ok, note) = (("status", "OK".to_owned()), |text: &str| {
@@ -85,6 +98,12 @@ impl Session {
         Ok(match operation {
             Maintenance::Optimize => vec![
                 note("Table does not support optimize, doing recreate + analyze instead"),
+                ok,
+            ],
+            Maintenance::Partitions(inner, _) if **inner == Maintenance::Optimize => vec![
+                note(
+                    "Table does not support optimize on partitions. All partitions will be rebuilt and analyzed.",
+                ),
                 ok,
             ],
             Maintenance::Repair => vec![note(

@@ -125,6 +125,20 @@ impl Words<'_> {
         }))
     }
 
+    /// InnoDB ignores these too.
+    fn maintenance_options(&mut self) {
+        let options = [
+            "for upgrade",
+            "quick",
+            "fast",
+            "medium",
+            "extended",
+            "changed",
+            "use_frm",
+        ];
+        while self.take_any(&options).is_some() {}
+    }
+
     fn maintenance(&mut self, mut operation: Maintenance) -> Result<Option<Statement>> {
         self.take_any(&["no_write_to_binlog", "local"]);
         self.expect_any(&["table", "tables"])?;
@@ -141,17 +155,7 @@ impl Words<'_> {
                 self.expect_word("buckets")?;
             }
         }
-        // InnoDB ignores these too.
-        let options = [
-            "for upgrade",
-            "quick",
-            "fast",
-            "medium",
-            "extended",
-            "changed",
-            "use_frm",
-        ];
-        while self.take_any(&options).is_some() {}
+        self.maintenance_options();
         Ok(Some(Statement::Maintain(operation, tables)))
     }
 

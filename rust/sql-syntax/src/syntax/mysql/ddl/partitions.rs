@@ -4,7 +4,7 @@ use aurora_datum::{Error, Result, SqlState};
 use serde::{Deserialize, Serialize};
 use sqlparser::tokenizer::Token;
 
-use super::tree::Path;
+use super::tree::{Maintenance, Path};
 use super::words::Words;
 use crate::syntax::mysql::session_reader::count_until;
 use crate::syntax::refuse;
@@ -64,21 +64,29 @@ pub enum PartitionAction {
 }
 
 impl Words<'_> {
+    fn names_or_all(&mut self) -> Result<Vec<String>> {
+        match self.take("all") {
+            true => Ok(Vec::new()),
+            false => self.list(Words::identifier),
+        }
+    }
+
+    pub(super) fn partition_maintenance(&mut self) -> Result<Option<Maintenance>> {
+        let operation = match () {
+            () if self.take("analyze partition") => Maintenance::Analyze,
+            () if self.take("check partition") => Maintenance::Check,
+            () if self.take("optimize partition") => Maintenance::Optimize,
+            () if self.take("repair partition") => Maintenance::Repair,
+            () => return Ok(None),
+        };
+        self.take_any(&["no_write_to_binlog", "local"]);
+        let names = self.names_or_all()?;
+        self.maintenance_options();
+        Ok(Some(Maintenance::Partitions(Box::new(operation), names)))
+    }
+
     pub(super) fn partition_action(&mut self) -> Result<Option<PartitionAction>> {
         use PartitionAction as A;
-        self.refuse(&[
-            "analyze partition",
-            "check partition",
-            "optimize partition",
-            "repair partition",
-        ])?;
-        let names_or_all = |words: &mut Self| {
-            if words.take("all") {
-                Ok(Vec::new())
-            } else {
-                words.list(Words::identifier)
-            }
-        };
         Ok(Some(match () {
             () if self.take("partition by") => self.partitioning()?,
             () if self.take("remove partitioning") => A::Remove,
@@ -86,8 +94,8 @@ impl Words<'_> {
             () if self.take("add partition") => A::Add(self.enclosed(Words::partition)?),
             () if self.take("coalesce partition") => A::Coalesce(self.number()?),
             () if self.take("drop partition") => A::Drop(self.list(Words::identifier)?),
-            () if self.take("truncate partition") => A::Truncate(names_or_all(self)?),
-            () if self.take("rebuild partition") => A::Rebuild(names_or_all(self)?),
+            () if self.take("truncate partition") => A::Truncate(self.names_or_all()?),
+            () if self.take("rebuild partition") => A::Rebuild(self.names_or_all()?),
             () if self.take("reorganize partition") => {
                 let old = self.list(Words::identifier)?;
                 self.expect_word("into")?;

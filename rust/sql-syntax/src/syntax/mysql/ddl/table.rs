@@ -309,6 +309,9 @@ impl Words<'_> {
 
     pub(super) fn alter_table(&mut self) -> Result<Statement> {
         let (name, mut actions) = (self.path()?, Vec::new());
+        if let Some(operation) = self.partition_maintenance()? {
+            return Ok(Statement::Maintain(operation, vec![name]));
+        }
         if !self.rest.is_empty() {
             self.list(|words| words.alteration(&mut actions))?;
             actions.extend(self.partition_action()?.map(Action::Partitions));

@@ -63,6 +63,8 @@ pub enum Maintenance {
     Checksum,
     Optimize,
     Repair,
+    /// One of the others, as an action of ALTER TABLE. Without names, it is for all partitions.
+    Partitions(Box<Maintenance>, Vec<String>),
 }
 
 /// What a new table is made from.
