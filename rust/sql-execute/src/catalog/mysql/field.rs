@@ -28,6 +28,8 @@ pub struct DeclaredField {
     pub flags: u16,
     /// The declared length, in characters if it is text.
     pub length: Option<u32>,
+    /// Whether `LOAD DATA` gives it null if a line lacks its field.
+    pub is_null_if_missing: bool,
 }
 
 impl SqlTable {
@@ -39,7 +41,17 @@ impl SqlTable {
             };
             let field = |column: &MySqlColumn| {
                 let (flags, length) = (table.flags_of(column), length_of(column));
-                (column.name.clone(), DeclaredField { flags, length })
+                let has_value =
+                    matches!(&column.default, MySqlDefault::Value(value) if !value.is_null());
+                let is_null_if_missing = column.is_auto || column.nullable && !has_value;
+                (
+                    column.name.clone(),
+                    DeclaredField {
+                        flags,
+                        length,
+                        is_null_if_missing,
+                    },
+                )
             };
             table.columns.iter().map(field).collect()
         });

@@ -44,6 +44,22 @@ impl Template {
     }
 }
 
+/// What a column gets if a line lacks its field. MySQL gives the zero of the type, and not the declared default.
+fn missing_field(column: &OutputColumn, now: &str) -> Field {
+    use FieldType as F;
+    let field = column.mysql_field();
+    let text = match field.ty {
+        _ if column.origin.as_ref()?.declared?.is_null_if_missing => return None,
+        F::Timestamp if field.is_not_null => now,
+        F::Date | F::DateTime | F::Timestamp => "0000-00-00",
+        F::Json => "null",
+        F::Bit | F::String | F::VarString | F::Blob => "",
+        // A YEAR reads a single zero as 2000.
+        _ => "0000",
+    };
+    Some(text.into())
+}
+
 /// The statement that inserts lines of a file.
 struct Insert {
     /// The text up to the first row.
@@ -51,16 +67,22 @@ struct Insert {
     row: Template,
     /// For each field, whether it is passed as bytes even if it is valid UTF-8.
     is_raw: Vec<bool>,
+    /// For each field, what stands for it in a line that is too short.
+    missing: Vec<Field>,
 }
 
 impl Insert {
-    fn new(load: &LoadData, columns: &[OutputColumn], charset: Charset) -> Insert {
+    fn new(load: &LoadData, columns: &[OutputColumn], charset: Charset, now: &str) -> Insert {
         let target_of = |column: &OutputColumn| FieldTarget::Column(column.name.to_lowercase());
         let column_of = |target: &FieldTarget| columns.iter().find(|of| target_of(of) == *target);
         let mut targets = load.targets.clone();
         if targets.is_empty() {
             targets.extend(columns.iter().map(target_of));
         }
+        let missing = targets
+            .iter()
+            .map(|target| missing_field(column_of(target)?, now))
+            .collect();
         let (mut values, mut is_raw) = (Vec::new(), Vec::new());
         for (at, target) in targets.into_iter().enumerate() {
             let column = column_of(&target);
@@ -116,6 +138,7 @@ impl Insert {
                 fields,
             },
             is_raw,
+            missing,
         }
     }
 
@@ -125,7 +148,7 @@ impl Insert {
         } else {
             Type::Text
         };
-        let Some(Some(bytes)) = line.get(at) else {
+        let Some(bytes) = line.get(at).unwrap_or(&self.missing[at]) else {
             return Parameter::null(ty);
         };
         match str::from_utf8(bytes) {
@@ -142,10 +165,15 @@ impl Session {
             return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message).mysql(3948));
         };
         let host = request.host;
+        let now = self
+            .evaluate_row(request, "SELECT NOW() LIMIT 1")?
+            .remove(0)
+            .to_text(&self.context()?);
         let insert = Insert::new(
             load,
             &self.columns_of(&load.table, host)?,
             self.file_charset(load, host)?,
+            &now.unwrap_or_default(),
         );
         let is_alone = self.autocommit && !self.is_in_block();
         self.begin()?;
@@ -218,6 +246,11 @@ impl Session {
             file.skip_line()?;
         }
         let (width, mut records, mut affected) = (insert.is_raw.len(), 0_u64, 0_u64);
+        let variable_at = |at: usize| match load.targets.get(at) {
+            Some(FieldTarget::Variable(name)) => Some(name),
+            _ => None,
+        };
+        let mut last_line: Option<Vec<Field>> = None;
         loop {
             let (mut rows, mut parameters, mut bytes) = (Vec::new(), Vec::new(), 0);
             while rows.len() * insert.row.text.len() < TEXT_BYTES
@@ -225,7 +258,7 @@ impl Session {
                 && let Some((line, has_more)) = file.next_line(width)?
             {
                 records += 1;
-                for _ in line.len()..width {
+                for _ in (line.len()..width).filter(|at| variable_at(*at).is_none()) {
                     self.misfit(
                         load,
                         1261,
@@ -248,6 +281,7 @@ impl Session {
                         .map(|at| insert.parameter(&line, *at)),
                 );
                 rows.push(insert.row.text.as_str());
+                last_line = Some(line);
             }
             if rows.is_empty() {
                 break;
@@ -258,6 +292,13 @@ impl Session {
                 .row_count()
                 .unwrap_or(0);
         }
+        let last_field = |at| {
+            Some((
+                variable_at(at)?,
+                insert.parameter(last_line.as_ref()?, at).value,
+            ))
+        };
+        self.assign_user_variables((0..width).filter_map(last_field).collect())?;
         self.settings.note_tally(Some(Tally::Loaded {
             records,
             deleted: affected.saturating_sub(records),
