@@ -149,15 +149,19 @@ impl Settings {
                     charset(&text)?.default_collation().into(),
                 );
             }
+            "character_set_server" => {
+                return self.set_mysql(
+                    "collation_server",
+                    charset(&text)?.default_collation().into(),
+                );
+            }
+            "collation_server" => {
+                let collation = collation(&text)?;
+                text = collation.into();
+                self.set_other("character_set_server", collation.charset().name())?;
+            }
             "collation_connection" => {
-                let found =
-                    Collation::named(&text).or_else(|| Collation::with_id(text.parse().ok()?));
-                let collation = found.ok_or_else(|| {
-                    refusal(
-                        1273,
-                        format!("Unknown collation: '{text}'; SHOW COLLATION lists the known ones"),
-                    )
-                })?;
+                let collation = collation(&text)?;
                 std::sync::Arc::make_mut(&mut self.path).collation =
                     self.mysql.meaning_of(collation);
                 text = collation.into();
@@ -197,6 +201,16 @@ fn zone(text: &str) -> Result<(Zone, String)> {
             .map(|zone| (zone, text.to_owned())),
     };
     found.ok_or_else(|| refusal(1298, format!("Unknown or incorrect time zone: '{text}'")))
+}
+
+fn collation(text: &str) -> Result<Collation> {
+    let found = Collation::named(text).or_else(|| Collation::with_id(text.parse().ok()?));
+    found.ok_or_else(|| {
+        refusal(
+            1273,
+            format!("Unknown collation: '{text}'; SHOW COLLATION lists the known ones"),
+        )
+    })
 }
 
 fn charset(name: &str) -> Result<Charset> {

@@ -25,10 +25,12 @@ impl Ddl<'_> {
         let full = self.database_name(Some(name))?;
         let inherited = self
             .logged()
+            .map(|logged| &logged.server_collation)
+            .or_else(|| self.settings.others.get("collation_server"))
             .filter(|_| encoding.charset.is_none() && encoding.collation.is_none());
-        let inherited = inherited.map(|logged| Encoding {
+        let inherited = inherited.map(|name| Encoding {
             charset: None,
-            collation: Some(logged.server_collation.clone()),
+            collation: Some(name.clone()),
         });
         let encoding = inherited.as_ref().unwrap_or(encoding);
         collation_of(self, encoding)?;
