@@ -235,6 +235,13 @@ def test_a_move_that_cannot_work_restores_nothing(source, tmp_path, monkeypatch)
         assert (db.sql("table shop.parent", dialect="mysql").to_list(), db.replication()) == ([(7,)], None)
 
 
+def test_the_command_names_the_statement_that_it_cannot_restore(source, tmp_path, capsys):
+    run(source, "create table shop.places (spot point)")
+    dump = dump_of(source, tmp_path / "dump")
+    assert main(["follow-mysql", str(tmp_path / "db"), url_of(source), "--dump", str(dump)]) == 2
+    assert "CREATE TABLE `places`" in capsys.readouterr().err
+
+
 def test_a_cluster_that_follows_is_served_with_the_password_from_the_move(source, tmp_path, capsys):
     dump = dump_of(source, tmp_path / "dump")
     assert main(["follow-mysql", str(tmp_path / "db"), url_of(source), "--dump", str(dump)]) == 0

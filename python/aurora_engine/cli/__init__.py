@@ -55,7 +55,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     try:
         return int(options.run(options))
     except (AuroraError, OSError) as error:
-        message = printable_lines(for_commands(in_flags(str(error), options.parser)))
+        lines = [for_commands(in_flags(str(error), options.parser)), *getattr(error, "__notes__", ())]
+        message = printable_lines("\n".join(lines))
         print(f"{type(error).__name__}: {message}", file=sys.stderr)
         return _NOT_DONE
     except KeyboardInterrupt:
