@@ -92,6 +92,25 @@ def test_a_file_loads_as_in_mysql(reference, served_module, tmp_path, content, c
     assert answers(served_module, script) == answers(reference, script)
 
 
+@needs_mysql
+def test_missing_fields_load_as_in_mysql(reference, served, tmp_path):
+    (tmp_path / "file").write_bytes(b"1\n2\t5\n")
+    script = f"""create table t (id int, a int default 7, b int not null default 8, c char(1) default 'x', d int,
+            e timestamp not null, f int auto_increment key, g date default '2020-01-01', h enum('a') default 'a',
+            i datetime default now(), j time default '1:00', k year default 2000, l bit(3) default 1, m blob not null);
+        load data local infile '{tmp_path}/file' into table t;
+        create table u (id int); load data local infile '{tmp_path}/file' replace into table u (id, @last)"""
+
+    def loaded(server):
+        with server.connect(local_infile=True, conv={}) as connection, connection.cursor() as cursor:
+            for statement in ("create database short", "use short", *script.split(";")):
+                cursor.execute(statement)
+            cursor.execute("select a, b, c, d, e > '2020-01-01', f, g, h, i, j, k, l, m, @last from t order by id")
+            return cursor.fetchall()
+
+    assert loaded(served) == loaded(reference)
+
+
 @pytest.mark.parametrize("autocommit", [True, False])
 def test_a_load_that_fails_leaves_no_row_and_a_usable_connection(served, tmp_path, autocommit):
     lines = [f"{n},a,{'bad' if n == 1000 else 1},{'x' * 100}\n" for n in range(3000)]

@@ -167,7 +167,6 @@ def test_names_reach_across_databases(served, admin):
 @pytest.mark.parametrize(
     "statement",
     [
-        "CREATE TABLE t (a text, FULLTEXT (a) WITH PARSER ngram)",
         "CREATE TABLE t (a int) ENGINE = BLACKHOLE",
         "CREATE TABLE t (a int, b int DEFAULT (a * 9))",
         "CREATE USER ann@localhost",

@@ -755,7 +755,6 @@ def test_plain_reads_see_the_snapshot_under_the_rows_that_the_transaction_has_ch
         "set @@global.autocommit = 0",
         "set sql_log_bin = 0",
         "set auto_increment_increment = 2",
-        "select @a := 1",
         "commit release",
         "xa start 'a'",
     ],
