@@ -8,7 +8,7 @@ use aurora_scan::collation::Order;
 
 use super::{Expr, ExprKind};
 
-/// Stored indexes name the first or the last. An `int4` is the number of a collation's order, or null for the order of bytes.
+/// Stored indexes name those that give a document. An `int4` is the number of a collation's order, or null for the order of bytes.
 pub static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
     Function::scalars(&[
         ("mysql_words(int4, any...) bytea nulls", |_, a| {
@@ -24,6 +24,13 @@ pub static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
         ("mysql_ngrams(int4, any...) bytea nulls", |_, a| {
             fulltext::document(&a[1..], Splitting::Ngrams, &key_of(&a[0]))
         }),
+        (
+            "mysql_expanded(bytea, bytea) bytea nulls",
+            |_, a| match &a[1] {
+                Datum::Null => Ok(a[0].clone()),
+                documents => Ok(Datum::custom(search_in(&a[0])?.expanded(documents))),
+            },
+        ),
     ])
 });
 
@@ -76,6 +83,11 @@ pub fn search(order: Option<Order>, has_ngrams: bool, is_boolean: bool, text: Ex
         order,
         vec![Expr::boolean(is_boolean), text, Expr::boolean(has_ngrams)],
     )
+}
+
+/// Adds the words of some concatenated documents to a search.
+pub fn expanded(search: Expr, documents: Expr) -> Expr {
+    Expr::call(&FUNCTIONS[4], vec![search, documents], Type::Bytea)
 }
 
 /// If an expression is a relevance, the condition that its search finds the row. An index can serve that.

@@ -10,6 +10,8 @@
 
 mod ngram;
 
+use std::collections::BTreeSet;
+
 use super::{KeyCondition, KeyQuery, Keys};
 use crate::error::{Error, Result, SqlState, check_size, ensure};
 use crate::interrupt::spend;
@@ -178,8 +180,10 @@ const ROLES: [(char, Role); 5] = [
     ('~', Role::Noise),
 ];
 
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Clause {
+    /// Any of many words, which are sorted.
+    Any(Vec<Word>),
     Word(Word),
     Phrase(Vec<Word>),
     /// All these words, in any order, within a stretch of so many words.
@@ -204,6 +208,19 @@ impl Clause {
                 (&words[..], document.windows(words.len()).any(is_phrase))
             }
             Clause::Near(words, length) => (&words[..], are_near(words, *length, document)?),
+            Clause::Any(words) => {
+                let place =
+                    |token: &Token<'_>| words.binary_search_by(|of| of.key[..].cmp(token.key)).ok();
+                let before = found.len();
+                found.extend(
+                    document
+                        .iter()
+                        .filter(|of| of.is_indexed)
+                        .filter_map(place)
+                        .map(|at| &words[at]),
+                );
+                return Ok((found.len() > before).then_some(0.0));
+            }
             Clause::Group(clauses) => return test_group(clauses, document, found),
         };
         found.extend(words.iter().filter(|_| holds));
@@ -220,6 +237,11 @@ impl Clause {
                         .filter(|of| of.is_indexed)
                         .map(Word::condition)
                         .collect(),
+                ));
+            }
+            Clause::Any(words) => {
+                return KeyQuery::exact(KeyCondition::Or(
+                    words.iter().map(Word::condition).collect(),
                 ));
             }
             Clause::Group(clauses) => clauses,
@@ -251,7 +273,9 @@ impl Clause {
     fn add_words(&self, all: &mut Vec<Word>) {
         match self {
             Clause::Word(word) => all.push(word.clone()),
-            Clause::Phrase(words) | Clause::Near(words, _) => all.extend_from_slice(words),
+            Clause::Phrase(words) | Clause::Near(words, _) | Clause::Any(words) => {
+                all.extend_from_slice(words)
+            }
             Clause::Group(clauses) => clauses.iter().for_each(|(_, of)| of.add_words(all)),
         }
     }
@@ -450,24 +474,53 @@ impl Search {
         key_of: KeyOf<'_>,
     ) -> Result<Search> {
         ensure(text.len() <= SEARCH_BYTES_MAX, too_large)?;
-        let (mut parser, mut all) = (Parser { rest: text, key_of }, Vec::new());
+        let mut parser = Parser { rest: text, key_of };
         let root = match (splitting, is_boolean) {
             (Splitting::Words, true) => parser.boolean(0)?,
             (Splitting::Words, false) => parser.natural(),
             (Splitting::Ngrams, true) => ngram::Parser::new(key_of).boolean(&mut parser.rest, 0)?,
             (Splitting::Ngrams, false) => ngram::Parser::new(key_of).natural(text),
         };
+        Ok(Search::new(text, root))
+    }
+
+    /// The second search of `WITH QUERY EXPANSION`, which also has the other words of the documents that this one has found.
+    #[must_use]
+    pub fn expanded(&self, documents: &Datum) -> Search {
+        let mut keys = BTreeSet::new();
+        keys.extend(
+            tokens(documents)
+                .filter(|of| of.is_indexed)
+                .map(|of| of.key),
+        );
+        for (word, _) in &self.words {
+            keys.remove(&word.key[..]);
+        }
+        let added = keys.into_iter().map(|key| Word {
+            key: key.to_vec(),
+            is_prefix: false,
+            is_indexed: true,
+        });
+        let clauses = [self.root.clone(), Clause::Any(added.collect())];
+        Search::new(
+            &self.text,
+            Clause::Group(clauses.map(|of| (Role::Optional, of)).into()),
+        )
+    }
+
+    fn new(text: &str, root: Clause) -> Search {
+        let mut all = Vec::new();
         root.add_words(&mut all);
         all.sort_unstable();
         let words = all
             .chunk_by(Word::eq)
             .map(|equal| (equal[0].clone(), equal.len()))
             .collect();
-        Ok(Search {
+        Search {
             text: text.to_owned(),
             root,
             words,
-        })
+        }
     }
 
     /// Whether it finds a [`document`].

@@ -10,7 +10,7 @@ use crate::bind::{Binder, Rows, mysql, unsupported, wrong_width};
 use crate::plan::{Expr, ExprKind, Plan, Quantifier, Query, Subquery, SubqueryKind};
 use crate::syntax::Dialect;
 
-fn subquery(kind: SubqueryKind, query: Query, ty: Type) -> Expr {
+pub(in crate::bind) fn subquery(kind: SubqueryKind, query: Query, ty: Type) -> Expr {
     Expr::new(
         ExprKind::Subquery(Box::new(Subquery {
             kind,

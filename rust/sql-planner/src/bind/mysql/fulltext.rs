@@ -5,12 +5,16 @@ use sqlparser::ast;
 
 use super::convert::converted_to;
 use super::fault;
-use crate::bind::Binder;
 use crate::bind::expr::literal::text_constant;
+use crate::bind::expr::subquery::subquery;
 use crate::bind::function::resolve;
+use crate::bind::{Binder, unsupported};
 use crate::catalog::mysql::{MySqlKey, notes};
 use crate::execute::evaluate_constant;
-use crate::plan::{Comparison, Expr, ExprKind, SortKey, fulltext};
+use crate::plan::{
+    Aggregate, AggregateCall, Comparison, Expr, ExprKind, Plan, Query, SortKey, SubqueryKind,
+    fulltext, substitute,
+};
 
 fn relevance(arguments: Vec<Expr>) -> Result<Expr> {
     Ok(Expr::new(
@@ -40,12 +44,11 @@ pub(super) fn implied_search(left: &Expr, comparison: Comparison, right: &Expr) 
 impl Binder<'_> {
     pub(super) fn match_against(
         &mut self,
-        mode: &ast::Expr,
+        options: [&ast::Expr; 2],
         text: &ast::Expr,
         columns: &[&ast::Expr],
     ) -> Result<Expr> {
-        let is_boolean =
-            matches!(mode, ast::Expr::Value(of) if of.value == ast::Value::Boolean(true));
+        let [is_boolean, expands] = options.map(|option| matches!(option, ast::Expr::Value(of) if of.value == ast::Value::Boolean(true)));
         let text = converted_to(self.expr(text)?, Type::Text)?;
         if self.level.has_column_in(&text.slots()) {
             return fault(
@@ -73,12 +76,64 @@ impl Binder<'_> {
                 search.ty,
             );
         }
-        relevance(vec![
+        let mut arguments = vec![
             fulltext::document(order, has_ngrams, columns),
             search,
             table,
             index,
-        ])
+        ];
+        if expands {
+            arguments[1] = self.expanded_search(arguments.clone())?;
+        }
+        relevance(arguments)
+    }
+
+    /// A subquery that runs the search with these arguments, and adds the words of the rows that it finds.
+    fn expanded_search(&mut self, mut arguments: Vec<Expr>) -> Result<Expr> {
+        let read = arguments[0].slots();
+        let found = self
+            .visible_relations()
+            .flat_map(|of| &of.table)
+            .find(|(_, slots)| slots.iter().any(|slot| read.contains(slot)));
+        let Some((table, slots)) = found.filter(|_| self.is_statement).cloned() else {
+            return unsupported("WITH QUERY EXPANSION in a table's definition");
+        };
+        let (rows, own) = self.table_rows(table.clone(), table.short_name());
+        let own = own.into_iter().map(|slot| Expr::slot(slot, Type::Unknown));
+        substitute(
+            &mut arguments[0],
+            &Vec::from_iter(slots.into_iter().zip(own)),
+        );
+        let (documents, result) = (self.new_slot("documents"), self.new_slot("search"));
+        let search = fulltext::expanded(arguments[1].clone(), Expr::slot(documents, Type::Bytea));
+        let joined = vec![arguments[0].clone(), Expr::null(Type::Bytea)];
+        let call = AggregateCall {
+            slot: documents,
+            function: resolve("string_agg", &joined)?.function,
+            arguments: joined,
+            distinct: false,
+            filter: None,
+            order: Vec::new(),
+        };
+        let all = Aggregate {
+            input: rows
+                .plan
+                .filtered(Vec::from_iter(fulltext::as_condition(&relevance(
+                    arguments,
+                )?))),
+            keys: Vec::new(),
+            sets: vec![Vec::new()],
+            calls: vec![call],
+            groupings: Vec::new(),
+            presorted: Vec::new(),
+            rows: 1.0,
+        };
+        let plan = Plan::Aggregate(Box::new(all)).computing(vec![(result, search)]);
+        Ok(subquery(
+            SubqueryKind::Scalar,
+            Query::new(plan, vec![result]),
+            Type::Bytea,
+        ))
     }
 
     /// The columns in the order of their key, whether it has n-grams, and the names of its table and its index.

@@ -165,8 +165,8 @@ impl Binder<'_> {
             ("date_sub" | "subdate", [start, ast::Expr::Interval(interval)]) => {
                 self.with_interval(start, interval, -1)
             }
-            ("match against", [mode, text, columns @ ..]) => {
-                self.match_against(mode, text, columns)
+            ("match against", [mode, expansion, text, columns @ ..]) => {
+                self.match_against([mode, expansion], text, columns)
             }
             (":=", [variable, value]) => self.assign_user_variable(variable, value),
             ("values", [column]) => self.inserted_value(column),

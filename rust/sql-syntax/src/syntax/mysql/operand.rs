@@ -216,7 +216,7 @@ fn named(parser: &mut Parser<'_>, is_reserved: bool, first: Ident) -> Parse<Expr
     }
 }
 
-/// The arguments of the call are whether it is in boolean mode, the text and the columns.
+/// The arguments of the call are whether it is in boolean mode, whether it expands the query, the text and the columns.
 fn match_against(parser: &mut Parser<'_>, span: Span) -> Parse<Expr> {
     let is_enclosed = parser.consume_token(&Token::LParen);
     let mut arguments = parser.parse_comma_separated(operand)?;
@@ -234,11 +234,17 @@ fn match_against(parser: &mut Parser<'_>, span: Span) -> Parse<Expr> {
         }
         expect(parser, "mode")?;
     }
+    let expands = !is_boolean && take(parser, "with");
+    if expands {
+        expect(parser, "query")?;
+        expect(parser, "expansion")?;
+    }
     parser.expect_token(&Token::RParen)?;
     arguments.splice(
         ..0,
         [
             Expr::Value(Value::Boolean(is_boolean).with_span(span)),
+            Expr::Value(Value::Boolean(expands).with_span(span)),
             text,
         ],
     );

@@ -99,17 +99,6 @@ fn is_keyword(tokens: &[TokenWithSpan], at: usize) -> bool {
     }
 }
 
-/// The clause that begins here, if it is one that is not supported.
-fn refused(rest: &[TokenWithSpan]) -> Option<&'static str> {
-    let is = |words| begins_with(rest, words);
-    Some(match &rest[0].token {
-        Token::Word(_) if is("with query expansion") => "WITH QUERY EXPANSION",
-
-        Token::Word(_) if is("sounds like") => "SOUNDS LIKE",
-        _ => return None,
-    })
-}
-
 /// The number of tokens of an index hint. It changes no result, and the optimizer makes its own choice.
 fn index_hint_length(rest: &[TokenWithSpan]) -> Option<usize> {
     let is_hint = is_among(rest.first(), "use force ignore") && is_among(rest.get(1), "index key");
@@ -135,9 +124,6 @@ fn rewritten(tokens: &[TokenWithSpan]) -> Result<Vec<TokenWithSpan>> {
     let mut lock = K::UPDATE;
     while let Some(token) = tokens.get(at) {
         let (rest, before) = (&tokens[at..], keyword(out.last()));
-        if let Some(clause) = refused(rest) {
-            return Err(Error::unsupported(clause));
-        }
         let is_first = matches!(before, K::SELECT | K::DISTINCT | K::ALL | K::INSERT)
             || matches!(before, K::REPLACE | K::DELETE)
             || before == K::UPDATE && list.0 == K::UPDATE;
@@ -157,6 +143,9 @@ fn rewritten(tokens: &[TokenWithSpan]) -> Result<Vec<TokenWithSpan>> {
                 if matches!(before, K::EXPLAIN | K::ANALYZE) && is_word(token, "format") =>
             {
                 (3, explain_format(rest.get(2))?)
+            }
+            (Token::Word(_), _) if begins_with(rest, "sounds like") => {
+                return Err(Error::unsupported("SOUNDS LIKE"));
             }
             (_, K::STRAIGHT_JOIN) => (1, &["JOIN"]),
             (_, K::FROM) if is_among(rest.get(1), "dual") => (2, &[]),
