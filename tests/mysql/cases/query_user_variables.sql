@@ -151,6 +151,46 @@ SELECT DATE '2020-01-01' + INTERVAL (@r := @r + 1) DAY AS day FROM t, (SELECT @r
 | 2020-01-04
 | 2020-01-05
 
+SET @r = 0;
+= 0
+
+SELECT id, (SELECT r FROM (SELECT id, @r := @r + 1 AS r FROM t ORDER BY n) ranked WHERE ranked.id = t.id) AS r FROM t;
+: id integer | r integer
+| 1 | 3
+| 2 | 1
+| 3 | 2
+| 4 | 4
+
+SELECT @up AS child, (SELECT @up := id - 1 FROM t WHERE id = @up LIMIT 1) AS parent FROM (SELECT @up := 4) init, t;
+: child text | parent integer
+| 4 | 3
+| 3 | 2
+| 2 | 1
+| 1 | 0
+
+SET @r = 0;
+= 0
+
+SELECT id FROM t WHERE id IN (SELECT r FROM (SELECT @r := @r + 2 AS r FROM t) numbered);
+: id integer
+| 2
+| 4
+
+SELECT r FROM (SELECT @r := @r + 1 AS r FROM t) numbered, (SELECT @r := 0) init;
+: r integer
+| 1
+| 2
+| 3
+| 4
+
+SELECT r FROM (SELECT @r := @r + 1 AS r FROM t) numbered LIMIT 1;
+: r integer
+| 5
+
+SELECT @r;
+: @r integer
+| 8
+
 SET @total = 0;
 = 0
 

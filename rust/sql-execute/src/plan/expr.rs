@@ -320,11 +320,6 @@ impl Expr {
         }
     }
 
-    /// Whether it has MySQL's `@name := value`. Its results then depend on which rows it sees, and in what order.
-    pub fn assigns_user_variable(&self) -> bool {
-        self.contains(&|part| matches!(&part.kind, ExprKind::Call(function, _) if function.name == "assign_user_variable"))
-    }
-
     /// Whether the test holds for any operator of its subqueries.
     pub fn has_operator(&self, test: &dyn Fn(&Plan) -> bool) -> bool {
         let mut found =

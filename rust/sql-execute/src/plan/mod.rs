@@ -20,6 +20,7 @@ mod routine;
 mod security;
 mod shape;
 mod slots;
+mod user_variables;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

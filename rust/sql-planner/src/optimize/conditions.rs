@@ -304,7 +304,8 @@ pub(super) fn take_through(
 pub(super) fn varies_by_row(condition: &Expr) -> bool {
     let mut varies = match &condition.kind {
         ExprKind::Subquery(of) => {
-            of.query.plan.is_volatile() && !of.query.plan.outer_slots().is_empty()
+            of.query.plan.is_volatile()
+                && (!of.query.plan.outer_slots().is_empty() || of.query.plan.reads_user_variable())
         }
         _ => condition.own_volatility() == Volatility::Volatile,
     };

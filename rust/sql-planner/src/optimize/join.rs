@@ -49,14 +49,9 @@ fn flatten(plan: Plan, inputs: &mut Vec<Plan>, conditions: &mut Vec<Expr>) {
 
 /// Removes the inputs like `(SELECT @rank := 0)`, which MySQL runs before it reads any table. One input always stays.
 fn take_initializers(inputs: &mut Vec<Plan>, all: &mut SlotSet) -> Vec<Plan> {
-    let is_initializer = |plan: &Plan| {
-        matches!(plan, Plan::Compute { input, .. } if matches!(&**input, Plan::Values { rows, .. } if rows.len() == 1))
-            && plan.contains(&Expr::assigns_user_variable)
-            && plan.outer_slots().is_empty()
-    };
     let mut taken = Vec::new();
     while inputs.len() > 1
-        && let Some(at) = inputs.iter().position(is_initializer)
+        && let Some(at) = inputs.iter().position(Plan::initializes_user_variables)
     {
         *all = &*all - &inputs[at].slots();
         taken.push(inputs.remove(at));

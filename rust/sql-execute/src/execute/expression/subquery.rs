@@ -116,7 +116,7 @@ impl<'p> SubqueryState<'p> {
     fn new(env: &mut Env<'_, 'p>, subquery: &'p Subquery) -> Result<SubqueryState<'p>> {
         let (query, memory) = (&subquery.query, &env.run.memory);
         let mut root = Node::new(env.run, &query.plan);
-        if query.plan.reads_work_table() {
+        if query.plan.reads_work_table() || query.plan.reads_user_variable() {
             return Ok(SubqueryState::Repeated(root, None));
         }
         // As in PostgreSQL, an uncorrelated query runs once even if it is volatile.

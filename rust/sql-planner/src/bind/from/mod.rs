@@ -379,7 +379,7 @@ impl Binder<'_> {
                 let rows = self.seeing(visible, |binder| {
                     binder.query(locking.as_ref().unwrap_or(subquery))
                 })?;
-                let mut source = aliased(rows, String::new(), alias.as_ref())?;
+                let mut source = aliased(self.assigning_once(rows), String::new(), alias.as_ref())?;
                 source.scope.relations[0].derived = locking.map(|_| Derived::locked_within());
                 if self.is_mysql() {
                     mysql::check_derived(alias.is_some(), &source.scope.columns)?;

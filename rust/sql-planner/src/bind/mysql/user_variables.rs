@@ -13,13 +13,10 @@ use super::convert::{converted, rounded, shared_call};
 use super::types::{Class, integer};
 use crate::bind::expr::literal::text_constant;
 use crate::bind::scope::Clause;
-use crate::bind::{Binder, syntax_error};
-use crate::plan::{Comparison, Expr, ExprKind, Plan, Shape, substitute};
+use crate::bind::{Binder, Rows, syntax_error};
+use crate::plan::{Comparison, Expr, Plan, Shape, substitute};
 use crate::syntax::mysql::ddl::programs::ProgramKind;
 use crate::syntax::mysql::{Scope, is_assignment, placeholder_count, tokens, variables_in};
-
-/// What the names of the functions that read a variable begin with.
-const READ: &str = "user_variable_";
 
 /// The user variables in the text of a statement.
 #[derive(Default)]
@@ -39,23 +36,12 @@ fn read(name: Expr, class: Class) -> Result<Expr> {
         Class::Bytes => "bytes",
         _ => "text",
     };
-    shared_call(&format!("{READ}{kind}"), [name])
-}
-
-fn name_read_by(value: &Expr) -> Option<&Expr> {
-    match &value.kind {
-        ExprKind::Call(function, arguments) if function.name.starts_with(READ) => arguments.first(),
-        _ => None,
-    }
-}
-
-fn has_read(value: &Expr) -> bool {
-    value.contains(&|part| name_read_by(part).is_some())
+    shared_call(&format!("user_variable_{kind}"), [name])
 }
 
 /// Reads a numeric variable directly in a wider class. After `SET @sum = 0`, `@sum := @sum + 0.5` must keep the fraction.
 pub(super) fn widened_read(value: &Expr, to: Class) -> Option<Result<Expr>> {
-    let (name, from) = (name_read_by(value)?, Class::of(value));
+    let (name, from) = (value.user_variable()?, Class::of(value));
     (from.is_number() && from < to && matches!(to, Class::Decimal | Class::Double | Class::Text))
         .then(|| read(name.clone(), to))
 }
@@ -81,21 +67,24 @@ fn chosen(position: &Expr, first: i64, mut values: Vec<Expr>, ty: Type) -> Expr 
 /// An INSERT collects its source before any trigger fires. This moves the reads of variables from there into its `values`.
 pub(super) fn defer_reads(source: &mut Plan, values: &mut [Expr]) {
     // The order of the columns would matter.
-    if !source.contains(&has_read)
+    if !source.reads_user_variable()
         || source.contains(&|of| of.assigns_user_variable() || of.has_routine())
     {
         return;
     }
     match source {
         Plan::Compute { columns, .. } => {
-            let moved = Vec::from_iter(columns.extract_if(.., |(_, value)| has_read(value)));
+            let moved =
+                Vec::from_iter(columns.extract_if(.., |(_, value)| value.reads_user_variable()));
             values
                 .iter_mut()
                 .for_each(|value| substitute(value, &moved));
         }
         Plan::Values { rows, slots } => {
             for (at, (slot, value)) in slots.iter().zip(values).enumerate() {
-                if value.as_slot() == Some(*slot) && rows.iter().any(|row| has_read(&row[at])) {
+                if value.as_slot() == Some(*slot)
+                    && rows.iter().any(|row| row[at].reads_user_variable())
+                {
                     let moved = (0_i64..)
                         .zip(rows.iter_mut())
                         .map(|(position, row)| std::mem::replace(&mut row[at], integer(position)));
@@ -108,6 +97,24 @@ pub(super) fn defer_reads(source: &mut Plan, values: &mut [Expr]) {
 }
 
 impl Binder<'_> {
+    /// Makes a derived table with assignments run only once, even within a subquery that runs for each row.
+    pub(in crate::bind) fn assigning_once(&mut self, rows: Rows) -> Rows {
+        let plan = &rows.plan;
+        if !self.is_mysql()
+            || self.user_variables().assigned.is_empty()
+            || !plan.contains(&Expr::assigns_user_variable)
+            || plan.initializes_user_variables()
+            || !plan.outer_slots().is_empty()
+            || plan.reads_work_table()
+        {
+            return rows;
+        }
+        let (index, columns) = (self.shared.len(), self.fresh_columns(&rows.columns));
+        let slots = columns.iter().map(|column| column.slot).collect();
+        self.shared.push(rows.into_query());
+        Rows::new(Plan::Shared { index, slots }, columns)
+    }
+
     fn user_variables(&self) -> &UserVariables {
         self.user_variables.get_or_init(|| {
             let (mut found, all) = (UserVariables::default(), variables_in(self.text));
