@@ -129,11 +129,30 @@ def mariadb(tmp_path):
             process.kill()
 
 
+def dump_mariadb(server, path):
+    login = ["--no-defaults", f"--host={HOST}", f"--port={server.port}", "--user=root"]
+    options = ["--single-transaction", "--master-data=2", "--databases", "shop"]
+    subprocess.run(["mariadb-dump", *login, *options, f"--result-file={path}"], check=True)
+
+
+def test_a_trigger_in_the_default_mode_of_mariadb_is_restored(mariadb, tmp_path):
+    trigger = (
+        "create definer = root@localhost trigger shop.twice before insert on shop.t for each row set new.n = 2 * new.n"
+    )
+    run(mariadb, "create database shop", "create table shop.t (n int primary key)", trigger)
+    dump_mariadb(mariadb, tmp_path / "dump")
+    with au.open(memory=True) as db:
+        db.follow_mysql(url_of(mariadb), dump=tmp_path / "dump")
+        run(mariadb, "insert into shop.t values (1)", trigger.replace("twice", "again"))
+        db.catch_up_with_mysql()
+        db.promote()
+        db.sql("insert into shop.t values (5)", dialect="mysql")
+        assert db.sql("select n from shop.t order by n", dialect="mysql").to_list() == [(2,), (20,)]
+
+
 def test_a_move_from_mariadb_loses_nothing(mariadb, tmp_path):
     run(mariadb, *SEED)
-    login = ["--no-defaults", f"--host={HOST}", f"--port={mariadb.port}", "--user=root"]
-    options = ["--single-transaction", "--master-data=2", "--skip-triggers", "--databases", "shop"]
-    subprocess.run(["mariadb-dump", *login, *options, f"--result-file={tmp_path / 'dump'}"], check=True)
+    dump_mariadb(mariadb, tmp_path / "dump")
     # This server has no accounts, and a view needs a definer.
     position = check_move(
         mariadb, tmp_path / "dump", [one for one in CHANGES if " user " not in one and " view " not in one]

@@ -20,6 +20,8 @@ _CHARSET = re.compile(rb"/\*!\d+ SET character_set_client\s*= (\S+)")
 _TRIGGER, _EVENT = b"/*!50003 CREATE*/", b"/*!50106 CREATE*/"
 # The settings that a dump gives each stored program.
 _PROGRAM_SETTING = b"/*!50003 SET "
+# MariaDB and MySQL 5 have this mode by default. It concerns only GRANT, and MySQL 8 refuses it.
+_REMOVED_MODE = re.compile(r"NO_AUTO_CREATE_USER,|,?NO_AUTO_CREATE_USER(?!,)")
 # MySQL's latin1 is Windows-1252, with control characters in its five gaps.
 _LATIN1 = {byte: bytes([byte]).decode("cp1252", "ignore") or chr(byte) for byte in range(0x80, 0xA0)}
 _LAST_LINE = b"-- Dump completed"
@@ -126,6 +128,8 @@ def restore(cluster: _engine.Cluster, dump: Dump) -> list[str]:
                 continue
             charset = found[1] if (found := _CHARSET.match(statement)) else charset
             text = statement.decode("latin1").translate(_LATIN1) if charset == b"latin1" else _text(statement)
+            if statement.startswith(_PROGRAM_SETTING):
+                text = _REMOVED_MODE.sub("", text)
             if statement.startswith((_TRIGGER, _PROGRAM_SETTING, b"USE ")):
                 triggers.append(text)
             if not statement.startswith(_TRIGGER):
