@@ -67,6 +67,14 @@ class Encoder:
         return encode(self._column, Any, self._sql_type, stored) if self._sql_type else self(stored)
 
 
+class SearchEncoder(Encoder):
+    """Validates the text of a ``tsvector`` or a ``tsquery``. Searches need the lexemes of a vector in order."""
+
+    def __call__(self, value: Any) -> Any:
+        """Returns the text that SQL would store."""
+        return self.check(value)
+
+
 class NumberEncoder:
     """Converts numbers for a ``numeric`` column that is stored as text. A float gives the digits that it prints."""
 
@@ -85,6 +93,8 @@ def encoder(cls: type | None, column: str, sql_type: str = "") -> Encoder | Vect
     """Returns the encoder of a column, if it takes native values."""
     if VECTOR_TYPE.fullmatch(sql_type):
         return VectorEncoder(column, sql_type)
+    if sql_type in ("tsvector", "tsquery"):
+        return SearchEncoder(column, Any, sql_type)
     annotation = annotations_of(cls).get(column)
     if annotation is not None:
         return Encoder(column, annotation, sql_type or declared_type(annotation, column))

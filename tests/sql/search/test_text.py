@@ -1,5 +1,7 @@
 """Text search: its plans, its limits, and the writers that have no SQL session."""
 
+import polars as pl
+import pyarrow as pa
 import pytest
 
 import aurora_engine as au
@@ -115,3 +117,26 @@ def test_the_operators_of_trigrams_need_their_extension():
             "CREATE OPERATOR % (LEFTARG = text, RIGHTARG = text, FUNCTION = both_of)",
         )
         assert db.sql("SELECT 'a'::text % 'b'").to_list() == [("ab",)]
+
+
+@pytest.mark.parametrize("way", ["insert", "update", "rows", "arrow", "polars", "csv"])
+def test_the_python_api_sorts_and_validates_lexemes(tmp_path, way):
+    def write(key, text):
+        row = {"id": key, "words": text}
+        if way in ("insert", "update"):
+            with db.transaction() as txn:
+                txn.insert("t", row if way == "insert" else {"id": key, "words": None})
+                if way == "update":
+                    txn.update("t", key, words=text)
+        else:
+            (csv := tmp_path / "t.csv").write_text(f'id,words\n{key},"{text}"\n')
+            sources = {"rows": [row], "arrow": pa.Table.from_pylist([row]), "polars": pl.DataFrame([row]), "csv": csv}
+            db.load("t", sources[way])
+
+    with au.open(memory=True) as db:
+        db.sql("CREATE TABLE t (id int PRIMARY KEY, words tsvector)")
+        write(1, "'cat':3,1 'dog':4 'car':2A")
+        with pytest.raises(au.AuroraError, match="syntax error in tsvector"):
+            write(2, "'cat")
+        found = db.sql("SELECT words FROM t WHERE words @@ 'ca:*A'").to_list()
+        assert found == [("'car':2A 'cat':1,3 'dog':4",)]
