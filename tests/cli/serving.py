@@ -89,14 +89,14 @@ class Served:
 
 @contextlib.contextmanager
 def serving(
-    directory: Path, *flags: str, password: str | None = None, program: Sequence[str] = PROGRAM
+    directory: Path | str, *flags: str, password: str | None = None, program: Sequence[str] = PROGRAM
 ) -> Iterator[Served]:
     environment = {name: value for name, value in os.environ.items() if name != "AURORA_PASSWORD"}
     if password is not None:
         environment["AURORA_PASSWORD"] = password
     command = [*program, "serve", directory, "--json", "--pg-port", "0"]
     with (
-        tempfile.NamedTemporaryFile(dir=directory.parent) as log,
+        tempfile.NamedTemporaryFile(dir=directory.parent if isinstance(directory, Path) else None) as log,
         subprocess.Popen([*command, *flags], stdout=subprocess.PIPE, stderr=log, env=environment, text=True) as process,
     ):
         try:

@@ -3,6 +3,8 @@
 from concurrent.futures import ThreadPoolExecutor
 from random import Random
 
+import pytest
+
 import aurora_engine as au
 from tests.sql.statements import run
 
@@ -81,3 +83,22 @@ def test_an_index_larger_than_the_cache_is_built_changed_and_searched(tmp_path):
             for terms in "a0 & !b1", "c7 & !(a1 & b0) | d1:*", "(c1 | c2) & (a0 & !b2 | d2:*)", "d77 & a:*":
                 assert_index_agrees(session, f"words @@ '{terms}'")
             assert_index_agrees(session, "name % '123' AND words @@ 'b1'")
+
+
+@pytest.mark.parametrize("spill_bytes", [None, 1 << 20])
+def test_a_transaction_inserts_more_keys_than_its_posting_lists_hold(tmp_path, spill_bytes):
+    # 50,000 distinct keys of this length exceed the 16 MiB of the lists.
+    words = "ARRAY(SELECT rpad(i || '_' || n, 250, 'x') FROM generate_series(1, 100) n) || ('a' || i % 3)"
+    rows = f"INSERT INTO t SELECT i, array_to_tsvector({words}) FROM generate_series"
+    options = {"transaction_spill_bytes": spill_bytes} if spill_bytes else {}
+    with au.open(tmp_path / "db", shared=True, **options) as db, db.sql_session() as session:
+        run(session, "CREATE TABLE t (id int PRIMARY KEY, words tsvector)", "CREATE INDEX ON t USING gin (words)")
+        for statements in (
+            ["SET aurora_access_paths = force", "BEGIN", f"{rows}(1, 470) i", "SAVEPOINT s", f"{rows}(471, 520) i"],
+            ["ROLLBACK TO s", f"{rows}(510, 530) i", "UPDATE t SET words = 'a0' WHERE id IN (1, 520)"],
+            ["COMMIT"],
+        ):
+            run(session, *statements)
+            for terms in "a0", "a1 & !4:*", "47:* | 52:*":
+                assert_index_agrees(session, f"words @@ '{terms}'")
+    assert au.verify(tmp_path / "db").ok
