@@ -45,13 +45,6 @@ impl Sketcher {
             self.scale = Some(LENGTH / sums::<PRODUCTS, 4>(vector, vector)[0].sqrt())
                 .filter(|scale| scale.is_normal());
         }
-        // Zeros have no angle. At the origin, they would be nearer to most vectors than the true neighbors are.
-        if self.scale.is_none() && self.original.metric == Metric::Cosine {
-            return rough_half(LENGTH)
-                .to_le_bytes()
-                .repeat(vector.len() / size_of::<f32>())
-                .into();
-        }
         let scale = self.scale.unwrap_or(1.0);
         let halves = vector
             .as_chunks()
