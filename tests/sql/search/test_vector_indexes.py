@@ -271,3 +271,17 @@ def test_verify_reports_lost_and_wrong_records(tmp_path, monkeypatch):
         monkeypatch.setattr(rebuild, "records", lambda *of, damage=damage: damage(list(read(*of))))
         with au.verify(tmp_path / "db", tables=["items"]) as report:
             assert {it.object for it in report.problems} == {f"index items.{it}" for it in ("near", "bits", "sparse")}
+
+
+@pytest.mark.parametrize("method", INDEXES)
+def test_an_index_follows_the_dimensions_of_its_column(tmp_path, method):
+    with au.open(tmp_path / "db") as db, db.sql_session() as session:
+        create(db, 50)
+        db.sql(INDEXES[method])
+        assert state(db, "ALTER TABLE items ALTER v TYPE vector") == "22023"
+        assert state(db, "ALTER TABLE items ALTER v TYPE vector(3072) USING NULL") == "54000"
+        run(session, "ALTER TABLE items ALTER v TYPE vector(2) USING NULL", "BEGIN")
+        session.sql("UPDATE items SET v = ARRAY[id, 1]")
+        assert "Queued Changes: 50" in plan(session, SEARCH, [0.0, 0.0])
+        session.sql("COMMIT")
+    verify(tmp_path / "db")

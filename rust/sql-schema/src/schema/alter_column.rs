@@ -319,7 +319,14 @@ impl Alteration<'_> {
         // A check or an index expression was computed for the old type. Only a new length leaves that as it is.
         let (ty, modifier) = (new.ty, new.modifier);
         let is_text = |ty: Type| matches!(ty, Type::Text | Type::Varchar);
+        // A vector index holds only vectors of the dimensions that it was created for.
+        let resizes_vectors = old.modifier != modifier
+            && stored
+                .indexes
+                .iter()
+                .any(|index| index.is_vector() && index.reads(position));
         let keeps_meaning = old.stored == new.stored
+            && !resizes_vectors
             && (old.ty == ty || is_text(old.ty) && is_text(ty))
             && old.collation == new.collation
             && (ty != Type::Char
