@@ -102,13 +102,17 @@ impl Jsonb {
 
     /// Of several members with one key, the last is kept.
     pub(crate) fn object(mut members: Vec<Member>) -> Result<Jsonb> {
-        members.reverse();
-        members = chunked::sorted(
-            members,
-            |member| member.0.len(),
-            |a, b| key_order(&a.0, &b.0),
-        )?;
-        members.dedup_by(|a, b| a.0 == b.0);
+        // Stored documents are in order already. Long keys take the slow path, which can be interrupted.
+        let ascends = |a: &Member, b: &Member| a.0.len() < 256 && key_order(&a.0, &b.0).is_lt();
+        if !members.is_sorted_by(ascends) {
+            members.reverse();
+            members = chunked::sorted(
+                members,
+                |member| member.0.len(),
+                |a, b| key_order(&a.0, &b.0),
+            )?;
+            members.dedup_by(|a, b| a.0 == b.0);
+        }
         let depth = members.iter().map(|(_, value)| value.0.depth).max();
         let bytes = members
             .iter()

@@ -36,6 +36,11 @@ pub(crate) fn write_string(out: &mut String, text: &str) -> Result<()> {
 }
 
 fn write_escaped(out: &mut String, text: &str) {
+    let plain = crate::chunked::leading(text, |byte| {
+        (byte >= b' ') & (byte != b'"') & (byte != b'\\')
+    });
+    let (plain, text) = text.split_at(plain);
+    out.push_str(plain);
     for c in text.chars() {
         match c {
             '"' | '\\' => out.extend(['\\', c]),

@@ -23,7 +23,12 @@ pub(crate) enum Kind {
 impl Kind {
     /// The kind of value that `text` starts with.
     pub fn of(text: &str) -> Kind {
-        match trim_start(text).as_bytes().first() {
+        Kind::of_trimmed(trim_start(text))
+    }
+
+    #[inline]
+    fn of_trimmed(text: &str) -> Kind {
+        match text.as_bytes().first() {
             Some(b'{') => Kind::Object,
             Some(b'[') => Kind::Array,
             Some(b'"') => Kind::String,
@@ -169,16 +174,25 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Skips white space, and says what comes next.
-    fn kind(&mut self) -> Kind {
+    #[inline]
+    fn skip_space(&mut self) {
         let is_space = |byte| (byte == b' ') | (byte == b'\t') | (byte == b'\n') | (byte == b'\r');
-        self.scanner
-            .advance(chunked::leading(self.scanner.rest, is_space));
-        Kind::of(self.scanner.rest)
+        if self.scanner.rest.bytes().next().is_some_and(is_space) {
+            self.scanner
+                .advance(chunked::leading(self.scanner.rest, is_space));
+        }
     }
 
+    /// Skips white space, and says what comes next.
+    #[inline]
+    fn kind(&mut self) -> Kind {
+        self.skip_space();
+        Kind::of_trimmed(self.scanner.rest)
+    }
+
+    #[inline]
     fn eat(&mut self, token: &str) -> bool {
-        self.kind();
+        self.skip_space();
         self.scanner.eat(token)
     }
 
@@ -195,7 +209,7 @@ impl<'a> Reader<'a> {
     }
 
     fn end(&mut self) -> Result<()> {
-        self.kind();
+        self.skip_space();
         ensure(self.scanner.is_done(), || {
             unexpected(self.scanner.rest, "end of input")
         })
