@@ -9,12 +9,22 @@ pub const KEY_BYTES_MAX: usize = 256;
 pub const KEYS_MAX: usize = 500_000;
 
 /// The keys of a value.
-#[derive(Default)]
 pub struct Keys {
     bytes: Vec<u8>,
     /// The start and the end of each key in `bytes`.
     spans: Vec<(u32, u32)>,
     exceeds_limit: bool,
+}
+
+impl Default for Keys {
+    /// Has room for the keys of a small document.
+    fn default() -> Keys {
+        Keys {
+            bytes: Vec::with_capacity(256),
+            spans: Vec::with_capacity(32),
+            exceeds_limit: false,
+        }
+    }
 }
 
 impl Keys {

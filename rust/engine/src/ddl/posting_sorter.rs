@@ -11,9 +11,10 @@ use super::EncodedRows;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::index::maintain::indexed_value;
+use crate::index::search::{decode_integer_key, has_integer_key};
 use crate::read::cursor::row_key;
 use crate::schema::index::Index;
-use crate::schema::inverted::{entry_prefix, unpack_keys};
+use crate::schema::inverted::{entry_prefix, push_key, unpack_keys};
 use crate::schema::table::Table;
 use crate::spill::{RecordCursor, Sorter};
 use crate::storage::row::RowView;
@@ -29,7 +30,7 @@ const READ_ENTRIES: usize = 4096;
 /// Collects the entries of rows that ascend by primary key.
 pub struct PostingSorter {
     /// For each stored key, a key list of the primary keys that are not in the sorter yet.
-    pieces: FxHashMap<KeyBuf, KeyBuf>,
+    pieces: FxHashMap<KeyBuf, Vec<u8>>,
     bytes: usize,
     sorter: Sorter,
 }
@@ -68,8 +69,7 @@ impl PostingSorter {
                     self.pieces.entry(KeyBuf::from_slice(key)).or_default()
                 }
             };
-            piece.extend_from_slice(&(primary.len() as u16).to_le_bytes());
-            piece.extend_from_slice(&primary);
+            push_key(piece, &primary);
             self.bytes += size_of::<u16>() + primary.len();
             if piece.len() >= PIECE_BYTES_MAX {
                 full.extend(self.pieces.remove_entry(key));
@@ -105,18 +105,27 @@ impl SortedPostings {
         (table, index): (&Table, &Index),
         entries: &mut EncodedRows,
     ) -> Attempt<bool> {
-        let mut count = 0;
+        let (mut count, is_integer) = (0, has_integer_key(table));
         while count < READ_ENTRIES
             && let Some((stored, piece)) = self.0.peek()
         {
             let prefix = entry_prefix(stored);
             for primary in unpack_keys(piece) {
-                let (mut key, values) = (KeyBuf::from_slice(&prefix), table.key_values(primary)?);
+                let mut key = KeyBuf::from_slice(&prefix);
                 key.extend_from_slice(primary);
                 index.check_key_length(table, engine.geometry.page_bytes, key.len())?;
-                let row = std::iter::once(ValueRef::Bytes(stored))
-                    .chain(values.iter().map(Value::as_ref));
-                entries.push(&index.tree.schema, key, row);
+                if is_integer {
+                    let row = [
+                        ValueRef::Bytes(stored),
+                        ValueRef::Int(decode_integer_key(primary)),
+                    ];
+                    entries.push(&index.tree.schema, key, row);
+                } else {
+                    let values = table.key_values(primary)?;
+                    let row = std::iter::once(ValueRef::Bytes(stored))
+                        .chain(values.iter().map(Value::as_ref));
+                    entries.push(&index.tree.schema, key, row);
+                }
                 count += 1;
             }
             self.0.advance()?;

@@ -24,7 +24,7 @@ const TERMINATOR_BYTES: usize = 2;
 
 /// Encodes a key list: each key follows its length as a little-endian `u16`. The keys must be distinct and ascending.
 pub fn pack_keys<'k>(keys: impl Iterator<Item = &'k [u8]>) -> Vec<u8> {
-    let mut list = Vec::with_capacity(16 * keys.size_hint().0);
+    let mut list = Vec::with_capacity(32 * keys.size_hint().0);
     keys.for_each(|key| push_key(&mut list, key));
     list
 }

@@ -30,7 +30,7 @@ use crate::storage::row::RowView;
 use crate::txn::Txn;
 use merge::Merge;
 pub use plan::{SORTED_ENTRIES_MAX, SORTED_ENTRIES_PER_ROW};
-use row_key::has_integer_key;
+pub(crate) use row_key::{decode_integer_key, has_integer_key};
 
 /// Rows are looked up in rounds that grow from the first size to the second, because many readers stop early.
 const ROUND_ROWS_MIN: usize = 16;

@@ -7,7 +7,7 @@ use crate::schema::table::Table;
 use crate::storage::row::RowView;
 
 /// Whether the primary key is one ascending integer of 4 or 8 bytes.
-pub(super) fn has_integer_key(table: &Table) -> bool {
+pub(crate) fn has_integer_key(table: &Table) -> bool {
     let [part] = table.schema.key() else {
         return false;
     };
@@ -15,6 +15,15 @@ pub(super) fn has_integer_key(table: &Table) -> bool {
     !part.descending
         && !column.nullable
         && matches!(column.data_type, DataType::Int32 | DataType::Int64)
+}
+
+/// The value of such a key, which is big-endian with its sign bit flipped.
+#[inline]
+pub(crate) fn decode_integer_key(key: &[u8]) -> i64 {
+    let biased = key
+        .iter()
+        .fold(0_i64, |number, byte| number << 8 | i64::from(*byte));
+    biased.wrapping_sub(1_i64 << (8 * key.len() - 1))
 }
 
 /// Locates the primary key of `table` in the entries of some tree.
@@ -92,11 +101,7 @@ impl RowKey for i64 {
     }
 
     fn decoded(key: &KeyBuf) -> i64 {
-        // The key is big-endian, with its sign bit flipped.
-        let biased = key
-            .iter()
-            .fold(0_i64, |number, byte| number << 8 | i64::from(*byte));
-        biased.wrapping_sub(1_i64 << (8 * key.len() - 1))
+        decode_integer_key(key)
     }
 
     fn encoded(self, table: &Table) -> KeyBuf {
