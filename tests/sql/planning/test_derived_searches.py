@@ -107,6 +107,20 @@ def test_a_mysql_query_reads_few_rows(db, query):
         assert_answer_of_full_scan(session, query)
 
 
+@pytest.mark.parametrize("collation", ["0900_ai_ci", "0900_as_cs", "0900_bin", "general_ci", "unicode_ci", "bin"])
+def test_a_search_in_utf8mb4_bin_ignores_trailing_spaces(db, collation):
+    table = f"in_{collation}"
+    with db.sql_session(dialect="mysql") as session:
+        session.sql(f"CREATE TABLE {table} (id int PRIMARY KEY, s varchar(20) COLLATE utf8mb4_{collation}, KEY (s))")
+        session.sql(f"INSERT INTO {table} SELECT id, s FROM t WHERE id > 9")
+        session.sql(f"INSERT INTO {table} VALUES (1, 'a b'), (2, 'a b  '), (3, 'A b'), (4, 'a bc'), (5, NULL)")
+        for value, expected in [("'a b'", [(1,), (2,)]), ("'a b '", [(1,), (2,)]), ("nullif('a', 'a')", [])]:
+            query = f"SELECT id FROM {table} WHERE s = {value} COLLATE utf8mb4_bin"
+            [[plan]] = session.sql(f"EXPLAIN ANALYZE FORMAT=JSON {query}").to_text()
+            assert rows_read(json.loads(plan)[0]["Plan"]) <= FEW
+            assert sorted(session.sql(query).to_list()) == expected
+
+
 def test_one_plan_serves_equal_and_different_values_for_a_column(db):
     query = "SELECT count(*) FROM t WHERE a = $1 AND a = $2"
     with db.sql_session() as session:

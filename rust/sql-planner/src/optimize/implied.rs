@@ -4,6 +4,7 @@
 //! and `name = BINARY 'Ann'` compares bytes. That implies `name = 'Ann'` by code points, and so an equal collation key.
 
 use aurora_datum::{Datum, Type};
+use aurora_scan::collation::Order;
 
 use crate::catalog::SqlColumn;
 use crate::catalog::mysql::MySqlType;
@@ -72,7 +73,9 @@ pub(super) fn implied(
     {
         return vec![((**column).clone(), restriction.clone())];
     }
-    let text = for_text(expr, restriction).or_else(|| for_label(scan, expr, restriction));
+    let text = for_text(expr, restriction)
+        .or_else(|| for_label(scan, expr, restriction))
+        .or_else(|| for_padded_text(scan, expr, restriction));
     Vec::from_iter(text.or_else(|| for_collation_key(scan, expr, restriction)))
 }
 
@@ -119,6 +122,34 @@ fn for_label(scan: &Scan, expr: &Expr, restriction: &Restriction) -> Option<(Exp
         _ => return None,
     };
     Some((column.clone(), implied))
+}
+
+/// From an equality in `utf8mb4_bin`, which ignores trailing spaces, to a column with another collation.
+fn for_padded_text(
+    scan: &Scan,
+    expr: &Expr,
+    restriction: &Restriction,
+) -> Option<(Expr, Restriction)> {
+    let Compare(Eq, key) = restriction else {
+        return None;
+    };
+    let (column, value) = (expr.collated()?, key.collated()?);
+    if expr.order_argument()? != Order::PADDED_CODE_POINTS || !is_text(column) || !is_text(value) {
+        return None;
+    }
+    let declared = native_column(scan, column)?.mysql.as_ref();
+    match declared.and_then(|declared| declared.collation.order()) {
+        Some(order) if order == Order::PADDED_CODE_POINTS => None,
+        Some(order) if order.pads() => Some((
+            column.clone().collation_key(order),
+            Compare(Eq, value.clone().collation_key(order)),
+        )),
+        _ => {
+            // The cast makes a search ignore the last spaces.
+            let start = Expr::new(ExprKind::Cast(Box::new(value.clone())), Type::Char);
+            Some((column.clone(), StartsWith(start)))
+        }
+    }
 }
 
 /// From a text column of MySQL's dialect to its collation key.
