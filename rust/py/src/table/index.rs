@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aurora_engine::{Index, IndexSource, Table};
 use aurora_page::{KEY_BYTES_MAX, KeyBuf, Value, encode_part};
 use aurora_runtime::plural;
-use aurora_scan::expr::{ColumnName, Expr};
+use aurora_scan::expr::{ColumnName, Expr as Tree};
 use aurora_session::{IndexLookup, Order, index_named, indexed_form};
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
@@ -147,7 +147,7 @@ impl PyIndex {
     fn keyed_column(&self, part: usize) -> Option<u16> {
         match self.index.parts().nth(part)?.0 {
             IndexSource::Expr(key) => match key.expr().collated() {
-                Some((Expr::Column(ColumnName::Id(id)), _)) => Some(*id),
+                Some((Tree::Column(ColumnName::Id(id)), _)) => Some(*id),
                 _ => key.expr().keyed_column(),
             },
             IndexSource::Column(_) => None,
