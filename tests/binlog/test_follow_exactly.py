@@ -13,6 +13,9 @@ ADD_ID = "alter table t add id int auto_increment unique"
 ONE_ROW = "create table t (k int primary key); insert into t values (1)"
 
 FOLLOWED = {
+    "labels that a change leaves alone": """
+        create table t (e enum('a', 'é')); insert ignore into t values ('é'), ('invalid');
+        alter table t convert to character set latin1; set names binary; alter table t add n int""",
     "events": f"""
         create definer = event event e on schedule every 1 day disable do do 1; alter event e rename to f; drop event f;
         create table event (n int); {ONE_ROW}""",

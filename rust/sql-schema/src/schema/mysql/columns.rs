@@ -117,7 +117,9 @@ impl Column {
             (.., Some((old, new))) => new.0 <= old.0 && old.1 <= new.1,
             _ => from.length().is_some() && from.length() <= to.length(),
         };
-        let has_all_characters = old.collation().charset() <= self.sql.collation().charset();
+        let charset = self.sql.collation().charset();
+        let has_all_characters = old.collation().charset() <= charset
+            || matches!(&from, MySqlType::Enum(labels) if labels.concat().chars().all(|char| charset.has(char)));
         is_wider
             && has_all_characters
             && old.stored == self.sql.stored
@@ -200,6 +202,7 @@ impl Ddl<'_> {
             }
         }
         let mut column = Column::new(name, ty, collation)?;
+        self.check_logged_texts(&column, def.generation.as_deref().unwrap_or_default())?;
         column.declare(|of| of.digits = digits_of(def, &of.ty));
         // A dump is restored without strict mode. These types lose no speed, so its rows need not wait for the extension.
         if !self.settings.mysql.is_strict

@@ -16,6 +16,9 @@ use crate::syntax::mysql::unwrapped_default;
 const UNKNOWN_ZONE: &str =
     "depends on the time zone of the source's machine; set time_zone there to an offset or a name";
 
+const UNCONVERTED: &str =
+    "has a label or an expression that is not in its character set; use utf8mb4 at the source";
+
 /// `fault` completes a sentence about the column.
 pub(super) fn unrepeatable(column: &str, fault: &str) -> Error {
     let message = format!("the replica could differ from its source: column '{column}' {fault}");
@@ -57,20 +60,10 @@ fn filling_fault(new: &Column, logged: &LoggedSettings) -> Option<&'static str> 
     }
 }
 
-/// Whether MySQL takes the bytes of a text in a column's definition as they are, or loses some of its characters.
-fn has_unconverted_text(column: &Column, connection: Charset) -> bool {
-    let own = column.sql.collation().charset();
-    let is_raw = matches!(
-        (connection, own),
-        (Charset::Binary, Charset::Latin1) | (Charset::Latin1, Charset::Binary)
-    );
-    match (&column.ty, column.sql.mysql_generated()) {
-        (MySqlType::Enum(labels) | MySqlType::Set(labels), _) => labels
-            .concat()
-            .chars()
-            .any(|char| !char.is_ascii() && (is_raw || !own.has(char))),
-        (_, Some(generated)) => is_raw && !generated.text.0.is_ascii(),
-        _ => false,
+fn labels_of(column: &Column) -> String {
+    match &column.ty {
+        MySqlType::Enum(labels) | MySqlType::Set(labels) => labels.concat(),
+        _ => String::new(),
     }
 }
 
@@ -146,17 +139,32 @@ impl Ddl<'_> {
         if design.engine.is_some() {
             design.foreign_keys.clear();
         }
-        let connection = self.path().collation.charset();
-        match design
-            .columns
-            .iter()
-            .find(|column| has_unconverted_text(column, connection))
-        {
-            Some(column) => Err(unrepeatable(
-                column.name(),
-                "has a label or an expression that is not in its character set; use utf8mb4 at the source",
-            )),
+        let loses_characters = |of: &&Column| {
+            labels_of(of)
+                .chars()
+                .any(|char| !char.is_ascii() && !of.sql.collation().charset().has(char))
+        };
+        match design.columns.iter().find(loses_characters) {
+            Some(column) => Err(unrepeatable(column.name(), UNCONVERTED)),
             None => Ok(()),
+        }
+    }
+
+    /// Refuses the definition of a column if MySQL has taken the bytes of its texts as they are.
+    pub(super) fn check_logged_texts(&self, column: &Column, generation: &str) -> Result<()> {
+        let is_raw = matches!(
+            (
+                self.path().collation.charset(),
+                column.sql.collation().charset()
+            ),
+            (Charset::Binary, Charset::Latin1) | (Charset::Latin1, Charset::Binary)
+        );
+        match self.logged().is_some()
+            && is_raw
+            && !(labels_of(column).is_ascii() && generation.is_ascii())
+        {
+            true => Err(unrepeatable(column.name(), UNCONVERTED)),
+            false => Ok(()),
         }
     }
 
