@@ -204,3 +204,17 @@ def test_a_region_replica_applies_rows_that_take_each_others_place(tmp_path):
         catch_up(replica, source)
         assert run(replica, "SELECT id FROM stay WHERE int4range(low, high) @> 25") == [(1,)]
     assert au.verify(tmp_path / "eu").ok
+
+
+def test_many_rows_may_repeat_a_value_that_must_not_differ():
+    with au.open(memory=True) as db, db.sql_session() as session:
+        run(
+            session,
+            "CREATE EXTENSION btree_gist",
+            "CREATE TABLE entry (account int, currency text, EXCLUDE USING gist (account WITH =, currency WITH <>))",
+            # A comparison of every pair would take minutes.
+            f"SET statement_timeout = '{PATIENCE_S}s'",
+            "INSERT INTO entry SELECT 1, 'EUR' FROM generate_series(1, 10000)",
+        )
+        for currency in "CHF", "USD":
+            assert state(session, f"INSERT INTO entry VALUES (1, '{currency}'), (1, '{currency}')") == VIOLATION

@@ -10,7 +10,7 @@
 //! of level `n` is shorter than `4^n`. So whatever overlaps `[100, 110]` starts in `97..=110` if its level is 1, and in
 //! `85..=110` if it is 2. The digest makes the entry change whenever the claim does, which tells a commit what to check.
 
-use aurora_page::{KeyBuf, Value, decode_bound};
+use aurora_page::{KeyBuf, Value, decode_bound, prefix_end};
 use serde::{Deserialize, Serialize};
 
 use crate::error::Attempt;
@@ -209,15 +209,26 @@ impl Claim {
                 Some((level, [lower, _])) if lower > high => start_of(level + 1),
                 Some((level, [lower, _])) if lower < earliest(level) => start_of(level),
                 Some((_, [_, upper])) => {
-                    let row = &entry[entry_prefix(stored).len()..];
-                    if upper >= low
-                        && own != Some(row)
-                        && claim_of(row)?.is_some_and(|other| self.conflicts_with(&other))
-                    {
-                        return Ok(Some(KeyBuf::from_slice(row)));
+                    let (prefix, row) = entry.split_at(entry_prefix(stored).len());
+                    let other = if upper >= low && own != Some(row) {
+                        claim_of(row)?
+                    } else {
+                        None
+                    };
+                    match other {
+                        Some(other) if self.conflicts_with(&other) => {
+                            return Ok(Some(KeyBuf::from_slice(row)));
+                        }
+                        // Under `<>`, any number of rows can repeat this claim. One of them stands for all.
+                        Some(other) if other == *self && *stored == self.stored_key() => {
+                            let Some(end) = prefix_end(prefix) else { break };
+                            end
+                        }
+                        _ => {
+                            entry.push(0);
+                            entry
+                        }
                     }
-                    entry.push(0);
-                    entry
                 }
             };
         }
