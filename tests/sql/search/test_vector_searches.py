@@ -118,3 +118,17 @@ def test_a_session_can_ask_for_exact_searches(db):
 def test_a_query_with_other_dimensions_is_refused(db):
     with pytest.raises(au.AuroraError, match="different vector dimensions 40 and 2"):
         ids(db, SEARCH, "[1,2]")
+
+
+def test_a_join_may_remove_the_vectors_of_other_dimensions():
+    with au.open(memory=True) as db:
+        run(
+            db,
+            "CREATE EXTENSION vector",
+            "CREATE TABLE models (size int PRIMARY KEY, is_used bool)",
+            "INSERT INTO models SELECT n, n <> 3 FROM generate_series(2, 300) n",
+            "CREATE TABLE items (id int PRIMARY KEY, size int, v vector)",
+            "INSERT INTO items SELECT n, n % 2 + 2, array_fill(n, ARRAY[n % 2 + 2]) FROM generate_series(1, 5000) n",
+        )
+        for rows in "JOIN models USING (size) WHERE is_used", "WHERE size IN (SELECT size FROM models WHERE is_used)":
+            assert ids(db, f"SELECT id FROM items {rows} ORDER BY v <-> '[1,1]' LIMIT 1") == [2]

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::Result;
+use aurora_datum::{Modifier, Result};
 use aurora_engine::{Index, IndexSource};
 use aurora_vector::{Element, Space};
 
@@ -107,9 +107,13 @@ impl Optimizer<'_> {
         let index = self
             .vector_index(scan, vector, space)
             .filter(|_| may_approximate && pays);
+        // Vectors of other dimensions have no distance, and a join may be what removes them.
+        let column = vector.as_slot().and_then(|slot| scan.position_of(slot));
+        let is_comparable = column
+            .is_some_and(|at| self.is_simple || scan.table.columns[at].modifier != Modifier::None);
         let can_push = scan.access.key_range().is_some()
             && !scan.access.is_key_lookup(&scan.table)
-            && vector.as_slot().is_some()
+            && is_comparable
             && space.element != Element::Bit;
         let startup = match index {
             Some(_) => visits,
