@@ -102,6 +102,13 @@ impl Frame {
         self.head.as_ref()
     }
 
+    /// Starts to load the fields that a lookup reads into the CPU's cache.
+    #[inline]
+    pub fn prefetch(&self) {
+        aurora_page::prefetch(&raw const self.head);
+        aurora_page::prefetch(&raw const self.used);
+    }
+
     /// Sets the reference bit. Skipping a redundant store keeps the cache line shared between cores.
     #[inline]
     pub fn mark(&self) {

@@ -32,9 +32,9 @@ mod tests;
 use std::cell::Cell;
 use std::sync::{Arc, Weak};
 
-use aurora_page::{Lsn, Page, PageId};
+use aurora_page::{Lsn, Page, PageId, prefetch};
 use aurora_redo::{History, Record, RedoError, apply_in_place};
-use frame::Lookup;
+use frame::{Frame, Lookup};
 use rustc_hash::{FxHashMap, FxHashSet};
 use shard::{Base, RedoTarget, Shard};
 
@@ -231,6 +231,29 @@ impl Pool {
     pub fn has(&self, page: PageId, at: Lsn) -> bool {
         let shard = self.slot(page).shard.read();
         !matches!(shard.lookup(page, at), Lookup::Miss)
+    }
+
+    /// Starts to load the first `bytes` of cached pages into the CPU's cache. Reaching a page takes three dependent cache
+    /// misses, so each step runs for all pages before the next.
+    pub fn prefetch_heads(&self, pages: &[PageId], bytes: usize) {
+        let for_each = |step: &dyn Fn(&Frame)| {
+            for &page in pages {
+                let shard = self.slot(page).shard.read();
+                shard.peek(page).into_iter().for_each(step);
+            }
+        };
+        for_each(&|frame| frame.prefetch());
+        for_each(&|frame| {
+            if let Some(head) = frame.head() {
+                prefetch(Arc::as_ptr(head));
+            }
+        });
+        for_each(&|frame| {
+            if let Some(head) = frame.head() {
+                let lines = head.bytes().chunks(64).take(bytes / 64);
+                lines.for_each(|line| prefetch(line.as_ptr()));
+            }
+        });
     }
 
     /// Whether the page's head is cached.

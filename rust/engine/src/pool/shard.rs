@@ -107,6 +107,12 @@ impl Shard {
         Some(frame)
     }
 
+    /// The page's frame, without marking it as used.
+    #[inline]
+    pub fn peek(&self, page: PageId) -> Option<&Frame> {
+        self.frames.get(*self.index.get(&page)?)
+    }
+
     #[inline]
     pub fn lookup(&self, page: PageId, at: Lsn) -> Lookup {
         self.frame(page)

@@ -15,6 +15,7 @@ use crate::read::leaves_of;
 use crate::schema::index::Index;
 use crate::schema::table::Table;
 use crate::schema::vector::{RECORD, tree_key};
+use crate::storage::btree::{descend_from, leaf_ids};
 use crate::storage::overflow::var_bytes;
 use crate::storage::row::RowView;
 use crate::txn::Txn;
@@ -212,15 +213,21 @@ impl<V: Volume> Engine<V> {
         visit: &mut dyn FnMut(usize, &[u8]),
     ) -> Attempt<()> {
         const PREFETCHED_LINES: usize = 4;
+        /// A leaf of a few dozen vectors has its header, keys and pointers in so many bytes.
+        const SEARCHED_BYTES: usize = 640;
         let encoded: Vec<KeyBuf> = keys[*done..].iter().map(|key| tree_key(*key, 0)).collect();
         let (mut newest, mut pages) = (Lsn::NONE, Vec::with_capacity(encoded.len()));
-        let stopped = leaves_of(
-            &self.view_of(&txn.point),
-            tree,
-            &encoded,
-            &mut newest,
-            &mut pages,
-        );
+        let view = self.view_of(&txn.point);
+        let stopped = match leaf_ids(&view, tree, &encoded, &mut newest) {
+            Ok(ids) => {
+                self.pool.prefetch_heads(&ids, SEARCHED_BYTES);
+                ids.iter().zip(&encoded).try_for_each(|(id, key)| {
+                    descend_from(&view, tree, *id, key, &mut newest).map(|leaf| pages.push(leaf))
+                })
+            }
+            // An inner page is missing. Going key by key makes progress even if the cache cannot hold them all.
+            Err(_) => leaves_of(&view, tree, &encoded, &mut newest, &mut pages),
+        };
         txn.point.note(newest);
         if let Err(Stop::NeedPage { page, .. }) = &stopped {
             self.prefetch_rows(&txn.point, tree, &encoded[pages.len()..], *page);
@@ -239,8 +246,12 @@ impl<V: Volume> Engine<V> {
             first_parts.push(part);
         }
         let (part_bytes, mut record) = (row_heap_max(self.geometry.page_bytes), Vec::new());
-        for first in first_parts {
-            match first {
+        for (at, first) in first_parts.iter().enumerate() {
+            if let Some(Some(next)) = first_parts.get(at + 1) {
+                let lines = next.chunks(64).skip(PREFETCHED_LINES);
+                lines.for_each(|line| prefetch(line.as_ptr()));
+            }
+            match *first {
                 Some(whole) if whole.len() < part_bytes => visit(*done, whole),
                 Some(first) => {
                     first.clone_into(&mut record);

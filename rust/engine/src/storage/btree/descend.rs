@@ -92,6 +92,36 @@ pub(crate) fn descend_from<'a, P: Pages>(
     Err(too_deep(table, pages.at()))
 }
 
+/// The id of the leaf where each key belongs. It reads only the root and inner pages, once for adjacent keys.
+pub(crate) fn leaf_ids<P: Pages>(
+    pages: &P,
+    table: &Table,
+    keys: &[KeyBuf],
+    newest: &mut Lsn,
+) -> Attempt<Vec<PageId>> {
+    table.check_not_dropped(pages.at())?;
+    let mut ids = vec![table.root; keys.len()];
+    for _ in 0..LEVELS_MAX {
+        let (mut done, mut are_leaves) = (0, true);
+        for run in ids.chunk_by_mut(|a, b| a == b) {
+            let page = tree_page(pages, table, run[0])?;
+            *newest = (*newest).max(page.lsn());
+            if page.kind() != PageKind::Leaf {
+                let inner = InnerRef::new(&page)?;
+                are_leaves &= inner.level() == 1;
+                for (id, key) in run.iter_mut().zip(&keys[done..]) {
+                    *id = inner.child_for(key).1;
+                }
+            }
+            done += run.len();
+        }
+        if are_leaves {
+            return Ok(ids);
+        }
+    }
+    Err(too_deep(table, pages.at()))
+}
+
 /// Descends through the children that `choose` picks. Returns the leaf and its fences.
 pub(crate) fn descend_choosing<'a, P: Pages>(
     pages: &'a P,

@@ -29,7 +29,7 @@ mod upgrade;
 pub(crate) use descend::{
     Fences, LEVELS_MAX, Pages, Path, child_below, descend, descend_at_or_above, descend_below,
     descend_choosing, descend_from, descend_recording_fences, descend_to, descend_to_prefix,
-    too_deep, tree_page,
+    leaf_ids, too_deep, tree_page,
 };
 pub(crate) use insert::Found;
 pub(crate) use root::Root;
