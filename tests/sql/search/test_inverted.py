@@ -77,6 +77,18 @@ def test_posting_lists_grow_over_many_leaves(tmp_path, key):
     verify(tmp_path / "db")
 
 
+@pytest.mark.parametrize("key_type", ["int", "bigint", "text"])
+def test_batches_add_rare_and_common_keys_between_those_of_a_build(tmp_path, key_type):
+    def scattered(first: int) -> str:
+        rows = insert(first, first + 499).replace("SELECT i,", "SELECT i * 7919 % 6007 - 3000,")
+        return rows.replace("i % 10", "repeat('x', i % 90) || i % 701")
+
+    with au.open(tmp_path / "db", shared=True) as db:
+        run(db, TABLE.replace("id int", f"id {key_type}"), scattered(0), INDEX, scattered(500), scattered(1000))
+        assert len(found(db)[0]) == 500
+    verify(tmp_path / "db")
+
+
 def test_the_row_api_and_loads_maintain_the_index(tmp_path):
     with au.open(tmp_path / "db") as db:
         run(db, TABLE, INDEX)
