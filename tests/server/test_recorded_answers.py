@@ -25,6 +25,17 @@ def test_a_literal_takes_its_unit_from_the_fields_of_an_interval(connection):
     assert connection.execute("insert into terms (b) values ('3') returning b::text").fetchone() == ("3 days",)
 
 
+def test_copies_of_single_rows_get_their_own_literals(connection):
+    connection.execute("CREATE TABLE originals (id int PRIMARY KEY, name text)")
+    connection.execute("CREATE TABLE copies (name text, number numeric, label text)")
+    connection.execute("INSERT INTO originals VALUES (1, 'a'), (2, 'b')")
+    for key in 1, 2, 3:
+        connection.execute(
+            f"INSERT INTO copies SELECT name, {key}0, concat('x', {key}) FROM originals WHERE id = {key}"
+        )
+    assert connection.execute("SELECT * FROM copies ORDER BY name").fetchall() == [("a", 10, "x1"), ("b", 20, "x2")]
+
+
 def test_statements_that_differ_in_their_literals_get_their_own_answers(served, connection):
     connection.execute("create table t (a bigint primary key, b varchar(5), c date)")
     for key in (1, -2147483648, 2147483648, 10**12):

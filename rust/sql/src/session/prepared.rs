@@ -263,19 +263,21 @@ impl Prepared {
     }
 }
 
-/// Whether a statement has one table, and reads it only by its whole primary key.
+/// Whether a statement reads at most one table, and only by its whole primary key. It may insert into another.
 fn reads_only_keys(statement: &Statement) -> bool {
     let plan = match &statement.action {
         Action::Query(query) => &query.plan,
         Action::Change(change) => &change.source.plan,
     };
-    let mut only_keys = statement.tables.len() == 1
-        && statement.shared.is_empty()
-        && !plan.contains(&|expr| expr.has_subquery());
+    let mut only_keys = statement.shared.is_empty() && !plan.contains(&|expr| expr.has_subquery());
+    let mut scans = 0;
     plan.walk(&mut |part| {
         if let Plan::Scan(scan) = part {
+            scans += 1;
             only_keys &= scan.access.is_key_lookup(&scan.table);
         }
     });
-    only_keys
+    let copies =
+        matches!(statement.action, Action::Change(_)) && scans == 1 && statement.tables.len() == 2;
+    only_keys && (statement.tables.len() == 1 || copies)
 }
