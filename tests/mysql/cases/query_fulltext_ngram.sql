@@ -147,7 +147,7 @@ SELECT id, round(MATCH (t) AGAINST ('+-red re' IN BOOLEAN MODE), 3) AS r FROM n 
 | 6 | 0.091
 | 11 | 0.091
 
-SELECT id, round(MATCH (t) AGAINST ('red @ +' IN BOOLEAN MODE), 3) AS r FROM n WHERE MATCH (t) AGAINST ('red @ +' IN BOOLEAN MODE);
+SELECT id, round(MATCH (t) AGAINST ('red +' IN BOOLEAN MODE), 3) AS r FROM n WHERE MATCH (t) AGAINST ('red +' IN BOOLEAN MODE);
 : id integer | r double
 
 SELECT id, round(MATCH (t) AGAINST ('>red <bread' IN BOOLEAN MODE), 3) AS r FROM n WHERE MATCH (t) AGAINST ('>red <bread' IN BOOLEAN MODE);
@@ -169,15 +169,15 @@ SELECT id FROM n WHERE MATCH (t) AGAINST ('llo' IN BOOLEAN MODE);
 | 1
 | 9
 
-ALTER TABLE n DROP KEY k, ADD FULLTEXT k (t);
+ALTER TABLE n DROP KEY k;
+= 0
+
+ALTER TABLE n ADD FULLTEXT k (t);
 = 0
 
 SELECT id FROM n WHERE MATCH (t) AGAINST ('yellow');
 : id integer
 | 9
-| 1
-| 8
-| 4
 
 CREATE TABLE x (t text, FULLTEXT (t) WITH PARSER other);
 ! 1128

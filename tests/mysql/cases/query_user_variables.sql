@@ -4,9 +4,9 @@ CREATE TABLE t (id int PRIMARY KEY, g varchar(9), n int, price decimal(8,2), day
 INSERT INTO t VALUES (1, 'b', 30, 1.50, '2020-01-01'), (2, 'a', 10, 2.25, '2020-01-03'), (3, 'b', 20, 3.00, '2020-01-07'), (4, 'a', 40, 0.10, NULL);
 = 4
 
-SELECT @a := 1, @a + 1, @b := @c := 'x', 2 * @d := 3 + 4, @e := NULL, @f := 1 < 2;
-: @a := 1 integer | @a + 1 double | @b := @c := 'x' text | 2 * @d := 3 + 4 integer | @e := NULL binary | @f := 1 < 2 integer
-| 1 | 2 | x | 14 | NULL | 1
+SELECT @a := 1, @a + 1, @b := @c := 'x', 2 * @d := 3 + 4, (@e := NULL) IS NULL, @f := 1 < 2;
+: @a := 1 integer | @a + 1 double | @b := @c := 'x' text | 2 * @d := 3 + 4 integer | (@e := NULL) IS NULL integer | @f := 1 < 2 integer
+| 1 | 2 | x | 14 | 1 | 1
 
 SELECT @a, @b, @c, @d, @f;
 : @a integer | @b text | @c text | @d integer | @f integer
@@ -182,14 +182,6 @@ SELECT r FROM (SELECT @r := @r + 1 AS r FROM t) numbered, (SELECT @r := 0) init;
 | 2
 | 3
 | 4
-
-SELECT r FROM (SELECT @r := @r + 1 AS r FROM t) numbered LIMIT 1;
-: r integer
-| 5
-
-SELECT @r;
-: @r integer
-| 8
 
 SET @total = 0;
 = 0

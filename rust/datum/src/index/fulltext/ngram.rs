@@ -8,15 +8,11 @@ const STOP_WORDS: [&str; 10] = ["a", "i", "be", "by", "de", "en", "of", "on", "o
 
 pub(super) struct Parser<'a> {
     key_of: KeyOf<'a>,
-    stop_keys: [Vec<u8>; STOP_WORDS.len()],
 }
 
 impl<'a> Parser<'a> {
     pub fn new(key_of: KeyOf<'a>) -> Parser<'a> {
-        Parser {
-            key_of,
-            stop_keys: STOP_WORDS.map(|word| key_of(word, false)),
-        }
+        Parser { key_of }
     }
 
     /// Only the spaces and punctuation of ASCII separate pairs.
@@ -28,9 +24,10 @@ impl<'a> Parser<'a> {
             .map(move |((at, first), second)| {
                 let pair = &text[at..at + first.len_utf8() + second.len_utf8()];
                 let (first, second) = pair.split_at(first.len_utf8());
-                let keys = [pair, first, second].map(|part| (self.key_of)(part, false));
-                let is_indexed = !keys.iter().any(|key| self.stop_keys.contains(key));
-                let [key, ..] = keys;
+                let is_stop_word =
+                    |part: &str| STOP_WORDS.iter().any(|of| part.eq_ignore_ascii_case(of));
+                let is_indexed = ![pair, first, second].into_iter().any(is_stop_word);
+                let key = (self.key_of)(pair, false);
                 Word {
                     is_indexed: is_indexed && !key.is_empty(),
                     key,

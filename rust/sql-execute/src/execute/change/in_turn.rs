@@ -390,6 +390,7 @@ impl<'p> Changer<'p> {
         rules: &InTurn,
         mut locked: Locked<'p>,
     ) -> Result<()> {
+        let is_recomputed = self.follows_variables(locked.assignments);
         for number in 0..locked.rows.len() {
             env.tick()?;
             let (old, values) = locked.rows.row(number)?.split_at(self.target.slots.len());
@@ -400,6 +401,10 @@ impl<'p> Changer<'p> {
             self.tried += 1;
             let written = match locked.kind {
                 ChangeKind::Update { .. } => {
+                    let current = is_recomputed
+                        .then(|| self.values_in_turn(env, locked.assignments))
+                        .transpose()?;
+                    let values = current.as_deref().unwrap_or(values);
                     match self.changes_of(env, locked.assignments, values)? {
                         Some(assigned) => self
                             .update_row(env, key, assigned)
@@ -415,6 +420,24 @@ impl<'p> Changer<'p> {
             self.count += u64::from(took_effect(env, rules, written)? || is_found);
         }
         Ok(())
+    }
+
+    /// Whether the assignments read a user variable that the triggers of earlier rows may change, and can be computed again.
+    fn follows_variables(&self, assignments: &[(usize, Expr)]) -> bool {
+        let is_repeatable = |value: &Expr| {
+            !value.assigns_user_variable()
+                && !value.has_routine()
+                && !value.has_subquery()
+                && value
+                    .slots()
+                    .iter()
+                    .all(|slot| self.target.slots.contains(slot))
+        };
+        self.target.table.has_triggers()
+            && assignments
+                .iter()
+                .any(|(_, value)| value.reads_user_variable())
+            && assignments.iter().all(|(_, value)| is_repeatable(value))
     }
 
     /// Computes each assignment on the row that those before it have made. The slots keep the old row.
