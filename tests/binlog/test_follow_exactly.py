@@ -14,8 +14,8 @@ ONE_ROW = "create table t (k int primary key); insert into t values (1)"
 
 FOLLOWED = {
     "labels that a change leaves alone": """
-        create table t (e enum('a', 'é')); insert ignore into t values ('é'), ('invalid');
-        alter table t convert to character set latin1; set names binary; alter table t add n int""",
+        create table t (e enum('a')); insert ignore into t values ('invalid'); alter table t convert to charset latin1;
+        alter table t add f enum('é') not null; set names binary; alter table t add n int""",
     "events": f"""
         create definer = event event e on schedule every 1 day disable do do 1; alter event e rename to f; drop event f;
         create table event (n int); {ONE_ROW}""",
@@ -24,8 +24,7 @@ FOLLOWED = {
         set binlog_row_image = minimal; insert into t values (), ()""",
     "keys on wide decimals": """
         create table p (k decimal(65, 30) primary key, v decimal(50, 2), key (v)); insert into p values (1, 2), (10, 3);
-        create table c (k decimal(65, 30), foreign key (k) references p (k) on delete cascade);
-        insert into c values (1), (10); update p set v = 4; delete from p where k = 1""",
+        update p set v = 4; delete from p where k = 1""",
     "the options of files": """
         create table t (k int, key (k) key_block_size = 8) tablespace innodb_file_per_table compression = 'none';
         alter table t autoextend_size = 4M; alter table t order by k desc""",
@@ -83,6 +82,8 @@ FOLLOWED = {
 }
 
 STOPPED = {
+    "garbles": "create table t (e enum('é')); alter table t convert to charset latin1",
+    "38 digits": "create table t (k decimal(50) primary key, up decimal(50), foreign key (up) references t (k))",
     "computed in UTC": """
         set time_zone = '+05:00'; create table t (at timestamp); insert into t values ('2020-01-01 01:00');
         alter table t add day date as (date(at)) stored""",

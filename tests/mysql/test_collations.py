@@ -177,7 +177,7 @@ def test_other_interfaces_use_a_key_in_a_collation(served, collation):
     with db.transaction() as txn:
         assert txn.get(db.table("t").index("s"), "a").id == 4
     db.sql("CREATE TABLE c (s text REFERENCES t (s) ON UPDATE CASCADE, other text)")
-    db.add_foreign_key("c", "other", parent=db.table("t").index("s"))
+    db.add_foreign_key("c", "other", parent="t", parent_index="s")
     db.sql("INSERT INTO c VALUES ('a', 'b')")
     with served.connect() as connection:
         ask(connection, "ALTER TABLE t ADD n int FIRST")

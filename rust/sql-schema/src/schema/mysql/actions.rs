@@ -134,6 +134,7 @@ impl Ddl<'_> {
             Action::SetEncoding(encoding) | Action::Convert(encoding) => {
                 design.collation = collation_of(self, encoding)?.unwrap_or(design.collation);
                 if matches!(action, Action::Convert(_)) {
+                    self.check_logged_labels(design)?;
                     design.convert(self.settings.mysql.meaning_of(design.collation))?;
                 }
             }

@@ -150,6 +150,22 @@ impl Ddl<'_> {
         }
     }
 
+    /// MySQL's `CONVERT TO` keeps the bytes of a label, so `é` becomes `Ã©` in `latin1`.
+    pub(super) fn check_logged_labels(&self, design: &Design) -> Result<()> {
+        let is_latin1 = |of: Collation| of.charset() == Charset::Latin1;
+        let is_garbled = |of: &&Column| {
+            is_latin1(of.sql.collation()) != is_latin1(design.collation)
+                && !labels_of(of).is_ascii()
+        };
+        match self.logged().and(design.columns.iter().find(is_garbled)) {
+            Some(column) => Err(unrepeatable(
+                column.name(),
+                "has labels that CONVERT TO garbles in MySQL; use MODIFY at the source",
+            )),
+            None => Ok(()),
+        }
+    }
+
     /// Refuses the definition of a column if MySQL has taken the bytes of its texts as they are.
     pub(super) fn check_logged_texts(&self, column: &Column, generation: &str) -> Result<()> {
         let is_raw = matches!(

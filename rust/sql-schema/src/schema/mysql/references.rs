@@ -92,6 +92,15 @@ impl Design {
             self.named(name).map(|column| column.id).ok_or_else(missing)
         };
         let ids: Vec<u16> = key.parent_columns.iter().map(id).collect::<Result<_>>()?;
+        if ids
+            .iter()
+            .filter_map(|id| self.column(*id))
+            .any(Column::is_wide_decimal)
+        {
+            return Err(aurora_datum::Error::unsupported(
+                "a foreign key to a DECIMAL of more than 38 digits",
+            ));
+        }
         let unique = self
             .unique_key(&ids)
             .ok_or_else(|| error(6125, format!("Missing unique key {place}")))?;
