@@ -201,3 +201,11 @@ def test_no_function_fails_internally_on_awkward_arguments(db):
             except au.AuroraError as error:
                 failure = error
             assert getattr(failure, "sqlstate", None) not in ("XX000", "42846"), f"{form.format(*arguments)}: {failure}"
+
+
+def test_a_long_chain_of_assignments_is_refused(served):
+    with served.connect() as connection, connection.cursor() as cursor:
+        with pytest.raises(pymysql.MySQLError):
+            cursor.execute("select " + "@a := " * 20_000 + "1")
+        cursor.execute("select @a := @b := 1")
+        assert cursor.fetchall() == ((1,),)

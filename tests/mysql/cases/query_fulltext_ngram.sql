@@ -147,8 +147,9 @@ SELECT id, round(MATCH (t) AGAINST ('+-red re' IN BOOLEAN MODE), 3) AS r FROM n 
 | 6 | 0.091
 | 11 | 0.091
 
-SELECT id, round(MATCH (t) AGAINST ('red +' IN BOOLEAN MODE), 3) AS r FROM n WHERE MATCH (t) AGAINST ('red +' IN BOOLEAN MODE);
+SELECT id, round(MATCH (t) AGAINST ('red @' IN BOOLEAN MODE), 3) AS r FROM n WHERE MATCH (t) AGAINST ('red @' IN BOOLEAN MODE);
 : id integer | r double
+| 9 | 1.527
 
 SELECT id, round(MATCH (t) AGAINST ('>red <bread' IN BOOLEAN MODE), 3) AS r FROM n WHERE MATCH (t) AGAINST ('>red <bread' IN BOOLEAN MODE);
 : id integer | r double

@@ -1,5 +1,6 @@
 from django.contrib.auth.models import User
 from django.core.management import call_command
+from django.db import connection
 from django.test import Client
 from home.models import HomePage
 from wagtail.models import Page
@@ -15,10 +16,10 @@ pages[1].move(pages[0], pos="last-child")
 print(list(Page.objects.order_by("path").values_list("path", "url_path")))
 
 
-def search():
+def search(*, has_scores=True):
     for query in ["bread", "baked breads", "long-lost", Phrase("rye bread"), PlainText("rye") & ~PlainText("whisky")]:
         found = Page.objects.live().search(query).annotate_score("score")
-        print(query, found.count(), [(page.title, round(page.score, 5)) for page in found])
+        print(query, found.count(), [(page.title, has_scores and round(page.score, 5)) for page in found])
     print([page.title for page in Page.objects.autocomplete("bak")])
     print(Page.objects.search("bread").facet("depth"))
 
@@ -27,7 +28,8 @@ search()
 Page.objects.get(title="Rye whisky").delete()
 for command in ("update_index", "rebuild_references_index", "fixtree"):
     call_command(command, verbosity=0)
-search()
+# InnoDB still counts the deleted page among the rows that have "rye".
+search(has_scores=connection.vendor != "mysql")
 
 client = Client()
 client.force_login(editor)
