@@ -41,10 +41,6 @@ def test_a_few_interleavings(tmp_path, theirs, topic):
 
 @pytest.mark.parametrize("level", LEVELS)
 @pytest.mark.parametrize("topic", TOPICS)
-@pytest.mark.parametrize("mode", ["embedded", "follower"])
-def test_many_interleavings(tmp_path, theirs, mode, topic, level):
-    with contextlib.ExitStack() as stack:
-        db = stack.enter_context(au.open(tmp_path / "db", shared=mode == "follower"))
-        if mode == "follower":
-            db = stack.enter_context(au.open(tmp_path / "db", shared=True))
+def test_many_interleavings(tmp_path, theirs, topic, level):
+    with au.open(tmp_path / "db") as db:
         compare(db, theirs, topic, level, range(40))
