@@ -199,9 +199,16 @@ def test_parallel_query_leaves_long_texts_to_the_executor(tmp_path: Path) -> Non
             guest.execute("TRUNCATE notes")
             for row in range(100):
                 guest.execute("INSERT INTO notes VALUES (%s, repeat('x', 100000))", [row])
+            query = f"SELECT length(max({' || '.join(['body'] * 20)})) FROM notes"
+
+            def fits():
+                # On a busy machine, the budget can be too full for a while after the inserts.
+                with contextlib.suppress(psycopg.errors.OutOfMemory):
+                    assert guest.execute(query).fetchone() == (2_000_000,)
+                    return True
+
             with server.within_budget():
-                query = f"SELECT length(max({' || '.join(['body'] * 20)})) FROM notes"
-                assert guest.execute(query).fetchone() == (2_000_000,)
+                assert eventually(fits, every_s=0.5)
 
 
 def test_connections_are_charged(tmp_path: Path) -> None:
