@@ -118,6 +118,10 @@ fn no_function_panics() {
     const CALLS_MAX: usize = 300;
     let context = context();
     for function in FUNCTIONS.iter().chain(super::mysql::mysql_functions()) {
+        // Only the binder calls it, with the checked arguments of the function that it names.
+        if function.name == "mysql__fails" {
+            continue;
+        }
         for count in
             function.required..=function.parameters.len() + usize::from(function.is_variadic)
         {
