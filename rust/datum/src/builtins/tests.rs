@@ -116,10 +116,11 @@ fn call(context: &Context, function: &Function, arguments: &[Datum]) {
 #[test]
 fn no_function_panics() {
     const CALLS_MAX: usize = 300;
+    let mut panics = Vec::new();
     let context = context();
     for function in FUNCTIONS.iter().chain(super::mysql::mysql_functions()) {
-        // Only the binder calls it, with the checked arguments of the function that it names.
-        if function.name == "mysql__fails" {
+        // Only the binder calls these, and their first arguments decide which others they need.
+        if matches!(function.name, "mysql__fails" | "mysql__json_table") {
             continue;
         }
         for count in
@@ -161,14 +162,14 @@ fn no_function_panics() {
                 let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
                     call(&context, function, &arguments)
                 }));
-                assert!(
-                    outcome.is_ok(),
-                    "{} panicked on {arguments:?}",
-                    function.name
-                );
+                if outcome.is_err() {
+                    panics.push(format!("{} panicked on {arguments:?}", function.name));
+                    break;
+                }
             }
         }
     }
+    assert!(panics.is_empty(), "{panics:#?}");
 }
 
 #[test]
