@@ -22,7 +22,7 @@ from aurora_engine.cli import (
     wait_for_node,
 )
 from aurora_engine.cli.flags import in_flags
-from aurora_engine.exceptions import AuroraError
+from aurora_engine.exceptions import AuroraError, OwnerUnavailable
 
 __all__ = ["main"]
 
@@ -55,7 +55,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
     try:
         return int(options.run(options))
     except (AuroraError, OSError) as error:
-        lines = [for_commands(in_flags(str(error), options.parser)), *getattr(error, "__notes__", ())]
+        # The note of that error only repeats its remedy for callers in Python.
+        notes = () if isinstance(error, OwnerUnavailable) else getattr(error, "__notes__", ())
+        lines = [for_commands(in_flags(str(error), options.parser)), *notes]
         message = printable_lines("\n".join(lines))
         print(f"{type(error).__name__}: {message}", file=sys.stderr)
         return _NOT_DONE
