@@ -61,6 +61,7 @@ EMBEDDED_ONLY = {
     "test_dropping_a_cluster_leaves_what_others_have_beside_its_nodes",
     "test_a_copy_of_the_home_directory_is_refused_once_the_cluster_went_on",
     "test_read_only_reads_and_refuses_writes",
+    "test_a_region_replica_applies_rows_that_take_each_others_place",
     "test_a_rollback_frees_the_file",
     "test_an_index_keeps_the_newest_of_its_unsorted_entries",
     "test_new_readers_see_all_of_it_and_old_readers_none",

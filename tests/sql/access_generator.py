@@ -217,9 +217,9 @@ class PostgresStatements:
         keys = ", ".join(key + self.chance.choice(self.directions) for key in [*self.keys("t"), "t.id"])
         query = f"SELECT t.id, row_number() OVER ({{}}ORDER BY {keys}) AS r FROM t{self.where('t', 40)}"
         return self.chance.choice([
-            f"{query.format('')} ORDER BY {keys} LIMIT 6 OFFSET 3",
-            f"SELECT * FROM ({query.format('')}) w WHERE r BETWEEN 5 AND 9",
-            f"{query.format('PARTITION BY t.a ')} ORDER BY t.a, r LIMIT 90",
+            f"{query.replace('{}', '', 1)} ORDER BY {keys} LIMIT 6 OFFSET 3",
+            f"SELECT * FROM ({query.replace('{}', '', 1)}) w WHERE r BETWEEN 5 AND 9",
+            f"{query.replace('{}', 'PARTITION BY t.a ', 1)} ORDER BY t.a, r LIMIT 90",
         ])  # fmt: skip
 
     def scalar(self) -> str:
