@@ -3,8 +3,8 @@ from collections.abc import Iterator
 import pytest
 
 import aurora_engine as au
-from tests.binlog.peers import databases
-from tests.mysql.servers import NOT_INSTALLED, PROGRAMS, Server, ask, running_mysql, serving
+from tests.binlog.peers import reset
+from tests.mysql.servers import NOT_INSTALLED, PROGRAMS, Server, running_mysql, serving
 
 
 @pytest.fixture
@@ -28,9 +28,4 @@ def _one_mysql() -> Iterator[Server]:
 def mysql(_one_mysql: Server) -> Iterator[Server]:
     """A real MySQL with no databases, no source and an empty log."""
     yield _one_mysql
-    with _one_mysql.connect() as connection:
-        for statement in ("stop replica", "reset replica all", "set foreign_key_checks = 0"):
-            ask(connection, statement)
-        for name in databases(connection):
-            ask(connection, f"drop database `{name}`")
-        ask(connection, "reset binary logs and gtids")
+    reset(_one_mysql)

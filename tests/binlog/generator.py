@@ -44,10 +44,9 @@ MYSQL_TYPES = {
 }
 COLLATIONS = """utf8mb4_0900_ai_ci utf8mb4_0900_as_cs utf8mb4_general_ci utf8mb4_unicode_ci utf8mb4_bin
     utf8mb3_general_ci utf8mb3_bin latin1_swedish_ci latin1_general_cs latin1_bin ascii_general_ci `binary`""".split()
-# ANSI is left out, because MySQL's log then lacks the options of some tables.
 MODES = """STRICT_ALL_TABLES PIPES_AS_CONCAT ANSI_QUOTES NO_BACKSLASH_ESCAPES ALLOW_INVALID_DATES
     NO_AUTO_VALUE_ON_ZERO TRADITIONAL NO_UNSIGNED_SUBTRACTION PAD_CHAR_TO_FULL_LENGTH TIME_TRUNCATE_FRACTIONAL
-    HIGH_NOT_PRECEDENCE NO_ZERO_DATE""".split()
+    HIGH_NOT_PRECEDENCE NO_ZERO_DATE ANSI""".split()
 SETTINGS = {
     "binlog_row_image": ("full", "minimal", "noblob"),
     "binlog_row_value_options": ("''", "partial_json"),

@@ -41,6 +41,16 @@ def databases(connection) -> list[str]:
     return sorted(name for (name,) in ask(connection, "show databases") if name not in SYSTEM)
 
 
+def reset(mysql: Server) -> None:
+    """Leaves a real MySQL with no databases, no source and an empty log."""
+    with mysql.connect() as connection:
+        for statement in ("stop replica", "reset replica all", "set foreign_key_checks = 0"):
+            ask(connection, statement)
+        for name in databases(connection):
+            ask(connection, f"drop database `{name}`")
+        ask(connection, "reset binary logs and gtids")
+
+
 def rows(connection, table: str) -> list:
     """The columns and the sorted rows of a table, in a form that is the same for both kinds of server."""
     with connection.cursor() as cursor:

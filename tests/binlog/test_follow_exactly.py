@@ -77,25 +77,64 @@ FOLLOWED = {
         set sql_mode = 'TIME_TRUNCATE_FRACTIONAL'; alter table t modify at datetime""",
     "the bytes of latin1": """
         create table t (s text charset latin1); insert into t values ('é'); alter table t modify s blob""",
+    "labels that a character set lacks": """
+        set sql_mode = ''; create table t (e enum('a', 'é') charset ascii, s set('€', 'b') charset ascii, u enum('é'));
+        insert into t values (2, 3, 1); alter table t modify u enum('é') charset ascii""",
+    "labels that keep the bytes of the connection": """
+        set names binary; create table t (e enum('a', 'é') default 'é', s set('é')) charset latin1;
+        create table u (e enum('é')) charset ascii; insert into t (s) values (1); insert into u values (1);
+        alter table u convert to charset utf8mb4; alter table t add g varchar(9) as (concat(s + 0, 'é'));
+        set names latin1; alter table t add b enum('é') charset binary not null, add h varbinary(9) as ('é')""",
+    "labels that CONVERT TO garbles in place": """
+        create table t (e enum('a', 'é'), s set('a', 'é')); insert into t values (1, 1), (2, 3);
+        set sql_mode = ''; alter table t convert to charset latin1; insert into t values (2, 2)""",
+    "labels that CONVERT TO garbles in a copy": """
+        create table t (e enum('a', 'é'), s set('a', 'é'), v text); insert into t values (1, 1, ''), (2, 3, 'é');
+        set sql_mode = ''; alter table t convert to charset latin1""",
+    "a garbled label that no row has": """
+        create table t (e enum('a', 'é')) charset latin1; insert into t values (1);
+        alter table t convert to charset utf8mb4; insert into t values (1);
+        alter table t convert to charset latin1; insert into t values (2)""",
+    "dates that only a copy tests again": """
+        set sql_mode = 'ALLOW_INVALID_DATES'; create table t (at datetime, day date, n int);
+        insert into t values (20210231, 20210231, 1); create table u select * from t; create table v select * from t;
+        set sql_mode = ''; alter table t modify n text; alter table u add m int; alter table u add key (n);
+        set sql_mode = 'NO_ZERO_DATE'; alter table v add check (n > 0)""",
+    "bits, fractions and JSON in other types": """
+        set sql_mode = '';
+        create table t (b bit(9), c bit(9), f double, d decimal(9, 2), e float, j json, at datetime(3), s text, v blob);
+        insert into t values (49, 5, 1.5, -1, 70000, '"12"', '2024-12-31 23:59:59.9', '12', 'A');
+        alter table t modify b text, modify c double, modify f bit(9), modify d bit(9), modify e tinyint, modify j int,
+            modify at bigint, modify s bit(9), modify v set('a')""",
     "a value that is adjusted": """
         create table t (s text); insert into t values ('abc'); set sql_mode = ''; alter table t modify s char(1)""",
 }
 
 STOPPED = {
-    "garbles": "create table t (e enum('é')); alter table t convert to charset latin1",
+    "garbles": """
+        create table t (e enum('é')) charset latin1; insert into t values (1);
+        alter table t convert to charset utf8mb4""",
+    "label whose bytes are invalid": """
+        create table t (e enum('é')) charset latin1; alter table t convert to charset utf8mb4;
+        insert into t values (1)""",
+    "whether its rows keep them": """
+        create table t (e enum('é')); insert into t values (1);
+        set sql_mode = ''; alter table t convert to charset latin1, algorithm = copy""",
+    "'f' has a new type": "create table t (f float); insert into t values (1.234); alter table t modify f float(3, 1)",
     "38 digits": "create table t (k decimal(50) primary key, up decimal(50), foreign key (up) references t (k))",
     "computed in UTC": """
         set time_zone = '+05:00'; create table t (at timestamp); insert into t values ('2020-01-01 01:00');
         alter table t add day date as (date(at)) stored""",
     "gets computed values": f"{ONE_ROW}; alter table t add due date default (curdate() + interval 1 day)",
-    "not in its character set": "set names latin1; create table t (e enum('é') charset binary)",
+    "not in its character set": "set names binary; create table t (n int, s text charset ascii as ('é'))",
     "'k' has a new type": """
         create table t (k float); insert into t values (1e19); set sql_mode = ''; alter table t modify k int""",
     "does not allow": """
         set sql_mode = 'ALLOW_INVALID_DATES'; create table t (at datetime, n int); insert into t values (20210231, 1);
-        set sql_mode = ''; alter table t modify n text""",
+        set sql_mode = ''; alter table t add m int, algorithm = copy""",
     "orders its rows": f"create table t (k int primary key) engine = MyISAM; insert into t values (2), (1); {ADD_ID}",
-    "converts its values differently": "create table t (b bit); insert into t values (1); alter table t modify b text",
+    "converts its values differently": """
+        create table t (s text); insert into t values ('1.5'); alter table t modify s bit(9)""",
     "without transactions": f"""
         {ONE_ROW}; set default_storage_engine = MyISAM;
         create table c (k int, foreign key (k) references t (k) on delete cascade);

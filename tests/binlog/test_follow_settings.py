@@ -46,6 +46,27 @@ FOLLOWED = {
         insert into t values (1), (2), (7); update t set k = 9 where k = 1; alter table t drop partition a;
         alter table t add n int first""",
     "equal labels": "set sql_mode = ''; create table t (e enum('e', 'é')); insert into t values (2)",
+    "generated values without strict mode": """
+        set sql_mode = ''; create table t (n int, s text, g tinyint as (n * 2) stored, h char(1) charset ascii as (s));
+        insert into t (n, s) values (100, 'éa'); update t set n = -100;
+        set sql_mode = default; create table u (n int); insert into u values (300);
+        alter table u add g tinyint as (n)""",
+    "a multi-valued key": """
+        create table t (k int primary key, j json, key ((cast(j->'$.a' as unsigned array))));
+        insert into t values (1, '{"a": [1, 2]}'), (2, '{}'); update t set j = '{"a": 3}'; delete from t where k = 2""",
+    "a partition by key": """
+        create table t (k int primary key) partition by key () partitions 3;
+        insert into t values (1), (2), (3), (4), (5), (-1); alter table t truncate partition p1""",
+    "a table that the mode ANSI logs without its character set": """
+        set sql_mode = ANSI, sql_generate_invisible_primary_key = on;
+        create table t (s varchar(5) unique default 'é', e enum('é'), own text charset utf8mb4) charset latin1;
+        insert into t values ('Ã©', 1, '😀'), (default, 1, '')""",
+    "XA transactions": """
+        create table t (k int primary key); xa start 'a'; insert into t values (1); savepoint s;
+        insert into t values (2); rollback to s; xa end 'a'; xa prepare 'a'; xa commit 'a';
+        xa start 'b'; insert into t values (3); xa end 'b'; xa commit 'b' one phase;
+        set binlog_transaction_compression = on; xa start 'a'; delete from t; xa end 'a'; xa prepare 'a';
+        xa rollback 'a'; insert into t values (4)""",
     "MyISAM": """
         create table t (k int, s text, fulltext (s)) engine = MyISAM; insert into t values (1, 'a'), (2, 'b');
         delete from t where k = 1; repair table t""",
@@ -58,6 +79,36 @@ def test_the_replica_has_the_sources_rows(mysql, monkeypatch, name):
         play(mysql, FOLLOWED[name])
         catch_up(ours)
         assert stored_state(ours) == stored_state(mysql)
+
+
+def test_a_prepared_xa_transaction_arrives_with_its_commit(mysql, monkeypatch):
+    with follower(mysql, monkeypatch) as ours:
+        play(
+            mysql,
+            "create table t (k int primary key); xa start 'a'; insert into t values (1); xa end 'a'; xa prepare 'a'",
+        )
+        try:
+            run(mysql, "insert into shop.t values (2)")
+            catch_up(ours)
+            assert run(ours, "table shop.t") == [(2,)]
+            position = ours.db.replication().binlog_position
+            assert run(mysql, f"select gtid_subset(@@gtid_executed, '{position}')") == [(0,)]
+        finally:
+            run(mysql, "xa commit 'a'")
+        catch_up(ours)
+        assert run(ours, "table shop.t") == [(1,), (2,)]
+        assert ours.db.replication().binlog_position == log_end(mysql)[2]
+
+
+@pytest.mark.parametrize("cause", ["by file and offset", "prepared before the position"])
+def test_an_xa_transaction_that_could_be_lost_stops_the_replica(mysql, monkeypatch, cause):
+    play(mysql, "create table t (k int)")
+    offset = "{}:{}".format(*log_end(mysql))
+    run(mysql, "xa start 'a'", "insert into shop.t values (1)", "xa end 'a'", "xa prepare 'a'")
+    start = offset if "offset" in cause else log_end(mysql)[2]
+    run(mysql, "xa commit 'a'")
+    with follower(mysql, monkeypatch, after=start) as ours, pytest.raises(ex.ReplicationStopped, match=cause):
+        catch_up(ours)
 
 
 def test_the_offset_moves_past_a_compressed_transaction(mysql, monkeypatch):

@@ -11,16 +11,15 @@ import pytest
 
 from aurora_engine import exceptions as ex
 from tests.binlog.generator import MySqlGenerator, PostgresGenerator
-from tests.binlog.peers import RealReplica, catch_up, follower, stored_state
+from tests.binlog.peers import RealReplica, catch_up, follower, reset, stored_state
 from tests.mysql.servers import ask
 from tests.support import size
 
 SEEDS = range(*map(int, os.environ.get("AURORA_BINLOG_SEEDS", f"0..{size(quick=1, full=30)}").split("..")))
 STEPS, STEPS_BETWEEN_COMPARISONS = 60, 15
+STOPPED_SHARE_MAX = 0.1
 # docs/reference/mysql/replication.md lists these among what stops the replica.
-LISTED_STOP = re.compile(
-    "the replica could differ from its source|single partition of PARTITION BY KEY|Invalid default value.*'2020-05-00'"
-)
+LISTED_STOP = re.compile("the replica could differ from its source|a label whose bytes are invalid")
 
 
 def accepting(execute, refusal):
@@ -46,15 +45,24 @@ def in_mysql(seed, connection):
     return MySqlGenerator(seed, accepting(lambda statement: ask(connection, statement), pymysql.MySQLError))
 
 
-@pytest.mark.parametrize("seed", SEEDS)
-def test_a_cluster_follows_mysql(mysql, monkeypatch, seed):
+def stop_in_following(mysql, monkeypatch, seed) -> str | None:
+    """Follows one run, and returns the message if it ends at a listed stop."""
+    print(f"-- seed {seed}")
+    reset(mysql)
     with follower(mysql, monkeypatch) as ours, mysql.connect() as connection:
         try:
             compare_while(in_mysql(seed, connection), lambda: catch_up(ours), mysql, ours)
         except ex.ReplicationStopped as stop:
             if not LISTED_STOP.search(str(stop)):
                 raise
-            pytest.skip(str(stop))
+            return str(stop)
+    return None
+
+
+def test_a_cluster_follows_mysql_and_rarely_stops(mysql, monkeypatch):
+    stops = {seed: stop for seed in SEEDS if (stop := stop_in_following(mysql, monkeypatch, seed))}
+    print(f"{len(stops)} of {len(SEEDS)} runs have stopped:", *stops.items(), sep="\n")
+    assert len(stops) <= STOPPED_SHARE_MAX * len(SEEDS), stops
 
 
 @pytest.mark.parametrize("seed", SEEDS)

@@ -138,7 +138,7 @@ def test_a_forgiven_fault_leaves_a_warning(served):
     "statement",
     [
         "SELECT WEIGHT_STRING('a')",
-        "SELECT RAND(1)",
+        "SELECT JSON_SEARCH('1', 'one', 'a' COLLATE utf8mb4_general_ci)",
         "SELECT CONVERT('é' USING latin2)",
     ],
 )

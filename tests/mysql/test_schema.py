@@ -169,7 +169,8 @@ def test_names_reach_across_databases(served, admin):
     [
         "CREATE TABLE t (a int) ENGINE = BLACKHOLE",
         "CREATE TABLE t (a int, b int DEFAULT (a * 9))",
-        "CREATE USER ann@localhost",
+        "CREATE USER ann@'db.example.com'",
+        "CREATE TABLE t (j json, UNIQUE ((CAST(j AS UNSIGNED ARRAY))))",
         "CREATE USER ann REQUIRE SSL",
         "GRANT SELECT (a) ON t TO admin",
     ],

@@ -4,7 +4,35 @@ use std::sync::{Mutex, PoisonError};
 
 /// A session's generator: xoroshiro128**, seeded through SplitMix64. It has no state until it gets a seed.
 #[derive(Debug, Default)]
-pub struct SeededRandom(Mutex<Option<[u64; 2]>>);
+pub struct SeededRandom {
+    state: Mutex<Option<[u64; 2]>>,
+    /// The generators of MySQL's `RAND(seed)` that were used last, the newest at the end.
+    mysql: Mutex<Vec<(RandCall, MySqlRandom)>>,
+}
+
+/// The start of a statement, the number of a call in it, and its seed.
+type RandCall = (i64, i64, u32);
+
+/// The generator of MySQL's `RAND(seed)`.
+#[derive(Debug)]
+pub(crate) struct MySqlRandom([u64; 2]);
+
+impl MySqlRandom {
+    const MODULUS: u64 = 0x3fff_ffff;
+
+    pub fn new(seed: u32) -> MySqlRandom {
+        let first = seed.wrapping_mul(0x1_0001).wrapping_add(55_555_555);
+        let state = [first, seed.wrapping_mul(0x1000_0001)];
+        MySqlRandom(state.map(|part| u64::from(part) % Self::MODULUS))
+    }
+
+    pub fn draw(&mut self) -> f64 {
+        let [first, second] = &mut self.0;
+        *first = (*first * 3 + *second) % Self::MODULUS;
+        *second = (*first + *second + 33) % Self::MODULUS;
+        *first as f64 / Self::MODULUS as f64
+    }
+}
 
 impl SeededRandom {
     /// `seed` is between -1 and 1.
@@ -16,12 +44,28 @@ impl SeededRandom {
             let x = (x ^ (x >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
             x ^ (x >> 31)
         });
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(state);
+        *self.state.lock().unwrap_or_else(PoisonError::into_inner) = Some(state);
+    }
+
+    /// The next number of a call of `RAND(seed)`.
+    pub(crate) fn draw_mysql(&self, call: RandCall) -> f64 {
+        const KEPT_MAX: usize = 256;
+        let mut all = self.mysql.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut generator = match all.iter().rposition(|(known, _)| *known == call) {
+            Some(at) => all.remove(at).1,
+            None => MySqlRandom::new(call.2),
+        };
+        if all.len() == KEPT_MAX {
+            all.remove(0);
+        }
+        let number = generator.draw();
+        all.push((call, generator));
+        number
     }
 
     /// The next 64 bits, if there was a seed.
     pub(crate) fn draw(&self) -> Option<u64> {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let [first, second] = (*state)?;
         let mixed = first ^ second;
         *state = Some([

@@ -52,7 +52,7 @@ pub use session::{BinaryLog, CallResult, ClientFiles, Summary, TextRows};
 pub use session::{Outcome, Parameter, Request, Session, SqlDatabase, TransactionStatus};
 pub use session::{Portal, PreparedStatement, RESULT_CHANGED};
 pub use settings::{LoggedSettings, MYSQL_VERSION};
-pub use syntax::mysql::{BinlogStatement, Outline};
+pub use syntax::mysql::{AccountName, BinlogStatement, Outline};
 pub use syntax::mysql::{
     decode as decode_mysql, first_statement as first_mysql_statement, in_default_syntax,
 };

@@ -251,6 +251,73 @@ impl Path {
     pub fn edited(&self, json: &Jsonb, edit: Edit<'_>) -> Result<Jsonb> {
         Ok(edited(Some(json), &self.0, edit)?.unwrap_or_else(|| json.clone()))
     }
+
+    /// The document with a further element at the place in an array that the path names.
+    pub fn with_inserted(&self, json: &Jsonb, new: &Jsonb) -> Result<Jsonb> {
+        let Some((Step::Element(place), parent)) = self.0.split_last() else {
+            let message = "A path expression is not a path to a cell in an array.";
+            return Err(Error::invalid_parameter(message).mysql(3165));
+        };
+        let insert = |old: Option<&Jsonb>| match old.map(Jsonb::node) {
+            Some(Node::Array(items)) => {
+                let at = place.among(items.len()).clamp(0, items.len() as i64) as usize;
+                let all = items[..at].iter().chain([new]).chain(&items[at..]);
+                Jsonb::array(chunked::cloned(all)?).map(Some)
+            }
+            _ => Ok(old.cloned()),
+        };
+        Ok(edited(Some(json), parent, &insert)?.unwrap_or_else(|| json.clone()))
+    }
+
+    /// Visits the values that it names and all values within them, each with its own path.
+    pub fn visit_within(&self, json: &Jsonb, visit: Visit<'_>) -> Result<()> {
+        visit_within(json, &self.0, &mut String::from("$"), visit)
+    }
+}
+
+pub(crate) type Visit<'v> = &'v mut dyn FnMut(&Jsonb, &str) -> Result<()>;
+
+/// `place` is the path of `json`, from which `steps` lead on.
+fn visit_within(json: &Jsonb, steps: &[Step], place: &mut String, visit: Visit<'_>) -> Result<()> {
+    spend(16)?;
+    let (step, rest) = match steps {
+        [] => visit(json, place).map(|()| (&Step::Descendants, steps))?,
+        [Step::Descendants, rest @ ..] => {
+            descend(|| visit_within(json, rest, place, visit))?;
+            (&Step::Descendants, steps)
+        }
+        [step, rest @ ..] => (step, rest),
+    };
+    let mut enter = |child: &Jsonb, leg: String| {
+        let length = place.len();
+        place.push_str(&leg);
+        descend(|| visit_within(child, rest, place, visit)).map(|()| place.truncate(length))
+    };
+    match json.node() {
+        Node::Array(items) => {
+            let count = items.len();
+            let range = match step {
+                Step::Element(only) => only.among(count)..=only.among(count),
+                Step::Range(first, last) => first.among(count)..=last.among(count),
+                Step::AllElements | Step::Descendants => 0..=i64::MAX,
+                Step::Member(_) | Step::AllMembers => return Ok(()),
+            };
+            let mut chosen = (0_i64..).zip(items).filter(|(at, _)| range.contains(at));
+            chosen.try_for_each(|(at, item)| enter(item, format!("[{at}]")))
+        }
+        Node::Object(members) => members.iter().try_for_each(|(key, value)| match step {
+            Step::Member(name) if name != key => Ok(()),
+            Step::Element(_) | Step::Range(..) | Step::AllElements => Ok(()),
+            _ if member(&mut Scanner::new(key)).as_ref() == Some(key) => {
+                enter(value, format!(".{key}"))
+            }
+            _ => enter(
+                value,
+                format!(".{}", Jsonb::scalar(Node::String(key.clone())).text()?),
+            ),
+        }),
+        _ => Ok(()),
+    }
 }
 
 impl Jsonb {

@@ -33,6 +33,7 @@ pub(crate) mod kind {
     pub const GTID: u8 = 33;
     pub const ANONYMOUS_GTID: u8 = 34;
     pub const PREVIOUS_GTIDS: u8 = 35;
+    pub const XA_PREPARE: u8 = 38;
     pub const PARTIAL_UPDATE_ROWS: u8 = 39;
     pub const COMPRESSED_TRANSACTION: u8 = 40;
     pub const TAGGED_GTID: u8 = 42;

@@ -308,6 +308,13 @@ fn has_charset(column: &MySqlColumn, id: u64) -> bool {
         || Charset::named(collation.charset) == Some(column.collation.charset())
 }
 
+/// How a table differs from its source's.
+pub(crate) enum Difference {
+    /// A column has the character set of the collation with this number there.
+    Collation(u16),
+    Other,
+}
+
 /// A source's table map.
 pub(crate) struct TableMap<'b> {
     pub id: u64,
@@ -338,8 +345,8 @@ impl<'b> TableMap<'b> {
         })
     }
 
-    /// Whether columns of the right types have the signs, character sets and names of the map, as far as it tells them.
-    pub fn agrees_with(&self, columns: &[(usize, MySqlColumn)]) -> Result<bool> {
+    /// How columns of the right types differ from the signs, character sets and names of the map, as far as it tells them.
+    pub fn difference(&self, columns: &[(usize, MySqlColumn)]) -> Result<Option<Difference>> {
         let (columns, mut rest) = (columns.iter().map(|(_, column)| column), self.rest);
         let strings = columns
             .clone()
@@ -347,7 +354,7 @@ impl<'b> TableMap<'b> {
         rest.bytes(columns.len().div_ceil(8) as u64)?;
         while let Ok(code) = rest.number(1) {
             let mut input = Input(rest.packed_bytes()?, rest.1);
-            let mut agrees = true;
+            let (mut agrees, mut ids) = (true, Vec::new());
             match code as u8 {
                 // Not all versions count a year as a number.
                 field::SIGNEDNESS => {
@@ -355,20 +362,17 @@ impl<'b> TableMap<'b> {
                     agrees = input.0 == signs(columns.clone()) || input.0 == signs(without_years);
                 }
                 field::DEFAULT_CHARSET => {
-                    let mut ids = vec![input.packed()?; strings.clone().count()];
+                    ids = vec![input.packed()?; strings.clone().count()];
                     while let Ok(at) = input.packed() {
                         let malformed = || rest.malformed();
                         *ids.get_mut(at as usize).ok_or_else(malformed)? = input.packed()?;
                     }
-                    agrees = strings
-                        .clone()
-                        .zip(ids)
-                        .all(|(column, id)| has_charset(column, id));
                 }
                 field::CHARSETS => {
-                    for column in strings.clone() {
-                        agrees &= has_charset(column, input.packed()?);
-                    }
+                    ids = strings
+                        .clone()
+                        .map(|_| input.packed())
+                        .collect::<Result<_>>()?;
                 }
                 field::NAMES => {
                     for column in columns.clone() {
@@ -378,10 +382,16 @@ impl<'b> TableMap<'b> {
                 }
                 _ => {}
             }
-            if !agrees {
-                return Ok(false);
+            if let Some((_, id)) = strings
+                .clone()
+                .zip(ids)
+                .find(|(column, id)| !has_charset(column, *id))
+            {
+                return Ok(Some(Difference::Collation(id as u16)));
+            } else if !agrees {
+                return Ok(Some(Difference::Other));
             }
         }
-        Ok(true)
+        Ok(None)
     }
 }

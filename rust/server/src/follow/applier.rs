@@ -14,6 +14,7 @@ use super::payload;
 use super::rows::RowApplier;
 use super::settings::{Source, refused};
 use super::statements::{self, Effect};
+use super::xa::{Branches, Step};
 use crate::binlog::dump::{Request, Start};
 use crate::binlog::event::{self, Event, Query, kind};
 use crate::binlog::gtid::{GtidSet, Uuid};
@@ -51,7 +52,7 @@ fn text_of(position: &Start) -> String {
 }
 
 fn unsupported(kind: u8) -> Error {
-    let remedy = "the source must log rows, without XA transactions, tagged GTIDs or MariaDB's log_bin_compress";
+    let remedy = "the source must log rows, without tagged GTIDs, or MariaDB's XA transactions and log_bin_compress";
     let message = format!("an event of type {kind} cannot be applied; {remedy}");
     Error::new(SqlState::FEATURE_NOT_SUPPORTED, message)
 }
@@ -97,6 +98,7 @@ pub struct MySqlApplier {
     /// That of the present transaction.
     gtid: Option<(Uuid, u64)>,
     rows: RowApplier,
+    branches: Branches,
 }
 
 impl MySqlApplier {
@@ -136,6 +138,7 @@ impl MySqlApplier {
             within: Within::Nothing,
             gtid: None,
             rows: RowApplier::default(),
+            branches: Branches::default(),
         })
     }
 
@@ -294,24 +297,56 @@ impl MySqlApplier {
                 );
                 return Err(Error::new(SqlState::PROTOCOL_VIOLATION, message));
             }
-            _ => {
-                let batch = match batch {
-                    Some(batch) => batch,
-                    None => batch.insert(self.begin(waiter)?),
-                };
-                if self.change(event, batch, waiter)? {
-                    (self.within, batch.time_s) = (Within::Nothing, Some(event.time_s));
-                    batch.count += 1;
-                    self.advance(event)?;
-                }
-            }
+            _ => self.handle_within(event, batch, waiter)?,
         }
         Ok(())
     }
 
+    /// Handles an event that belongs to a transaction.
+    fn handle_within(
+        &mut self,
+        event: &Event<'_>,
+        batch: &mut Option<Batch>,
+        waiter: Interruptible<'_>,
+    ) -> Result<()> {
+        let gtid = self
+            .gtid
+            .filter(|_| matches!(self.position, Start::After(_)));
+        let decided = match self.branches.take(event, gtid)? {
+            Step::Unrelated => None,
+            Step::Decided(branch) => Some(branch),
+            Step::Kept => {
+                self.within = Within::Block;
+                return Ok(());
+            }
+            Step::Prepared => {
+                self.within = Within::Nothing;
+                return Ok(());
+            }
+        };
+        let batch = match batch {
+            Some(batch) => batch,
+            None => batch.insert(self.begin(waiter)?),
+        };
+        if let Some(branch) = decided {
+            for kept in branch.events() {
+                self.change(&kept, batch, waiter)?;
+            }
+            self.rows.last_table = None;
+            if branch.gtid.is_some() {
+                self.advance(event, branch.gtid)?;
+            }
+        } else if !self.change(event, batch, waiter)? {
+            return Ok(());
+        }
+        (self.within, batch.time_s) = (Within::Nothing, Some(event.time_s));
+        batch.count += 1;
+        self.advance(event, self.gtid)
+    }
+
     /// Moves the position past a transaction's last event.
-    fn advance(&mut self, last: &Event<'_>) -> Result<()> {
-        match (&mut self.position, self.gtid) {
+    fn advance(&mut self, last: &Event<'_>, gtid: Option<(Uuid, u64)>) -> Result<()> {
+        match (&mut self.position, gtid) {
             (Start::At(_, offset), _) => *offset = last.end.into(),
             (Start::After(set), gtid) => {
                 if !gtid
@@ -337,7 +372,16 @@ impl MySqlApplier {
                 self.rows.last_table = None;
                 return Ok(true);
             }
-            kind::TABLE_MAP => self.rows.map_table(event.body, &batch.txn, waiter)?,
+            kind::TABLE_MAP => {
+                let mapped = self.rows.map_table(event.body, &batch.txn, waiter);
+                let Some((table, collation)) = self.rows.other_collation.take() else {
+                    return mapped.map(|()| false);
+                };
+                Session::mysql(self.database.clone(), "", &waiter)?
+                    .learn_collation_in(&batch.txn, &table, collation, &waiter)?;
+                batch.changes_schema = true;
+                self.rows.map_again(&batch.txn, waiter)?;
+            }
             kind::WRITE_ROWS_V1
             | kind::UPDATE_ROWS_V1
             | kind::DELETE_ROWS_V1

@@ -10,6 +10,7 @@
 //! | `rows` | applies row events |
 //! | `settings` | the settings in a query event |
 //! | `statements` | applies query events |
+//! | `xa` | keeps XA transactions until they are committed |
 //! | `applier` | applies whole transactions, and stores the position with them |
 
 mod applier;
@@ -21,6 +22,7 @@ mod rows;
 mod settings;
 mod statements;
 mod target;
+mod xa;
 
 pub use applier::{MySqlApplier, is_position};
 pub use link::MySqlSource;

@@ -15,7 +15,7 @@ use super::references::{Tables, diverged};
 use super::target::Target;
 use crate::binlog::event::{Event, kind};
 use crate::binlog::input::Input;
-use crate::binlog::layout::{ENDS_STATEMENT, TableMap, WITHOUT_FOREIGN_KEYS};
+use crate::binlog::layout::{Difference, ENDS_STATEMENT, TableMap, WITHOUT_FOREIGN_KEYS};
 
 /// The databases of the source's own accounts and statistics.
 pub(super) fn is_system(database: &str) -> bool {
@@ -35,6 +35,8 @@ pub(super) struct RowApplier {
     numbers: FxHashMap<String, i64>,
     /// The table of the last row event, until the end of the source's transaction takes it.
     pub last_table: Option<Arc<Table>>,
+    /// A table that could not be mapped, and the number of a collation that it has at the source.
+    pub other_collation: Option<(String, u16)>,
 }
 
 impl RowApplier {
@@ -86,9 +88,14 @@ impl RowApplier {
             );
         }
         let target = &self.targets[&name];
-        if (&target.types.0[..], &target.types.1[..]) != map.types
-            || !map.agrees_with(&target.layout.columns)?
-        {
+        let difference = match target.types.0 == map.types.0 {
+            true => map.difference(&target.layout.columns)?,
+            false => Some(Difference::Other),
+        };
+        if let Some(Difference::Collation(id)) = difference {
+            self.other_collation = Some((name.clone(), id));
+        }
+        if difference.is_some() || target.types.1 != map.types.1 {
             return Err(diverged(
                 &shown(),
                 "has other columns or character sets than at the source",

@@ -11,6 +11,7 @@ use aurora_sql::{
 use mysql_common::collations::{Collation, CollationId};
 
 use super::rows::is_system;
+use super::statements::is_written_by_source;
 use crate::binlog::event::{NO_FOREIGN_KEY_CHECKS, Query};
 
 /// The bits of `sql_mode` that MariaDB does not share with MySQL.
@@ -97,6 +98,9 @@ pub(super) fn logged(query: &Query<'_>, source: Source) -> Result<LoggedSettings
         .time_zone
         .is_some_and(|zone| zone.eq_ignore_ascii_case("SYSTEM"));
     Ok(LoggedSettings {
+        is_mariadb: source.is_mariadb,
+        omits_table_options: SqlMode(query.sql_mode).has(SqlMode::ANSI)
+            && is_written_by_source(query),
         server_collation: match server.id {
             CollationId::UNKNOWN_COLLATION_ID => format!("number {}", query.collations[2]),
             _ => server.collation.to_owned(),

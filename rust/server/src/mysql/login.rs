@@ -70,11 +70,11 @@ pub(super) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<(Login, Se
         method: response.auth_plugin().map(AuthPlugin::as_bytes),
         answer: response.scramble_buf(),
     };
-    password::check(place, peer, &claim, &mut challenge)?;
+    let user = password::check(place, peer, &claim, &mut challenge)?;
     place.log_in()?;
     let login = Login {
         capabilities: response.capabilities() & CAPABILITIES,
-        user: claim.user.to_owned(),
+        user,
         collation: response.collation().into(),
         challenge,
     };
@@ -196,7 +196,7 @@ impl Login {
             .capabilities
             .contains(Can::CLIENT_PLUGIN_AUTH)
             .then(|| request.eat_null_str());
-        password::check(
+        self.user = password::check(
             place,
             peer,
             &Claim {
@@ -206,7 +206,6 @@ impl Login {
             },
             &mut self.challenge,
         )?;
-        user.clone_into(&mut self.user);
         self.open(place, peer, database)
     }
 }

@@ -49,13 +49,13 @@ fn unmasks(
     answer.len() == stored.len() && digest::digest(algorithm, &hash).as_ref() == stored
 }
 
-/// Does the rest of the exchange. It is the same for a user that does not exist.
+/// Does the rest of the exchange, and returns the role of the account. The exchange is the same for a user that does not exist.
 pub(super) fn check(
     place: &Place,
     peer: &Peer,
     claim: &Claim<'_>,
     challenge: &mut Challenge,
-) -> Result<()> {
+) -> Result<String> {
     let is_sha2 = claim.method == Some(SHA2);
     let mut answer = claim.answer.to_vec();
     // A client that prefers another method than the one that was announced waits for a new challenge.
@@ -68,7 +68,12 @@ pub(super) fn check(
     }
     let has_password = !matches!(*answer, [] | [0]);
     let server = &place.server;
-    let stored = server.database.verifier(claim.user, peer)?;
+    let account = server
+        .database
+        .account_for(claim.user, peer.activity.peer.ip(), peer)?;
+    let stored = account
+        .as_ref()
+        .map_or(Ok(None), |role| server.database.verifier(role, peer))?;
     let is_right = stored
         .as_ref()
         .and_then(|of| of.mysql.as_ref())
@@ -76,18 +81,22 @@ pub(super) fn check(
             true => unmasks(&SHA256, [&of.sha2, &challenge[..]], &answer, &of.sha2),
             false => unmasks(&SHA1, [&challenge[..], &of.native], &answer, &of.native),
         });
-    if is_right || (peer.is_local() && server.config.trust) {
+    if let Some(role) = account
+        .clone()
+        .filter(|_| is_right || peer.is_local() && server.config.trust)
+    {
         if is_sha2 && has_password {
             peer.out().packet(|out| out.extend(IS_ACCEPTED));
         }
-        return Ok(());
+        return Ok(role);
     }
     if is_sha2
         && has_password
         && peer.socket.borrow().is_encrypted()
         && accepts_password(place, peer, stored.clone())?
+        && let Some(role) = account
     {
-        return Ok(());
+        return Ok(role);
     }
     if stored.is_some_and(|of| of.mysql.is_none()) {
         let message = format!(

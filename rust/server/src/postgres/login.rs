@@ -47,6 +47,10 @@ pub(super) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> 
     if !(is_local && server.config.trust) {
         check_password(&server, peer, &user)?;
     }
+    if !aurora_sql::AccountName::of_role(&user).admits(peer.activity.peer.ip()) {
+        let message = format!("role \"{user}\" is not permitted to log in from this address");
+        return Err(Error::new(SqlState::INVALID_AUTHORIZATION, message));
+    }
     peer.out().authentication(Authentication::Done, &[]);
     place.log_in()?;
     let mut session = Session::login(server.database.clone(), &database, &user, peer).map_err(

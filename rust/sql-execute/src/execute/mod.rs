@@ -60,8 +60,8 @@ pub use change::triggers::{
     write_rows,
 };
 pub use change::write::{stored_value, with_row_if_readable};
-pub(crate) use change::writer_context::writer_context;
 pub use change::writer_context::writing_in;
+pub(crate) use change::writer_context::{lenient_context, writer_context};
 pub use explain::{Explain, ExplainFormat, Explained};
 pub use expression::invocation::{
     Invocation, Returned, RoutineRunner, Series, TriggerData, check_routine_depth, in_routine,

@@ -28,6 +28,8 @@ pub(super) struct Program {
     pub body: Expr,
     /// Whether it is computed with the clock and the settings of the statement that writes the row.
     pub is_varying: bool,
+    /// Whether it adjusts an invalid value as MySQL does without strict mode, unless a strict statement writes the row.
+    pub is_lenient: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -42,6 +44,8 @@ pub(super) struct Code {
     steps: Vec<(Step, usize, usize)>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     varying: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    lenient: bool,
 }
 
 /// See [`ExprKind`]. The names are stored.
@@ -129,6 +133,7 @@ impl Code {
             slots: program.slots.try_into().ok()?,
             steps: Vec::new(),
             varying: program.is_varying,
+            lenient: program.is_lenient,
         };
         code.arguments = program
             .arguments
@@ -232,6 +237,7 @@ impl Code {
             slots,
             body: stack.pop()?,
             is_varying: self.varying,
+            is_lenient: self.lenient,
         })
     }
 }

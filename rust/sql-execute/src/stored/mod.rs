@@ -113,6 +113,7 @@ impl Translator<'_> {
             slots: 1,
             body: rule.key(Expr::slot(0, ty)),
             is_varying: false,
+            is_lenient: false,
         };
         self.finish(&program, vec![argument], true)
     }
@@ -130,6 +131,13 @@ impl Translator<'_> {
     /// One call that gives the stored values of a column.
     pub fn value_for(&mut self, expr: &Expr, column: &SqlColumn) -> Option<Stored> {
         self.call(expr, representation(column), false)
+    }
+
+    /// The same for a generated column that adjusts an invalid value, unless a strict statement writes the row.
+    pub fn lenient_value_for(&mut self, expr: &Expr, column: &SqlColumn) -> Option<Stored> {
+        let (mut program, arguments) = self.program(expr, representation(column))?;
+        program.is_lenient = true;
+        self.finish(&program, arguments, false)
     }
 
     /// One call for a check that depends on the time, the settings or the user.
@@ -161,6 +169,7 @@ impl Translator<'_> {
             slots: slots.len(),
             body,
             is_varying: false,
+            is_lenient: false,
         };
         let arguments = columns.into_iter().map(|of| Stored::column(of.name));
         Some((program, arguments.collect()))

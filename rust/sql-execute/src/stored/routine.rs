@@ -6,7 +6,7 @@ use aurora_scan::expr::{Datum as StoredDatum, EvalError, SqlRoutine, install_sql
 use super::code::{Code, Program};
 use crate::catalog::SqlColumn;
 use crate::catalog::mysql::notes;
-use crate::execute::{SessionCheck, evaluate_alone, within_limit, writer_context};
+use crate::execute::{SessionCheck, evaluate_alone, lenient_context, within_limit, writer_context};
 
 /// Lets the engine compute SQL calls and read collations. Call it before the process writes to a cluster, through any
 /// interface.
@@ -33,6 +33,7 @@ fn compile(code: &str) -> Result<SqlRoutine> {
         slots,
         body,
         is_varying,
+        is_lenient,
     }) = Code::parse(code).and_then(Code::program)
     else {
         return Err(Error::unsupported(
@@ -54,11 +55,14 @@ fn compile(code: &str) -> Result<SqlRoutine> {
                 .map_err(|error| internal(&error))?;
             *slot = column.to_datum(value.as_ref())?;
         }
-        result.to_value(&evaluate_alone(
-            &body,
-            &mut row,
-            is_varying.then(writer_context),
-        )?)
+        let mut value = evaluate_alone(&body, &mut row, is_varying.then(writer_context));
+        if is_lenient
+            && value.is_err()
+            && let Some(context) = lenient_context()
+        {
+            value = evaluate_alone(&body, &mut row, Some(context));
+        }
+        result.to_value(&value?)
     };
     Ok(Box::new(move |values| {
         let value = within_limit(|| compute(values)).map_err(|error| for_engine(&error))?;

@@ -314,12 +314,33 @@ pub fn bind_converted(
     position: usize,
     to: &SqlColumn,
 ) -> Result<(Expr, usize)> {
+    bind_copy(names, (columns, position), to, |value| {
+        mysql::copied(value, to)
+    })
+}
+
+/// The same for an `ENUM` or a `SET` whose values keep their numbers, whatever their new labels.
+pub fn bind_relabeled(
+    names: &Namespace<'_>,
+    columns: &[SqlColumn],
+    position: usize,
+    to: &SqlColumn,
+) -> Result<(Expr, usize)> {
+    bind_copy(names, (columns, position), to, mysql::label_number)
+}
+
+fn bind_copy(
+    names: &Namespace<'_>,
+    (columns, position): (&[SqlColumn], usize),
+    to: &SqlColumn,
+    convert: impl FnOnce(Expr) -> Result<Expr>,
+) -> Result<(Expr, usize)> {
     let mut binder = Binder::new("", Some(names));
     let (visible, _) = binder.table_columns("", columns);
     binder.level.scope = Scope::of(Relation::new(String::new(), visible));
     let name = ast::Expr::Identifier(ast::Ident::with_quote('`', &columns[position].name));
     let value = binder.expr_in(Clause::Plain("conversions"), &name)?;
-    let mut value = binder.assign(mysql::copied(value, to)?, to)?;
+    let mut value = binder.assign(convert(value)?, to)?;
     if !binder.has_mode(aurora_datum::SqlMode::STRICT) {
         value = binder.forgiving_null(value, to)?;
     }

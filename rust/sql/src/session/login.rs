@@ -1,5 +1,6 @@
 //! Logging in, SET ROLE and SET SESSION AUTHORIZATION.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use aurora_datum::{Result, SqlState};
@@ -14,6 +15,7 @@ use crate::execute::{Host, Via};
 use crate::password::Verifier;
 use crate::settings::Settings;
 use crate::syntax::Privileges;
+use crate::syntax::mysql::AccountName;
 
 impl SqlDatabase {
     /// What is stored of a role's password. `None` if there is no such role, or if it has no password that is valid.
@@ -30,6 +32,23 @@ impl SqlDatabase {
                 ..role.password.clone()?
             })
         }))
+    }
+
+    /// The role of the most specific account of a user that admits a client's address, if there is one.
+    pub fn account_for(
+        &self,
+        user: &str,
+        address: IpAddr,
+        host: &dyn Host,
+    ) -> Result<Option<String>> {
+        let objects = present_objects(&self.db, None, Via(host))?;
+        let accounts = objects
+            .roles()
+            .map(|(object, _)| AccountName::of_role(&object.name.name));
+        let admitting = accounts.filter(|account| account.user == user && account.admits(address));
+        Ok(admitting
+            .min_by_key(|account| account.rank())
+            .map(AccountName::role))
     }
 
     /// The identity of a client on the network.

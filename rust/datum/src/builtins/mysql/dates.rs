@@ -28,6 +28,20 @@ const UNIX_US_MAX: i64 = 32_536_771_200 * SECOND_US - 1;
 const NO_DATE: Civil = Civil::new(0, 0, 0);
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
+    scalar("get_format(text, text) text", |_, a| {
+        let (date, time, moment) = match a[1].str().to_ascii_lowercase().as_str() {
+            "usa" => ("%m.%d.%Y", "%h:%i:%s %p", "%Y-%m-%d %H.%i.%s"),
+            "jis" | "iso" => ("%Y-%m-%d", "%H:%i:%s", "%Y-%m-%d %H:%i:%s"),
+            "eur" => ("%d.%m.%Y", "%H.%i.%s", "%Y-%m-%d %H.%i.%s"),
+            "internal" => ("%Y%m%d", "%H%i%s", "%Y%m%d%H%i%s"),
+            _ => return Ok(Datum::Null),
+        };
+        Ok(Datum::text(match a[0].str() {
+            "date" => date,
+            "time" => time,
+            _ => moment,
+        }))
+    }),
     scalar("_now(int8) timestamp stable", |c, a| Ok(cut(now(c), &a[0]))),
     scalar("_utc_now(int8) timestamp stable", |c, a| {
         Ok(cut(c.statement_us, &a[0]))

@@ -1,5 +1,7 @@
 //! Bases, digests and UUIDs.
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ring::digest;
@@ -10,7 +12,7 @@ use crate::builtins::strings::upper;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
 use crate::interrupt::{byte_pieces, paced};
-use crate::mysql::number::to_bits;
+use crate::mysql::number::{to_bits, unsigned};
 use crate::types::Type;
 use crate::value::Datum;
 use crate::value::bytes::{format_uuid, from_hex, to_hex, with_hex};
@@ -99,6 +101,26 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         (uuid[8], uuid[10]) = (uuid[8] & 0x3f | 0x80, uuid[10] | 1);
         Ok(Datum::text(format_uuid(&uuid)))
     }),
+    scalar("uuid_short() numeric volatile", |c, _| {
+        Ok(unsigned(short_uuid(c.statement_us)))
+    }),
+    // The hash of `PARTITION BY KEY`. Each integer is followed by the bytes of its type.
+    scalar("aurora_partition_hash(any, any...) int8 nulls", |c, a| {
+        let mut hash = [1_u64, 4];
+        for [value, width] in a.as_chunks::<2>().0 {
+            match (value, width) {
+                (Datum::Null, _) => hash[0] ^= hash[0] << 1 | 1,
+                (_, Datum::Int(width @ 1..=8)) => {
+                    add_to_hash(
+                        &mut hash,
+                        &to_bits(c, value)?.to_le_bytes()[..*width as usize],
+                    );
+                }
+                _ => return Ok(Datum::Null),
+            }
+        }
+        Ok(Datum::Int((hash[0] as u32).into()))
+    }),
     scalar("is_uuid(text) bool", |c, a| {
         Ok(Datum::Bool(Datum::parse(c, a[0].str(), Type::Uuid).is_ok()))
     }),
@@ -136,6 +158,28 @@ fn hashed(algorithm: &'static digest::Algorithm, value: &Datum) -> Result<Datum>
     Ok(Datum::text(to_hex(
         digest_of(algorithm, value.bytes())?.as_ref(),
     )))
+}
+
+/// As in MySQL, the top byte tells servers apart, and the next four count seconds.
+fn short_uuid(now_us: i64) -> u64 {
+    static NEXT: AtomicU64 = AtomicU64::new(0);
+    let now_us = now_us.cast_unsigned();
+    let seconds = u64::from((now_us / 1_000_000) as u32);
+    NEXT.fetch_max(seconds << 24 | (now_us % 1_000_000) << 4, Ordering::Relaxed);
+    u64::from(std::process::id() % 127 + 1) << 56 | NEXT.fetch_add(1, Ordering::Relaxed)
+}
+
+/// MySQL hashes the bytes of a number as a text in `latin1_swedish_ci`, so it ignores case and final spaces.
+fn add_to_hash([sum, step]: &mut [u64; 2], bytes: &[u8]) {
+    /// The weights of the last 64 bytes.
+    const WEIGHTS: &[u8; 64] = b"AAAA\\[\\CEEEEIIIIDNOOOO]\xd7\xd8UUUYY\xde\xdfAAAA\\[\\CEEEEIIIIDNOOOO]\xf7\xd8UUUYY\xde\xff";
+    let spaces = bytes.iter().rev().take_while(|byte| **byte == b' ').count();
+    for byte in &bytes[..bytes.len() - spaces] {
+        let weight = (byte.checked_sub(0xc0))
+            .map_or(byte.to_ascii_uppercase(), |at| WEIGHTS[usize::from(at)]);
+        *sum ^= (((*sum & 63) + *step) * u64::from(weight)).wrapping_add(*sum << 8);
+        *step += 3;
+    }
 }
 
 fn swaps(a: &[Datum]) -> bool {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::json_search::wants_all;
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
 use crate::interrupt::{spend, try_all, try_any};
@@ -101,14 +102,10 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("json_contains_path(jsonb, text, text...) bool", |_, a| {
         let has = |path: &Datum| Ok(!Path::parse(path.str())?.find(a[0].jsonb())?.is_empty());
         let found = a[2..].iter().map(has).collect::<Result<Vec<bool>>>()?;
-        match a[1].str().to_ascii_lowercase().as_str() {
-            "one" => Ok(Datum::Bool(found.contains(&true))),
-            "all" => Ok(Datum::Bool(!found.contains(&false))),
-            _ => Err(
-                Error::invalid_parameter("The oneOrAll argument may take 'one' or 'all'")
-                    .mysql(3154),
-            ),
-        }
+        Ok(Datum::Bool(match wants_all(a[1].str())? {
+            true => !found.contains(&false),
+            false => found.contains(&true),
+        }))
     }),
     scalar("json_overlaps(jsonb, jsonb) bool", |_, a| {
         let (own, other) = (a[0].jsonb(), a[1].jsonb());
@@ -141,6 +138,14 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             old.map(|old| Jsonb::array([old.as_items(), std::slice::from_ref(new)].concat()))
                 .transpose()
         })
+    }),
+    scalar("json_array_insert(jsonb, json, json...) jsonb", |_, a| {
+        apply_pairs(a, |path, json, new| path.with_inserted(json, new))
+    }),
+    scalar("json_pretty(jsonb) text", |_, a| {
+        let mut out = String::new();
+        write_pretty(a[0].jsonb(), 0, &mut out)?;
+        Datum::long_text(out)
     }),
     scalar("json_remove(jsonb, text...) jsonb", |_, a| {
         let remove = |json: Jsonb, path: &Datum| match Path::parse_single(path.str())? {
@@ -227,15 +232,61 @@ fn contains(own: &Jsonb, other: &Jsonb) -> Result<bool> {
 
 /// Applies pairs of a path and a value. `choose` gets the old value, if any, and the new one.
 fn edit(a: &[Datum], choose: fn(Option<&Jsonb>, &Jsonb) -> Result<Option<Jsonb>>) -> Result<Datum> {
+    apply_pairs(a, |path, json, new| {
+        path.edited(json, &|old| choose(old, new))
+    })
+}
+
+fn apply_pairs(
+    a: &[Datum],
+    apply: impl Fn(Path, &Jsonb, &Jsonb) -> Result<Jsonb>,
+) -> Result<Datum> {
     let mut json = a[0].jsonb().clone();
     for [path, value] in pairs(&a[1..])? {
         if matches!(path.jsonb().node(), Node::Null) {
             return Ok(Datum::Null);
         }
-        json = Path::parse_single(&unquoted(path.jsonb())?)?
-            .edited(&json, &|old| choose(old, value.jsonb()))?;
+        json = apply(
+            Path::parse_single(&unquoted(path.jsonb())?)?,
+            &json,
+            value.jsonb(),
+        )?;
     }
     Ok(Datum::Jsonb(json))
+}
+
+fn write_pretty(json: &Jsonb, depth: usize, out: &mut String) -> Result<()> {
+    let (brackets, children): (_, Vec<_>) = match json.node() {
+        Node::Array(items) => (['[', ']'], items.iter().map(|item| (None, item)).collect()),
+        Node::Object(members) => (
+            ['{', '}'],
+            members
+                .iter()
+                .map(|(key, value)| (Some(key), value))
+                .collect(),
+        ),
+        _ => return json.text().map(|text| out.push_str(&text)),
+    };
+    let begin_line = |depth: usize, out: &mut String| {
+        out.push('\n');
+        out.extend(std::iter::repeat_n("  ", depth));
+        spend(16 + depth).and_then(|()| check_size(out.len()))
+    };
+    out.push(brackets[0]);
+    for (at, (key, child)) in children.iter().enumerate() {
+        out.extend((at > 0).then_some(','));
+        begin_line(depth + 1, out)?;
+        if let Some(key) = key {
+            out.push_str(&Jsonb::scalar(Node::String(Arc::clone(key))).text()?);
+            out.push_str(": ");
+        }
+        descend(|| write_pretty(child, depth + 1, out))?;
+    }
+    if !children.is_empty() {
+        begin_line(depth, out)?;
+    }
+    out.push(brackets[1]);
+    Ok(())
 }
 
 fn merge(a: &[Datum], two: fn(&Jsonb, &Jsonb) -> Result<Jsonb>) -> Result<Datum> {

@@ -10,8 +10,10 @@ mod conversions;
 mod dates;
 mod encodings;
 mod json;
+mod json_search;
 mod json_table;
 mod numbers;
+mod packing;
 mod patterns;
 mod stores;
 mod strings;
@@ -34,8 +36,10 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
         dates::FUNCTIONS,
         encodings::FUNCTIONS,
         json::FUNCTIONS,
+        json_search::FUNCTIONS,
         json_table::FUNCTIONS,
         numbers::FUNCTIONS,
+        packing::FUNCTIONS,
         patterns::FUNCTIONS,
         stores::FUNCTIONS,
         strings::FUNCTIONS,

@@ -5,6 +5,7 @@ use crate::error::{Error, Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::mysql::number::{rounded, to_bits, unsigned};
 use crate::numeric::Numeric;
+use crate::seeded::MySqlRandom;
 use crate::sql_mode::SqlMode;
 use crate::time::Context;
 use crate::value::Datum;
@@ -149,6 +150,23 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         Ok(Datum::Float8(std::f64::consts::PI))
     }),
     scalar("rand() float8 volatile", |_, _| random::fraction()),
+    // The second argument tells the calls of a statement apart. Without it, each row starts from its seed.
+    scalar("_rand(int8, int8?) float8 volatile nulls", |c, a| {
+        let seed = a[0].non_null().map_or(0, Datum::int) as u32;
+        Ok(Datum::Float8(
+            match (a.get(1).and_then(Datum::non_null), &c.random) {
+                (Some(call), Some(random)) => random.draw_mysql((c.statement_us, call.int(), seed)),
+                _ => MySqlRandom::new(seed).draw(),
+            },
+        ))
+    }),
+    scalar("interval(numeric, numeric...) int8 nulls", |_, a| {
+        let is_passed = |bound: &&Datum| bound.is_null() || **bound <= a[0];
+        Ok(match a[0].is_null() {
+            true => Datum::Int(-1),
+            false => Datum::count(a[1..].iter().take_while(is_passed).count()),
+        })
+    }),
 ];
 
 fn finite(value: f64) -> Result<Datum> {

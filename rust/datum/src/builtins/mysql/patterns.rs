@@ -18,16 +18,7 @@ use crate::value::Datum;
 
 pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("_like(text, text) bool", |_, a| {
-        let pattern = a[1].str();
-        // A final backslash stands for itself.
-        let is_open = (pattern.len() - pattern.trim_end_matches('\\').len()) % 2 == 1;
-        let closed = is_open.then(|| format!("{pattern}\\"));
-        like::matches(
-            a[0].bytes(),
-            closed.as_deref().unwrap_or(pattern).as_bytes(),
-            true,
-        )
-        .map(Datum::Bool)
+        is_like(a[0].bytes(), a[1].str()).map(Datum::Bool)
     }),
     scalar("_like_escape(text, text) text", |_, a| {
         like::with_backslash(a[0].str(), a[1].str())
@@ -65,6 +56,13 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
 thread_local! {
     /// The expressions that were used last, with their flags.
     static COMPILED: RefCell<Vec<(String, String, Rc<Searcher>)>> = const { RefCell::new(Vec::new()) };
+}
+
+pub(super) fn is_like(text: &[u8], pattern: &str) -> Result<bool> {
+    // A final backslash stands for itself.
+    let is_open = (pattern.len() - pattern.trim_end_matches('\\').len()) % 2 == 1;
+    let closed = is_open.then(|| format!("{pattern}\\"));
+    like::matches(text, closed.as_deref().unwrap_or(pattern).as_bytes(), true)
 }
 
 fn number(a: &[Datum], at: usize, default: i64) -> i64 {

@@ -1,6 +1,6 @@
 //! What the binary log needs to know about stored rows.
 
-use aurora_datum::{Context, Datum, Result, Type, cast};
+use aurora_datum::{Context, Datum, Error, Result, SqlState, Type, cast};
 use aurora_engine::Table;
 use aurora_page::Value;
 
@@ -28,6 +28,16 @@ impl StoredColumn {
 
     /// The stored form of a value of the column's type.
     pub fn value(&self, datum: &Datum) -> Result<Value> {
+        if let (Some(declared), Datum::Text(text)) = (&self.0.mysql, datum)
+            && !declared.invalid_labels.is_empty()
+            && text.contains(char::REPLACEMENT_CHARACTER)
+        {
+            let message = format!(
+                "column \"{}\" cannot hold a label whose bytes are invalid in its character set; declare its labels again at the source, and follow from a newer dump",
+                self.0.name
+            );
+            return Err(Error::new(SqlState::DATA_EXCEPTION, message));
+        }
         self.0.to_value(datum)
     }
 

@@ -37,6 +37,9 @@ pub struct TableNote {
     /// The storage engine that InnoDB has replaced, in lower case.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub engine: Option<String>,
+    /// Whether a source's log has left out its collation, so that its database's stands in.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_assumed_collation: bool,
 }
 
 /// How a generated column was declared. The engine stores the values of a virtual one too.
@@ -46,6 +49,9 @@ pub struct Generated {
     pub text: RowText,
     /// `STORED`, and not `VIRTUAL`.
     pub is_stored: bool,
+    /// Whether it was declared without strict mode or by a source's log, and so can adjust invalid values.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_lenient: bool,
 }
 
 impl Generated {
@@ -78,6 +84,9 @@ pub struct Declared {
     pub is_invisible: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub generated: Option<Generated>,
+    /// The bytes that its labels have at a source, if some are invalid in its character set.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub invalid_labels: Vec<Vec<u8>>,
     /// A default in parentheses, and the text of what was stored for it.
     pub expression: Option<(String, String)>,
 }
@@ -101,6 +110,7 @@ impl Declared {
             sets_on_update: false,
             is_invisible: false,
             generated: None,
+            invalid_labels: Vec::new(),
             expression: None,
         }
     }
@@ -148,6 +158,11 @@ pub fn pads(table: &Table, position: u16) -> bool {
 /// The storage engine that a table was declared with, unless that is InnoDB.
 pub fn engine_of(table: &Table) -> Option<String> {
     read(table, Subject::Table, TABLE).and_then(|of: TableNote| of.engine)
+}
+
+/// See [`TableNote::has_assumed_collation`].
+pub fn has_assumed_collation(table: &Table) -> bool {
+    read(table, Subject::Table, TABLE).is_some_and(|of: TableNote| of.has_assumed_collation)
 }
 
 /// The name of the check that enforces the MySQL type of a column.

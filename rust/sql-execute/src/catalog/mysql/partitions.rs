@@ -7,8 +7,8 @@ use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Subject, Table};
 use serde::{Deserialize, Serialize};
 
-use super::notes;
 use super::text::{RowText, mysql_name, mysql_string};
+use super::{MySqlTable, MySqlType, notes};
 use crate::catalog::position_of_id;
 use crate::syntax::mysql::ddl::partitions::{MAXVALUE, Method, Partition, Scheme};
 
@@ -126,42 +126,67 @@ impl Partitioning {
         tests.join(" OR ")
     }
 
-    fn condition(&self, at: usize) -> Result<String> {
+    /// The hash of a row under `PARTITION BY KEY`. Without columns, that reads the key which identifies the row.
+    fn key_hash(&self, table: &Table) -> Result<String> {
+        let shown = MySqlTable::of(table, &|_| None)?;
+        let mut ids = Vec::from_iter(RowText(self.scheme.parts.concat()).columns());
+        if ids.is_empty() {
+            let parts = shown
+                .identifying_key()
+                .into_iter()
+                .flat_map(|key| &key.parts);
+            ids.extend(parts.filter_map(|part| part.column()));
+        }
+        let argument = |id: &u16| {
+            let bytes = match shown.columns.iter().find(|of| of.id == *id)?.ty {
+                MySqlType::Bool => 1,
+                MySqlType::Int { size, .. } => size.bytes(),
+                _ => return None,
+            };
+            Some(format!("{}, {bytes}", RowText::column(*id)))
+        };
+        match ids.iter().map(argument).collect::<Option<Vec<_>>>() {
+            Some(all) if !all.is_empty() => {
+                Ok(format!("aurora_partition_hash({})", all.join(", ")))
+            }
+            _ => Err(Error::unsupported(
+                "naming a single partition of PARTITION BY KEY on other columns than integers",
+            )),
+        }
+    }
+
+    fn condition(&self, table: &Table, at: usize) -> Result<String> {
         let (parts, count) = (&self.scheme.parts, self.partitions.len());
         let below = |at: usize| is_below(parts, &self.partitions[at].values[0]);
-        // MySQL hashes a null as the least integer.
-        let hash = || {
-            format!(
+        let hash = || match self.scheme.method {
+            Method::Key => self.key_hash(table),
+            // MySQL hashes a null as the least integer.
+            _ => Ok(format!(
                 "IFNULL(CAST({} AS SIGNED), -9223372036854775807 - 1)",
                 parts[0]
-            )
+            )),
         };
         Ok(match self.scheme.method {
             Method::Range if at == 0 => below(0),
             Method::Range => format!("NOT {} AND {}", below(at - 1), below(at)),
             Method::List => self.is_listed(&self.partitions[at..=at]),
             _ if count == 1 => "TRUE".to_owned(),
-            Method::Hash if self.scheme.is_linear => {
-                let (hash, mask) = (hash(), count.next_power_of_two() - 1);
+            _ if self.scheme.is_linear => {
+                let (hash, mask) = (hash()?, count.next_power_of_two() - 1);
                 format!(
                     "IF(({hash} & {mask}) < {count}, {hash} & {mask}, {hash} & {}) = {at}",
                     mask / 2
                 )
             }
-            Method::Hash => format!("ABS({} % {count}) = {at}", hash()),
-            Method::Key => {
-                return Err(Error::unsupported(
-                    "naming a single partition of PARTITION BY KEY",
-                ));
-            }
+            Method::Hash | Method::Key => format!("ABS({} % {count}) = {at}", hash()?),
         })
     }
 
     /// The condition for the rows of some partitions.
-    pub fn selection(&self, names: &[String]) -> Result<RowText> {
+    pub fn selection(&self, table: &Table, names: &[String]) -> Result<RowText> {
         let all = names
             .iter()
-            .map(|name| self.condition(self.position(name)?));
+            .map(|name| self.condition(table, self.position(name)?));
         Ok(RowText(all.collect::<Result<Vec<_>>>()?.join(" OR ")))
     }
 

@@ -7,7 +7,7 @@ use std::cell::Cell;
 use std::ptr::NonNull;
 use std::sync::Arc;
 
-use aurora_datum::Context;
+use aurora_datum::{Context, Warnings};
 use aurora_runtime::wall_us;
 
 use crate::settings::Settings;
@@ -49,4 +49,19 @@ pub(crate) fn writer_context() -> (Context, Arc<Settings>) {
         ..Context::default()
     };
     (context, Arc::default())
+}
+
+/// A context that forgives invalid values, unless a strict statement is writing. A write outside of SQL gets one too,
+/// because a replica must compute what its source has stored.
+pub(crate) fn lenient_context() -> Option<(Context, Arc<Settings>)> {
+    let (writer, settings) = writer_context();
+    let is_strict = CONTEXT.get().is_some()
+        && writer.warnings.is_none()
+        && settings.mysql.is_strict
+        && settings.mysql.logged.is_none();
+    let context = Context {
+        warnings: writer.warnings.or_else(|| Some(Warnings(Arc::new(drop)))),
+        ..Context::default()
+    };
+    (!is_strict).then_some((context, settings))
 }

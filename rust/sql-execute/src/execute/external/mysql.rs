@@ -11,6 +11,7 @@ use crate::client::MySqlState;
 use crate::execute::env::Env;
 use crate::execute::host::Timed;
 use crate::settings::MYSQL_VERSION;
+use crate::syntax::mysql::AccountName;
 
 /// What the names of the locks of `GET_LOCK` begin with in the engine.
 const LOCK_PREFIX: &str = "aurora.internal.user_lock.";
@@ -24,7 +25,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("mysql_user() text stable", user),
     ("mysql_session_user() text stable", user),
     ("mysql_system_user() text stable", user),
-    ("mysql_current_user() text stable", |env, _| Ok(Datum::text(format!("{}@%", env.run.settings.identity.current_user())))),
+    ("mysql_current_user() text stable", |env, _| Ok(Datum::text(AccountName::of_role(env.run.settings.identity.current_user()).unquoted()))),
     ("mysql_connection_id() int8 stable", connection_id),
     ("mysql_row_count() int8 volatile", |env, _| remembered(env, "ROW_COUNT()", |state| state.row_count)),
     ("mysql_found_rows() int8 volatile", |env, _| remembered(env, "FOUND_ROWS()", |state| state.found_rows.cast_signed())),
@@ -65,7 +66,7 @@ fn user(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {
     let host = activity.map_or_else(|| "localhost".to_owned(), |activity| activity.host());
     Ok(Datum::text(format!(
         "{}@{host}",
-        settings.identity.session_user()
+        AccountName::of_role(settings.identity.session_user()).user
     )))
 }
 

@@ -5,6 +5,10 @@ use crate::catalog::mysql::Collation;
 /// The settings that a statement had at its source, and that no session can have here.
 #[derive(Clone, Debug)]
 pub struct LoggedSettings {
+    /// Whether the source is MariaDB, and not MySQL.
+    pub is_mariadb: bool,
+    /// Whether the source has written a table's definition itself, and left out its options.
+    pub omits_table_options: bool,
     /// The name of `collation_server`, which a new database gets.
     pub server_collation: String,
     /// `default_collation_for_utf8mb4`

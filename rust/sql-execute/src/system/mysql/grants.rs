@@ -6,10 +6,11 @@ use super::listing::Listing;
 use crate::catalog::mysql::{GRANT_OPTION, PrivilegeLevel, mysql_name};
 use crate::catalog::{FullName, Guarded, PUBLIC};
 use crate::syntax::Privileges;
+use crate::syntax::mysql::AccountName;
 use crate::system::rows::{Rows, row};
 
 fn account(name: &str) -> String {
-    format!("{}@`%`", mysql_name(name))
+    AccountName::of_role(name).in_backticks()
 }
 
 /// The statement that grants what `holds`, unless that is nothing.
@@ -51,7 +52,8 @@ pub(super) fn rows(listing: &Listing<'_>) -> Result<Rows> {
         return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
     }
     let Some((object, role)) = found else {
-        let message = format!("There is no such grant defined for user '{name}' on host '%'");
+        let AccountName { user, host } = AccountName::of_role(name);
+        let message = format!("There is no such grant defined for user '{user}' on host '{host}'");
         return Err(Error::new(SqlState::UNDEFINED_OBJECT, message).mysql(1141));
     };
     let holds_in = |database: Option<&String>, privilege: &str| {

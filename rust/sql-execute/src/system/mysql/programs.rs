@@ -13,6 +13,7 @@ use crate::catalog::mysql::{Collation, mysql_name, mysql_string, object_in};
 use crate::catalog::routines::{StoredProgram, TriggerBody, no_program};
 use crate::catalog::{FullName, Guarded, Object, ParameterMode, Routine, Trigger};
 use crate::syntax::Privileges;
+use crate::syntax::mysql::AccountName;
 use crate::syntax::mysql::ddl::programs::ProgramKind;
 use crate::syntax::mysql::in_syntax_of;
 use crate::syntax::tables::{TriggerEvent, TriggerTiming};
@@ -88,8 +89,8 @@ impl<'a> Shown<'a> {
     fn definition(&self, definer: &str) -> String {
         let (stored, routine) = (self.stored, self.routine);
         let mut text = format!(
-            "CREATE DEFINER={}@`%` {} {}({})",
-            mysql_name(definer),
+            "CREATE DEFINER={} {} {}({})",
+            AccountName::of_role(definer).in_backticks(),
             self.kind.keyword(),
             mysql_name(&stored.name),
             stored.parameter_text
@@ -159,7 +160,7 @@ pub(super) fn routines(listing: &Listing<'_>, kind: Option<ProgramKind>) -> Rows
                 "SQL", of.is_open.then(|| in_syntax_of(&routine.source, mode_of(stored))), (), "SQL", "SQL", yes(stored.is_deterministic),
                 stored.data_access, (), if routine.is_security_definer { "DEFINER" } else { "INVOKER" },
                 moment(stored.created_us), moment(stored.altered_us), stored.sql_mode,
-                object.comment.as_deref().unwrap_or_default(), format!("{}@%", listing.owner_name(object)),
+                object.comment.as_deref().unwrap_or_default(), AccountName::of_role(listing.owner_name(object)).unquoted(),
             ],
             encodings(stored),
         ].concat()
@@ -247,11 +248,11 @@ impl ShownTrigger {
     }
 
     fn definition(&self) -> String {
-        let [definer, name, table] =
-            [&self.definer, &self.name, &self.table.name].map(|name| mysql_name(name));
+        let definer = AccountName::of_role(&self.definer).in_backticks();
+        let [name, table] = [&self.name, &self.table.name].map(|name| mysql_name(name));
         let (timing, event) = (self.timing.keywords(), self.event.keyword());
         format!(
-            "CREATE DEFINER={definer}@`%` TRIGGER {name} {timing} {event} ON {table} FOR EACH ROW {}",
+            "CREATE DEFINER={definer} TRIGGER {name} {timing} {event} ON {table} FOR EACH ROW {}",
             self.source
         )
     }
@@ -298,7 +299,7 @@ pub(super) fn triggers(listing: &Listing<'_>, database: Option<&str>) -> Result<
         row![
             CATALOG, of.table.database, of.name, of.event.keyword(), CATALOG, of.table.database, of.table.name, order, (),
             of.source, "ROW", of.timing.keywords(), (), (), "OLD", "NEW", moment(of.stored.created_us), of.stored.sql_mode,
-            format!("{}@%", of.definer),
+            AccountName::of_role(&of.definer).unquoted(),
         ],
         encodings(&of.stored),
     ].concat());

@@ -10,6 +10,7 @@ use crate::catalog::mysql::{
     RowText, mysql_name, mysql_string,
 };
 use crate::syntax::Privileges;
+use crate::syntax::mysql::AccountName;
 use crate::syntax::mysql::ddl::partitions::Scheme;
 use crate::system::information_schema::yes;
 use crate::system::rows::{Rows, row};
@@ -228,7 +229,7 @@ fn security_of(view: &View) -> &'static str {
 
 pub(super) fn view(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
     let row = of.view().map(|(object, view)| {
-        let definer = format!("{}@%", listing.owner_name(object));
+        let definer = AccountName::of_role(listing.owner_name(object)).unquoted();
         named(
             of,
             row![
@@ -304,8 +305,8 @@ pub(super) fn create_view(listing: &Listing<'_>) -> Result<Rows> {
         .map(|of| format!(" WITH {} CHECK OPTION", of.name().to_ascii_uppercase()));
     let (option, security) = (option.unwrap_or_default(), security_of(view));
     let text = format!(
-        "CREATE ALGORITHM=UNDEFINED DEFINER={}@`%` SQL SECURITY {security} VIEW {} ({}) AS {query}{option}",
-        mysql_name(listing.owner_name(object)),
+        "CREATE ALGORITHM=UNDEFINED DEFINER={} SQL SECURITY {security} VIEW {} ({}) AS {query}{option}",
+        AccountName::of_role(listing.owner_name(object)).in_backticks(),
         mysql_name(&of.name.name),
         columns.join(","),
     );

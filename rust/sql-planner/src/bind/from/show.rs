@@ -7,6 +7,7 @@ use crate::bind::{Binder, Rows};
 use crate::catalog::Object;
 use crate::catalog::mysql::Collation;
 use crate::plan::{Expr, ExprKind, Firmness};
+use crate::syntax::mysql::AccountName;
 use crate::syntax::{Dialect, refuse};
 use crate::system::mysql::show_relation;
 
@@ -86,8 +87,9 @@ impl Binder<'_> {
                 ),
                 "Database" => format!("Database{pattern}"),
                 "Grants-for-" => format!(
-                    "Grants for {}@%",
-                    table.as_deref().unwrap_or(&names.path.user.name)
+                    "Grants for {}",
+                    AccountName::of_role(table.as_deref().unwrap_or(&names.path.user.name))
+                        .unquoted()
                 ),
                 other => other.replace('-', " "),
             };

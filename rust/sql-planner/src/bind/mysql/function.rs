@@ -11,7 +11,7 @@ use super::convert::{
     wrong_count,
 };
 use super::extreme::extreme;
-use super::types::{Class, as_computed, bit_number, fixed, integer, is_binary};
+use super::types::{Class, as_computed, bit_number, fixed, integer, is_binary, wide};
 use super::{arithmetic, cast, fault, temporal};
 use crate::bind::expr::literal::text_constant;
 use crate::bind::function::Call;
@@ -27,10 +27,8 @@ const ON_BYTES: &str = "concat concat_ws substring substr mid left right substri
     reverse replace insert elt make_set export_set";
 
 /// MySQL's functions that are missing here. Any other unknown name would be that of a stored function.
-const MISSING: &str = "aes_decrypt aes_encrypt benchmark compress current_role \
-    format_bytes get_format is_used_lock json_array_insert json_pretty json_schema_valid \
-    json_search json_storage_size json_value load_file name_const point \
-    uncompress uuid_short weight_string";
+const MISSING: &str = "benchmark current_role format_bytes is_used_lock json_schema_valid json_storage_size load_file \
+    name_const point weight_string";
 
 fn is_among(names: &str, name: &str) -> bool {
     names.split(' ').any(|known| known == name)
@@ -168,6 +166,9 @@ impl Binder<'_> {
             ("match against", [mode, expansion, text, columns @ ..]) => {
                 self.match_against([mode, expansion], text, columns)
             }
+            ("json value", [document, path, ty, set, on_empty, on_error]) => {
+                self.json_value([document, path], [ty, set], [on_empty, on_error])
+            }
             (":=", [variable, value]) => self.assign_user_variable(variable, value),
             ("values", [column]) => self.inserted_value(column),
             ("default", [column]) => self.default_value(column),
@@ -237,7 +238,22 @@ impl Binder<'_> {
                 declared(name, arguments)
             }
             ("pi", 0) => Ok(fixed(call(name, arguments)?, Some(6))),
-            ("rand", 1) => unsupported("RAND with a seed"),
+            ("rand", 1) => {
+                // A constant seed starts one sequence for the whole statement.
+                if arguments[0].slots().is_empty() && !arguments[0].is_volatile() {
+                    arguments.push(integer(self.new_slot("rand") as i64));
+                }
+                call("_rand", arguments)
+            }
+            ("uuid_short", 0) => Ok(wide(call(name, arguments)?)),
+            ("json_search", 3..)
+                if arguments[..3].iter().any(|of| {
+                    of.shape.firmness == Firmness::Explicit
+                        && of.shape.text_collation.ignores_case()
+                }) =>
+            {
+                unsupported("JSON_SEARCH in a case-insensitive collation")
+            }
             (_, 1) => unary(name, arguments.remove(0)),
             (_, 2) => self.binary_call(name, [arguments.remove(0), arguments.remove(0)]),
             _ => otherwise(name, arguments),

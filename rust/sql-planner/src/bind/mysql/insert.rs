@@ -16,7 +16,7 @@ use crate::bind::scope::{Clause, Column, Relation, Scope};
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
 use crate::catalog::mysql::MySqlType;
 use crate::catalog::{ColumnDefault, SqlTable, Trigger};
-use crate::plan::{ChangeKind, ConflictAction, Expr, OnConflict, Plan};
+use crate::plan::{ChangeKind, ConflictAction, Expr, ExprKind, OnConflict, Plan};
 use crate::syntax::tables::{TriggerEvent, TriggerTiming};
 use crate::syntax::{Dialect, name_of, name_parts, refuse};
 
@@ -274,10 +274,19 @@ impl Binder<'_> {
         let mut rows = Vec::with_capacity(written.len());
         for trees in written {
             let row = self.in_clause(Clause::Plain("VALUES"), |binder| {
-                let value = |(tree, column)| {
-                    Ok(binder.assigned(tree, column, ignores)?.unwrap_or_else(null))
-                };
-                trees.into_iter().zip(columns()).map(value).collect()
+                let mut row = Vec::with_capacity(trees.len());
+                for (tree, column) in trees.into_iter().zip(columns()) {
+                    let value = match binder.assigned(tree, column, ignores) {
+                        // Few values read a column, so only those pay for a scope.
+                        Err(error) if error.mysql_number() == Some(1054) => {
+                            let value = binder.on_new_row(tree, table, (positions, &row))?;
+                            binder.stored(value, column, ignores)?
+                        }
+                        value => value?.unwrap_or_else(null),
+                    };
+                    row.push(value);
+                }
+                Ok(row)
             });
             rows.push(row?);
         }
@@ -290,6 +299,51 @@ impl Binder<'_> {
             .map(|(slot, column)| Expr::slot(*slot, column.ty))
             .collect();
         Ok((Plan::Values { rows, slots }, values, Scope::default()))
+    }
+
+    /// Binds a value that reads the columns of the row that it is for. Those at `positions` have got the `earlier` values,
+    /// and the others still have their defaults.
+    fn on_new_row(
+        &mut self,
+        tree: &ast::Expr,
+        table: &SqlTable,
+        (positions, earlier): (&[usize], &[Expr]),
+    ) -> Result<Expr> {
+        let (visible, slots) = self.table_columns(table.short_name(), &table.columns);
+        let own = Scope::of(Relation::new(table.short_name().to_owned(), visible));
+        let outer = std::mem::replace(&mut self.level.scope, own);
+        let value = self.expr(tree);
+        self.level.scope = outer;
+        let mut value = value?;
+        refuse(&[(
+            value.has_subquery() || self.changed_view.is_some(),
+            "a column in VALUES together with a subquery or a view",
+        )])?;
+        let read = value.slots();
+        for (position, slot) in slots
+            .into_iter()
+            .enumerate()
+            .filter(|(_, slot)| read.contains(slot))
+        {
+            let column = &table.columns[position];
+            let given = positions
+                .iter()
+                .zip(earlier)
+                .find(|(at, _)| **at == position);
+            let present = match given {
+                Some((_, given)) => given.clone(),
+                None => self.initial_value(column)?,
+            };
+            refuse(&[(
+                present.is_volatile() || present.has_subquery(),
+                "reading a column in VALUES whose value has a subquery or can change",
+            )])?;
+            self.count_copy(&present)?;
+            let (ty, shape) = (value.ty, value.shape);
+            value = Expr::new(ExprKind::Let(slot, Box::new(present), Box::new(value)), ty)
+                .with_shape(shape);
+        }
+        Ok(value)
     }
 
     fn on_duplicate(

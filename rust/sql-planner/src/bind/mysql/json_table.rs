@@ -50,7 +50,7 @@ fn column_of(def: &ColumnDefinition, otherwise: Collation) -> Result<SqlColumn> 
 }
 
 /// Whether the conversion of a text would report a fault. It tests the innermost function that stores the text.
-fn is_invalid(mut stored: Expr) -> Option<Expr> {
+pub(super) fn is_invalid(mut stored: Expr) -> Option<Expr> {
     let mut inner = None;
     if let ExprKind::Let(_, _, body) = &mut stored.kind {
         **body = is_invalid(Expr::clone(body))?;

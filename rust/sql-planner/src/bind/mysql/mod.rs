@@ -9,7 +9,7 @@
 //! | `collations`, `compare` | common collations, comparisons and `LIKE` |
 //! | `arithmetic` | operators and functions whose type follows that of a number |
 //! | `temporal` | the same for dates and times |
-//! | `cast`, `function`, `extreme`, `aggregate`, `fulltext` | the other calls |
+//! | `cast`, `function`, `extreme`, `aggregate`, `fulltext`, `json_value` | the other calls |
 //! | `user_variables` | `@name := value` |
 //! | `names`, `expr` | columns, literals, and the dispatch over the syntax |
 //! | `modes` | what the SQL modes change in an expression |
@@ -33,6 +33,7 @@ mod function;
 mod group;
 mod insert;
 mod json_table;
+mod json_value;
 mod modes;
 mod names;
 mod partitions;
@@ -56,7 +57,7 @@ pub(super) use group::determined_by;
 pub(super) use names::{Names, named};
 pub(super) use programs::MySqlValue;
 pub(super) use query::{check_derived, check_distinct_order, count_found_rows};
-pub(super) use store::copied;
+pub(super) use store::{copied, label_number};
 pub(super) use types::{as_computed, catalog_shape, shape_of};
 pub(super) use user_variables::UserVariables;
 

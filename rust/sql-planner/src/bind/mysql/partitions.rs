@@ -58,7 +58,10 @@ impl Binder<'_> {
                 "PARTITION () clause on non partitioned table",
             );
         };
-        let tree = parse_expr(&with_names_of(table, &partitioning.selection(names)?))?;
+        let tree = parse_expr(&with_names_of(
+            table,
+            &partitioning.selection(table, names)?,
+        ))?;
         // A variable of a stored program must not hide a column here.
         let variables = self.variables.take();
         let condition = self.seeing(scope, |binder| {

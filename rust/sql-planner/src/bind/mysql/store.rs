@@ -6,9 +6,9 @@ use aurora_datum::{Datum, Result, SqlMode, Type};
 use super::compare::keys_of;
 use super::convert::{
     apply, bit_string, call, cast, converted, converted_to, in_charset, is_read_as_number, number,
-    rounded, whole_number,
+    rounded, set_bits, whole_number,
 };
-use super::types::{Class, bit_number, integer, is_binary, is_bit, shape_of};
+use super::types::{Class, SET, bit_number, integer, is_binary, is_bit, shape_of};
 use crate::bind::Binder;
 use crate::bind::expr::coerce::folded;
 use crate::bind::expr::literal::text_constant;
@@ -85,7 +85,24 @@ fn stored_number(value: Expr, ty: &MySqlType, column: &SqlColumn) -> Result<Expr
     }
 }
 
+/// MySQL converts a text before it looks for its label. So a character that the column lacks finds a question mark.
+fn for_labels(value: Expr, labels: &[String], column: &SqlColumn) -> Result<Expr> {
+    match Class::of(&value) == Class::Text && labels.iter().any(|label| label.contains('?')) {
+        true => in_charset(value, column.collation().charset(), ""),
+        false => Ok(value),
+    }
+}
+
+/// The position of an `ENUM`'s label, or the bits of a `SET`.
+pub fn label_number(value: Expr) -> Result<Expr> {
+    match value.shape.labels {
+        Some(labels) if labels.name.as_str() == SET => set_bits(value, labels),
+        _ => number(value),
+    }
+}
+
 fn stored_label(value: Expr, labels: &[String], column: &SqlColumn) -> Result<Expr> {
+    let value = for_labels(value, labels, column)?;
     let labels = labels.iter().map(|label| text_constant(label));
     let position = match Class::of(&value).is_number() {
         true => integer(0),
@@ -110,7 +127,8 @@ fn stored_label(value: Expr, labels: &[String], column: &SqlColumn) -> Result<Ex
     call("_store_enum", arguments.collect::<Vec<_>>())
 }
 
-fn stored_set(mut value: Expr, labels: &[String], column: &SqlColumn) -> Result<Expr> {
+fn stored_set(value: Expr, labels: &[String], column: &SqlColumn) -> Result<Expr> {
+    let mut value = for_labels(value, labels, column)?;
     let with_labels = |first: [Expr; 2]| {
         Vec::from_iter(
             first
@@ -132,7 +150,16 @@ fn stored_set(mut value: Expr, labels: &[String], column: &SqlColumn) -> Result<
 pub fn copied(value: Expr, to: &SqlColumn) -> Result<Expr> {
     let class = Class::of(&value);
     match to.mysql_type() {
-        MySqlType::Set(_) if class.is_temporal() => converted(value, Class::Text),
+        ty if class == Class::Json && ty != MySqlType::Json => copied(call("concat", [value])?, to),
+        MySqlType::Set(_) | MySqlType::Enum(_) if class.is_temporal() => {
+            converted(value, Class::Text)
+        }
+        MySqlType::Set(_) if class == Class::Bytes && to.collation().order().is_some() => {
+            call("_widen", [value])
+        }
+        MySqlType::Bit(_) if matches!(class, Class::Double | Class::Decimal) => {
+            call("_signed", [value])
+        }
         MySqlType::Date
         | MySqlType::DateTime(_)
         | MySqlType::Timestamp(_)
@@ -313,6 +340,17 @@ impl Binder<'_> {
             )?,
             _ => return self.default_of(column),
         }))
+    }
+
+    /// What a column of a new row holds before it is assigned.
+    pub(super) fn initial_value(&mut self, column: &SqlColumn) -> Result<Expr> {
+        match column.default {
+            ColumnDefault::None if column.nullable => Ok(Expr::null(column.ty)),
+            ColumnDefault::None | ColumnDefault::Auto { .. } => {
+                self.mysql_store(zero(column), column)
+            }
+            _ => Ok(self.default_of(column)?.unwrap_or(Expr::null(column.ty))),
+        }
     }
 
     /// With IGNORE or without strict mode, a null that a column refuses becomes its zero.

@@ -2,16 +2,37 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Result, SqlState};
+use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::Table;
 
 use super::{error, fault};
 use crate::catalog::{ADMIN, Guarded, Rights};
 use crate::schema::Ddl;
+use crate::syntax::mysql::AccountName;
 use crate::syntax::mysql::ddl::{Account, AccountStatement};
 use crate::syntax::{Granting, RoleName, RoleStatement};
 
+fn check_host(role: &str) -> Result<()> {
+    let account = AccountName::of_role(role);
+    if account.has_known_host() {
+        return Ok(());
+    }
+    let message = format!(
+        "the host of {account} is a name, and the server looks up no names; use 'localhost', an address, a pattern or a network"
+    );
+    Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message))
+}
+
 impl Ddl<'_> {
+    /// The role that a `DEFINER` clause names, if it exists. A dump's `'app'@'localhost'` also stands for `'app'@'%'`.
+    pub(super) fn existing_definer(&self, named: &str) -> Result<Option<String>> {
+        let objects = self.objects()?;
+        let mut names = [named, AccountName::of_role(named).user].into_iter();
+        Ok(names
+            .find(|name| objects.named_role(name).is_ok())
+            .map(str::to_owned))
+    }
+
     pub(super) fn account_name(&self, account: &Account) -> String {
         let current = || self.settings.identity.current_user().to_owned();
         account.clone().unwrap_or_else(current)
@@ -30,7 +51,10 @@ impl Ddl<'_> {
             } else {
                 "already exists"
             };
-            let message = format!("Operation {verb} USER failed for '{name}'@'%', which {state}");
+            let message = format!(
+                "Operation {verb} USER failed for {}, which {state}",
+                AccountName::of_role(name)
+            );
             self.unless_optional(is_optional, 1396, message)
                 .map(|()| false)
         };
@@ -39,7 +63,7 @@ impl Ddl<'_> {
                 users.iter().try_for_each(|(account, options)| {
                     let name = self.account_name(account);
                     match expect(&name, false, *is_optional, "CREATE")? {
-                        true => self.create_role(&name, options),
+                        true => check_host(&name).and_then(|()| self.create_role(&name, options)),
                         false => Ok(()),
                     }
                 })
@@ -66,6 +90,7 @@ impl Ddl<'_> {
                 let (old, new) = (self.account_name(old), self.account_name(new));
                 expect(&old, true, false, "RENAME")?;
                 expect(&new, false, false, "RENAME")?;
+                check_host(&new)?;
                 self.run_on_roles(&RoleStatement::Rename(old, new))
             }),
             AccountStatement::Membership(roles, to) => {
@@ -104,7 +129,10 @@ impl Ddl<'_> {
             Ok(_) => Ok(name),
             Err(_) => Err(error(
                 number,
-                format!("user '{name}'@'%' does not exist; use CREATE USER first"),
+                format!(
+                    "user {} does not exist; use CREATE USER first",
+                    AccountName::of_role(&name)
+                ),
             )),
         }
     }

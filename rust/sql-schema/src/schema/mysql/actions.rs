@@ -39,7 +39,7 @@ impl Ddl<'_> {
         between(design)?;
         first
             .iter()
-            .try_for_each(|action| design.declare_generation(action))?;
+            .try_for_each(|action| self.declare_generation(design, action))?;
         self.add_implicit_default(design);
         last.iter()
             .try_for_each(|action| self.act_on_design(design, action))
@@ -135,7 +135,8 @@ impl Ddl<'_> {
                 design.collation = collation_of(self, encoding)?.unwrap_or(design.collation);
                 if matches!(action, Action::Convert(_)) {
                     self.check_logged_labels(design)?;
-                    design.convert(self.settings.mysql.meaning_of(design.collation))?;
+                    let collation = self.settings.mysql.meaning_of(design.collation);
+                    design.convert(collation, self.logged().is_some())?;
                 }
             }
             Action::SetEngine(name) => {

@@ -9,7 +9,7 @@ use super::columns::Column;
 use super::design::Design;
 use super::logged::unrepeatable;
 use super::members::Members;
-use crate::bind::bind_converted;
+use crate::bind::{bind_converted, bind_relabeled};
 use crate::catalog::mysql::member_name;
 use crate::catalog::{ColumnDefault, SqlColumn, SqlTable, has_key, position_of_id};
 use crate::error::OrSql;
@@ -91,8 +91,12 @@ impl Design {
             others.all(|(_, other)| other.name != column.name())
                 && column.sql.generation == at.and_then(|at| old.columns[at].generation.clone())
                 && at.is_none_or(|at| {
+                    // In place, the default would be set before the column is extended.
+                    let has_special_default = matches!(&column.sql.default, ColumnDefault::Value(value) if old.columns[at].needs_extension(value));
                     let gets_null = column.sql.nullable && !old.columns[at].nullable;
                     ddl.keeps_values(column, &old.columns[at])
+                        && !ddl.stores_again(self, &old.columns[at])
+                        && !has_special_default
                         && !(gets_null && is_indexed_without_null(table, at))
                 })
         };
@@ -114,7 +118,7 @@ impl Ddl<'_> {
             column.declare(|of| of.collation = self.settings.mysql.meaning_of(of.collation));
         }
         self.provide_primary_key(&mut design)?;
-        self.follow_source(&mut design)?;
+        self.follow_source(&mut design);
         design.complete()?;
         self.check_constraint_names(&design)?;
         self.extend_like_parents(&mut design)?;
@@ -136,7 +140,7 @@ impl Ddl<'_> {
     /// Changes the table that has the design's name. The caller has checked the privileges.
     pub(super) fn change_to(&self, mut design: Design) -> Result<()> {
         let stored = design.name.stored();
-        self.follow_source(&mut design)?;
+        self.follow_source(&mut design);
         design.complete()?;
         self.check_constraint_names(&design)?;
         self.follow_names(&mut design)?;
@@ -279,7 +283,15 @@ impl Ddl<'_> {
                 };
                 self.numbers_for(old, column, first)
             }
-            Some(at) if self.keeps_values(column, &old.columns[at]) => Ok(Source::Stored(at)),
+            Some(at) if self.is_relabeled(design, old, at, &column.sql)? => self
+                .binding(|names| bind_relabeled(names, &old.columns, at, &column.sql))
+                .map(Source::Computed),
+            Some(at)
+                if self.keeps_values(column, &old.columns[at])
+                    && !self.stores_again(design, &old.columns[at]) =>
+            {
+                Ok(Source::Stored(at))
+            }
             Some(at) => self
                 .binding(|names| bind_converted(names, &old.columns, at, &column.sql))
                 .map(Source::Computed),

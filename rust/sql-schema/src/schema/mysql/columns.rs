@@ -6,6 +6,7 @@ use aurora_datum::mysql_dates::{ZERO_DATE, ZERO_DATETIME};
 use aurora_datum::{Context, Datum, Error, Modifier, Result, SqlMode, SqlState, Type};
 use aurora_page::{DataType, Value};
 use aurora_scan::collation::Order;
+use sqlparser::ast;
 
 use super::types::{digits_of, limit, type_of};
 use super::{error, fault, is_same_name};
@@ -154,6 +155,25 @@ impl Column {
     }
 }
 
+/// Whether a default is a date with a zero month or day. Without strict mode, a column that refuses it takes the zero date.
+fn has_zero_field(column: &Column, default: &ast::Expr) -> bool {
+    let ast::Expr::Value(ast::ValueWithSpan {
+        value: ast::Value::SingleQuotedString(text),
+        ..
+    }) = default
+    else {
+        return false;
+    };
+    let fields = Vec::from_iter(text.split(['-', ' ']).take(3).map(str::parse::<u16>));
+    matches!(
+        column.ty,
+        MySqlType::Date | MySqlType::DateTime(_) | MySqlType::Timestamp(_)
+    ) && matches!(
+        fields[..],
+        [Ok(_), Ok(0), Ok(..=31)] | [Ok(_), Ok(..=12), Ok(0)]
+    )
+}
+
 /// The same default in PostgreSQL's dialect, for an expression that is not a constant.
 fn stored_default(shown: &str) -> Option<String> {
     let (name, arguments) = shown.split_once('(').unwrap_or((shown, ")"));
@@ -202,7 +222,8 @@ impl Ddl<'_> {
             }
         }
         let mut column = Column::new(name, ty, collation)?;
-        self.check_logged_texts(&column, def.generation.as_deref().unwrap_or_default())?;
+        self.follow_labels(&mut column)?;
+        self.check_logged_generation(&column, def.generation.as_deref().unwrap_or_default())?;
         column.declare(|of| of.digits = digits_of(def, &of.ty));
         // A dump is restored without strict mode. These types lose no speed, so its rows need not wait for the extension.
         if !self.settings.mysql.is_strict
@@ -342,8 +363,13 @@ impl Ddl<'_> {
                 return Ok(ColumnDefault::Expression(stored));
             }
             self.check_logged_default(column, text, is_expression)?;
-            let value =
-                self.strictly(|ddl| ddl.evaluating(slots, |evaluate| evaluate(&bound, &[])))?;
+            let compute = |ddl: &Ddl<'_>| ddl.evaluating(slots, |evaluate| evaluate(&bound, &[]));
+            let value = match self.strictly(compute) {
+                Err(_) if !self.settings.mysql.is_strict && has_zero_field(column, &tree) => {
+                    compute(self)?
+                }
+                value => value?,
+            };
             if column.sql.mysql.is_none() || !column.sql.needs_extension(&value) {
                 column.sql.to_value(&value)?;
             }

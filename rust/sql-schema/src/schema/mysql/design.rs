@@ -4,6 +4,8 @@ use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_engine::Table;
 
 use super::columns::Column;
+use super::logged_labels::label_bytes;
+use super::logged_method::Method;
 use super::{error, fault, is_same_name};
 use crate::catalog::mysql::notes::Declared;
 use crate::catalog::mysql::partitions::Partitioning;
@@ -35,6 +37,10 @@ pub(super) struct Design {
     pub next_auto_value: Option<i64>,
     /// The id of the next new column.
     pub next_id: u32,
+    /// How a source has made this change.
+    pub source_method: Method,
+    /// Whether a source's log has left out the table's collation.
+    pub has_assumed_collation: bool,
 }
 
 impl Design {
@@ -52,6 +58,8 @@ impl Design {
             comment: String::new(),
             next_auto_value: None,
             next_id: 0,
+            source_method: Method::Unknown,
+            has_assumed_collation: false,
         }
     }
 
@@ -321,13 +329,17 @@ impl Design {
         Ok(())
     }
 
-    /// CONVERT TO. A kind of `text` grows, so that it holds as many characters as before.
-    pub fn convert(&mut self, collation: Collation) -> Result<()> {
+    /// CONVERT TO. A kind of `text` grows, so that it holds as many characters as before. With `keeps_label_bytes`,
+    /// labels are garbled as in MySQL.
+    pub fn convert(&mut self, collation: Collation, keeps_label_bytes: bool) -> Result<()> {
         let width = u64::from(collation.charset().char_bytes_max());
 
         for at in 0..self.columns.len() {
             let old = &self.columns[at];
-            if !old.ty.is_text() || !old.sql.ty.is_string() {
+            if !old.ty.is_text()
+                || !old.sql.ty.is_string()
+                || old.sql.collation() == Collation::BINARY
+            {
                 continue;
             }
             let (is_binary, old_width) = (
@@ -365,6 +377,9 @@ impl Design {
                         ..Declared::clone(before)
                     }
                 });
+            }
+            if keeps_label_bytes {
+                new.set_label_bytes(label_bytes(&old.sql))?;
             }
             self.replace(at, new, None)?;
         }
@@ -424,6 +439,7 @@ impl Ddl<'_> {
             partitioning: Partitioning::of(table),
             row_format: shown.row_format,
             engine: crate::catalog::mysql::notes::engine_of(table),
+            has_assumed_collation: crate::catalog::mysql::notes::has_assumed_collation(table),
             comment: shown.comment,
             next_id: table.schema.next_id(),
             ..Design::new(FullName::of_stored(&table.name), shown.collation)

@@ -1,5 +1,7 @@
 //! The parts of keys and the conditions of checks, in the form in which the engine evaluates them.
 
+use std::sync::Arc;
+
 use aurora_datum::{Error, Result};
 use aurora_engine::{IndexOn, IndexSpec};
 use aurora_scan::collation::Order;
@@ -11,10 +13,12 @@ use crate::catalog::SqlColumn;
 use crate::catalog::mysql::{KeyKind, KeySource, MySqlKey, MySqlKeyPart, RowText};
 use crate::plan::{self, KeyRule};
 use crate::schema::Ddl;
-use crate::syntax::mysql;
+use crate::syntax::{mysql, refuse};
 
 /// A column of at most so many characters fits an index whole.
 const WHOLE_CHARS_MAX: u32 = 255;
+/// How the text of a multi-valued part ends.
+const ARRAY_CAST_END: &str = " array)";
 
 impl Design {
     /// An expression with the ids of its columns in place of their names.
@@ -45,6 +49,9 @@ impl Ddl<'_> {
         let part = |part: &MySqlKeyPart| -> Result<IndexOn> {
             let id = match &part.source {
                 KeySource::Column(id) => *id,
+                KeySource::Expression(text) if text.0.ends_with(ARRAY_CAST_END) => {
+                    return self.multi_valued_part(design, key, text);
+                }
                 KeySource::Expression(text) => {
                     let (expr, order) = self.stored_for(design, text, false)?;
                     return Ok(IndexOn::Expr(keyed(expr, order)));
@@ -88,6 +95,27 @@ impl Ddl<'_> {
             unique,
             ..IndexSpec::default()
         })
+    }
+
+    /// A part such as `CAST(tags->'$[*]' AS UNSIGNED ARRAY)`. It only speeds up MySQL's searches, so it indexes no elements.
+    fn multi_valued_part(
+        &self,
+        design: &Design,
+        key: &MySqlKey,
+        text: &RowText,
+    ) -> Result<IndexOn> {
+        refuse(&[(key.kind != KeyKind::Plain, "a unique multi-valued key")])?;
+        let scalar = RowText(format!("{})", text.0.trim_end_matches(ARRAY_CAST_END)));
+        self.stored_for(design, &scalar, false)?;
+        let Some(id) = text.columns().next() else {
+            return fault(
+                3758,
+                "the expression of a multi-valued key must read a column",
+            );
+        };
+        Ok(IndexOn::Expr(Expr::IsNull(Arc::new(Expr::Column(
+            ColumnName::Id(id),
+        )))))
     }
 
     /// An expression in the form in which the engine evaluates it, and the order of the text that it gives.

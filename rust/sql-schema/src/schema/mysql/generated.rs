@@ -42,26 +42,6 @@ impl Column {
 }
 
 impl Design {
-    /// Notes the expression that an action declares. All columns must have their ids, because it may read later ones.
-    pub fn declare_generation(&mut self, action: &Action) -> Result<()> {
-        if let Action::AddColumn(def) | Action::ChangeColumn(_, def) = action
-            && let Some(text) = &def.generation
-        {
-            let generated = Generated {
-                text: self.row_text(text)?,
-                is_stored: def.is_stored,
-            };
-            if let Some(column) = self
-                .columns
-                .iter_mut()
-                .find(|of| is_same_name(of.name(), &def.name))
-            {
-                column.declare(|of| of.generated = Some(generated));
-            }
-        }
-        Ok(())
-    }
-
     /// Refuses what MySQL does not allow for the generated column at a position.
     fn check_generated(&self, at: usize, generated: &Generated) -> Result<()> {
         let (own, name) = (&self.columns[at], self.columns[at].name());
@@ -139,6 +119,27 @@ impl Design {
 }
 
 impl Ddl<'_> {
+    /// Notes the expression that an action declares. All columns must have their ids, because it may read later ones.
+    pub(super) fn declare_generation(&self, design: &mut Design, action: &Action) -> Result<()> {
+        if let Action::AddColumn(def) | Action::ChangeColumn(_, def) = action
+            && let Some(text) = &def.generation
+        {
+            let generated = Generated {
+                text: design.row_text(&self.with_logged_literals(text)?)?,
+                is_stored: def.is_stored,
+                is_lenient: !self.settings.mysql.is_strict || self.logged().is_some(),
+            };
+            if let Some(column) = design
+                .columns
+                .iter_mut()
+                .find(|of| is_same_name(of.name(), &def.name))
+            {
+                column.declare(|of| of.generated = Some(generated));
+            }
+        }
+        Ok(())
+    }
+
     /// Gives each generated column the expression that the engine computes.
     pub(super) fn bind_generations(&self, design: &mut Design, is_altered: bool) -> Result<()> {
         for at in 0..design.columns.len() {
@@ -157,7 +158,10 @@ impl Ddl<'_> {
             let (value, slots) = bound.map_err(Error::without_position)?;
             let is_in_zone = self.stored_expr(&columns, &value, slots).is_none();
             let stored = self
-                .translating(&columns, slots, |to| to.value_for(&value, column))
+                .translating(&columns, slots, |to| match generated.is_lenient {
+                    true => to.lenient_value_for(&value, column),
+                    false => to.value_for(&value, column),
+                })
                 .filter(|_| !is_in_zone || !value.contains(&varies_beyond_zone));
             let Some(stored) = stored else {
                 let message = format!(

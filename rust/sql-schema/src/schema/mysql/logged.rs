@@ -3,21 +3,26 @@
 //! The log has no rows for a schema change. So whatever the change computes must come out the same here.
 
 use aurora_datum::{Datum, Error, Result, SqlState};
+use sqlparser::tokenizer::Token;
 
 use super::columns::Column;
 use super::design::Design;
-use super::logged_values::{allows_date, converts_alike, has_plain_numbers};
+use super::logged_labels::{keeps_label_bytes, label_bytes};
+use super::logged_method::Method;
+use super::logged_values::{
+    allows_date, converts_alike, has_digits, has_plain_numbers, is_ascii, mariadb_converts_alike,
+};
 use crate::catalog::mysql::{Charset, Collation, MySqlType, now_expression};
 use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
 use crate::schema::Ddl;
 use crate::settings::LoggedSettings;
-use crate::syntax::mysql::unwrapped_default;
+use crate::syntax::mysql::{self, unwrapped_default};
 
 const UNKNOWN_ZONE: &str =
     "depends on the time zone of the source's machine; set time_zone there to an offset or a name";
 
-const UNCONVERTED: &str =
-    "has a label or an expression that is not in its character set; use utf8mb4 at the source";
+const OTHER_VALUES: &str =
+    "has a new type to which MySQL converts its values differently; follow from a newer dump";
 
 /// `fault` completes a sentence about the column.
 pub(super) fn unrepeatable(column: &str, fault: &str) -> Error {
@@ -57,13 +62,6 @@ fn filling_fault(new: &Column, logged: &LoggedSettings) -> Option<&'static str> 
         }
         _ if logged.has_unknown_zone && !(is_now && is_instant(&new.ty)) => Some(UNKNOWN_ZONE),
         _ => None,
-    }
-}
-
-fn labels_of(column: &Column) -> String {
-    match &column.ty {
-        MySqlType::Enum(labels) | MySqlType::Set(labels) => labels.concat(),
-        _ => String::new(),
     }
 }
 
@@ -131,55 +129,106 @@ impl Ddl<'_> {
     }
 
     /// Makes a design what the source has made of the same statement, or refuses it.
-    pub(super) fn follow_source(&self, design: &mut Design) -> Result<()> {
-        if self.logged().is_none() {
-            return Ok(());
-        }
+    pub(super) fn follow_source(&self, design: &mut Design) {
+        let Some(logged) = self.logged() else {
+            return;
+        };
         // Only InnoDB has foreign keys. The source has ignored those of another table, so they must not cascade here.
         if design.engine.is_some() {
             design.foreign_keys.clear();
         }
-        let loses_characters = |of: &&Column| {
-            labels_of(of)
-                .chars()
-                .any(|char| !char.is_ascii() && !of.sql.collation().charset().has(char))
-        };
-        match design.columns.iter().find(loses_characters) {
-            Some(column) => Err(unrepeatable(column.name(), UNCONVERTED)),
-            None => Ok(()),
-        }
+        design.has_assumed_collation = logged.omits_table_options;
     }
 
-    /// MySQL's `CONVERT TO` keeps the bytes of a label, so `é` becomes `Ã©` in `latin1`.
+    /// Corrects the collation that a new table was assumed to have, when the log tells it together with the first row.
+    pub(super) fn learn_collation(&self, table: &str, id: u16) -> Result<()> {
+        let table = self.lock(table)?;
+        let mut design = self.design_of(table.table())?;
+        let Some(collation) = Collation::with_id(id).filter(|_| design.has_assumed_collation)
+        else {
+            return Ok(());
+        };
+        if !self.all_values(&table, 0, &|_| false)? {
+            return Ok(());
+        }
+        (design.collation, design.has_assumed_collation) = (collation, false);
+        for column in &mut design.columns {
+            column.declare(|of| {
+                if of.ty.is_text() && !of.has_own_collation {
+                    of.collation = collation;
+                }
+            });
+        }
+        self.change_to(design)
+    }
+
+    /// Refuses MariaDB's `CONVERT TO` if it could garble a label, as MySQL's does.
     pub(super) fn check_logged_labels(&self, design: &Design) -> Result<()> {
         let is_latin1 = |of: Collation| of.charset() == Charset::Latin1;
         let is_garbled = |of: &&Column| {
-            is_latin1(of.sql.collation()) != is_latin1(design.collation)
-                && !labels_of(of).is_ascii()
+            (is_latin1(of.sql.collation()) != is_latin1(design.collation)
+                || design.collation.charset() == Charset::Ascii)
+                && !label_bytes(&of.sql).concat().is_ascii()
         };
-        match self.logged().and(design.columns.iter().find(is_garbled)) {
+        match self
+            .logged()
+            .filter(|of| of.is_mariadb)
+            .and(design.columns.iter().find(is_garbled))
+        {
             Some(column) => Err(unrepeatable(
                 column.name(),
-                "has labels that CONVERT TO garbles in MySQL; use MODIFY at the source",
+                "has labels that CONVERT TO may garble; use MODIFY at the source",
             )),
             None => Ok(()),
         }
     }
 
-    /// Refuses the definition of a column if MySQL has taken the bytes of its texts as they are.
-    pub(super) fn check_logged_texts(&self, column: &Column, generation: &str) -> Result<()> {
-        let is_raw = matches!(
-            (
-                self.path().collation.charset(),
-                column.sql.collation().charset()
-            ),
-            (Charset::Binary, Charset::Latin1) | (Charset::Latin1, Charset::Binary)
+    /// An expression whose literals name the character set of the source's connection, where that gives them other bytes.
+    pub(super) fn with_logged_literals(&self, text: &str) -> Result<String> {
+        let (charset, mut text) = (self.path().collation.charset(), text.to_owned());
+        if self.logged().is_none() || !matches!(charset, Charset::Latin1 | Charset::Binary) {
+            return Ok(text);
+        }
+        let tokens = mysql::tokens(&text)?;
+        for (at, token) in tokens.iter().enumerate().rev() {
+            let Token::SingleQuotedString(literal) = &token.token else {
+                continue;
+            };
+            if literal.is_ascii() {
+                continue;
+            }
+            let is_introduced = matches!(tokens[..at].last().map(|of| &of.token), Some(Token::Word(word)) if word.value.starts_with('_'));
+            let introducer = if is_introduced {
+                String::new()
+            } else {
+                format!(" _{}", charset.name())
+            };
+            let digits = String::from_iter(
+                charset
+                    .encode(literal)
+                    .iter()
+                    .map(|byte| format!("{byte:02X}")),
+            );
+            let [start, end] = [token.span.start, token.span.end].map(|of| of.column as usize - 1);
+            text.replace_range(start..end, &format!("{introducer} 0x{digits} "));
+        }
+        Ok(text)
+    }
+
+    /// Refuses a generated column that gets bytes which are invalid in its character set.
+    pub(super) fn check_logged_generation(&self, column: &Column, generation: &str) -> Result<()> {
+        let charsets = (
+            self.path().collation.charset(),
+            column.sql.collation().charset(),
         );
         match self.logged().is_some()
-            && is_raw
-            && !(labels_of(column).is_ascii() && generation.is_ascii())
+            && charsets == (Charset::Binary, Charset::Ascii)
+            && !generation.is_ascii()
         {
-            true => Err(unrepeatable(column.name(), UNCONVERTED)),
+            true => Err(unrepeatable(
+                column.name(),
+                "has an expression that is not in its character set; use utf8mb4 at the source",
+            )),
             false => Ok(()),
         }
     }
@@ -193,9 +242,34 @@ impl Ddl<'_> {
         logged: &LoggedSettings,
     ) -> Result<()> {
         let (from, to) = (old.columns[at].mysql_type(), new.mysql_type());
-        let is_alike =
-            |value: &Datum| converts_alike(value, &from, &to, self.settings.mysql.is_strict);
-        let fault = if from == to || from.is_text() && to.is_text() {
+        let is_alike = |value: &Datum| {
+            let mode = self.path().sql_mode;
+            converts_alike(value, &from, &to, mode)
+                && (!logged.is_mariadb || mariadb_converts_alike(value, &from, &to, mode))
+        };
+        let is_raw = matches!(
+            (
+                old.columns[at].collation().charset(),
+                new.collation().charset()
+            ),
+            (Charset::Latin1, Charset::Binary) | (Charset::Binary, Charset::Latin1)
+        );
+        let has_raw_labels = is_raw
+            && (from.is_text() || from.length().is_some())
+            && matches!(to, MySqlType::Enum(_) | MySqlType::Set(_))
+            && !keeps_label_bytes(&old.columns[at], new);
+        let fixed = new
+            .digits()
+            .fixed
+            .filter(|own| from == to && old.columns[at].digits().fixed != Some(*own));
+        let fault = if has_raw_labels && !self.all_values(old, at, &is_ascii)? {
+            OTHER_VALUES
+        } else if let Some(fixed) = fixed
+            && !self.all_values(old, at, &|value| has_digits(value, fixed))?
+        {
+            // MySQL does not round them if it changes the table in place.
+            OTHER_VALUES
+        } else if from == to || from.is_text() && to.is_text() {
             return Ok(());
         } else if logged.has_unknown_zone
             && needs_zone(&from, &to)
@@ -207,7 +281,7 @@ impl Ddl<'_> {
         {
             "has a JSON number that MySQL converts to other digits; follow from a newer dump"
         } else if !self.all_values(old, at, &is_alike)? {
-            "has a new type to which MySQL converts its values differently; follow from a newer dump"
+            OTHER_VALUES
         } else {
             return Ok(());
         };
@@ -220,10 +294,9 @@ impl Ddl<'_> {
             return Ok(());
         };
         let stored = old.table().schema.columns();
-        // The log does not tell whether the source has copied the table. In a strict mode, such a copy would have failed.
         for (at, column) in old.columns.iter().enumerate() {
-            if !self.settings.mysql.is_strict
-                && column.has_partial_dates()
+            if design.source_method == Method::Unknown
+                && self.copy_tests_dates(column)
                 && !self.all_values(old, at, &|value| allows_date(self.path().sql_mode, value))?
             {
                 return Err(unrepeatable(

@@ -44,20 +44,118 @@ pub(super) fn has_plain_numbers(json: &str) -> bool {
         .all(|word| is_plain(word.trim()))
 }
 
+/// Whether a string has the same bytes in every character set.
+pub(super) fn is_ascii(value: &Datum) -> bool {
+    match value {
+        Datum::Text(text) | Datum::Char(text) => text.is_ascii(),
+        Datum::Bytes(bytes) => bytes.is_ascii(),
+        _ => true,
+    }
+}
+
+/// Whether a float fits a precision and a scale without being rounded.
+pub(super) fn has_digits(value: &Datum, (precision, scale): (u8, u8)) -> bool {
+    let text = match value {
+        Datum::Float4(number) => number.abs().to_string(),
+        Datum::Float8(number) => number.abs().to_string(),
+        _ => return true,
+    };
+    let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));
+    whole.trim_start_matches('0').len() <= usize::from(precision - scale)
+        && fraction.len() <= usize::from(scale)
+}
+
+/// [`converts_alike`] for a float or a decimal.
+fn number_converts_alike(value: &Datum, to: &MySqlType, is_strict: bool) -> bool {
+    let size = match value {
+        Datum::Numeric(number) => number.to_f64().abs(),
+        Datum::Float4(number) => f64::from(number.abs()),
+        Datum::Float8(number) => number.abs(),
+        _ => return false,
+    };
+    let is_single = matches!(value, Datum::Float4(_));
+    // Outside this range, MySQL's text for a float may have an exponent where ours has none.
+    let has_plain_text = matches!(value, Datum::Numeric(_))
+        || size == 0.0
+        || (1e-4..if is_single { 1e12 } else { 1e15 }).contains(&size);
+    // MySQL reads the digits around a point as the fields of a date, and has rules of its own for more than two.
+    let text = value.to_text(&Context::default()).unwrap_or_default();
+    let has_long_field = !text.starts_with('-')
+        && text
+            .split_once('.')
+            .is_some_and(|(whole, fraction)| whole.len().max(fraction.len()) > 2);
+    match to {
+        MySqlType::Date | MySqlType::DateTime(_) | MySqlType::Timestamp(_) => {
+            is_strict || has_plain_text && !has_long_field
+        }
+        MySqlType::Time(_) => is_strict || has_plain_text,
+        _ if to.length().is_some() => has_plain_text || (1e15..).contains(&size),
+        // MySQL converts through a signed integer. A `FLOAT` beyond that range gives what the processor makes of it.
+        _ => to.int_range().is_none_or(|(_, most)| {
+            size < i64::MAX as f64
+                || !is_single && most <= i128::from(i64::MAX) && !matches!(to, MySqlType::Bit(_))
+        }),
+    }
+}
+
 /// Whether `ALTER TABLE` is known to convert a value here as in MySQL, whose rules are not those of an assignment.
 pub(super) fn converts_alike(
     value: &Datum,
     from: &MySqlType,
     to: &MySqlType,
-    is_strict: bool,
+    mode: SqlMode,
 ) -> bool {
     const SECOND_US: i64 = 1_000_000;
+    let is_whole = |text: &[u8]| {
+        text.len() < 19 && text.iter().all(u8::is_ascii_digit)
+            || !text.iter().any(u8::is_ascii_digit)
+    };
+    let has_labels = matches!(from, MySqlType::Enum(_) | MySqlType::Set(_));
+    match (value, to) {
+        (Datum::Null, _) => true,
+        (_, MySqlType::Time(_)) if matches!(from, MySqlType::Bit(_)) => {
+            matches!(from, MySqlType::Bit(..=32))
+        }
+        _ if from.int_range().is_some() => true,
+        (Datum::Float4(_) | Datum::Float8(_) | Datum::Numeric(_), _) => {
+            number_converts_alike(value, to, mode.has(SqlMode::STRICT))
+        }
+        (Datum::Text(text) | Datum::Char(text), MySqlType::Bit(_)) => {
+            !has_labels && is_whole(text.trim_end().as_bytes())
+        }
+        (Datum::Bytes(bytes), MySqlType::Bit(_)) => is_whole(bytes),
+        (_, MySqlType::Bit(_)) => false,
+        (Datum::Bytes(bytes), MySqlType::Set(_)) => bytes.is_ascii(),
+        // Only the last second of a day can be rounded to another date.
+        (Datum::Timestamp(us), MySqlType::Date)
+            if us.rem_euclid(86_400 * SECOND_US) <= 86_399 * SECOND_US =>
+        {
+            true
+        }
+        // These are the dates and times that lose a fraction of a second.
+        (Datum::Timestamp(us) | Datum::TimestampTz(us) | Datum::Time(us), _)
+            if to.fraction_digits().is_none() && to.length().is_none() =>
+        {
+            *us == ZERO_DATETIME
+                || us % SECOND_US == 0
+                || !mode.has(SqlMode::TIME_TRUNCATE_FRACTIONAL)
+        }
+        _ => true,
+    }
+}
+
+/// What MariaDB needs besides [`converts_alike`]. Its rules for the unusual conversions are its own.
+pub(super) fn mariadb_converts_alike(
+    value: &Datum,
+    from: &MySqlType,
+    to: &MySqlType,
+    mode: SqlMode,
+) -> bool {
     let is_temporal = |ty: &MySqlType| *ty == MySqlType::Date || ty.fraction_digits().is_some();
-    let is_integer = from.int_range().is_some();
+    let (is_integer, is_strict) = (from.int_range().is_some(), mode.has(SqlMode::STRICT));
     let fits = |number: f64| {
-        to.int_range().is_none_or(|(least, most)| {
-            (least as f64..(most as f64).min(i64::MAX as f64)).contains(&number)
-        })
+        to.int_range()
+            .is_none_or(|(least, most)| (least as f64..most as f64).contains(&number))
     };
     match (value, to) {
         (Datum::Null, _) => true,
@@ -69,19 +167,7 @@ pub(super) fn converts_alike(
         _ if is_temporal(to) && !is_temporal(from) => is_strict || is_integer,
         (Datum::Float4(number), _) => fits(f64::from(*number)),
         (Datum::Float8(number), _) => fits(*number),
-        _ if from.fraction_digits() <= Some(0)
-            || to.fraction_digits().is_some()
-            || to.length().is_some() =>
-        {
-            true
-        }
-        (Datum::Timestamp(ZERO_DATETIME) | Datum::TimestampTz(ZERO_DATETIME), _) => true,
-        // Only the last second of a day can be rounded to another date.
-        (Datum::Timestamp(us), MySqlType::Date) => {
-            us.rem_euclid(86_400 * SECOND_US) <= 86_399 * SECOND_US
-        }
-        (Datum::Timestamp(us) | Datum::TimestampTz(us) | Datum::Time(us), _) => us % SECOND_US == 0,
-        _ => false,
+        _ => true,
     }
 }
 

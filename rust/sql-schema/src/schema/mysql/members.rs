@@ -254,6 +254,7 @@ impl Plan<'_> {
             collation: design.collation,
             row_format: design.row_format.clone(),
             engine: design.engine.clone(),
+            has_assumed_collation: design.has_assumed_collation,
         };
         set(Subject::Table, notes::TABLE, notes::text(&table));
         set(Subject::Table, note::COMMENT, design.comment.clone());

@@ -11,7 +11,7 @@
 //! | `rules` | what MySQL demands of a whole table, and the names that it generates |
 //! | `references` | the parents and children of a table |
 //! | `expressions`, `members` | the indexes, checks and annotations that a design needs |
-//! | `logged` | what a statement from another server's binary log needs |
+//! | `logged`, `logged_labels`, `logged_method`, `logged_values` | what a statement from another server's binary log needs |
 //! | `modes` | extended columns, and other storage engines |
 //! | `numbering` | the values of a new auto-increment column |
 //! | `partitions`, `partition_rows` | the partitions of a design, and the actions on their rows |
@@ -30,6 +30,8 @@ mod fulltext;
 mod generated;
 mod grants;
 mod logged;
+mod logged_labels;
+mod logged_method;
 mod logged_values;
 mod members;
 mod modes;
@@ -153,6 +155,9 @@ impl Ddl<'_> {
                 .iter()
                 .try_for_each(|(old, new)| self.rename_relation(&self.full_name(old)?, new)),
             Statement::ExtendColumn { table, column } => self.extend_column(table, column),
+            Statement::LearnCollation { table, collation } => {
+                self.learn_collation(table, *collation)
+            }
             Statement::Truncate(name) => self.truncate_mysql_table(name),
             // The session does the other kinds of maintenance, which change nothing.
             Statement::Maintain(operation, names) => self.analyze_mysql_tables(operation, names),

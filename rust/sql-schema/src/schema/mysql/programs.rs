@@ -17,6 +17,7 @@ use crate::program::mysql::check_mysql_statements;
 use crate::schema::Ddl;
 use crate::schema::objects::Item;
 use crate::settings::SystemVariable;
+use crate::syntax::mysql::AccountName;
 use crate::syntax::mysql::ddl::programs::{
     Characteristics, NewProgram, ProgramAction, ProgramKind, ProgramStatement,
 };
@@ -103,11 +104,10 @@ impl Ddl<'_> {
             ..Object::new(self.new_oid(&name)?, name, body)
         };
         // A dump's routine must not gain the privileges of whoever restores it. MySQL's `root` had all of them.
-        let (objects, mut given) = (self.objects()?, new.characteristics.clone());
-        if new
-            .definer
-            .as_ref()
-            .is_some_and(|name| name != "root" && objects.named_role(name).is_err())
+        let mut given = new.characteristics.clone();
+        if let Some(name) = &new.definer
+            && AccountName::of_role(name).user != "root"
+            && self.existing_definer(name)?.is_none()
         {
             given.is_security_definer = Some(false);
             self.settings.warn(
@@ -187,11 +187,10 @@ impl Ddl<'_> {
             None if routine.outputs().count() > 0 => Declared::Exact(Type::Record),
             None => Declared::Void,
         };
-        let objects = self.objects()?;
         let named = new
             .definer
-            .clone()
-            .filter(|name| objects.named_role(name).is_ok());
+            .as_ref()
+            .map_or(Ok(None), |name| self.existing_definer(name))?;
         let definer = named.unwrap_or_else(|| self.settings.identity.current_user().to_string());
         routine.mysql = Some(Box::new(StoredProgram {
             name: name.name.clone(),

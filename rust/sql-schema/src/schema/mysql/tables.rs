@@ -114,7 +114,9 @@ impl Ddl<'_> {
             .any(|action| !matches!(action, Action::Rename(_)))
         {
             let mut design = self.design_of(table.table())?;
+            let old = design.clone();
             self.edit_design(&mut design, actions, |_| Ok(()))?;
+            design.source_method = self.source_method(actions, &old, &design);
             self.require_primary_key(&design)?;
             let may_read = self.require_on(table.table(), Privileges::SELECT).is_ok()
                 && !self.authority()?.is_limited_by_policies(table.table());

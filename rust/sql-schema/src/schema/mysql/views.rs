@@ -17,6 +17,7 @@ use crate::catalog::{
 use crate::error::OrSql;
 use crate::schema::Ddl;
 use crate::schema::objects::{Item, has_dependents};
+use crate::syntax::mysql::AccountName;
 use crate::syntax::mysql::ddl::ViewDefinition;
 use crate::syntax::mysql::{parse_query, with_concat_calls};
 use crate::syntax::{RoleName, refuse};
@@ -89,18 +90,14 @@ impl Ddl<'_> {
 
     /// The owner of a view or a stored program. A dump names the users of its source, which need not exist here.
     pub(super) fn definer(&self, named: Option<&String>) -> Result<Rights> {
-        let objects = self.objects()?;
-        let named = named.cloned().filter(|name| {
-            let exists = objects.named_role(name).is_ok();
-            if !exists {
-                let message = format!(
-                    "The definer '{name}' does not exist; the current user takes its place"
-                );
-                self.settings.note(1449, message);
-            }
-            exists
-        });
-        self.first_owner(named.map(RoleName::Named).as_ref())
+        let found = named.map_or(Ok(None), |name| self.existing_definer(name))?;
+        if let (Some(name), None) = (named, &found) {
+            let account = AccountName::of_role(name);
+            let message =
+                format!("The definer {account} does not exist; the current user takes its place");
+            self.settings.note(1449, message);
+        }
+        self.first_owner(found.map(RoleName::Named).as_ref())
             .map_err(|error| error.mysql(1227))
     }
 

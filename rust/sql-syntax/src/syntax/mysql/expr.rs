@@ -135,9 +135,12 @@ fn next_operator(parser: &Parser<'_>) -> Option<(Level, Option<Binary>)> {
             _ => {
                 let word = parser.peek_nth_token_ref(usize::from(word.keyword == K::NOT));
                 let mut predicates = ["in", "between", "like", "regexp", "rlike"].into_iter();
-                let is_member =
-                    is_word(next, "member") && is_word(parser.peek_nth_token_ref(1), "of");
-                let is_predicate = is_member || predicates.any(|known| is_word(word, known));
+                let is_pair = |first, second| {
+                    is_word(next, first) && is_word(parser.peek_nth_token_ref(1), second)
+                };
+                let is_predicate = is_pair("member", "of")
+                    || is_pair("sounds", "like")
+                    || predicates.any(|known| is_word(word, known));
                 return is_predicate.then_some((Level::Predicate, None));
             }
         },
@@ -271,6 +274,15 @@ fn predicate(parser: &mut Parser<'_>, expr: Box<Expr>) -> Parse<Expr> {
     let test = if take(parser, "member") {
         parser.advance_token();
         call("member of", span, vec![*expr, *side(parser)?])
+    } else if take(parser, "sounds") {
+        parser.advance_token();
+        let [left, right] =
+            [expr, side(parser)?].map(|text| Box::new(call("soundex", span, vec![*text])));
+        Expr::BinaryOp {
+            left,
+            op: Binary::Eq,
+            right,
+        }
     } else {
         parser.advance_token();
         call("regexp_like", span, vec![*expr, *side(parser)?])

@@ -1,5 +1,6 @@
 //! MySQL's statements. The tokens come from a lexer of our own, and `sqlparser` reads the clauses around expressions.
 
+mod account;
 mod compound;
 mod concat;
 pub mod ddl;
@@ -26,6 +27,7 @@ use sqlparser::ast;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
+pub use account::AccountName;
 pub use concat::with_concat_calls;
 pub use defaults::{unwrapped_default, wrapped_default};
 pub(crate) use lexer::tokens_keeping;

@@ -75,6 +75,22 @@ pub(super) fn is_subquery(parser: &Parser<'_>) -> bool {
     true
 }
 
+/// Whether several expressions in parentheses come next.
+fn is_list(parser: &Parser<'_>) -> bool {
+    let mut depth = 0_usize;
+    for at in 0.. {
+        match parser.peek_nth_token_ref(at).token {
+            Token::LParen => depth += 1,
+            Token::RParen if depth > 1 => depth -= 1,
+            Token::Comma if depth == 1 => return !is_subquery(parser),
+            Token::RParen | Token::EOF => break,
+            _ if depth == 0 => break,
+            _ => {}
+        }
+    }
+    false
+}
+
 pub(super) fn text_literal(text: String, span: Span) -> Expr {
     Expr::Value(Value::SingleQuotedString(text).with_span(span))
 }
@@ -157,6 +173,10 @@ pub(super) fn operand(parser: &mut Parser<'_>) -> Parse<Expr> {
             Keyword::TRUE | Keyword::FALSE => Value::Boolean(word.keyword == Keyword::TRUE),
             Keyword::MATCH => return match_against(parser, span),
             Keyword::CASE => return case(parser),
+            Keyword::INTERVAL if is_list(parser) => {
+                parser.advance_token();
+                return called(parser, Ident::with_span(span, "interval"));
+            }
             Keyword::INTERVAL => return interval(parser),
             Keyword::EXISTS => {
                 return subquery(parser).map(|subquery| Expr::Exists {
@@ -370,6 +390,14 @@ fn with_keywords(parser: &mut Parser<'_>, function: &Ident) -> Parse<Option<Expr
             arguments.push(parser.parse_expr()?);
         }
         "timestampadd" | "timestampdiff" => arguments.push(unit_argument(parser)?),
+        "get_format" => {
+            let kinds = ["date", "time", "datetime", "timestamp"];
+            let Some(kind) = kinds.into_iter().find(|kind| take(parser, kind)) else {
+                return parser.expected_ref("DATE, TIME or DATETIME", parser.peek_token_ref());
+            };
+            arguments.push(text_literal(kind.to_owned(), span));
+        }
+        "json_value" => return json_value(parser, span).map(Some),
         "position" => {
             arguments.push(expression(parser, Level::Predicate)?);
             expect(parser, "in")?;
@@ -406,6 +434,49 @@ fn with_keywords(parser: &mut Parser<'_>, function: &Ident) -> Parse<Option<Expr
         arguments.push(parser.parse_expr()?);
     }
     Ok(Some(call(called, span, arguments)))
+}
+
+/// The arguments of the call are the document, the path, a cast to the result's type, the name of its character set, and
+/// the values for `ON EMPTY` and `ON ERROR`. There, the name `error` stands for that word.
+fn json_value(parser: &mut Parser<'_>, span: Span) -> Parse<Expr> {
+    let null = || Expr::Value(Value::Null.with_span(span));
+    let document = parser.parse_expr()?;
+    parser.expect_token(&Token::Comma)?;
+    let path = operand(parser)?;
+    let (mut ty, mut set) = (null(), String::new());
+    if take(parser, "returning") {
+        ty = cast_to_type(parser, ty)?;
+        if take(parser, "charset") || take(parser, "character") && take(parser, "set") {
+            set = name(parser)?.value;
+        }
+    }
+    let (mut on_empty, mut on_error) = (null(), null());
+    while let Some(word) = ["null", "error", "default"]
+        .into_iter()
+        .find(|word| take(parser, word))
+    {
+        let fallback = match word {
+            "null" => null(),
+            "error" => Expr::Identifier(Ident::with_span(span, word)),
+            _ => expression(parser, Level::Sign)?,
+        };
+        expect(parser, "on")?;
+        if take(parser, "empty") {
+            on_empty = fallback;
+        } else {
+            expect(parser, "error")?;
+            on_error = fallback;
+        }
+    }
+    let arguments = vec![
+        document,
+        path,
+        ty,
+        text_literal(set, span),
+        on_empty,
+        on_error,
+    ];
+    Ok(call("json value", span, arguments))
 }
 
 fn cast_to_type(parser: &mut Parser<'_>, value: Expr) -> Parse<Expr> {

@@ -81,10 +81,31 @@ impl Session {
         error: Error,
         host: &dyn Host,
     ) -> Result<()> {
-        let (request, change) = (Request::new("", &[], host), extension(error)?);
+        self.change_in(txn, &extension(error)?, host)
+    }
+
+    /// Gives a table of the engine the collation with a number, if a source's log had left that out and it is still empty.
+    pub fn learn_collation_in(
+        &self,
+        txn: &Arc<Transaction>,
+        table: &str,
+        collation: u16,
+        host: &dyn Host,
+    ) -> Result<()> {
+        let table = table.to_owned();
+        let statement = Statement::LearnCollation { table, collation };
+        self.change_in(txn, &SchemaChange::MySql(Box::new(statement)), host)
+    }
+
+    fn change_in(
+        &self,
+        txn: &Arc<Transaction>,
+        change: &SchemaChange,
+        host: &dyn Host,
+    ) -> Result<()> {
         change_schema(
-            request,
-            &change,
+            Request::new("", &[], host),
+            change,
             (txn, false),
             &self.settings,
             &self.context()?,

@@ -1,11 +1,12 @@
 //! The statements on users and roles, and GRANT and REVOKE.
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::{Error, Result};
 use sqlparser::tokenizer::Token;
 
 use super::tree::{Account, AccountStatement, Grantees, Level};
 use super::words::Words;
 use crate::password::Verifier;
+use crate::syntax::mysql::AccountName;
 use crate::syntax::tokens::is_word;
 use crate::syntax::{RoleOptions, refuse};
 
@@ -52,33 +53,25 @@ impl Words<'_> {
     }
 
     /// A user's name, and the host that follows it.
-    pub(in crate::syntax::mysql) fn account_at(&mut self) -> Result<(Account, String)> {
+    pub(in crate::syntax::mysql) fn account(&mut self) -> Result<Account> {
         let is_call =
             self.is_next("user") && self.rest.get(1).is_some_and(|of| of.token == Token::LParen);
         if self.take("current_user") || is_call && self.take("user") {
             if self.take_token(&Token::LParen) {
                 self.expect(&Token::RParen)?;
             }
-            return Ok((None, "%".to_owned()));
+            return Ok(None);
         }
-        let name = self.word()?;
-        refuse(&[(name.is_empty(), "an anonymous user")])?;
-        let host = self.take_token(&Token::AtSign).then(|| self.word());
-        Ok((
-            Some(name),
-            host.transpose()?.unwrap_or_else(|| "%".to_owned()),
-        ))
-    }
-
-    /// A role can log in from anywhere, so to accept a host would give more than was asked for.
-    pub(in crate::syntax::mysql) fn account(&mut self) -> Result<Account> {
-        match self.account_at()? {
-            (account, host) if host == "%" => Ok(account),
-            _ => Err(Error::new(
-                SqlState::FEATURE_NOT_SUPPORTED,
-                "an account that is limited to a host is not supported; leave the host out, or use '%'",
-            )),
-        }
+        let user = &self.word()?;
+        refuse(&[(user.is_empty(), "an anonymous user")])?;
+        let host = self
+            .take_token(&Token::AtSign)
+            .then(|| self.word())
+            .transpose()?;
+        let host = host.filter(|host| !host.is_empty());
+        let host = &host.map_or_else(|| "%".to_owned(), |host| host.to_ascii_lowercase());
+        refuse(&[(host.contains('\''), "a quote in the host of an account")])?;
+        Ok(Some(AccountName { user, host }.role()))
     }
 
     fn users(&mut self, mut can_log_in: Option<bool>) -> Result<Vec<(Account, RoleOptions)>> {

@@ -189,7 +189,7 @@ impl Words<'_> {
         }
         if self.take("definer") {
             self.expect(&Token::Eq)?;
-            definer = self.account_at()?.0;
+            definer = self.account()?;
         }
         self.refuse(REFUSED)?;
         let is_invoker =

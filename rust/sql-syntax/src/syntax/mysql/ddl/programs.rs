@@ -91,7 +91,7 @@ impl Words<'_> {
         let (start, mut definer) = (self.rest, None);
         if verb == "create" && self.take("definer") {
             self.expect(&Token::Eq)?;
-            definer = self.account_at()?.0;
+            definer = self.account()?;
         }
         let Some(kind) = self
             .routine_kind()

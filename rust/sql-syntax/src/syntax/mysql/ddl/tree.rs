@@ -35,6 +35,11 @@ pub enum Statement {
         table: String,
         column: String,
     },
+    /// Gives such a table the collation with a number, if a source's log had left that out. No text is parsed into it.
+    LearnCollation {
+        table: String,
+        collation: u16,
+    },
     Maintain(Maintenance, Vec<Path>),
     Drop {
         is_view: bool,
@@ -208,7 +213,7 @@ pub struct ForeignKeyDefinition {
     pub on_update: aurora_engine::ReferenceAction,
 }
 
-/// The name of a user or a role. `None` stands for the current user.
+/// The name of the role that an account is. `None` stands for the current user.
 pub type Account = Option<String>;
 
 #[derive(Debug)]
@@ -250,7 +255,9 @@ impl Statement {
             Statement::AlterDatabase(..) => "ALTER DATABASE",
             Statement::DropDatabase { .. } => "DROP DATABASE",
             Statement::CreateTable { .. } => "CREATE TABLE",
-            Statement::AlterTable(..) | Statement::ExtendColumn { .. } => "ALTER TABLE",
+            Statement::AlterTable(..)
+            | Statement::ExtendColumn { .. }
+            | Statement::LearnCollation { .. } => "ALTER TABLE",
             Statement::RenameTables(_) => "RENAME TABLE",
             Statement::Truncate(_) => "TRUNCATE TABLE",
             Statement::Maintain(..) => "ANALYZE",
