@@ -43,7 +43,7 @@ ALLOWED: dict[str, set[str]] = {
     "coordinator": {"page", "redo", "proto", "control", "node"},
     "fork": set(),
     "memory": set(),
-    "etcd": {"store", "node"},
+    "etcd": {"store", "node", "fork"},
     "net": {"page", "redo", "proto", "store", "node", "fork", "etcd"},
     "vector": set(),
     "scan": {"page", "vector"},

@@ -81,6 +81,7 @@ __all__ = [
     "arrow_columns",
     "backups",
     "bounded",
+    "certificate_expiry",
     "change_log",
     "change_log_at",
     "coalesce",
@@ -90,6 +91,7 @@ __all__ = [
     "create_index",
     "create_table",
     "default_memory_bytes",
+    "describe_certificates",
     "drop_column",
     "drop_constraint",
     "drop_distributed",
@@ -108,6 +110,7 @@ __all__ = [
     "purge_change_log",
     "recover_manifest",
     "register_hooks",
+    "reload_certificates",
     "rename_column",
     "rename_table",
     "replication_state",
@@ -1842,6 +1845,7 @@ class Cluster:
         """Returns the commit that used this token in the last 24 hours, or ``None``."""
     def _own_instance(self) -> tuple[str, bool, bool]: ...
     def _raised_lease(self) -> str | None: ...
+    def _rest_while_role_is_stable(self, seconds: int) -> bool: ...
     def _quorum_fault(self) -> str | None: ...
     def _set_opens_any_past(self, is_open: bool) -> None: ...
     def _kept_replicas(self) -> list[tuple[str, int, str]]: ...
@@ -1967,8 +1971,17 @@ class MetadataServer:
 def drop_distributed(url: str, tls: str) -> list[str]:
     """Deletes a distributed cluster. Returns the addresses of the nodes that did not answer."""
 
-def make_certificates(directory: str, hosts: list[str]) -> None:
+def make_certificates(directory: str, hosts: list[str], days: int | None = None) -> None:
     """Makes the certificates of a new distributed cluster."""
+
+def describe_certificates(pem: bytes) -> list[tuple[int, list[str]]]:
+    """The expiry time and the hosts of each certificate in a PEM file."""
+
+def reload_certificates(directory: str) -> str | None:
+    """Reads a cluster's certificates again. Returns the fault, if the previous ones stay in use."""
+
+def certificate_expiry(directory: str) -> int | None:
+    """When the certificate that this process has loaded from a directory expires."""
 
 def recover_manifest(url: str, tls: str) -> tuple[int, int, list[str], list[str]]:
     """Rebuilds a lost manifest. Returns the newest copy's epoch, the new epoch, the snapshots and the absent nodes."""
@@ -1997,6 +2010,8 @@ class Listener:
         """Serves a duplicate of an accepted socket."""
     def next_event(self) -> tuple[str, int, str] | None:
         """Waits for ``("log", level, message)`` or ``("cancel", process id, secret)``. ``None`` after the stop."""
+    def set_tls(self, tls: tuple[bytes, bytes]) -> None:
+        """Shows this certificate to new connections."""
     def set_refusal(self, refusal: str | None) -> None:
         """With a reason, ends all connections and refuses logins. Without one, takes them again."""
     def cancel(self, process_id: int, secret: str) -> None:

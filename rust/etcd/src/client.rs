@@ -365,6 +365,8 @@ pub struct Claim {
     granted: Duration,
     /// The lease's id, or 0.
     lease: i64,
+    /// Whether the current value is known to be stored under that lease.
+    is_stored: bool,
 }
 
 impl Claim {
@@ -377,12 +379,13 @@ impl Claim {
             seconds: lease.as_secs_f64().ceil() as i64,
             granted: lease,
             lease: 0,
+            is_stored: false,
         }
     }
 
     /// Changes the value that the next [`Claim::hold`] stores. That takes the old value for another holder's.
     pub fn set_value(&mut self, value: Vec<u8>) {
-        self.value = value;
+        (self.value, self.is_stored) = (value, false);
     }
 
     /// How long the key outlives its holder. etcd counts whole seconds, and has a minimum.
@@ -396,12 +399,13 @@ impl Claim {
         may_replace: &dyn Fn(&Entry) -> bool,
     ) -> Result<Option<Entry>, NetError> {
         if self.lease != 0 && !self.etcd.renew(self.lease)? {
-            self.lease = 0;
+            (self.lease, self.is_stored) = (0, false);
         }
         loop {
             let revision = match self.etcd.get(&self.key)? {
                 Some(own) if own.value == self.value && self.lease != 0 => return Ok(None),
                 Some(other) if other.value != self.value && !may_replace(&other) => {
+                    self.is_stored = false;
                     return Ok(Some(other));
                 }
                 found => found.map_or(0, |entry| entry.revision),
@@ -418,13 +422,26 @@ impl Claim {
                 .swap(&self.key, revision, &self.value, self.lease)?)
             .is_some()
             {
+                self.is_stored = true;
                 return Ok(None);
             }
         }
     }
 
+    /// Like [`Claim::hold`], in one request: while its lease lasts, it does not look whether another has replaced it.
+    pub fn keep(
+        &mut self,
+        may_replace: &dyn Fn(&Entry) -> bool,
+    ) -> Result<Option<Entry>, NetError> {
+        match self.is_stored && self.etcd.renew(self.lease)? {
+            true => Ok(None),
+            false => self.hold(may_replace),
+        }
+    }
+
     /// Gives the key up at once. If etcd does not answer, the lease ends it.
     pub fn release(&mut self) {
+        self.is_stored = false;
         let lease = std::mem::take(&mut self.lease);
         if lease != 0 {
             let _ = (self.etcd).call(async |client| client.lease_revoke(lease).await);

@@ -9,20 +9,23 @@
 //! |---|---|
 //! | `error` | the errors of this crate and of `net` |
 //! | `url` | `aurora://` URLs |
-//! | `tls` | a cluster's certificates: making them, and loading them |
+//! | `certificates` | making a cluster's certificates, and reading their fields |
+//! | `tls` | loading and reloading them |
 //! | `client` | keys and leases in etcd |
 //! | `metadata` | a server that stands in for etcd on one machine |
 
+mod certificates;
 mod client;
 mod error;
 mod metadata;
 mod tls;
 mod url;
 
+pub use certificates::{CertificateInfo, MEMBER_NAME, describe_certificates, make_certificates};
 pub use client::{
     Claim, Entry, Etcd, MEMBERS_KEY, MemberEntry, NODES_KEY, WRITER_KEY, WriterEntry,
 };
 pub use error::{NetError, Refusal};
 pub use metadata::{METADATA_FILE, MetadataServer};
-pub use tls::{MEMBER_NAME, Tls, make_certificates};
+pub use tls::{Tls, certificate_expiry, reload_certificates};
 pub use url::ClusterUrl;

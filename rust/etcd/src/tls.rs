@@ -1,44 +1,43 @@
 //! A cluster's certificates. All members share one certificate, which the cluster's own authority has signed.
 //!
 //! Members therefore prove that they belong to the cluster, and not which host they are. Addresses may change freely.
+//!
+//! All users of a directory in one process share its settings, so that one reload reaches them all. A reload affects
+//! only new connections.
 
+use std::collections::BTreeMap;
 use std::fmt;
-use std::fs::{DirBuilder, OpenOptions};
-use std::io::Write;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
-use std::path::Path;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Weak};
 
-use rcgen::{
-    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa,
-    KeyPair, KeyUsagePurpose,
-};
+use aurora_fork::PerProcess;
+use parking_lot::Mutex;
 use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
-use tonic::transport::{Certificate, ClientTlsConfig, Identity, ServerTlsConfig};
+use tonic::transport::{Certificate, ClientTlsConfig, Identity};
 
+use crate::certificates::{AUTHORITY, CERTIFICATE, KEY, MEMBER_NAME, describe_certificates};
 use crate::error::NetError;
-
-/// The name in the certificate of every member.
-pub const MEMBER_NAME: &str = "aurora-member";
-const AUTHORITY: &str = "ca.pem";
-const CERTIFICATE: &str = "member.pem";
-const KEY: &str = "member.key";
 
 type Fault = Box<dyn std::error::Error>;
 
+/// The settings of each directory that this process uses.
+static IN_USE: PerProcess<Mutex<BTreeMap<PathBuf, Weak<Mutex<Settings>>>>> =
+    PerProcess::new(Mutex::default);
+
 /// The TLS settings of a member, for both directions.
 #[derive(Clone)]
-pub struct Tls {
-    /// For connections that this member opens.
-    pub client: Arc<ClientConfig>,
-    /// For connections that this member accepts.
-    pub server: Arc<ServerConfig>,
+pub struct Tls(Arc<Mutex<Settings>>);
+
+struct Settings {
+    client: Arc<ClientConfig>,
+    server: Arc<ServerConfig>,
     /// The same files for gRPC, which builds its own settings.
     authority: Certificate,
     identity: Identity,
+    expires_s: Option<u64>,
 }
 
 /// It leaves out the key.
@@ -49,21 +48,85 @@ impl fmt::Debug for Tls {
 }
 
 impl Tls {
-    /// Loads the certificates from a directory that [`make_certificates`] has filled.
+    /// Loads the certificates from a directory that [`make_certificates`](crate::make_certificates) has filled.
+    ///
+    /// If the process uses the directory already, faulty files leave its settings as they are. A replica must be able
+    /// to take over while an operator replaces them.
     pub fn load(dir: &Path) -> Result<Tls, NetError> {
-        Tls::read(dir).map_err(|fault| {
+        if let Some(known) = Tls::in_use(dir) {
+            let _ = known.reload(dir);
+            return Ok(known);
+        }
+        let settings = Settings::read(dir, false).map_err(|fault| {
             let expected = "a directory that `aurora-engine certs` has made";
             NetError::option("tls", expected, format!("{} ({fault})", dir.display()))
-        })
+        })?;
+        let (settings, key) = (Arc::new(Mutex::new(settings)), key_of(dir));
+        let mut in_use = IN_USE.lock();
+        in_use.retain(|_, it| it.strong_count() > 0);
+        let shared = in_use.entry(key).or_insert(Arc::downgrade(&settings));
+        Ok(Tls(shared.upgrade().unwrap_or(settings)))
     }
 
-    fn read(dir: &Path) -> Result<Tls, Fault> {
+    fn in_use(dir: &Path) -> Option<Tls> {
+        let key = key_of(dir);
+        IN_USE.lock().get(&key)?.upgrade().map(Tls)
+    }
+
+    fn reload(&self, dir: &Path) -> Result<(), Fault> {
+        let settings = Settings::read(dir, true)?;
+        *self.0.lock() = settings;
+        Ok(())
+    }
+
+    /// For a connection that this member opens.
+    pub fn client(&self) -> Arc<ClientConfig> {
+        self.0.lock().client.clone()
+    }
+
+    /// For a connection that this member accepts. It requires a client certificate.
+    pub fn server(&self) -> Arc<ServerConfig> {
+        self.0.lock().server.clone()
+    }
+
+    /// For a client of etcd, which shows the certificate of a member whatever its host is called.
+    pub(crate) fn grpc_client(&self) -> ClientTlsConfig {
+        let settings = self.0.lock();
+        ClientTlsConfig::new()
+            .domain_name(MEMBER_NAME)
+            .ca_certificate(settings.authority.clone())
+            .identity(settings.identity.clone())
+    }
+}
+
+/// Links are not resolved, because an operator may replace the files by pointing a link elsewhere.
+fn key_of(dir: &Path) -> PathBuf {
+    std::path::absolute(dir).unwrap_or_else(|_| dir.into())
+}
+
+/// Reads a directory again, if this process uses it. After an error, which names the fault, nothing has changed.
+pub fn reload_certificates(dir: &Path) -> Result<(), String> {
+    let reloaded = Tls::in_use(dir).map_or(Ok(()), |tls| tls.reload(dir));
+    reloaded.map_err(|fault| fault.to_string())
+}
+
+/// When the certificate that this process has loaded from a directory expires, in seconds since 1970.
+pub fn certificate_expiry(dir: &Path) -> Option<u64> {
+    Tls::in_use(dir).and_then(|tls| tls.0.lock().expires_s)
+}
+
+impl Settings {
+    /// With `must_be_valid`, fails if a peer that has the same files would refuse this member.
+    fn read(dir: &Path, must_be_valid: bool) -> Result<Settings, Fault> {
         let read = |name| std::fs::read(dir.join(name)).map_err(|error| format!("{name}: {error}"));
         let (authority, member, key) = (read(AUTHORITY)?, read(CERTIFICATE)?, read(KEY)?);
         let identity = Identity::from_pem(&member, &key);
         let certificates = |name: &str, pem| {
             let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-            all.map_err(|error| format!("{name}: {error}"))
+            match all {
+                Ok(all) if all.is_empty() => Err(format!("{name} has no certificate")),
+                all => all.map_err(|error| format!("{name}: {error}")),
+            }
         };
         let mut roots = RootCertStore::empty();
         for root in certificates(AUTHORITY, &authority)? {
@@ -76,88 +139,36 @@ impl Tls {
             Arc::new(roots),
             Arc::new(rustls::crypto::ring::default_provider()),
         );
-        let verifier = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone());
+        let verifier =
+            WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone()).build()?;
+        if must_be_valid {
+            let verified = verifier.verify_client_cert(&chain[0], &chain[1..], UnixTime::now());
+            verified.map_err(|error| {
+                format!("{CERTIFICATE} is not valid under an authority in {AUTHORITY} ({error})")
+            })?;
+        }
         let mut server = ServerConfig::builder_with_provider(provider.clone())
             .with_protocol_versions(&[&rustls::version::TLS13])?
-            .with_client_cert_verifier(verifier.build()?)
-            .with_single_cert(chain.clone(), key.clone_key())?;
+            .with_client_cert_verifier(verifier)
+            .with_single_cert(chain.clone(), key.clone_key())
+            .map_err(|error| format!("{KEY} does not fit {CERTIFICATE} ({error})"))?;
         server.send_tls13_tickets = 0;
         let client = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .with_root_certificates(roots)
             .with_client_auth_cert(chain, key)?;
-        Ok(Tls {
+        let expiries = |pem: &[u8]| {
+            describe_certificates(pem)
+                .into_iter()
+                .map(|it| it.expires_s)
+        };
+        Ok(Settings {
             client: client.into(),
             server: server.into(),
+            // During a rotation, the authority that expires first is about to be removed.
+            expires_s: expiries(&member).chain(expiries(&authority).max()).min(),
             authority: Certificate::from_pem(&authority),
             identity,
         })
     }
-
-    /// For a client of etcd, which shows the certificate of a member whatever its host is called.
-    pub(crate) fn grpc_client(&self) -> ClientTlsConfig {
-        ClientTlsConfig::new()
-            .domain_name(MEMBER_NAME)
-            .ca_certificate(self.authority.clone())
-            .identity(self.identity.clone())
-    }
-
-    /// For a server that stands in for etcd. It requires a client certificate.
-    pub(crate) fn grpc_server(&self) -> ServerTlsConfig {
-        ServerTlsConfig::new()
-            .client_ca_root(self.authority.clone())
-            .identity(self.identity.clone())
-    }
-}
-
-/// Makes the certificates of a new cluster in a directory that has none.
-///
-/// `hosts` are further names and addresses for the member's certificate, for programs that check them, as etcd does.
-/// The authority's key is not kept, so nobody can add a certificate later.
-pub fn make_certificates(dir: &Path, hosts: &[String]) -> Result<(), NetError> {
-    let files = [AUTHORITY, CERTIFICATE, KEY];
-    if let Some(name) = files.iter().find(|name| dir.join(name).exists()) {
-        let got = format!("{}, which has {name}", dir.display());
-        let expected = "a directory without certificates";
-        return Err(NetError::option("directory", expected, got));
-    }
-    let texts = generate(hosts)
-        .map_err(|fault| NetError::option("host", "a host name or an IP address", fault))?;
-    let write = || {
-        DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
-        for (name, text) in files.iter().zip(texts) {
-            let mut options = OpenOptions::new();
-            let options = options.write(true).create_new(true).mode(0o600);
-            let mut file = options.open(dir.join(name))?;
-            file.write_all(text.as_bytes())?;
-            file.sync_all()?;
-        }
-        std::fs::File::open(dir)?.sync_all()
-    };
-    write().map_err(|error| {
-        let got = format!("{} ({error})", dir.display());
-        NetError::option("directory", "a directory that can be written", got)
-    })
-}
-
-/// The authority's certificate, the member's certificate and the member's key, as PEM.
-fn generate(hosts: &[String]) -> Result<[String; 3], rcgen::Error> {
-    let mut authority = CertificateParams::default();
-    (authority.distinguished_name).push(DnType::CommonName, "aurora-engine cluster");
-    authority.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    authority.key_usages = vec![KeyUsagePurpose::KeyCertSign];
-    let authority = CertifiedIssuer::self_signed(authority, KeyPair::generate()?)?;
-
-    let own = [MEMBER_NAME, "localhost", "127.0.0.1", "::1"].map(String::from);
-    let mut member = CertificateParams::new([&own, hosts].concat())?;
-    (member.distinguished_name).push(DnType::CommonName, MEMBER_NAME);
-    member.use_authority_key_identifier_extension = true;
-    member.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-    member.extended_key_usages = vec![
-        ExtendedKeyUsagePurpose::ServerAuth,
-        ExtendedKeyUsagePurpose::ClientAuth,
-    ];
-    let key = KeyPair::generate()?;
-    let member = member.signed_by(&key, &authority)?;
-    Ok([authority.pem(), member.pem(), key.serialize_pem()])
 }

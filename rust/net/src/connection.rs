@@ -1,8 +1,8 @@
 //! Frames over TLS. A frame is its length in four bytes, little-endian, and then its bytes.
 //!
 //! Any thread may send, and never waits for the peer: what the socket does not take goes to a bounded queue, and what
-//! does not fit there is dropped. One thread receives, and also writes the queue out. Each side sends an empty frame
-//! every second, so that silence means that the peer is gone.
+//! does not fit there is dropped. One thread receives, and also writes the queue out. A side that has had nothing to
+//! send for a few seconds sends an empty frame (a ping), so that silence means that the peer is gone.
 
 use std::collections::VecDeque;
 use std::io::{self, BufRead, ErrorKind, Write};
@@ -19,6 +19,8 @@ use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::upgrade::{notice_for_older_peer, version_mismatch};
+
 const LENGTH_BYTES: usize = 4;
 /// A frame holds at least the largest transaction. Memory is touched only as its bytes arrive.
 const FRAME_BYTES_MAX: usize = 2 << 30;
@@ -34,11 +36,15 @@ const COPIED_BYTES_MAX: usize = 16 << 10;
 const READ_BYTES_MAX: usize = 4 << 20;
 /// The time for the TLS handshake and both greetings.
 const HELLO_LIMIT: Duration = Duration::from_secs(10);
-const PING_EVERY: Duration = Duration::from_secs(1);
-/// The connection ends after so many pings without a byte from the peer. A pause of this process counts as one.
-const SILENT_PINGS_MAX: usize = 15;
-/// A frame gets that long too, and one more ping for so many of its bytes that have arrived.
-const BYTES_PER_PING_MIN: usize = 64 << 10;
+/// A server waits this long for the client's greeting before it sends its own, which depends on the client's version.
+const HELLO_WAIT: Duration = Duration::from_millis(500);
+const PING_EVERY: Duration = Duration::from_secs(5);
+/// A thread that is awake anyway pings this much early. The two sides then ping together, and wake each other less.
+const PING_EARLY: Duration = Duration::from_secs(2);
+/// The connection ends after this long without a byte from the peer.
+const SILENCE_MAX: Duration = Duration::from_secs(15);
+/// A frame gets that long too, and one more second for so many of its bytes that have arrived.
+const BYTES_PER_S_MIN: usize = 64 << 10;
 
 /// An encoded message, which the frames for several nodes share.
 #[derive(Clone, Debug)]
@@ -106,6 +112,8 @@ struct Output {
     /// Bytes of the first part that were encrypted already.
     offset: usize,
     queued_bytes: usize,
+    /// Whether a frame was queued since the receiving thread last looked.
+    has_sent: bool,
 }
 
 impl Output {
@@ -143,10 +151,13 @@ pub(crate) struct Input {
     /// The frames before this offset were taken.
     taken: usize,
     frame_bytes_max: usize,
-    pinged: Instant,
-    /// The pings since the last byte, and since the last whole frame.
-    silent_pings: usize,
-    frameless_pings: usize,
+    /// A time at or before which this side last sent a frame, and when the thread last looked for one.
+    sent: Instant,
+    looked: Instant,
+    /// The time spent waiting since the last byte, and since the last whole frame. A pause of this process counts only
+    /// up to the timeout of one wait.
+    silent: Duration,
+    frameless: Duration,
 }
 
 impl Input {
@@ -155,19 +166,38 @@ impl Input {
             bytes: Vec::new(),
             taken: 0,
             frame_bytes_max: HELLO_BYTES_MAX,
-            pinged: now,
-            silent_pings: 0,
-            frameless_pings: 0,
+            sent: now,
+            looked: now,
+            silent: Duration::ZERO,
+            frameless: Duration::ZERO,
         }
     }
 
-    /// Counts a ping, and fails if the peer is silent or lets a frame trickle in.
-    fn on_ping(&mut self) -> io::Result<()> {
-        self.silent_pings += 1;
-        self.frameless_pings += 1;
-        let fault = if self.silent_pings > SILENT_PINGS_MAX {
+    /// A tunnel has no frames after the greeting, and the greeting has its own deadline.
+    fn is_greeted(&self) -> bool {
+        self.frame_bytes_max > HELLO_BYTES_MAX
+    }
+
+    /// The time until a ping is due, or until the peer has been silent for too long.
+    fn wait_limit(&self, now: Instant) -> Duration {
+        if !self.is_greeted() {
+            return HELLO_WAIT;
+        }
+        let until_ping = PING_EVERY.saturating_sub(now - self.sent);
+        until_ping.min(SILENCE_MAX.saturating_sub(self.silent))
+    }
+
+    /// Counts a wait, and fails if the peer is silent or lets a frame trickle in.
+    fn on_wait(&mut self, waited: Duration, has_bytes: bool) -> io::Result<()> {
+        self.silent = match has_bytes {
+            true => Duration::ZERO,
+            false => self.silent + waited,
+        };
+        self.frameless += waited;
+        let earned = Duration::from_secs((self.bytes.len() / BYTES_PER_S_MIN) as u64);
+        let fault = if self.silent >= SILENCE_MAX {
             "the peer is unresponsive"
-        } else if self.frameless_pings > SILENT_PINGS_MAX + self.bytes.len() / BYTES_PER_PING_MIN {
+        } else if self.frameless > SILENCE_MAX + earned {
             "a frame from the peer did not arrive in time"
         } else {
             return Ok(());
@@ -188,7 +218,7 @@ impl Input {
                 break;
             };
             self.taken += LENGTH_BYTES + length;
-            self.frameless_pings = 0;
+            self.frameless = Duration::ZERO;
             if length > 0 {
                 return wire::decode(frame).map(Some).map_err(invalid);
             }
@@ -218,6 +248,7 @@ impl Connection {
         tls: rustls::Connection,
         own: &Hello,
     ) -> io::Result<(Connection, Input, Hello)> {
+        let is_client = matches!(tls, rustls::Connection::Client(_));
         socket.set_nodelay(true)?;
         socket.set_nonblocking(true)?;
         let connection = Connection {
@@ -228,13 +259,19 @@ impl Connection {
                 queue: VecDeque::new(),
                 offset: 0,
                 queued_bytes: 0,
+                has_sent: false,
             }),
         };
         let begun = Instant::now();
         let mut input = Input::new(begun);
         // rustls holds it back until the handshake has checked the peer's certificate.
-        connection.send(&Frame::new(own).map_err(invalid)?);
+        let greet = |hello: &Hello| Frame::new(hello).map(|it| connection.send(&it));
+        let mut has_greeted = false;
         let peer: Hello = loop {
+            if !has_greeted && (is_client || begun.elapsed() >= HELLO_WAIT) {
+                greet(own).map_err(invalid)?;
+                has_greeted = true;
+            }
             if let Some(hello) = input.next()? {
                 break hello;
             }
@@ -243,11 +280,18 @@ impl Connection {
             }
             connection.receive(&mut input)?;
         };
+        if !has_greeted {
+            // The only text of ours that an older release shows is the name of a cluster that is not its own.
+            let notice = (peer.version < VERSION).then(|| Hello {
+                version: peer.version,
+                cluster: notice_for_older_peer(),
+                instance: None,
+            });
+            greet(notice.as_ref().unwrap_or(own)).map_err(invalid)?;
+        }
         if peer.version != VERSION {
-            let version = peer.version;
-            return Err(invalid(format!(
-                "the peer uses protocol version {version}, but this release uses version {VERSION}; run the same release on every member"
-            )));
+            let fault = version_mismatch(peer.version, VERSION);
+            return Err(io::Error::new(ErrorKind::Unsupported, fault));
         }
         if peer.cluster != own.cluster {
             let (theirs, ours) = (peer.cluster, &own.cluster);
@@ -276,6 +320,7 @@ impl Connection {
             if output.queued_bytes >= QUEUE_BYTES_MAX {
                 break;
             }
+            output.has_sent = true;
             for part in [head].into_iter().chain(body.iter().map(|it| &it.0)) {
                 output.queued_bytes += part.len();
                 output.queue.push_back(part.clone());
@@ -320,8 +365,9 @@ impl Connection {
             PollFd::new(&*self.socket, wanted),
             PollFd::new(&self.wake, PollFlags::IN),
         ];
-        let limit = Timespec::try_from(PING_EVERY).ok();
-        match poll(&mut waits, limit.as_ref()) {
+        let begun = Instant::now();
+        let limit = input.wait_limit(begun);
+        match poll(&mut waits, Timespec::try_from(limit).ok().as_ref()) {
             Err(rustix::io::Errno::INTR) => return Ok(()),
             polled => polled?,
         };
@@ -332,17 +378,24 @@ impl Connection {
         let read = read_available(&mut output.tls, &self.socket, &mut input.bytes);
         // Also after an error: the peer then learns why its certificate was refused.
         let flushed = output.flush(&self.socket);
+        let has_sent = std::mem::take(&mut output.has_sent);
         drop(output);
-        if input.bytes.len() > before {
-            // An error comes again at the next call, after these frames were handled.
-            input.silent_pings = 0;
-        } else {
+        let has_bytes = input.bytes.len() > before;
+        // After bytes, an error comes again at the next call, when their frames were handled.
+        if !has_bytes {
             read.and(flushed)?;
         }
-        // A tunnel has no frames after the greeting, and the greeting has its own deadline.
-        if input.frame_bytes_max > HELLO_BYTES_MAX && input.pinged.elapsed() >= PING_EVERY {
-            input.pinged = Instant::now();
-            input.on_ping()?;
+        if !input.is_greeted() {
+            return Ok(());
+        }
+        let now = Instant::now();
+        input.on_wait((now - begun).min(limit), has_bytes)?;
+        let looked = std::mem::replace(&mut input.looked, now);
+        if has_sent {
+            input.sent = looked;
+        }
+        if now - input.sent >= PING_EVERY - PING_EARLY {
+            input.sent = now;
             self.send(&Frame::of(Frame::start(), None));
         }
         Ok(())
@@ -392,22 +445,21 @@ fn invalid(fault: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Er
 mod tests {
     use super::*;
 
-    /// The pings after which a peer is dropped that sends a frame of 10 MB at this rate, if it is.
-    fn dropped_after(bytes_per_ping: usize) -> Option<usize> {
+    /// The seconds after which a peer is dropped that sends a frame of 10 MB at this rate, if it is.
+    fn dropped_after(bytes_per_s: usize) -> Option<usize> {
         let frame = Frame::new(&vec![7_u8; 10_000_000]).unwrap().0;
         let mut input = Input::new(Instant::now());
         input.frame_bytes_max = FRAME_BYTES_MAX;
-        frame.chunks(bytes_per_ping).position(|part| {
+        frame.chunks(bytes_per_s).position(|part| {
             input.bytes.extend(part);
-            input.silent_pings = 0;
             input.next::<Vec<u8>>().unwrap();
-            input.on_ping().is_err()
+            input.on_wait(Duration::from_secs(1), true).is_err()
         })
     }
 
     #[test]
     fn a_frame_that_trickles_in_ends_the_connection() {
-        assert_eq!(dropped_after(1), Some(SILENT_PINGS_MAX));
-        assert_eq!(dropped_after(BYTES_PER_PING_MIN), None);
+        assert_eq!(dropped_after(1), Some(SILENCE_MAX.as_secs() as usize));
+        assert_eq!(dropped_after(BYTES_PER_S_MIN), None);
     }
 }

@@ -9,6 +9,8 @@
 //!
 //! | Module | Role |
 //! |---|---|
+//! | `backoff` | lets periodic threads rest while a cluster is idle |
+//! | `upgrade` | the messages for a mix of releases |
 //! | `connection` | frames over TLS, with size limits, deadlines and a bounded queue |
 //! | `fault` | injected delay and loss of a link |
 //! | `link` | a client's connection, which reconnects by itself |
@@ -18,6 +20,7 @@
 //! | `manifest_keys` | the manifest's bytes in etcd, whole or in parts |
 //! | `survey` | a look at a cluster from outside |
 
+mod backoff;
 mod connection;
 mod fault;
 mod link;
@@ -26,8 +29,10 @@ mod manifest_keys;
 mod server;
 mod survey;
 mod tunnel;
+mod upgrade;
 
 pub use aurora_etcd::*;
+pub use backoff::Backoff;
 pub use connection::{Body, Frame};
 pub use fault::LinkFault;
 pub use link::{Dialer, Link, LinkState};
@@ -35,3 +40,4 @@ pub use manifest_keys::ManifestKeys;
 pub use server::{LocalNode, NodeView, Server, ServerOptions, Worker, collected_bytes_per_s};
 pub use survey::{Survey, survey};
 pub use tunnel::{Inlet, Tunnel};
+pub use upgrade::{notice_for_older_peer, version_mismatch};

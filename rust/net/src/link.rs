@@ -58,7 +58,8 @@ impl Dialer {
         }
     }
 
-    /// Starts a link. `on_responses` gets the responses that arrived together, in the link's thread.
+    /// Starts a link. `on_responses` gets the responses that arrived together, in the link's thread. It gets
+    /// none when a connection has ended.
     ///
     /// An instance names itself on the one link that should also get the answers to requests of other nodes.
     pub fn link(
@@ -76,10 +77,14 @@ impl Dialer {
         let run = move || {
             while !link.is_closed.load(Ordering::Acquire) {
                 let opened = dialer.connect(&address, instance);
+                let was_connected = opened.is_ok();
                 let serving = || opened.and_then(|opened| link.serve(opened, &on_responses));
                 let ended = catch_unwind(AssertUnwindSafe(serving))
                     .unwrap_or_else(|_| Err(io::Error::other("its thread panicked")));
                 *link.connection.lock() = Err(ended.err().map(|error| error.to_string()));
+                if was_connected {
+                    on_responses(Vec::new());
+                }
                 std::thread::sleep(RECONNECT_AFTER);
             }
         };
@@ -99,7 +104,7 @@ impl Dialer {
             socket = socket.or_else(|_| TcpStream::connect_timeout(&resolved, CONNECT_LIMIT));
         }
         let name = MEMBER_NAME.try_into().map_err(io::Error::other)?;
-        let tls = ClientConnection::new(self.tls.client.clone(), name).map_err(io::Error::other)?;
+        let tls = ClientConnection::new(self.tls.client(), name).map_err(io::Error::other)?;
         let (connection, input, _) = Connection::open(socket?, tls.into(), &self.hello(instance))?;
         Ok((connection, input))
     }

@@ -103,7 +103,7 @@ impl Stranger {
     }
 
     fn greet(self, socket: TcpStream, dialer: &Dialer) -> Admitted {
-        let tls = ServerConnection::new(dialer.tls.server.clone()).map_err(io::Error::other)?;
+        let tls = ServerConnection::new(dialer.tls.server()).map_err(io::Error::other)?;
         Connection::open(socket, tls.into(), &dialer.hello(None))
     }
 }

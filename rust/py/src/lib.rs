@@ -100,8 +100,8 @@ mod _engine {
         interpreter::hooks::register_hooks,
         interpreter::signals::Cancellable,
         node::{
-            MetadataServer, StorageNode, drop_distributed, make_certificates, recover_manifest,
-            survey,
+            MetadataServer, StorageNode, certificate_expiry, describe_certificates,
+            drop_distributed, make_certificates, recover_manifest, reload_certificates, survey,
         },
         query::scan::{GroupBy, Scan},
         server::Listener,

@@ -9,8 +9,8 @@ use pyo3::prelude::*;
 use crate::convert::errors::raise;
 use crate::interpreter::exit::detach;
 
-/// How long a call waits for log lines, which bounds the delay of Ctrl-C.
-const EVENTS_LIMIT: Duration = Duration::from_millis(200);
+/// How long a call waits for log lines, which bounds the time until a failed thread is noticed.
+const EVENTS_LIMIT: Duration = Duration::from_secs(2);
 
 /// A running storage node. Its threads never need the GIL.
 #[pyclass(module = "aurora_engine._engine", frozen)]
@@ -100,8 +100,33 @@ impl MetadataServer {
 
 /// Makes the certificates of a new distributed cluster.
 #[pyfunction]
-pub fn make_certificates(py: Python<'_>, directory: PathBuf, hosts: Vec<String>) -> PyResult<()> {
-    aurora_runtime::make_certificates(&directory, &hosts).map_err(|error| raise(py, error))
+#[pyo3(signature = (directory, hosts, days=None))]
+pub fn make_certificates(
+    py: Python<'_>,
+    directory: PathBuf,
+    hosts: Vec<String>,
+    days: Option<u16>,
+) -> PyResult<()> {
+    aurora_runtime::make_certificates(&directory, &hosts, days).map_err(|error| raise(py, error))
+}
+
+/// The expiry time and the hosts of each certificate in a PEM file.
+#[pyfunction]
+pub fn describe_certificates(pem: &[u8]) -> Vec<(u64, Vec<String>)> {
+    let all = aurora_runtime::describe_certificates(pem).into_iter();
+    all.map(|it| (it.expires_s, it.hosts)).collect()
+}
+
+/// Reads a cluster's certificates again. Returns the fault, if the previous ones stay in use.
+#[pyfunction]
+pub fn reload_certificates(py: Python<'_>, directory: PathBuf) -> Option<String> {
+    detach(py, || aurora_runtime::reload_certificates(&directory).err())
+}
+
+/// When the certificate that this process has loaded from a directory expires.
+#[pyfunction]
+pub fn certificate_expiry(directory: PathBuf) -> Option<u64> {
+    aurora_runtime::certificate_expiry(&directory)
 }
 
 /// Deletes a distributed cluster. Returns the addresses of the nodes that did not answer.

@@ -1,6 +1,7 @@
 //! The SQL server. Its threads never need the GIL.
 
 use std::os::fd::{BorrowedFd, OwnedFd, RawFd};
+use std::sync::Arc;
 
 use aurora_server::{Config, Event, Level, Protocol, Server, Tls};
 use pyo3::prelude::*;
@@ -21,6 +22,18 @@ fn duplicate(py: Python<'_>, fd: RawFd) -> PyResult<OwnedFd> {
     }
     // SAFETY: the caller keeps its socket open during this call, and only the duplicate is used afterwards.
     Ok(unsafe { BorrowedFd::borrow_raw(fd) }.try_clone_to_owned()?)
+}
+
+fn parse_tls(py: Python<'_>, (chain, key): &(Vec<u8>, Vec<u8>)) -> PyResult<Tls> {
+    Tls::from_pem(chain, key).map_err(|fault| {
+        misused_option(
+            py,
+            "tls",
+            &format!("{fault}; pass a certificate and its key as PEM files"),
+            "a certificate and its key",
+            &format!("files where {fault}"),
+        )
+    })
 }
 
 fn protocol(is_mysql: bool) -> Protocol {
@@ -46,20 +59,10 @@ impl Listener {
     ) -> PyResult<Listener> {
         let (py, db) = (handle.py(), &handle.get().db);
         db.cluster(py)?;
-        let tls = tls
-            .map(|(chain, key)| Tls::from_pem(&chain, &key))
-            .transpose();
+        let tls = tls.map(|pem| parse_tls(py, &pem)).transpose()?;
         let config = Config {
             trust,
-            tls: tls.map_err(|fault| {
-                misused_option(
-                    py,
-                    "tls",
-                    &format!("{fault}; pass a certificate and its key as PEM files"),
-                    "a certificate and its key",
-                    &format!("files where {fault}"),
-                )
-            })?,
+            tls: tls.map(|tls| Arc::new(tls).into()),
             max_connections,
             max_message_bytes,
             login_timeout: duration(py, "login_timeout", login_timeout)?,
@@ -92,6 +95,11 @@ impl Listener {
             Event::Log(Level::Error, line) => ("log", 40, line),
             Event::Cancel { id, secret } => ("cancel", id, format!("{secret:08x}")),
         })
+    }
+
+    /// Shows this certificate to new connections.
+    fn set_tls(&self, py: Python<'_>, tls: (Vec<u8>, Vec<u8>)) -> PyResult<()> {
+        parse_tls(py, &tls).map(|tls| self.0.set_tls(tls))
     }
 
     /// With a reason, ends all connections and refuses logins. Without one, takes them again.

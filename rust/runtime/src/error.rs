@@ -75,7 +75,7 @@ pub enum Error {
         got: String,
     },
     /// The files were written by a newer release.
-    #[error("{} has format {got}, this release reads up to {expected}; open it with a newer aurora-engine", path.display())]
+    #[error("{} has format {got}, this release reads up to {expected}; open it with a newer aurora-engine: stop every process of the cluster, install that release everywhere, and start them again", path.display())]
     NewerFormat {
         /// The file.
         path: PathBuf,

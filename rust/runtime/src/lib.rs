@@ -184,7 +184,8 @@ pub use shared::owner::call::{ServedCall, Service};
 pub use shared::owner::own_call::OwnCall;
 pub use storage::nodes::NodeName;
 pub use storage_node::{
-    ClusterState, MetadataServer, NodeOptions, ServerState, StorageNode, make_certificates,
+    Backoff, ClusterState, MetadataServer, NodeOptions, ServerState, StorageNode,
+    certificate_expiry, describe_certificates, make_certificates, reload_certificates,
     serve_metadata, survey,
 };
 pub use telemetry::events::Event;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::RwLock;
 use pgwire::api::auth::sasl::scram::ScramServerAuth;
 use rustls::ServerConfig;
 use rustls::pki_types::pem::PemObject;
@@ -13,8 +14,8 @@ use rustls::sign::{CertifiedKey, SingleCertAndKey};
 pub struct Config {
     /// Whether a client on this machine's loopback address needs no password.
     pub trust: bool,
-    /// Without it, only loopback clients are served.
-    pub tls: Option<Tls>,
+    /// The certificate for new connections. Without it, only loopback clients are served.
+    pub tls: Option<RwLock<Arc<Tls>>>,
     /// The most clients that are logged in.
     pub max_connections: usize,
     /// The largest message of a client.
@@ -23,6 +24,12 @@ pub struct Config {
     pub login_timeout: Duration,
     /// Statements that take this long are logged.
     pub slow_query: Option<Duration>,
+}
+
+impl Config {
+    pub(crate) fn current_tls(&self) -> Option<Arc<Tls>> {
+        self.tls.as_ref().map(|tls| tls.read().clone())
+    }
 }
 
 /// A certificate with its key.

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use rustix::event::{EventfdFlags, PollFd, PollFlags, eventfd, poll};
 use rustix::net::{SocketFlags, accept_with};
 
-use crate::config::Config;
+use crate::config::{Config, Tls};
 use crate::shared::{Event, Level, Shared, count};
 use crate::{mysql, postgres, socket};
 
@@ -76,6 +76,13 @@ impl Server {
     /// Carries out an [`Event::Cancel`] of another server.
     pub fn cancel(&self, id: i32, secret: u32) {
         self.shared.cancel(id, secret);
+    }
+
+    /// Shows this certificate to new connections, if the server has TLS.
+    pub fn set_tls(&self, tls: Tls) {
+        if let Some(current) = &self.shared.config.tls {
+            *current.write() = Arc::new(tls);
+        }
     }
 
     /// With a reason, ends all connections and refuses logins. Without one, takes them again.

@@ -9,9 +9,10 @@ use std::time::{Duration, Instant};
 use aurora_datum::{Error, Result, SqlState};
 use aurora_sql::{Activity, Encryption, Signal, Transport};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustls::{ServerConfig, ServerConnection, Stream};
+use rustls::{ServerConnection, Stream};
 
 use crate::compression::{Codec, Compression};
+use crate::config::Tls;
 
 /// How often a write to a client that does not read looks for a reason to give up.
 const WRITE_CHECK: Duration = Duration::from_millis(200);
@@ -89,6 +90,8 @@ pub(crate) struct Socket {
     tls: Option<Box<ServerConnection>>,
     compression: Option<Compression>,
     /// Set once a write has failed. Part of a message may have left, so nothing more is sent.
+    /// The certificate of the handshake. The server may have loaded another since.
+    pub identity: Option<Arc<Tls>>,
     is_broken: bool,
 }
 
@@ -124,6 +127,7 @@ impl Socket {
                 deadline: None,
             },
             tls: None,
+            identity: None,
             compression: None,
             is_broken: false,
         }
@@ -151,10 +155,10 @@ impl Socket {
     }
 
     /// The handshake happens in the next read.
-    pub fn start_tls(&mut self, config: Arc<ServerConfig>) -> Result<()> {
-        let tls =
-            ServerConnection::new(config).map_err(|error| self.lost(&io::Error::other(error)))?;
-        self.tls = Some(Box::new(tls));
+    pub fn start_tls(&mut self, identity: Arc<Tls>) -> Result<()> {
+        let tls = ServerConnection::new(identity.config.clone())
+            .map_err(|error| self.lost(&io::Error::other(error)))?;
+        (self.tls, self.identity) = (Some(Box::new(tls)), Some(identity));
         Ok(())
     }
 

@@ -12,8 +12,13 @@ use std::time::Duration;
 
 use aurora_store::Disk;
 use etcd_client::proto::{PbKvServer, PbLeaseServer};
+use futures_util::stream::{Stream, StreamExt};
 use parking_lot::Mutex;
+use tokio::net::TcpStream;
 use tokio::sync::oneshot;
+use tokio::time::{sleep, timeout};
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::server::TlsStream;
 use tonic::transport::Server;
 use tonic::transport::server::TcpIncoming;
 
@@ -26,6 +31,10 @@ use crate::tls::Tls;
 
 /// After this long without a request, a client must answer a ping or lose its connection.
 const IDLE: Duration = Duration::from_secs(30);
+/// Further connections wait until one of so many handshakes has ended.
+const HANDSHAKES_MAX: usize = 256;
+/// The pause after a failure to accept, such as a lack of descriptors.
+const FAILURE_PAUSE: Duration = Duration::from_millis(200);
 
 /// A running server. Its caller must be the only owner of the directory.
 pub struct MetadataServer {
@@ -48,21 +57,19 @@ impl MetadataServer {
             let _context = runtime.enter();
             tokio::net::TcpListener::from_std(listener)?
         };
-        let server = Server::builder()
+        let routes = Server::builder()
             .timeout(REQUEST_LIMIT)
             .http2_keepalive_interval(Some(IDLE))
-            .tls_config(tls.grpc_server().timeout(REQUEST_LIMIT));
-        let routes = (server.map_err(io::Error::other)?)
             .add_service(
                 PbKvServer::new(service.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX),
             )
             .add_service(PbLeaseServer::new(service));
-        let (stop, stopped) = oneshot::channel();
+        let ((stop, stopped), tls) = (oneshot::channel(), tls.clone());
         // A graceful shutdown would wait for idle clients, so the connections end with the runtime.
         let serve = move || {
             runtime.block_on(async {
                 let incoming = TcpIncoming::from(listener).with_nodelay(Some(true));
-                tokio::spawn(routes.serve_with_incoming(incoming));
+                tokio::spawn(routes.serve_with_incoming(secured(incoming, tls)));
                 let _ = stopped.await;
             });
         };
@@ -84,4 +91,24 @@ impl MetadataServer {
             let _ = thread.join();
         }
     }
+}
+
+/// The connections of members. gRPC's own TLS cannot change its certificates while it runs.
+fn secured(
+    incoming: TcpIncoming,
+    tls: Tls,
+) -> impl Stream<Item = io::Result<TlsStream<TcpStream>>> {
+    let handshakes = incoming.map(move |accepted| handshake(accepted, tls.clone()));
+    (handshakes.buffer_unordered(HANDSHAKES_MAX)).filter_map(|it| std::future::ready(it.map(Ok)))
+}
+
+async fn handshake(accepted: io::Result<TcpStream>, tls: Tls) -> Option<TlsStream<TcpStream>> {
+    let Ok(socket) = accepted else {
+        sleep(FAILURE_PAUSE).await;
+        return None;
+    };
+    let mut config = Arc::unwrap_or_clone(tls.server());
+    config.alpn_protocols = vec![b"h2".to_vec()];
+    let accepting = TlsAcceptor::from(Arc::new(config)).accept(socket);
+    timeout(REQUEST_LIMIT, accepting).await.ok()?.ok()
 }

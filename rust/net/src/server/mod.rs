@@ -15,7 +15,7 @@ mod state;
 mod upkeep;
 mod work;
 
-use std::io;
+use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -142,14 +142,14 @@ fn register(state: &State, mut claim: Claim) {
     let mut was_registered = None;
     loop {
         // The server has the port, so another holder of the key is an earlier run of it.
-        let held = claim.hold(&|_| true);
+        let held = claim.keep(&|_| true);
         if was_registered.replace(held.is_ok()) != Some(held.is_ok()) {
             match &held {
                 Ok(_) => state.events.info("registered in etcd"),
                 Err(error) => state.events.warn(error),
             }
         }
-        if !state.sleep(held.map_or(REGISTER_AGAIN, |_| REGISTRATION / 3)) {
+        if !state.sleep(held.map_or(REGISTER_AGAIN, |_| REGISTRATION * 2 / 5)) {
             return claim.release();
         }
     }
@@ -170,7 +170,10 @@ fn serve(state: &State, peer: SocketAddr, admitted: Admitted) {
         requests::serve(state, &Arc::new(connection), input, hello.instance)
     });
     if let Err(error) = served
-        && error.kind() == io::ErrorKind::InvalidData
+        && matches!(
+            error.kind(),
+            ErrorKind::InvalidData | ErrorKind::Unsupported
+        )
     {
         state.events.warn(format!("refused {}: {error}", peer.ip()));
     }

@@ -56,6 +56,15 @@ impl Session<'_> {
 
     /// Returns whether something waits for the WAL.
     fn handle(&self, request: Request) -> bool {
+        // Heartbeats, gossip and health checks go on while a cluster is idle.
+        match &request {
+            Request::Heartbeat { .. }
+            | Request::Message {
+                message: ToNode::Summary(_) | ToNode::Confirm { .. },
+                ..
+            } => {}
+            _ => self.state.backoff.note_activity(),
+        }
         if let Request::Configure(manifest)
         | Request::Review(manifest)
         | Request::Assign { manifest, .. } = &request

@@ -19,6 +19,7 @@ use aurora_proto::{Manifest, VolumeState};
 use aurora_redo::BlobId;
 use parking_lot::{Condvar, Mutex, RwLock};
 
+use crate::backoff::Backoff;
 use crate::connection::Connection;
 use crate::link::Dialer;
 use crate::server::peers::Peers;
@@ -45,6 +46,8 @@ pub(super) struct State {
     /// The connection of each instance that has named itself.
     pub(super) instances: Mutex<BTreeMap<u64, Arc<Connection>>>,
     pub(super) events: Events,
+    /// Lets the upkeep thread rest.
+    pub(super) backoff: Backoff,
     pub(super) work: Queue,
     pub(super) worker: Arc<dyn Worker>,
     /// The folders of discarded records, as of the last look.
@@ -274,6 +277,7 @@ impl State {
             background_bytes_per_s: AtomicU64::new(BACKGROUND_BYTES_PER_S),
             instances: Mutex::default(),
             events: Events::default(),
+            backoff: Backoff::default(),
             work: Queue::default(),
             worker,
             discarded: Mutex::default(),
@@ -430,6 +434,7 @@ impl State {
     pub(super) fn halt(&self) {
         *self.is_stopped.lock() = true;
         self.stopping.notify_all();
+        self.backoff.note_activity();
         self.work.wake();
     }
 

@@ -14,6 +14,8 @@ use crate::server::state::{Served, Slot, State};
 const TICK: Duration = Duration::from_millis(100);
 /// Slower work is done in one of so many rounds: counting bytes, and opening a node again after a failure.
 const SLOW_EVERY: u64 = 10;
+/// An idle server runs only the slow rounds.
+const IDLE_TICK: Duration = TICK.saturating_mul(SLOW_EVERY as u32);
 /// The end of the WAL is recorded, and a node that could not be read is tried again, in one of so many rounds.
 const RARE_EVERY: u64 = 100;
 /// The pause after an estimate of the share of history. It reads every layer, and flushes wait for it, so the pause is
@@ -38,11 +40,21 @@ pub fn collected_bytes_per_s(limit: u64) -> u64 {
 pub(super) fn run(state: &State) {
     let (mut round, mut next_estimate) = (0_u64, Instant::now() + ESTIMATE_PAUSE);
     let mut started = Instant::now();
-    while state.sleep(TICK) {
-        let elapsed = std::mem::replace(&mut started, Instant::now()).elapsed();
+    loop {
+        let has_rested = state.backoff.rest(IDLE_TICK);
+        if state.is_stopped() || !has_rested && !state.sleep(TICK) {
+            return;
+        }
+        let mut elapsed = std::mem::replace(&mut started, Instant::now()).elapsed();
+        if has_rested && state.backoff.is_idle() {
+            round = round.next_multiple_of(SLOW_EVERY);
+        } else if has_rested {
+            // A rest must not add to the budget of a refill that has just begun.
+            elapsed = elapsed.min(TICK);
+        }
         let is_slow = round.is_multiple_of(SLOW_EVERY);
+        let is_rare = round > 0 && round.is_multiple_of(RARE_EVERY);
         round += 1;
-        let is_rare = round.is_multiple_of(RARE_EVERY);
         if is_rare {
             retry_lost(state);
             retry_unusable(state);
@@ -89,6 +101,7 @@ fn continue_refills(state: &State, served: &Served, elapsed: Duration, is_rare: 
     }
     let due = served.refill_limit.lock().tick(elapsed);
     for (peer, message) in due {
+        state.backoff.note_activity();
         let route = served.peers.lock().route(peer);
         route.inspect(|it| it.send(Caller::default(), message));
     }
@@ -188,6 +201,7 @@ fn tend(state: &State, served: &Served, is_slow: bool) -> Result<(), String> {
             || is_slow && served.flush_soon.swap(false, Ordering::Relaxed)
             || has_paused && flush_frees_space(&wal, [&*store])
         {
+            state.backoff.note_activity();
             unless_full(state, served.flush())?;
         }
         if shrinks {
@@ -229,6 +243,9 @@ fn scrub_and_compact(
     if let Some(roots) = roots {
         let compacted = Compaction::new(&roots, budget).run(store, [], drop);
         unless_full(state, compacted.map(|bytes| used = bytes))?;
+    }
+    if used > 0 {
+        state.backoff.note_activity();
     }
     Ok(!has_scrubbed_all || used >= budget / 2)
 }
@@ -288,6 +305,7 @@ fn repair(
     }
     served.is_corrupt.store(round.is_stuck, Ordering::Relaxed);
     if let Some((peer, message)) = round.send {
+        state.backoff.note_activity();
         let route = served.peers.lock().route(peer);
         route.inspect(|it| it.send(Caller::default(), message));
     }

@@ -285,6 +285,13 @@ impl Cluster {
         Ok((name, !aurora_sql::is_standby(cluster), is_owner))
     }
 
+    /// Waits up to `seconds` for the role to change. Returns false at once if it may be changing.
+    fn _rest_while_role_is_stable(&self, py: Python<'_>, seconds: u64) -> PyResult<bool> {
+        let changes = self.db.cluster(py)?.member().map(|it| it.role_changes());
+        let limit = Duration::from_secs(seconds);
+        Ok(changes.is_some_and(|it| detach(py, || it.rest(limit))))
+    }
+
     /// Why the nodes cannot take a commit, if so. `None` also means that this process has caught up with the owner.
     fn _quorum_fault(&self, py: Python<'_>) -> PyResult<Option<String>> {
         let fault = self.db.ask(py, admin::QuorumFault {})?;

@@ -23,6 +23,7 @@ impl Supervisor {
             (detection / CHECKS_PER_DETECTION).clamp(Duration::from_millis(1), CHECK_INTERVAL_MAX);
         let mut detector = Detector::new(signed_micros(detection));
         let (begun, mut last_us) = (Instant::now(), 0);
+        let mut was_idle = false;
         self.control.run(|| {
             if self.storage.is_closed() {
                 return None;
@@ -47,6 +48,10 @@ impl Supervisor {
                 let _ = self.crash_writer("to rebuild a write quorum");
             }
             self.check_instances(&mut detector, now_us);
+            let is_idle = self.storage.is_idle();
+            if std::mem::replace(&mut was_idle, is_idle) && !is_idle {
+                self.storage.background.wake();
+            }
             Some(check_interval)
         });
     }

@@ -61,6 +61,11 @@ impl Warmup {
         self.schedule(old.name().to_owned(), cached_pages(old));
     }
 
+    /// Whether any pages are still to be fetched.
+    pub(crate) fn is_pending(&self) -> bool {
+        self.0.lock().values().any(|pages| !pages.is_empty())
+    }
+
     fn schedule(&self, name: String, pages: Vec<PageId>) {
         let pages = pages.into_iter().map(|page| (page, TRIES));
         self.0.lock().insert(name, pages.collect());

@@ -104,6 +104,8 @@ struct RoundState {
     /// Whether etcd was unreachable in the previous round.
     is_etcd_down: bool,
     lacks_manifest: bool,
+    /// Whether a round of a distributed cluster has looked at its nodes.
+    has_run: bool,
 }
 
 impl Maintenance {
@@ -163,6 +165,7 @@ impl Maintenance {
             repaired: BTreeMap::new(),
             is_etcd_down: false,
             lacks_manifest: false,
+            has_run: false,
         };
         self.storage.background.rounds.run(|| {
             if self.storage.is_closed() {
@@ -172,7 +175,10 @@ impl Maintenance {
                 .storage
                 .lock_maintenance()
                 .is_ok_and(|_work| self.maintain_once(&mut state));
-            Some(if has_more_work { Duration::ZERO } else { TICK })
+            Some(match has_more_work {
+                true => Duration::ZERO,
+                false => self.idle_pause(&state).unwrap_or(TICK),
+            })
         });
     }
 

@@ -2,7 +2,7 @@
 
 use std::slice::from_ref;
 use std::sync::atomic::Ordering;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use aurora_coordinator::{Rebuilder, rebuild};
 use aurora_proto::{NodeInfo, NodeSet};
@@ -12,8 +12,21 @@ use crate::maintenance::{Maintenance, RoundState, UPKEEP_EVERY};
 use crate::remote::Remote;
 use crate::remote::placement::Spare;
 use crate::remote::rebuild::NodeChange;
+use crate::storage::TICK;
+use crate::telemetry::events::PLANNED;
+
+/// The longest pause between two rounds of an idle cluster.
+const IDLE_PAUSE_MAX: Duration = Duration::from_secs(1);
 
 impl Maintenance {
+    /// The pause until the next round, if a distributed cluster is idle. The control thread ends it when work arrives.
+    pub(super) fn idle_pause(&self, state: &RoundState) -> Option<Duration> {
+        let has_work = state.has_more_to_sweep || self.instances.warmup.is_pending();
+        // The GC horizon must keep up with a short backtrack window.
+        let pause = || (self.timeline.window() / 4).clamp(TICK, IDLE_PAUSE_MAX);
+        (self.storage.is_idle() && !has_work).then(pause)
+    }
+
     pub(super) fn maintain_remote(&self, remote: &Remote, state: &mut RoundState) {
         self.storage.events.write();
         self.instances.resize_scan_cache();
@@ -22,13 +35,18 @@ impl Maintenance {
             return;
         }
         let (left, back) = state.absences.update(self.volume.unavailable_nodes());
-        for (nodes, what) in [(left, "node unreachable"), (back, "node is back")] {
-            for node in nodes {
-                self.storage
-                    .events
-                    .note(what, &self.volume.path_of(node), None, None);
-            }
+        let events = &self.storage.events;
+        for node in left {
+            let address = self.volume.path_of(node);
+            // The key of a server that was missing from the start may have expired.
+            let is_planned = state.has_run && remote.has_signed_off(&address);
+            let detail = is_planned.then(|| format!("it has stopped {PLANNED}"));
+            events.note("node unreachable", &address, detail, None);
         }
+        for node in back {
+            events.note("node is back", &self.volume.path_of(node), None, None);
+        }
+        state.has_run = true;
         self.report_repairs(remote, state);
         self.storage.note_discarded();
         if self.storage.has_tails() {

@@ -8,8 +8,8 @@ use aurora_node::wire::{Identity, Report, Request, Response};
 use aurora_node::{Reply, ToInstance};
 use parking_lot::Mutex;
 
-use crate::remote::Remote;
 use crate::remote::client::Calls;
+use crate::remote::{Remote, TICK};
 
 /// One of the separate connections to a server. A server handles each connection's requests in order, so small requests
 /// must not share one with large ones.
@@ -38,6 +38,9 @@ struct LastReport {
     /// The time since the last report. It advances with each heartbeat tick of this process, not with the clock, so
     /// that a pause of this process does not make the server look unresponsive.
     age: Duration,
+    /// The time after the report in which an idle writer sent no heartbeat. It is added to the age once the server has
+    /// missed several, so that a rest neither makes a server look slow nor delays the detection of a hung one.
+    unasked: Duration,
 }
 
 impl Endpoint {
@@ -48,7 +51,7 @@ impl Endpoint {
         sends_commits: bool,
     ) -> Endpoint {
         let lanes = Lane::Log as usize + usize::from(sends_commits);
-        Endpoint::new((dialer, address), calls, &[None; 3][..lanes], drop)
+        Endpoint::new((dialer, address), calls, &[None; 3][..lanes], drop, || ())
     }
 
     pub(super) fn is_connecting(&self) -> bool {
@@ -56,18 +59,23 @@ impl Endpoint {
     }
 
     /// Opens one link per entry of `instance_ids`, which holds the id that the link announces to the server, if any.
-    /// `on_replies` receives the replies that are not for reads.
+    /// `on_replies` receives the replies that are not for reads. `on_disconnect` is called when a connection ends.
     fn new(
         (dialer, address): (&Dialer, &str),
         calls: &Arc<Calls>,
         instance_ids: &[Option<u64>],
         on_replies: impl Fn(Vec<Reply>) + Clone + Send + 'static,
+        on_disconnect: impl Fn() + Clone + Send + 'static,
     ) -> Endpoint {
         let last_report = Arc::<Mutex<LastReport>>::default();
         let link = |instance: &Option<u64>| {
             let (calls, last_report, on_replies) =
                 (calls.clone(), last_report.clone(), on_replies.clone());
-            let receive = move |responses| on_replies(receive(&calls, &last_report, responses));
+            let on_disconnect = on_disconnect.clone();
+            let receive = move |responses: Vec<Response>| match responses.is_empty() {
+                true => on_disconnect(),
+                false => on_replies(receive(&calls, &last_report, responses)),
+            };
             dialer.link(address, *instance, receive)
         };
         Endpoint {
@@ -93,12 +101,21 @@ impl Endpoint {
         self.link(Lane::Log).send(&Frame::new(request));
     }
 
-    /// Adds `time` to the age of the last report, and discards the report if the connection is down.
-    pub(super) fn age_report(&self, time: Duration) {
+    /// Adds `time` to the age of the last report, and discards the report if the connection is down. Returns whether
+    /// the server has answered the last heartbeat.
+    pub(super) fn age_report(&self, time: Duration) -> bool {
         let is_up = self.link(Lane::Log).state() == LinkState::Up;
         let mut last_report = self.last_report.lock();
-        last_report.age += time;
+        let has_answered = last_report.age.is_zero();
+        let asked = if has_answered { time.min(TICK) } else { time };
+        last_report.age += asked;
+        last_report.unasked += time - asked;
+        if last_report.age >= TICK * 5 {
+            let unasked = std::mem::take(&mut last_report.unasked);
+            last_report.age += unasked;
+        }
         last_report.report.take_if(|_| !is_up);
+        has_answered && last_report.report.is_some()
     }
 
     /// The server's last report, unless that is older than `limit`.
@@ -151,8 +168,10 @@ fn receive(calls: &Calls, last_report: &Mutex<LastReport>, responses: Vec<Respon
             },
             Response::Called(id, called) => calls.deliver_work_reply(id, called),
             Response::Report(report) => {
-                let (report, age) = (Some(report), Duration::ZERO);
-                *last_report.lock() = LastReport { report, age };
+                *last_report.lock() = LastReport {
+                    report: Some(report),
+                    ..LastReport::default()
+                };
             }
         }
     }
@@ -171,11 +190,14 @@ impl Remote {
         let connect = || {
             let (this, instance_ids) = (self.this.clone(), [None, None, Some(self.instance)]);
             let on_replies = move |replies| _ = this.upgrade().map(|it| it.on_replies(replies));
+            let backoff = self.backoff.clone();
+            backoff.note_activity();
             Endpoint::new(
                 (&self.dialer, address),
                 &self.client.calls,
                 &instance_ids,
                 on_replies,
+                move || backoff.note_activity(),
             )
             .into()
         };

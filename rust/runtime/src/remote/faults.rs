@@ -43,6 +43,7 @@ impl Remote {
             changes,
         };
         drop(faults);
+        self.backoff.note_activity();
         self.with_roster(|roster| self.route(roster));
         // Wait for every server that still answers, even a slow one.
         let (mut unconfirmed, begun): (NodeSet, _) = (changed, Instant::now());

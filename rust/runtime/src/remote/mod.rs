@@ -53,10 +53,10 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use aurora_coordinator::{Opener, Roster, TailTrim};
-use aurora_net::{Claim, ClusterUrl, Dialer, Etcd, Inlet, Tls};
+use aurora_net::{Backoff, Claim, ClusterUrl, Dialer, Etcd, Inlet, Tls};
 use aurora_page::Lsn;
 use aurora_store::Disk;
 use parking_lot::{Condvar, Mutex, RwLock};
@@ -78,6 +78,8 @@ use crate::volume::{EmbeddedVolume, Failure};
 
 /// The interval between two heartbeats.
 const TICK: Duration = Duration::from_millis(100);
+/// The longest interval between two heartbeats of an idle cluster.
+const IDLE_TICK_MAX: Duration = Duration::from_secs(1);
 /// One in this many reads probes a copy other than the fastest.
 pub(crate) const PROBE_EVERY: u64 = 64;
 
@@ -100,6 +102,8 @@ pub(crate) struct Remote {
     claim: Mutex<Claim>,
     /// Whether the last request to etcd was answered.
     is_etcd_reachable: AtomicBool,
+    /// Whether the previous writer had closed the cluster in order.
+    pub(crate) follows_clean_close: AtomicBool,
     stored: StoredManifest,
     /// By address: the servers that are registered or in the manifest.
     endpoints: RwLock<BTreeMap<String, Arc<Endpoint>>>,
@@ -113,6 +117,8 @@ pub(crate) struct Remote {
     volume: OnceLock<Weak<EmbeddedVolume>>,
     /// Each group's PGCL (the LSN up to which a write quorum is complete) at the heartbeat before the last one.
     recent_pgcls: Mutex<Vec<Lsn>>,
+    /// Lets the periodic threads rest while nothing is written and every server answers.
+    pub(crate) backoff: Arc<Backoff>,
     is_closed: AtomicBool,
 }
 
@@ -156,6 +162,7 @@ impl Remote {
             temp_dir: temp_dir.join(format!("aurora-{instance:016x}")),
             claim: Mutex::new(claim),
             is_etcd_reachable: AtomicBool::new(true),
+            follows_clean_close: AtomicBool::new(false),
             stored: StoredManifest::default(),
             endpoints: RwLock::default(),
             client: NodeClient::default(),
@@ -166,6 +173,7 @@ impl Remote {
             changed: Condvar::new(),
             volume: OnceLock::new(),
             recent_pgcls: Mutex::default(),
+            backoff: Arc::default(),
             is_closed: AtomicBool::new(false),
         });
         remote.start().inspect_err(|_| remote.close())?;
@@ -177,27 +185,37 @@ impl Remote {
             .create_dir_all(&self.temp_dir)
             .at_path(&self.temp_dir)?;
         let mut watch = HeartbeatState::default();
-        self.every("aurora-nodes", TICK, move |it| it.tick(&mut watch))?;
-        self.every(
-            "aurora-lease",
-            (self.lease / 4).min(5 * TICK),
-            Remote::renew,
-        )
+        let idle_tick = (self.silent_after / 10).min(self.lease / 5);
+        let ticks = (TICK, idle_tick.clamp(TICK, IDLE_TICK_MAX));
+        self.every("aurora-nodes", ticks, move |it, rest| {
+            it.tick(&mut watch, rest)
+        })?;
+        let renewals = ((self.lease / 4).min(5 * TICK), self.lease / 4);
+        let mut surveyed = Instant::now();
+        self.every("aurora-lease", renewals, move |it, _| {
+            it.renew(&mut surveyed)
+        })
     }
 
     /// Starts a thread that calls `work` repeatedly, with `pause` in between, until the `Remote` is closed or dropped.
+    /// While the cluster is idle, the thread rests for up to `idle_pause` instead, and `work` is told for how long.
     fn every(
         &self,
         name: &str,
-        pause: Duration,
-        mut work: impl FnMut(&Remote) + Send + 'static,
+        (pause, idle_pause): (Duration, Duration),
+        mut work: impl FnMut(&Remote, Option<Duration>) + Send + 'static,
     ) -> Result<()> {
-        let this = self.this.clone();
+        let (this, backoff) = (self.this.clone(), self.backoff.clone());
         let run = move || {
+            let mut rest = None;
             while let Some(remote) = this.upgrade().filter(|it| !it.is_closed()) {
-                work(&remote);
+                work(&remote, rest);
                 drop(remote);
-                std::thread::sleep(pause);
+                let begun = Instant::now();
+                rest = (backoff.rest(idle_pause)).then(|| begun.elapsed().min(idle_pause));
+                if rest.is_none() {
+                    std::thread::sleep(pause);
+                }
             }
         };
         spawn_named(name, run).map(drop).at_path(Path::new(name))
@@ -267,6 +285,7 @@ impl Remote {
         if self.is_closed.swap(true, Ordering::AcqRel) {
             return;
         }
+        self.backoff.note_activity();
         self.endpoints.write().clear();
         self.client.routes.write().members = Arc::default();
         if self.is_etcd_reachable() {

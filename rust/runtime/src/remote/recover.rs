@@ -78,6 +78,7 @@ impl Remote {
         mut salvage: Option<&mut dyn FnMut(Error)>,
     ) -> Result<WriterStart> {
         *self.phase.lock() = Phase::Idle;
+        self.backoff.note_activity();
         let mut fruitless = 0;
         let mut wait =
             match salvage.is_some() || clean_shutdown::closed_at(&meta.manifest).is_some() {

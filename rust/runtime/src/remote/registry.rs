@@ -5,12 +5,15 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use aurora_net::{Claim, Etcd, NODES_KEY, WRITER_KEY, WriterEntry};
 
 use crate::error::{Error, Result};
 use crate::remote::Remote;
+
+/// How often an idle writer lists the servers, and checks that etcd has its manifest.
+const IDLE_SURVEY_EVERY: Duration = Duration::from_secs(5);
 
 /// Returns the name that identifies this process in etcd and in error messages.
 pub(crate) fn own_process() -> String {
@@ -76,8 +79,8 @@ impl Remote {
     }
 
     /// Renews the lease, unless this process has failed or cannot reach a write quorum. Another process can then take
-    /// over.
-    pub(super) fn renew(&self) {
+    /// over. `surveyed` is when the servers were last listed.
+    pub(super) fn renew(&self, surveyed: &mut Instant) {
         let volume = self.volume();
         if volume.as_ref().is_some_and(|it| it.failure().is_some()) {
             return self.claim.lock().release();
@@ -86,15 +89,38 @@ impl Remote {
             let members = self.client.member_ids();
             volume.is_blocked_without(members.difference(self.responsive_within(self.lease)))
         });
+        let hold = |may_skip_check: bool| {
+            let mut claim = self.claim.lock();
+            let held = match may_skip_check {
+                _ if self.is_closed() => return,
+                true => claim.keep(&|_| false),
+                false => claim.hold(&|_| false),
+            };
+            if !matches!(held, Ok(None)) {
+                self.backoff.note_activity();
+            }
+        };
+        if self.backoff.is_idle() && !is_cut_off && surveyed.elapsed() < IDLE_SURVEY_EVERY {
+            return hold(true);
+        }
+        *surveyed = Instant::now();
         // Ignore a failed renewal. If etcd is down, `is_etcd_reachable` records that. If another process has taken the
         // lease, that process will fence this one.
         if self.list_servers().is_ok() && !is_cut_off {
-            let mut claim = self.claim.lock();
-            let _ = (!self.is_closed()).then(|| claim.hold(&|_| false));
+            hold(false);
         }
-        if self.is_etcd_reachable() {
-            let _ = self.watch_manifest();
+        if !self.is_etcd_reachable() || self.watch_manifest().is_err() {
+            self.backoff.note_activity();
         }
+    }
+
+    /// Whether a server was stopped in order. It has then removed its key, which outlives a crash by several seconds.
+    pub(crate) fn has_signed_off(&self, address: &str) -> bool {
+        let endpoint = self.endpoints.read().get(address).cloned();
+        let key = format!("{NODES_KEY}{address}");
+        endpoint.is_some_and(|it| it.fault().is_some())
+            && self.is_etcd_reachable()
+            && matches!(self.etcd.revision(&key), Ok(None))
     }
 
     /// A warning for the user if etcd has granted a longer lease than requested.

@@ -78,6 +78,7 @@ impl RemoteNodes for Remote {
             .couriers
             .assign_to_couriers(batches.into_iter().map(parcel).collect());
         self.client.deliver(&own);
+        self.backoff.note_activity();
     }
 
     fn unavailable_nodes(&self) -> NodeSet {
@@ -132,6 +133,7 @@ impl Remote {
             let new = manifest.nodes.iter().filter(is_new).map(|info| info.id);
             roster.uninstalled = roster.uninstalled.union(new.collect());
             roster.manifest = manifest.clone();
+            self.backoff.note_activity();
             self.route(roster);
         }
     }
@@ -205,12 +207,19 @@ impl Remote {
     }
 
     /// Runs one heartbeat tick: resends lost messages, renews injected disk faults, and sends each server a heartbeat.
-    pub(super) fn tick(&self, watch: &mut HeartbeatState) {
+    /// `rest` is the length of the pause before it, if the cluster was idle.
+    pub(super) fn tick(&self, watch: &mut HeartbeatState, rest: Option<Duration>) {
         let writer = self.volume().and_then(|volume| self.watch(&volume, watch));
-        writer.inspect(|it| self.send_refill_limit(it.epoch));
+        match writer {
+            Some(_) if rest.is_some() => {}
+            Some(writer) => self.send_refill_limit(writer.epoch),
+            None => self.backoff.note_activity(),
+        }
         self.renew_disk_faults();
         for endpoint in self.all_endpoints() {
-            endpoint.age_report(TICK);
+            if !endpoint.age_report(rest.unwrap_or(TICK)) {
+                self.backoff.note_activity();
+            }
             // Skip an unresponsive server with a backlog, where heartbeats would pile up.
             if endpoint.link(Lane::Log).is_idle() || endpoint.report(TICK * 5).is_some() {
                 endpoint.request(&Request::Heartbeat { writer });
@@ -286,6 +295,10 @@ impl Remote {
                 scl,
             };
             volume.acknowledge_remote(&roster.scls.iter().map(ack).collect::<Vec<_>>());
+        }
+        let has_work = vdl < points.1 || !sends.is_empty() || !vouchers.is_empty();
+        if has_work || !self.unavailable_nodes().is_empty() {
+            self.backoff.note_activity();
         }
         let heartbeat = WriterState {
             cluster: manifest.cluster,

@@ -63,6 +63,11 @@ fn conflict(option: &'static str, cluster: String, given: String) -> Error {
 }
 
 impl Settings {
+    /// The interval between two heartbeats of an idle owner.
+    pub(super) fn idle_heartbeat(&self) -> Duration {
+        (self.lease() / 5).min(Duration::from_secs(1))
+    }
+
     pub fn of(options: &OpenOptions) -> Settings {
         let default = OpenOptions::memory();
         let shared = options.shared.clone().unwrap_or_default();

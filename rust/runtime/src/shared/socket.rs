@@ -16,14 +16,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_engine::Update;
-use aurora_net::Inlet;
+use aurora_net::{Inlet, notice_for_older_peer, version_mismatch};
 use parking_lot::Mutex;
 use postcard::ser_flavors::Size;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use rustix::net::{
-    AddressFamily, SendAncillaryBuffer, SendFlags, SocketAddrUnix, SocketFlags, SocketType,
-    connect, sendmsg, socket_with,
+    AddressFamily, RecvFlags, SendAncillaryBuffer, SendFlags, SocketAddrUnix, SocketFlags,
+    SocketType, connect, recv, sendmsg, socket_with,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -36,6 +36,10 @@ use crate::util::helpers::spawn_named;
 const SOCKET_FILE: &str = "owner.sock";
 /// `AURS`, and the protocol version. Raise the version with every change of a message.
 const GREETING: [u8; 8] = *b"AURS\x0f\0\0\0";
+/// The versions whose members read a refusal as [`Socket::greet_member`] writes it. Release 0.2 has the first.
+const NOTIFIED_VERSIONS: std::ops::RangeInclusive<u32> = 7..=15;
+/// An owner waits this long for a member's greeting before it sends its own, which depends on the member's version.
+const GREETING_WAIT: Duration = Duration::from_millis(100);
 /// The frame size limit. It exceeds the largest MTR, and the largest write set that is sent in one message.
 const FRAME_BYTES_MAX: usize = 1 << 30;
 const READ_BYTES: usize = 16 << 10;
@@ -86,6 +90,22 @@ fn check_length(length: usize) -> io::Result<()> {
     }
 }
 
+/// The protocol version in a greeting, if it is one.
+fn version_of(greeting: &[u8; 8]) -> Option<u32> {
+    let version = greeting.strip_prefix(&GREETING[..4])?.first_chunk()?;
+    Some(u32::from_le_bytes(*version))
+}
+
+/// The error for a greeting that is not this release's.
+fn foreign_greeting(greeting: &[u8; 8]) -> io::Error {
+    match version_of(greeting).zip(version_of(&GREETING)) {
+        Some((theirs, ours)) => {
+            io::Error::new(ErrorKind::Unsupported, version_mismatch(theirs, ours))
+        }
+        None => malformed("it is no greeting"),
+    }
+}
+
 /// Runs `call` with a short path to the socket, through `/proc/self/fd`, because a Unix socket address is limited to
 /// 107 bytes.
 fn with_address<T>(dir: &Path, call: impl FnOnce(&Path) -> io::Result<T>) -> io::Result<T> {
@@ -121,7 +141,7 @@ impl Listener {
     pub fn accept(&self) -> io::Result<Socket> {
         let listener = match self {
             Listener::Unix(listener, _) => listener,
-            Listener::Tunnels(inlet) => return Socket::of(inlet.accept()?),
+            Listener::Tunnels(inlet) => return Socket::new(ClosedInFork::of(inlet.accept()?)),
         };
         poll(&mut [PollFd::new(&**listener, PollFlags::IN)], None)?;
         let socket = Socket::new(ClosedInFork::open(|| Ok(listener.accept()?.0))?)?;
@@ -163,19 +183,47 @@ impl Socket {
             Ok(connect(&*stream, &SocketAddrUnix::new(address)?)?)
         })?;
         stream.set_nonblocking(false)?;
-        Socket::new(stream)
+        Socket::new(stream)?.greeted()
     }
 
     /// Wraps the local end of a TLS tunnel in a distributed cluster.
     pub fn of(stream: UnixStream) -> io::Result<Socket> {
-        Socket::new(ClosedInFork::of(stream))
+        Socket::new(ClosedInFork::of(stream))?.greeted()
     }
 
     fn new(stream: ClosedInFork<UnixStream>) -> io::Result<Socket> {
         stream.set_read_timeout(Some(POLL))?;
-        let socket = Socket(stream);
-        socket.send_all(&GREETING, &|| true)?;
-        Ok(socket)
+        Ok(Socket(stream))
+    }
+
+    fn greeted(self) -> io::Result<Socket> {
+        self.send_all(&GREETING, &|| true).map(|()| self)
+    }
+
+    /// Greets the peer of an accepted connection. A member of an older release would show a fixed text without the
+    /// procedure, so it gets its own greeting back, and then a refusal in its own format.
+    pub fn greet_member(&self) -> io::Result<()> {
+        let mut theirs = [0_u8; 8];
+        self.poll(PollFlags::IN, GREETING_WAIT);
+        // If it has not arrived in full, the version reads as none or 0, and the inbox checks it later.
+        let _ = recv(
+            &*self.0,
+            &mut theirs[..],
+            RecvFlags::PEEK | RecvFlags::DONTWAIT,
+        );
+        let is_notified = version_of(&theirs).is_some_and(|it| NOTIFIED_VERSIONS.contains(&it));
+        if theirs == GREETING || !is_notified {
+            return self.send_all(&GREETING, &|| true);
+        }
+        // `Err`, `Error::Unavailable`, and its fields: the option, the fault, what was expected and what was got.
+        let fault = notice_for_older_peer();
+        let refusal = (1_u8, 3_u8, "path", fault, "one release", "two releases");
+        self.send_all(&[&theirs[..], &frame_of(&refusal)?].concat(), &|| true)
+    }
+
+    /// Sets how long a read waits, in place of [`POLL`].
+    pub fn set_read_limit(&self, limit: Duration) -> io::Result<()> {
+        self.0.set_read_timeout(Some(limit))
     }
 
     fn credentials(&self) -> io::Result<libc::ucred> {
@@ -303,7 +351,7 @@ pub(super) struct Inbox {
 }
 
 impl Inbox {
-    /// Reads once. Returns false if nothing came within [`POLL`].
+    /// Reads once. Returns false if nothing came within [`POLL`], or the socket's own limit.
     pub fn fill(&mut self, socket: &Socket) -> io::Result<bool> {
         if self.start > 0 {
             self.buffer.copy_within(self.start..self.end, 0);
@@ -337,8 +385,7 @@ impl Inbox {
                 return Ok(None);
             };
             if *greeting != GREETING {
-                let fault = "the other process speaks another protocol version; run one release of aurora-engine in all processes";
-                return Err(io::Error::new(ErrorKind::Unsupported, fault));
+                return Err(foreign_greeting(greeting));
             }
             (self.start, self.is_greeted) = (self.start + GREETING.len(), true);
         }

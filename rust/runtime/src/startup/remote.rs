@@ -3,11 +3,13 @@
 use std::cell::Cell;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use aurora_proto::{Manifest, MetaStore};
 
 use crate::error::{Error, Result};
 use crate::io::permissions::{FileMode, ModeDisk};
+use crate::meta::clean_shutdown;
 use crate::meta::etcd_store::EtcdMetaStore;
 use crate::meta::manifest_store::{ManifestStore, Meta};
 use crate::options::OpenOptions;
@@ -96,6 +98,8 @@ pub(crate) fn recover(
     may_salvage: bool,
 ) -> Result<Opened> {
     let store = ManifestStore::Etcd(store);
+    let was_closed = clean_shutdown::closed_at(&manifest).is_some();
+    (remote.follows_clean_close).store(was_closed, Ordering::Relaxed);
     let mut meta = Meta { store, manifest };
     let (mut loss, disk) = (None, Arc::new(ModeDisk::new(FileMode::PRIVATE)));
     let accept: &mut dyn FnMut(Error) = &mut |error| loss = Some(error);

@@ -107,6 +107,11 @@ impl Background {
 }
 
 impl Storage {
+    /// Whether this is a distributed cluster in which nothing has happened for a while.
+    pub(crate) fn is_idle(&self) -> bool {
+        (self.remote.as_ref()).is_some_and(|remote| remote.backoff.is_idle())
+    }
+
     pub(crate) fn temp_location(&self) -> TempLocation {
         match self.read_only {
             // A read-only open writes nothing to the cluster's disk, which may be awaiting a salvage.

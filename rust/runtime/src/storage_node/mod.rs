@@ -11,7 +11,9 @@ use std::ops::Deref;
 use std::path::Path;
 use std::sync::Arc;
 
-pub use aurora_net::MetadataServer;
+pub use aurora_net::{
+    Backoff, MetadataServer, certificate_expiry, describe_certificates, reload_certificates,
+};
 use aurora_net::{ClusterUrl, METADATA_FILE, MemberEntry, Server, ServerOptions, Survey, Tls};
 use aurora_node::Directory;
 use aurora_node::wire::{Identity, Report};
@@ -142,8 +144,8 @@ pub fn serve_metadata(dir: &Path, tls: &Path) -> Result<MetadataServer> {
 ///
 /// # Errors
 /// [`Error::InvalidOption`] if the directory has certificates already, or cannot be written.
-pub fn make_certificates(dir: &Path, hosts: &[String]) -> Result<()> {
-    Ok(aurora_net::make_certificates(dir, hosts)?)
+pub fn make_certificates(dir: &Path, hosts: &[String], days: Option<u16>) -> Result<()> {
+    Ok(aurora_net::make_certificates(dir, hosts, days)?)
 }
 
 /// A storage server, or a node whose server is missing.

@@ -23,6 +23,9 @@ pub(crate) const EVENTS_MAX: usize = 1000;
 /// minute.
 const RATE_LIMIT_US: i64 = 60_000_000;
 
+/// Ends the detail of an event that follows an orderly stop. A server logs such an event as routine.
+pub(crate) const PLANNED: &str = "as planned";
+
 /// One entry of the event log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {

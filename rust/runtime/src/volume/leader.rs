@@ -1,5 +1,7 @@
 //! Chooses the leader of each group commit (a round), and passes the leadership on.
 
+use std::time::Duration;
+
 use aurora_proto::Volume;
 use aurora_store::{LogError, Shortage};
 
@@ -8,16 +10,20 @@ use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Instant, planted};
 use crate::util::waiters::Parker;
 
+/// The log thread's wait while no event loop awaits a commit. A new waiter wakes it.
+const IDLE_WAIT: Duration = Duration::from_secs(5);
+
 impl EmbeddedVolume {
     /// The body of the log thread: leads group commits on behalf of event loops, which cannot block to lead their own.
     pub(crate) fn run_log_thread(&self, stop: &AtomicBool) {
         let parker = Parker::current();
         *self.log_thread.lock() = Some(parker.clone());
         while !stop.load(Ordering::Acquire) {
-            if !self.completions.is_waiting()
-                || self.failure().is_some()
-                || self.last_assigned_lsn() <= self.vdl()
-            {
+            if !self.completions.is_waiting() {
+                parker.park(IDLE_WAIT);
+                continue;
+            }
+            if self.failure().is_some() || self.last_assigned_lsn() <= self.vdl() {
                 parker.park(INTERRUPT_EVERY);
                 continue;
             }

@@ -136,12 +136,11 @@ fn response(server: &Shared, peer: &Peer) -> Result<BytesMut> {
     // Further bytes could have been added on the way, and would pass for encrypted.
     let tls = server
         .config
-        .tls
-        .as_ref()
+        .current_tls()
         .filter(|_| peer.incoming.borrow().is_empty());
     peer.socket
         .borrow_mut()
-        .start_tls(tls.ok_or_else(bad_handshake)?.config.clone())?;
+        .start_tls(tls.ok_or_else(bad_handshake)?)?;
     peer.message(LOGIN_BYTES_MAX)
 }
 

@@ -96,10 +96,10 @@ fn start(server: &Shared, peer: &Peer) -> Result<Option<BTreeMap<String, String>
                 if !incoming.is_empty() {
                     return Err(violation("unencrypted data follows the request for TLS"));
                 }
-                match &server.config.tls {
+                match server.config.current_tls() {
                     Some(tls) => {
                         socket.write(b"S")?;
-                        socket.start_tls(tls.config.clone())?;
+                        socket.start_tls(tls)?;
                     }
                     None => socket.write(b"N")?,
                 }
@@ -182,12 +182,7 @@ fn check_password(server: &Shared, peer: &Peer, user: &str) -> Result<()> {
     };
     // The library's messages may quote what the client has sent.
     let malformed = |_| violation("invalid SCRAM message");
-    let (scram, mechanisms) = match server
-        .config
-        .tls
-        .as_ref()
-        .filter(|_| peer.socket.borrow().is_encrypted())
-    {
+    let (scram, mechanisms) = match &peer.socket.borrow().identity {
         Some(tls) => (tls.scram.clone(), &[SCRAM_WITH_BINDING, SCRAM][..]),
         None => (ScramServerAuth::new(), &[SCRAM][..]),
     };

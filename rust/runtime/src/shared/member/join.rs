@@ -232,7 +232,8 @@ impl OwnerFinder {
             ErrorKind::PermissionDenied | ErrorKind::Unsupported | ErrorKind::InvalidData => {
                 NotJoined::Refused(Error::io(&self.dir, error))
             }
-            _ => NotJoined::NoOwner,
+            _ => (self.locator.as_ref().and_then(|it| it.other_release()))
+                .map_or(NotJoined::NoOwner, NotJoined::Refused),
         };
         let locator = self.locator.as_deref();
         let socket = locator.map_or_else(|| Socket::connect(&self.dir), Locator::connect);

@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use aurora_engine::{HeldLocks, Update};
+use aurora_net::Backoff;
 use aurora_page::Lsn;
 use aurora_proto::Volume;
 use aurora_redo::History;
@@ -24,6 +25,7 @@ use crate::shared::message::{RejoinState, Report, ToMember, ToOwner};
 use crate::shared::owner::Owner;
 use crate::shared::presence::Presence;
 use crate::shared::socket::{POLL, malformed};
+use crate::telemetry::events::PLANNED;
 use crate::util::clock::wall_us;
 use crate::util::deadline::scaled_timeout;
 use crate::util::helpers::spawn_named;
@@ -40,6 +42,20 @@ const OWNER_WAIT: Duration = Duration::from_secs(60);
 const FAILURE_PAUSE: Duration = Duration::from_millis(500);
 /// How long a killed owner may take to release the directory.
 const DEATH_WAIT: Duration = Duration::from_secs(2);
+
+/// The owner is busy if so many messages in a row each arrive within this time.
+const BUSY_READS: (u32, Duration) = (5, Duration::from_millis(150));
+
+/// What the member's thread remembers between two reads, to notice that its link is idle.
+#[derive(Default)]
+struct Reads {
+    backoff: Backoff,
+    /// The last LSN of the feed.
+    numbered: u64,
+    /// How many reads in a row have returned messages sooner than an idle owner sends them.
+    quick: u32,
+    was_idle: bool,
+}
 
 impl Core {
     pub(super) fn run(self: &Arc<Self>, mut joined: Joined) {
@@ -61,7 +77,9 @@ impl Core {
     fn follow(self: &Arc<Self>, joined: &mut Joined) -> io::Result<std::convert::Infallible> {
         let lease = joined.welcome.settings.lease();
         let is_replica = self.owner_finder.is_replica();
-        let (mut empty_reads, mut reported) = (0, None::<Instant>);
+        let (mut silence, mut reported) = (Duration::ZERO, None::<Instant>);
+        let idle_limit = joined.welcome.settings.idle_heartbeat() * 3 / 2;
+        let mut reads = Reads::default();
         loop {
             while let Some(message) = joined.inbox.next()? {
                 match message {
@@ -77,15 +95,27 @@ impl Core {
             if self.is_owner_replaced() {
                 return Err(io::ErrorKind::ConnectionAborted.into());
             }
+            let is_idle = self.is_idle(&mut reads, silence >= idle_limit);
+            let limit = if is_idle { idle_limit } else { POLL };
+            if std::mem::replace(&mut reads.was_idle, is_idle) != is_idle {
+                joined.socket.set_read_limit(limit)?;
+            }
+            let begun = Instant::now();
             if joined.inbox.fill(&joined.socket)? {
-                if POLL * std::mem::take(&mut empty_reads) >= lease {
+                let is_quick = silence + begun.elapsed() < BUSY_READS.1;
+                reads.quick = if is_quick {
+                    reads.quick.saturating_add(1)
+                } else {
+                    0
+                };
+                if std::mem::take(&mut silence) >= lease {
                     self.link.lock().fault = None;
                 }
                 continue;
             }
-            // The timeout counts reads, not wall time, so that a pause of this process is not blamed on the owner.
-            empty_reads += 1;
-            if POLL * empty_reads < lease {
+            // Each read counts only up to its limit, so that a pause of this process is not blamed on the owner.
+            silence += begun.elapsed().min(limit);
+            if silence < lease {
                 continue;
             }
             // The owner has been silent for a whole lease period. Reconnect if the directory is unlocked: the owner has
@@ -96,6 +126,28 @@ impl Core {
                 return Err(io::ErrorKind::ConnectionAborted.into());
             }
             self.handle_unresponsive_owner(joined.socket.peer_pid(), lease);
+        }
+    }
+
+    /// Whether the link has only carried heartbeats for a while, and none is overdue. Otherwise the member and its
+    /// locator watch the owner closely.
+    fn is_idle(&self, reads: &mut Reads, is_overdue: bool) -> bool {
+        let numbered = self.volume.numbered.load(Ordering::Acquire);
+        if std::mem::replace(&mut reads.numbered, numbered) != numbered
+            || self.volume.durable.load(Ordering::Acquire) < numbered
+            || self.waits_at_gate.load(Ordering::Acquire)
+            || reads.quick >= BUSY_READS.0
+            || is_overdue
+        {
+            reads.backoff.note_activity();
+            self.note_activity();
+        }
+        reads.backoff.is_idle()
+    }
+
+    fn note_activity(&self) {
+        if let Some(locator) = &self.owner_finder.locator {
+            locator.backoff.note_activity();
         }
     }
 
@@ -117,6 +169,7 @@ impl Core {
                 || both.any(|(own, locator)| locator.has_seen_other_owner(own.instance))
         };
         if let Some(replaced) = self.owner.lock().take_if(is_replaced) {
+            self.role_changes.note_activity();
             hand_over(replaced, None);
         }
     }
@@ -204,6 +257,7 @@ impl Core {
             ToMember::CancelFragment(ticket) => self.end_fragment(ticket),
             ToMember::StepDown(successor) => {
                 let owner = self.owner.lock().take();
+                self.role_changes.note_activity();
                 owner
                     .into_iter()
                     .for_each(|owner| hand_over(owner, Some(successor)));
@@ -265,6 +319,7 @@ impl Core {
             free_since.is_some_and(|since| since.elapsed() >= head_start)
         };
         while !is_closed() {
+            self.note_activity();
             let held = self.instance.remote_locks()?.held();
             let returning = RejoinState {
                 origin: self.volume.origin,
@@ -314,7 +369,7 @@ impl Core {
                     match owner_finder.try_own(settings.inherited(&owner_finder.options), &|| false)
                     {
                         Ok(Some(owner)) => {
-                            let detail = format!("took over from {}", self.link.lock().owner_name);
+                            let detail = self.describe_takeover(&owner);
                             let events = &owner.cluster().parts().storage.events;
                             events.note(
                                 "failover",
@@ -354,6 +409,15 @@ impl Core {
             std::thread::park_timeout(pause);
         }
         None
+    }
+
+    fn describe_takeover(&self, owner: &Owner) -> String {
+        let detail = format!("took over from {}", self.link.lock().owner_name);
+        let remote = owner.cluster().parts().storage.remote.as_ref();
+        match remote.is_some_and(|it| it.follows_clean_close.load(Ordering::Relaxed)) {
+            true => format!("{detail}, {PLANNED}"),
+            false => detail,
+        }
     }
 
     /// Starts to use a link. A rejoining member passes the applied LSN and the held locks that it reported to the
@@ -423,6 +487,7 @@ impl Core {
         self.resend_awaited_sync(&mut link);
         drop(link);
         self.changed.notify_all();
+        self.role_changes.note_activity();
         if self.check_open().is_err() {
             self.link_down();
         }
@@ -443,6 +508,7 @@ impl Core {
         }
         self.link.lock().is_up = false;
         self.channels.lock().clear();
+        self.role_changes.note_activity();
         self.changed.notify_all();
     }
 

@@ -5,7 +5,7 @@ use std::os::unix::net::UnixStream;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
-use aurora_net::{Claim, Dialer, Etcd, Inlet, MEMBERS_KEY, MemberEntry, WriterEntry};
+use aurora_net::{Backoff, Claim, Dialer, Etcd, Inlet, MEMBERS_KEY, MemberEntry, WriterEntry};
 use parking_lot::Mutex;
 
 use crate::error::{AtPath, Error, Result};
@@ -26,6 +26,8 @@ pub(super) struct Locator {
     state: Mutex<State>,
     candidacy: Mutex<Option<Candidacy>>,
     lease: Duration,
+    /// Lets the polling rest while the owner sends heartbeats and nothing is written.
+    pub backoff: Arc<Backoff>,
 }
 
 /// This process's registration in etcd as a failover candidate. Joining processes and `status` read it.
@@ -74,7 +76,9 @@ impl Locator {
             state,
             candidacy: Mutex::default(),
             lease,
+            backoff: Arc::default(),
         });
+        let backoff = locator.backoff.clone();
         let (watched, pause) = (
             Arc::downgrade(&locator),
             (lease / 10).clamp(POLL_INTERVAL_BOUNDS.0, POLL_INTERVAL_BOUNDS.1),
@@ -83,11 +87,13 @@ impl Locator {
             while watched
                 .upgrade()
                 .filter(|it| !it.state.lock().is_stopped)
-                .inspect(|it| it.refresh_holder())
+                .inspect(|it| it.refresh_holder_if_due())
                 .inspect(|it| it.renew())
                 .is_some()
             {
-                std::thread::sleep(pause);
+                if !backoff.rest(lease * 2 / 5) {
+                    std::thread::sleep(pause);
+                }
             }
         };
         spawn_named("aurora-watch", watch).at_path(at.url.as_ref())?;
@@ -96,6 +102,7 @@ impl Locator {
 
     pub fn stop(&self) {
         self.state.lock().is_stopped = true;
+        self.backoff.note_activity();
         // Use a timeout, because a renewal may hold this lock while etcd is unreachable, and closing must not wait for
         // it.
         let candidacy = self.candidacy.try_lock_for(POLL_INTERVAL_BOUNDS.1);
@@ -133,13 +140,20 @@ impl Locator {
             own.renewed = None;
         }
         if own.renewed.is_none_or(|it| it.elapsed() >= self.lease / 4) {
-            own.renewed = own.claim.hold(&|_| true).ok().map(|_| Instant::now());
+            own.renewed = own.claim.keep(&|_| true).ok().map(|_| Instant::now());
         }
     }
 
     /// Whether a process that may take over has the cluster open.
     pub fn has_members(&self) -> bool {
         (self.etcd.list(MEMBERS_KEY)).is_ok_and(|members| !members.is_empty())
+    }
+
+    fn refresh_holder_if_due(&self) {
+        let age = self.state.lock().holder.1.elapsed();
+        if age >= self.lease || !self.backoff.is_idle() {
+            self.refresh_holder();
+        }
     }
 
     /// Refreshes the lease holder from etcd. While etcd is unreachable, the last known holder stays the owner.
@@ -175,6 +189,7 @@ impl Locator {
 
     /// Connects to the current lease holder, in order to join the cluster.
     pub fn connect(&self) -> io::Result<Socket> {
+        self.backoff.note_activity();
         let mut state = self.state.lock();
         let is_dead = state.dead().is_some();
         state.target = state.holder.0.clone();
@@ -248,6 +263,15 @@ impl Locator {
             Some(holder) => Some(holder) != state.target.as_ref(),
             None => !to_another,
         }
+    }
+
+    /// The error for an owner that was dialed last and runs an incompatible release.
+    pub fn other_release(&self) -> Option<Error> {
+        let state = self.state.lock();
+        let fault = (state.failure.get()).filter(|it| it.kind() == ErrorKind::Unsupported)?;
+        let (url, process) = (self.etcd.url(), &state.target.as_ref()?.process);
+        let detail = format!("{url}: cannot join its writer, {process}: {fault}");
+        Some(Error::Unreachable { detail })
     }
 
     /// Returns the error that explains why no owner can be reached.

@@ -41,6 +41,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use aurora_engine::{Attempt, Engine, EngineConfig, EngineError, Forwarder, RemoteLocks, Stop};
+use aurora_net::Backoff;
 use aurora_page::Lsn;
 use aurora_proto::Volume;
 use aurora_redo::History;
@@ -88,6 +89,8 @@ struct Core {
     link: Mutex<Link>,
     /// Notified when `link` or the durable LSN changes.
     changed: Condvar,
+    /// Its activity is a change of the link, and so possibly of this member's role.
+    role_changes: Arc<Backoff>,
     /// The owner's published *feed position*: a counter that it increments before it acknowledges commits. `None` if
     /// the owner opened the cluster exclusively, or may be on another machine.
     members: RwLock<Option<Arc<Presence>>>,
@@ -250,6 +253,7 @@ impl Member {
                 awaited: Vec::new(),
             }),
             changed: Condvar::new(),
+            role_changes: Arc::default(),
             members: RwLock::default(),
             direct: owner_finder.locator.as_ref().map(|_| DirectReads::new()),
             position: AtomicU64::new(0),
@@ -424,6 +428,13 @@ impl Member {
             }
             check_interrupt(interrupt)?;
         }
+    }
+}
+
+impl Member {
+    /// Lets a thread that follows this member's role rest until the role may change.
+    pub fn role_changes(&self) -> Arc<Backoff> {
+        self.core.role_changes.clone()
     }
 }
 

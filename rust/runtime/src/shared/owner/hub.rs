@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use aurora_engine::{Guest, LockWaker, Publisher, Subscriber, TxnId, Update};
+use aurora_net::Backoff;
 use aurora_page::Lsn;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
@@ -92,6 +93,8 @@ pub(super) struct Hub {
     /// A random offset added to the engine's timeline id (branch number), so that these ids differ between owners.
     branch_offset: u64,
     pub presence: Option<Arc<Presence>>,
+    /// Lets the heartbeat thread rest.
+    pub backoff: Backoff,
 }
 
 impl Hub {
@@ -107,6 +110,7 @@ impl Hub {
             feed,
             branch_offset,
             presence,
+            backoff: Backoff::default(),
         }
     }
 
@@ -190,6 +194,7 @@ impl Feed {
 
 impl Subscriber for Hub {
     fn start(&self, at: Lsn, branch: u64) {
+        self.backoff.note_activity();
         let mut feed = self.lock();
         feed.commit_times.clear();
         feed.publisher
@@ -197,6 +202,7 @@ impl Subscriber for Hub {
     }
 
     fn publish(&self, update: Update) {
+        self.backoff.note_activity();
         let mut feed = self.lock();
         let needs_frame = feed.sole_local_member().is_none() || feed.publisher.keeps_frames();
         let message = ToMember::Feed(update);
@@ -233,6 +239,7 @@ impl RemoteReplicas for Server {
     }
 
     fn cut_off(&self, names: &[&str]) {
+        self.hub.backoff.note_activity();
         let feed = self.hub.lock();
         for peer in &feed.peers {
             let mut withheld = peer.withheld.lock();

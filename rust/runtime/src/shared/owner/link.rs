@@ -6,6 +6,7 @@
 use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use aurora_engine::{Commit, CommitId, CommitRequest, LockRequest, WriteSet};
@@ -20,7 +21,7 @@ use crate::shared::owner::replies::{Batch, Replies};
 use crate::shared::owner::slow::{
     Forwarded, HandsOffAt, NEVER, SlowCommits, is_long_wait, is_unbounded_wait,
 };
-use crate::shared::socket::{Inbox, POLL, malformed};
+use crate::shared::socket::{Inbox, malformed};
 use crate::util::clock::wall_us;
 
 /// The other threads of a link. They start when they are needed.
@@ -53,16 +54,20 @@ impl Server {
         inbox: &mut Inbox,
         mut helpers: Helpers<'_, '_>,
     ) -> io::Result<()> {
-        // The timeout counts reads, not wall time, so that a pause of the owner does not expire the members' leases.
-        let mut empty_reads = 0;
-        while POLL * empty_reads < self.settings.lease() {
+        // Each read counts only up to its limit, so that a pause of the owner does not expire the members' leases.
+        let (mut silence, limit) = (Duration::ZERO, self.settings.lease() / 4);
+        peer.outbox.socket.set_read_limit(limit)?;
+        while silence < self.settings.lease() {
             let mut batch = Batch::default();
             while let Some(message) = inbox.next()? {
                 self.dispatch(peer, message, &mut batch, &mut helpers)?;
             }
             helpers.replies.send(batch);
-            let has_read = inbox.fill(&peer.outbox.socket)?;
-            empty_reads = if has_read { 0 } else { empty_reads + 1 };
+            let begun = Instant::now();
+            silence = match inbox.fill(&peer.outbox.socket)? {
+                true => Duration::ZERO,
+                false => silence + begun.elapsed().min(limit),
+            };
         }
         let detail = format!(
             "it was unresponsive for {:?}, so its locks were released",
@@ -127,6 +132,9 @@ impl Server {
         message: ToOwner,
         batch: &mut Batch,
     ) -> io::Result<()> {
+        if matches!(message, ToOwner::Lock(_) | ToOwner::Commit(_)) {
+            self.hub.backoff.note_activity();
+        }
         match message {
             ToOwner::Report(report) => {
                 peer.guest.report(report.points);

@@ -52,6 +52,8 @@ const TICK: Duration = Duration::from_millis(10);
 const TICKS_PER_HEARTBEAT: u32 = 10;
 /// A member's queue that exceeds this size is sent at the next tick, without waiting for a heartbeat.
 const QUEUE_BYTES_DUE: usize = 128 << 10;
+/// How long a connection for calls waits in one read. A stop ends the read by shutting the socket down.
+const CALL_READ_LIMIT: Duration = Duration::from_secs(60);
 const CONNECTIONS_MAX: usize = 2048;
 /// How long a closing owner waits for calls, and then for commits.
 const DRAIN_MAX: Duration = Duration::from_secs(10);
@@ -359,8 +361,10 @@ impl Server {
         let (mut inbox, begun) = (Inbox::default(), Instant::now());
         let should_abort =
             || begun.elapsed() > self.settings.lease() || self.stage() == Stage::Stopped;
-        match inbox.receive(socket, &should_abort) {
+        let greeted = socket.greet_member();
+        match greeted.and_then(|()| inbox.receive(socket, &should_abort)) {
             Ok(Opening::Calls(origin)) if origin == self.cluster.parts().volume.origin() => {
+                let _ = socket.set_read_limit(CALL_READ_LIMIT);
                 let _ = catch_unwind(AssertUnwindSafe(|| self.serve_calls(socket, &mut inbox)));
             }
             // Ignore a join request if the member has already closed this connection. Admitting it would close the
@@ -386,6 +390,11 @@ impl Server {
                         outbox.flush();
                     }
                 }
+            }
+            Err(error) if error.kind() == io::ErrorKind::Unsupported => {
+                let who = format!("process {}", socket.peer_pid());
+                let events = &self.cluster.parts().storage.events;
+                events.note_rate_limited("member refused", &who, error.to_string());
             }
             _ => {}
         }
@@ -428,11 +437,13 @@ impl Server {
 
     fn stop_ticker(&self) {
         let ticker = self.ticker.lock().take();
+        self.hub.backoff.note_activity();
         join(ticker);
     }
 
     fn run_ticker(&self) {
         let begun = Instant::now();
+        let mut has_rested = false;
         for tick in (0..TICKS_PER_HEARTBEAT).cycle() {
             let mut ticker = self.ticker.lock();
             if ticker.is_none() {
@@ -449,8 +460,17 @@ impl Server {
             drop(ticker);
             let (elapsed, lease) = (begun.elapsed(), self.settings.lease());
             self.hub.lock().publisher.expire_grace(elapsed, lease);
-            self.tick(tick == 0);
-            thread::park_timeout(TICK);
+            self.tick(tick == 0 || has_rested);
+            // Frequent heartbeats also make the members watch the lease of an owner that has trouble with its nodes.
+            let parts = self.cluster.parts();
+            let is_storage_busy = parts.storage.remote.is_some() && !parts.storage.is_idle();
+            if is_storage_busy || parts.volume.vdl() < parts.volume.last_assigned_lsn() {
+                self.hub.backoff.note_activity();
+            }
+            has_rested = self.hub.backoff.rest(self.settings.idle_heartbeat());
+            if !has_rested {
+                thread::park_timeout(TICK);
+            }
         }
     }
 

@@ -65,6 +65,7 @@ impl Server {
             self.hub.lock().publisher.set_history(&history);
         }
         self.start_ticker();
+        self.hub.backoff.note_activity();
         let returning = hello.returning.as_ref();
         let applied = returning.map(|returning| returning.applied);
         let has_locks = returning.is_some_and(|it| self.gate.arrive(&peer.guest, &it.held));
