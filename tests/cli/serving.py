@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import json
 import os
 import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import urllib.error
 import urllib.request
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -41,6 +44,40 @@ def get(url: str) -> tuple[int, str]:
     except urllib.error.HTTPError as error:
         with error:
             return error.code, error.read().decode()
+
+
+def complaints(log: str) -> list[str]:
+    """The warnings and errors of a log, except those that a slow machine causes."""
+    slow = ("still opening", "waiting: ", "does not answer, and gets no")
+    lines = [line for line in log.splitlines() if "] WARNING: " in line or "] ERROR: " in line]
+    return [line for line in lines if not any(text in line for text in slow)]
+
+
+@contextlib.contextmanager
+def committing(url: str, **options: Any) -> Iterator[Callable[[], None]]:
+    """Commits on one connection, and fails if a commit does. It yields a function that waits for further commits."""
+    committed, done = [], threading.Event()
+
+    def commit(connection: psycopg.Connection) -> None:
+        for key in itertools.count():
+            connection.execute("INSERT INTO commits VALUES (%s)", [key])
+            committed.append(key)
+            if done.wait(0.02):
+                return
+
+    def wait_for_more() -> None:
+        goal = len(committed) + 3
+        assert eventually(lambda: client.done() or len(committed) >= goal)
+
+    with connect(url, **options) as connection, ThreadPoolExecutor(1) as pool:
+        connection.execute("CREATE TABLE commits (key int PRIMARY KEY)")
+        client = pool.submit(commit, connection)
+        try:
+            yield wait_for_more
+        finally:
+            done.set()
+        client.result()
+    assert ask(url, "SELECT count(*) FROM commits", **options) == len(committed)
 
 
 def has_exited(pid: int) -> bool:

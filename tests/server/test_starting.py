@@ -67,6 +67,7 @@ def test_a_start_logs_the_copies_that_it_rebuilds(tmp_path, caplog):
             assert eventually(lambda: all(node.state == "healthy" for node in db.status().nodes))
         shutil.rmtree(directory / lost)
     unset = dict.fromkeys(("name", "role", "tier", "writers", "cache_bytes", "backup", "backup_key_file"))
+    caplog.set_level("INFO", logger="aurora_engine.server")
     with open_instance(InstanceOptions(str(directory), **unset)):
         assert eventually(lambda: "node caught up: az2/node3" in caplog.text)
     assert "node lost: az2/node3" in caplog.text

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import fcntl
 import json
-from contextlib import ExitStack, closing
+import os
+import select
+from collections.abc import Hashable
+from contextlib import ExitStack, closing, suppress
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
 from typing import Any, Self
@@ -12,7 +15,9 @@ from urllib.parse import urlsplit
 
 from aurora_engine._engine import MetadataServer, make_certificates
 from aurora_engine._local.processes import Member
+from aurora_engine._util.reload import on_reload
 from aurora_engine.exceptions import AlreadyOpen, NotACluster
+from aurora_engine.server.certificates import watching_cluster_certificates
 
 _NAME = "local"
 _LOCK = "up.lock"
@@ -24,6 +29,7 @@ _PORTS = {
     "mysql_reader_url": "--mysql-reader-port", "http_url": "--http-port",
 }  # fmt: skip
 _HEALTH_S = 1.0
+_RESTART_POLL_S = 0.05
 
 
 class LocalCluster:
@@ -43,6 +49,8 @@ class LocalCluster:
             self._own_directory(stack)
             metadata = stack.enter_context(closing(MetadataServer(str(self.directory), str(self.tls))))
             self.url = f"aurora://127.0.0.1:{metadata.port}/{_NAME}"
+            stack.enter_context(watching_cluster_certificates(str(self.tls)))
+            stack.enter_context(on_reload("the members' files", self._reload_members))
             stack.callback(self._stop_members)
             self._start_nodes()
             if serve is not None:
@@ -140,6 +148,33 @@ class LocalCluster:
             if member.is_due(0 if member is self.server else delay_s):
                 member.start()
                 self._publish()
+
+    def wait_for_death(self, limit_s: float) -> None:
+        """Waits until a member exits. While one is dead, it waits only briefly."""
+        with ExitStack() as stack:
+            exits = select.poll()
+            for member in self.members:
+                try:
+                    descriptor = os.pidfd_open(member.pid or -1)
+                except (OSError, AttributeError):
+                    # The member is dead, or this system has no descriptors for processes.
+                    limit_s = _RESTART_POLL_S
+                else:
+                    stack.callback(os.close, descriptor)
+                    exits.register(descriptor, select.POLLIN)
+            exits.poll(1000 * limit_s)
+
+    def signs_of_change(self) -> Hashable:
+        """A cheap value that changes with the status: the members log what happens, and the manifest is a file here."""
+        times = []
+        for path in (self.directory, *(member.log for member in self.members)):
+            with suppress(OSError):
+                times.append(path.stat().st_mtime_ns)
+        return *times, *(member.pid for member in self.members)
+
+    def _reload_members(self) -> None:
+        for member in self.members:
+            member.ask_to_reload()
 
     def _stop_members(self) -> None:
         if self.server is not None:

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import json
 import logging
+import os
 import signal
 import subprocess
 import time
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from aurora_engine._supervisor.hangup import LOG_VARIABLE
 from aurora_engine._supervisor.instance import EXIT_WITH_PARENT
 from aurora_engine._util.interpreter import module_command
 from aurora_engine.exceptions import ClusterUnreachable
@@ -57,7 +60,7 @@ class Member:
             self.process = subprocess.Popen(
                 [*command, *self.arguments, "--json"],
                 stdin=subprocess.PIPE, stdout=output, stderr=log, start_new_session=True,
-                env={**environment, EXIT_WITH_PARENT: "1"},
+                env={**environment, EXIT_WITH_PARENT: "1", LOG_VARIABLE: str(self.log)},
             )  # fmt: skip
         self.died_at = None
 
@@ -91,6 +94,13 @@ class Member:
         if self.pid is None and self.died_at is None:
             self.died_at = time.monotonic()
         return self.died_at is not None and time.monotonic() - self.died_at >= delay_s
+
+    def ask_to_reload(self) -> None:
+        """Has the effect of SIGHUP, but does not end a process that is still starting. Any thread may ask."""
+        process = self.process
+        if process is not None and process.stdin is not None:
+            with suppress(OSError, ValueError):
+                os.write(process.stdin.fileno(), b"\n")
 
     def ask_to_stop(self) -> None:
         """Asks it to end, also if it was suspended."""

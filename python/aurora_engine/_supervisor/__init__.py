@@ -5,6 +5,7 @@ TLS and the client's address stay end to end. The instances elect the writer amo
 
 | Module | Job |
 |---|---|
+| ``hangup`` | SIGHUP, and the log file that it reopens. |
 | ``instance`` | How an instance opens the cluster. A single ``serve`` process does the same. |
 | ``channel`` | The messages between the supervisor and a member. |
 | ``child`` | A member's process, as the supervisor sees it. |

@@ -12,6 +12,7 @@ from contextlib import ExitStack, suppress
 from typing import Any
 
 from aurora_engine._supervisor.channel import Channel
+from aurora_engine._supervisor.hangup import request_reload
 from aurora_engine._supervisor.instance import InstanceOptions, open_instance, prepare_process
 from aurora_engine._util.text import for_commands
 from aurora_engine.cluster import Cluster
@@ -44,6 +45,8 @@ class _Member:
                     self._adopt(attached, needs_writer=needs_writer, is_mysql=is_mysql)
                 case ["cancel", process_id, secret]:
                     self.service.cancel(process_id, secret)
+                case ["reload"]:
+                    request_reload()
                 case ["ping"]:
                     self.role_changed(is_writer=self.service.is_writer)
                 case [topic] if attached is not None:

@@ -6,6 +6,7 @@
 | member | ``connection``, needs a writer, is MySQL's; socket | Serve this client. The member answers ``adopted``. |
 | member | ``health`` or ``metrics``; socket | Write that as JSON to the socket. |
 | member | ``ping`` | The member answers ``role``. |
+| member | ``reload`` | Act as on SIGHUP. |
 | supervisor | ``role``, is a writer | The member serves in this role. |
 | supervisor | ``adopted``, yes or no | The answer to the oldest ``connection``, sent before the client is read. |
 | both | ``cancel``, process ID, secret | A cancel request for a connection of another member. |

@@ -11,6 +11,7 @@ from dataclasses import asdict, dataclass
 from typing import Any
 
 from aurora_engine._supervisor.channel import Channel
+from aurora_engine._supervisor.hangup import log_environment
 from aurora_engine._supervisor.instance import InstanceOptions
 from aurora_engine._util.interpreter import module_command
 from aurora_engine.server.options import ServerOptions
@@ -44,6 +45,7 @@ class Child:
         """The clients that were sent to it. They go to another member unless this one answers that it took them."""
         command, environment = module_command("aurora_engine._supervisor")
         environment.pop(VARIABLE, None)
+        environment.update(log_environment())
         ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
         self.channel = Channel(ours)
         with theirs:

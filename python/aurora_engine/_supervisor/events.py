@@ -14,7 +14,20 @@ from aurora_engine.exceptions import AuroraError
 from aurora_engine.status import Event
 
 _log = logging.getLogger("aurora_engine.server")
-_WATCH_S = 0.5
+_WATCH_S = 1.0
+_ROUTINE = frozenset({
+    "replica added", "replica removed", "node is back", "node back", "node repaired", "node moved", "node added",
+    "node drains", "node stays", "node drained", "node removed", "zone back", "etcd is back", "manifest is back",
+    "copy moved", "copies back", "group released", "group in use again", "WAL converted", "backup goes on",
+    "restore drill", "fault started", "fault ended",
+})  # fmt: skip
+"""The events that an operator has asked for, or that end a fault. Any other is a warning, unless it was planned."""
+_PLANNED = "as planned"
+"""The end of the detail of a failover, or of a node's absence, that follows an orderly stop."""
+
+
+def _level(event: Event) -> int:
+    return logging.INFO if event.what in _ROUTINE or (event.detail or "").endswith(_PLANNED) else logging.WARNING
 
 
 class _EventLog:
@@ -30,7 +43,7 @@ class _EventLog:
         events = list(filter(self._is_wanted, self._db.events()))
         for event in events:
             if event not in self._written:
-                _log.warning("%s: %s%s", event.kind, event.who, f" ({event.detail})" if event.detail else "")
+                _log.log(_level(event), "%s: %s%s", event.kind, event.who, f" ({event.detail})" if event.detail else "")
                 # A node that the open itself rebuilds has no event for its repair.
                 is_rebuilt = event.what == "node lost" and event.time <= self._opened
                 if is_rebuilt or event.what in ("node is back", "node replaced"):
@@ -39,7 +52,7 @@ class _EventLog:
         for node in self._db.status().nodes if self._goals else ():
             if node.path in self._goals and node.state == "healthy" and node.complete_to >= self._goals[node.path]:
                 del self._goals[node.path]
-                _log.warning("node caught up: %s", node.path)
+                _log.info("node caught up: %s", node.path)
 
 
 def log_events(db: Cluster, is_wanted: Callable[[Event], bool]) -> None:

@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from typing import Literal
 
 from aurora_engine._supervisor.events import log_events
+from aurora_engine._supervisor.hangup import handle_hangups, request_reload
 from aurora_engine._util.paths import file_path
 from aurora_engine._util.text import for_commands, printable, printable_lines
 from aurora_engine._util.urls import is_url
@@ -25,7 +26,7 @@ from aurora_engine.exceptions import AlreadyOpen, AuroraError, ClusterUnreachabl
 NAME = "instance"
 """The stem of the default names."""
 EXIT_WITH_PARENT = "AURORA_EXIT_WITH_PARENT"
-"""If this variable is set, the process stops when its standard input ends."""
+"""If this variable is set, the process stops when its standard input ends, and reloads at each byte from there."""
 _RETRY_S = 0.2
 _NOTICE_S = 10.0
 _STILL_OPENING = "still opening the cluster; after a crash, it waits for absent nodes (see --recovery-wait)"
@@ -66,8 +67,9 @@ class _Formatter(logging.Formatter):
         return printable_lines(super().format(record))
 
 
-def prepare_process(log_level: str) -> None:
-    """Logs to standard error, lets SIGTERM act as Ctrl-C, and allows as many open files as possible."""
+def prepare_process(log_level: str, log_file: str | None = None) -> None:
+    """Sets up the log, lets SIGTERM act as Ctrl-C and SIGHUP reload, and allows as many open files as possible."""
+    handle_hangups(log_file)
     handler = logging.StreamHandler()
     handler.setFormatter(_Formatter("%(asctime)s [%(process)d] %(levelname)s: %(message)s"))
     logging.basicConfig(level=log_level.upper(), handlers=[handler])
@@ -78,11 +80,12 @@ def prepare_process(log_level: str) -> None:
     with suppress(ValueError, OSError):
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     if os.environ.pop(EXIT_WITH_PARENT, None):
-        threading.Thread(target=_stop_with_parent, name="aurora-parent", daemon=True).start()
+        threading.Thread(target=_follow_parent, name="aurora-parent", daemon=True).start()
 
 
-def _stop_with_parent() -> None:
-    os.read(0, 1)
+def _follow_parent() -> None:
+    while os.read(0, 1):
+        request_reload()
     os.kill(os.getpid(), signal.SIGTERM)
 
 
@@ -100,7 +103,7 @@ def open_instance(options: InstanceOptions) -> Cluster:
         log_events(db, lambda _: True)
     else:
         # A directory keeps all events, so the log gets only the new ones about lost and repaired copies.
-        log_events(db, lambda event: event.time >= began and event.kind.startswith(("node", "corruption")))
+        log_events(db, lambda event: event.time >= began and event.kind.startswith(("node", "corruption", "member")))
     try:
         # A script or an application that came first would otherwise leave the servers without a writer.
         if options.role is None and re.fullmatch(r"worker-\d+", db.instances[0]):
@@ -112,7 +115,7 @@ def open_instance(options: InstanceOptions) -> Cluster:
 
 def _join(options: InstanceOptions) -> tuple[Cluster, str]:
     key = file_path(options.backup_key_file).read_bytes() if options.backup_key_file else None
-    number, logged = 1, None
+    number, logged, begun = 1, None, time.monotonic()
     while True:
         name = f"{NAME}-{number}" if options.name is None else options.name
         try:
@@ -131,6 +134,7 @@ def _join(options: InstanceOptions) -> tuple[Cluster, str]:
             # The members of a distributed cluster start in any order.
             if not is_url(options.directory):
                 raise
-            if str(error) != logged:
-                _log.warning("waiting: %s", for_commands(logged := str(error)))
+            level = logging.INFO if time.monotonic() - begun < _NOTICE_S else logging.WARNING
+            if logged != (logged := (level, str(error))):
+                _log.log(level, "waiting: %s", for_commands(str(error)))
             time.sleep(_RETRY_S)

@@ -8,12 +8,14 @@ import socket
 import time
 from collections import deque
 from collections.abc import Sequence
+from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
 from typing import Any, Self
 
 from aurora_engine._supervisor.child import Child, Client
 from aurora_engine._supervisor.instance import InstanceOptions
+from aurora_engine._util.reload import on_reload
 from aurora_engine.exceptions import InstanceGone
 from aurora_engine.server.binding import Binding
 from aurora_engine.server.options import ServerOptions
@@ -34,7 +36,7 @@ _log = logging.getLogger("aurora_engine.server")
 
 
 class Supervisor:
-    """Runs in one thread, except for ``health`` and ``metrics``. The end of its ``with`` block stops the members."""
+    """Runs in one thread, except for reports and reloads. The end of its ``with`` block stops the members."""
 
     def __init__(
         self, cluster: Sequence[Binding], reader: Sequence[Binding], server: ServerOptions, log_level: str
@@ -51,6 +53,7 @@ class Supervisor:
         self._restart_at: dict[Child, float] = {}
         self._restart_pause_s: dict[str | None, float] = {}
         self._ping_at = self._accept_at = 0.0
+        self._registered = ExitStack()
 
     def start(self, instances: Sequence[InstanceOptions]) -> None:
         """Starts members, and returns when all serve.
@@ -74,9 +77,18 @@ class Supervisor:
             for needs_writer, held in self._held.items():
                 self._route(held)
                 self._accept_if(needs_writer, len(held) < _HELD_MAX and time.monotonic() >= self._accept_at)
-            for key, _ in self._selector.select(_TICK_S):
+            for key, _ in self._selector.select(self._time_to_wait()):
                 key.data()
             self._watch_children()
+
+    def _time_to_wait(self) -> float:
+        """Only the pings are due by the clock, unless a client or a restart waits."""
+        is_waiting = any(self._held.values()) or any(child.role is None for child in self._children)
+        return _TICK_S if is_waiting else max(self._ping_at - time.monotonic(), 0)
+
+    def _reload_children(self) -> None:
+        for child in self._children:
+            child.channel.send("reload")
 
     def instances(self) -> list[dict[str, Any]]:
         """Returns the name, the role and the process ID of each member."""
@@ -101,9 +113,11 @@ class Supervisor:
         return list(merged.values())
 
     def __enter__(self) -> Self:
+        self._registered.enter_context(on_reload("the instances' files", self._reload_children))
         return self
 
     def __exit__(self, *_exc: object) -> None:
+        self._registered.close()
         self._selector.close()
         for clients in (*self._held.values(), *(child.offered for child in self._children)):
             for client in clients:
@@ -218,7 +232,7 @@ class Supervisor:
             self._restart_at[child], self._restart_pause_s[name] = now + pause_s, pause_s
             status = child.process.returncode
             how = f"was killed by signal {-status}" if status < 0 else f"exited with status {status}"
-            _log.warning("%s %s, and restarts in %.1f s", name, how, pause_s)
+            _log.log(logging.WARNING if status else logging.INFO, "%s %s, and restarts in %.1f s", name, how, pause_s)
         if now < self._restart_at[child]:
             return
         try:

@@ -11,6 +11,7 @@ from aurora_engine._engine import __version__
 from aurora_engine._util.text import for_commands, printable_lines
 from aurora_engine.cli import (
     backup,
+    certs,
     distributed,
     failover,
     load,
@@ -44,7 +45,7 @@ def build_parser() -> argparse.ArgumentParser:
     )
     parser.add_argument("--version", action="version", version=f"aurora-engine {__version__}")
     commands = parser.add_subparsers(required=True, metavar="command")
-    for topic in (serve, sql, load, status, failover, time_travel, backup, regions, distributed, wait_for_node):
+    for topic in (serve, sql, load, status, failover, time_travel, backup, regions, distributed, certs, wait_for_node):
         topic.add_commands(commands)
     return parser
 

@@ -66,9 +66,10 @@ def add_memory(command: argparse._ActionsContainer) -> None:
 
 
 def add_log_level(command: argparse.ArgumentParser) -> None:
-    """Adds ``--log-level``."""
+    """Adds ``--log-level`` and ``--log-file``."""
     levels = ["debug", "info", "warning", "error"]
     command.add_argument("--log-level", choices=levels, default="info", help="what to log (default: info)")
+    command.add_argument("--log-file", metavar="FILE", help="log to this file, and reopen it on SIGHUP")
 
 
 def add_output(command: argparse.ArgumentParser, *, progress: bool = False) -> None:

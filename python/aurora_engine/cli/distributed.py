@@ -1,16 +1,17 @@
-"""The commands of a distributed cluster: ``certs``, ``node``, ``up`` and ``recover-manifest``."""
+"""The commands of a distributed cluster: ``node``, ``up`` and ``recover-manifest``."""
 
 from __future__ import annotations
 
 import argparse
 import logging
 import sys
+import threading
 import time
 from contextlib import closing, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from aurora_engine._engine import StorageNode, make_certificates, recover_manifest
+from aurora_engine._engine import StorageNode, recover_manifest
 from aurora_engine._supervisor.instance import prepare_process
 from aurora_engine._util.arguments import REPLICAS_MAX, check_number, check_size, seconds_of
 from aurora_engine._util.keys import MEMBER_KEY, warn_of_readable_key
@@ -27,6 +28,7 @@ from aurora_engine.cli.common import (
 )
 from aurora_engine.cluster.shared import WRITERS_MAX
 from aurora_engine.exceptions import AlreadyOpen
+from aurora_engine.server.certificates import watching_cluster_certificates
 from aurora_engine.server.options import PORT
 from aurora_engine.server.password import announcement
 from aurora_engine.status.survey import survey
@@ -35,12 +37,14 @@ if TYPE_CHECKING:
     from aurora_engine._local.cluster import LocalCluster
 
 _log = logging.getLogger("aurora_engine.node")
-_SUPERVISE_S = 0.05
-_STATUS_S = 1.0
+_SIGNAL_CHECK_S = 5.0
+"""A signal interrupts the main thread's wait at once, unless the kernel has given it to another thread."""
+_STATUS_S = (1.0, 60.0)
+"""The least and the most time between two looks at the status. It doubles while nothing changes."""
 
 
 def add_commands(commands: Commands) -> None:
-    """Adds ``up``, ``node``, ``certs`` and ``recover-manifest``."""
+    """Adds ``up``, ``node`` and ``recover-manifest``."""
     summary = "run a distributed cluster on this machine: six storage nodes, a writer and replicas, each a process"
     up = add_command(commands, "up", _up, summary, "data/shop", "data/shop --trust --pg-port 5440")
     add_directory(up, "the directory of the cluster's nodes, certificates and logs")
@@ -71,12 +75,6 @@ def add_commands(commands: Commands) -> None:
     add_log_level(node)
     add_output(node)
 
-    summary = "make the certificates of a new distributed cluster"
-    certs = add_command(commands, "certs", _certs, summary, "certs", "certs --host etcd1.internal --host 10.0.0.2")
-    add_directory(certs, "the directory for ca.pem, member.pem and member.key")
-    certs.add_argument("--host", action="append", default=[], help="a name or address of etcd, for etcd's own checks")
-    add_output(certs)
-
     summary = "rebuild a distributed cluster's manifest from its storage nodes, after etcd has lost its data"
     recover = add_command(
         commands, "recover-manifest", _recover_manifest, summary, "aurora://10.0.0.2:2379/shop --tls certs"
@@ -99,26 +97,24 @@ def _recover_manifest(options: argparse.Namespace) -> int:
     return 0
 
 
-def _certs(options: argparse.Namespace) -> int:
-    make_certificates(options.directory, options.host)
-    text = f"Made the certificates in {options.directory}. Copy the directory to every member, and keep it secret."
-    show(options, {"tls": options.directory}, text)
-    return 0
-
-
 def _node(options: argparse.Namespace) -> int:
-    prepare_process(options.log_level)
+    prepare_process(options.log_level, options.log_file)
     where = {"zone": options.zone, "listen": options.listen, "advertise": options.advertise, "url": options.etcd}
     check_size("cache_bytes", options.cache_bytes)
     tls = tls_directory(options.tls)
     warn_of_readable_key(Path(tls, MEMBER_KEY))
     try:
-        with closing(StorageNode(options.directory, **where, tls=tls, cache_bytes=options.cache_bytes)) as node:
+        with (
+            closing(StorageNode(options.directory, **where, tls=tls, cache_bytes=options.cache_bytes)) as node,
+            watching_cluster_certificates(tls),
+        ):
             text = f"Storage node in {options.zone} at {node.address}. Press Ctrl-C to stop."
             show(options, {"address": node.address, "zone": options.zone}, text)
-            while not node.failed:
-                for is_warning, line in node.events():
-                    _log.log(logging.WARNING if is_warning else logging.INFO, "%s", line)
+            # Only the main thread handles signals, and it could not while it waits in Rust.
+            reporter = threading.Thread(target=_log_until_failure, args=(node,), name="aurora-log", daemon=True)
+            reporter.start()
+            while reporter.is_alive():
+                reporter.join(_SIGNAL_CHECK_S)
     except AlreadyOpen as error:
         message = f"{error.path} is already open in process {error.pid}; give each node a directory of its own"
         raise AlreadyOpen(message, path=error.path, pid=error.pid) from None
@@ -127,6 +123,12 @@ def _node(options: argparse.Namespace) -> int:
         return 0
     _log.error("a thread of the node has failed; start the node again")
     return 1
+
+
+def _log_until_failure(node: StorageNode) -> None:
+    while not node.failed:
+        for is_warning, line in node.events():
+            _log.log(logging.WARNING if is_warning else logging.INFO, "%s", line)
 
 
 def _up(options: argparse.Namespace) -> int:
@@ -142,14 +144,23 @@ def _up(options: argparse.Namespace) -> int:
             serve += [f"--{flag.replace('_', '-')}", str(value)]
     with suppress(KeyboardInterrupt), LocalCluster(Path(options.directory), None if options.no_writer else serve) as up:
         _announce(options, up)
-        shown, due = "", 0.0
-        while True:
-            up.restart_dead(delay_s)
-            if time.monotonic() >= due:
-                up.refresh()
-                shown, due = shown if options.json else _show_status(up, shown), time.monotonic() + _STATUS_S
-            time.sleep(_SUPERVISE_S)
+        _supervise(up, delay_s, shows_status=not options.json)
     return 0
+
+
+def _supervise(up: LocalCluster, delay_s: float, *, shows_status: bool) -> None:
+    """Restarts the members that die, and follows the status. Asking for that wakes every process, so it backs off."""
+    least_s, most_s = _STATUS_S
+    shown, signs, looked, pause_s = "", None, 0.0, least_s
+    while True:
+        up.restart_dead(delay_s)
+        if signs != (signs := up.signs_of_change()):
+            pause_s = least_s
+        if time.monotonic() >= looked + pause_s:
+            up.refresh()
+            before, shown = shown, _show_status(up, shown) if shows_status else shown
+            looked, pause_s = time.monotonic(), min(2 * pause_s, most_s) if shown == before else least_s
+        up.wait_for_death(least_s)
 
 
 def _announce(options: argparse.Namespace, up: LocalCluster) -> None:

@@ -222,7 +222,7 @@ def _run_instance(
     endpoint: list[Binding],
     http: Binding | None,
 ) -> None:
-    prepare_process(options.log_level)
+    prepare_process(options.log_level, options.log_file)
     with ExitStack() as stack:
         with starting(endpoint, http, tls_cert=server.tls_cert, tls_key=server.tls_key):
             db = stack.enter_context(open_instance(instance))
@@ -259,7 +259,7 @@ def _run_supervisor(
     ports = [given if given is not None else of_writer and of_writer + 1 for given, of_writer in pairs]
     with ExitStack() as stack:
         reader = _bind(stack, options.host, ports, server)
-        prepare_process(options.log_level)
+        prepare_process(options.log_level, options.log_file)
         supervisor = stack.enter_context(Supervisor(endpoint, reader, server, options.log_level))
         with starting(endpoint + reader, http, tls_cert=server.tls_cert, tls_key=server.tls_key):
             supervisor.start([first])

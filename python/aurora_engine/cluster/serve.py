@@ -12,6 +12,7 @@ from aurora_engine._util.arguments import seconds_of
 from aurora_engine._util.paths import file_path
 from aurora_engine.server import Server
 from aurora_engine.server.binding import Binding
+from aurora_engine.server.certificates import reload_cluster_certificates
 from aurora_engine.server.options import (
     HOST,
     LOGIN_TIMEOUT_S,
@@ -99,6 +100,15 @@ class Serving(_engine.Cluster):
         with _ADDING:
             self._servers = (*(other for other in self._servers if not other.stopped), server)
         return server
+
+    def reload_certificates(self) -> None:
+        """Reads the certificates of a distributed cluster again, after a step of their rotation. Connections stay open.
+
+        Raises:
+            InvalidOption: The files are faulty. The previous certificates stay in use.
+        """
+        if self._tls is not None:
+            reload_cluster_certificates(str(self._tls))
 
     def _stop_servers(self) -> None:
         servers, self._servers = self._servers, ()

@@ -12,6 +12,7 @@ from contextlib import ExitStack
 from typing import Self
 
 from aurora_engine import _engine
+from aurora_engine._util.reload import reload_all
 from aurora_engine.server.binding import Binding
 from aurora_engine.server.options import ServerOptions
 from aurora_engine.server.service import Service
@@ -73,6 +74,13 @@ class Server:
     def stopped(self) -> bool:
         """Whether the server has stopped."""
         return self._running is None
+
+    def reload(self) -> list[str]:
+        """Does what SIGHUP does to ``aurora-engine serve``: all servers of this process read their certificates again.
+
+        Connections stay open. Returns a message for each faulty file, whose previous content stays in use.
+        """
+        return reload_all()
 
     def stop(self) -> None:
         """Ends all connections, rolls their transactions back, and frees the ports. The cluster stays open.

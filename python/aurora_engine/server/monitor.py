@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import logging
+import select
 import socket
 import threading
 from collections.abc import Callable, Iterator
@@ -18,7 +19,6 @@ from aurora_engine.server.binding import Binding
 from aurora_engine.status.metrics import Metric, prometheus_text
 
 _TEXT = "text/plain; version=0.0.4; charset=utf-8"
-_POLL_S = 0.1
 _log = logging.getLogger("aurora_engine.server")
 
 
@@ -29,12 +29,13 @@ def monitoring(
     """Answers requests within the block. A health whose ``status`` is not ``ok`` gives status 503."""
     with ExitStack() as stack:
         for listening in binding.sockets:
-            stack.callback(_Monitor(listening, health, metrics).shutdown)
+            stack.callback(_Monitor(listening, health, metrics).stop)
         yield
 
 
 class _Monitor(ThreadingTCPServer):
     daemon_threads = True
+    timeout = 0
 
     def __init__(
         self, listening: socket.socket, health: Callable[[], dict[str, Any]], metrics: Callable[[], list[Metric]]
@@ -42,7 +43,24 @@ class _Monitor(ThreadingTCPServer):
         super().__init__(listening.getsockname(), _Handler, bind_and_activate=False)
         self.socket.close()
         self.socket, self._health, self._metrics = listening, health, metrics
-        threading.Thread(target=self.serve_forever, args=(_POLL_S,), name="aurora-http", daemon=True).start()
+        self._stopper, stopped = socket.socketpair()
+        self._thread = threading.Thread(target=self._serve_until, args=(stopped,), name="aurora-http", daemon=True)
+        self._thread.start()
+
+    def _serve_until(self, stopped: socket.socket) -> None:
+        """Unlike ``serve_forever``, it does not wake up to look for a stop."""
+        with stopped:
+            ready = select.poll()
+            for one in (self.socket, stopped):
+                ready.register(one, select.POLLIN)
+            while stopped.fileno() not in dict(ready.poll()):
+                self.handle_request()
+
+    def stop(self) -> None:
+        """Stops accepting requests. The socket stays open."""
+        with self._stopper:
+            self._stopper.shutdown(socket.SHUT_WR)
+        self._thread.join()
 
     def answer(self, path: str) -> tuple[HTTPStatus, str, bytes]:
         """Returns the status, the content type and the body for a path."""

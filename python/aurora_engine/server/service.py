@@ -7,11 +7,13 @@ import socket
 import threading
 import time
 from collections.abc import Callable, Sequence
+from contextlib import ExitStack
 from typing import Any, Protocol, cast
 
 from aurora_engine import _engine
 from aurora_engine._util.text import printable
 from aurora_engine.exceptions import AuroraError, ClusterClosed
+from aurora_engine.server.certificates import check_not_expired, expiry_of, watching, watching_cluster_certificates
 from aurora_engine.server.options import ServerOptions
 from aurora_engine.server.probe import Probe
 from aurora_engine.status import Monitored, problem_of
@@ -21,6 +23,7 @@ HEALTH_S = 0.7
 """An instance that cannot find out its health within this time is unhealthy. Load balancers wait about a second."""
 METRICS_S = 4.0
 _ROLE_POLL_S = 0.05
+_ROLE_REST_S = 5
 _PROBES_PER_TIMEOUT = 12
 _PROBE_PAUSE_S = 0.2
 _log = logging.getLogger("aurora_engine.server")
@@ -75,6 +78,13 @@ class Service:
         self._lock, self._stopped = threading.Lock(), threading.Event()
         self.name, self.is_writer = self._role()
         self._start_listener()
+        self._cluster_tls, self._watched = cluster._tls, ExitStack()  # noqa: SLF001 - made for the server
+        if self._cluster_tls is not None:
+            self._watched.enter_context(watching_cluster_certificates(str(self._cluster_tls)))
+        if self._tls is not None:
+            remedy = f"replace {options.tls_cert} and its key, and send SIGHUP"
+            certificate = watching("the SQL server's certificate", self._reload_tls, self._sql_expiry, remedy=remedy)
+            self._watched.enter_context(certificate)
         if cluster._is_member:  # noqa: SLF001 - only a member changes its role
             threading.Thread(target=self._follow_role, name="aurora-role", daemon=True).start()
             if options.replica_timeout:
@@ -107,6 +117,11 @@ class Service:
             )
             for name, count in self._listener.statistics().items()
         ]  # fmt: skip
+        of_members = None if self._cluster_tls is None else _engine.certificate_expiry(str(self._cluster_tls))
+        expiries = {"cluster": of_members, "sql": self._sql_expiry()}
+        if known := {name: float(expires) for name, expires in expiries.items() if expires is not None}:
+            text = "When the certificate in use expires, seconds since 1970"
+            own.append(Metric("aurora_engine_certificate_expiry_timestamp_seconds", text, "certificate", known))
         return self._cluster_metrics() + own if of_cluster else own
 
     def health(self) -> dict[str, Any]:
@@ -122,17 +137,31 @@ class Service:
         with self._lock:
             if not self._stopped.is_set():
                 self._stopped.set()
+                self._watched.close()
                 self._stop_listener()
+
+    def _sql_expiry(self) -> int | None:
+        return None if self._tls is None else expiry_of(self._tls[0])
+
+    def _reload_tls(self) -> None:
+        if (tls := self._options.read_tls()) is not None:
+            check_not_expired(str(self._options.tls_cert), tls[0])
+            with self._lock:
+                self._listener.set_tls(tls)
+                self._tls = tls
+            self._options.warn_of_readable_key()
 
     def _role(self) -> tuple[str, bool]:
         name, is_writable, is_owner = self._cluster._own_instance()  # noqa: SLF001 - made for the server
         return name, is_writable and (is_owner or not self._must_own)
 
     def _follow_role(self) -> None:
-        while not self._stopped.wait(_ROLE_POLL_S):
+        while not self._stopped.is_set():
             try:
                 with self._lock:
                     self._check_role()
+                if not self._cluster._rest_while_role_is_stable(_ROLE_REST_S):  # noqa: SLF001 - made for the server
+                    self._stopped.wait(_ROLE_POLL_S)
             except ClusterClosed:
                 return
 

@@ -1,0 +1,178 @@
+"""Members of release 0.2 and of this one refuse each other, and say how to upgrade.
+
+The old side is played by its greetings, and by the way in which it decodes the answers.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import io
+import os
+import socket
+import ssl
+import struct
+import threading
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+import aurora_engine as au
+from aurora_engine import exceptions as ex
+from aurora_engine.verifier.encoding.crc import crc32c
+from tests.distributed.deployment import NAMES, Deployment, Etcd, free_ports, insert, keys
+from tests.distributed.test_long_history import Stored
+from tests.distributed.test_strangers import connected, frame, hello
+from tests.support import PATIENCE_S, eventually
+
+OLD_VERSION = 7
+OLD_GREETING = b"AURS\x07\0\0\0"
+PROCEDURE = "stop all instances, then all storage nodes, install the same release everywhere"
+FROM_NEW_SIDE = f"an older release with protocol version 7.*{PROCEDURE}"
+PLAIN_ETCD = pytest.mark.parametrize("own_etcd", ["plain"], indirect=True)
+
+
+def read_frame(stream: io.BufferedIOBase) -> io.BytesIO:
+    return io.BytesIO(stream.read(struct.unpack("<I", stream.read(4))[0]))
+
+
+def read_number(body: io.BytesIO) -> int:
+    (byte,) = body.read(1)
+    return byte if byte < 0x80 else byte - 0x80 + (read_number(body) << 7)
+
+
+def read_text(body: io.BytesIO) -> str:
+    return body.read(read_number(body)).decode()
+
+
+@contextlib.contextmanager
+def answering(listening: socket.socket, answer: Callable[[socket.socket], None]) -> Iterator[None]:
+    def serve() -> None:
+        with contextlib.suppress(OSError):
+            while True:
+                with listening.accept()[0] as peer, contextlib.suppress(OSError):
+                    answer(peer)
+
+    thread = threading.Thread(target=serve)
+    thread.start()
+    try:
+        yield
+    finally:
+        listening.shutdown(socket.SHUT_RDWR)
+        thread.join()
+        listening.close()
+
+
+def old_server(cluster: Deployment, address: str) -> contextlib.AbstractContextManager[None]:
+    """A storage node or a writer of release 0.2. It greets, reads the peer's greeting, and hangs up."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(cluster.tls / "member.pem", cluster.tls / "member.key")
+
+    def answer(peer: socket.socket) -> None:
+        with context.wrap_socket(peer, server_side=True) as secure:
+            secure.sendall(hello(cluster.name, OLD_VERSION))
+            secure.recv(1024)
+
+    return answering(socket.create_server(("127.0.0.1", int(address.rpartition(":")[2]))), answer)
+
+
+def shown_by_old_client(cluster: Deployment, name: str) -> str:
+    """Release 0.2 shows the peer's cluster name if the versions are equal and the names are not."""
+    with connected(cluster, cluster.tls, name) as peer, peer.makefile("rb") as received:
+        peer.sendall(hello(cluster.name, OLD_VERSION))
+        body = read_frame(received)
+        assert len(body.getvalue()) <= 1024
+        version, text = read_number(body), read_text(body)
+        assert body.read() == b"\0"
+        return text if version == OLD_VERSION else "its own text"
+
+
+def test_an_old_member_learns_the_procedure_from_a_node_and_from_a_writer(cluster: Deployment) -> None:
+    cluster.addresses["writer"] = f"127.0.0.1:{free_ports(1)[0]}"
+    db = cluster.open(shared=True, listen=cluster.addresses["writer"])
+    for name in ("az1-a", "writer"):
+        # A client that stalls after its TLS handshake gets the ordinary greeting.
+        assert eventually(lambda name=name: PROCEDURE in shown_by_old_client(cluster, name))
+    assert eventually(lambda: PROCEDURE in cluster.log("az1-a"))
+    insert(db, range(3))
+
+
+@PLAIN_ETCD
+def test_a_writer_refuses_old_nodes_and_leaves_their_manifest_alone(cluster: Deployment, own_etcd: Etcd) -> None:
+    with cluster.open() as db:
+        insert(db, range(3))
+    before = Stored(cluster, own_etcd).value()
+    assert before[:8] == b"AURORAMF"
+    assert struct.unpack_from("<I", before, 8)[0] <= 8, "release 0.2 reads feature levels up to 8"
+    cluster.kill(*NAMES)
+    with contextlib.ExitStack() as stack:
+        for name in NAMES:
+            stack.enter_context(old_server(cluster, cluster.addresses[name]))
+        with pytest.raises((ex.QuorumLost, ex.ClusterUnreachable), match=FROM_NEW_SIDE):
+            cluster.open()
+        assert all(PROCEDURE in node["detail"] for node in cluster.survey()["nodes"])
+    assert Stored(cluster, own_etcd).value() == before
+    cluster.start(*NAMES)
+    assert keys(cluster.open()) == [0, 1, 2]
+
+
+@PLAIN_ETCD
+def test_an_instance_refuses_an_old_writer(bare: Deployment, own_etcd: Etcd) -> None:
+    address = f"127.0.0.1:{free_ports(1)[0]}"
+    holder = f"process 1 on elsewhere\n42\n{address}".encode()
+    Stored(bare, own_etcd).call("put", key=f"/aurora/{bare.name}/writer".encode(), value=holder)
+    with old_server(bare, address), pytest.raises(ex.ClusterUnreachable, match=f"on elsewhere.*{FROM_NEW_SIDE}"):
+        bare.open(shared=True)
+
+
+@PLAIN_ETCD
+def test_a_newer_manifest_is_refused_with_the_procedure(bare: Deployment, own_etcd: Etcd) -> None:
+    header = b"AURORAMF" + struct.pack("<III", 99, 0, crc32c(b""))
+    stored = Stored(bare, own_etcd)
+    stored.call("put", key=stored.key, value=header + struct.pack("<I", crc32c(header)))
+    with pytest.raises(ex.NewerFormat, match=r"format 99.*stop every process of the cluster, install that release"):
+        bare.open()
+
+
+@contextlib.contextmanager
+def socket_path(directory: Path) -> Iterator[str]:
+    """The full path may be too long for an address."""
+    descriptor = os.open(directory, os.O_RDONLY)
+    try:
+        yield f"/proc/self/fd/{descriptor}/owner.sock"
+    finally:
+        os.close(descriptor)
+
+
+def test_an_old_member_learns_the_procedure_from_the_owner_of_a_directory(tmp_path: Path) -> None:
+    def refusal() -> io.BytesIO | None:
+        with socket.socket(socket.AF_UNIX) as peer, peer.makefile("rb") as received, socket_path(tmp_path) as path:
+            peer.settimeout(PATIENCE_S)
+            peer.connect(path)
+            peer.sendall(OLD_GREETING + frame(b"\0 the rest of a request to join"))
+            # A member that stalls before its greeting gets the ordinary one.
+            return read_frame(received) if received.read(8) == OLD_GREETING else None
+
+    with au.open(tmp_path, shared=True) as db:
+        answers = []
+        assert eventually(lambda: answers.append(refusal()) or answers[-1])
+        body = answers[-1]
+        # `Err`, and the error with four texts that release 0.2 shows as its second.
+        assert body.read(2) == b"\x01\x03"
+        texts = [read_text(body) for _ in range(4)]
+        assert (PROCEDURE in texts[1], body.read()) == (True, b"")
+        assert eventually(lambda: any(e.what == "member refused" and PROCEDURE in e.detail for e in db.events()))
+
+
+def test_a_member_refuses_the_old_owner_of_a_directory(tmp_path: Path) -> None:
+    def answer(peer: socket.socket) -> None:
+        peer.sendall(OLD_GREETING)
+        peer.recv(8)
+
+    with au.open(tmp_path, shared=True), socket_path(tmp_path) as path:
+        (tmp_path / "owner.sock").unlink()
+        with (
+            answering(socket.create_server(path, family=socket.AF_UNIX), answer),
+            pytest.raises(ex.AuroraError, match=FROM_NEW_SIDE),
+        ):
+            au.open(tmp_path, shared=True)
