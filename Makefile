@@ -280,8 +280,18 @@ mariadb: ## Install Debian's MariaDB, the peer of the MySQL benchmarks, and sysb
 etcd: ## Install Debian's etcd, which holds the manifest of a distributed cluster, if there is none
 	@command -v etcd >/dev/null || $(call APT_INSTALL,etcd-server)
 
+# The package is only unpacked, because installing it would start a Prometheus server. Newer Debians have a package promtool.
+.PHONY: promtool
+promtool: ## Unpack Debian's promtool, which checks the alert rules, into .promtool, if there is none
+	@command -v promtool >/dev/null || test -x .promtool/promtool || { \
+		command -v apt-get >/dev/null || { echo "promtool is needed: install Prometheus with your system's packages" >&2; exit 1; }; \
+		$$(test "$$EUID" = 0 || echo sudo) apt-get update --quiet; \
+		mkdir -p .promtool; cd .promtool; \
+		apt-get download --quiet promtool 2>/dev/null || apt-get download --quiet prometheus; \
+		dpkg-deb --fsys-tarfile *.deb | tar --extract --strip-components=3 ./usr/bin/promtool; rm *.deb; }
+
 .PHONY: clients
-clients: postgres etcd $(VENV)/.mysqlclient ## Install the clients that the server's tests run, where they are missing; JDBC_JAR=path names the driver
+clients: postgres etcd promtool $(VENV)/.mysqlclient ## Install the clients that the server's tests run, where they are missing; JDBC_JAR=path names the driver
 	@PATH="$$PATH:/usr/sbin" command -v ip >/dev/null || $(call APT_INSTALL,iproute2)
 	@command -v javac >/dev/null || $(call APT_INSTALL,default-jdk-headless)
 	@test -f "$${JDBC_JAR:-/usr/share/java/postgresql.jar}" || $(call APT_INSTALL,libpostgresql-jdbc-java)
@@ -301,7 +311,7 @@ lock: $(VENV)/.lock ## Resolve requirements/*.in into exact versions
 
 .PHONY: clean
 clean: ## Remove everything that was built or installed here
-	rm -rf target .venv .apps .mysql .pgvector dist site demo-data .baseline .go-tpc .bench-data .benchmarks .pytest_cache .mypy_cache .ruff_cache .hypothesis
+	rm -rf target .venv .apps .mysql .pgvector .promtool dist site demo-data .baseline .go-tpc .bench-data .benchmarks .pytest_cache .mypy_cache .ruff_cache .hypothesis
 	rm -f bench-report.json python/aurora_engine/*.so
 	find $(PYTHON_PATHS) -name __pycache__ -type d -prune -exec rm -rf {} +
 
