@@ -36,7 +36,7 @@ SECTIONS = {
     "Replicas and failover": ("replica_lag", "replica_scan", "failover", "postgres_replication"),
     "The change log and region replicas": ("change_log",),
     "Several processes": ("shared",),
-    "Distributed clusters": ("distributed", "baseline"),
+    "Distributed clusters": ("distributed", "baseline", "idle"),
     "Lost nodes": ("az_lost", "reprotect"),
     "Backtrack, clones and backups": ("backtrack", "clone", "backup", "restore"),
 }
