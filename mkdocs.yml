@@ -55,6 +55,7 @@ nav:
       - how-to/operate-nodes.md
       - how-to/run-on-several-machines.md
       - how-to/deploy.md
+      - how-to/rotate-certificates.md
       - how-to/test-with-faults.md
   - Reference:
       - reference/guarantees.md
