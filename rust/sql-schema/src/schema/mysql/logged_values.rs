@@ -67,19 +67,14 @@ pub(super) fn has_digits(value: &Datum, (precision, scale): (u8, u8)) -> bool {
 
 /// [`converts_alike`] for a float or a decimal.
 fn number_converts_alike(value: &Datum, to: &MySqlType, is_strict: bool) -> bool {
-    let size = match value {
-        Datum::Numeric(number) => number.to_f64().abs(),
-        Datum::Float4(number) => f64::from(number.abs()),
-        Datum::Float8(number) => number.abs(),
-        _ => return false,
-    };
+    let text = value.to_text(&Context::default()).unwrap_or_default();
+    let size = text.parse().map_or(f64::INFINITY, f64::abs);
     let is_single = matches!(value, Datum::Float4(_));
     // Outside this range, MySQL's text for a float may have an exponent where ours has none.
     let has_plain_text = matches!(value, Datum::Numeric(_))
         || size == 0.0
         || (1e-4..if is_single { 1e12 } else { 1e15 }).contains(&size);
     // MySQL reads the digits around a point as the fields of a date, and has rules of its own for more than two.
-    let text = value.to_text(&Context::default()).unwrap_or_default();
     let has_long_field = !text.starts_with('-')
         && text
             .split_once('.')
