@@ -47,6 +47,7 @@ nav:
       - how-to/web-services.md
       - how-to/replicas-and-failover.md
       - how-to/backup-and-restore.md
+      - how-to/encryption.md
       - how-to/time-travel.md
       - how-to/change-data-capture.md
       - how-to/notifications.md
@@ -128,6 +129,7 @@ nav:
           - reference/formats/sql-calls.md
           - reference/formats/vector-indexes.md
           - reference/formats/backup.md
+          - reference/formats/encryption.md
           - reference/formats/change-log.md
   - Design:
       - design/overview.md
@@ -140,6 +142,7 @@ nav:
           - design/repair-and-membership.md
           - design/timelines.md
           - design/backup.md
+          - design/encryption.md
           - design/encodings.md
       - Engine:
           - design/engine.md

@@ -20,6 +20,7 @@ SERVED = (
     "serve_loads",
     "serve_catalog",
     "serve_sharing",
+    "serve_encryption",
 )
 """The groups that measure `aurora-engine serve DIR` with its defaults. They can be published without the others."""
 SECTIONS = {

@@ -677,6 +677,9 @@ def copy_snapshot(
     to: tuple[str, bytes | None, bool],
     report: Callable[[int, int], None] | None,
 ) -> dict[str, Any]: ...
+def change_encryption_key(db: Cluster, key: bytes) -> None: ...
+def derived_backup_key(db: Cluster) -> bytes | None: ...
+def unlock_backup(url: str, key: bytes) -> bytes | None: ...
 def bounded(option: str, items: Iterable[_T]) -> Iterable[_T]: ...
 def index_key_lists(schema: bytes, part: bytes, condition: bytes, rows: list[bytes]) -> list[bytes]: ...
 def explain_restore(
@@ -1720,6 +1723,8 @@ class Cluster:
         replace_after_s: float | None = None,
         narrow_after_s: float | None = None,
         recovery_wait_s: float | None = None,
+        encryption_key: bytes | None = None,
+        needs_no_key: bool = False,
     ) -> Self: ...
     def close(self) -> None:
         """Closes the cluster and releases its directory lock. Acknowledged commits are already durable."""
@@ -1945,6 +1950,7 @@ class StorageNode:
         url: str,
         tls: str,
         cache_bytes: int | None = None,
+        encryption_key: bytes | None = None,
     ) -> Self: ...
     @property
     def address(self) -> str:

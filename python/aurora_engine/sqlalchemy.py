@@ -4,6 +4,8 @@ The path is relative after three slashes and absolute after four. ``aurora://`` 
 connections of the engine share. The query has ``dbname`` and the options of ``aurora_engine.open``, as in
 ``aurora:///data/shop?shared=true``. For a cluster that is already open, pass ``connect_args={"database": db}``.
 The same URLs work with ``create_async_engine``.
+
+``encryption_key_file`` in the query names a file with the key of an encrypted cluster.
 """
 
 from __future__ import annotations
@@ -25,6 +27,7 @@ from sqlalchemy.exc import ArgumentError
 
 from aurora_engine import dbapi
 from aurora_engine._sqlalchemy_async import AsyncConnection
+from aurora_engine.backup import read_encryption_key
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.open import open as open_cluster
 
@@ -126,6 +129,8 @@ class AuroraDialect(PGDialect):
         if url.host or url.port or url.username:
             raise ArgumentError("an aurora URL has no host or user; write aurora:///relative or aurora:////absolute")
         options = {name: value if name == "dbname" else _option(value) for name, value in url.query.items()}
+        if options.pop("encryption_key_file", None) is not None:
+            options["encryption_key"] = read_encryption_key(str(url.query["encryption_key_file"]))
         return (), {"database": url.database, **options}
 
     def connect(self, *cargs: Any, **cparams: Any) -> Any:

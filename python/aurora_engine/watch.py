@@ -7,6 +7,7 @@ import itertools
 import os
 import time
 from collections.abc import Iterator
+from functools import partial
 from typing import Any
 
 from rich.console import Console, Group, RenderableType
@@ -26,9 +27,16 @@ _COLOURS = {"healthy": "green", "repairing": "yellow", "unreachable": "magenta",
 _ROLES = {"writer": "bold", "crashed": "red", "fenced": "red"}
 
 
-def watch(directory: str | os.PathLike[str], *, every_s: float, looks: int | None, console: Console) -> None:
+def watch(
+    directory: str | os.PathLike[str],
+    *,
+    every_s: float,
+    looks: int | None,
+    console: Console,
+    encryption_key: bytes | None = None,
+) -> None:
     """Redraws the cluster's status every ``every_s`` seconds, ``looks`` times or until Ctrl-C."""
-    frames = itertools.islice(_frames(directory, every_s), None if looks is None else max(looks, 0))
+    frames = itertools.islice(_frames(directory, every_s, encryption_key), None if looks is None else max(looks, 0))
     if not console.is_terminal:
         # Nothing is drawn over in a file or a pipe, where a live view would show its last frame only, at its end.
         for frame in frames:
@@ -39,10 +47,10 @@ def watch(directory: str | os.PathLike[str], *, every_s: float, looks: int | Non
             live.update(frame, refresh=True)
 
 
-def _frames(directory: str | os.PathLike[str], every_s: float) -> Iterator[RenderableType]:
+def _frames(directory: str | os.PathLike[str], every_s: float, key: bytes | None) -> Iterator[RenderableType]:
     before: dict[str, Any] | None = None
     while True:
-        view = live_status(directory, open_cluster)
+        view = live_status(directory, partial(open_cluster, encryption_key=key))
         yield _nobody(directory) if view is None else draw(view, before, every_s)
         before = view
         time.sleep(every_s)

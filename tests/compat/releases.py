@@ -45,6 +45,9 @@ FORMAT_10 = FORMAT_2.with_name("10")
 FORMAT_11 = FORMAT_2.with_name("11")
 # A cluster of format version 12 and feature level 14: `create_sample` of tests/compat/test_stored_search.py.
 FORMAT_12 = FORMAT_2.with_name("12")
+# An encrypted cluster and its backup, of format version 13 and feature level 15: `create_sample` of
+# tests/compat/test_stored_encryption.py.
+FORMAT_13 = FORMAT_2.with_name("13")
 each_api = pytest.mark.parametrize("release", ALL_RELEASES, ids=lambda path: path.name)
 each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 

@@ -35,7 +35,8 @@ _RESTART_POLL_S = 0.05
 class LocalCluster:
     """The processes of a cluster. ``serve`` has the arguments of its server, or is ``None`` for no server."""
 
-    def __init__(self, directory: Path, serve: list[str] | None) -> None:
+    def __init__(self, directory: Path, serve: list[str] | None, key_file: str | None = None) -> None:
+        self._key = [] if key_file is None else ["--encryption-key-file", key_file]
         self.directory = directory.absolute()
         self.tls = self.directory / "tls"
         self._logs = self.directory / "logs"
@@ -54,7 +55,7 @@ class LocalCluster:
             stack.callback(self._stop_members)
             self._start_nodes()
             if serve is not None:
-                self._start_server(serve)
+                self._start_server([*serve, *self._key])
             self._publish()
             self._running = stack.pop_all()
 
@@ -87,6 +88,7 @@ class LocalCluster:
                 "--tls",
                 str(self.tls),
                 *_NODE_CACHE,
+                *self._key,
                 "--listen",
                 "127.0.0.1:0",
             ]

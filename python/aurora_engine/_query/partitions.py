@@ -115,7 +115,7 @@ class _DistributedPartition(Partition):
         import pyarrow as pa  # noqa: PLC0415
 
         remote = (self._tls if Path(self._tls).is_dir() else tls_directory(None), None, None)
-        db = _engine.Cluster(self._address, remote=remote, read_only=True, cache_bytes=_CACHE_BYTES)
+        db = _engine.Cluster(self._address, remote=remote, read_only=True, cache_bytes=_CACHE_BYTES, needs_no_key=True)
         with contextlib.closing(db), db.view(at=self._lsn) as view:
             reader = pa.RecordBatchReader.from_stream(view.scan(self._table)._with_part(self._key))  # noqa: SLF001
             yield reader.schema

@@ -19,6 +19,7 @@ from aurora_engine._supervisor.hangup import handle_hangups, request_reload
 from aurora_engine._util.paths import file_path
 from aurora_engine._util.text import for_commands, printable, printable_lines
 from aurora_engine._util.urls import is_url
+from aurora_engine.backup import read_encryption_key
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import AlreadyOpen, AuroraError, ClusterUnreachable, InvalidOption, QuorumLost
@@ -45,6 +46,7 @@ class InstanceOptions:
     cache_bytes: int | None
     backup: str | None
     backup_key_file: str | None
+    encryption_key_file: str | None = None
     lease: float | None = None
     listen: str | None = None
     create: bool = True
@@ -125,6 +127,7 @@ def _join(options: InstanceOptions) -> tuple[Cluster, str]:
                 backup_key=key, lease=options.lease, listen=options.listen, direct_commits=options.direct_commits,
                 share_queries=options.share_queries, takeover=options.takeover, memory_bytes=options.memory_bytes,
                 unlimited_read_at=options.unlimited_read_at, recovery_wait=options.recovery_wait,
+                encryption_key=read_encryption_key(options.encryption_key_file),
             ), name  # fmt: skip
         except InvalidOption as error:
             if error.option != "name" or options.name is not None:

@@ -8,6 +8,7 @@ def plural(count: int, noun: str) -> str:
 
 def for_commands(message: str) -> str:
     """Says where to pass ``salvage=True``. It has no flag, which would accept a loss again at every restart."""
+    message = message.replace("encryption_key= or --", "--")
     return message.replace(" salvage=True", " salvage=True (an argument of aurora_engine.open in Python)", 1)
 
 

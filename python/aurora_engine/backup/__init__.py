@@ -14,6 +14,7 @@ from typing import Any, Literal, Protocol
 
 from aurora_engine import _engine
 from aurora_engine._util.arguments import invalid_option, path_of, seconds_of
+from aurora_engine._util.paths import StrPath, file_path
 from aurora_engine._util.progress import byte_progress
 from aurora_engine._util.text import plural
 from aurora_engine.exceptions import InvalidOption
@@ -368,27 +369,56 @@ def rest_of(url: str | os.PathLike[str] | None, key: Key | None) -> tuple[str, b
     return "" if url is None else path_of("restore_url", url), key_of(key)
 
 
-def key_of(key: Key | None) -> bytes | None:
+def key_of(key: Key | None, option: str = "backup_key") -> bytes | None:
     """Returns the validated bytes of a key."""
     found = key() if callable(key) else key
     if found is not None and (not isinstance(found, bytes) or len(found) != KEY_BYTES):
         got = f"{len(found)} bytes" if isinstance(found, bytes) else type(found).__name__
         raise InvalidOption(
             f"invalid encryption key: expected {KEY_BYTES} bytes, got {got}",
-            option="backup_key", expected=f"{KEY_BYTES} bytes", got=got,
+            option=option, expected=f"{KEY_BYTES} bytes", got=got,
         )  # fmt: skip
     return found
 
 
-def backups(url: str | os.PathLike[str], *, key: Key | None = None, cluster: str | None = None) -> Backups:
+def read_encryption_key(path: StrPath | None) -> bytes | None:
+    """Reads the key of an encrypted cluster from a file."""
+    if path is None:
+        return None
+    with file_path(path).open("rb") as file:
+        key = file.read(KEY_BYTES + 1)
+    if len(key) != KEY_BYTES:
+        got = f"{len(key)} bytes" if len(key) < KEY_BYTES else "more"
+        message = (
+            f"the key file {path} must have exactly {KEY_BYTES} bytes, but has {got}; "
+            f"make a key with: head -c {KEY_BYTES} /dev/urandom"
+        )
+        raise InvalidOption(message, option="encryption_key", expected=f"{KEY_BYTES} bytes", got=got)
+    return key
+
+
+def key_of_backup(url: str, key: Key | None, encryption_key: Key | None) -> bytes | None:
+    """Returns a backup's own key if one is given, or else the key that derives from its cluster's."""
+    own, of_cluster = key_of(key), key_of(encryption_key, "encryption_key")
+    return own if own is not None or of_cluster is None else _engine.unlock_backup(url, of_cluster)
+
+
+def backups(
+    url: str | os.PathLike[str],
+    *,
+    key: Key | None = None,
+    cluster: str | None = None,
+    encryption_key: Key | None = None,
+) -> Backups:
     """Describes a backup: the period in which every commit is restorable, and its snapshots.
 
-    ``cluster`` selects a history, as in ``restore``.
+    ``key``, ``encryption_key`` and ``cluster`` are as in ``restore``.
 
     Raises:
         BackupFailed: The backup does not exist or cannot be read, or the key is wrong.
     """
-    raw = _engine.backups(path_of("url", url), key_of(key), cluster)
+    place = path_of("url", url)
+    raw = _engine.backups(place, key_of_backup(place, key, encryption_key), cluster)
     snapshots = tuple(BackupSnapshot(**found) for found in raw["snapshots"])
     return Backups(**{**raw, "snapshots": snapshots, "clusters": tuple(raw["clusters"])})
 
@@ -403,6 +433,7 @@ def copy_snapshot(
     private: bool = True,
     cluster: str | None = None,
     progress: bool | None = None,
+    encryption_key: Key | None = None,
 ) -> RestorePlan:
     """Copies a snapshot from a backup into a new, independent backup that never expires.
 
@@ -414,10 +445,12 @@ def copy_snapshot(
         name: The snapshot's name.
         to: A directory or ``s3://bucket/prefix`` that contains no backup and is not a cluster's directory.
         key: The source backup's encryption key.
-        to_key: The encryption key for the copy. Without a key the copy is not encrypted.
+        to_key: The encryption key for the copy. Without one, the copy of an encrypted cluster's snapshot has the
+            source's key, and any other copy is not encrypted.
         private: Let only this user read a new directory ``to``. If false, the umask decides.
         cluster: The ID of the cluster whose history has the snapshot, as in ``restore``.
         progress: Whether to show a progress bar. By default it appears after a second if stderr is a terminal.
+        encryption_key: Instead of ``key``, the key of the encrypted cluster that made the backup.
 
     Returns:
         The commit and the objects that were copied.
@@ -427,13 +460,19 @@ def copy_snapshot(
         BackupFailed: The source cannot be read, or ``to`` already contains a backup.
     """
     source, target = path_of("url", url), path_of("to", to)
+    secret = key_of_backup(source, key, encryption_key)
     with byte_progress("copy", shown=progress) as report:
-        copied = _engine.copy_snapshot((source, key_of(key), cluster), name, (target, key_of(to_key), private), report)
+        copied = _engine.copy_snapshot((source, secret, cluster), name, (target, key_of(to_key), private), report)
     return plan_of(source, copied)
 
 
 def explain_restore(
-    url: str | os.PathLike[str], at: Moment | None = None, *, key: Key | None = None, cluster: str | None = None
+    url: str | os.PathLike[str],
+    at: Moment | None = None,
+    *,
+    key: Key | None = None,
+    cluster: str | None = None,
+    encryption_key: Key | None = None,
 ) -> RestorePlan:
     """Returns the objects that a restore to ``at`` would read, without restoring anything.
 
@@ -442,7 +481,8 @@ def explain_restore(
         BackupFailed: The backup cannot be read.
     """
     place = path_of("url", url)
-    return plan_of(place, _engine.explain_restore(place, key_of(key), None if at is None else plain(at), cluster))
+    secret = key_of_backup(place, key, encryption_key)
+    return plan_of(place, _engine.explain_restore(place, secret, None if at is None else plain(at), cluster))
 
 
 def plan_of(url: str, raw: dict[str, Any]) -> RestorePlan:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from aurora_engine._engine import bounded, index_key_lists
 from aurora_engine._util.paths import location
 from aurora_engine._util.progress import is_shown
+from aurora_engine.backup import key_of
 from aurora_engine.exceptions import MissingExtra
 
 if TYPE_CHECKING:
@@ -29,6 +30,7 @@ def verify(
     cluster: str | None = None,
     tables: Iterable[str] | None = None,
     progress: bool | Told | None = None,
+    encryption_key: bytes | Callable[[], bytes] | None = None,
 ) -> Report:
     """Checks every stored object and rebuilds every table, using only the stored bytes.
 
@@ -53,6 +55,8 @@ def verify(
         tables: The names of the tables to rebuild. Defaults to all; ``[]`` rebuilds none.
         progress: Whether to show a progress bar, which by default is shown if stderr is a terminal. Or a callback
             ``progress(done, total, description)``.
+        encryption_key: The key of an encrypted cluster, or a function that returns it. It also opens the cluster's
+            backup, unless that has a ``key`` of its own.
 
     Raises:
         NotACluster: The location contains no backup, cluster or node.
@@ -69,8 +73,11 @@ def verify(
         expected = f"{error.name}: pip install crcmod lz4 numpy"
         raise MissingExtra(f"missing library {expected}", expected=expected) from error
     names = None if tables is None else bounded("tables", tables)
+    cluster_key = key_of(encryption_key, "encryption_key")
     with _told(progress) as told:
-        return Verification(location(url), key, at, names, told, evaluate=index_key_lists, cluster=cluster).run()
+        return Verification(
+            location(url), key, at, names, told, evaluate=index_key_lists, cluster=cluster, encryption_key=cluster_key
+        ).run()
 
 
 @contextmanager

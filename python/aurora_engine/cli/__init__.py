@@ -13,6 +13,7 @@ from aurora_engine.cli import (
     backup,
     certs,
     distributed,
+    encryption,
     failover,
     load,
     regions,
@@ -45,7 +46,20 @@ def build_parser() -> argparse.ArgumentParser:
     )
     parser.add_argument("--version", action="version", version=f"aurora-engine {__version__}")
     commands = parser.add_subparsers(required=True, metavar="command")
-    for topic in (serve, sql, load, status, failover, time_travel, backup, regions, distributed, certs, wait_for_node):
+    for topic in (
+        serve,
+        sql,
+        load,
+        status,
+        failover,
+        time_travel,
+        backup,
+        encryption,
+        regions,
+        distributed,
+        certs,
+        wait_for_node,
+    ):
         topic.add_commands(commands)
     return parser
 

@@ -8,20 +8,22 @@ from dataclasses import asdict
 from pathlib import Path
 
 from aurora_engine._util.paths import location
-from aurora_engine.backup import backups
+from aurora_engine.backup import backups, key_of_backup
 from aurora_engine.backup.verify import verify
 from aurora_engine.cli.common import (
     POINT,
     Commands,
     add_command,
+    add_encryption_key,
     add_output,
     add_tls,
+    encryption_key,
+    opener,
     point,
     read_key,
     show,
     shows_progress,
 )
-from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.cluster.restore import restore
 from aurora_engine.exceptions import AuroraError
 
@@ -53,17 +55,18 @@ def _add_source(command: argparse.ArgumentParser) -> None:
     command.add_argument("--at", metavar="POINT", help=f"{POINT} (default: the latest commit)")
     command.add_argument("--cluster", metavar="ID", help="the history to use, if the backup holds several")
     command.add_argument("--key-file", metavar="FILE", help="a file that contains the backup's 32-byte encryption key")
+    add_encryption_key(command)
     add_output(command, progress=True)
 
 
 def _snapshots(options: argparse.Namespace) -> list[str]:
     """The names of the snapshots in a backup or a cluster. The command itself reports why one cannot be read."""
-    key = read_key(options.key_file)
     with suppress(AuroraError):
+        key = key_of_backup(location(options.url), read_key(options.key_file), encryption_key(options))
         histories = backups(options.url, key=key, cluster=options.cluster).clusters
         return [one.name for cluster in histories for one in backups(options.url, key=key, cluster=cluster).snapshots]
     if Path(location(options.url)).is_dir():
-        with suppress(AuroraError), open_cluster(options.url, read_only=True) as db:
+        with suppress(AuroraError), opener(options)(options.url, read_only=True) as db:
             return [one.name for one in db.snapshots()]
     return []
 
@@ -72,7 +75,7 @@ def _restore(options: argparse.Namespace) -> int:
     at = point(options.at, lambda: _snapshots(options))
     with restore(
         options.url, options.target, at=at, key=read_key(options.key_file), cluster=options.cluster, wait=True,
-        progress=shows_progress(options), tls=options.tls,
+        progress=shows_progress(options), tls=options.tls, encryption_key=encryption_key(options),
     ) as db:  # fmt: skip
         plan, holds = db.plan, db.proof.holds
         result = {"path": db.path, "lsn": plan.lsn, "time": plan.time, "source": plan.cluster, "matches_source": holds}
@@ -85,7 +88,7 @@ def _verify(options: argparse.Namespace) -> int:
     at = point(options.at, lambda: _snapshots(options))
     with verify(
         options.url, read_key(options.key_file), at=at, cluster=options.cluster, tables=options.tables,
-        progress=shows_progress(options),
+        progress=shows_progress(options), encryption_key=encryption_key(options),
     ) as report:  # fmt: skip
         result = {
             **{

@@ -23,7 +23,8 @@ from pathlib import Path
 from aurora_engine._engine import describe_certificates, make_certificates
 from aurora_engine._util.arguments import check_number
 from aurora_engine._util.keys import MEMBER_KEY
-from aurora_engine.cli.common import Commands, add_command, add_directory, add_output, show
+from aurora_engine._util.paths import location
+from aurora_engine.cli.common import Commands, add_command, add_output, show
 from aurora_engine.exceptions import InvalidOption
 
 _AUTHORITY, _CERTIFICATE, _NEXT = "ca.pem", "member.pem", "next"
@@ -43,7 +44,7 @@ def add_commands(commands: Commands) -> None:
         commands, "certs", _certs, "make or rotate the certificates of a distributed cluster",
         "certs", "certs --host etcd1.internal --host 10.0.0.2", "certs --rotate trust --days 365",
     )  # fmt: skip
-    add_directory(certs, "the directory for ca.pem, member.pem and member.key")
+    certs.add_argument("directory", type=location, help="the directory for ca.pem, member.pem and member.key")
     certs.add_argument("--host", action="append", default=[], help="a name or address of etcd, for etcd's own checks")
     certs.add_argument("--days", type=int, metavar="N", help="the new certificates expire after this (default: never)")
     certs.add_argument("--rotate", choices=list(_DONE), help="take this step of a rotation; run them in this order")

@@ -7,6 +7,7 @@ import datetime as dt
 import json
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import TypeAlias
 
@@ -15,6 +16,7 @@ from aurora_engine._util.paths import file_path, location
 from aurora_engine._util.progress import time_progress
 from aurora_engine._util.text import printable_lines
 from aurora_engine._util.urls import TLS_VARIABLE, is_url
+from aurora_engine.backup import read_encryption_key
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import AlreadyOpen, InvalidOption
@@ -43,8 +45,25 @@ def add_command(
 
 
 def add_directory(command: argparse.ArgumentParser, text: str = f"the cluster's {PLACE}") -> None:
-    """Adds the argument that names the cluster."""
+    """Adds the arguments that name the cluster and its key."""
     command.add_argument("directory", type=location, help=text)
+    add_encryption_key(command)
+
+
+def add_encryption_key(command: argparse.ArgumentParser) -> None:
+    """Adds ``--encryption-key-file``."""
+    text = "a file that contains the 32-byte key of an encrypted cluster"
+    command.add_argument("--encryption-key-file", metavar="FILE", help=text)
+
+
+def encryption_key(options: argparse.Namespace) -> bytes | None:
+    """Reads the key that ``--encryption-key-file`` names."""
+    return read_encryption_key(options.encryption_key_file)
+
+
+def opener(options: argparse.Namespace) -> Callable[..., Cluster]:
+    """Returns ``aurora_engine.open`` with the command's encryption key."""
+    return partial(open_cluster, encryption_key=encryption_key(options))
 
 
 def is_directory(place: str) -> bool:
@@ -87,23 +106,26 @@ def shows_progress(options: argparse.Namespace) -> bool | None:
 @contextmanager
 def operating(options: argparse.Namespace, title: str) -> Iterator[Cluster]:
     """Opens or joins the command's cluster, and shows the time until it is closed again."""
-    with time_progress(title, shown=shows_progress(options)), join_or_open(options.directory) as db:
+    with (
+        time_progress(title, shown=shows_progress(options)),
+        join_or_open(options.directory, encryption_key(options)) as db,
+    ):
         yield db
 
 
 def join_or_open(
-    directory: str, *, create: bool = False, shared: bool = False, memory_bytes: int | None = None
+    directory: str, key: bytes | None, *, create: bool = False, shared: bool = False, memory_bytes: int | None = None
 ) -> Cluster:
     """Opens a closed cluster for this process alone, and joins one that others share."""
     # An exclusive open during a failover would keep the instances of a distributed cluster out.
     if not shared and not is_url(directory):
         try:
-            return open_cluster(directory, create=create, memory_bytes=memory_bytes)
+            return open_cluster(directory, create=create, memory_bytes=memory_bytes, encryption_key=key)
         except AlreadyOpen:
             # A cluster that was never shared has nobody to wait for.
             if not Path(directory, _MEMBERS_FILE).exists():
                 raise
-    return open_cluster(directory, create=create, shared=True, memory_bytes=memory_bytes)
+    return open_cluster(directory, create=create, shared=True, memory_bytes=memory_bytes, encryption_key=key)
 
 
 def point(text: str | None, snapshots: Callable[[], Iterable[str]]) -> int | dt.datetime | str | None:

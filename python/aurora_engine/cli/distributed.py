@@ -24,6 +24,7 @@ from aurora_engine.cli.common import (
     add_memory,
     add_output,
     add_tls,
+    encryption_key,
     show,
 )
 from aurora_engine.cluster.shared import WRITERS_MAX
@@ -103,9 +104,12 @@ def _node(options: argparse.Namespace) -> int:
     check_size("cache_bytes", options.cache_bytes)
     tls = tls_directory(options.tls)
     warn_of_readable_key(Path(tls, MEMBER_KEY))
+    key = encryption_key(options)
     try:
         with (
-            closing(StorageNode(options.directory, **where, tls=tls, cache_bytes=options.cache_bytes)) as node,
+            closing(
+                StorageNode(options.directory, **where, tls=tls, cache_bytes=options.cache_bytes, encryption_key=key)
+            ) as node,
             watching_cluster_certificates(tls),
         ):
             text = f"Storage node in {options.zone} at {node.address}. Press Ctrl-C to stop."
@@ -142,7 +146,12 @@ def _up(options: argparse.Namespace) -> int:
     for flag in ("pg_port", "mysql_port", "replicas", "writers", "backup", "memory_bytes"):
         if (value := getattr(options, flag)) is not None:
             serve += [f"--{flag.replace('_', '-')}", str(value)]
-    with suppress(KeyboardInterrupt), LocalCluster(Path(options.directory), None if options.no_writer else serve) as up:
+    # A faulty file must fail the command before it creates the directory.
+    encryption_key(options)
+    with (
+        suppress(KeyboardInterrupt),
+        LocalCluster(Path(options.directory), None if options.no_writer else serve, options.encryption_key_file) as up,
+    ):
         _announce(options, up)
         _supervise(up, delay_s, shows_status=not options.json)
     return 0
@@ -166,7 +175,8 @@ def _supervise(up: LocalCluster, delay_s: float, *, shows_status: bool) -> None:
 def _announce(options: argparse.Namespace, up: LocalCluster) -> None:
     lines = [f"The cluster in {options.directory} is up. Press Ctrl-C to stop."]
     shared = "" if options.no_writer else ", shared=True"
-    lines.append(f'  open     au.open("{up.url}", tls="{up.tls}"{shared})')
+    key = "" if options.encryption_key_file is None else ", encryption_key=KEY"
+    lines.append(f'  open     au.open("{up.url}", tls="{up.tls}"{shared}{key})')
     lines += [f"  connect  {up.served[key]}" for key in ("url", "mysql_url") if key in up.served]
     lines += [f"  read     {up.served[key]}" for key in ("reader_url", "mysql_reader_url") if key in up.served]
     if password := up.served.get("password"):

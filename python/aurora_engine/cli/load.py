@@ -15,6 +15,7 @@ from aurora_engine.cli.common import (
     add_directory,
     add_memory,
     add_output,
+    encryption_key,
     is_directory,
     join_or_open,
     show,
@@ -68,6 +69,7 @@ def _load(options: argparse.Namespace) -> int:
         raise NotADirectoryError(f"{options.directory} is not a directory; pass --key to create a cluster and a table")
     with join_or_open(
         options.directory,
+        encryption_key(options),
         create=bool(options.key) or not is_url(options.directory),
         shared=options.shared,
         memory_bytes=options.memory_bytes,

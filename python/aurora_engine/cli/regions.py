@@ -11,6 +11,7 @@ from aurora_engine._util.arguments import invalid_option
 from aurora_engine._util.paths import location
 from aurora_engine._util.progress import time_progress
 from aurora_engine._util.text import printable
+from aurora_engine.backup import read_encryption_key
 from aurora_engine.cli.common import (
     PLACE,
     Commands,
@@ -18,6 +19,7 @@ from aurora_engine.cli.common import (
     add_directory,
     add_memory,
     add_output,
+    encryption_key,
     join_or_open,
     operating,
     show,
@@ -94,6 +96,7 @@ def add_commands(commands: Commands) -> None:
     command.add_argument(
         "--source", metavar="URL", help="the postgresql:// URL of the replica's server, to follow it at"
     )
+    command.add_argument("--replica-key-file", metavar="FILE", help="the replica's encryption key, if it differs")
     command.add_argument("--timeout", type=float, default=60, help="seconds for the replica to catch up (default: 60)")
     add_output(command, progress=True)
 
@@ -144,7 +147,12 @@ def _list(options: argparse.Namespace) -> int:
 def _follow_mysql(options: argparse.Namespace) -> int:
     with (
         time_progress("follow", shown=shows_progress(options)),
-        join_or_open(options.directory, create=options.dump is not None, memory_bytes=options.memory_bytes) as db,
+        join_or_open(
+            options.directory,
+            encryption_key(options),
+            create=options.dump is not None,
+            memory_bytes=options.memory_bytes,
+        ) as db,
     ):
         # No password can be set once the cluster is read-only.
         if db.replication() is None and not has_password(db) and (password := provide_password(db, None, trust=False)):
@@ -168,7 +176,8 @@ def _promote(options: argparse.Namespace) -> int:
 
 
 def _switch_over(options: argparse.Namespace) -> int:
-    with operating(options, "switch over") as db, join_or_open(options.replica) as replica:
+    key = read_encryption_key(options.replica_key_file) or encryption_key(options)
+    with operating(options, "switch over") as db, join_or_open(options.replica, key) as replica:
         db.switch_over(replica, timeout=options.timeout, source=options.source)
     text = f"{options.replica} is writable, and {options.directory} follows it."
     show(options, {"writable": options.replica, "replica": options.directory}, text)

@@ -24,10 +24,11 @@ from aurora_engine.cli.common import (
     add_memory,
     add_output,
     add_tls,
+    encryption_key,
+    opener,
     show,
 )
 from aurora_engine.cluster import Cluster
-from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.cluster.shared import WRITERS_MAX
 from aurora_engine.exceptions import AlreadyOpen, InvalidOption
 from aurora_engine.server import Server
@@ -123,12 +124,13 @@ def _serve(options: argparse.Namespace) -> int:
     # A faulty file must fail the command before it creates a cluster.
     server.read_tls()
     configured_password()
+    encryption_key(options)
     if is_url(options.directory):
         # The instances that this process starts inherit it.
         os.environ[TLS_VARIABLE] = tls_directory(options.tls)
     else:
         if options.takeover:
-            _end_silent_owner(options.directory)
+            _end_silent_owner(options)
         if options.replicas is not None:
             _check_not_served(options)
     try:
@@ -190,18 +192,18 @@ def _check_flags(options: argparse.Namespace) -> None:
         raise InvalidOption(message, option="reader_port", expected="--replicas", got="none")
 
 
-def _end_silent_owner(directory: str) -> None:
+def _end_silent_owner(options: argparse.Namespace) -> None:
     """Kills an owner that has not answered for a lease. It may have the ports, so that cannot wait for the open."""
-    if owner_pid(Path(directory)) is None:
+    if owner_pid(Path(options.directory)) is None:
         return
     # An owner that answers may still refuse this process. The instance's own open reports that.
     with suppress(AlreadyOpen):
-        open_cluster(directory, create=False, shared=True, takeover=True).close()
+        opener(options)(options.directory, create=False, shared=True, takeover=True).close()
 
 
 def _check_not_served(options: argparse.Namespace) -> None:
     """Refuses a supervisor whose instances would have names that are in use."""
-    view = live_status(options.directory, open_cluster)
+    view = live_status(options.directory, opener(options))
     running = {one["name"] for one in view["instances"]} if view else set()
     if taken := [name for name in _member_names(options) if name in running]:
         message = (
@@ -264,7 +266,7 @@ def _run_supervisor(
         with starting(endpoint + reader, http, tls_cert=server.tls_cert, tls_key=server.tls_key):
             supervisor.start([first])
             supervisor.start(others)
-            with open_cluster(options.directory, create=False, shared=True) as db:
+            with opener(options)(options.directory, create=False, shared=True) as db:
                 password = provide_password(db, None, trust=server.trust)
         if http is not None:
             from aurora_engine.server.monitor import monitoring  # noqa: PLC0415 - importing HTTP takes 20 ms

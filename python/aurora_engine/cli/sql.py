@@ -6,9 +6,17 @@ import argparse
 import sys
 
 from aurora_engine._util.urls import is_url
-from aurora_engine.cli.common import Commands, add_command, add_directory, add_memory, is_directory, join_or_open
+from aurora_engine.cli.common import (
+    Commands,
+    add_command,
+    add_directory,
+    add_memory,
+    encryption_key,
+    is_directory,
+    join_or_open,
+    opener,
+)
 from aurora_engine.cli.shell import Shell
-from aurora_engine.cluster.open import open as open_cluster
 
 
 def add_commands(commands: Commands) -> None:
@@ -32,9 +40,9 @@ def _sql(options: argparse.Namespace) -> int:
         raise NotADirectoryError(f"{options.directory} is not a directory; pass --create to create a cluster")
     how = {"create": options.create, "shared": options.shared, "memory_bytes": options.memory_bytes}
     if options.read_only:
-        cluster = open_cluster(options.directory, read_only=True, **how)
+        cluster = opener(options)(options.directory, read_only=True, **how)
     else:
-        cluster = join_or_open(options.directory, **how)
+        cluster = join_or_open(options.directory, encryption_key(options), **how)
     with cluster as db, db.sql_session(database=options.database) as session:
         shell = Shell(session)
         if options.commands:

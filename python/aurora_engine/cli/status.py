@@ -8,13 +8,24 @@ import json
 import os
 import sys
 import time
+from collections.abc import Callable
 from typing import Any
 
 from aurora_engine._util.arguments import seconds_of
 from aurora_engine._util.text import printable
 from aurora_engine._util.urls import is_url, tls_directory
-from aurora_engine.cli.common import Commands, add_command, add_directory, add_output, add_tls, is_directory, show
-from aurora_engine.cluster.open import open as open_cluster
+from aurora_engine.cli.common import (
+    Commands,
+    add_command,
+    add_directory,
+    add_output,
+    add_tls,
+    encryption_key,
+    is_directory,
+    opener,
+    show,
+)
+from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import MissingExtra, QuorumLost
 from aurora_engine.status import standard_event
 from aurora_engine.status.server import live_status, problems_of, view_of
@@ -42,7 +53,7 @@ def _status(options: argparse.Namespace) -> int:
     if options.watch:
         return _watch(options)
     try:
-        view = _view_of_directory(options.directory)
+        view = _view_of_directory(options.directory, opener(options))
     except QuorumLost as error:
         if not options.check:
             raise
@@ -52,7 +63,7 @@ def _status(options: argparse.Namespace) -> int:
     return _verdict(options, view)
 
 
-def _view_of_directory(directory: str) -> dict[str, Any]:
+def _view_of_directory(directory: str, open_cluster: Callable[..., Cluster]) -> dict[str, Any]:
     view = live_status(directory, open_cluster)
     if view is None:
         # Nobody has it open, or a shared cluster is between two owners. A read-only open changes nothing either way.
@@ -101,7 +112,13 @@ def _watch(options: argparse.Namespace) -> int:
     if not is_directory(options.directory):
         raise NotADirectoryError(f"{os.fspath(options.directory)} is not a directory; pass a cluster's directory")
     try:
-        watch(options.directory, every_s=options.interval, looks=options.looks, console=Console())
+        watch(
+            options.directory,
+            every_s=options.interval,
+            looks=options.looks,
+            console=Console(),
+            encryption_key=encryption_key(options),
+        )
     except KeyboardInterrupt:
         return 0
     return 0

@@ -8,8 +8,22 @@ import sys
 from dataclasses import asdict
 
 from aurora_engine._util.paths import location
+from aurora_engine._util.progress import time_progress
 from aurora_engine._util.text import printable
-from aurora_engine.cli.common import POINT, Commands, add_command, add_directory, add_output, operating, point, show
+from aurora_engine.backup import read_encryption_key
+from aurora_engine.cli.common import (
+    POINT,
+    Commands,
+    add_command,
+    add_directory,
+    add_output,
+    encryption_key,
+    join_or_open,
+    operating,
+    point,
+    show,
+    shows_progress,
+)
 from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import InvalidOption
 from aurora_engine.server.password import has_password
@@ -46,6 +60,8 @@ def add_commands(commands: Commands) -> None:
     add_directory(command)
     command.add_argument("target", type=location, help="a new or empty directory, or the URL of empty storage nodes")
     command.add_argument("--at", metavar="POINT", help=f"{POINT} (default: now)")
+    text = "the clone's own encryption key, which makes it a full copy (default: --encryption-key-file)"
+    command.add_argument("--new-key-file", metavar="FILE", help=text)
     add_output(command, progress=True)
 
 
@@ -99,8 +115,23 @@ def _backtrack(options: argparse.Namespace) -> int:
     return 0
 
 
+def _open_source(options: argparse.Namespace) -> Cluster:
+    """Opens the source of a clone. If it is plain, the key is meant for the clone."""
+    try:
+        return join_or_open(options.directory, encryption_key(options))
+    except InvalidOption as error:
+        if (error.option, error.expected) != ("encryption_key", "no key"):
+            raise
+    return join_or_open(options.directory, None)
+
+
 def _clone(options: argparse.Namespace) -> int:
-    with operating(options, "clone") as db, db.clone(options.target, at=_point(db, options.at)) as clone:
+    key = read_encryption_key(options.new_key_file) or encryption_key(options)
+    with (
+        time_progress("clone", shown=shows_progress(options)),
+        _open_source(options) as db,
+        db.clone(options.target, at=_point(db, options.at), encryption_key=key) as clone,
+    ):
         result = {"path": clone.path, "cluster": clone.status().cluster}
     show(options, result, f"Cloned {options.directory} to {options.target}.")
     return 0

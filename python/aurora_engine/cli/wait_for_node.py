@@ -16,7 +16,15 @@ from typing import Any
 from aurora_engine._util.arguments import seconds_of
 from aurora_engine._util.text import for_commands, printable
 from aurora_engine._util.urls import tls_directory
-from aurora_engine.cli.common import Commands, add_command, add_output, add_tls, show
+from aurora_engine.cli.common import (
+    Commands,
+    add_command,
+    add_encryption_key,
+    add_output,
+    add_tls,
+    encryption_key,
+    show,
+)
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import AuroraError, InvalidOption
@@ -35,13 +43,16 @@ def add_commands(commands: Commands) -> None:
     command.add_argument("address", help="the node's HOST:PORT, as status shows it")
     command.add_argument("--timeout", type=float, metavar="SECONDS", help="exit with 1 after this (default: never)")
     add_tls(command)
+    add_encryption_key(command)
     add_output(command)
 
 
 def _wait(options: argparse.Namespace) -> int:
     deadline = None if options.timeout is None else time.monotonic() + seconds_of("timeout", options.timeout)
     name, shown = printable(options.address), None
-    with closing(_reasons_to_wait(options.url, tls_directory(options.tls), options.address)) as reasons:
+    with closing(
+        _reasons_to_wait(options.url, tls_directory(options.tls), options.address, encryption_key(options))
+    ) as reasons:
         for reason in map(printable, reasons):
             if deadline is not None and time.monotonic() >= deadline:
                 show(options, {"ready": False, "reason": reason}, f"{name} is not ready: {reason}")
@@ -54,7 +65,7 @@ def _wait(options: argparse.Namespace) -> int:
     return 0
 
 
-def _reasons_to_wait(url: str, tls: str, address: str) -> Generator[str, None, None]:
+def _reasons_to_wait(url: str, tls: str, address: str, key: bytes | None) -> Generator[str, None, None]:
     """Checks the node at each step, and yields why it is not ready. Ends once it is ready."""
     while True:
         try:
@@ -67,7 +78,9 @@ def _reasons_to_wait(url: str, tls: str, address: str) -> Generator[str, None, N
             elif server["state"] == "spare":
                 return
             else:
-                with open_cluster(url, tls=tls, read_only=True, cache_bytes=_CACHE_BYTES, disk_cache_bytes=0) as db:
+                with open_cluster(
+                    url, tls=tls, read_only=True, cache_bytes=_CACHE_BYTES, disk_cache_bytes=0, encryption_key=key
+                ) as db:
                     if (yield from _catching_up(db, server["node"], address)):
                         return
                 yield "the writer does not reach it"

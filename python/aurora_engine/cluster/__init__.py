@@ -13,9 +13,11 @@ import threading
 from collections.abc import Callable
 from typing import Any, Literal, Self
 
+from aurora_engine._engine import change_encryption_key
 from aurora_engine._util.arguments import check_name, check_number, invalid_option
 from aurora_engine._util.paths import node_path
 from aurora_engine.aio import Aio
+from aurora_engine.backup import Key, key_of
 from aurora_engine.cluster.backups import BackupControl
 from aurora_engine.cluster.ddl import Definitions
 from aurora_engine.cluster.functions import Functions
@@ -75,6 +77,20 @@ class Cluster(
         self._aio = self._endpoints = self._faults = self._status_server = None
         if alerts is not None:
             alerts.warn_after_close()
+
+    def change_encryption_key(self, key: Key) -> None:
+        """Replaces the key of an encrypted cluster, and of its backup unless that has its own. No data is rewritten.
+
+        Processes that have the cluster open keep working. After a crash, either the old or the new key opens it.
+
+        Args:
+            key: The new 32-byte key, or a function that returns it.
+
+        Raises:
+            InvalidOption: The cluster is not encrypted.
+            BackupFailed: The cluster has the new key, but its backup needs the old one until its next upload.
+        """
+        change_encryption_key(self, key_of(key, "encryption_key") or b"")
 
     @property
     def parallel_query(self) -> str:

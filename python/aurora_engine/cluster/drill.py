@@ -15,11 +15,11 @@ from tempfile import TemporaryDirectory
 
 from aurora_engine._files.paths import StrPath
 from aurora_engine._util.arguments import path_of
-from aurora_engine.backup import DrillReport, Key, RestorePlan, TableDigest, TableProof, backups, key_of
+from aurora_engine.backup import DrillReport, Key, RestorePlan, TableDigest, TableProof, backups, key_of_backup
 from aurora_engine.backup.digest import digest_of
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.drill_space import PREFIX, DrillSpace
-from aurora_engine.cluster.restore import RestoredCluster, restore_watched
+from aurora_engine.cluster.restore import RestoredCluster, restore_watched, scratch_key
 from aurora_engine.exceptions import AuroraError
 from aurora_engine.history import Moment
 
@@ -35,6 +35,7 @@ def drill(
     source: Cluster | None = None,
     memory: bool = False,
     directory: StrPath | None = None,
+    encryption_key: Key | None = None,
 ) -> DrillReport:
     """Tests a backup: restores it to a temporary location, verifies every object and reads every row.
 
@@ -49,8 +50,10 @@ def drill(
         source: The open source cluster to compare against.
         memory: Restore into memory instead of a temporary directory.
         directory: The parent of the temporary directory. Defaults to the system's temporary directory.
+        encryption_key: Instead of ``key``, the key of the encrypted cluster that made the backup.
     """
-    run = _Run(path_of("url", url), key_of(key), source, lambda _done, _total: None, cluster)
+    place = path_of("url", url)
+    run = _Run(place, key_of_backup(place, key, encryption_key), source, lambda _done, _total: None, cluster)
     return run.through(at, memory=memory, directory=directory)
 
 
@@ -75,14 +78,15 @@ class _Run:
         """Restores, and reads every row."""
         try:
             history = self.cluster or self._history_of_source()
+            restore = partial(restore_watched, source_cluster=history, encryption_key=scratch_key(self.key))
             if memory:
-                self._read(restore_watched(self.url, None, at, self.key, self.told, source_cluster=history))
+                self._read(restore(self.url, None, at, self.key, self.told))
             else:
                 with TemporaryDirectory(prefix=PREFIX, dir=directory) as scratch:
                     # An open finds manifests down to two levels below a cluster's directory, so this one is deeper.
                     (Path(scratch) / "copy").mkdir()
                     path = str(Path(scratch) / "copy" / "restored")
-                    self._read(restore_watched(self.url, path, at, self.key, self.told, source_cluster=history))
+                    self._read(restore(self.url, path, at, self.key, self.told))
         except (AuroraError, OSError) as error:
             self.error = f"{type(error).__name__}: {error}"
         return self.report()

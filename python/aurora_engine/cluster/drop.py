@@ -17,6 +17,7 @@ from aurora_engine._engine import drop_distributed
 from aurora_engine._util.arguments import cluster_place
 from aurora_engine._util.paths import location
 from aurora_engine._util.urls import is_url
+from aurora_engine.backup import Key
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import AlreadyOpen, InvalidOption
 
@@ -37,6 +38,7 @@ def drop_cluster(
     final_snapshot: str | os.PathLike[str] | None = None,
     skip_final_snapshot: bool = False,
     tls: str | os.PathLike[str] | None = None,
+    encryption_key: Key | None = None,
 ) -> Path | None:
     """Deletes a cluster. By default a final snapshot is kept next to it as an independent cluster.
 
@@ -50,6 +52,7 @@ def drop_cluster(
             ordinary cluster: open it to get the data back. A distributed cluster has no default.
         skip_final_snapshot: Do not keep a final snapshot.
         tls: For a URL, as in ``open``.
+        encryption_key: The key of an encrypted cluster, which the final snapshot keeps.
 
     Returns:
         The directory of the final snapshot, or ``None`` if it was skipped.
@@ -68,10 +71,12 @@ def drop_cluster(
     url, remote = cluster_place(path, tls) if tls is not None or is_url(path) else (None, None)
     if url is not None and remote is not None:
         _confirm(name, urlsplit(url).path.strip("/"), "cluster")
-        return _drop_distributed(url, remote[0], final_snapshot, skip_final_snapshot=skip_final_snapshot)
+        return _drop_distributed(
+            url, remote[0], final_snapshot, encryption_key, skip_final_snapshot=skip_final_snapshot
+        )
     home, kept = Path(location(path)).resolve(), None
     _confirm(name, home.name, "directory")
-    with open_cluster(home, create=False) as db:
+    with open_cluster(home, create=False, encryption_key=encryption_key) as db:
         nodes = [(home / node.path).resolve() for node in db.status().nodes]
         if not skip_final_snapshot:
             time = dt.datetime.now(dt.UTC).strftime("%Y%m%dT%H%M%S%f")
@@ -101,7 +106,7 @@ def _confirm(name: str, expected: str, kind: str) -> None:
 
 
 def _drop_distributed(
-    url: str, tls: str, final_snapshot: str | os.PathLike[str] | None, *, skip_final_snapshot: bool
+    url: str, tls: str, final_snapshot: str | os.PathLike[str] | None, key: Key | None, *, skip_final_snapshot: bool
 ) -> Path | None:
     kept = None if final_snapshot is None else Path(location(final_snapshot)).resolve()
     if kept is None and not skip_final_snapshot:
@@ -111,7 +116,7 @@ def _drop_distributed(
         raise InvalidOption(message, option="final_snapshot", expected="a new directory", got=None)
     try:
         if kept is not None:
-            with open_cluster(url, tls=tls, create=False) as db:
+            with open_cluster(url, tls=tls, create=False, encryption_key=key) as db:
                 db.clone(kept).close()
         left = drop_distributed(url, tls)
     except AlreadyOpen as error:

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Any, Literal
 
-from aurora_engine._engine import bounded
+from aurora_engine._engine import bounded, derived_backup_key
 from aurora_engine._util.arguments import (
     MIB,
     REPLICAS_MAX,
@@ -25,7 +25,7 @@ from aurora_engine._util.arguments import (
     seconds_of,
 )
 from aurora_engine._util.paths import node_path
-from aurora_engine.backup import BYTES_PER_S, RETENTION_DAYS, Place, place_of, rest_of
+from aurora_engine.backup import BYTES_PER_S, RETENTION_DAYS, Place, key_of, place_of, rest_of
 from aurora_engine.backup import Key as BackupKey
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.drill import Drills
@@ -61,6 +61,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     takeover: bool = False,
     unlimited_read_at: bool = False,
     private: bool = True,
+    encryption_key: BackupKey | None = None,
     salvage: bool = False,
     recovery_wait: dt.timedelta | float | None = None,
     wal: Literal["zone", "shared"] | None = None,
@@ -137,6 +138,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             handle's SQL sessions and servers, including dropped columns. By default it reads back to its grant.
         private: Let only this user read a new cluster and a new backup directory (modes 0700 and 0600). If false, the
             umask decides. Existing clusters and backups keep their modes.
+        encryption_key: A 32-byte key, or a function that returns it. A new cluster is encrypted with it, and every
+            later open needs it. Its backups are encrypted too, with ``backup_key`` or else with this key.
         salvage: Open a cluster that has lost too many nodes or WAL files to be sure of its newest commits. It opens
             with what is left, and a ``salvaged`` event says what was lost. Damaged files are kept. Add
             ``read_only=True`` to look first. It also skips ``recovery_wait``, and has no other effect on a cluster
@@ -219,7 +222,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         restore_bytes_per_s: For an unfinished restore: the background download rate limit. Unlimited by default.
 
     Raises:
-        InvalidOption: An option has an invalid value.
+        InvalidOption: An option has an invalid value, or the encryption key is wrong or missing.
         NotACluster, NewerFormat, RegionMismatch: The directory has no cluster, a newer format or another region.
         AlreadyOpen: The directory is already open, and not both opens are shared.
         ClusterUnreachable: The etcd of a distributed cluster does not answer, or too few nodes run to create it.
@@ -274,6 +277,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         timeout_s=None if timeout is None else seconds_of("timeout", timeout),
         takeover=takeover,
         private=private,
+        encryption_key=key_of(encryption_key, "encryption_key"),
         salvage=salvage,
         shared_wal=None if wal is None else wal == "shared",
         region=region,
@@ -360,7 +364,7 @@ def _start_drills(cluster: Cluster, place: Place, every: dt.timedelta | None, sp
     if status.backup.state != "paused":
         # The status has a directory as an absolute path, but omits the password of a URL.
         url = place[0] if place[0].startswith("s3://") else status.backup.url
-        cluster._drills = Drills(cluster, url, place[2], every, space)  # noqa: SLF001
+        cluster._drills = Drills(cluster, url, place[2] or derived_backup_key(cluster), every, space)  # noqa: SLF001
 
 
 def _placements(directory: str | None, nodes: Any) -> list[tuple[str, str]]:

@@ -14,12 +14,14 @@ from aurora_engine._util.arguments import MIB, Remote, check_flag, check_path_or
 from aurora_engine._util.progress import byte_progress
 from aurora_engine.backup import (
     BYTES_PER_S,
+    KEY_BYTES,
     RETENTION_DAYS,
     Key,
     Place,
     RestorePlan,
     TableProof,
     key_of,
+    key_of_backup,
     place_of,
     plan_of,
 )
@@ -90,6 +92,7 @@ def restore(
     progress: bool | None = None,
     private: bool = True,
     tls: str | os.PathLike[str] | None = None,
+    encryption_key: Key | None = None,
 ) -> RestoredCluster:
     """Creates a new cluster from a backup, as of a point in time. The source cluster is not needed.
 
@@ -120,6 +123,8 @@ def restore(
         progress: Whether to show a progress bar. By default it appears after a second if stderr is a terminal.
         private: Let only this user read the new cluster and a new backup directory. If false, the umask decides.
         tls: For a URL, the directory with the cluster's certificates. Defaults to the variable ``AURORA_TLS``.
+        encryption_key: The new cluster's 32-byte key, or a function that returns it. It is required if the source was
+            encrypted. It must be the source's key unless the backup is plain or has a ``key`` of its own.
 
     Raises:
         BackupFailed: There is no backup, or an object is missing or corrupt. The message names the object.
@@ -132,12 +137,12 @@ def restore(
         message = "restore: at and token cannot be combined; pass only one"
         raise InvalidOption(message, option="token", expected="at or token", got="both")
     place, secret = path_of("url", url), key_of(key)
+    cluster_key = key_of(encryption_key, "encryption_key")
     directory, remote = cluster_place(path, tls)
     with byte_progress("restore", shown=progress) as report:
         if token is not None:
-            at = _time_of(
-                token, (place, secret, cluster), str(Path(gettempdir(), "restored")) if remote else directory, report
-            )
+            source = (place, key_of_backup(place, secret, cluster_key), cluster)
+            at = _time_of(token, source, str(Path(gettempdir(), "restored")) if remote else directory, report)
         restored = restore_watched(
             place,
             directory,
@@ -151,6 +156,7 @@ def restore(
             private=private,
             source_cluster=cluster,
             remote=remote,
+            encryption_key=cluster_key,
         )
     try:
         warn_of_doubts(restored.plan)
@@ -176,6 +182,7 @@ def restore_watched(
     private: bool = True,
     source_cluster: str | None = None,
     remote: Remote | None = None,
+    encryption_key: bytes | None = None,
 ) -> RestoredCluster:
     """Restores a cluster and calls ``report`` with the progress. An exception from ``report`` cancels the restore."""
     cluster = RestoredCluster(
@@ -189,12 +196,18 @@ def restore_watched(
         backup=backup,
         private=private,
         remote=remote,
+        encryption_key=encryption_key,
     )
     raw = cluster._restored()  # noqa: SLF001 - made for this
     if raw is None:
         raise AssertionError("a restored cluster knows what it was restored from")
     cluster.plan = plan_of(url, raw)
     return cluster
+
+
+def scratch_key(backup_key: bytes | None) -> bytes | None:
+    """Returns a key for a temporary restore, so that an encrypted backup never reaches a disk in plain form."""
+    return None if backup_key is None else os.urandom(KEY_BYTES)
 
 
 def _time_of(token: str, source: _Source, path: str | None, report: Callable[[int, int], None]) -> dt.datetime:
@@ -216,7 +229,7 @@ def _time_of(token: str, source: _Source, path: str | None, report: Callable[[in
 
 
 def _committed(token: str, source: _Source, path: str | None, report: Callable[[int, int], None]) -> Commit | None:
-    with Cluster(path, restore_from=source, restore_report=report) as latest:
+    with Cluster(path, restore_from=source, restore_report=report, encryption_key=scratch_key(source[1])) as latest:
         return latest.committed(token)
 
 

@@ -10,7 +10,7 @@ from typing import Any, Self
 from aurora_engine import _engine
 from aurora_engine._util.arguments import MIB, check_flag, check_path_or_memory, cluster_place, invalid_option
 from aurora_engine._util.urls import is_url
-from aurora_engine.backup import status_of
+from aurora_engine.backup import Key, key_of, status_of
 from aurora_engine.backup.digest import digests
 from aurora_engine.cluster.tables import table_name
 from aurora_engine.exceptions import InvalidOption
@@ -98,6 +98,7 @@ class TimeTravel(_engine.Cluster):
         cache_bytes: int = 64 * MIB,
         private: bool = True,
         tls: str | os.PathLike[str] | None = None,
+        encryption_key: Key | None = None,
     ) -> Self:
         """Creates an independent copy-on-write clone of the cluster, as it is now or as it was at ``at``.
 
@@ -117,6 +118,8 @@ class TimeTravel(_engine.Cluster):
             private: Let only this user read the clone. If false, the umask decides. The hard-linked files keep the
                 source's modes.
             tls: For a URL, the directory with its certificates. Defaults to the source's, or else to ``AURORA_TLS``.
+            encryption_key: The clone's 32-byte key, or a function that returns it. Defaults to the source's, if it has
+                one. With another key, the clone is a full copy, which is how a plain cluster is encrypted.
 
         Raises:
             OutsideWindow, UnknownSnapshot: The point in time is not available.
@@ -131,6 +134,7 @@ class TimeTravel(_engine.Cluster):
             remote=remote,
             cache_bytes=cache_bytes,
             private=private,
+            encryption_key=key_of(encryption_key, "encryption_key"),
             clone_of=self,
             clone_at=None if at is None else plain(at),
         )

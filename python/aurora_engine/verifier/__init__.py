@@ -4,7 +4,7 @@ It shares no storage code with the engine, and is written to be read as the spec
 
 | Modules | Subject |
 |---|---|
-| ``encoding`` | checksums, compressed blocks, integers, values and rows |
+| ``encoding`` | checksums, ciphers, compressed blocks, integers, values and rows |
 | ``pages`` | the page formats |
 | ``storage`` | log records, layers and blobs, and the reconstruction of a page |
 | ``tables`` | the catalogue, schemas, rows and digests |

@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from aurora_engine.exceptions import Damaged, OutsideWindow
-from aurora_engine.verifier.backup.histories import choose_history
+from aurora_engine.verifier.backup.histories import choose_history, derived_key
 from aurora_engine.verifier.backup.objects import Key, open_store
 from aurora_engine.verifier.backup.reader import Backup, is_backup
 from aurora_engine.verifier.checked import Checks, ProgressCallback
@@ -48,6 +48,7 @@ class Verification:
         progress: The progress callback.
         evaluate: Computes the SQL expressions of indexes.
         cluster: The id of the cluster to verify, if the location has backups of several.
+        encryption_key: The key of an encrypted cluster.
     """
 
     def __init__(
@@ -60,6 +61,7 @@ class Verification:
         *,
         evaluate: Evaluator,
         cluster: str | None = None,
+        encryption_key: bytes | None = None,
     ) -> None:
         self._started = time.monotonic()
         self._url, self._at, self._progress, self._evaluate = url, at, progress, evaluate
@@ -67,13 +69,13 @@ class Verification:
         self._checks = Checks()
         self._notes: list[str] = []
         self._close: Callable[[], object] = lambda: None
-        self._kind, self._source = self._open(key, cluster)
+        self._kind, self._source = self._open(key, cluster, encryption_key)
 
-    def _open(self, key: Key, cluster: str | None) -> tuple[str, Source | None]:
+    def _open(self, key: Key, cluster: str | None, encryption_key: bytes | None) -> tuple[str, Source | None]:
         path = _local(self._url)
         if path is not None and not is_backup(path):
             try:
-                directory = Directory(path, self._checks, self._progress)
+                directory = Directory(path, self._checks, self._progress, encryption_key)
             except Damaged as error:
                 self._checks.problems.append(Problem.of(error))
                 return "node", None
@@ -84,7 +86,9 @@ class Verification:
             self._notes += [f"tables were rebuilt from node {best.name}", *notes] if best else notes
             return "cluster", best
         try:
-            store, notes = choose_history(open_store(self._url), key, cluster, self._at)
+            root = open_store(self._url)
+            key = derived_key(root, encryption_key) if key is None else key
+            store, notes = choose_history(root, key, cluster, self._at)
             self._notes += notes
             backup = Backup(store, key, self._checks, self._progress)
             backup.check_objects()

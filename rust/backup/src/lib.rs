@@ -14,6 +14,7 @@
 //! | `object_store` | the object store interface, for directories and S3 |
 //! | `options` | the location, key and retention of a backup |
 //! | `objects` | verified reads and idempotent writes of objects |
+//! | `wrapped_keys` | the wrapped data keys of encrypted clusters |
 //! | `upload` | the threads, I/O and progress of the uploader |
 //! | `setting` | the backup setting that a cluster stores, and when a backup pauses |
 //! | `task` | long calls that report progress and can be cancelled |
@@ -47,6 +48,7 @@ mod setting;
 mod sync;
 mod task;
 mod upload;
+mod wrapped_keys;
 
 pub use self::object_store::s3::CredentialKind;
 pub use self::object_store::{BackupStore, ObjectStoreError, ObjectStoreFault, Pieces};
@@ -57,7 +59,7 @@ pub use options::{BackupKey, BackupOptions};
 pub use redact::redact;
 pub use restore::catalog::{BackupList, BackupSnapshot, PlannedObject, RestoreAt, RestorePlan};
 pub use restore::copy::copy_snapshot;
-pub use restore::job::{PutPiece, Restore, explain_restore, list_backup, restore};
+pub use restore::job::{PutPiece, Restore, explain_restore, list_backup, restore, wrapped_keys};
 pub use setting::{BackupSetup, Opening, record_backup_status};
 pub use task::RestoreProgress;
 pub use upload::claim::{record_clone, record_restore};
@@ -66,3 +68,4 @@ pub use upload::source::{BackupSource, PinnedBase, SourceNode, known_as};
 pub use upload::state::{BackupState, BackupStatus};
 pub use upload::uploader::UploadLoop;
 pub use upload::wait::BackupWait;
+pub use wrapped_keys::store_wrapped_key;

@@ -35,6 +35,8 @@ pub struct BackupOptions {
     pub retention_days: Option<u32>,
     /// The 32-byte encryption key.
     pub key: Option<BackupKey>,
+    /// Whether `key` derives from the data key of an encrypted cluster. Set when the cluster opens.
+    pub is_key_derived: bool,
     /// The upload rate limit of base backups. Log uploads are not limited.
     pub bytes_per_s: Option<u64>,
     /// The pause between two upload rounds. Commits made meanwhile are uploaded together.
@@ -80,6 +82,7 @@ impl BackupOptions {
             url: url.into(),
             retention_days: None,
             key: None,
+            is_key_derived: false,
             bytes_per_s: None,
             interval: None,
             cluster: None,

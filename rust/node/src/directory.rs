@@ -90,11 +90,18 @@ pub enum Found {
     Node(Identity, Box<Host>, Marks),
 }
 
+/// Prepares a directory's disk for the files of a volume, which may be encrypted.
+pub trait Unlock: Send + Sync + std::fmt::Debug {
+    /// Called before a node of this volume is opened or created. Fails if the server's key does not fit.
+    fn unlock(&self, manifest: &Manifest) -> io::Result<()>;
+}
+
 /// See the module.
 #[derive(Clone, Debug)]
 pub struct Directory {
     disk: Arc<dyn Disk>,
     path: PathBuf,
+    keys: Option<Arc<dyn Unlock>>,
 }
 
 impl Directory {
@@ -106,7 +113,19 @@ impl Directory {
 
     /// A directory on a disk.
     pub fn new(disk: Arc<dyn Disk>, path: PathBuf) -> Directory {
-        Directory { disk, path }
+        let keys = None;
+        Directory { disk, path, keys }
+    }
+
+    /// The same directory, with the keys of its server.
+    pub fn with_keys(self, keys: Arc<dyn Unlock>) -> Directory {
+        let keys = Some(keys);
+        Directory { keys, ..self }
+    }
+
+    fn unlock(&self, manifest: &Manifest) -> Result<(), StoreError> {
+        let unlocked = self.keys.iter().try_for_each(|keys| keys.unlock(manifest));
+        unlocked.map_err(io_error(&self.path))
     }
 
     /// Its path.
@@ -173,6 +192,7 @@ impl Directory {
             }
             Err(error) => return Ok(Found::Lost(format!("{}: {error}", file.display()))),
         };
+        self.unlock(&manifest)?;
         let found = NodeIdentity::read(&*self.disk, &dir)?;
         let (cluster, id, config) = (manifest.cluster, found.node, node_config(&manifest));
         let store = NodeStore::open(self.disk.clone(), &dir, cluster, id, config)?;
@@ -255,7 +275,8 @@ impl Directory {
         Ok((was_sent && manifest.state != VolumeState::Recovering).then_some(manifest))
     }
 
-    fn read_volume(&self) -> io::Result<Manifest> {
+    /// The manifest that the directory holds.
+    pub fn read_volume(&self) -> io::Result<Manifest> {
         let bytes = atomic_file::read(&*self.disk, &self.path.join(VOLUME), VOLUME_BYTES_MAX)?;
         Manifest::decode(&bytes).map_err(io::Error::other)
     }
@@ -267,6 +288,7 @@ impl Directory {
 
     /// Erases the directory's node and creates an empty one. A crash on the way leaves the directory blank.
     pub fn create(&self, identity: Identity, manifest: &Manifest) -> Result<Host, HostError> {
+        self.unlock(manifest)?;
         self.clear()?;
         let wal = WalSet::create(self.wal(manifest, identity.node))?;
         let (dir, config) = (self.store_path(), node_config(manifest));

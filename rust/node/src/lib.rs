@@ -53,7 +53,7 @@ pub mod wire;
 pub use aurora_store::CommitPoint;
 pub use comparison::{Mismatch, PartDigest, PartId, ReadBack, blob_mismatch, pages_to_compare};
 pub use corruption::{CorruptPart, CorruptionRepair, Obstacle, RepairRound, RepairStep, Wanted};
-pub use directory::{Directory, Found, Marks, Seed};
+pub use directory::{Directory, Found, Marks, Seed, Unlock};
 pub use host::blobs::reference;
 pub use host::log::Group;
 pub use host::patch::NextPatch;

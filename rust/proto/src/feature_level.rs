@@ -49,11 +49,13 @@ pub enum FeatureLevel {
     /// The schema holds search types or indexes, or MySQL collations, values or programs introduced with them. Older
     /// code would misread them, or change rows without maintaining the indexes.
     SearchIndexes = 14,
+    /// The volume's files are encrypted. Older code would take them for corrupt, and rebuild or discard them.
+    Encryption = 15,
 }
 
 impl FeatureLevel {
     /// The highest level that this release opens.
-    pub const SUPPORTED: FeatureLevel = FeatureLevel::SearchIndexes;
+    pub const SUPPORTED: FeatureLevel = FeatureLevel::Encryption;
 
     /// The level as the manifest's header stores it.
     pub const fn number(self) -> u32 {
@@ -89,6 +91,9 @@ impl Manifest {
     /// The setting that a volume gets before it needs [`FeatureLevel::SearchIndexes`].
     pub const SEARCH_INDEXES_KEY: &str = "search-indexes";
 
+    /// The setting with the wrapped data key of an encrypted volume.
+    pub const ENCRYPTION_KEY: &str = "encryption";
+
     /// Whether the nodes on the cluster directory's disk have a WAL for each zone.
     pub fn has_zone_wals(&self) -> bool {
         let mut keys = self.config.keys();
@@ -97,7 +102,9 @@ impl Manifest {
 
     /// The lowest level that covers every feature that the volume uses.
     pub fn feature_level(&self) -> FeatureLevel {
-        if self.config.contains_key(Manifest::SEARCH_INDEXES_KEY) {
+        if self.config.contains_key(Manifest::ENCRYPTION_KEY) {
+            FeatureLevel::Encryption
+        } else if self.config.contains_key(Manifest::SEARCH_INDEXES_KEY) {
             FeatureLevel::SearchIndexes
         } else if self.config.contains_key(Manifest::SPILLED_COMMITS_KEY) {
             FeatureLevel::SpilledCommits

@@ -79,6 +79,7 @@ mod _engine {
         cluster::faults::Faults,
         cluster::handle::Cluster,
         cluster::instance::Instance,
+        cluster::keys::{change_encryption_key, derived_backup_key, unlock_backup},
         convert::iterable::bounded,
         convert::schema::PySchema,
         ddl::alter::{add_column, drop_column, rename_column, set_default, widen_column},

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use aurora_runtime::{ClusterState, NodeOptions, RemoteOptions};
+use aurora_runtime::{ClusterState, EncryptionKey, NodeOptions, RemoteOptions};
 use pyo3::prelude::*;
 
 use crate::convert::errors::raise;
@@ -19,7 +19,7 @@ pub struct StorageNode(aurora_runtime::StorageNode);
 #[pymethods]
 impl StorageNode {
     #[new]
-    #[pyo3(signature = (directory, *, zone, listen, advertise, url, tls, cache_bytes=None))]
+    #[pyo3(signature = (directory, *, zone, listen, advertise, url, tls, cache_bytes=None, encryption_key=None))]
     #[expect(
         clippy::too_many_arguments,
         reason = "each is a keyword argument of Python's"
@@ -33,8 +33,12 @@ impl StorageNode {
         url: &str,
         tls: PathBuf,
         cache_bytes: Option<u64>,
+        encryption_key: Option<Vec<u8>>,
     ) -> PyResult<StorageNode> {
         let tls = &tls;
+        let key = encryption_key
+            .map(|key| EncryptionKey::new(&key))
+            .transpose();
         let options = NodeOptions {
             zone,
             listen,
@@ -42,6 +46,7 @@ impl StorageNode {
             url,
             tls,
             cache_bytes,
+            encryption_key: key.map_err(|error| raise(py, error))?,
         };
         let started = detach(py, || {
             aurora_runtime::StorageNode::start(&directory, &options)

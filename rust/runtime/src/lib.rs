@@ -66,6 +66,7 @@
 //! | `sync` | locks, atomics and threads, which the shuttle tests replace | |
 //! | `error` | the errors of a cluster | |
 //! | `util` | the wall clock, interrupts, parking, worker threads | |
+//! | `encryption` | the keys of an encrypted cluster, and the disk that encrypts its files | |
 //! | `io` | the OS disk, throttling, watchdogs, the directory lock, external sort | |
 //! | `meta` | the directory layout and the replicated manifest | |
 //! | `options` | the options of an open, and their validation | |
@@ -107,6 +108,7 @@
 
 mod backup;
 mod cluster;
+mod encryption;
 mod error;
 mod failover;
 mod faults;
@@ -144,9 +146,11 @@ pub use aurora_control::{CLASSES, Candidate};
 pub use aurora_fork::{generation, watch_forks};
 pub use backup::copy_snapshot;
 pub use cluster::Cluster;
+pub use cluster::keys::unlock_backup;
 pub use cluster::status::{
     BackgroundStatus, CacheStatus, InstanceStatus, NodeState, NodeStatus, Status,
 };
+pub use encryption::{Encryption, EncryptionKey};
 pub use error::Error;
 pub use failover::Failover;
 pub use failover::crash::CommitCrash;

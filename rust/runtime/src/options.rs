@@ -10,6 +10,7 @@ use aurora_control::TIER_MAX;
 use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
 use serde::{Deserialize, Serialize};
 
+use crate::encryption::Encryption;
 use crate::error::{Error, Result};
 use crate::meta::layout::NodePlacement;
 use crate::meta::placement::COPIES_PER_GROUP;
@@ -83,6 +84,8 @@ pub struct OpenOptions {
     /// Whether a new cluster's files are accessible only to the operating system user who creates them (modes 0700 and
     /// 0600). Otherwise the umask decides.
     pub private: bool,
+    /// The key of an encrypted cluster. A new cluster is encrypted if it is given one.
+    pub encryption: Encryption,
     /// Open a cluster that has lost too many copies, even though the newest commits may be missing.
     pub salvage: bool,
     /// How long a recovery waits for absent nodes, if those that answer have crashed and may have lost the ends of
@@ -270,6 +273,7 @@ impl OpenOptions {
             takeover: false,
             shared: None,
             private: true,
+            encryption: Encryption::default(),
             salvage: false,
             recovery_wait: RECOVERY_WAIT_DEFAULT,
             wal: None,

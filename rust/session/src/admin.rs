@@ -5,7 +5,8 @@ use std::time::Duration;
 use aurora_page::{Lsn, ObjectId};
 use aurora_runtime as runtime;
 use aurora_runtime::{
-    BackupOptions, CommitCrash, Fault, NodePlacement, OpenOptions, TableChecksum, Target,
+    BackupOptions, CommitCrash, EncryptionKey, Fault, NodePlacement, OpenOptions, TableChecksum,
+    Target,
 };
 
 use crate::call::{Outcome, OwnerCall, owner_calls};
@@ -70,17 +71,20 @@ owner_calls! {
     /// Deletes a snapshot.
     Write DeleteSnapshot { name: String } -> () = |at| at.cluster.delete_snapshot(&name)?;
     /// Creates a clone in a directory, and closes it.
-    Act CloneTo { path: std::path::PathBuf, private: bool, target: Option<Target>, region: Option<String> } -> () = |at| {
-        let options = OpenOptions { private, region, ..OpenOptions::at(path) };
-        at.cluster.clone_to(options, target.as_ref())?.close()?
-    };
-    /// The same on storage servers. The owner of a distributed cluster uses its own certificates.
-    Act CloneToUrl { url: String, tls: std::path::PathBuf, target: Option<Target>, region: Option<String> } -> () = |at| {
-        let tls = at.cluster.remote_options().map_or(tls, |own| own.tls.clone());
-        let remote = Some(runtime::RemoteOptions::at(url.clone(), tls));
-        let options = OpenOptions { remote, region, ..OpenOptions::at(url) };
+    Act CloneTo { path: std::path::PathBuf, private: bool, target: Option<Target>, region: Option<String>, key: Option<EncryptionKey> } -> () = |at| {
+        let options = OpenOptions { private, region, encryption: key.into(), ..OpenOptions::at(path) };
         at.cluster.clone_unless(options, target.as_ref(), at.interrupt)?.close()?
     };
+    /// The same on storage servers. The owner of a distributed cluster uses its own certificates.
+    Act CloneToUrl { url: String, tls: std::path::PathBuf, target: Option<Target>, region: Option<String>, key: Option<EncryptionKey> } -> () = |at| {
+        let tls = at.cluster.remote_options().map_or(tls, |own| own.tls.clone());
+        let remote = Some(runtime::RemoteOptions::at(url.clone(), tls));
+        let options = OpenOptions { remote, region, encryption: key.into(), ..OpenOptions::at(url) };
+        at.cluster.clone_unless(options, target.as_ref(), at.interrupt)?.close()?
+    };
+
+    /// Wraps the data key with a new key.
+    Write ChangeEncryptionKey { key: EncryptionKey } -> () = |at| at.cluster.change_encryption_key(&key)?;
 
     /// Adds a storage node.
     Write AddNode { place: NodePlacement } -> u16 = |at| at.cluster.add_node(&place)?.0;

@@ -235,6 +235,10 @@ impl Backend {
         either!(self, it => it.ordered_scan(walk, job, interrupt))
     }
 
+    pub fn encryption(&self) -> aurora_runtime::Encryption {
+        either!(self, it => it.encryption())
+    }
+
     pub fn temp_location(&self) -> TempLocation {
         either!(self, it => it.temp_location())
     }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use aurora_runtime::{Cluster, Error, Member, OpenOptions, Owner, ServedCall, Target};
+use aurora_runtime::{Cluster, Encryption, Error, Member, OpenOptions, Owner, ServedCall, Target};
 
 use crate::admin::{CloneTo, CloneToUrl};
 use crate::backend::Backend;
@@ -91,6 +91,7 @@ impl Database {
             read_only: true,
             create: false,
             cache_bytes: ATTACHED_CACHE_BYTES,
+            encryption: Encryption::unchecked(),
             ..OpenOptions::at(path)
         };
         let member = Member::open(options, serve, JOIN_TIMEOUT, interrupt)?;
@@ -107,9 +108,13 @@ impl Database {
     pub fn clone_to(
         &self,
         waiter: impl Waiter,
-        options: OpenOptions,
+        mut options: OpenOptions,
         at: Option<Target>,
     ) -> Result<Database> {
+        let key = options.encryption.key().cloned();
+        if key.is_none() {
+            options.encryption = self.cluster()?.encryption();
+        }
         let member = match self.cluster()? {
             Backend::Local(cluster, _) => return clone_here(waiter, cluster, options, at),
             Backend::Member(member) => member,
@@ -120,24 +125,29 @@ impl Database {
         if member.is_distributed() || options.remote.is_some() {
             return self.clone_to_url(waiter, options, at);
         }
-        let clone_at_owner = |path, region| {
+        let clone_at_owner = |path, region, key| {
             let call = CloneTo {
                 path,
                 private: options.private,
                 target: at,
                 region,
+                key,
             };
             self.call(waiter, call)
         };
         if let Some(path) = &options.path {
             let path = std::path::absolute(path).map_err(|source| Error::io(path, source))?;
-            clone_at_owner(path, options.region.clone())?;
+            clone_at_owner(path, options.region.clone(), key)?;
             return open_existing(waiter, options);
         }
         // Only a cluster that is open here can be cloned into this process's memory.
         let scratch = Scratch::beside(&member.dir())?;
-        clone_at_owner(scratch.0.clone(), None)?;
-        let on_disk = waiter.block(|_| Cluster::open(OpenOptions::at(&scratch.0)))?;
+        clone_at_owner(scratch.0.clone(), None, None)?;
+        let in_scratch = OpenOptions {
+            encryption: member.encryption(),
+            ..OpenOptions::at(&scratch.0)
+        };
+        let on_disk = waiter.block(|_| Cluster::open(in_scratch))?;
         clone_here(waiter, &on_disk, options, None)
     }
 
@@ -165,6 +175,7 @@ impl Database {
                 tls,
                 target,
                 region,
+                key: options.encryption.key().cloned(),
             },
         )?;
         open_existing(waiter, options)

@@ -86,7 +86,9 @@ pub use blob::writer::{BlobLayout, BlobPart, BlobWriter, PersistedBlob};
 pub use compact::flush::{Flush, Frozen, flush_together};
 pub use disk::link::is_link_unsupported;
 pub use disk::mem_disk::MemDisk;
-pub use disk::{Disk, DiskFile, DurableWrite, OpenMode, is_placeholder, write_sequentially};
+pub use disk::{
+    Disk, DiskFile, DurableWrite, OpenMode, WalCipher, is_placeholder, write_sequentially,
+};
 pub use error::{LogError, NotRestoredYet, Shortage, StoreError, is_full, is_host_error};
 pub use fork::{Fork, fork_linked};
 pub use layer::shared_images::SharedImages;
@@ -101,5 +103,5 @@ pub use types::{
 pub use wal::token::PersistedToken;
 pub use wal::{
     Appended, FoundWals, KnownEnd, LogConfig, LogDevice, LogEntry, Position, Replay, Ticket,
-    WalLayout, WalLocation, WalSet,
+    WalLayout, WalLocation, WalSet, is_wal_file,
 };

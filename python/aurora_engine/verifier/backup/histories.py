@@ -16,8 +16,10 @@ from aurora_engine.verifier.backup.objects import Key, Store
 from aurora_engine.verifier.backup.reader import FORMAT, Backup
 from aurora_engine.verifier.checked import Checks
 from aurora_engine.verifier.commits import microseconds
+from aurora_engine.verifier.encoding.cipher import DataKey
 
 _RESTORED: Final = re.compile(r"clusters/([0-9a-f]{32})/")
+_KEYS: Final = "keys/"
 
 
 class _ClusterStore:
@@ -27,7 +29,9 @@ class _ClusterStore:
         self.url, self._store = store.url, store
         self._prefix = "" if restored is None else f"clusters/{restored}/"
         self._names = {
-            name.removeprefix(self._prefix): size for name, size in names.items() if _cluster_of(name) == restored
+            name.removeprefix(self._prefix): size
+            for name, size in names.items()
+            if _cluster_of(name) == restored and not name.startswith(_KEYS)
         }
 
     def names(self) -> dict[str, int]:
@@ -55,6 +59,15 @@ class _Candidate:
         if not isinstance(lsn, int) or not self.manifest.earliest_lsn <= lsn <= self.manifest.covered:
             return False
         return any(era.history.floor(lsn) == lsn for era in self.manifest.eras)
+
+
+def derived_key(store: Store, encryption_key: bytes | None) -> bytes | None:
+    """Returns the key of a backup that an encrypted cluster made without a backup key."""
+    wrapped_keys = [store.get(name).decode(errors="replace") for name in store.names() if name.startswith(_KEYS)]
+    if not wrapped_keys:
+        return None
+    data_key = DataKey.unwrap(wrapped_keys, encryption_key, f"the backup at {store.url}")
+    return None if data_key is None else data_key.backup_key
 
 
 def choose_history(store: Store, key: Key, cluster: str | None, at: Any) -> tuple[Store, list[str]]:

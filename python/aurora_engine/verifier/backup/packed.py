@@ -24,6 +24,7 @@ from typing import Any, Final
 
 from aurora_engine.exceptions import MissingExtra
 from aurora_engine.verifier.damage import check, damaged
+from aurora_engine.verifier.encoding.cipher import KEY_BYTES, aes_gcm, hkdf
 from aurora_engine.verifier.encoding.crc import expect_crc
 
 _HEAD: Final = struct.Struct("<4sHH32sII")
@@ -31,7 +32,6 @@ _ENTRY: Final = struct.Struct("<III")
 _TAIL: Final = struct.Struct("<QII32sI4s")
 _ENCRYPTED: Final = 1
 _TAG_BYTES: Final = 16
-KEY_BYTES: Final = 32
 
 
 def unpack(data: bytes, name: str, key: bytes | None) -> tuple[bytes, str]:
@@ -103,24 +103,7 @@ def _cipher(key: bytes | None, salt: bytes, name: str) -> Any:
     """Returns an object's cipher, whose key is derived from the backup's key."""
     if key is None:
         raise damaged("an unencrypted object", "an encrypted object", 6)
-    try:
-        from cryptography.hazmat.primitives.ciphers.aead import AESGCM  # noqa: PLC0415 - an optional library
-    except ImportError as error:
-        raise _missing("cryptography") from error
-    return AESGCM(hkdf(key, salt, f"aurora-engine backup 1 {name}".encode(), KEY_BYTES))
-
-
-def hkdf(key: bytes, salt: bytes, info: bytes, length: int) -> bytes:
-    """HKDF with SHA-256 (RFC 5869)."""
-    import hmac  # noqa: PLC0415 - only encrypted backups need it
-
-    extracted = hmac.digest(salt or bytes(32), key, "sha256")
-    block, out, counter = b"", b"", 0
-    while len(out) < length:
-        counter += 1
-        block = hmac.digest(extracted, block + info + bytes([counter]), "sha256")
-        out += block
-    return out[:length]
+    return aes_gcm(hkdf(key, salt, f"aurora-engine backup 1 {name}".encode(), KEY_BYTES))
 
 
 def _missing(library: str) -> MissingExtra:

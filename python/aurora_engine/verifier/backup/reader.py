@@ -15,6 +15,7 @@ with the log ranges from that LSN on. A record that appears in several objects i
 from __future__ import annotations
 
 import json
+import os
 import shutil
 import tempfile
 import weakref
@@ -25,11 +26,12 @@ from typing import Any, Final
 from aurora_engine.exceptions import Damaged, InvalidOption, NewerFormat, NotACluster, OutsideWindow
 from aurora_engine.verifier.backup.manifest import BackupManifest, Base, LogRange, Size, Tables, read_manifest
 from aurora_engine.verifier.backup.objects import Key, Store
-from aurora_engine.verifier.backup.packed import KEY_BYTES, hkdf, unpack
+from aurora_engine.verifier.backup.packed import unpack
 from aurora_engine.verifier.checked import Checks, ProgressCallback
 from aurora_engine.verifier.commits import Moment, newest_commit, next_commit, resolve_commit
 from aurora_engine.verifier.damage import Problem, check, damaged, within
-from aurora_engine.verifier.encoding.content import Bytes, Content, File
+from aurora_engine.verifier.encoding.cipher import KEY_BYTES, DataKey, hkdf, open_file
+from aurora_engine.verifier.encoding.content import Bytes, Content
 from aurora_engine.verifier.encoding.crc import crc32c
 from aurora_engine.verifier.history import History
 from aurora_engine.verifier.pages.extents import Geometry
@@ -225,8 +227,12 @@ class Backup:
             # Remove the files even if the caller never closes the report.
             weakref.finalize(self, shutil.rmtree, self._temp_dir, ignore_errors=True)
         path = self._temp_dir / str(len(self._layers) + len(self._blobs))
-        path.write_bytes(raw)
-        return File(path)
+        key = None if self._key is None else DataKey(os.urandom(KEY_BYTES))
+        if key is None:
+            path.write_bytes(raw)
+        else:
+            key.write_file(path, raw)
+        return open_file(path, key)
 
     def _check_log(self) -> None:
         """Checks that each log range matches its manifest entry."""

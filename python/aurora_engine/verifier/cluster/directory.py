@@ -22,6 +22,7 @@ import fcntl
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -33,6 +34,7 @@ from aurora_engine.verifier.cluster.node import NodeDirectory
 from aurora_engine.verifier.cluster.nodefiles import read_identity
 from aurora_engine.verifier.cluster.wal import FILE_BYTES, ZONE_FILE_BYTES, Wal, read_log, relative_name
 from aurora_engine.verifier.damage import Problem, check, within
+from aurora_engine.verifier.encoding.cipher import DataKey, read_file
 
 _LOCK: Final = "owner.lock"
 _RESTORING: Final = "restoring"
@@ -48,21 +50,33 @@ class Directory:
         path: The directory of a cluster, of one of its nodes, or of a storage server.
         checks: Collects the results.
         progress: The progress callback.
+        encryption_key: The key of an encrypted cluster.
     """
 
-    def __init__(self, path: Path, checks: Checks, progress: ProgressCallback) -> None:
-        self._checks = checks
+    def __init__(
+        self, path: Path, checks: Checks, progress: ProgressCallback, encryption_key: bytes | None = None
+    ) -> None:
+        self._checks, self._encryption_key = checks, encryption_key
+        self._key: DataKey | None = None
         self.is_node = (path / "identity").is_file() or (path / _VOLUME).is_file()
         if (path / _VOLUME).is_file():
             self._open_server(path)
         else:
             self._open_embedded(path, progress)
 
+    def _unlock(self, manifest: Manifest, path: Path) -> Manifest:
+        """Unwraps the data key. Returns the manifest with the names of its snapshots decrypted."""
+        wrapped_keys = [] if manifest.wrapped_key is None else [manifest.wrapped_key]
+        self._key = key = DataKey.unwrap(wrapped_keys, self._encryption_key, path)
+        if key is None:
+            return manifest
+        return replace(manifest, snapshots=[replace(one, name=key.name(one.name)) for one in manifest.snapshots])
+
     def _open_server(self, path: Path) -> None:
         self.home = path
         with _shared_lock(path):
             with within(_VOLUME):
-                self.manifest = Manifest.decode((path / _VOLUME).read_bytes())
+                self.manifest = self._unlock(Manifest.decode((path / _VOLUME).read_bytes()), path)
             identity = path / _STORE / "identity"
             with within(f"{_STORE}/identity"):
                 check(identity.is_file(), "file (identity)", "none")
@@ -70,7 +84,9 @@ class Directory:
                 listed = [node for node in self.manifest.nodes if node.id == own]
                 check(bool(listed), "a node that the manifest lists", f"node {own}")
             log = self._read_log(path / "wal", [own], FILE_BYTES)
-            node = NodeDirectory(path / _STORE, _STORE, listed[0], manifest=self.manifest, log=log, checks=self._checks)
+            node = NodeDirectory(
+                path / _STORE, _STORE, listed[0], manifest=self.manifest, log=log, checks=self._checks, key=self._key
+            )
             self.nodes = [node]
         if log.groups < self.manifest.wal_groups and not log.problems:
             self._checks.problems.append(
@@ -85,11 +101,11 @@ class Directory:
         found, is_node = _manifests(path), self.is_node
         if not found:
             raise _not_a_cluster(path)
-        self.manifest = max(found, key=lambda manifest: manifest.version)
+        self.manifest = self._unlock(max(found, key=lambda manifest: manifest.version), path)
         self.home, wanted = (_home_of(path, self.manifest) if is_node else path), self.manifest.nodes
         if is_node:
             wanted = [node for node in wanted if (self.home / node.path).resolve() == path.resolve()]
-        _check_complete(self.home)
+        _check_complete(self.home, self._key)
         with _shared_lock(self.home):
             if not is_node:
                 self._check_manifest_replicas()
@@ -103,7 +119,9 @@ class Directory:
 
     def _node(self, node: Node, name: str) -> NodeDirectory:
         log = self._logs.get(node.id, Wal())
-        return NodeDirectory(self.home / node.path, name, node, manifest=self.manifest, log=log, checks=self._checks)
+        return NodeDirectory(
+            self.home / node.path, name, node, manifest=self.manifest, log=log, checks=self._checks, key=self._key
+        )
 
     def best_contents(self) -> tuple[Contents | None, list[str]]:
         """Chooses the data from which to rebuild tables. Also returns notes for the report.
@@ -176,7 +194,7 @@ class Directory:
 
     def _read_log(self, path: Path, nodes: list[int], file_bytes: int) -> Wal:
         try:
-            log = read_log(path, nodes, self.manifest.cluster & (1 << 64) - 1, self.home, file_bytes)
+            log = read_log(path, nodes, self.manifest.cluster & (1 << 64) - 1, self.home, file_bytes, key=self._key)
         except Damaged as error:
             log = Wal(problems=[Problem.of(error)])
         by_file: dict[str, list[Problem]] = {}
@@ -219,11 +237,11 @@ def _not_a_cluster(path: Path) -> NotACluster:
     return NotACluster(f"{path} is not {expected}", path=str(path), expected=expected, got="none")
 
 
-def _check_complete(home: Path) -> None:
+def _check_complete(home: Path, key: DataKey | None) -> None:
     """Raises if a lazy restore is unfinished, because its files still have holes."""
     plan = home / _RESTORING
     if plan.is_file():
-        url = str(json.loads(plan.read_bytes().partition(b"\n")[2])["url"])
+        url = str(json.loads(read_file(plan, key).partition(b"\n")[2])["url"])
         raise RestoreIncomplete(
             f"{home}: the restore from {url} is incomplete; open the cluster and call wait_restored()",
             url=url,

@@ -26,6 +26,7 @@ Each format version adds a feature:
 - 9: timelines that share a prefix, as described below.
 - 10 to 13: the settings ``sql-calls``, ``combined-records``, ``row-writers`` and ``spilled-commits``.
 - 14: the setting ``search-indexes``.
+- 15: the setting ``encryption``, the wrapped data key. The names of snapshots are then sealed.
 
 A WAL stores each write several times, in one block per node (see the ``wal`` module). The setting ``log:<directory>``
 lists those nodes. ``also:<directory>`` lists further nodes that use the same WAL without blocks of their own.
@@ -59,7 +60,7 @@ from aurora_engine.verifier.pages.extents import Geometry
 
 PREFIX: Final = "manifest-"
 _HEADER: Final = struct.Struct("<8sIIII")
-_FORMAT: Final = 14
+_FORMAT: Final = 15
 #: The number of node ids in a quorum slot that is held, moving or excluded.
 _NODES_PER_SLOT: Final = (1, 2, 1)
 
@@ -112,6 +113,8 @@ class Manifest:
     epoch: int
     wal_groups: int
     """A lower bound on the number of writes to a storage server's WAL. Set only in the server's own manifest file."""
+    wrapped_key: str | None
+    """The data key of an encrypted cluster."""
 
     @classmethod
     def decode(cls, data: bytes) -> Manifest:
@@ -170,6 +173,7 @@ class Manifest:
             doubtful,
             epoch,
             int(settings.get("node.marks", "0").split()[0]),
+            settings.get("encryption"),
         )
 
     @property

@@ -18,7 +18,7 @@ from aurora_engine.verifier.cluster.manifest import PREFIX, Manifest, Node
 from aurora_engine.verifier.cluster.nodefiles import State, read_identity, read_layer_list, read_state
 from aurora_engine.verifier.cluster.wal import Wal
 from aurora_engine.verifier.damage import Problem, check, damaged, within
-from aurora_engine.verifier.encoding.content import File
+from aurora_engine.verifier.encoding.cipher import DataKey, open_file, read_file
 from aurora_engine.verifier.storage.blob import Blob
 from aurora_engine.verifier.storage.layer import Layer
 
@@ -36,9 +36,21 @@ class NodeDirectory:
         manifest: The cluster's manifest.
         log: The WAL that has its newest records.
         checks: Collects the results.
+        key: The data key of an encrypted cluster.
     """
 
-    def __init__(self, home: Path, name: str, node: Node, *, manifest: Manifest, log: Wal, checks: Checks) -> None:
+    def __init__(
+        self,
+        home: Path,
+        name: str,
+        node: Node,
+        *,
+        manifest: Manifest,
+        log: Wal,
+        checks: Checks,
+        key: DataKey | None = None,
+    ) -> None:
+        self._key = key
         self._home, self.name, self._node, self._manifest, self._checks = home, name, node, manifest, checks
         self._state = State(0, None)
         before = len(checks.all_problems)
@@ -91,7 +103,7 @@ class NodeDirectory:
         try:
             with within(name):
                 check(path.is_file(), f"file ({kind})", "none")
-                data = path.read_bytes()
+                data = read_file(path, None if kind in ("identity", "manifest") else self._key)
                 read(data)
         except Damaged as error:
             problems = [Problem.of(error)]
@@ -129,7 +141,7 @@ class NodeDirectory:
                 raise damaged("layer", "none", None, self._path_name("layers", name))
 
     def _layer(self, path: Path) -> Layer | None:
-        name, content = self._path_name("layers", path.name), File(path)
+        name, content = self._path_name("layers", path.name), open_file(path, self._key)
         layer = None
         problems = []
         try:
@@ -144,7 +156,7 @@ class NodeDirectory:
     def _open_blobs(self) -> dict[int, Blob]:
         found: dict[int, Blob] = {}
         for path in sorted((self._home / "blobs").glob(f"{_BLOB}*")):
-            name, content, problems = self._path_name("blobs", path.name), File(path), []
+            name, content, problems = self._path_name("blobs", path.name), open_file(path, self._key), []
             number = int(path.name.removeprefix(_BLOB), 16)
             try:
                 with within(name):

@@ -33,6 +33,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from aurora_engine.verifier.damage import Problem, damaged, within
+from aurora_engine.verifier.encoding.cipher import DataKey
 from aurora_engine.verifier.encoding.crc import crc32c
 from aurora_engine.verifier.encoding.cursor import Cursor
 from aurora_engine.verifier.storage.records import Batch, read_batch
@@ -92,13 +93,22 @@ class Wal:
         return found
 
 
-def read_log(directory: Path, nodes: list[int], salt: int, report_root: Path, file_bytes: int = FILE_BYTES) -> Wal:
+def read_log(
+    directory: Path,
+    nodes: list[int],
+    salt: int,
+    report_root: Path,
+    file_bytes: int = FILE_BYTES,
+    *,
+    key: DataKey | None = None,
+) -> Wal:
     """Reads the WAL in a directory. Problems name their files relative to ``report_root``."""
-    return _Scan(nodes, salt, report_root, file_bytes).read(directory)
+    return _Scan(nodes, salt, report_root, file_bytes, key).read(directory)
 
 
 class _Scan:
-    def __init__(self, nodes: list[int], salt: int, report_root: Path, file_bytes: int) -> None:
+    def __init__(self, nodes: list[int], salt: int, report_root: Path, file_bytes: int, key: DataKey | None) -> None:
+        self._key, self._salt = key, salt
         self._nodes, self._report_root = sorted(nodes), report_root
         self._stripe_bytes = BLOCK_BYTES * len(nodes)
         self._stripes_per_file = max(file_bytes // self._stripe_bytes, 1)
@@ -123,7 +133,8 @@ class _Scan:
                 pieces.append(fragment.body)
                 if fragment.last:
                     with within(self._name(stripe.file), stripe.offset, packed=f"group {group}"):
-                        self._log.entries += _entries(body)
+                        plain = body if self._key is None else self._key.wal_group(body, self._salt, group)
+                        self._log.entries += _entries(plain)
                     body, index, group = b"", 0, group + 1
             if pieces:
                 chain.append((stripe, pieces))

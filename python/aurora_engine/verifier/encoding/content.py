@@ -32,7 +32,7 @@ class Bytes:
 
     def read(self, offset: int, length: int) -> bytes:
         """Reads a range."""
-        _check_within(offset, length, self.size)
+        check_within(offset, length, self.size)
         return self._data[offset : offset + length]
 
 
@@ -50,14 +50,15 @@ class File:
 
     def read(self, offset: int, length: int) -> bytes:
         """Reads a range."""
-        _check_within(offset, length, self._size)
+        check_within(offset, length, self._size)
         with self._path.open("rb") as file:
             file.seek(offset)
             data = file.read(length)
-        _check_within(offset, length, offset + len(data))
+        check_within(offset, length, offset + len(data))
         return data
 
 
-def _check_within(offset: int, length: int, size: int) -> None:
+def check_within(offset: int, length: int, size: int) -> None:
+    """Raises ``Damaged`` if a range extends past the end of an object."""
     if offset + length > size:
         raise damaged(f"{length} bytes at {offset}", f"an object of {size} bytes", None)

@@ -33,7 +33,7 @@ struct LazyFile {
 }
 
 impl Disk for LazyDisk {
-    forward!(inner: create_dir_all, sync_dir, free_bytes, device_of);
+    forward!(inner: create_dir_all, sync_dir, free_bytes, device_of, wal_cipher);
 
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
         if self.restore.is_complete() {

@@ -20,6 +20,7 @@ use crate::format::pack::Key;
 use crate::object_store::{BackupStore, ObjectStoreFault};
 use crate::objects::{StepError, StepResult, at, check_key, newest, read_format, read_object, run};
 use crate::options::BackupOptions;
+use crate::wrapped_keys::has_wrapped_keys;
 
 /// A running backup writes a manifest every minute. After this long without one, the backup is considered stopped.
 const STALE_AFTER_US: i64 = 120_000_000;
@@ -164,6 +165,10 @@ impl Catalog {
         })?;
         let format = read_format(&bytes)?;
         let fingerprint = options.key().map(Key::check);
+        if format.key_check.is_some() && fingerprint.is_none() && has_wrapped_keys(options) {
+            let fault = "the backup is encrypted; pass its cluster's key as encryption_key= or --encryption-key-file";
+            return Err(StepError::Refused(fault.into()));
+        }
         check_key(&format, fingerprint.as_deref(), "key").map_err(StepError::Refused)?;
         let found = newest(&*store, options)?;
         let (manifest, _) = found.ok_or_else(|| {

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use aurora_proto::Manifest;
+
 use super::catalog::{Catalog, RestoreAt, RestoreObjects, RestorePlan};
 use super::download::Content;
 use super::histories;
@@ -32,13 +34,21 @@ pub fn copy_snapshot(
         from.open_store_with_long_retries(false)?,
         to.open_store_with_long_retries(true)?,
     );
-    let (from, to) = (from.bound_to(&source), to.bound_to(&target));
+    let (from, mut to) = (from.bound_to(&source), to.bound_to(&target));
     run_with_progress(&[&source, &target], watch, |task| {
         // Pass 0 as the current time, which a snapshot lookup does not use.
         let (catalog, found) = histories::find(&from, &RestoreAt::Snapshot(name.into()), 0)?;
         let plan = catalog.plan(&found)?;
         task.expect(plan.objects.iter().map(|object| object.bytes).sum());
+        // The copy of an encrypted cluster's snapshot is never plain. Without a key of its own, it keeps the source's.
+        let mut wrapped_keys = Vec::new();
+        let settings = &catalog.manifest.volume.config;
+        if to.key.is_none() && settings.contains_key(Manifest::ENCRYPTION_KEY) {
+            to.key.clone_from(&from.key);
+            wrapped_keys = crate::wrapped_keys::read_all(&*source).map_err(|it| it.of(&from))?;
+        }
         let copy = SnapshotCopy {
+            wrapped_keys,
             catalog: &catalog,
             to: &to,
             store: &*target,
@@ -51,6 +61,8 @@ pub fn copy_snapshot(
 }
 
 struct SnapshotCopy<'a> {
+    /// The key objects to copy, by name.
+    wrapped_keys: Vec<(String, Vec<u8>)>,
     catalog: &'a Catalog,
     to: &'a BackupOptions,
     store: &'a dyn BackupStore,
@@ -76,6 +88,9 @@ impl SnapshotCopy<'_> {
                 "the location already holds a backup (manifest {}); choose an empty location",
                 found.number
             )));
+        }
+        for (name, bytes) in &self.wrapped_keys {
+            (self.store.put(name, bytes.clone(), false)).map_err(at(name))?;
         }
         let mut objects = BTreeMap::new();
         for object in &plan.objects {

@@ -23,6 +23,16 @@ pub fn list_backup(from: &BackupOptions, interrupt: &dyn Fn() -> bool) -> Result
     as_task(from, &|_| interrupt(), |from, _| histories::list(from))
 }
 
+/// Returns the wrapped data keys in a location. There are none unless its key derives from a cluster's data key.
+pub fn wrapped_keys(from: &BackupOptions, interrupt: &dyn Fn() -> bool) -> Result<Vec<String>> {
+    as_task(from, &|_| interrupt(), |from, _| {
+        let objects = crate::wrapped_keys::read_all(&*from.open_store(false)?);
+        let objects = objects.map_err(|error| error.of(from))?.into_iter();
+        let texts = objects.map(|(_, bytes)| String::from_utf8_lossy(&bytes).into_owned());
+        Ok(texts.collect())
+    })
+}
+
 /// Lists the objects that a restore to a point in time would read.
 pub fn explain_restore(
     from: &BackupOptions,

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use aurora_control::backup::uploader::{Rules, Uploader};
 use aurora_page::Lsn;
+use aurora_proto::Manifest;
 
 use super::claim::claim;
 use super::driver::{ClusterDriver, cluster_state, micros};
@@ -15,6 +16,7 @@ use crate::object_store::address::directory;
 use crate::objects::{StepError, StepResult, disappeared, run};
 use crate::options::BackupOptions;
 use crate::redact::redact;
+use crate::wrapped_keys;
 
 /// The pause after a failed round. It doubles with each consecutive failure.
 const BACK_OFF: Duration = Duration::from_millis(500);
@@ -29,6 +31,8 @@ pub struct UploadLoop<'a> {
     uploader: Option<Uploader<ClusterDriver>>,
     /// Consecutive failed rounds.
     failures: u32,
+    /// The wrapped data key that this loop has stored in the backup.
+    wrapped_key: Option<String>,
 }
 
 impl<'a> UploadLoop<'a> {
@@ -39,6 +43,7 @@ impl<'a> UploadLoop<'a> {
             options,
             uploader: None,
             failures: 0,
+            wrapped_key: None,
         }
     }
 
@@ -68,6 +73,14 @@ impl<'a> UploadLoop<'a> {
             Some(uploader) => uploader,
             none => none.insert(connect(self.source, self.options)?),
         };
+        if self.options.is_key_derived {
+            let (manifest, _) = self.source.manifest_and_vdl();
+            let current = manifest.config.get(Manifest::ENCRYPTION_KEY);
+            if current != self.wrapped_key.as_ref() {
+                wrapped_keys::write(&*self.options.open_store(false)?, &manifest)?;
+                self.wrapped_key = current.cloned();
+            }
+        }
         run(uploader.round())
     }
 

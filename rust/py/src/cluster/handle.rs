@@ -8,8 +8,8 @@ use std::time::Duration;
 use aurora_engine::Mode;
 use aurora_page::Lsn;
 use aurora_runtime::{
-    EndpointRule, Error, NodePlacement, OpenOptions, RemoteOptions, ReplicaSpec, RestorePlan,
-    TableChecksum, WalMode, plural,
+    Encryption, EncryptionKey, EndpointRule, Error, NodePlacement, OpenOptions, RemoteOptions,
+    ReplicaSpec, RestorePlan, TableChecksum, WalMode, plural,
 };
 use aurora_session::{Backend, Database, admin};
 use parking_lot::Mutex;
@@ -78,7 +78,8 @@ impl Cluster {
         conflict_bytes=None, transaction_spill_bytes=None, volume_bytes_max=None, clone_of=None, clone_at=None, backup=None, backup_off=false, restore_from=None,
         restore_at=None, restore_report=None, restore_at_once=false, restore_rest=None, restore_bytes_per_s=None,
         tails=None, repair_across_zones=false, private=true, shared_wal=None, salvage=false, shared=None, timeout_s=None, repack=true,
-        remote=None, replace_after_s=None, narrow_after_s=None, recovery_wait_s=None, memory_bytes=None
+        remote=None, replace_after_s=None, narrow_after_s=None, recovery_wait_s=None, memory_bytes=None,
+        encryption_key=None, needs_no_key=false
     ))]
     fn new(
         py: Python<'_>,
@@ -124,6 +125,8 @@ impl Cluster {
         narrow_after_s: Option<f64>,
         recovery_wait_s: Option<f64>,
         memory_bytes: Option<u64>,
+        encryption_key: Option<Vec<u8>>,
+        needs_no_key: bool,
     ) -> PyResult<Cluster> {
         let directory = path
             .as_ref()
@@ -156,6 +159,13 @@ impl Cluster {
         options.read_only = read_only;
         options.takeover = takeover;
         options.private = private;
+        let key = encryption_key
+            .map(|key| EncryptionKey::new(&key))
+            .transpose();
+        options.encryption = match needs_no_key && read_only && options.remote.is_some() {
+            true => Encryption::unchecked(),
+            false => key.map_err(|error| raise(py, error))?.into(),
+        };
         options.region = region;
         options.page_bytes = page_bytes;
         options.segment_bytes = segment_bytes;

@@ -6,5 +6,6 @@ pub(crate) mod faults;
 pub(crate) mod handle;
 pub(crate) mod history;
 pub(crate) mod instance;
+pub(crate) mod keys;
 pub(crate) mod shared;
 mod status;

@@ -18,6 +18,7 @@ use aurora_backup::{
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, Volume};
 
+use crate::encryption::ClusterKey;
 use crate::error::{Error, Result};
 use crate::meta::manifest_store::DirMetaStore;
 use crate::options::OpenOptions;
@@ -55,7 +56,7 @@ pub(crate) struct Backups {
 pub(crate) fn setup_of(
     options: &OpenOptions,
     site: &Site,
-    manifest: &Manifest,
+    (manifest, key): (&Manifest, &ClusterKey),
     read_only: bool,
 ) -> Result<BackupSetup> {
     if options.backup_off {
@@ -73,7 +74,17 @@ pub(crate) fn setup_of(
         read_only,
         is_also_at: &is_also_at,
     };
-    Ok(BackupSetup::new(options.backup.as_ref(), &opening)?)
+    let mut requested = options.backup.clone();
+    // The backup of an encrypted cluster is never plain.
+    if let Some(derived) = key.backup_key() {
+        let backup = requested.get_or_insert_with(|| BackupOptions::new(""));
+        backup.is_key_derived = *backup.key.get_or_insert(derived.clone()) == derived;
+    }
+    let mut setup = BackupSetup::new(requested.as_ref(), &opening)?;
+    for name in setup.inactive.iter_mut().flat_map(|it| &mut it.snapshots) {
+        *name = key.open_name(name);
+    }
+    Ok(setup)
 }
 
 /// Copies a snapshot from one backup to a new one. An interrupted copy can be repeated.

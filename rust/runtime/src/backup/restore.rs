@@ -184,6 +184,7 @@ fn create_nodes(
     let (parent, seed) = parent_of(image)?;
     let mut manifest = clone_manifest(site, options, &parent, &seed)?;
     image.record(&mut manifest);
+    site.unlock(options, &manifest)?;
     fill(site, &manifest)?;
     let files = image.seed()?;
     let tails = manifest.tails();

@@ -30,7 +30,8 @@ impl BackupSource for Backups {
 
     fn manifest_and_vdl(&self) -> (Manifest, Lsn) {
         let meta = self.storage.meta.lock();
-        (meta.manifest.clone(), self.volume.vdl())
+        let manifest = self.storage.key.with_open_names(meta.manifest.clone());
+        (manifest, self.volume.vdl())
     }
 
     fn edit_manifest(&self, edit: &dyn Fn(&Manifest) -> Manifest) -> Result<(), Error> {
@@ -81,7 +82,9 @@ impl BackupSource for Backups {
         // Pause maintenance, so that no layer file is added or removed, and the volume neither changes timeline nor
         // grows.
         let _work = self.storage.lock_maintenance()?;
-        self.flush_and_pin_files()
+        let mut base = self.flush_and_pin_files()?;
+        base.manifest = self.storage.key.with_open_names(base.manifest);
+        Ok(base)
     }
 
     fn wake_repair(&self) {

@@ -13,6 +13,7 @@ use aurora_store::Disk;
 use crate::backup::copy_snapshot;
 use crate::backup::restore::{Mode, check_url_is_new, download, upload};
 use crate::cluster::Cluster;
+use crate::cluster::keys::unlock_backup;
 use crate::error::{Error, Result};
 use crate::options::OpenOptions;
 use crate::remote::Remote;
@@ -144,12 +145,8 @@ impl Cluster {
     }
 
     fn snapshot_lsn(&self, name: &str) -> Result<Lsn> {
-        let lsn = self
-            .parts()
-            .storage
-            .manifest()
-            .snapshot(name)
-            .map(|found| found.lsn);
+        let storage = &self.parts().storage;
+        let lsn = (storage.key.snapshot(&storage.manifest(), name)).map(|found| found.lsn);
         lsn.ok_or_else(|| Error::UnknownSnapshot { name: name.into() })
     }
 
@@ -262,7 +259,7 @@ impl Cluster {
 }
 
 fn restore(
-    options: OpenOptions,
+    mut options: OpenOptions,
     from: &BackupOptions,
     to: &RestoreAt,
     watch: &dyn Fn(RestoreProgress) -> bool,
@@ -270,6 +267,9 @@ fn restore(
     disk: Option<Arc<dyn Disk>>,
 ) -> Result<(Cluster, RestorePlan)> {
     options.check()?;
+    let (mut from, interrupt) = (from.clone(), || watch(RestoreProgress::default()));
+    options.encryption = unlock_backup(&mut from, &options.encryption, &interrupt)?;
+    let from = &from;
     if let Some(at) = options.remote.clone() {
         check_url_is_new(&at)?;
         let mut plan = None;

@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 
 use crate::backup::{Backups, setup_of};
 use crate::cluster::{Cluster, Handle, Parts, threads};
+use crate::encryption::wrapped_key;
 use crate::error::{Error, Result};
 use crate::failover::Supervisor;
 use crate::faults::Faults;
@@ -59,10 +60,14 @@ impl Cluster {
             let fault = "a reader of a distributed cluster attaches to its writer";
             return Err(Error::embedded_only("read_only", fault));
         }
+        startup::key_check::check_key(&options)?;
         let remote = Remote::connect(&at, &options)?;
         options.path = Some(remote.temp_dir.clone());
-        let started = open(&remote, &options)
-            .and_then(|opened| Cluster::start_with(options, opened, Some(remote.clone()), prepare));
+        let started = open(&remote, &options).and_then(|mut opened| {
+            // The writer's temporary directory gets the event log.
+            opened.site.unlock(&options, &opened.manifest)?;
+            Cluster::start_with(options, opened, Some(remote.clone()), prepare)
+        });
         started.inspect_err(|_| remote.close())
     }
 
@@ -95,7 +100,8 @@ impl Cluster {
     ) -> Result<Cluster> {
         let manifest = opened.manifest;
         let read_only = opened.read_only.is_some();
-        let backup = setup_of(&options, &opened.site, &manifest, read_only)?;
+        let key = (options.encryption).unlock(wrapped_key(&manifest), "the cluster")?;
+        let backup = setup_of(&options, &opened.site, (&manifest, &key), read_only)?;
         let mut writer = Writer::new(opened.writer);
         first_acks(&mut writer, &opened.nodes);
         let geometry = manifest.geometry();
@@ -129,7 +135,7 @@ impl Cluster {
         for history in manifest.histories() {
             last_time_us = last_time_us.max(last_commit_us(&volume, remote.as_deref(), history)?);
         }
-        let (registry, registry_error) = Registry::read(&manifest);
+        let (registry, registry_error) = Registry::read(&manifest, &key);
         let first = registry.writer();
         let config = EngineConfig {
             cache_bytes: cache_bytes(&first.class, options.cache_bytes)
@@ -156,7 +162,8 @@ impl Cluster {
             site.dir.clone(),
             geometry.page_bytes,
             options.disk_cache_bytes,
-        );
+        )
+        .encrypted_if(key.is_encrypted());
         let link = Arc::new(NodeLink::new(volume.clone(), remote.clone()));
         let storage = Arc::new(Storage {
             disk: site.disk,
@@ -164,6 +171,7 @@ impl Cluster {
             dir: site.dir,
             in_memory: options.path.is_none(),
             options,
+            key,
             volume,
             link: link.clone(),
             fetcher: Arc::new(Fetcher { link, disk_cache }),
@@ -414,7 +422,11 @@ impl Parts {
         clean_shutdown::note(&mut next, self.volume.vdl());
         self.storage.note_log_end(&mut next);
         if let Some(status) = &backup {
-            record_backup_status(&mut next, status);
+            let mut status = status.clone();
+            for name in &mut status.snapshots {
+                *name = self.storage.key.seal_name(name);
+            }
+            record_backup_status(&mut next, &status);
         }
         let is_registry_saved = registry_saved.is_ok();
         match registry_saved

@@ -9,6 +9,7 @@ use aurora_store::Disk;
 
 use crate::backup::restore::{check_url_is_new, copy, upload};
 use crate::cluster::Cluster;
+use crate::encryption::{Encryption, wrapped_key};
 use crate::error::{Error, Result};
 use crate::io::memory::available_bytes;
 use crate::options::OpenOptions;
@@ -84,10 +85,12 @@ impl Cluster {
     pub fn delete_snapshot(&self, name: &str) -> Result<()> {
         self.check_open()?;
         self.check_writable()?;
-        self.parts()
-            .storage
-            .edit(|m| m.without_snapshot(name))
-            .map(drop)
+        let storage = &self.parts().storage;
+        let without = |manifest: &aurora_proto::Manifest| {
+            let found = storage.key.snapshot(manifest, name);
+            manifest.without_snapshot(found.map_or(name, |found| &found.name))
+        };
+        storage.edit(without).map(drop)
     }
 
     /// Creates an independent clone of this cluster as of `at`, or of now, in a new directory or in memory.
@@ -111,20 +114,23 @@ impl Cluster {
         self.clone_with(options, at, |options| site_on(options, disk))
     }
 
-    /// An interruptible [`Cluster::clone_to`]. A clone from or to a distributed cluster copies the data, and polls
-    /// `interrupt` meanwhile.
+    /// An interruptible [`Cluster::clone_to`]. A clone from or to a distributed cluster, or with another encryption
+    /// key, copies the data, and polls `interrupt` meanwhile.
     ///
     /// # Errors
     /// As [`Cluster::clone_to`]; [`Error::Interrupted`].
     pub fn clone_unless(
         &self,
-        options: OpenOptions,
+        mut options: OpenOptions,
         at: Option<&Target>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Cluster> {
         let parts = self.parts();
-        if options.remote.is_none() && parts.storage.remote.is_none() {
-            return self.clone_with(options, at, prepare_site);
+        if let Some(shared) = self.shared_keys(&options) {
+            if options.remote.is_none() && parts.storage.remote.is_none() {
+                return self.clone_with(options, at, prepare_site);
+            }
+            options.encryption = shared;
         }
         self.make_clone(options, at, |options| {
             let image = parts.backups.image(at, interrupt)?;
@@ -136,12 +142,19 @@ impl Cluster {
                     Cluster::start_remote((to, options), open, |_, _| ())
                 }
                 None => {
+                    parts.timeline.check_outside(&options)?;
                     self.check_fits(&options)?;
                     let opened = copy(&options, &image)?;
                     Cluster::start(options, opened)
                 }
             }
         })
+    }
+
+    /// The keys of a clone that keeps this cluster's data key, or stays plain. `None` if it is given another key.
+    fn shared_keys(&self, options: &OpenOptions) -> Option<Encryption> {
+        let storage = &self.parts().storage;
+        storage.with_recent_manifest(|it| options.encryption.sharing(&storage.key, wrapped_key(it)))
     }
 
     /// Refuses to copy a distributed cluster into memory if it would take more than half of what is available.
@@ -161,10 +174,12 @@ impl Cluster {
 
     fn clone_with(
         &self,
-        options: OpenOptions,
+        mut options: OpenOptions,
         at: Option<&Target>,
         site: impl FnOnce(&OpenOptions) -> Result<Site>,
     ) -> Result<Cluster> {
+        let other_key = || Error::invalid("encryption_key", "the source's key", "another key");
+        options.encryption = self.shared_keys(&options).ok_or_else(other_key)?;
         self.make_clone(options, at, |options| {
             let opened = self.parts().timeline.fork(&options, at, site)?;
             Cluster::start(options, opened)

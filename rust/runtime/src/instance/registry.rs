@@ -19,6 +19,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use crate::encryption::ClusterKey;
 use crate::error::{Error, Result};
 use crate::instance::InstanceSpec;
 use crate::instance::set::{CLASS_DEFAULT, Instances, ReplicaSpec, TIER_DEFAULT};
@@ -56,12 +57,12 @@ impl Default for RegistryEntries {
 
 impl RegistryEntries {
     /// Parses the lists in a manifest.
-    fn of(manifest: &Manifest) -> Result<RegistryEntries, String> {
+    fn of(manifest: &Manifest, key: &ClusterKey) -> Result<RegistryEntries, String> {
         let Some(text) = manifest.config.get(REGISTRY_KEY) else {
             return Ok(RegistryEntries::default());
         };
         let lists: RegistryEntries =
-            serde_json::from_str(text).map_err(|error| error.to_string())?;
+            serde_json::from_str(&key.open_name(text)).map_err(|error| error.to_string())?;
         match lists.instances.is_empty() {
             true => Err("the list of instances has no writer".into()),
             false => Ok(lists),
@@ -74,18 +75,20 @@ pub(crate) struct Registry {
     lists: Mutex<RegistryEntries>,
     /// Whether a thread is scheduled to persist the lists.
     is_due: AtomicBool,
+    key: ClusterKey,
 }
 
 impl Registry {
     /// Reads the registry from a manifest. If it is unreadable, returns a default with only a writer, and the error.
-    pub(crate) fn read(manifest: &Manifest) -> (Registry, Option<String>) {
-        let (lists, unread) = match RegistryEntries::of(manifest) {
+    pub(crate) fn read(manifest: &Manifest, key: &ClusterKey) -> (Registry, Option<String>) {
+        let (lists, unread) = match RegistryEntries::of(manifest, key) {
             Ok(lists) => (lists, None),
             Err(error) => (RegistryEntries::default(), Some(error)),
         };
         let registry = Registry {
             lists: Mutex::new(lists),
             is_due: AtomicBool::new(false),
+            key: key.clone(),
         };
         (registry, unread)
     }
@@ -129,13 +132,13 @@ impl Registry {
     /// Whether a manifest already stores the current instances and endpoints. An unparsable setting is compared as the
     /// default, so it is not overwritten until an instance or endpoint changes.
     pub(crate) fn is_in(&self, manifest: &Manifest) -> bool {
-        RegistryEntries::of(manifest).unwrap_or_default() == *self.lists.lock()
+        RegistryEntries::of(manifest, &self.key).unwrap_or_default() == *self.lists.lock()
     }
 
     /// Returns a copy of `manifest` that stores the current instances and endpoints.
     pub(crate) fn put_into(&self, manifest: &Manifest) -> Manifest {
         let text = json!(*self.lists.lock()).to_string();
-        manifest.with_config(REGISTRY_KEY, &text)
+        manifest.with_config(REGISTRY_KEY, &self.key.seal_name(&text))
     }
 
     pub(crate) fn endpoints(&self) -> Vec<EndpointRule> {

@@ -11,7 +11,7 @@ impl SpillStore for TempLocation {
     }
 
     fn is_in_memory(&self) -> bool {
-        matches!(self, TempLocation::Memory) && configured_dir().is_none()
+        self.is_memory() && configured_dir().is_none()
     }
 
     fn is_crowded_by(&self, bytes: usize) -> bool {

@@ -14,6 +14,7 @@ use aurora_store::{Disk, is_full};
 use parking_lot::Mutex;
 use rustix::fs::{FallocateFlags, Mode, OFlags};
 
+use crate::encryption::cipher::{Cipher, OVERHEAD_BYTES};
 use crate::error::{AtPath, Error, Result};
 use crate::io::permissions::{FileMode, ModeDisk};
 use crate::util::random::random_u64;
@@ -31,6 +32,34 @@ pub enum TempLocation {
     System,
     /// No file at all, for a cluster in memory.
     Memory,
+    /// The same place, with each file encrypted under a key of its own that is never stored.
+    Encrypted(Box<TempLocation>),
+}
+
+impl TempLocation {
+    /// Returns this location, with encrypted files if `is_encrypted`.
+    pub fn encrypted_if(self, is_encrypted: bool) -> TempLocation {
+        match is_encrypted {
+            true => TempLocation::Encrypted(Box::new(self)),
+            false => self,
+        }
+    }
+
+    /// Returns this location, or the system's directory in place of memory.
+    pub fn on_disk(self) -> TempLocation {
+        match self {
+            TempLocation::Memory => TempLocation::System,
+            TempLocation::Encrypted(place) => place.on_disk().encrypted_if(true),
+            place => place,
+        }
+    }
+
+    pub(super) fn is_memory(&self) -> bool {
+        match self {
+            TempLocation::Encrypted(place) => place.is_memory(),
+            place => matches!(place, TempLocation::Memory),
+        }
+    }
 }
 
 /// Returns the directory that the operator has chosen for temporary files.
@@ -82,12 +111,17 @@ pub struct TempFile {
     creator: u32,
     dir: PathBuf,
     backing: Backing,
+    cipher: Option<Box<Cipher>>,
 }
 
 impl TempFile {
     /// Creates an empty file that only this user can read.
     pub fn new(location: &TempLocation) -> Result<TempFile, TempFileError> {
         match (configured_dir(), location) {
+            (_, TempLocation::Encrypted(place)) => Ok(TempFile {
+                cipher: Some(Box::new(Cipher::ephemeral())),
+                ..TempFile::new(place)?
+            }),
             (Some(dir), _) => TempFile::in_dir(dir, None),
             (None, TempLocation::Cluster(dir)) => TempFile::in_dir(dir.clone(), Some(NAMED_DIR))
                 // Fall back on the system's directory, so that queries still run after the cluster's directory has
@@ -98,6 +132,7 @@ impl TempFile {
                 creator: std::process::id(),
                 dir: "memory".into(),
                 backing: Backing::Memory(Mutex::default()),
+                cipher: None,
             }),
         }
     }
@@ -113,6 +148,7 @@ impl TempFile {
                 creator: std::process::id(),
                 dir,
                 backing,
+                cipher: None,
             }),
             Err(source) => Err(TempFileError { dir, source }),
         }
@@ -122,8 +158,14 @@ impl TempFile {
     pub fn append(&self, block: &[u8]) -> Result<TempBlock, TempFileError> {
         let position = match &self.backing {
             Backing::Disk { file, end } => {
-                let offset = end.fetch_add(block.len() as u64, Ordering::Relaxed);
-                let written = file.write_all_at(block, offset);
+                let offset =
+                    end.fetch_add(self.stored_bytes(block.len()) as u64, Ordering::Relaxed);
+                let written = match &self.cipher {
+                    Some(cipher) => {
+                        file.write_all_at(&cipher.seal(&offset.to_le_bytes(), block), offset)
+                    }
+                    None => file.write_all_at(block, offset),
+                };
                 written.map_err(|source| self.failed(source))?;
                 offset
             }
@@ -142,13 +184,20 @@ impl TempFile {
 
     /// Replaces the contents of `out` with a block of this file, and verifies its checksum.
     pub fn read(&self, block: TempBlock, out: &mut Vec<u8>) -> Result<(), TempFileError> {
-        out.resize(block.bytes, 0);
         match &self.backing {
             Backing::Disk { file, .. } => {
+                out.resize(self.stored_bytes(block.bytes), 0);
                 let read = file.read_exact_at(out, block.position);
                 read.map_err(|source| self.failed(source))?;
+                if let Some(cipher) = &self.cipher
+                    && cipher.open(&block.position.to_le_bytes(), out).is_none()
+                {
+                    let fault = "a block fails authentication";
+                    return Err(self.failed(io::Error::new(ErrorKind::InvalidData, fault)));
+                }
+                out.truncate(block.bytes);
             }
-            Backing::Memory(blocks) => out.copy_from_slice(&blocks.lock()[block.position as usize]),
+            Backing::Memory(blocks) => out.clone_from(&blocks.lock()[block.position as usize]),
         }
         let got = crc32c(out);
         if got != block.crc {
@@ -169,7 +218,7 @@ impl TempFile {
             Backing::Disk { .. } if self.creator != std::process::id() => {}
             Backing::Disk { file, .. } => {
                 let flags = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
-                let bytes = last.position + last.bytes as u64 - first.position;
+                let bytes = last.position + self.stored_bytes(last.bytes) as u64 - first.position;
                 // A file system that cannot punch holes frees the space when the file is closed.
                 let _ = rustix::fs::fallocate(file, flags, first.position, bytes);
             }
@@ -177,6 +226,11 @@ impl TempFile {
                 blocks.lock()[first.position as usize..=last.position as usize].fill_with(Vec::new);
             }
         }
+    }
+
+    /// The space that a block of this length takes on disk.
+    fn stored_bytes(&self, bytes: usize) -> usize {
+        bytes + self.cipher.as_ref().map_or(0, |_| OVERHEAD_BYTES)
     }
 
     fn failed(&self, source: io::Error) -> TempFileError {

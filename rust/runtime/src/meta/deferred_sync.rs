@@ -80,7 +80,7 @@ impl DeferredSyncDisk {
 
 impl Disk for DeferredSyncDisk {
     forward!(inner: create_dir_all, rename, link, remove_file, remove_dir_all);
-    forward!(inner: list, exists, free_bytes, device_of);
+    forward!(inner: list, exists, free_bytes, device_of, wal_cipher);
 
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
         let inner = self.inner.open(path, mode)?;

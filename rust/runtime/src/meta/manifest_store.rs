@@ -36,8 +36,9 @@ use crate::meta::layout;
 pub(crate) const WINDOW_KEY: &str = "window_us";
 
 /// The manifest settings that a clone or a restored volume inherits from its source.
-pub(crate) const INHERITED_KEYS: [&str; 9] = [
+pub(crate) const INHERITED_KEYS: [&str; 10] = [
     WINDOW_KEY,
+    Manifest::ENCRYPTION_KEY,
     Manifest::COLUMN_RUNS_KEY,
     Manifest::SQL_DECLARATIONS_KEY,
     Manifest::CHANGE_LOG_KEY,
@@ -316,6 +317,21 @@ impl DirMetaStore {
             self.disk.exists(replica) && !held.any(|held| held == *manifest)
         };
         self.replicas.iter().filter(lacks).cloned().collect()
+    }
+
+    /// Leaves only this committed version on the replicas, and in the `others` that hold an older one. A directory
+    /// that cannot be written keeps its versions.
+    pub(crate) fn replace_older_versions(&self, manifest: &Manifest, others: &[PathBuf]) {
+        let bytes = manifest.encode();
+        for dir in self.replicas.iter().chain(others) {
+            let versions = version_numbers(&self.disk.list(dir).unwrap_or_default());
+            let is_written = || self.write_one(dir, manifest.version, &bytes).is_ok();
+            if versions.contains(&manifest.version) || !versions.is_empty() && is_written() {
+                for older in versions.into_iter().filter(|it| *it < manifest.version) {
+                    self.roll_back(dir, older);
+                }
+            }
+        }
     }
 
     /// How many replicas must hold a version: four of seven.

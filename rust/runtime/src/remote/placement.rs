@@ -124,8 +124,13 @@ impl Remote {
         self.wait_for(ASSIGN_LIMIT, has_ended);
         routes.iter().find(is_pending).map_or(Ok(()), |route| {
             let address = &route.endpoint.address;
+            let failure = route
+                .endpoint
+                .report(Duration::MAX)
+                .and_then(|it| it.failure);
+            let cause = failure.map(|it| format!(" ({it})")).unwrap_or_default();
             Err(self.unavailable(format!(
-                "the server at {address} did not create its node; see its log"
+                "the server at {address} did not create its node; see its log{cause}"
             )))
         })
     }

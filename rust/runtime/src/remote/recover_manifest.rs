@@ -12,6 +12,7 @@ use aurora_node::Testimony;
 use aurora_node::wire::Identity;
 use aurora_proto::{Manifest, MetaStore};
 
+use crate::encryption::wrapped_key;
 use crate::error::Error;
 use crate::meta::clean_shutdown;
 use crate::meta::etcd_store::EtcdMetaStore;
@@ -78,10 +79,15 @@ pub fn recover_manifest(at: &RemoteOptions) -> Result<RecoveredManifest, Error> 
         clean_shutdown::forget(&mut manifest);
     }
     store.cas(stored.map_or(0, |it| it.version), &manifest)?;
+    let is_encrypted = wrapped_key(&manifest).is_some();
+    let name = |it: aurora_proto::Snapshot| match is_encrypted {
+        true => "(encrypted name)".into(),
+        false => it.name,
+    };
     Ok(RecoveredManifest {
         copy_epoch,
         epoch,
-        snapshots: manifest.snapshots.into_iter().map(|it| it.name).collect(),
+        snapshots: manifest.snapshots.into_iter().map(name).collect(),
         absent,
     })
 }

@@ -58,6 +58,8 @@ pub(super) struct Welcome {
     pub name: String,
     pub origin: VolumeId,
     pub geometry: Geometry,
+    /// The data key of an encrypted cluster, which the member must be able to unwrap.
+    pub wrapped_key: Option<String>,
     pub admission: Admission,
 }
 

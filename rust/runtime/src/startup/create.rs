@@ -33,6 +33,7 @@ pub(crate) fn create(mut site: Site, options: &OpenOptions) -> Result<Opened> {
     write_creation_marker(&site, options)?;
     site.defer_syncs(options);
     let manifest = first_manifest(&site, options)?;
+    site.unlock(options, &manifest)?;
     let mut nodes = Vec::new();
     for info in &manifest.nodes {
         let node = site.create_node(&manifest, info, info.device)?;
@@ -129,7 +130,7 @@ fn not_empty(path: PathBuf) -> Error {
 /// Builds the first manifest of an empty volume on these nodes.
 pub(crate) fn new_manifest(options: &OpenOptions, nodes: Vec<NodeInfo>) -> Result<Manifest> {
     let page_bytes = options.page_bytes.unwrap_or(PAGE_BYTES_DEFAULT);
-    let mut config = BTreeMap::new();
+    let mut config = BTreeMap::from_iter(options.encryption.first_settings());
     if let Some(window) = options.window {
         config.insert(WINDOW_KEY.into(), window.as_micros().to_string());
     }

@@ -4,6 +4,7 @@ mod absent;
 pub(crate) mod clone_links;
 pub(crate) mod create;
 mod fence;
+pub(crate) mod key_check;
 mod loss;
 pub(crate) mod open;
 pub(crate) mod recover;

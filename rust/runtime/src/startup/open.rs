@@ -3,12 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use aurora_backup::{BackupSetup, LazyRestore, Opening, remove_restore_plan};
+use aurora_backup::{BackupOptions, BackupSetup, LazyRestore, Opening, remove_restore_plan};
 use aurora_proto::{
     Job, Manifest, ManifestError, MetaError, MetaStore, NodeInfo, NodeSet, WriterStart,
 };
 use aurora_store::{Disk, MemDisk};
 
+use crate::encryption::{is_restored_with_data_key, wrapped_key};
 use crate::error::{AtPath, Error, Result};
 use crate::io::dir_lock::{DirectoryLock, last_owner};
 use crate::io::members_file::has_members;
@@ -21,6 +22,7 @@ use crate::meta::{layout, mounts};
 use crate::node::Node;
 use crate::options::OpenOptions;
 use crate::startup::create::create;
+use crate::startup::key_check::check_key;
 use crate::startup::{absent, loss, recover};
 use crate::storage::site::Site;
 use crate::storage::stale_copy;
@@ -73,6 +75,7 @@ impl Opened {
 /// Opens the cluster that the options name, making it if there is none and they allow it.
 pub(crate) fn open(options: &OpenOptions, interrupt: &dyn Fn() -> bool) -> Result<Opened> {
     options.check()?;
+    check_key(options)?;
     // An unreachable backup must not stop the takeover of a running cluster.
     let is_takeover = options.shared.is_some() && options.path.as_deref().is_some_and(has_members);
     if !is_takeover {
@@ -300,6 +303,7 @@ fn open_existing(
             find_newest_manifest(&site, known, options.read_only)?
         }
     };
+    site.unlock(options, &manifest)?;
     if !options.read_only {
         create_cleanup::unmark(&*site.disk, &site.dir).at_path(&site.dir)?;
         crate::io::temp_file::clear(&*site.disk, &site.dir)?;
@@ -328,7 +332,7 @@ fn reject_stale_copy(site: &Site, known: &Manifest, options: &OpenOptions) -> Re
 
 /// Finds the newest manifest. Follows each version's own list of replicas, because nodes may have changed since
 /// `known`.
-fn find_newest_manifest(
+pub(super) fn find_newest_manifest(
     site: &Site,
     mut known: Manifest,
     read_only: bool,
@@ -380,7 +384,12 @@ fn salvage_manifest(
 
 /// Resumes an unfinished lazy restore.
 fn resume_restore(site: &mut Site, manifest: &Manifest, options: &OpenOptions) -> Result<()> {
-    let (from, bytes_per_s) = (options.restore.as_ref(), options.restore_bytes_per_s);
+    let mut from = options.restore.clone();
+    if is_restored_with_data_key(manifest) {
+        let key = (options.encryption).unlock(wrapped_key(manifest), site.dir.display())?;
+        from.get_or_insert_with(|| BackupOptions::new("")).key = key.backup_key();
+    }
+    let (from, bytes_per_s) = (from.as_ref(), options.restore_bytes_per_s);
     let Some(lazy_restore) =
         LazyRestore::resume(&site.restore_destination(manifest), from, bytes_per_s)?
     else {

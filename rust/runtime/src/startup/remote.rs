@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 
 use aurora_proto::{Manifest, MetaStore};
 
+use crate::encryption::wrapped_key;
 use crate::error::{Error, Result};
 use crate::io::permissions::{FileMode, ModeDisk};
 use crate::meta::clean_shutdown;
@@ -73,6 +74,7 @@ fn open_from(
     };
     let manifest = match found {
         Some(found) if is_finished(&found) => {
+            (options.encryption).unlock(wrapped_key(&found), remote.url())?;
             check_against(&found, options)?;
             found
         }

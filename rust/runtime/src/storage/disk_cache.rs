@@ -17,6 +17,7 @@ use parking_lot::Mutex;
 use rustc_hash::{FxHashMap, FxHashSet};
 use rustix::buffer::spare_capacity;
 
+use crate::encryption::cipher::{Cipher, OVERHEAD_BYTES};
 use crate::io::temp_file::create_unnamed;
 
 /// The cache takes at most `1 / FREE_SPACE_DIVISOR` of the disk's free space.
@@ -84,6 +85,8 @@ pub(crate) struct DiskCache {
     /// The cache file, created on the first write. `None` if the file system does not support unnamed temporary files.
     file: OnceLock<Option<File>>,
     index: Mutex<Index>,
+    /// Set in an encrypted cluster. Each slot then holds a sealed page.
+    cipher: Option<Cipher>,
 }
 
 fn version_of(page: &Page) -> Point {
@@ -104,7 +107,14 @@ impl DiskCache {
             bytes_max,
             file: OnceLock::new(),
             index: Mutex::default(),
+            cipher: None,
         }
+    }
+
+    /// Returns this cache, with an encrypted file if `is_encrypted`.
+    pub(crate) fn encrypted_if(self, is_encrypted: bool) -> DiskCache {
+        let cipher = is_encrypted.then(Cipher::ephemeral);
+        DiskCache { cipher, ..self }
     }
 
     /// A version of the page in `history` at or below `at`, and the LSN up to which it is known to be current.
@@ -114,12 +124,9 @@ impl DiskCache {
         if entry.version.1 > at || !history.contains(origin, valid_upto) {
             return None;
         }
-        // Read into uninitialized memory, because zeroing the buffer would cost as much as the read.
-        let mut bytes = page_buffer(self.page_bytes);
-        let file = self.file.get()?.as_ref()?;
-        rustix::io::pread(file, spare_capacity(&mut bytes), self.offset(entry.slot)).ok()?;
+        let bytes = self.read_slot(self.file.get()?.as_ref()?, entry.slot);
         // Verify the page and its version. The read holds no lock, so another thread may have overwritten the slot.
-        let page = Page::from_disk(bytes.into(), id).ok();
+        let page = bytes.and_then(|bytes| Page::from_disk(bytes.into(), id).ok());
         match page.filter(|page| version_of(page) == entry.version) {
             Some(page) => Some((page, valid_upto)),
             None => {
@@ -167,9 +174,12 @@ impl DiskCache {
             );
             slot
         };
-        let written = self
-            .file()
-            .map(|file| file.write_all_at(&page.to_disk(), self.offset(slot)));
+        let written = self.file().map(|file| match &self.cipher {
+            Some(cipher) => {
+                file.write_all_at(&cipher.seal(&[], &page.to_disk()), self.offset(slot))
+            }
+            None => file.write_all_at(&page.to_disk(), self.offset(slot)),
+        });
         if !matches!(written, Some(Ok(()))) {
             // The write may have failed on a full disk. Free the cache's space for commits.
             self.clear();
@@ -186,7 +196,7 @@ impl DiskCache {
         }
         if !matches!(self.file.get(), Some(None)) {
             self.index.lock().slots_max =
-                (room.min(self.bytes_max) / self.page_bytes as u64) as usize;
+                (room.min(self.bytes_max) / self.slot_bytes() as u64) as usize;
         }
     }
 
@@ -205,7 +215,25 @@ impl DiskCache {
     }
 
     fn offset(&self, slot: usize) -> u64 {
-        slot as u64 * self.page_bytes as u64
+        slot as u64 * self.slot_bytes() as u64
+    }
+
+    fn slot_bytes(&self) -> usize {
+        self.page_bytes + self.cipher.as_ref().map_or(0, |_| OVERHEAD_BYTES)
+    }
+
+    /// Reads the bytes of a page. Returns `None` if they cannot be read, or fail authentication.
+    fn read_slot(&self, file: &File, slot: usize) -> Option<Vec<u8>> {
+        let mut bytes = page_buffer(self.page_bytes);
+        if let Some(cipher) = &self.cipher {
+            let mut sealed = vec![0; self.slot_bytes()];
+            file.read_exact_at(&mut sealed, self.offset(slot)).ok()?;
+            bytes.extend_from_slice(cipher.open(&[], &mut sealed)?);
+        } else {
+            // Read into uninitialized memory, because zeroing the buffer would cost as much as the read.
+            rustix::io::pread(file, spare_capacity(&mut bytes), self.offset(slot)).ok()?;
+        }
+        Some(bytes)
     }
 
     fn file(&self) -> Option<&File> {

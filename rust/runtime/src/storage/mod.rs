@@ -27,6 +27,7 @@ use aurora_redo::{History, PgId};
 use aurora_store::{Disk, Roots};
 use parking_lot::{Mutex, MutexGuard};
 
+use crate::encryption::ClusterKey;
 use crate::error::{Error, Result};
 use crate::io::temp_file::TempLocation;
 use crate::link::NodeLink;
@@ -52,6 +53,7 @@ pub(crate) struct Storage {
     pub(crate) dir: PathBuf,
     pub(crate) in_memory: bool,
     pub(crate) options: OpenOptions,
+    pub(crate) key: ClusterKey,
     pub(crate) volume: Arc<EmbeddedVolume>,
     /// How instances reach the nodes.
     pub(crate) link: Arc<NodeLink>,
@@ -113,12 +115,13 @@ impl Storage {
     }
 
     pub(crate) fn temp_location(&self) -> TempLocation {
-        match self.read_only {
+        let location = match self.read_only {
             // A read-only open writes nothing to the cluster's disk, which may be awaiting a salvage.
             Some(_) => TempLocation::System,
             None if self.in_memory => TempLocation::Memory,
             None => TempLocation::Cluster(self.dir.clone()),
-        }
+        };
+        location.encrypted_if(self.key.is_encrypted())
     }
 
     /// Whether the cluster is closed, after which nothing may be changed.

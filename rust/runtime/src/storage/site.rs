@@ -7,6 +7,8 @@ use aurora_backup::{Destination, LazyRestore, NodeDir};
 use aurora_proto::{Manifest, NodeInfo};
 use aurora_store::{Disk, LogError, NodeConfig, NodeIdentity, NodeStore, WalLayout, WalSet};
 
+use crate::encryption::disk::EncryptedDisk;
+use crate::encryption::wrapped_key;
 use crate::error::Result;
 use crate::io::aio::write_durable_batch;
 use crate::io::dir_lock::DirectoryLock;
@@ -38,7 +40,7 @@ pub(crate) struct Site {
     pub(crate) lock: Option<DirectoryLock>,
     /// An unfinished lazy restore. `disk` then downloads missing files on demand.
     pub(crate) lazy_restore: Option<Arc<LazyRestore>>,
-    /// Defers syncs while a cluster is being created. It is then the same disk as `disk`.
+    /// Defers syncs while a cluster is being created. It is then part of `disk`.
     pub(crate) deferred_sync: Option<Arc<DeferredSyncDisk>>,
     pub(crate) findings: Vec<StartupEvent>,
 }
@@ -67,6 +69,17 @@ impl Site {
         let deferred_sync = Arc::new(DeferredSyncDisk::over(self.disk.clone()));
         self.disk = deferred_sync.clone();
         self.deferred_sync = Some(deferred_sync);
+    }
+
+    /// Encrypts the disk from here on, if the volume is encrypted. Fails unless the options have the right key.
+    pub(crate) fn unlock(&mut self, options: &OpenOptions, manifest: &Manifest) -> Result<()> {
+        let key = (options.encryption).unlock(wrapped_key(manifest), self.dir.display())?;
+        if key.is_encrypted() {
+            let disk = EncryptedDisk::over(self.disk.clone());
+            disk.set_key(&key);
+            self.disk = Arc::new(disk);
+        }
+        Ok(())
     }
 
     /// Notes an event about a file or directory.

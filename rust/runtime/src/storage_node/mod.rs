@@ -3,6 +3,7 @@
 
 mod faults;
 mod fold;
+mod keys;
 mod rows;
 mod worker;
 
@@ -20,13 +21,15 @@ use aurora_node::wire::{Identity, Report};
 use aurora_proto::{NodeId, NodeSet};
 use aurora_store::{Disk, is_placeholder};
 
+use crate::encryption::{Encryption, EncryptionKey};
 use crate::error::{Error, Result};
 use crate::io::dir_lock::{DirectoryLock, LOCK_FILE};
 use crate::io::permissions::{FileMode, ModeDisk};
 use crate::meta::etcd_store::manifest_lost;
-use crate::options::OpenOptions;
+use crate::options::{OpenOptions, RemoteOptions};
 use crate::storage::fault_disk::FaultDisk;
 use crate::storage_node::faults::ServerFaults;
+use crate::storage_node::keys::ServerKeys;
 use crate::storage_node::worker::NodeWorker;
 
 /// How a storage node runs.
@@ -44,6 +47,8 @@ pub struct NodeOptions<'a> {
     pub tls: &'a Path,
     /// The memory budget of the scan cache. By default, a quarter of the available memory.
     pub cache_bytes: Option<u64>,
+    /// The key of an encrypted cluster.
+    pub encryption_key: Option<EncryptionKey>,
 }
 
 /// A running storage node, which owns its directory until it is dropped.
@@ -65,6 +70,8 @@ impl StorageNode {
         let mut fitted = OpenOptions::memory();
         fitted.fit_cache_to(crate::io::memory::available_memory());
         let cache_bytes = options.cache_bytes.unwrap_or(fitted.cache_bytes);
+        let at = RemoteOptions::at(options.url.into(), options.tls.into());
+        let mut encryption = Encryption::from(options.encryption_key.clone());
         let options = ServerOptions {
             zone: options.zone.into(),
             listen: options.listen.into(),
@@ -90,14 +97,16 @@ impl StorageNode {
                 got: format!("a directory with other files ({foreign})"),
             });
         }
+        ServerKeys::check(dir, &at, &mut encryption)?;
         disk.create_dir_all(dir).map_err(io)?;
         let dir = dir.canonicalize().map_err(io)?;
         crate::meta::layout::sync_dir_entry(&disk, &dir).map_err(io)?;
         let lock = DirectoryLock::take(&dir, false, FileMode::PRIVATE)?;
         let disk = FaultDisk::over(Arc::new(disk));
-        let location = (disk.0.clone(), dir.clone());
-        let directory = Directory::new(disk.0.clone(), dir);
-        let faults = ServerFaults::new(directory.clone(), disk);
+        let (keys, files) = ServerKeys::over(disk.0, &at.url, encryption);
+        let location = (files.clone(), dir.clone());
+        let directory = Directory::new(files.clone(), dir).with_keys(keys);
+        let faults = ServerFaults::new(directory.clone(), (files, disk.1));
         let worker = NodeWorker::new(cache_bytes, location, faults);
         // Reject a change of zone, because the writer would still count the node towards its old zone [10].
         if let Some(zone) = directory.zone().filter(|zone| *zone != options.zone) {

@@ -135,7 +135,7 @@ impl Timeline {
 
     fn info(&self, snapshot: &aurora_proto::Snapshot) -> Result<SnapshotInfo> {
         Ok(SnapshotInfo {
-            name: snapshot.name.clone(),
+            name: self.storage.key.open_name(&snapshot.name),
             lsn: snapshot.lsn,
             time_us: self.time_of_snapshot(snapshot)?,
             created_us: snapshot.created_us,
@@ -208,11 +208,13 @@ impl Timeline {
         check_name(name)?;
         let now_us = wall_us();
         // Read the VDL under the manifest lock, so that it belongs to the manifest's timeline.
-        let manifest = self
-            .storage
-            .edit(|m| m.with_snapshot(name, self.volume.vdl(), now_us))?;
+        let (key, stored) = (&self.storage.key, self.storage.key.seal_name(name));
+        let manifest = self.storage.edit(|m| match key.snapshot(m, name) {
+            Some(_) => Err(aurora_proto::EditError::SnapshotExists { name: name.into() }),
+            None => m.with_snapshot(&stored, self.volume.vdl(), now_us),
+        })?;
         let made = manifest
-            .snapshot(name)
+            .snapshot(&stored)
             .ok_or_else(|| unknown_snapshot(name))?;
         self.info(made)
     }

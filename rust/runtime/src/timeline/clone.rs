@@ -76,6 +76,7 @@ impl Timeline {
         site.defer_syncs(options);
         let mut manifest = clone_manifest(&site, options, parent, &seed)?;
         aurora_backup::record_clone(&mut manifest);
+        site.unlock(options, &manifest)?;
         let parent_links = match &options.path {
             Some(_) => None,
             None => self.prepare_links(&mut seed.sources)?,
@@ -86,7 +87,7 @@ impl Timeline {
     }
 
     /// Rejects a clone inside its parent's directory, where it would be deleted with the parent.
-    fn check_outside(&self, options: &OpenOptions) -> Result<()> {
+    pub(crate) fn check_outside(&self, options: &OpenOptions) -> Result<()> {
         let path = options.path.as_ref();
         let path = path.and_then(|path| std::path::absolute(path).ok());
         match path.filter(|path| !self.storage.in_memory && path.starts_with(&self.storage.dir)) {
@@ -228,6 +229,16 @@ pub(crate) fn branch_manifest(
 ) -> Result<Manifest> {
     let mut config = parent.config.clone();
     config.retain(|key, _| INHERITED_KEYS.contains(&key.as_str()));
+    if config.remove(Manifest::ENCRYPTION_KEY).is_some() && !options.encryption.has_key() {
+        let fault = "the source cluster is encrypted, so its copy must be too; pass a key as encryption_key= or --encryption-key-file";
+        return Err(Error::unavailable(
+            "encryption_key",
+            fault,
+            "a key",
+            "no key",
+        ));
+    }
+    config.extend(options.encryption.first_settings());
     config.extend(super::doubtful_times::inherited(parent, seed.at));
     let members: Vec<NodeId> = nodes.iter().map(|node| node.id).collect();
     let mut manifest = Manifest::create(NewCluster {

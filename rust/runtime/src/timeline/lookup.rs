@@ -48,11 +48,10 @@ impl Timeline {
             Target::Time(time_us) => self.resolve_time(manifest, *time_us, use_earliest),
             Target::Lsn(lsn) => self.resolve_lsn(manifest, *lsn, use_earliest),
             Target::Snapshot(name) => {
-                let found = manifest
-                    .snapshot(name)
-                    .ok_or_else(|| unknown_snapshot(name))?;
+                let found = self.storage.key.snapshot(manifest, name);
+                let found = found.ok_or_else(|| unknown_snapshot(name))?;
                 Ok((
-                    timeline_of_snapshot(manifest, &found.history, found.lsn, name),
+                    timeline_of_snapshot(manifest, &found.history, found.lsn, &found.name),
                     found.lsn,
                 ))
             }

@@ -55,6 +55,19 @@ pub trait Disk: Send + Sync + fmt::Debug {
     fn free_bytes(&self, path: &Path) -> io::Result<u64>;
     /// The id of the device that stores `path`. Paths on one device fail together.
     fn device_of(&self, path: &Path) -> io::Result<u64>;
+    /// The cipher of the WALs on an encrypting disk. Such a disk leaves [WAL files](crate::is_wal_file) to this cipher,
+    /// because they are rewritten in place. A wrapper of an encrypting disk must forward this method.
+    fn wal_cipher(&self) -> Option<Arc<dyn WalCipher>> {
+        None
+    }
+}
+
+/// Encrypts and authenticates the entries of one append to a WAL. `context` is authenticated but not stored.
+pub trait WalCipher: Send + Sync + fmt::Debug {
+    /// Returns the bytes to store.
+    fn seal(&self, context: &[u8], group: &[u8]) -> Vec<u8>;
+    /// Returns the entries' bytes, or `None` if the stored bytes fail authentication.
+    fn open(&self, context: &[u8], sealed: Vec<u8>) -> Option<Vec<u8>>;
 }
 
 /// Whether a directory entry is one that a file system or version control puts into an empty directory.
@@ -217,6 +230,11 @@ macro_rules! forward {
     (@device_of $to:tt) => {
         fn device_of(&self, path: &std::path::Path) -> std::io::Result<u64> {
             self.$to.device_of(path)
+        }
+    };
+    (@wal_cipher $to:tt) => {
+        fn wal_cipher(&self) -> Option<std::sync::Arc<dyn $crate::WalCipher>> {
+            self.$to.wal_cipher()
         }
     };
     (@read_exact_at $to:tt) => {

@@ -113,16 +113,19 @@ pub(super) fn append_to_all(
         for entry in entries {
             entry.encode_into(&mut group);
         }
+        let usable = parts.iter().find(|part| part.outcome.is_ok());
+        let sealed = usable.and_then(|part| part.seal(&group));
+        let stored = sealed.as_deref().unwrap_or(&group);
         for part in parts.iter_mut().filter(|part| part.outcome.is_ok()) {
-            match part.reserve(group.len()) {
+            match part.reserve(stored.len()) {
                 Err(full @ LogError::Full { .. }) => return Err(full),
                 outcome => part.outcome = outcome,
             }
         }
         let mut headers = Headers::new();
-        while parts.iter().any(|part| part.has_more(&group)) {
+        while parts.iter().any(|part| part.has_more(stored)) {
             for part in &mut parts {
-                part.stage(&group, &mut headers);
+                part.stage(stored, &mut headers);
             }
             write(&mut parts, submit)?;
         }
@@ -178,6 +181,12 @@ impl<'a> WalAppend<'a> {
             pieces: SmallVec::new(),
             outcome: poisoned.map_or(Ok(()), Err),
         }
+    }
+
+    /// Encrypts a group on an encrypting disk. The result is valid in all WALs of the disk, which number groups alike.
+    fn seal(&self, group: &[u8]) -> Option<Vec<u8>> {
+        let cipher = self.log.files.cipher.as_ref()?;
+        Some(cipher.seal(&self.log.shape.cipher_context(self.tail.group), group))
     }
 
     /// Reserves file space for a group of `len` bytes.

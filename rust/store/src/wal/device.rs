@@ -56,6 +56,11 @@ impl WalGeometry {
         LogFiles::new(disk, dir, self.file_bytes(), self.spare_files_max)
     }
 
+    /// What a sealed group is bound to, so that it is valid only in this WAL and at this position.
+    pub(super) fn cipher_context(&self, group: u64) -> [u8; 16] {
+        (u128::from(group) << 64 | u128::from(self.salt)).to_le_bytes()
+    }
+
     pub(super) fn stripe_bytes(&self) -> usize {
         self.nodes.len() * BLOCK_BYTES
     }

@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::disk::{Disk, DiskFile, OpenMode, STEP_BYTES};
+use crate::disk::{Disk, DiskFile, OpenMode, STEP_BYTES, WalCipher};
 use crate::error::{LogError, is_full};
 
 const NAME: &str = "log-";
@@ -67,6 +67,7 @@ impl LogFile {
 #[derive(Debug)]
 pub(super) struct LogFiles {
     disk: Arc<dyn Disk>,
+    pub(super) cipher: Option<Arc<dyn WalCipher>>,
     dir: PathBuf,
     file_bytes: u64,
     spare_files_max: usize,
@@ -90,6 +91,7 @@ impl LogFiles {
         spare_files_max: usize,
     ) -> LogFiles {
         LogFiles {
+            cipher: disk.wal_cipher(),
             disk,
             dir: dir.to_path_buf(),
             file_bytes,
@@ -381,17 +383,20 @@ impl LogFiles {
     }
 }
 
+/// Whether this is the name of a WAL file. An unfinished layer has the same prefix as an unfinished WAL file, but its
+/// number has 16 digits.
+pub fn is_wal_file(name: &str) -> bool {
+    let number = name.strip_prefix(NAME).or(name.strip_prefix(TEMP));
+    number.is_some_and(|number| number.len() < 16 && number.parse::<u64>().is_ok())
+}
+
 /// The names of the WAL files in a directory, which need not exist.
 fn names_in(disk: &dyn Disk, dir: &Path) -> Result<Vec<String>, LogError> {
     if !disk.exists(dir) {
         return Ok(Vec::new());
     }
-    let is_ours = |name: &String| {
-        let number = name.strip_prefix(NAME).or(name.strip_prefix(TEMP));
-        number.is_some_and(|number| number.parse::<u64>().is_ok())
-    };
     let names = disk.list(dir).map_err(LogError::io(dir))?;
-    Ok(names.into_iter().filter(is_ours).collect())
+    Ok(names.into_iter().filter(|name| is_wal_file(name)).collect())
 }
 
 /// Durably removes the WAL files of a directory, so that none can reappear beside those of a new WAL.

@@ -23,6 +23,8 @@
 //! block. Stale data in a recycled file and blocks of another WAL therefore fail the check. A block that the disk wrote
 //! to the wrong offset is recognised by its header, and recovered when the WAL is opened.
 //!
+//! On an encrypting disk, a group is sealed before it is split. Fragments, checksums and torn writes are unaffected.
+//!
 //! A disk has one such WAL for each zone, so that no file holds the only copy of a commit: see [`WalSet`].
 
 pub(crate) mod misdirected;
@@ -43,6 +45,7 @@ mod set;
 
 pub use append::Appended;
 pub use device::{LogConfig, LogDevice};
+pub use files::is_wal_file;
 pub use frame::{LogEntry, Ticket};
 pub use recovery::{FoundWals, KnownEnd};
 pub use replay::Replay;

@@ -23,6 +23,7 @@ use super::files::{LogFile, LogFiles};
 use super::heal::PendingRepairs;
 use super::misdirected::{MisdirectedBlock, MisdirectedBlocks, is_misdirected};
 use super::{LogEntry, Position, frame};
+use crate::disk::WalCipher;
 use crate::error::LogError;
 
 /// The result of replaying a WAL.
@@ -111,7 +112,7 @@ pub(super) fn replay(
     if classified.kept.is_empty() {
         files.check_first_exists(&all)?;
     }
-    let mut scan = Scan::new(shape, classified.trimmed, &classified.misdirected);
+    let mut scan = Scan::new(files, shape, &classified);
     classified.read(&mut scan)?;
     let (tail, mut replay) = scan.finish(&classified.kept)?;
     classified.misdirected.clear(
@@ -143,7 +144,7 @@ pub(super) fn readable_part(
     shape: &WalGeometry,
 ) -> Result<(Vec<LogEntry>, u64), LogError> {
     let classified = ClassifiedFiles::new(files.open_all()?, shape)?;
-    let mut scan = Scan::new(shape, classified.trimmed, &classified.misdirected);
+    let mut scan = Scan::new(files, shape, &classified);
     // Ignore the error, because the entries that were read before it are the result.
     let _ = classified.read(&mut scan);
     Ok((scan.replay.entries, scan.group - 1))
@@ -244,6 +245,7 @@ fn for_each_stripe(
 /// A pass over the stripes in order.
 struct Scan<'a> {
     shape: &'a WalGeometry,
+    cipher: Option<&'a dyn WalCipher>,
     trimmed: Position,
     misdirected: &'a MisdirectedBlocks,
     /// Stripes with a fragment that survives only in a misdirected block. They are restored first, before other repairs
@@ -270,12 +272,14 @@ struct Scan<'a> {
 
 impl<'a> Scan<'a> {
     fn new(
+        files: &'a LogFiles,
         shape: &'a WalGeometry,
-        trimmed: Position,
-        misdirected: &'a MisdirectedBlocks,
+        classified: &'a ClassifiedFiles,
     ) -> Scan<'a> {
+        let (trimmed, misdirected) = (classified.trimmed, &classified.misdirected);
         Scan {
             shape,
+            cipher: files.cipher.as_deref(),
             trimmed,
             misdirected,
             rescued: BTreeSet::new(),
@@ -382,14 +386,11 @@ impl<'a> Scan<'a> {
         self.body.extend_from_slice(body);
         self.index += 1;
         if fragment.last {
-            let body = Bytes::from(std::mem::take(&mut self.body));
-            frame::decode_group(&body, &mut self.replay.entries).map_err(|error| {
-                LogError::Damaged {
-                    path: file.path.clone(),
-                    offset: self.shape.offset(stripe),
-                    expected: format!("the records of write {}", self.group),
-                    got: format!("bytes that cannot be decoded ({error})"),
-                }
+            self.decode_group().map_err(|got| LogError::Damaged {
+                path: file.path.clone(),
+                offset: self.shape.offset(stripe),
+                expected: format!("the records of write {}", self.group),
+                got,
             })?;
             self.group += 1;
             self.index = 0;
@@ -398,6 +399,17 @@ impl<'a> Scan<'a> {
             self.recent = self.recent.split_off(&self.group_stripe);
         }
         Ok(true)
+    }
+
+    /// Adds the entries of the group that has just been completed. An error describes the bytes that it has instead.
+    fn decode_group(&mut self) -> Result<(), String> {
+        let mut body = std::mem::take(&mut self.body);
+        if let Some(cipher) = self.cipher {
+            let opened = cipher.open(&self.shape.cipher_context(self.group), body);
+            body = opened.ok_or("bytes that fail authentication")?;
+        }
+        frame::decode_group(&Bytes::from(body), &mut self.replay.entries)
+            .map_err(|error| format!("bytes that cannot be decoded ({error})"))
     }
 
     /// Schedules a rewrite if the reconstructed stripe `clean` differs from the disk, and keeps it in case it belongs

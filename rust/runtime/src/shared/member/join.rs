@@ -10,6 +10,7 @@ use aurora_engine::EngineError;
 use crate::error::{AtPath, Error, Result};
 use crate::io::dir_lock::{already_open, is_free, kill_owner};
 use crate::io::members_file::{has_members, lease_of_members};
+use crate::io::temp_file::TempLocation;
 use crate::options::{MemberRole, OpenOptions, SharedOptions};
 use crate::shared::member::locator::Locator;
 use crate::shared::message::{Hello, Opening, RejoinState, Welcome};
@@ -107,6 +108,14 @@ impl OwnerFinder {
 
     pub fn can_own(&self) -> bool {
         self.member().role != MemberRole::Reader
+    }
+
+    pub fn temp_location(&self) -> TempLocation {
+        let location = match self.can_own() && self.locator.is_none() {
+            true => TempLocation::Cluster(self.dir.clone()),
+            false => TempLocation::System,
+        };
+        location.encrypted_if(self.options.encryption.may_be_encrypted())
     }
 
     /// Whether no process owns the cluster.

@@ -48,6 +48,7 @@ use aurora_redo::History;
 use parking_lot::{Mutex, RwLock};
 
 use crate::cluster::Cluster;
+use crate::encryption::Encryption;
 use crate::error::{Error, Result};
 use crate::instance::lock_wait::{LOCK_TIMEOUT_DEFAULT, LockWaiters};
 use crate::instance::set::{CLASS_DEFAULT, TIER_DEFAULT};
@@ -64,6 +65,7 @@ use crate::shared::owner::Owner;
 use crate::shared::owner::call::Service;
 use crate::shared::presence::Presence;
 use crate::shared::settings::{Settings, for_reopening};
+use crate::startup::key_check::check_key;
 use crate::sync::Condvar;
 use crate::util::helpers::spawn_named;
 use crate::util::interrupt::check_interrupt;
@@ -156,6 +158,7 @@ impl Member {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Member> {
         options.check()?;
+        check_key(&options)?;
         let owner_finder = OwnerFinder::new(options, service)?;
         let settings = Settings::of(&owner_finder.options);
         let (joined, owner) = owner_finder.join_first(Some(settings), timeout, interrupt)?;
@@ -198,6 +201,9 @@ impl Member {
     ) -> Result<Member> {
         let (welcome, dir) = (&joined.welcome, owner_finder.dir.clone());
         let io = |source| Error::io(&dir, source);
+        let encryption = &mut owner_finder.options.encryption;
+        let key = encryption.unlock(welcome.wrapped_key.as_deref(), dir.display())?;
+        encryption.remember(&key);
         owner_finder.note_joined(&welcome.name);
         let start = &welcome.admission.start;
         let (sender, at) = (Arc::<Sender>::default(), start.at);
@@ -329,11 +335,12 @@ impl Member {
 
     /// Returns where this member's spill files go, like [`Cluster::temp_location`].
     pub fn temp_location(&self) -> TempLocation {
-        let owner_finder = &self.core.owner_finder;
-        match owner_finder.can_own() && !self.is_distributed() {
-            true => TempLocation::Cluster(owner_finder.dir.clone()),
-            false => TempLocation::System,
-        }
+        self.core.owner_finder.temp_location()
+    }
+
+    /// See [`Cluster::encryption`].
+    pub fn encryption(&self) -> Encryption {
+        self.core.owner_finder.options.encryption.unlocked()
     }
 
     /// Returns the cluster's directory, or its URL.

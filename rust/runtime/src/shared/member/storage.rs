@@ -19,7 +19,6 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use crate::error::{Error, Result};
-use crate::io::temp_file::TempLocation;
 use crate::query::fold::QueryError;
 use crate::query::head::Head;
 use crate::query::on_servers::{Caller, Gather, Outcome, Servers, Share, groups_of};
@@ -196,7 +195,7 @@ impl Core {
             changes: &direct.changes,
             locate: &|pg| direct.locate(map.epoch, pg, at),
             slow: NodeSet::EMPTY,
-            spill: &|job| Spill::new(TempLocation::System, job),
+            spill: &|job| Spill::new(self.owner_finder.temp_location(), job),
             repack: &repack,
         })
     }

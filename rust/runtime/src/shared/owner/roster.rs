@@ -9,6 +9,7 @@ use aurora_proto::Volume;
 use parking_lot::{Mutex, RwLock};
 
 use crate::cluster::status::InstanceStatus;
+use crate::encryption::wrapped_key;
 use crate::error::{Error, Result};
 use crate::instance::set::{CLASS_DEFAULT, TIER_DEFAULT};
 use crate::options::{MemberRole, REPLICAS_MAX};
@@ -56,6 +57,9 @@ impl Server {
             drop(earlier.serving.lock());
             self.remove_member(earlier);
         }
+        let storage = &self.cluster.parts().storage;
+        let current_key = || storage.with_recent_manifest(|it| wrapped_key(it).map(String::from));
+        let wrapped_key = storage.key.is_encrypted().then(current_key).flatten();
         let _admitting = self.admitting.lock();
         let peer = self.new_peer(hello, outbox)?;
         let (engine, volume) = (self.cluster.engine(), &self.cluster.parts().volume);
@@ -87,6 +91,7 @@ impl Server {
             name: peer.name.clone(),
             origin: volume.origin(),
             geometry: volume.geometry(),
+            wrapped_key,
             admission,
         }));
         frames.into_iter().for_each(|frame| _ = outbox.push(frame));

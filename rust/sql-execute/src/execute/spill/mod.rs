@@ -30,8 +30,9 @@ fn location_for(database: Option<&Database>) -> TempLocation {
     let cluster = database.and_then(|database| database.cluster().ok());
     match cluster.map(|cluster| cluster.temp_location()) {
         // A statement can produce far more rows than a cluster in memory holds.
-        None | Some(TempLocation::Memory) => TempLocation::System,
-        Some(location) => location,
+        Some(location) => location.on_disk(),
+        // The rows may come from an encrypted cluster.
+        None => TempLocation::System.encrypted_if(true),
     }
 }
 

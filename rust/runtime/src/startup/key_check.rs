@@ -1,0 +1,49 @@
+//! Rejects a wrong or missing encryption key before an open takes a lock, ends another process or writes a file.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use aurora_proto::{Manifest, MetaStore};
+use aurora_store::Disk;
+
+use crate::encryption::wrapped_key;
+use crate::error::Result;
+use crate::io::os_disk::OsDisk;
+use crate::meta::etcd_store::EtcdMetaStore;
+use crate::meta::manifest_store::DirMetaStore;
+use crate::options::{OpenOptions, RemoteOptions};
+use crate::remote::create::is_finished;
+use crate::remote::reach;
+use crate::startup::open::find_newest_manifest;
+use crate::storage::site::Site;
+
+/// Checks the key against the cluster that the options name. Passes if no manifest can be read: the open then creates
+/// the cluster or reports the fault, and it checks the key again in any case.
+pub(crate) fn check_key(options: &OpenOptions) -> Result<()> {
+    let found = match (&options.remote, &options.path) {
+        // Without a takeover, taking the lease harms nobody, so the open's own read of the manifest is early enough.
+        (Some(at), _) if options.takeover => in_etcd(at).map(|it| (it, at.url.clone())),
+        (None, Some(dir)) => in_directory(dir).map(|it| (it, dir.display().to_string())),
+        _ => None,
+    };
+    found.map_or(Ok(()), |(manifest, place)| {
+        (options.encryption.unlock(wrapped_key(&manifest), place)).map(drop)
+    })
+}
+
+/// Reads the manifest of a distributed cluster without taking its lease.
+pub(crate) fn in_etcd(at: &RemoteOptions) -> Option<Manifest> {
+    let store = EtcdMetaStore::new(reach(at).ok()?.0, 0);
+    store.read_latest().ok()?.filter(is_finished)
+}
+
+fn in_directory(dir: &Path) -> Option<Manifest> {
+    let (disk, dir): (Arc<dyn Disk>, _) = (Arc::new(OsDisk), dir.canonicalize().ok()?);
+    let known = DirMetaStore::discover(&disk, &dir).ok()??;
+    if wrapped_key(&known).is_none() {
+        return Some(known);
+    }
+    // After an interrupted change of the key, only the newest version tells which key is valid.
+    let newest = find_newest_manifest(&Site::new(disk, dir, None), known.clone(), true);
+    Some(newest.map_or(known, |(_, manifest)| manifest))
+}

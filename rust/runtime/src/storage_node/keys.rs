@@ -1,0 +1,76 @@
+//! Gives a storage server the data key of its cluster. The server learns the wrapped key from the manifest.
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+use std::sync::Arc;
+
+use aurora_node::{Directory, Unlock};
+use aurora_proto::Manifest;
+use aurora_store::Disk;
+use parking_lot::Mutex;
+
+use crate::encryption::disk::EncryptedDisk;
+use crate::encryption::{Encryption, wrapped_key};
+use crate::error::Result;
+use crate::io::os_disk::OsDisk;
+use crate::options::RemoteOptions;
+use crate::startup::key_check::in_etcd;
+
+#[derive(Debug)]
+pub(super) struct ServerKeys {
+    url: String,
+    encryption: Mutex<Encryption>,
+    /// `None` if the server was started without a key.
+    disk: Option<Arc<EncryptedDisk>>,
+}
+
+impl ServerKeys {
+    /// Checks the key against the node in `dir`, or against the cluster if there is no node. Writes nothing.
+    pub(super) fn check(dir: &Path, at: &RemoteOptions, encryption: &mut Encryption) -> Result<()> {
+        let unlock = |manifest: &Manifest| encryption.unlock(wrapped_key(manifest), &at.url);
+        let own = Directory::new(Arc::new(OsDisk), dir.into()).read_volume();
+        let key = match own {
+            // The key may have changed while the server was down.
+            Ok(own) => unlock(&own).or_else(|error| {
+                let current = in_etcd(at).filter(|it| it.cluster == own.cluster);
+                current.map_or(Err(error), |current| unlock(&current))
+            })?,
+            Err(_) => match encryption.has_key().then(|| in_etcd(at)).flatten() {
+                Some(current) => unlock(&current)?,
+                None => return Ok(()),
+            },
+        };
+        encryption.remember(&key);
+        Ok(())
+    }
+
+    /// Returns the keys, and the disk through which the server must reach its files.
+    pub(super) fn over(
+        plain: Arc<dyn Disk>,
+        url: &str,
+        encryption: Encryption,
+    ) -> (Arc<ServerKeys>, Arc<dyn Disk>) {
+        let encrypted = || Arc::new(EncryptedDisk::over(plain.clone()));
+        let disk = encryption.has_key().then(encrypted);
+        let used = disk.clone().map_or(plain, |disk| disk as Arc<dyn Disk>);
+        let keys = ServerKeys {
+            url: url.into(),
+            encryption: Mutex::new(encryption),
+            disk,
+        };
+        (Arc::new(keys), used)
+    }
+}
+
+impl Unlock for ServerKeys {
+    fn unlock(&self, manifest: &Manifest) -> io::Result<()> {
+        let mut encryption = self.encryption.lock();
+        // This kind of error blames the host, so the node does not count as lost, and is not erased.
+        let denied = |error| io::Error::new(ErrorKind::PermissionDenied, error);
+        let key = encryption.unlock(wrapped_key(manifest), &self.url);
+        let key = key.map_err(denied)?;
+        encryption.remember(&key);
+        self.disk.iter().for_each(|disk| disk.set_key(&key));
+        Ok(())
+    }
+}
