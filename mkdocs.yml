@@ -91,6 +91,7 @@ nav:
       - reference/sql/catalog.md
       - reference/compatibility.md
       - reference/sql/explain.md
+      - reference/sql/statement-statistics.md
       - reference/sql/settings.md
       - reference/sql/copy.md
       - reference/server.md
@@ -105,6 +106,7 @@ nav:
       - reference/s3.md
       - reference/errors.md
       - reference/status-events-metrics.md
+      - reference/audit-log.md
       - reference/cli-and-verify.md
       - reference/benchmarks.md
       - reference/upgrading.md

@@ -37,6 +37,7 @@ __all__ = [
     "AsyncSavepoint",
     "AsyncTransaction",
     "AttachedLog",
+    "AuditLog",
     "Batches",
     "Cancellable",
     "Cells",
@@ -79,6 +80,8 @@ __all__ = [
     "add_reference",
     "analyze",
     "arrow_columns",
+    "audit_event",
+    "audit_schema_change",
     "backups",
     "bounded",
     "certificate_expiry",
@@ -114,6 +117,7 @@ __all__ = [
     "rename_column",
     "rename_table",
     "replication_state",
+    "set_actor",
     "set_change_log",
     "set_default",
     "set_not_null",
@@ -1853,6 +1857,7 @@ class Cluster:
     def _rest_while_role_is_stable(self, seconds: int) -> bool: ...
     def _quorum_fault(self) -> str | None: ...
     def _set_opens_any_past(self, is_open: bool) -> None: ...
+    def _turn_statement_stats_off(self) -> None: ...
     def _kept_replicas(self) -> list[tuple[str, int, str]]: ...
     def _load(
         self,
@@ -1996,6 +2001,33 @@ def survey(url: str, tls: str) -> dict[str, Any]:
     """The writer, the epoch, the servers and the instances of a cluster, whether it has a quorum, and etcd's fault."""
 
 @final
+class AuditLog:
+    """The file of an audit log. Fields are pairs of a name and a value as JSON."""
+
+    def __new__(cls, path: pathlib.Path) -> Self: ...
+    def attach(self, handle: Cluster) -> pathlib.Path:
+        """Gives the log to a cluster's handle, unless that has one. Returns the path of the one that it has now."""
+    def record(self, event: str, outcome: str, fields: list[tuple[str, str]]) -> None:
+        """Appends a record."""
+    def reopen(self) -> None:
+        """Creates the file again after a rotation."""
+    def next_fault(self) -> str | None:
+        """Waits for a message about lost records. ``None`` after ``end_faults``."""
+    def end_faults(self) -> None:
+        """Ends the wait for faults."""
+
+def audit_event(handle: Cluster, event: str, outcome: str, fields: list[tuple[str, str]], is_change: bool) -> None:
+    """Writes a record to a handle's log. That of a change also goes to the log of the cluster's owner."""
+
+def audit_schema_change(scope: Cluster | Transaction, outcome: str, fields: list[tuple[str, str]]) -> None:
+    """Records a schema change. In a transaction, one that is ``committed`` waits for the outcome of that."""
+
+def set_actor(
+    acting: tuple[str, str | None, str | None] | None, is_counted: bool
+) -> tuple[tuple[str, str | None, str | None] | None, bool]:
+    """Replaces this thread's interface, user and address, and whether its statements count. Returns the old ones."""
+
+@final
 class Listener:
     """Serves PostgreSQL and MySQL clients on sockets that Python has made."""
 
@@ -2012,8 +2044,8 @@ class Listener:
     ) -> Self: ...
     def listen(self, fd: int, *, is_mysql: bool) -> None:
         """Accepts connections from a duplicate of a listening socket."""
-    def adopt(self, fd: int, *, is_mysql: bool) -> None:
-        """Serves a duplicate of an accepted socket."""
+    def adopt(self, fd: int, *, is_mysql: bool, client: tuple[str, int] | None = None) -> None:
+        """Serves a duplicate of an accepted socket. ``client`` is the browser for which the console connects."""
     def next_event(self) -> tuple[str, int, str] | None:
         """Waits for ``("log", level, message)`` or ``("cancel", process id, secret)``. ``None`` after the stop."""
     def set_tls(self, tls: tuple[bytes, bytes]) -> None:

@@ -73,6 +73,14 @@ def run(context: Context) -> Iterator[Row]:
             yield _compare(
                 f"{what}, {MANY:,} clients", ours(MANY, *script), ("16 clients", ours(16, *script), 0.6), rounds
             )
+    with (
+        our_server(context.folder / "counted") as (url, _),
+        our_server(context.folder / "uncounted", "--no-statement-stats") as (other, _),
+    ):
+        counted, uncounted = filled(url), filled(other)
+        for what, script in (("pgbench -S, 8 clients", (8, "--select-only")), ("pgbench, 16 clients", (16,))):
+            peer = "--no-statement-stats", uncounted(*script), 0.98
+            yield _compare(f"{what}, with statement statistics", counted(*script), peer, rounds)
     # A process that has had many connections would reuse their memory.
     with our_server(cluster) as (url, pid):
         yield Row(GROUP, "memory of an idle connection", _idle_kb(url, pid), "KB", budget=Budget("<=", 300, "ours"))

@@ -54,6 +54,8 @@ class InstanceOptions:
     share_queries: bool = False
     takeover: bool = False
     unlimited_read_at: bool = False
+    audit_log: str | None = None
+    statement_stats: bool = True
     recovery_wait: float | None = None
     memory_bytes: int | None = None
 
@@ -128,6 +130,7 @@ def _join(options: InstanceOptions) -> tuple[Cluster, str]:
                 share_queries=options.share_queries, takeover=options.takeover, memory_bytes=options.memory_bytes,
                 unlimited_read_at=options.unlimited_read_at, recovery_wait=options.recovery_wait,
                 encryption_key=read_encryption_key(options.encryption_key_file),
+                audit_log=options.audit_log, statement_stats=options.statement_stats,
             ), name  # fmt: skip
         except InvalidOption as error:
             if error.option != "name" or options.name is not None:

@@ -9,6 +9,7 @@ from typing import NoReturn
 
 from aurora_engine._engine import __version__
 from aurora_engine._util.text import for_commands, printable_lines
+from aurora_engine.audit import acting_as
 from aurora_engine.cli import (
     backup,
     certs,
@@ -68,7 +69,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Runs a command. Returns 0 on success, 1 for corruption, a failed statement or check, and 2 if it cannot run."""
     options = build_parser().parse_args(arguments)
     try:
-        return int(options.run(options))
+        with acting_as("admin", None, interface="command"):
+            return int(options.run(options))
     except (AuroraError, OSError) as error:
         # The note of that error only repeats its remedy for callers in Python.
         notes = () if isinstance(error, OwnerUnavailable) else getattr(error, "__notes__", ())

@@ -13,6 +13,7 @@ from aurora_engine.backup.verify import verify
 from aurora_engine.cli.common import (
     POINT,
     Commands,
+    add_audit_log,
     add_command,
     add_encryption_key,
     add_output,
@@ -39,6 +40,7 @@ def add_commands(commands: Commands) -> None:
     command.add_argument("url", help="the backup: a path or s3://bucket/prefix")
     command.add_argument("target", type=location, help="a new or empty directory, or the URL of empty storage nodes")
     add_tls(command)
+    add_audit_log(command)
     _add_source(command)
 
     command = add_command(
@@ -76,6 +78,7 @@ def _restore(options: argparse.Namespace) -> int:
     with restore(
         options.url, options.target, at=at, key=read_key(options.key_file), cluster=options.cluster, wait=True,
         progress=shows_progress(options), tls=options.tls, encryption_key=encryption_key(options),
+        audit_log=options.audit_log,
     ) as db:  # fmt: skip
         plan, holds = db.plan, db.proof.holds
         result = {"path": db.path, "lsn": plan.lsn, "time": plan.time, "source": plan.cluster, "matches_source": holds}

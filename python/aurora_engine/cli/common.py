@@ -11,6 +11,7 @@ from functools import partial
 from pathlib import Path
 from typing import TypeAlias
 
+from aurora_engine import audit
 from aurora_engine._util.arguments import cluster_path
 from aurora_engine._util.paths import file_path, location
 from aurora_engine._util.progress import time_progress
@@ -84,6 +85,18 @@ def add_memory(command: argparse._ActionsContainer) -> None:
     command.add_argument("--memory-bytes", type=int, metavar="N", help=text)
 
 
+def add_audit_log(command: argparse._ActionsContainer, what: str = "what this command does") -> None:
+    """Adds ``--audit-log`` to a command, or to a group of its arguments."""
+    command.add_argument("--audit-log", metavar="FILE", help=f"append {what} to this file, as JSON lines")
+
+
+def add_server_records(command: argparse._ActionsContainer) -> None:
+    """Adds the options of a server's audit log and statement statistics."""
+    add_audit_log(command, "logins, refused statements, and changes of the schema and the cluster")
+    text = "do not count statements for pg_stat_statements"
+    command.add_argument("--no-statement-stats", dest="statement_stats", action="store_false", help=text)
+
+
 def add_log_level(command: argparse.ArgumentParser) -> None:
     """Adds ``--log-level`` and ``--log-file``."""
     levels = ["debug", "info", "warning", "error"]
@@ -110,7 +123,14 @@ def operating(options: argparse.Namespace, title: str) -> Iterator[Cluster]:
         time_progress(title, shown=shows_progress(options)),
         join_or_open(options.directory, encryption_key(options)) as db,
     ):
+        attach_audit_log(options, db)
         yield db
+
+
+def attach_audit_log(options: argparse.Namespace, db: Cluster) -> None:
+    """Gives a cluster the file of ``--audit-log``, if the command has got one."""
+    if (path := getattr(options, "audit_log", None)) is not None:
+        audit.attach(db, path)
 
 
 def join_or_open(

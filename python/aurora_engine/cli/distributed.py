@@ -11,6 +11,7 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from aurora_engine import audit
 from aurora_engine._engine import StorageNode, recover_manifest
 from aurora_engine._supervisor.instance import prepare_process
 from aurora_engine._util.arguments import REPLICAS_MAX, check_number, check_size, seconds_of
@@ -23,12 +24,13 @@ from aurora_engine.cli.common import (
     add_log_level,
     add_memory,
     add_output,
+    add_server_records,
     add_tls,
     encryption_key,
     show,
 )
 from aurora_engine.cluster.shared import WRITERS_MAX
-from aurora_engine.exceptions import AlreadyOpen
+from aurora_engine.exceptions import AlreadyOpen, InvalidOption
 from aurora_engine.server.certificates import watching_cluster_certificates
 from aurora_engine.server.options import PORT
 from aurora_engine.server.password import announcement
@@ -60,6 +62,7 @@ def add_commands(commands: Commands) -> None:
         "--restart-after", type=float, default=1.0, metavar="SECONDS", help="for a dead node (default: %(default)s)"
     )
     add_memory(up)
+    add_server_records(up)
     add_output(up)
 
     node = add_command(
@@ -146,6 +149,14 @@ def _up(options: argparse.Namespace) -> int:
     for flag in ("pg_port", "mysql_port", "replicas", "writers", "backup", "memory_bytes"):
         if (value := getattr(options, flag)) is not None:
             serve += [f"--{flag.replace('_', '-')}", str(value)]
+    if options.audit_log is not None:
+        if options.no_writer:
+            message = "--no-writer runs no instance that could write an audit log; pass audit_log= to au.open instead"
+            raise InvalidOption(message, option="audit_log", expected="a writer", got="--no-writer")
+        audit.check(options.audit_log, options.directory)
+        serve += ["--audit-log", str(audit.absolute_path(options.audit_log))]
+    if not options.statement_stats:
+        serve.append("--no-statement-stats")
     # A faulty file must fail the command before it creates the directory.
     encryption_key(options)
     with (

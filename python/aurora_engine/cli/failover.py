@@ -6,7 +6,7 @@ import argparse
 import dataclasses
 import os
 
-from aurora_engine.cli.common import Commands, add_command, add_directory, add_output, operating, show
+from aurora_engine.cli.common import Commands, add_audit_log, add_command, add_directory, add_output, operating, show
 from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import InvalidOption
 
@@ -17,6 +17,7 @@ def add_commands(commands: Commands) -> None:
     command = add_command(commands, "failover", _failover, summary, "data/shop", "data/shop --to instance-2")
     add_directory(command)
     command.add_argument("--to", metavar="NAME", help="the instance to promote (default: the one with the lowest tier)")
+    add_audit_log(command)
     add_output(command, progress=True)
 
 

@@ -15,10 +15,12 @@ from aurora_engine.backup import read_encryption_key
 from aurora_engine.cli.common import (
     PLACE,
     Commands,
+    add_audit_log,
     add_command,
     add_directory,
     add_memory,
     add_output,
+    attach_audit_log,
     encryption_key,
     join_or_open,
     operating,
@@ -85,6 +87,7 @@ def add_commands(commands: Commands) -> None:
     command.add_argument("--catch-up", action="store_true", help="first apply a MySQL source's log to its end")
     text = "promote a replica of MySQL even if a row spells its foreign key differently from its parent"
     command.add_argument("--allow-inexact-keys", action="store_true", help=text)
+    add_audit_log(command)
     add_output(command, progress=True)
 
     command = add_command(
@@ -98,6 +101,7 @@ def add_commands(commands: Commands) -> None:
     )
     command.add_argument("--replica-key-file", metavar="FILE", help="the replica's encryption key, if it differs")
     command.add_argument("--timeout", type=float, default=60, help="seconds for the replica to catch up (default: 60)")
+    add_audit_log(command)
     add_output(command, progress=True)
 
 
@@ -178,6 +182,7 @@ def _promote(options: argparse.Namespace) -> int:
 def _switch_over(options: argparse.Namespace) -> int:
     key = read_encryption_key(options.replica_key_file) or encryption_key(options)
     with operating(options, "switch over") as db, join_or_open(options.replica, key) as replica:
+        attach_audit_log(options, replica)
         db.switch_over(replica, timeout=options.timeout, source=options.source)
     text = f"{options.replica} is writable, and {options.directory} follows it."
     show(options, {"writable": options.replica, "replica": options.directory}, text)

@@ -11,6 +11,7 @@ from dataclasses import fields, replace
 from pathlib import Path
 from typing import Any
 
+from aurora_engine import audit
 from aurora_engine._engine import default_memory_bytes
 from aurora_engine._supervisor.instance import NAME, InstanceOptions, open_instance, prepare_process
 from aurora_engine._supervisor.supervisor import Supervisor
@@ -23,6 +24,7 @@ from aurora_engine.cli.common import (
     add_log_level,
     add_memory,
     add_output,
+    add_server_records,
     add_tls,
     encryption_key,
     opener,
@@ -69,6 +71,7 @@ def add_commands(commands: Commands) -> None:
     add_directory(command, "the cluster's directory or aurora:// URL; a new cluster is created if there is none")
     add_output(command)
     add_log_level(command)
+    add_server_records(command)
 
     add = command.add_argument_group("addresses", "Port 0 is any free port.").add_argument
     add("--host", default=HOST, help="the address to listen on (default: %(default)s)")
@@ -125,6 +128,7 @@ def _serve(options: argparse.Namespace) -> int:
     server.read_tls()
     configured_password()
     encryption_key(options)
+    audit.check(options.audit_log, options.directory)
     if is_url(options.directory):
         # The instances that this process starts inherit it.
         os.environ[TLS_VARIABLE] = tls_directory(options.tls)

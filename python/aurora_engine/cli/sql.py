@@ -8,9 +8,11 @@ import sys
 from aurora_engine._util.urls import is_url
 from aurora_engine.cli.common import (
     Commands,
+    add_audit_log,
     add_command,
     add_directory,
     add_memory,
+    attach_audit_log,
     encryption_key,
     is_directory,
     join_or_open,
@@ -33,6 +35,7 @@ def add_commands(commands: Commands) -> None:
     add("--shared", action="store_true", help="open a closed cluster in shared mode, so that others can join")
     add("--read-only", action="store_true", help="open the cluster read-only, even while another process has it open")
     add_memory(command)
+    add_audit_log(command)
 
 
 def _sql(options: argparse.Namespace) -> int:
@@ -44,6 +47,7 @@ def _sql(options: argparse.Namespace) -> int:
     else:
         cluster = join_or_open(options.directory, encryption_key(options), **how)
     with cluster as db, db.sql_session(database=options.database) as session:
+        attach_audit_log(options, db)
         shell = Shell(session)
         if options.commands:
             return shell.run_script(f"{command}\n;" for command in options.commands)

@@ -14,6 +14,7 @@ from aurora_engine.backup import read_encryption_key
 from aurora_engine.cli.common import (
     POINT,
     Commands,
+    add_audit_log,
     add_command,
     add_directory,
     add_output,
@@ -40,6 +41,7 @@ def add_commands(commands: Commands) -> None:
     action = command.add_mutually_exclusive_group()
     action.add_argument("--delete", action="store_true", help="delete the snapshot")
     action.add_argument("--proof", action="store_true", help="store each table's digest in the backup")
+    add_audit_log(command)
     add_output(command, progress=True)
 
     command = add_command(
@@ -51,6 +53,7 @@ def add_commands(commands: Commands) -> None:
     command.add_argument(
         "--use-earliest", action="store_true", help="go to the earliest point if TO is older or absent"
     )
+    add_audit_log(command)
     add_output(command, progress=True)
 
     command = add_command(

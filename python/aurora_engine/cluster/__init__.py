@@ -13,6 +13,7 @@ import threading
 from collections.abc import Callable
 from typing import Any, Literal, Self
 
+from aurora_engine import audit
 from aurora_engine._engine import change_encryption_key
 from aurora_engine._util.arguments import check_name, check_number, invalid_option
 from aurora_engine._util.paths import node_path
@@ -71,6 +72,7 @@ class Cluster(
             server.close()
         self._metrics_servers = ()
         super().close()
+        audit.detach(self)
         if self._faults is not None:
             self._faults._forget_intervals()  # noqa: SLF001 - its timers end with it
         # These refer back to the cluster. The cycle would hold memory and files until garbage collection.

@@ -8,6 +8,7 @@ from typing import Protocol
 from aurora_engine import _engine
 from aurora_engine._util.arguments import path_of
 from aurora_engine._util.progress import byte_progress
+from aurora_engine.audit import changing_cluster, without_secrets
 from aurora_engine.backup import Backup, DrillReport, RestorePlan, key_of, plan_of
 from aurora_engine.backup import Key as BackupKey
 from aurora_engine.backup.alerts import Alerts
@@ -99,6 +100,7 @@ class BackupControl(_engine.Cluster):
                 contains a backup.
         """
         target = path_of("to", to)
-        with byte_progress("copy", shown=progress) as report:
+        with byte_progress("copy", shown=progress) as report, changing_cluster(self, "snapshot", "copy") as fields:
             copied = self._copy_snapshot(name, (target, key_of(key), private), timeout, report)
+            fields.update(snapshot=name, to=without_secrets(target))
         return plan_of(self.backup.status().url, copied)

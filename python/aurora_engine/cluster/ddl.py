@@ -17,6 +17,7 @@ from aurora_engine._schema.sql_text import DATABASE, SCHEMA, located, quoted, sq
 from aurora_engine._schema.statistics import TableStatistics, statistics_of
 from aurora_engine._schema.types import declared_type, stored_type
 from aurora_engine._util.progress import row_progress
+from aurora_engine.audit import changing_schema
 from aurora_engine.cluster.tables import Scoped, reopen, table_name
 from aurora_engine.exceptions import SchemaError
 
@@ -56,7 +57,8 @@ class TableChanges(Scoped):
             options = ("" if nullable else " NOT NULL") + ("" if text is None else f" DEFAULT '{text}'")
             return self._alter(table, f"ADD COLUMN {quoted(column)} {declared}{options}")
         name = table_name(self._scope, table)
-        _engine.add_column(self._scope, name, column, stored, nullable, default)
+        with changing_schema(self._scope, "ADD COLUMN", name, column=column):
+            _engine.add_column(self._scope, name, column, stored, nullable, default)
         return reopen(self._scope, table)
 
     def set_default(self, table: _engine.Table[Any] | str, column: str, default: Any) -> _engine.Table[Any]:
@@ -72,7 +74,8 @@ class TableChanges(Scoped):
         """
         if default is not None and (convert := reopen(self._scope, table)._encoders.get(column)):  # noqa: SLF001
             default = convert(default)
-        _engine.set_default(self._scope, table_name(self._scope, table), column, default)
+        with changing_schema(self._scope, "SET DEFAULT", table, column=column):
+            _engine.set_default(self._scope, table_name(self._scope, table), column, default)
         return reopen(self._scope, table)
 
     def set_default_expression(
@@ -98,7 +101,8 @@ class TableChanges(Scoped):
         name = table_name(self._scope, table)
         if cascade or _engine.has_dependents(self._scope, name, column):
             return self._alter(table, f"DROP COLUMN {quoted(column)} {'CASCADE' if cascade else ''}")
-        _engine.drop_column(self._scope, name, column)
+        with changing_schema(self._scope, "DROP COLUMN", name, column=column):
+            _engine.drop_column(self._scope, name, column)
         return reopen(self._scope, table)
 
     def rename_column(self, table: _engine.Table[Any] | str, column: str, new_name: str) -> _engine.Table[Any]:
@@ -109,7 +113,8 @@ class TableChanges(Scoped):
             UnknownTable, UnknownColumn: The table or column does not exist.
         """
         name = table_name(self._scope, table)
-        _engine.rename_column(self._scope, name, column, new_name)
+        with changing_schema(self._scope, "RENAME COLUMN", name, column=column, to=new_name):
+            _engine.rename_column(self._scope, name, column, new_name)
         return reopen(self._scope, table)
 
     def alter_column(
@@ -152,7 +157,8 @@ class TableChanges(Scoped):
         if declared := declared_type(kind, column):
             fault = f"the change to {declared} converts every value; pass rewrite=True"
             raise SchemaError(f'table "{name}", column "{column}": {fault}', column=column)
-        _engine.widen_column(self._scope, name, column, stored)
+        with changing_schema(self._scope, "ALTER COLUMN", name, column=column):
+            _engine.widen_column(self._scope, name, column, stored)
         return reopen(self._scope, table)
 
     def add_primary_key(self, table: _engine.Table[Any] | str, column: str, *more: str) -> _engine.Table[Any]:
@@ -205,7 +211,10 @@ class TableChanges(Scoped):
             UnknownTable: The table does not exist.
         """
         handle, rule = reopen(self._scope, table), check(name, condition)
-        with row_progress(f"check {name}", shown=show_progress) as report:
+        with (
+            row_progress(f"check {name}", shown=show_progress) as report,
+            changing_schema(self._scope, "ADD CHECK", handle, name=name),
+        ):
             _engine.add_check(self._scope, handle, rule.name, rule.condition, report)
         return reopen(self._scope, handle)
 
@@ -286,7 +295,10 @@ class TableChanges(Scoped):
         with row_progress(title, shown=show_progress) as report:
             _engine.create_index(self._scope, handle, rule, True, report)
         try:
-            with row_progress(title, shown=show_progress) as report:
+            with (
+                row_progress(title, shown=show_progress) as report,
+                changing_schema(self._scope, "ADD FOREIGN KEY", handle, name=rule.name),
+            ):
                 _engine.add_reference(self._scope, handle, rule, report)
         except BaseException:
             if not had:
@@ -308,7 +320,10 @@ class TableChanges(Scoped):
             UnknownTable, UnknownColumn: The table or column does not exist.
         """
         handle = reopen(self._scope, table)
-        with row_progress(f"not null {column}", shown=show_progress) as report:
+        with (
+            row_progress(f"not null {column}", shown=show_progress) as report,
+            changing_schema(self._scope, "SET NOT NULL", handle, column=column),
+        ):
             _engine.set_not_null(self._scope, handle, column, report)
         return reopen(self._scope, handle)
 
@@ -321,7 +336,8 @@ class TableChanges(Scoped):
             UnknownTable, UnknownColumn: The table or column does not exist.
         """
         name = table_name(self._scope, table)
-        _engine.drop_not_null(self._scope, name, column)
+        with changing_schema(self._scope, "DROP NOT NULL", name, column=column):
+            _engine.drop_not_null(self._scope, name, column)
         return reopen(self._scope, table)
 
     @overload
@@ -335,7 +351,8 @@ class TableChanges(Scoped):
             UnknownTable, UnknownConstraint: The table or constraint does not exist.
         """
         handle = reopen(self._scope, table)
-        _engine.drop_constraint(self._scope, handle, name)
+        with changing_schema(self._scope, "DROP CONSTRAINT", handle, name=name):
+            _engine.drop_constraint(self._scope, handle, name)
         return reopen(self._scope, handle)
 
     @overload
@@ -355,7 +372,8 @@ class TableChanges(Scoped):
         database, schema, _ = _engine.full_name(name)
         if (database, schema) != (DATABASE, SCHEMA):
             return self._alter(table, f"RENAME TO {quoted(new_name)}", _engine.stored_name(database, schema, new_name))
-        _engine.rename_table(self._scope, name, new_name)
+        with changing_schema(self._scope, "RENAME TABLE", name, to=new_name):
+            _engine.rename_table(self._scope, name, new_name)
         return reopen(self._scope, table, new_name)
 
     def drop_table(self, name: _engine.Table[Any] | str, *, cascade: bool = False) -> None:
@@ -373,7 +391,8 @@ class TableChanges(Scoped):
             database, qualified = located(table)
             self._sql(database, f"DROP TABLE {qualified} {'CASCADE' if cascade else ''}")
         else:
-            _engine.drop_table(self._scope, table)
+            with changing_schema(self._scope, "DROP TABLE", table):
+                _engine.drop_table(self._scope, table)
 
     def truncate(self, table: _engine.Table[Any] | str, *others: _engine.Table[Any] | str) -> None:
         """Removes all rows of tables atomically and frees their space. The time does not depend on their size.
@@ -384,7 +403,9 @@ class TableChanges(Scoped):
             UnknownTable: A table does not exist.
             TableReferenced: A table that is not among them has a foreign key to one of them.
         """
-        _engine.truncate(self._scope, [table_name(self._scope, one) for one in (table, *others)])
+        names = [table_name(self._scope, one) for one in (table, *others)]
+        with changing_schema(self._scope, "TRUNCATE TABLE", ", ".join(names)):
+            _engine.truncate(self._scope, names)
 
 
 class Definitions(TableChanges, _engine.Cluster):

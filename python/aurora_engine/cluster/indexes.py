@@ -9,6 +9,7 @@ from aurora_engine._schema.constraints import Timing, index, index_arguments
 from aurora_engine._schema.keys import IndexColumn
 from aurora_engine._schema.rows import Row
 from aurora_engine._util.progress import row_progress
+from aurora_engine.audit import changing_schema
 from aurora_engine.cluster.tables import Scoped
 
 A = TypeVar("A", bound=Row)
@@ -53,7 +54,10 @@ class IndexChanges(Scoped):
             UnknownColumn, SchemaError: A column does not exist, or the index definition is invalid.
         """
         declared = index_arguments(index(name, *columns, unique=unique, where=where, timing=timing))
-        with row_progress(f"index {name}", shown=show_progress) as report:
+        with (
+            row_progress(f"index {name}", shown=show_progress) as report,
+            changing_schema(self._scope, "CREATE INDEX", table, name=name),
+        ):
             return _engine.create_index(self._scope, table, declared, exist_ok, report)
 
     def drop_index(self, table: _engine.Table[Any] | str, name: str) -> None:
@@ -63,7 +67,8 @@ class IndexChanges(Scoped):
             UnknownIndex: The index does not exist.
             SchemaError: A foreign key needs the index.
         """
-        _engine.drop_index(self._scope, table, name)
+        with changing_schema(self._scope, "DROP INDEX", table, name=name):
+            _engine.drop_index(self._scope, table, name)
 
 
 class Indexing(IndexChanges, _engine.Cluster):

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Any, Literal
 
+from aurora_engine import audit
 from aurora_engine._engine import bounded, derived_backup_key
 from aurora_engine._util.arguments import (
     MIB,
@@ -60,6 +61,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     share_queries: bool = False,
     takeover: bool = False,
     unlimited_read_at: bool = False,
+    audit_log: str | os.PathLike[str] | None = None,
+    statement_stats: bool = True,
     private: bool = True,
     encryption_key: BackupKey | None = None,
     salvage: bool = False,
@@ -136,6 +139,9 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             cluster: fence that process instead of terminating it.
         unlimited_read_at: Let a role with ``SELECT`` on a table read all of its past through ``aurora_read_at`` in this
             handle's SQL sessions and servers, including dropped columns. By default it reads back to its grant.
+        audit_log: A file to which this handle and its servers append JSON lines: logins, refused statements, changes of
+            roles, grants and schemas, failovers, backtracks and snapshots.
+        statement_stats: Count this handle's SQL statements for ``pg_stat_statements``.
         private: Let only this user read a new cluster and a new backup directory (modes 0700 and 0600). If false, the
             umask decides. Existing clusters and backups keep their modes.
         encryption_key: A 32-byte key, or a function that returns it. A new cluster is encrypted with it, and every
@@ -249,6 +255,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     for option, flag in (
         ("tails", False if tails is None else tails), ("private", private), ("salvage", salvage), ("repack", repack),
         ("repair_across_zones", repair_across_zones), ("shared", shared), ("unlimited_read_at", unlimited_read_at),
+        ("statement_stats", statement_stats),
     ):  # fmt: skip
         check_flag(option, flag)
     if wal not in (None, "zone", "shared"):
@@ -265,6 +272,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     placed = None if nodes is None else _placements(directory, nodes)
     url = None if backup is False else backup
     place = place_of(url, backup_retention_days, backup_key, backup_bytes_per_s, backup_interval)
+    audit.check(audit_log, directory)
     cluster = Cluster(
         where,
         remote=remote,
@@ -312,6 +320,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             cluster.close()
             raise invalid_option("nodes", f"None or the cluster's current nodes {there}", placed)
     try:
+        cluster._set_recording(audit_log, statement_stats=statement_stats)  # noqa: SLF001
         # Another process of a shared cluster may be running its drill.
         if directory is not None and not read_only and (not shared or len(cluster.instances) == 1):
             remove_killed_drills(Path(directory))

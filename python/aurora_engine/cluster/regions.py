@@ -13,6 +13,7 @@ from typing import Self
 
 from aurora_engine._util.arguments import check_flag, check_number, cluster_place, invalid_option, path_of, seconds_of
 from aurora_engine._util.urls import is_url
+from aurora_engine.audit import changing_cluster
 from aurora_engine.change_log import POSITION_MAX
 from aurora_engine.cluster.change_log import ChangeLogging
 from aurora_engine.exceptions import (
@@ -221,7 +222,8 @@ class Regions(ChangeLogging):
         # That rolls back a long transaction, whose lock the promotion would wait for.
         self._stop_following()
         try:
-            return self._end_replication(at, allow_inexact_keys=allow_inexact_keys)
+            with changing_cluster(self, "failover", "promote cluster"):
+                return self._end_replication(at, allow_inexact_keys=allow_inexact_keys)
         finally:
             self._start_following(only_as_owner=True)
 
@@ -243,9 +245,10 @@ class Regions(ChangeLogging):
         Transactions that are still open fail with ``ReadOnlyCluster`` when they commit.
         """
         self.enable_change_log()
-        if not state.update(self, {state.READ_ONLY: _IS_DEMOTED}, {state.SOURCE: None}):
-            message = f"the cluster is already read-only ({self.replication()})"
-            raise InvalidOption(message, option="cluster", expected="a writable cluster", got="a region replica")
+        with changing_cluster(self, "failover", "demote cluster"):
+            if not state.update(self, {state.READ_ONLY: _IS_DEMOTED}, {state.SOURCE: None}):
+                message = f"the cluster is already read-only ({self.replication()})"
+                raise InvalidOption(message, option="cluster", expected="a writable cluster", got="a region replica")
         return self.enable_change_log().position
 
     def follow(self, source: str | os.PathLike[str], *, after: int | None = None) -> None:

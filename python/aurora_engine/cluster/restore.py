@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory, gettempdir
 
+from aurora_engine import audit
 from aurora_engine._engine import Commit
 from aurora_engine._util.arguments import MIB, Remote, check_flag, check_path_or_memory, cluster_place, path_of
 from aurora_engine._util.progress import byte_progress
@@ -93,6 +94,7 @@ def restore(
     private: bool = True,
     tls: str | os.PathLike[str] | None = None,
     encryption_key: Key | None = None,
+    audit_log: str | os.PathLike[str] | None = None,
 ) -> RestoredCluster:
     """Creates a new cluster from a backup, as of a point in time. The source cluster is not needed.
 
@@ -125,6 +127,7 @@ def restore(
         tls: For a URL, the directory with the cluster's certificates. Defaults to the variable ``AURORA_TLS``.
         encryption_key: The new cluster's 32-byte key, or a function that returns it. It is required if the source was
             encrypted. It must be the source's key unless the backup is plain or has a ``key`` of its own.
+        audit_log: A file that gets a record of the restore, and is then the new handle's audit log.
 
     Raises:
         BackupFailed: There is no backup, or an object is missing or corrupt. The message names the object.
@@ -139,7 +142,8 @@ def restore(
     place, secret = path_of("url", url), key_of(key)
     cluster_key = key_of(encryption_key, "encryption_key")
     directory, remote = cluster_place(path, tls)
-    with byte_progress("restore", shown=progress) as report:
+    ends = {"backup": audit.without_secrets(place), "to": directory and audit.without_secrets(directory)}
+    with audit.restoring(audit_log, directory, **ends), byte_progress("restore", shown=progress) as report:
         if token is not None:
             source = (place, key_of_backup(place, secret, cluster_key), cluster)
             at = _time_of(token, source, str(Path(gettempdir(), "restored")) if remote else directory, report)
@@ -159,6 +163,10 @@ def restore(
             encryption_key=cluster_key,
         )
     try:
+        if audit_log is not None:
+            audit.attach(restored, audit_log)
+            plan = restored.plan
+            audit.record(restored, "restore", "succeeded", **ends, to_lsn=plan.lsn, to_time=plan.time.isoformat())
         warn_of_doubts(restored.plan)
         restored._watch_backup()  # noqa: SLF001
     except BaseException:

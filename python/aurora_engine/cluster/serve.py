@@ -7,8 +7,8 @@ import os
 import threading
 from contextlib import ExitStack
 
-from aurora_engine import _engine
-from aurora_engine._util.arguments import seconds_of
+from aurora_engine import _engine, audit
+from aurora_engine._util.arguments import check_flag, seconds_of
 from aurora_engine._util.paths import file_path
 from aurora_engine.server import Server
 from aurora_engine.server.binding import Binding
@@ -47,6 +47,8 @@ class Serving(_engine.Cluster):
         login_timeout: dt.timedelta | float = LOGIN_TIMEOUT_S,
         slow_query: dt.timedelta | float | None = None,
         replica_timeout: dt.timedelta | float = REPLICA_TIMEOUT_S,
+        audit_log: str | os.PathLike[str] | None = None,
+        statement_stats: bool = True,
         http_port: int | None = None,
         http_host: str = HOST,
     ) -> Server:
@@ -69,12 +71,15 @@ class Serving(_engine.Cluster):
             slow_query: Log the statements that take at least this long.
             replica_timeout: A replica that cannot reach the writer for this long ends its connections, and takes none
                 until it has caught up. With 0 it keeps serving the rows that it has.
+            audit_log: Give the handle this audit log, as ``open`` does. It keeps that after the server stops.
+            statement_stats: If false, the handle stops counting statements for ``pg_stat_statements``.
             http_port: Serve ``/health`` and Prometheus ``/metrics`` on this port, without authentication.
             http_host: The address for ``http_port``.
 
         Raises:
             InvalidOption: An option is invalid or unsafe for ``host``, or a port is in use.
         """
+        check_flag("statement_stats", statement_stats)
         options = ServerOptions(
             trust=trust,
             tls_cert=None if tls_cert is None else str(file_path(tls_cert)),
@@ -91,6 +96,7 @@ class Serving(_engine.Cluster):
             if mysql_port is not None:
                 mysql = undo.enter_context(Binding(host, mysql_port, options.check_exposed, is_mysql=True))
             http = None if http_port is None else undo.enter_context(Binding(http_host, http_port))
+            self._set_recording(audit_log, statement_stats=statement_stats)
             apply_password(self, password)
             server = undo.enter_context(Server(self, options, postgres, http, mysql))
             generated = generate_missing_password(self, trust=trust)
@@ -109,6 +115,12 @@ class Serving(_engine.Cluster):
         """
         if self._tls is not None:
             reload_cluster_certificates(str(self._tls))
+
+    def _set_recording(self, audit_log: str | os.PathLike[str] | None, *, statement_stats: bool) -> None:
+        if audit_log is not None:
+            audit.attach(self, audit_log)
+        if not statement_stats:
+            self._turn_statement_stats_off()
 
     def _stop_servers(self) -> None:
         servers, self._servers = self._servers, ()

@@ -18,6 +18,7 @@ from aurora_engine._schema.rows import ArrowRows, Model, Row, RowType, is_model,
 from aurora_engine._schema.sql_text import DATABASE, SCHEMA, stored_name
 from aurora_engine._schema.types import declared_type
 from aurora_engine._util.arguments import invalid_option
+from aurora_engine.audit import changing_schema
 from aurora_engine.exceptions import InvalidValue, SchemaError, SchemaMismatch, TableExists, UnknownTable
 
 R = TypeVar("R", bound=Row)
@@ -292,14 +293,15 @@ def _create(  # noqa: PLR0917
             with contextlib.suppress(UnknownTable):
                 stored = _engine.table_schema(scope, name)
                 schema = stored if _is_older(schema, stored) else schema
-        try:
-            return _engine.create_table(scope, own_name, schema, (made, cls or made), exist_ok, rules, in_schema)
-        except InvalidValue:
-            # A default that its column does not take. A table that is there keeps its own.
-            if not exist_ok or name not in _engine.table_names(scope):
-                raise
-            rules["defaults"] = []
-            return _engine.create_table(scope, own_name, schema, (made, cls or made), exist_ok, rules, in_schema)
+        with changing_schema(scope, "CREATE TABLE IF NOT EXISTS" if exist_ok else "CREATE TABLE", name):
+            try:
+                return _engine.create_table(scope, own_name, schema, (made, cls or made), exist_ok, rules, in_schema)
+            except InvalidValue:
+                # A default that its column does not take. A table that is there keeps its own.
+                if not exist_ok or name not in _engine.table_names(scope):
+                    raise
+                rules["defaults"] = []
+                return _engine.create_table(scope, own_name, schema, (made, cls or made), exist_ok, rules, in_schema)
     except TableExists as error:
         raise TableExists(f"{error.message}; pass exist_ok=True to open it", **error.details) from None
     except SchemaMismatch:

@@ -34,6 +34,9 @@ impl Extension {
     /// The name of the extension that has distances between numbers and between times.
     pub const DISTANCES: &str = "btree_gist";
 
+    /// The name of the extension that shows the statistics of statements.
+    pub const STATEMENTS: &str = "pg_stat_statements";
+
     /// The extensions that have operators but no type.
     pub const WITHOUT_TYPE: [&str; 2] = [Extension::TRIGRAMS, Extension::DISTANCES];
 
@@ -45,6 +48,7 @@ impl Extension {
         extension("btree_gist", "1.7", "support for indexing common datatypes in GiST"),
         extension("citext", "1.6", "data type for case-insensitive character strings"),
         extension("hstore", "1.8", "data type for storing sets of (key, value) pairs"),
+        extension(Extension::STATEMENTS, "1.10", "track planning and execution statistics of all SQL statements executed"),
         extension("pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams"),
         extension("pgcrypto", "1.3", "cryptographic functions"),
         Extension::PLPGSQL,

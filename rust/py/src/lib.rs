@@ -30,12 +30,14 @@
 //! | `cluster` | the cluster, its instances and their administration |
 //! | `aio` | the asyncio classes |
 //! | `ddl` | schema changes and statistics |
+//! | `audit` | the audit log |
 //! | `changes` | the change log and region replicas |
 //! | `server` | the PostgreSQL server |
 //! | `node` | the storage server of a distributed cluster |
 //! | `testing` | functions that only the tests call |
 
 mod aio;
+mod audit;
 mod changes;
 mod cluster;
 mod convert;
@@ -68,6 +70,7 @@ mod _engine {
     #[pymodule_export]
     use super::{
         aio::{Aio, AsyncRowIterator, AsyncTransaction},
+        audit::{AuditLog, audit_event, audit_schema_change, set_actor},
         changes::mysql::{MySqlApplier, MySqlQuery, is_binlog_position},
         changes::replication::{Applier, AttachedLog, replication_state, update_replication_state},
         changes::rows::RowChanges,

@@ -1,5 +1,6 @@
 //! The SQL server. Its threads never need the GIL.
 
+use std::net::SocketAddr;
 use std::os::fd::{BorrowedFd, OwnedFd, RawFd};
 use std::sync::Arc;
 
@@ -80,10 +81,23 @@ impl Listener {
             .listen(duplicate(py, fd)?.into(), protocol(is_mysql))?)
     }
 
-    /// Serves a duplicate of an accepted socket.
-    #[pyo3(signature = (fd, *, is_mysql))]
-    fn adopt(&self, py: Python<'_>, fd: RawFd, is_mysql: bool) -> PyResult<()> {
-        duplicate(py, fd).map(|fd| self.0.adopt(fd.into(), protocol(is_mysql)))
+    /// Serves a duplicate of an accepted socket. `client` is the address of the browser for which the console connects.
+    #[pyo3(signature = (fd, *, is_mysql, client=None))]
+    fn adopt(
+        &self,
+        py: Python<'_>,
+        fd: RawFd,
+        is_mysql: bool,
+        client: Option<(String, u16)>,
+    ) -> PyResult<()> {
+        let address = |(host, port): (String, u16)| {
+            // An address of a link has its zone after a percent sign.
+            let parsed = host.split('%').next().unwrap_or_default().parse();
+            let ip = parsed.map_err(|_| invalid_option(py, "client", "an IP address", &host))?;
+            Ok::<_, PyErr>(SocketAddr::new(ip, port))
+        };
+        let client = client.map(address).transpose()?;
+        duplicate(py, fd).map(|fd| self.0.adopt(fd.into(), protocol(is_mysql), client))
     }
 
     /// Waits for ("log", level, message) or ("cancel", process id, secret). None after the stop.

@@ -194,9 +194,10 @@ pub use storage_node::{
 };
 pub use telemetry::events::Event;
 pub use telemetry::metrics::Activity;
+pub use telemetry::promotions::{PromotionObserver, observe_promotions};
 pub use timeline::backtrack::{Backtracked, SnapshotInfo, Window};
 pub use timeline::lookup::Target;
-pub use util::clock::wall_us;
+pub use util::clock::{utc, wall_us};
 pub use util::deadline::stretch_deadlines;
 pub use util::helpers::with_helpers;
 pub use util::text::plural;

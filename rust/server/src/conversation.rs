@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use aurora_datum::{Error, Result, SqlState};
 
+use crate::audit::record_login;
 use crate::peer::Peer;
 use crate::shared::{Level, Place, Shared, count};
 use crate::socket::Socket;
@@ -69,9 +70,9 @@ pub(crate) fn within_login_timeout<O, T>(
     let session = log_in().map_err(|error| match peer.socket.borrow().is_overdue() {
         true => Error::new(SqlState::QUERY_CANCELED, "the login took too long").mysql(1159),
         false => error,
-    })?;
-    peer.socket.borrow_mut().set_timeout(None);
-    Ok(session)
+    });
+    record_login(server, peer, session.as_ref().err());
+    session.inspect(|_| peer.socket.borrow_mut().set_timeout(None))
 }
 
 /// Runs a statement, and logs it if it was slow.

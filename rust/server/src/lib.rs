@@ -13,11 +13,13 @@
 //! | `socket` | a socket, with or without TLS, whose waits can be ended |
 //! | `incoming` | the bytes that a client has sent |
 //! | `peer` | a client as a running statement sees it |
+//! | `audit` | tells the audit log of logins |
 //! | `conversation` | the life of a connection in either protocol |
 //! | `postgres`, `mysql` | the protocols |
 //! | `follow` | applies the binary log of a MySQL or MariaDB server |
 //! | `server` | accepts connections, and stops them |
 
+mod audit;
 mod binlog;
 mod compression;
 mod config;

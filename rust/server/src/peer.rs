@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_memory::Overhead;
-use aurora_session::{Awaited, Waiting};
+use aurora_session::{Actor, Awaited, Waiting};
 use aurora_sql::{Activity, Host, Signal};
 
 use crate::incoming::Incoming;
@@ -35,6 +35,8 @@ pub(crate) struct Peer<O> {
     has_hung_up: Cell<bool>,
     /// Set when the start of the next message is unknown.
     pub is_out_of_step: Cell<bool>,
+    /// Set during a login.
+    pub claimed: Cell<Option<Actor>>,
 }
 
 impl<O: Default + AsMut<Vec<u8>>> Peer<O> {
@@ -49,6 +51,7 @@ impl<O: Default + AsMut<Vec<u8>>> Peer<O> {
             checked: Cell::new(Instant::now()),
             has_hung_up: Cell::new(false),
             is_out_of_step: Cell::new(false),
+            claimed: Cell::new(None),
         }
     }
 

@@ -1,7 +1,7 @@
 //! Accepts connections, and stops them.
 
 use std::io::{self, ErrorKind};
-use std::net::{Shutdown, TcpListener, TcpStream};
+use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -63,9 +63,10 @@ impl Server {
         Ok(())
     }
 
-    /// Serves a connection that was accepted elsewhere.
-    pub fn adopt(&self, stream: TcpStream, protocol: Protocol) {
-        adopt(&self.shared, stream, protocol);
+    /// Serves a connection that was accepted elsewhere. With a `client`, it is one that the console has made on this
+    /// machine for the browser at that address.
+    pub fn adopt(&self, stream: TcpStream, protocol: Protocol, client: Option<SocketAddr>) {
+        adopt(&self.shared, stream, protocol, client);
     }
 
     /// Waits for the next event. Returns `None` once the server has stopped.
@@ -101,9 +102,11 @@ impl Server {
             ("slow_statements", &counters.slow_statements),
         ];
         let totals = totals.map(|(name, counter)| (name, counter.load(Ordering::Relaxed)));
+        let log = self.shared.database.cluster().audit_log();
         [("connections", self.shared.logged_in() as u64)]
             .into_iter()
             .chain(totals)
+            .chain(log.map(|log| ("audit_records_lost", log.lost())))
             .collect()
     }
 
@@ -137,7 +140,7 @@ fn accept(shared: &Arc<Shared>, listener: &TcpListener, protocol: Protocol, stop
         }
         // The standard library's `accept` refuses the address of a Unix socket.
         match accept_with(listener, SocketFlags::CLOEXEC).map_err(io::Error::from) {
-            Ok(stream) => adopt(shared, stream.into(), protocol),
+            Ok(stream) => adopt(shared, stream.into(), protocol, None),
             Err(error)
                 if matches!(
                     error.kind(),
@@ -154,7 +157,7 @@ fn accept(shared: &Arc<Shared>, listener: &TcpListener, protocol: Protocol, stop
     }
 }
 
-fn adopt(shared: &Arc<Shared>, stream: TcpStream, protocol: Protocol) {
+fn adopt(shared: &Arc<Shared>, stream: TcpStream, protocol: Protocol, client: Option<SocketAddr>) {
     count(&shared.counters.accepted);
     // These fail only if the client is gone already.
     let Ok(peer) = socket::configure(&stream) else {
@@ -169,7 +172,7 @@ fn adopt(shared: &Arc<Shared>, stream: TcpStream, protocol: Protocol) {
                 .map(|stream| stream.shutdown(Shutdown::Read)),
         )
     };
-    let Ok(place) = shared.admit(peer, wake) else {
+    let Ok(place) = shared.admit(client.unwrap_or(peer), client.is_some(), wake) else {
         return;
     };
     let mut thread = thread::Builder::new().name("aurora-client".into());

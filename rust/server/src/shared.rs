@@ -145,6 +145,7 @@ impl Shared {
     pub fn admit(
         self: &Arc<Shared>,
         peer: SocketAddr,
+        is_relayed: bool,
         wake: impl Fn() + Send + Sync + 'static,
     ) -> Result<Place> {
         let mut state = self.state.lock();
@@ -166,10 +167,9 @@ impl Shared {
                 break id;
             }
         };
-        let (activity, secret) = (
-            Arc::new(Activity::new(id, peer, wake)),
-            u32::from_ne_bytes(random()?),
-        );
+        let mut activity = Activity::new(id, peer, wake);
+        activity.is_relayed = is_relayed;
+        let (activity, secret) = (Arc::new(activity), u32::from_ne_bytes(random()?));
         let number = state.next_auto_value;
         state.next_auto_value += 1;
         state.connections.insert(id, (activity.clone(), secret));

@@ -144,7 +144,11 @@ owner_calls! {
 
 impl Database {
     /// Has another process of a shared cluster take over: the one named `to`, or the first in the order of promotion.
-    pub fn hand_over(&self, waiter: impl Waiter, to: Option<String>) -> Result<runtime::Failover> {
+    pub(crate) fn hand_over(
+        &self,
+        waiter: impl Waiter,
+        to: Option<String>,
+    ) -> Result<runtime::Failover> {
         let member = self.cluster()?.member().ok_or(runtime::Error::Closed)?;
         waiter.block(|interrupt| {
             let start = || {

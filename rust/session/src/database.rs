@@ -2,13 +2,14 @@
 
 use std::any::Any;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use aurora_engine::Stop;
 use aurora_page::Lsn;
 use aurora_runtime::{Cluster, Instance, LOCK_TIMEOUT_DEFAULT};
 
+use crate::audit::AuditLog;
 use crate::backend::Backend;
 use crate::error::{Error, Result};
 use crate::fork::{ForkSafe, generation, watch_forks};
@@ -46,6 +47,31 @@ struct Inner {
     takes_infinity: AtomicBool,
     parallel_query: ParallelQuery,
     attached: OnceLock<Box<dyn Any + Send + Sync>>,
+    audit_log: OnceLock<Arc<AuditLog>>,
+}
+
+/// A reference that does not keep the cluster open.
+#[derive(Clone)]
+pub(crate) struct WeakDatabase(Weak<Inner>);
+
+impl WeakDatabase {
+    pub fn is_alive(&self) -> bool {
+        self.0.strong_count() > 0
+    }
+
+    /// Reads the handle, if it still exists. The cluster's own threads may call this.
+    pub fn with<T>(&self, read: impl FnOnce(&Database) -> T) -> Option<T> {
+        let db = Database {
+            inner: self.0.upgrade()?,
+            only_in: None,
+        };
+        let result = read(&db);
+        if let Some(last) = Arc::into_inner(db.inner) {
+            // The drop joins the cluster's threads.
+            std::thread::spawn(move || drop(last));
+        }
+        Some(result)
+    }
 }
 
 /// The backend of the process that opened the cluster, then that of each fork which has rejoined it.
@@ -82,6 +108,7 @@ impl Database {
             takes_infinity: AtomicBool::new(false),
             parallel_query: ParallelQuery::default(),
             attached: OnceLock::new(),
+            audit_log: OnceLock::new(),
         });
         Database {
             inner,
@@ -93,6 +120,15 @@ impl Database {
     pub fn attached<T: Any + Default + Send + Sync>(&self) -> Option<&T> {
         let attached = self.inner.attached.get_or_init(|| Box::new(T::default()));
         attached.downcast_ref()
+    }
+
+    pub(crate) fn downgrade(&self) -> WeakDatabase {
+        WeakDatabase(Arc::downgrade(&self.inner))
+    }
+
+    #[inline]
+    pub(crate) fn audit_slot(&self) -> &OnceLock<Arc<AuditLog>> {
+        &self.inner.audit_log
     }
 
     /// Raises the feature level for an infinite date or timestamp, which earlier releases would misread.

@@ -51,6 +51,7 @@
 //! | `table` | table handles that follow schema changes; column defaults |
 //! | `statement` | reads and writes of rows |
 //! | `transaction` | begin, statements, savepoints and commit |
+//! | `audit` | the audit log |
 //! | `retry` | the retry policy and its blocking driver |
 //! | `query` | query planning and execution; row cursors |
 //! | `load` | bulk loads |
@@ -59,6 +60,7 @@
 //! | `open` | opening and cloning |
 
 pub mod admin;
+mod audit;
 mod backend;
 mod call;
 mod changes;
@@ -79,6 +81,7 @@ mod tokens;
 mod transaction;
 mod waiting;
 
+pub use audit::{Actor, AuditLog, Record};
 pub use backend::Backend;
 pub use call::OwnerCall;
 pub use changes::applier::Applier;

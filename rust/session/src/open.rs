@@ -215,6 +215,7 @@ fn serve(served: &ServedCall<'_>, request: &[u8]) -> Result<Vec<u8>, Error> {
     let unknown = || Error::corrupt(format!("a member made the unknown call {name:?}"));
     service
         .or_else(|| load::service(&name))
+        .or_else(|| crate::audit::service(&name))
         .or_else(|| crate::transaction::number::service(&name))
         .or_else(|| changes::settings::service(&name))
         .ok_or_else(unknown)?(served, request)

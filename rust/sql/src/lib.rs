@@ -37,7 +37,8 @@ pub use catalog::partitions::is_hidden_check;
 pub use catalog::routines::{HostCode, HostFunction};
 pub use catalog::{DEFAULT_DATABASE, FullName, declared_type, kind_of_object, primary_index};
 pub use client::{
-    Activity, Client, Encryption, Notice, Notification, Signal, Transport, is_standby,
+    Activity, Client, Encryption, Notice, Notification, Signal, Transport,
+    count_statements_of_thread, is_standby,
 };
 pub use error::{OrSql, mysql_code};
 pub use execute::{Host, RowFile, RowsWritten};

@@ -11,7 +11,7 @@ use aurora_runtime::{
     Encryption, EncryptionKey, EndpointRule, Error, NodePlacement, OpenOptions, RemoteOptions,
     ReplicaSpec, RestorePlan, TableChecksum, WalMode, plural,
 };
-use aurora_session::{Backend, Database, admin};
+use aurora_session::{Actor, Backend, Database, Interruptible, admin};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList};
@@ -325,6 +325,11 @@ impl Cluster {
         self.db.sql.set_opens_any_past(is_open);
     }
 
+    /// Stops counting statements for `pg_stat_statements`.
+    fn _turn_statement_stats_off(&self) {
+        self.db.sql.turn_statement_stats_off();
+    }
+
     /// The volume durable LSN. Read-only work sees every commit up to it.
     #[getter]
     fn vdl(&self, py: Python<'_>) -> PyResult<u64> {
@@ -507,7 +512,10 @@ impl Cluster {
         use_earliest: bool,
     ) -> PyResult<Bound<'py, PyDict>> {
         let (py, to) = (to.py(), target("to", to)?);
-        history::backtracked(py, &self.db.ask(py, admin::Backtrack { to, use_earliest })?)
+        let done = self
+            .db
+            .backtrack(Gil(py), &Actor::of_this_thread(), to, use_earliest);
+        history::backtracked(py, &done.or_raise(py)?)
     }
 
     fn _find<'py>(&self, to: &Bound<'py, PyAny>) -> PyResult<(u64, Bound<'py, PyAny>)> {
@@ -515,7 +523,8 @@ impl Cluster {
     }
 
     fn _snapshot<'py>(&self, py: Python<'py>, name: &str) -> PyResult<Bound<'py, PyDict>> {
-        history::snapshot(py, &self.db.ask(py, admin::Snapshot { name: name.into() })?)
+        let made = self.db.snapshot(Gil(py), &Actor::of_this_thread(), name);
+        history::snapshot(py, &made.or_raise(py)?)
     }
 
     fn _snapshots<'py>(&self, py: Python<'py>) -> PyResult<Vec<Bound<'py, PyDict>>> {
@@ -525,7 +534,9 @@ impl Cluster {
 
     /// Deletes a snapshot.
     fn delete_snapshot(&self, py: Python<'_>, name: &str) -> PyResult<()> {
-        self.db.ask(py, admin::DeleteSnapshot { name: name.into() })
+        self.db
+            .delete_snapshot(Gil(py), &Actor::of_this_thread(), name)
+            .or_raise(py)
     }
 
     fn _add_node(&self, py: Python<'_>, az: String, path: PathBuf) -> PyResult<u16> {
@@ -770,14 +781,10 @@ impl Cluster {
         to: Option<String>,
         forced: bool,
     ) -> PyResult<(String, String, f64)> {
-        if self.db.is_member() {
-            let done = self.db.hand_over(Gil(py), to).or_raise(py)?;
-            return Ok((done.from, done.to, done.gap.as_secs_f64()));
-        }
-        let cluster = self.db.local(py)?;
-        let pending = Mutex::new(None);
+        let (db, pending) = (&self.db.session, Mutex::new(None));
         let done = detach(py, || {
-            cluster.failover(to.as_deref(), forced, &|| signalled(&pending))
+            let waiter = Interruptible(&|| signalled(&pending));
+            db.fail_over(waiter, &Actor::of_this_thread(), to.as_deref(), forced)
         });
         // One that came too late to end it is raised all the same: it was heard, and comes once.
         if let Some(signal) = pending.into_inner() {

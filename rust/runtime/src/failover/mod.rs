@@ -33,6 +33,7 @@ use crate::instance::set::{Instances, WriterChooser};
 use crate::instance::volume::InstanceVolume;
 use crate::repair::Repair;
 use crate::storage::Storage;
+use crate::telemetry::promotions;
 use crate::timeline::Timeline;
 use crate::util::helpers::spawn_named;
 use crate::util::interrupt::{check_interrupt, run_interruptible};
@@ -293,10 +294,11 @@ impl Supervisor {
             cause.text, done.to, done.from
         );
         self.instances.registry.set_writer(target.spec());
-        self.instances.set_writer(target, |events| {
-            events.note("failover", &done.to, Some(detail), Some(done.gap));
+        self.instances.set_writer(target.clone(), |events| {
+            events.note("failover", &done.to, Some(detail.clone()), Some(done.gap));
         });
         self.instances.wake_all();
+        promotions::announce(&target, &detail);
         done
     }
 

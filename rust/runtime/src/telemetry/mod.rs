@@ -3,3 +3,4 @@
 pub(crate) mod event_log;
 pub(crate) mod events;
 pub(crate) mod metrics;
+pub(crate) mod promotions;

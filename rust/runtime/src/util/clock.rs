@@ -70,7 +70,7 @@ pub(crate) fn signed_micros(duration: Duration) -> i64 {
 }
 
 /// Formats a time as ISO 8601 in UTC.
-pub(crate) fn utc(time_us: i64) -> String {
+pub fn utc(time_us: i64) -> String {
     const DAY_S: i64 = 24 * 3600;
     let (seconds, micros) = (time_us.div_euclid(1_000_000), time_us.rem_euclid(1_000_000));
     let (days, second) = (seconds.div_euclid(DAY_S), seconds.rem_euclid(DAY_S));

@@ -74,6 +74,17 @@ pub(crate) fn serve(stream: Arc<TcpStream>, place: Place) {
     conversation::serve(stream, place, log_in, converse, Outgoing::error);
 }
 
+/// The name of a command that can be refused, and that has no statement.
+fn command_name(request: &[u8]) -> Option<&'static str> {
+    match *request.first()? {
+        INIT_DB => Some("COM_INIT_DB"),
+        FIELD_LIST => Some("COM_FIELD_LIST"),
+        PROCESS_KILL => Some("COM_PROCESS_KILL"),
+        REGISTER_REPLICA | dump::BY_OFFSET | dump::BY_GTID => Some("COM_BINLOG_DUMP"),
+        _ => None,
+    }
+}
+
 struct Connection<'a> {
     login: Login,
     session: Session,
@@ -124,6 +135,7 @@ impl Connection<'_> {
                 }
                 _ => {
                     if let Err(error) = self.handle(&request) {
+                        self.session.audit_refusal(&error, command_name(&request));
                         let error = survivable(self.place, peer, error)?;
                         let error = self.session.fail_mysql(error, peer);
                         peer.out().error(&error);

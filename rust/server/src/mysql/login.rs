@@ -60,6 +60,11 @@ pub(super) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<(Login, Se
     if !response.capabilities().contains(Can::CLIENT_PROTOCOL_41) {
         return Err(bad_handshake());
     }
+    peer.claim_login(
+        true,
+        response.user(),
+        response.db_name().unwrap_or_default(),
+    );
     if !peer.is_local() && !peer.socket.borrow().is_encrypted() {
         let message =
             "a connection from another address needs TLS; connect with --ssl-mode=VERIFY_IDENTITY";
@@ -190,6 +195,7 @@ impl Login {
         let user = decode_text(request.eat_null_str())?;
         let answer = request.checked_eat_u8_str().ok_or_else(bad_handshake)?;
         let database = decode_text(request.eat_null_str())?;
+        peer.claim_login(true, user.as_bytes(), database.as_bytes());
         self.collation = request.checked_eat_u16_le().unwrap_or(self.collation);
         let method = self
             .capabilities

@@ -280,6 +280,7 @@ impl Connection<'_> {
 
     /// Reports an error, or returns it if it ends the connection.
     fn fail(&mut self, error: Error) -> Result<()> {
+        self.session.audit_refusal(&error, None);
         self.session.fail();
         let error = conversation::survivable(self.place, self.peer, error)?;
         self.peer.out().error("ERROR", &error, self.offset);

@@ -27,8 +27,16 @@ pub(super) fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<Session>> 
     let Some(mut parameters) = start(&server, peer)? else {
         return Ok(None);
     };
+    let claimed = |name: &str| {
+        parameters
+            .get(name)
+            .filter(|of| !of.is_empty())
+            .map(String::as_bytes)
+    };
+    let user = claimed("user").unwrap_or_default();
+    peer.claim_login(false, user, claimed("database").unwrap_or(user));
     let is_local = peer.is_local();
-    if !is_local && !peer.socket.borrow().is_encrypted() {
+    if !is_local && !peer.activity.is_relayed && !peer.socket.borrow().is_encrypted() {
         let message =
             "a connection from another address needs TLS; connect with sslmode=verify-full";
         return Err(Error::new(SqlState::INVALID_AUTHORIZATION, message));

@@ -15,12 +15,14 @@ pub enum CommitStage {
     Validations,
     /// Writes the changes of SQL's views, roles and other objects.
     Objects,
+    /// Tells the audit log which changes were undone.
+    Audit,
 }
 
 /// A stage's work. It finds what is left to do among the transaction's attached values.
 pub type CommitWork = fn(&Transaction, &dyn Host) -> Result<()>;
 
-pub(super) type Stages = [OnceLock<CommitWork>; CommitStage::Objects as usize + 1];
+pub(super) type Stages = [OnceLock<CommitWork>; CommitStage::Audit as usize + 1];
 
 impl Transaction {
     /// Has the commit run `work` first. If that fails, the transaction is rolled back.

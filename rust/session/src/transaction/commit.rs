@@ -79,8 +79,14 @@ impl Transaction {
     }
 
     /// Assigns the commit its LSN. The transaction ends whatever the outcome.
-    #[inline(never)]
     pub fn submit(&self, waiter: impl Waiter) -> Result<Submitted> {
+        let submitted = self.submit_changes(waiter);
+        self.audited.note_submission(&submitted);
+        submitted
+    }
+
+    #[inline(never)]
+    fn submit_changes(&self, waiter: impl Waiter) -> Result<Submitted> {
         if self.keeps_snapshot() {
             // The changes were made at a later state than the kept one.
             self.later_step(waiter, |engine, txn| {
@@ -266,6 +272,16 @@ impl Transaction {
 
     /// Completes a commit with the outcome of its wait, as [`Submitted::notify`] delivers it.
     pub fn acknowledge(
+        &self,
+        submitted: Submitted,
+        outcome: Result<(), aurora_runtime::Error>,
+    ) -> Result<&Commit> {
+        let committed = self.conclude(submitted, outcome);
+        self.audited.note_commit(&committed);
+        committed
+    }
+
+    fn conclude(
         &self,
         submitted: Submitted,
         outcome: Result<(), aurora_runtime::Error>,

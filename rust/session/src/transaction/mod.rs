@@ -22,6 +22,7 @@ use aurora_runtime::{Connection, Instance, LOCK_TIMEOUT_DEFAULT, PqMode};
 use parking_lot::Mutex;
 
 use crate::admin::CheckReadable;
+use crate::audit::changes::PendingChanges;
 use crate::backend::Backend;
 use crate::database::{Commit, Database};
 use crate::error::{Error, Result};
@@ -97,6 +98,7 @@ pub struct Transaction {
     parallel_query: Mutex<Option<PqMode>>,
     /// The memory for a large commit, until that is acknowledged.
     commit_memory: Mutex<Option<aurora_memory::Claim>>,
+    pub(crate) audited: PendingChanges,
 }
 
 impl Transaction {
@@ -140,6 +142,7 @@ impl Transaction {
             unlinked: OnceLock::new(),
             parallel_query: Mutex::new(None),
             commit_memory: Mutex::new(None),
+            audited: PendingChanges::default(),
         }
     }
 
@@ -239,6 +242,7 @@ impl Transaction {
     /// Discards all changes and releases all locks. Does nothing if the transaction has ended.
     pub fn rollback(&self, waiter: impl Waiter) {
         *waiter.lock(&self.state) = State::Ended;
+        self.audited.note_rollback();
     }
 
     /// Its cluster.

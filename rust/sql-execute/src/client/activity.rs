@@ -8,12 +8,13 @@ use std::time::Duration;
 
 use aurora_engine::TxnId;
 use aurora_runtime::wall_us;
-use aurora_session::WaitSlot;
+use aurora_session::{Actor, WaitSlot};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use super::claims::Claims;
 use super::counters::Counters;
+use super::statement_stats::StatementStats;
 use crate::catalog::routines::HostFunctions;
 use crate::syntax::may_hold_password;
 
@@ -88,6 +89,8 @@ pub struct Activity {
     pub id: i32,
     /// The client's address.
     pub peer: SocketAddr,
+    /// Whether the console has connected on behalf of that client.
+    pub is_relayed: bool,
     pub connected_us: i64,
     pub progress: Mutex<Progress>,
     /// What its thread waits for.
@@ -106,6 +109,7 @@ impl Activity {
         Activity {
             id,
             peer,
+            is_relayed: false,
             connected_us: wall_us(),
             progress: Mutex::default(),
             waits: Arc::default(),
@@ -121,6 +125,22 @@ impl Activity {
         match self.peer.ip().to_canonical() {
             address if address.is_loopback() => "localhost".to_owned(),
             address => address.to_string(),
+        }
+    }
+
+    /// The client, as the audit log names it.
+    pub fn actor(&self, is_mysql: bool) -> Actor {
+        let interface = match (self.is_relayed, is_mysql) {
+            (true, _) => "console",
+            (false, true) => "mysql",
+            (false, false) => "postgresql",
+        };
+        let address = SocketAddr::new(self.peer.ip().to_canonical(), self.peer.port());
+        Actor {
+            interface: interface.to_owned(),
+            address: Some(address.to_string()),
+            connection: Some(self.id),
+            ..Actor::default()
         }
     }
 
@@ -220,6 +240,7 @@ pub struct Activities {
     connections: Mutex<Vec<Weak<Activity>>>,
     pub claims: Arc<Claims>,
     pub counters: Counters,
+    pub statements: StatementStats,
     pub started_us: i64,
     /// The absolute path of the cluster's directory, if it has one.
     pub data_directory: OnceLock<String>,
@@ -232,6 +253,7 @@ impl Activities {
             connections: Mutex::default(),
             claims,
             counters: Counters::default(),
+            statements: StatementStats::default(),
             started_us: wall_us(),
             data_directory: OnceLock::new(),
         }

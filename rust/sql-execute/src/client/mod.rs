@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `activity` | what each connection is doing, and signals to it |
 //! | `counters` | the scans and writes of each table |
+//! | `statement_stats` | the calls, times and rows of each kind of statement |
 //! | `claims` | finds deadlocks among advisory locks |
 //! | `advisory` | advisory locks |
 //! | `outbox` | notifications that wait for their commit |
@@ -17,6 +18,7 @@ mod counters;
 mod exports;
 mod mysql;
 mod outbox;
+mod statement_stats;
 
 use std::any::Any;
 use std::collections::VecDeque;
@@ -35,6 +37,10 @@ pub use counters::{Counted, Counters, Event, Totals};
 pub use exports::Export;
 pub use mysql::{Checkpoint, MySqlState, Tally, Warning};
 pub use outbox::{CHANNEL_BYTES_MAX, ChannelRequest, Notification, Outbox};
+pub use statement_stats::{
+    Entry, FinishedStatement, Sample, StatementKey, StatementStats, Times,
+    count_statements_of_thread,
+};
 
 use crate::plan::OutputColumn;
 use crate::syntax::CursorOptions;

@@ -75,6 +75,7 @@ pub use scan::key_ranges::intervals;
 pub use scan::key_search::{Cover, IndexedPart};
 pub use scan::scan_method::SMALL_TABLE_ROWS;
 pub use spill::RowFile;
+pub use work::{Cost, Meter};
 
 use crate::catalog::Needs;
 use crate::catalog::materialized::not_populated;
@@ -87,7 +88,6 @@ use large_values::reserve_for;
 use operator::Node;
 use rows::bytes_of;
 use spill::RowQueue;
-use work::Meter;
 
 /// A fetch ends once its rows have so many bytes, so that wide rows are streamed too.
 const FETCH_BYTES_MAX: usize = 16 << 20;
@@ -252,6 +252,13 @@ impl Execution {
         detached.state.changed_rows = self.state.changed_rows;
         *self = detached;
         Ok(true)
+    }
+
+    /// The bytes that its operators have written to temporary files.
+    #[inline]
+    pub fn spilled_bytes(&self) -> u64 {
+        let spilled = &self.state.run.usage.spilled_bytes;
+        spilled.load(std::sync::atomic::Ordering::Relaxed)
     }
 
     /// The rows that it inserted, updated or deleted.

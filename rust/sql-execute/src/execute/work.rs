@@ -1,4 +1,4 @@
-//! Measures the work of a statement and of its operators, for EXPLAIN ANALYZE.
+//! Measures the work of a statement and of its operators, for EXPLAIN ANALYZE and `pg_stat_statements`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,6 +36,11 @@ pub struct Meter(Option<Instant>, PageReads);
 impl Meter {
     pub fn start(is_timed: bool) -> Meter {
         Meter(is_timed.then(Instant::now), PageReads::of_this_thread())
+    }
+
+    /// When it was started, if it is timed.
+    pub fn began(&self) -> Option<Instant> {
+        self.0
     }
 
     pub fn stop(self) -> Cost {

@@ -1,6 +1,7 @@
 //! Session variables: what `SET` changes and `SHOW` reports.
 
 mod assign;
+mod audit;
 mod definitions;
 mod monitoring;
 mod mysql;
@@ -16,6 +17,7 @@ use aurora_datum::{Error, Result, SqlState, Styles, Zone};
 use aurora_engine::Isolation;
 use aurora_runtime::PqMode;
 
+pub use audit::refusal_reason;
 pub use definitions::{Definition, IDENTITY, canonical_name};
 pub use mysql::{
     LoggedSettings, MYSQL_VERSION, MySqlSettings, SystemVariable, TableLock, unsigned,

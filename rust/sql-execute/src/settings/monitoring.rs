@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aurora_engine::Table;
 
 use super::Settings;
-use crate::client::{Activity, Counted, Counters, Event, Task};
+use crate::client::{Activity, Counted, Counters, Event, StatementStats, Task};
 
 impl Settings {
     /// The session's connection, if it has a client on the network.
@@ -24,6 +24,11 @@ impl Settings {
     #[inline]
     pub fn counters(&self) -> Option<&Counters> {
         Some(&self.activities.as_ref()?.counters)
+    }
+
+    #[inline]
+    pub fn statement_stats(&self) -> Option<&StatementStats> {
+        Some(&self.activities.as_ref()?.statements)
     }
 
     pub fn count(&self, table: &Table, event: Event, count: u64) {

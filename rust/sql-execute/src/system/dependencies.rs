@@ -4,7 +4,7 @@ use aurora_datum::{Declared, Type};
 
 use super::collations::PG_COLLATION;
 use super::directory::{ConstraintKind, Directory, Relation, RelationKind};
-use super::extensions::{PG_EXTENSION, PG_LANGUAGE, PLPGSQL_EXTENSION, PLPGSQL_LANGUAGE};
+use super::extensions::{PG_EXTENSION, PG_LANGUAGE, PG_PROC, PLPGSQL_EXTENSION, PLPGSQL_LANGUAGE};
 use super::index_methods::members_of;
 use super::oids::{
     PG_ATTRDEF, PG_CLASS, PG_CONSTRAINT, PG_NAMESPACE, PG_REWRITE, PG_TRIGGER, PG_TYPE,
@@ -190,6 +190,10 @@ impl Dependencies<'_> {
             }
             for (catalog, oid) in members_of(&of.name.name) {
                 self.add((catalog, oid, 0), own, MEMBER);
+            }
+            for member in directory.objects.extension_members(of) {
+                let catalog = member.as_view().map_or(PG_PROC, |_| PG_CLASS);
+                self.add((catalog, member.oid, 0), own, MEMBER);
             }
             if of.name.name == UNACCENT {
                 self.add((PG_TS_DICT, of.oid, 0), own, MEMBER);

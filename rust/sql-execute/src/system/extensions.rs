@@ -30,7 +30,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST_VIEW + 605, "pg_available_extension_versions",
         "name:name version:text installed:bool superuser:bool trusted:bool relocatable:bool schema:name requires:name[] comment:text",
         |d| Extension::ALL.iter().map(|of| {
-            row![of.name, of.version, is_installed(d, of), true, true, !is_fixed(of), is_fixed(of).then_some(PG_CATALOG), (), of.comment]
+            row![of.name, of.version, is_installed(d, of), true, of.name != Extension::STATEMENTS, !is_fixed(of), is_fixed(of).then_some(PG_CATALOG), (), of.comment]
         }).collect()),
 ];
 

@@ -163,6 +163,12 @@ pub fn position(relation: &str, column: &str) -> usize {
     declaration(relation).position(column)
 }
 
+/// The names and types of a relation's columns.
+pub fn columns_of(relation: &str) -> impl Iterator<Item = (&'static str, &'static str)> + use<> {
+    let columns = declaration(relation).columns.split(' ');
+    columns.filter_map(|of| of.split_once(':'))
+}
+
 /// Some columns of a relation's rows, without what the executor adds.
 pub fn select<const N: usize>(
     directory: &Directory,

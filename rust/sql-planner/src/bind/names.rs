@@ -15,7 +15,7 @@ use crate::catalog::materialized::is_populated;
 use crate::catalog::mysql::no_table;
 use crate::catalog::routines::HostFunctions;
 use crate::catalog::{
-    Assumed, Catalog, FullName, Guarded, Object, Objects, SearchPath, Serial, SqlTable,
+    Assumed, Catalog, FullName, Guarded, Object, Objects, PG_CATALOG, SearchPath, Serial, SqlTable,
     TextCollation, Use, Used, UsedColumn, View, is_system_schema, no_relation,
 };
 use crate::error::{fail, part_of_catalog};
@@ -205,6 +205,9 @@ impl<'a> Binder<'a> {
     fn find_named(&mut self, name: &FullName) -> Result<Option<Found>> {
         Ok(if is_system_schema(&name.schema) {
             system::relation(&name.schema, &name.name).map(Found::System)
+        } else if name.database == PG_CATALOG && name.name.starts_with("aurora_stat_statements") {
+            // In MySQL's dialect, the first part of a name is a database.
+            system::relation(PG_CATALOG, &name.name).map(Found::System)
         } else if name.schema.is_empty() {
             system::mysql::information_relation(&name.name).map(Found::System)
         } else if let Some(table) = self.stored_table(&name.stored())? {

@@ -125,6 +125,9 @@ pub(crate) trait Backend {
     /// Returns the error as the client would have got it. It fails with that error if the transaction cannot go on.
     fn roll_back(&mut self, error: Error) -> Result<Error>;
 
+    /// Hears of an error that a handler has caught.
+    fn note_handled(&mut self, _: &Error) {}
+
     fn end_transaction(&mut self, commits: bool, chains: bool) -> Result<()>;
 
     /// Returns the cursor's name, which it chooses unless one is given.

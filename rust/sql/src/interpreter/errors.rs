@@ -68,6 +68,7 @@ impl Frame<'_> {
         }) else {
             return Err(error);
         };
+        self.backend.note_handled(&error);
         if let Some([code, message]) = block.error_variables {
             self.values[code] = Datum::text(error.state().0);
             self.values[message] = Datum::text(error.message());

@@ -30,6 +30,7 @@ use crate::error::OrSql;
 use crate::execute::{Host, Timed, Via, target_of};
 use crate::settings::Settings;
 use crate::syntax::Control;
+use crate::syntax::mysql::in_default_syntax;
 
 /// Whether a session is in a transaction block.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -207,6 +208,20 @@ impl Session {
 
     /// Runs a statement. An error fails the transaction block, if there is one.
     pub fn run(&mut self, request: Request<'_>) -> Result<Outcome> {
+        let text = match self.settings.is_mysql() {
+            true => in_default_syntax(request.text, self.sql_mode()),
+            false => request.text.into(),
+        };
+        let outcome = self.measured([&*text; 2], |session| session.run_uncounted(request));
+        // A server records the refusals of its clients.
+        if let (Err(error), None) = (&outcome, self.settings.activity()) {
+            self.settings
+                .audit_refusal(&self.database.db, error, request.text);
+        }
+        outcome
+    }
+
+    pub(super) fn run_uncounted(&mut self, request: Request<'_>) -> Result<Outcome> {
         if self.settings.is_mysql() {
             return self.run_mysql(request);
         }

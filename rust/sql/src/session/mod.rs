@@ -23,9 +23,11 @@
 //! | `client` | what a server needs besides |
 //! | `notifications` | `LISTEN` and `NOTIFY` |
 //! | `login` | the role that a session acts as |
+//! | `measuring`, `auditing` | feed `pg_stat_statements` and the audit log |
 //! | `mysql` | what a session of MySQL does differently |
 //! | `redact`, `violation` | keeps unreadable values out of errors, and names their constraints |
 
+mod auditing;
 mod cache;
 mod client;
 mod connection;
@@ -35,6 +37,7 @@ mod database;
 mod explain;
 mod locked_rows;
 mod login;
+mod measuring;
 mod mysql;
 mod notifications;
 mod outcome;

@@ -6,8 +6,10 @@ use std::sync::Arc;
 use aurora_datum::{Context, Datum, Error, Result, SqlState};
 
 use super::locked_rows::LockedRows;
+use super::measuring::{Planning, RunningCall};
 use super::request::{Reading, Request};
-use crate::execute::{Execution, Host};
+use super::statements::PreparedStatement;
+use crate::execute::{Execution, Host, Meter};
 use crate::interpreter::Origin;
 use crate::plan::{Action, ChangeKind, OutputColumn, ProcedureCall, Statement};
 
@@ -62,6 +64,13 @@ pub struct Outcome {
     pub(super) locked: Option<Box<LockedRows>>,
     /// Whether it is a FETCH from a BINARY cursor.
     pub(super) is_binary: bool,
+    /// Set if no statement has used its plan before.
+    pub(super) planning: Option<Planning>,
+    /// The statement that an `EXECUTE` has run, and that is counted in its place.
+    pub(super) executed: Option<Arc<PreparedStatement>>,
+    pub(super) spilled_bytes: u64,
+    /// Set while the fetches count towards the statistics of a statement.
+    pub(super) call: Option<Box<RunningCall>>,
 }
 
 impl Outcome {
@@ -80,6 +89,10 @@ impl Outcome {
             is_on_demand: false,
             locked: None,
             is_binary: false,
+            planning: None,
+            executed: None,
+            spilled_bytes: 0,
+            call: None,
         }
     }
 
@@ -172,9 +185,10 @@ impl Outcome {
         };
         if has_rows {
             outcome.end_row = execution.fetch(request.host, rows_max, &mut outcome.values)?;
-            if !execution.has_ended() {
-                outcome.rest = Rest::Unread(Box::new(execution));
-            }
+        }
+        outcome.spilled_bytes = execution.spilled_bytes();
+        if has_rows && !execution.has_ended() {
+            outcome.rest = Rest::Unread(Box::new(execution));
         }
         Ok(outcome)
     }
@@ -228,6 +242,16 @@ impl Outcome {
             // The tags of COPY and of CREATE TABLE AS end in their number of rows.
             Source::Command(tag, None) => tag.rsplit_once(' ')?.1.parse().ok(),
             _ => self.columns().map(|_| self.end_row as u64),
+        }
+    }
+
+    /// The rows that `pg_stat_statements` counts. Those of `SHOW`, `EXPLAIN` and `CALL` are not among them.
+    #[inline]
+    pub(super) fn counted_rows(&self) -> u64 {
+        match &self.source {
+            Source::Command(tag, Some(_)) if !tag.starts_with("FETCH") => 0,
+            Source::Call(_) => 0,
+            _ => self.row_count().unwrap_or(0),
         }
     }
 
@@ -410,14 +434,23 @@ impl Outcome {
             }
         };
         let rows_max = if self.is_on_demand { 1 } else { BATCH_ROWS };
+        let meter = self.call.is_some().then(|| Meter::start(true));
         let fetched = execution.fetch(host, rows_max, &mut self.values);
+        self.spilled_bytes = self.spilled_bytes.max(execution.spilled_bytes());
         match fetched {
             Ok(_) if !execution.has_ended() => {}
             Ok(_) => self.rest = Rest::None,
             Err(_) => self.rest = Rest::Failed(None),
         }
+        if let (Err(_), Some(call)) = (&fetched, &mut self.call) {
+            call.discard();
+        }
         self.end_row += fetched?;
         self.limit_to(self.row_limit);
+        if let Some((meter, mut call)) = meter.zip(self.call.take()) {
+            call.add(meter.stop(), self.counted_rows(), self.spilled_bytes);
+            self.call = (!self.is_complete()).then_some(call);
+        }
         Ok(())
     }
 }

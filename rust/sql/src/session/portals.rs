@@ -170,16 +170,17 @@ impl Session {
     /// Starts the statement of [`Session::query`].
     fn start_query(&mut self, text: &str, host: &dyn Host, client: &dyn Client) -> Result<Outcome> {
         let lifted = self.with_shared_plan(text, host);
-        let (text, parameters) = lifted
+        let (shape, parameters) = lifted
             .as_ref()
             .map_or((text, &[][..]), |(shape, parameters)| (shape, parameters));
         let request = Request {
             client: Some(client),
             reading: Reading::AtOnce,
-            ..Request::new(text, parameters, host)
+            ..Request::new(shape, parameters, host)
         };
+        let outcome = self.measured([text, shape], |session| session.run_uncounted(request));
         // A position would be one in the text with parameters.
-        self.run(request).map_err(|error| {
+        outcome.map_err(|error| {
             if lifted.is_some() {
                 error.without_position()
             } else {

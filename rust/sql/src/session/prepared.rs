@@ -1,6 +1,6 @@
 //! A plan with what it assumes about its tables.
 
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
@@ -11,6 +11,7 @@ use aurora_session::{Database, Engine, Transaction};
 use sqlparser::ast;
 
 use super::explain;
+use super::measuring::Planning;
 use super::request::{Request, data_statement};
 use crate::bind::{Namespace, bind, bind_embedded};
 use crate::catalog::routines::HostFunctions;
@@ -41,6 +42,8 @@ pub(super) struct Prepared {
     assumptions: Assumptions,
     estimated_us: AtomicI64,
     runs_on_demand: OnceLock<bool>,
+    planning: Option<Planning>,
+    has_run: AtomicBool,
 }
 
 impl Prepared {
@@ -54,6 +57,7 @@ impl Prepared {
         context: &Context,
         host_functions: &HostFunctions,
     ) -> Result<Prepared> {
+        let began = Instant::now();
         let (tree, options) = data_statement(tree, path.dialect)?;
         let mut explained = options.map(|options| (options, Instant::now(), Record::default()));
         let (db, waiter) = (statistics.db()?, statistics.waiter);
@@ -96,7 +100,12 @@ impl Prepared {
             };
             Box::new((explained, explain::column(options, path.dialect)))
         });
+        let ended = Instant::now();
         Ok(Prepared {
+            planning: Some(Planning {
+                ended,
+                time: ended - began,
+            }),
             fits_all_values: reads_only_keys(&statement) || statement.procedure.is_some(),
             explain,
             branch,
@@ -128,7 +137,18 @@ impl Prepared {
             assumptions: Assumptions::default(),
             estimated_us: AtomicI64::new(cluster.now_us()),
             runs_on_demand: OnceLock::new(),
+            planning: None,
+            has_run: AtomicBool::new(false),
         })
+    }
+
+    /// The work of making it, for the first statement that runs it.
+    #[inline]
+    pub fn take_planning(&self) -> Option<Planning> {
+        // The load keeps the sessions that share a plan from writing to it.
+        let has_run =
+            self.has_run.load(Ordering::Relaxed) || self.has_run.swap(true, Ordering::Relaxed);
+        self.planning.filter(|_| !has_run)
     }
 
     /// The columns of its result.

@@ -30,13 +30,21 @@ use crate::syntax::{Control, Dialect};
 impl SqlDatabase {
     /// Runs a statement and commits it. The rows of a query are streamed from a snapshot.
     pub fn run(self: &Arc<Self>, request: Request<'_>) -> Result<Outcome> {
+        self.measured(self.defaults_for(request), request, || {
+            self.run_uncounted(request)
+        })
+    }
+
+    fn run_uncounted(self: &Arc<Self>, request: Request<'_>) -> Result<Outcome> {
         let defaults = self.defaults_for(request);
         Timed::starting(request.host, None).watch(|| {
             match self.command(request, &defaults.path)? {
                 Command::Empty => Ok(Outcome::command("")),
                 Command::Control(Control::Do { .. }) => self.run_in_new_session(request),
                 Command::Control(Control::Notify { channel, payload }) => {
-                    notify(request.host, &channel, payload, |query| self.run(query))
+                    notify(request.host, &channel, payload, |query| {
+                        self.run_uncounted(query)
+                    })
                 }
                 Command::Control(control) => without_session(&control, defaults),
                 Command::SchemaChange(tree) => self.autocommit_schema(request, &tree, defaults),
@@ -62,7 +70,7 @@ impl SqlDatabase {
                 request.host,
             )?,
         };
-        let outcome = session.run(request);
+        let outcome = session.run_uncounted(request);
         session.close(request.host);
         outcome
     }
@@ -89,23 +97,35 @@ impl SqlDatabase {
             Some(database) => Settings::in_database(database).path,
             None => self.defaults_for(request).path.clone(),
         };
-        let (settings, read_only) = (self.settings_in(txn, path), txn.options.read_only);
-        let waiter = Via(request.host);
-        let context = self.context(&settings, Some(transaction_us))?;
+        let settings = self.settings_in(txn, path);
+        self.measured(&settings, request, || {
+            self.run_with(txn, transaction_us, &settings, request)
+        })
+    }
+
+    fn run_with(
+        self: &Arc<Self>,
+        txn: &Arc<Transaction>,
+        transaction_us: i64,
+        settings: &Arc<Settings>,
+        request: Request<'_>,
+    ) -> Result<Outcome> {
+        let (waiter, read_only) = (Via(request.host), txn.options.read_only);
+        let context = self.context(settings, Some(transaction_us))?;
         let command = match self.command(request, &settings.path)? {
             Command::Empty => return Ok(Outcome::command("")),
             Command::Control(Control::SetConstraints { names, deferred }) => {
-                return with_own_outbox(txn, &settings, request.host, |settings| {
+                return with_own_outbox(txn, settings, request.host, |settings| {
                     set_constraints(txn, settings, request.host, names.as_deref(), deferred)
                 });
             }
             Command::Control(Control::Notify { channel, payload }) => {
                 return notify(request.host, &channel, payload, |query| {
-                    self.run_in(txn, transaction_us, database, query)
+                    self.run_with(txn, transaction_us, settings, query)
                 });
             }
             command if command.runs_procedure() => command,
-            Command::Control(control) => return without_session(&control, &settings),
+            Command::Control(control) => return without_session(&control, settings),
             command => command,
         };
         let only_reads = read_only
@@ -118,14 +138,14 @@ impl SqlDatabase {
             Timed::starting(request.host, None).watch(|| match command.runs_procedure() {
                 true => self.clone().in_inner_session(
                     txn,
-                    &settings,
+                    settings,
                     (transaction_us, context.statement_us),
                     |session| match settings.is_mysql() {
                         true => session.run_mysql(request),
                         false => session.run_command(request),
                     },
                 ),
-                false => self.run_in_block(request, command, txn, &settings, context),
+                false => self.run_in_block(request, command, txn, settings, context),
             });
         if let Some(savepoint) = savepoint {
             txn.leave_savepoint(waiter, savepoint, outcome.is_err())
@@ -466,16 +486,17 @@ impl SqlDatabase {
             Reading::First(count) => Execution::start_for_first(inputs, count, host)?,
             _ => Execution::start(inputs, host)?,
         };
-        let outcome = Outcome::start(
+        let mut outcome = Outcome::start(
             statement.clone(),
             execution,
             context,
             settings.memory_bytes,
             request,
-        );
+        )?;
+        outcome.planning = prepared.take_planning();
         match with_keys {
-            Some(_) => LockedRows::split_off(outcome?, &prepared.statement, txn, host),
-            None => outcome,
+            Some(_) => LockedRows::split_off(outcome, &prepared.statement, txn, host),
+            None => Ok(outcome),
         }
     }
 }

@@ -8,6 +8,7 @@ use aurora_engine::Isolation;
 use aurora_session::Transaction;
 use sqlparser::ast;
 
+use super::auditing::audit_change;
 use super::database::{SqlDatabase, read_only};
 use super::explain;
 use super::notifications::take_requests;
@@ -118,6 +119,17 @@ impl SqlDatabase {
 }
 
 pub(super) fn change_schema(
+    request: Request<'_>,
+    tree: &SchemaChange,
+    (txn, is_alone): (&Arc<Transaction>, bool),
+    settings: &Arc<Settings>,
+    context: &Context,
+) -> Result<Outcome> {
+    let outcome = apply(request, tree, (txn, is_alone), settings, context);
+    audit_change(request, tree, txn, settings, outcome)
+}
+
+fn apply(
     request: Request<'_>,
     tree: &SchemaChange,
     (txn, is_alone): (&Arc<Transaction>, bool),

@@ -412,12 +412,14 @@ impl Session {
         };
         parameters.truncate(statement.used);
         let explained = explain.map(|explain| explain + &statement.text);
-        self.dispatch(Request {
+        let mut outcome = self.dispatch(Request {
             text: explained.as_ref().unwrap_or(&statement.text),
             parameters: &parameters,
             embedding: None,
             ..request
-        })
+        })?;
+        outcome.executed = explained.is_none().then_some(statement);
+        Ok(outcome)
     }
 
     fn arguments(

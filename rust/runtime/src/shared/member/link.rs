@@ -26,6 +26,7 @@ use crate::shared::owner::Owner;
 use crate::shared::presence::Presence;
 use crate::shared::socket::{POLL, malformed};
 use crate::telemetry::events::PLANNED;
+use crate::telemetry::promotions;
 use crate::util::clock::wall_us;
 use crate::util::deadline::scaled_timeout;
 use crate::util::helpers::spawn_named;
@@ -370,6 +371,7 @@ impl Core {
                     {
                         Ok(Some(owner)) => {
                             let detail = self.describe_takeover(&owner);
+                            promotions::announce(&self.instance, &detail);
                             let events = &owner.cluster().parts().storage.events;
                             events.note(
                                 "failover",

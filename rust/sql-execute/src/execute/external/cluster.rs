@@ -4,11 +4,11 @@ use aurora_datum::{Context, Datum, Result, SqlState, Type};
 use aurora_engine::LogRequest;
 use aurora_page::Lsn;
 use aurora_runtime::{SnapshotInfo, Target};
-use aurora_session::{LocalSource, LogSource, OwnerCall, Waiter, admin, block};
+use aurora_session::{Actor, Database, LocalSource, LogSource, OwnerCall, admin, block};
 
 use super::call::{Scalar, Set, text};
 use crate::catalog::count_catalog_work;
-use crate::error::{OrSql, fail};
+use crate::error::fail;
 use crate::execute::env::Env;
 
 #[rustfmt::skip]
@@ -18,11 +18,11 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("aurora_stat_catalog_work() int8 volatile", |_, _| Ok(Datum::Int(count_catalog_work(0) as i64))),
     ("aurora_snapshot(text) int8 volatile", |env, a| {
         check_control(env, "aurora_snapshot")?;
-        Ok(lsn(ask(env, admin::Snapshot { name: text(&a[0]).to_owned() })?.lsn))
+        Ok(lsn(act(env, |db, actor| db.snapshot(env.waiter, actor, text(&a[0])))?.lsn))
     }),
     ("aurora_delete_snapshot(text) text volatile", |env, a| {
         check_control(env, "aurora_delete_snapshot")?;
-        ask(env, admin::DeleteSnapshot { name: text(&a[0]).to_owned() }).map(|()| a[0].clone())
+        act(env, |db, actor| db.delete_snapshot(env.waiter, actor, text(&a[0]))).map(|()| a[0].clone())
     }),
     ("aurora_backtrack(T) int8 volatile for text int8 timestamptz", |env, a| {
         check_control(env, "aurora_backtrack")?;
@@ -31,7 +31,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
             Datum::TimestampTz(us) => Target::Time(*us),
             other => target_of(text(other), &env.run.context, &ask(env, admin::Snapshots {})?)?,
         };
-        Ok(lsn(ask(env, admin::Backtrack { to, use_earliest: false })?.to))
+        Ok(lsn(act(env, |db, actor| db.backtrack(env.waiter, actor, to, false))?.to))
     }),
     ("aurora_failover(text?) text volatile", failover),
     ("aurora_read_change_log(bytea) bytea volatile", read_change_log),
@@ -89,6 +89,15 @@ pub(super) fn ask<C: OwnerCall>(env: &Env<'_, '_>, call: C) -> Result<C::Reply> 
     env.waiter.finish(env.catalog()?.db.call(env.waiter, call))
 }
 
+/// Runs an action that the audit log records, in the name of the session.
+fn act<T>(
+    env: &Env<'_, '_>,
+    action: impl FnOnce(&Database, &Actor) -> aurora_session::Result<T>,
+) -> Result<T> {
+    env.waiter
+        .finish(action(env.catalog()?.db, &env.run.settings.actor()))
+}
+
 /// Serves a region replica that follows this cluster over the network.
 fn read_change_log(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     env.require_superuser("function aurora_read_change_log")?;
@@ -112,14 +121,7 @@ fn failover(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     if let Some(activity) = session.and_then(|session| session.activity.get()) {
         activity.progress.lock().is_failing_over = true;
     }
-    let (db, to) = (env.catalog()?.db, a.first().map(text));
-    let done = match db.is_member() {
-        true => db.hand_over(env.waiter, to.map(str::to_owned)),
-        false => {
-            let cluster = db.cluster().or_sql()?.local().or_sql()?;
-            env.waiter
-                .block(|interrupt| cluster.failover(to, false, interrupt))
-        }
-    };
-    Ok(Datum::text(env.waiter.finish(done)?.to))
+    let to = a.first().map(text);
+    let done = act(env, |db, actor| db.fail_over(env.waiter, actor, to, false))?;
+    Ok(Datum::text(done.to))
 }

@@ -13,7 +13,7 @@ use rustc_hash::FxHashSet;
 use super::call::{Scalar, integer, oid, text};
 use super::cluster::ask;
 use crate::catalog::Catalog;
-use crate::client::{Activity, Counted, Event, is_standby, lock_key};
+use crate::client::{Activity, Counted, Event, StatementKey, is_standby, lock_key};
 use crate::error::{OrSql, unless_unreadable};
 use crate::execute::env::Env;
 use crate::system::{self, Directory, Locks, Rows};
@@ -33,6 +33,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_stat_clear_snapshot pg_stat_force_next_flush() text volatile", |_, _| Ok(Datum::text(""))),
     ("pg_stat_reset() text volatile", |env, _| reset(env, None)),
     ("pg_stat_reset_single_table_counters(oid) text volatile", |env, a| reset(env, Some(oid(&a[0])))),
+    ("aurora_stat_statements_reset(oid?, oid?, int8?) text volatile", reset_statements),
     ("current_query() text volatile", |env, _| env.run.settings.activity().and_then(Activity::whole_query).map(Datum::text).ok_or_else(|| {
         Error::unsupported("current_query() without a server, or in a statement of more than 1,020 bytes,")
     })),
@@ -224,6 +225,23 @@ fn reset(env: &mut Env<'_, '_>, relation: Option<u32>) -> Result<Datum> {
             Event::ResetTime,
             env.run.context.statement_us.cast_unsigned(),
         );
+    }
+    Ok(Datum::text(""))
+}
+
+/// Removes the statistics of the statements with a role, a database and a query id. 0 stands for any.
+fn reset_statements(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    env.require_superuser("resetting statistics")?;
+    let [user, database, query_id] = [0, 1, 2].map(|at| a.get(at).map_or(0, integer));
+    let objects = env.objects()?;
+    let name = objects.get(database as u32).map(|of| &of.name.database);
+    let is_named = |key: &StatementKey| {
+        (user == 0 || i64::from(key.user) == user)
+            && (database == 0 || name == Some(&key.database))
+            && (query_id == 0 || key.query_id == query_id)
+    };
+    if let Some(all) = env.run.settings.statement_stats() {
+        all.reset(&is_named);
     }
     Ok(Datum::text(""))
 }

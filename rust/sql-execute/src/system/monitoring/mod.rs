@@ -6,12 +6,14 @@
 //! | `locks` | who holds a lock, and who waits for whom |
 //! | `sessions` | connections, prepared statements and replicas |
 //! | `progress` | the long statements that connections are running |
+//! | `statements` | the calls, times and rows of each kind of statement |
 //! | `tables` | the use of tables, indexes and databases, and the results of ANALYZE |
 
 mod empty;
 mod locks;
 mod progress;
 mod sessions;
+mod statements;
 mod tables;
 
 pub use locks::Locks;
@@ -20,10 +22,11 @@ pub use tables::table_usage;
 
 use super::rows::Declaration;
 
-pub(super) const RELATIONS: [&[Declaration]; 5] = [
+pub(super) const RELATIONS: [&[Declaration]; 6] = [
     locks::RELATIONS,
     progress::RELATIONS,
     sessions::RELATIONS,
+    statements::RELATIONS,
     tables::RELATIONS,
     empty::RELATIONS,
 ];

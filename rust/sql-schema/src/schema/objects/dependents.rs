@@ -477,6 +477,10 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
     others.extend(routines_using(directory, object.oid));
     let owned = match &object.body {
         ObjectBody::Type(Definition::Range(range)) => vec![Item::Object(range.multirange_oid)],
+        ObjectBody::Extension => {
+            let members = directory.objects.extension_members(object);
+            members.iter().map(|of| Item::Object(of.oid)).collect()
+        }
         // It may be dropped with its schema or its owner's objects, and its range type cannot stay without it.
         ObjectBody::Type(Definition::Multirange(range)) => vec![Item::Object(range.oid())],
         _ => Vec::new(),
@@ -664,6 +668,7 @@ impl Ddl<'_> {
             );
             return fail(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message);
         }
+        self.check_not_in_extension(object)?;
         self.check_not_identity(object, SqlState::DEPENDENT_OBJECTS_STILL_EXIST)?;
         Ok(Item::Object(object.oid))
     }

@@ -96,7 +96,7 @@ pub(super) fn dependents(directory: &Directory, extension: &Object) -> Vec<Item>
 }
 
 impl Ddl<'_> {
-    /// All extensions are trusted in PostgreSQL's sense: CREATE on the database is enough to install one.
+    /// All but `pg_stat_statements` are trusted in PostgreSQL's sense: CREATE on the database is enough to install one.
     pub(super) fn create_extension(
         &self,
         name: &str,
@@ -138,6 +138,9 @@ impl Ddl<'_> {
         ) {
             self.allow_format_14()?;
         }
+        if name == Extension::STATEMENTS {
+            self.create_statement_views(&full_name.schema)?;
+        }
         self.create_object(full_name, |_| Ok(ObjectBody::Extension))?;
         let created = self.objects()?.extension(&database.database, name).cloned();
         created.map_or(Ok(()), |created| {
@@ -158,6 +161,9 @@ impl Ddl<'_> {
                 "no schema has been selected to create in",
             );
         };
+        if name == Extension::STATEMENTS {
+            self.check_statement_views(schema)?;
+        }
         if is_system_schema(schema) {
             self.require_superuser("an extension in a schema of the catalog")?;
         } else if schema.starts_with("pg_") || !objects.has_schema(self.path(), schema) {
@@ -176,7 +182,22 @@ impl Ddl<'_> {
         }
         let name = self.claim_extension(&object.name.name, Some(schema))?;
         self.require_create(&name.sibling(""))?;
+        for member in self.objects()?.extension_members(object) {
+            self.move_object(&member, name.sibling(&member.name.name))?;
+        }
         self.store(&object.with_name(name))
+    }
+
+    /// Refuses to drop a view or a function without its extension.
+    pub(super) fn check_not_in_extension(&self, object: &Object) -> Result<()> {
+        let objects = self.objects()?;
+        let Some(extension) = objects.extension_with(object) else {
+            return Ok(());
+        };
+        let (kind, name, owner) = (object.kind(), &object.name.name, &extension.name.name);
+        let message = format!("cannot drop {kind} {name} because extension {owner} requires it");
+        Err(Error::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
+            .with_hint(format!("You can drop extension {owner} instead.")))
     }
 
     /// Each extension has one version, so there is never anything to do.

@@ -23,6 +23,7 @@ mod renumber;
 mod roles;
 mod routines;
 mod sequences;
+mod statement_views;
 mod store;
 mod text_search;
 mod types;

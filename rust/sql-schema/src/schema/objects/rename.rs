@@ -71,7 +71,7 @@ impl Ddl<'_> {
         }
     }
 
-    fn move_object(&self, object: &Object, name: FullName) -> Result<()> {
+    pub(super) fn move_object(&self, object: &Object, name: FullName) -> Result<()> {
         let moved = object.with_name(name);
         if let ObjectBody::Enum(_) | ObjectBody::Type(_) = object.body {
             refuse(&[(

@@ -11,6 +11,7 @@ use aurora_datum::{Error, Result, SqlMode, SqlState};
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
 use super::compound::inner_semicolons;
+use crate::syntax::normalize::Kind as PlainKind;
 
 /// The code in `/*!NNNNN ... */` runs if its number is at most this one.
 const VERSION: u32 = 80_499;
@@ -246,6 +247,24 @@ fn token_of(kind: Kind, written: &str, placeholders: &mut usize) -> Option<Token
         }
         Kind::Symbol(at) => SYMBOLS[at].1.clone(),
         Kind::Invalid => return None,
+    })
+}
+
+/// The tokens in the terms that both dialects share.
+pub(in crate::syntax) fn plain_tokens(
+    text: &str,
+) -> impl Iterator<Item = (PlainKind, Range<usize>)> {
+    Lexer::new(text.as_bytes()).map(|(kind, place)| {
+        let plain = match kind {
+            Kind::Word => PlainKind::Word,
+            Kind::QuotedName => PlainKind::QuotedName,
+            Kind::String => PlainKind::String,
+            Kind::Number => PlainKind::Number,
+            Kind::Hex | Kind::Bits | Kind::Invalid => PlainKind::Constant,
+            Kind::Placeholder => PlainKind::Parameter,
+            Kind::Symbol(_) => PlainKind::Symbol,
+        };
+        (plain, place)
     })
 }
 

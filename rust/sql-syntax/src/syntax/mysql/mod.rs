@@ -30,6 +30,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 pub use account::AccountName;
 pub use concat::with_concat_calls;
 pub use defaults::{unwrapped_default, wrapped_default};
+pub(super) use lexer::plain_tokens;
 pub(crate) use lexer::tokens_keeping;
 pub use lexer::{decode, first_statement, placeholder_count, source, token_count, tokens};
 pub use literals::lift_literals;

@@ -79,8 +79,10 @@ impl Session {
         host: &dyn Host,
     ) -> Result<Outcome> {
         self.clear_diagnostics();
-        let outcome = self.run_prepared(statement, parameters, host);
-        self.within_select_limit(&statement.text, outcome)
+        self.measured([statement.text.as_str(); 2], |session| {
+            let outcome = session.run_prepared(statement, parameters, host);
+            session.within_select_limit(&statement.text, outcome)
+        })
     }
 
     fn run_prepared(
@@ -146,7 +148,9 @@ impl Session {
         self.mysql.placeholder_names = variables.to_vec();
         let outcome = self.run_prepared(&statement, &values, host);
         self.mysql.placeholder_names.clear();
-        self.within_select_limit(&statement.text, outcome)
+        let mut outcome = self.within_select_limit(&statement.text, outcome)?;
+        outcome.executed = Some(statement);
+        Ok(outcome)
     }
 
     pub(super) fn deallocate_named(&mut self, name: &str) -> Result<()> {

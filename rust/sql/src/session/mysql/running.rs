@@ -48,14 +48,16 @@ impl Session {
         let text = &*in_default_syntax(text, self.sql_mode());
         self.timed(Request::new(text, &[], host)).watch(|| {
             let lifted = self.with_shared_mysql_plan(text, host);
-            let (text, parameters) = lifted
+            let (shape, parameters) = lifted
                 .as_ref()
                 .map_or((text, &[][..]), |(shape, parameters)| (shape, parameters));
-            let outcome = self.run_mysql_command(Request {
-                files,
-                ..streamed(text, parameters, host)
-            });
-            self.within_select_limit(text, outcome)
+            self.measured([text, shape], |session| {
+                let outcome = session.run_mysql_command(Request {
+                    files,
+                    ..streamed(shape, parameters, host)
+                });
+                session.within_select_limit(shape, outcome)
+            })
         })
     }
 

@@ -258,6 +258,10 @@ impl Backend for InSession<'_> {
         &self.session.settings
     }
 
+    fn note_handled(&mut self, error: &Error) {
+        self.session.audit_refusal(error, None);
+    }
+
     fn evaluator(&mut self) -> Result<Evaluator> {
         // A procedure of MySQL may run outside a transaction.
         let txn = (!self.session.settings.is_mysql())

@@ -239,6 +239,7 @@ impl MySqlBackend for InSession<'_> {
         if matches!(class, Some("57" | "08")) || self.session.inner.is_some() && ends_caller {
             return Err(error);
         }
+        self.session.audit_refusal(&error, None);
         self.session.fail_mysql(error, self.caller.host);
         Ok(())
     }

@@ -1,0 +1,62 @@
+//! The views and functions of the extension `pg_stat_statements`. As in PostgreSQL they are ordinary objects, so their
+//! privileges can be changed and other objects can depend on them.
+
+use aurora_datum::{Error, Result, quoted};
+
+use crate::catalog::is_system_schema;
+use crate::schema::Ddl;
+use crate::system;
+
+impl Ddl<'_> {
+    /// Refuses a role or a schema that cannot have the extension.
+    pub(super) fn check_statement_views(&self, schema: &str) -> Result<()> {
+        self.require_superuser("the extension pg_stat_statements")?;
+        match is_system_schema(schema) {
+            true => Err(
+                Error::unsupported(format!("pg_stat_statements in the schema {schema}"))
+                    .with_hint("name another schema, such as public"),
+            ),
+            false => Ok(()),
+        }
+    }
+
+    pub(super) fn create_statement_views(&self, schema: &str) -> Result<()> {
+        let [view, info, reset] = ["", "_info", "_reset"]
+            .map(|end| format!("{}.pg_stat_statements{end}", quoted(schema)));
+        let source = "pg_catalog.aurora_stat_statements";
+        let columns = || system::columns_of("aurora_stat_statements");
+        let declared = Vec::from_iter(columns().map(|(name, ty)| format!("OUT \"{name}\" {ty}")));
+        let selected = Vec::from_iter(columns().map(|(name, _)| match name {
+            "query" => "CASE WHEN $1 THEN s.query END".to_owned(),
+            _ => format!("s.\"{name}\""),
+        }));
+        let statements = [
+            format!("CREATE VIEW {view} AS SELECT * FROM {source}"),
+            format!("CREATE VIEW {info} AS SELECT * FROM {source}_info"),
+            format!("GRANT SELECT ON {view}, {info} TO PUBLIC"),
+            format!(
+                "CREATE FUNCTION {view}(showtext boolean, {}) RETURNS SETOF record LANGUAGE sql STRICT STABLE \
+                 AS 'SELECT {} FROM {source} AS s'",
+                declared.join(", "),
+                selected.join(", ")
+            ),
+            format!(
+                "CREATE FUNCTION {info}(OUT dealloc bigint, OUT stats_reset timestamptz) RETURNS record LANGUAGE sql STRICT STABLE \
+                 AS 'SELECT * FROM {source}_info'"
+            ),
+            format!(
+                "CREATE FUNCTION {reset}(userid oid DEFAULT 0, dbid oid DEFAULT 0, queryid bigint DEFAULT 0) RETURNS void \
+                 LANGUAGE sql STRICT SECURITY DEFINER AS 'SELECT {source}_reset($1, $2, $3)'"
+            ),
+            format!("REVOKE ALL ON FUNCTION {reset}(oid, oid, bigint) FROM PUBLIC"),
+        ];
+        statements.iter().try_for_each(|text| {
+            let part = Ddl {
+                text,
+                is_alone: false,
+                ..*self
+            };
+            part.run_text().map_err(Error::without_position)
+        })
+    }
+}

@@ -1,0 +1,151 @@
+//! Measures the statements of clients for `pg_stat_statements`. Those of routines count towards their caller's.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use aurora_datum::Result;
+
+use super::connection::Session;
+use super::database::SqlDatabase;
+use super::outcome::Outcome;
+use super::request::Request;
+use crate::client::{Entry, FinishedStatement, Sample};
+use crate::execute::{Cost, Meter};
+use crate::settings::Settings;
+
+/// When a plan was finished, and how long that took.
+#[derive(Clone, Copy)]
+pub(super) struct Planning {
+    pub ended: Instant,
+    pub time: Duration,
+}
+
+/// A call whose rows are still being read. It is counted when it is dropped.
+pub(super) struct RunningCall {
+    entry: Option<Arc<Entry>>,
+    sample: Sample,
+}
+
+impl RunningCall {
+    /// Adds the cost of some work, and notes the totals after it.
+    pub fn add(&mut self, cost: Cost, rows: u64, spilled_bytes: u64) {
+        let sample = &mut self.sample;
+        sample.time += cost.time;
+        sample.pages_hit += cost.pages_hit;
+        sample.pages_read += cost.pages_read;
+        (sample.rows, sample.spilled_bytes) = (rows, spilled_bytes);
+    }
+
+    /// As in PostgreSQL, a statement that fails is not counted.
+    pub fn discard(&mut self) {
+        self.entry = None;
+    }
+}
+
+impl Drop for RunningCall {
+    #[inline]
+    fn drop(&mut self) {
+        if let Some(entry) = &self.entry {
+            entry.add(&self.sample);
+        }
+    }
+}
+
+/// The start of a statement that is counted.
+pub(super) struct Measurement {
+    meter: Meter,
+    /// The role at the start, which `SET ROLE` changes.
+    user: u32,
+}
+
+impl Measurement {
+    #[inline]
+    pub fn start(settings: &Settings) -> Option<Measurement> {
+        settings
+            .statement_stats()?
+            .is_counting()
+            .then(|| Measurement {
+                meter: Meter::start(true),
+                user: settings.identity.current().oid,
+            })
+    }
+
+    /// Counts the statement now, or when its last row has been read. `shape` is the text that has a plan.
+    pub fn finish(self, settings: &Settings, [text, shape]: [&str; 2], outcome: &mut Outcome) {
+        let began = self.meter.began();
+        let mut cost = self.meter.stop();
+        let planning = outcome.planning.take();
+        if let Some(planning) = planning.filter(|of| began.is_some_and(|began| of.ended >= began)) {
+            cost.time = cost.time.saturating_sub(planning.time);
+        }
+        let executed = outcome.executed.take();
+        let [text, shape] = executed
+            .as_ref()
+            .map_or([text, shape], |of| [of.text.as_str(); 2]);
+        let statement = FinishedStatement {
+            user: self.user,
+            database: &settings.path.database,
+            dialect: settings.path.dialect,
+            text,
+            shape,
+        };
+        let stats = settings.statement_stats();
+        let mut call = RunningCall {
+            entry: stats.and_then(|all| all.entry(statement)),
+            sample: Sample {
+                planning: planning.map(|of| of.time),
+                ..Sample::default()
+            },
+        };
+        call.add(cost, outcome.counted_rows(), outcome.spilled_bytes);
+        if !outcome.is_complete() {
+            outcome.call = Some(Box::new(call));
+        }
+    }
+}
+
+impl Session {
+    /// Runs a client's statement, and counts it.
+    #[inline]
+    pub(super) fn measured(
+        &mut self,
+        texts: [&str; 2],
+        run: impl FnOnce(&mut Session) -> Result<Outcome>,
+    ) -> Result<Outcome> {
+        let measurement = Measurement::start(&self.settings);
+        let mut outcome = run(self);
+        if let (Some(measurement), Ok(outcome)) = (measurement, &mut outcome) {
+            measurement.finish(&self.settings, texts, outcome);
+        }
+        outcome
+    }
+}
+
+impl SqlDatabase {
+    /// Runs a statement that has no session, and counts it or records its refusal.
+    #[inline]
+    pub(super) fn measured(
+        &self,
+        settings: &Settings,
+        request: Request<'_>,
+        run: impl FnOnce() -> Result<Outcome>,
+    ) -> Result<Outcome> {
+        let measurement = Measurement::start(settings);
+        let mut outcome = run();
+        match (measurement, &mut outcome) {
+            (_, Err(error)) => settings.audit_refusal(&self.db, error, request.text),
+            (Some(measurement), Ok(outcome)) => {
+                measurement.finish(settings, [request.text; 2], outcome)
+            }
+            (None, Ok(_)) => {}
+        }
+        outcome
+    }
+
+    /// Stops counting statements for `pg_stat_statements`, and forgets the counts.
+    pub fn turn_statement_stats_off(&self) {
+        if let Some(all) = self.defaults.statement_stats() {
+            all.turn_off();
+        }
+    }
+}
