@@ -6,6 +6,7 @@ import json
 import logging
 import os
 import resource
+import signal
 import socket
 import stat
 import subprocess
@@ -20,7 +21,6 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import _engine, audit
-from aurora_engine._util.reload import reload_all
 from aurora_engine.cli import main
 from aurora_engine.exceptions import InvalidOption, UnknownSnapshot, UnknownTable
 from tests.cli.serving import ask, connect, get, serving
@@ -335,14 +335,19 @@ def test_a_log_that_cannot_be_opened_is_refused_before_a_cluster_is_created(tmp_
         db.serve(port=0, trust=True, audit_log=tmp_path / "other")
 
 
-def test_a_renamed_log_is_replaced(tmp_path):
+@pytest.mark.parametrize("flags", [(), ("--replicas", "0")], ids=["alone", "supervised"])
+def test_sighup_replaces_a_renamed_log(tmp_path, flags):
     path = tmp_path / "audit.jsonl"
-    with au.open(memory=True, audit_log=path) as db:
-        db.snapshot("old")
+    with (
+        serving(tmp_path / "cluster", "--trust", "--audit-log", str(path), *flags) as served,
+        connect(served.url) as admin,
+    ):
+        admin.execute("SELECT aurora_snapshot('old')")
         path.rename(tmp_path / "audit.1")
-        assert reload_all() == []
+        served.process.send_signal(signal.SIGHUP)
+        assert eventually(path.exists)
         assert stat.S_IMODE(path.stat().st_mode) == 0o600
-        db.snapshot("new")
+        admin.execute("SELECT aurora_snapshot('new')")
     assert [Log(one).new("snapshot") for one in (tmp_path / "audit.1", path)] == [[("old",)], [("new",)]]
 
 

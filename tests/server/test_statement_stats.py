@@ -176,6 +176,20 @@ def test_the_text_has_no_password(admin, statement):
     assert calls == 1
 
 
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "SELECT definer FROM (SELECT 'a' AS definer) t WHERE definer = 'hunter2'",
+        "CREATE PROCEDURE p() BEGIN DROP USER u; SELECT 1, 'hunter2'; END",
+    ],
+)
+def test_a_value_of_mysql_is_not_taken_for_an_account(statement):
+    with au.open(memory=True) as db:
+        db.sql(statement, dialect="mysql")
+        [(text,)] = db.sql("SELECT query FROM aurora_stat_statements")
+    assert "hunter2" not in text
+
+
 def test_only_permitted_roles_see_the_text_of_others_and_reset(served, admin):
     query = "SELECT query, queryid IS NULL FROM pg_stat_statements WHERE userid = 'bob'::regrole"
     ask(served.url, "SELECT 1 AS of_bob", user="bob")

@@ -22,6 +22,8 @@ const SIZED_TYPES: &str = "varchar char character varying numeric decimal dec fl
 const LIST_ENDS: &str = "limit offset fetch having union intersect except select for window ;";
 /// The tokens after which a string of MySQL's statements about accounts is an account's name.
 const ACCOUNT_WORDS: &str = "user role exists to from for grant revoke ,";
+/// The words after which DEFINER is a clause, and not a column.
+const DEFINER_WORDS: &str = "create alter replace undefined merge temptable";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -146,12 +148,12 @@ impl<'t> Place<'t> {
     }
 
     fn names_account(&self) -> bool {
-        let [last, earlier, ..] = self.before;
+        let [last, earlier, verb, ..] = self.before;
         let is_about_accounts = self.is_about_role || is_among(self.first, "grant revoke");
         last == "@"
-            || last == "=" && is(earlier, "definer")
-            || is(last, "for") && is(earlier, "password")
-            || is_about_accounts && is_among(last, ACCOUNT_WORDS)
+            || last == "=" && is(earlier, "definer") && is_among(verb, DEFINER_WORDS)
+            || is(last, "for") && is(earlier, "password") && is(verb, "set")
+            || is_about_accounts && self.depth == 0 && is_among(last, ACCOUNT_WORDS)
     }
 
     /// A password, and the value of an application's own setting, need not be written as a string.
@@ -200,6 +202,8 @@ impl<'t> Place<'t> {
         {
             self.list_depth = None;
         }
+        // A stored program has several statements.
+        self.is_about_role &= token != ";";
         self.is_about_role |= !self.is_data
             && is_among(token, "role user group")
             && is_among(last, "create alter drop rename");
