@@ -280,6 +280,14 @@ mariadb: ## Install Debian's MariaDB, the peer of the MySQL benchmarks, and sysb
 etcd: ## Install Debian's etcd, which holds the manifest of a distributed cluster, if there is none
 	@command -v etcd >/dev/null || $(call APT_INSTALL,etcd-server)
 
+.PHONY: chromium
+chromium: ## Install Debian's Chromium, which the console's tests drive, if there is none
+	@command -v chromium >/dev/null || command -v chromium-browser >/dev/null || $(call APT_INSTALL,chromium fonts-inter fonts-dejavu-core)
+
+.PHONY: screenshot
+screenshot: setup chromium ## Make the README's picture of the console, from five minutes of a real cluster
+	$(PY) -m tests.console.screenshot docs/console.png
+
 # The package is only unpacked, because installing it would start a Prometheus server. Newer Debians have a package promtool.
 .PHONY: promtool
 promtool: ## Unpack Debian's promtool, which checks the alert rules, into .promtool, if there is none
@@ -291,7 +299,7 @@ promtool: ## Unpack Debian's promtool, which checks the alert rules, into .promt
 		dpkg-deb --fsys-tarfile *.deb | tar --extract --strip-components=3 ./usr/bin/promtool; rm *.deb; }
 
 .PHONY: clients
-clients: postgres etcd promtool $(VENV)/.mysqlclient ## Install the clients that the server's tests run, where they are missing; JDBC_JAR=path names the driver
+clients: postgres etcd promtool chromium $(VENV)/.mysqlclient ## Install the clients that the server's tests run, where they are missing; JDBC_JAR=path names the driver
 	@PATH="$$PATH:/usr/sbin" command -v ip >/dev/null || $(call APT_INSTALL,iproute2)
 	@command -v javac >/dev/null || $(call APT_INSTALL,default-jdk-headless)
 	@test -f "$${JDBC_JAR:-/usr/share/java/postgresql.jar}" || $(call APT_INSTALL,libpostgresql-jdbc-java)

@@ -34,6 +34,7 @@ nav:
   - Tutorial: tutorial.md
   - PostgreSQL clients:
       - how-to/serve.md
+      - how-to/console.md
       - how-to/django-and-sqlalchemy.md
       - how-to/move-from-postgresql.md
       - how-to/move-from-mysql.md
@@ -95,6 +96,7 @@ nav:
       - reference/sql/settings.md
       - reference/sql/copy.md
       - reference/server.md
+      - reference/console-api.md
       - reference/mysql.md
       - reference/mysql/schema.md
       - reference/mysql/programs.md

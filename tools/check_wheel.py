@@ -24,6 +24,7 @@ from pathlib import Path
 
 README = Path(__file__).resolve().parents[1] / "README.md"
 EXTENSION = "aurora_engine/_engine.abi3.so"
+CONSOLE = "aurora_engine/console/static"
 OLDEST_MINOR = 11
 TIMEOUT_S = 600
 
@@ -72,6 +73,14 @@ def check_extension(wheel: Path, folder: Path) -> None:
     expect("sections that stripping removes", re.findall(r"\.symtab|\.debug_info", sections), [])
     imports = run("nm", "--dynamic", "--undefined-only", "--with-symbol-versions", library)
     expect(f"symbols that glibc 2.{tag[1]} lacks", missing_symbols(imports, int(tag[1])), [])
+
+
+def check_console(wheel: Path) -> None:
+    """Checks that the wheel has every file of the console's page."""
+    with zipfile.ZipFile(wheel) as archive:
+        packed = set(archive.namelist())
+    needed = {f"{CONSOLE}/{file.name}" for file in (README.parent / "python" / CONSOLE).iterdir()}
+    expect("files of the console that the wheel lacks", sorted(needed - packed), [])
 
 
 class Environment:
@@ -153,6 +162,7 @@ def check_server(environment: Environment) -> None:
 def check(wheel: Path, versions: list[str], folder: Path) -> None:
     """Runs all checks, and prints a line for each that passes."""
     check_extension(wheel, folder)
+    check_console(wheel)
     print(f"{wheel.name}: {wheel.stat().st_size / 1e6:.0f} MB, stripped and portable", flush=True)
     for environment in environments(folder, versions):
         print(f"Python {environment.version}: ", end="", flush=True)

@@ -21,6 +21,7 @@ SERVED = (
     "serve_catalog",
     "serve_sharing",
     "serve_encryption",
+    "serve_console",
 )
 """The groups that measure `aurora-engine serve DIR` with its defaults. They can be published without the others."""
 SECTIONS = {

@@ -26,7 +26,7 @@ _NODE_CACHE = ["--cache-bytes", str(256 << 20)]
 """A node's default assumes that it has a machine to itself."""
 _PORTS = {
     "url": "--pg-port", "reader_url": "--reader-port", "mysql_url": "--mysql-port",
-    "mysql_reader_url": "--mysql-reader-port", "http_url": "--http-port",
+    "mysql_reader_url": "--mysql-reader-port", "http_url": "--http-port", "console_url": "--console-port",
 }  # fmt: skip
 _HEALTH_S = 1.0
 _RESTART_POLL_S = 0.05

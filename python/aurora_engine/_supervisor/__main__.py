@@ -9,11 +9,12 @@ import socket
 import sys
 import threading
 from contextlib import ExitStack, suppress
+from functools import partial
 from typing import Any
 
 from aurora_engine._supervisor.channel import Channel
 from aurora_engine._supervisor.hangup import request_reload
-from aurora_engine._supervisor.instance import InstanceOptions, open_instance, prepare_process
+from aurora_engine._supervisor.instance import InstanceOptions, open_instance, open_worker, prepare_process
 from aurora_engine._util.text import for_commands
 from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import AuroraError
@@ -36,7 +37,7 @@ class _Member:
     def relay_cancel(self, process_id: int, secret: str) -> None:
         self._channel.send("cancel", process_id, secret)
 
-    def run(self) -> None:
+    def run(self, instance: InstanceOptions) -> None:
         """Returns when the channel ends."""
         self.role_changed(is_writer=self.service.is_writer)
         for message, attached in iter(self._channel.receive, None):
@@ -49,6 +50,9 @@ class _Member:
                     request_reload()
                 case ["ping"]:
                     self.role_changed(is_writer=self.service.is_writer)
+                case ["console"] if attached is not None:
+                    arguments = (attached, partial(open_worker, instance))
+                    threading.Thread(target=self.service.answer_console, args=arguments, daemon=True).start()
                 case [topic] if attached is not None:
                     # The status can take long during a failover, and connections must not wait for it.
                     threading.Thread(target=self._report, args=(topic, attached), daemon=True).start()
@@ -92,7 +96,7 @@ def _main() -> int:
             stack.callback(member.service.stop)
             # First of all, so that the supervisor sends new connections elsewhere.
             stack.callback(channel.close)
-            member.run()
+            member.run(InstanceOptions(**instance))
     except KeyboardInterrupt:
         pass
     except (AuroraError, OSError) as error:

@@ -5,6 +5,7 @@
 | member | ``start``, options | Open the cluster. |
 | member | ``connection``, needs a writer, is MySQL's; socket | Serve this client. The member answers ``adopted``. |
 | member | ``health`` or ``metrics``; socket | Write that as JSON to the socket. |
+| member | ``console``; socket | Answer a request of the web console. |
 | member | ``ping`` | The member answers ``role``. |
 | member | ``reload`` | Act as on SIGHUP. |
 | supervisor | ``role``, is a writer | The member serves in this role. |

@@ -14,6 +14,7 @@ from aurora_engine._supervisor.channel import Channel
 from aurora_engine._supervisor.hangup import log_environment
 from aurora_engine._supervisor.instance import InstanceOptions
 from aurora_engine._util.interpreter import module_command
+from aurora_engine.console.instances import Instance
 from aurora_engine.server.options import ServerOptions
 from aurora_engine.server.password import VARIABLE
 from aurora_engine.server.service import HEALTH_S, METRICS_S
@@ -71,6 +72,12 @@ class Child:
             with ours.makefile("rb") as answer:
                 return json.load(answer)
         return None
+
+    def for_console(self) -> Instance:
+        """Returns it as the web console reaches it."""
+        return Instance(
+            str(self.instance.name), self.role or "down", lambda peer: self.channel.send("console", attached=peer)
+        )
 
     def wait_or_kill(self, seconds: float) -> None:
         """Waits for the process to exit, and kills it if it does not."""

@@ -117,6 +117,14 @@ def open_instance(options: InstanceOptions) -> Cluster:
     return db
 
 
+def open_worker(options: InstanceOptions) -> Cluster:
+    """Joins the cluster as a command does. The console of a replica needs that for its actions."""
+    return open_cluster(
+        options.directory, create=False, shared=True, memory_bytes=options.memory_bytes, audit_log=options.audit_log,
+        encryption_key=read_encryption_key(options.encryption_key_file),
+    )  # fmt: skip
+
+
 def _join(options: InstanceOptions) -> tuple[Cluster, str]:
     key = file_path(options.backup_key_file).read_bytes() if options.backup_key_file else None
     number, logged, begun = 1, None, time.monotonic()

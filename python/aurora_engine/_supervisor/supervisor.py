@@ -16,6 +16,7 @@ from typing import Any, Self
 from aurora_engine._supervisor.child import Child, Client
 from aurora_engine._supervisor.instance import InstanceOptions
 from aurora_engine._util.reload import on_reload
+from aurora_engine.console.instances import Instance
 from aurora_engine.exceptions import InstanceGone
 from aurora_engine.server.binding import Binding
 from aurora_engine.server.options import ServerOptions
@@ -96,6 +97,10 @@ class Supervisor:
             {"name": child.instance.name, "role": child.role or "down", "pid": child.process.pid}
             for child in self._children
         ]
+
+    def for_console(self) -> list[Instance]:
+        """Returns the members as the web console reaches them. Any thread may ask."""
+        return [child.for_console() for child in self._children]
 
     def health(self) -> dict[str, Any]:
         """Returns the answer to a health check: the cluster is healthy while a writer is."""

@@ -53,6 +53,7 @@ def add_commands(commands: Commands) -> None:
     add_directory(up, "the directory of the cluster's nodes, certificates and logs")
     up.add_argument("--pg-port", type=int, default=PORT, metavar="PORT", help="for PostgreSQL (default: %(default)s)")
     up.add_argument("--mysql-port", type=int, metavar="PORT", help="also serve MySQL clients, on this port")
+    up.add_argument("--console-port", type=int, metavar="PORT", help="serve the web console on this port")
     up.add_argument("--replicas", type=int, default=2, metavar="N", help="default: %(default)s")
     up.add_argument("--writers", type=int, default=1, metavar="N", help="up to 4 (default: %(default)s)")
     up.add_argument("--backup", metavar="URL", help="back up continuously to a directory or s3://bucket/prefix")
@@ -145,8 +146,11 @@ def _up(options: argparse.Namespace) -> int:
     delay_s = seconds_of("restart_after", options.restart_after)
     check_number("replicas", options.replicas, 0, REPLICAS_MAX)
     check_number("writers", options.writers, 1, WRITERS_MAX)
+    if options.no_writer and options.console_port is not None:
+        message = "the console needs an instance to log in to; leave out --no-writer or --console-port"
+        raise InvalidOption(message, option="console_port", expected="a writer", got="--no-writer")
     serve = ["--trust"] if options.trust else []
-    for flag in ("pg_port", "mysql_port", "replicas", "writers", "backup", "memory_bytes"):
+    for flag in ("pg_port", "mysql_port", "console_port", "replicas", "writers", "backup", "memory_bytes"):
         if (value := getattr(options, flag)) is not None:
             serve += [f"--{flag.replace('_', '-')}", str(value)]
     if options.audit_log is not None:
@@ -190,6 +194,7 @@ def _announce(options: argparse.Namespace, up: LocalCluster) -> None:
     lines.append(f'  open     au.open("{up.url}", tls="{up.tls}"{shared}{key})')
     lines += [f"  connect  {up.served[key]}" for key in ("url", "mysql_url") if key in up.served]
     lines += [f"  read     {up.served[key]}" for key in ("reader_url", "mysql_reader_url") if key in up.served]
+    lines += [f"  console  {up.served[key]}" for key in ("console_url",) if key in up.served]
     if password := up.served.get("password"):
         lines.append(announcement(password))
     show(options, {**up.describe(), "password": password}, "\n".join(lines))

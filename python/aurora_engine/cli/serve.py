@@ -8,12 +8,13 @@ import os
 import time
 from contextlib import ExitStack, suppress
 from dataclasses import fields, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from aurora_engine import audit
 from aurora_engine._engine import default_memory_bytes
-from aurora_engine._supervisor.instance import NAME, InstanceOptions, open_instance, prepare_process
+from aurora_engine._supervisor.instance import NAME, InstanceOptions, open_instance, open_worker, prepare_process
 from aurora_engine._supervisor.supervisor import Supervisor
 from aurora_engine._util.arguments import REPLICAS_MAX, check_number
 from aurora_engine._util.urls import TLS_VARIABLE, is_url, tls_directory
@@ -81,6 +82,8 @@ def add_commands(commands: Commands) -> None:
     add("--mysql-reader-port", type=int, metavar="PORT", help="their reader endpoint (default: the next port)")
     add("--http-port", type=int, metavar="PORT", help="serve /health and /metrics here, without authentication")
     add("--http-host", default=HOST, metavar="HOST", help="the address for --http-port (default: %(default)s)")
+    add("--console-port", type=int, metavar="PORT", help="serve the web console on this port")
+    add("--console-host", metavar="HOST", help="the address for --console-port (default: --host)")
 
     instances = command.add_argument_group("instances")
     add = instances.add_argument
@@ -141,6 +144,7 @@ def _serve(options: argparse.Namespace) -> int:
         with ExitStack() as stack:
             # The ports come first, so that a mistake there neither creates a cluster nor disturbs one.
             endpoint, http = _bind_writer(stack, options, server)
+            options.console = _bind_console(stack, options, server)
             start = _run_instance if options.replicas is None else _run_supervisor
             start(options, server, instance, endpoint, http)
     except KeyboardInterrupt:
@@ -155,6 +159,13 @@ def _bind_writer(
     endpoint = _bind(stack, options.host, [options.pg_port, options.mysql_port], server)
     has_http = options.http_port is not None
     return endpoint, stack.enter_context(Binding(options.http_host, options.http_port)) if has_http else None
+
+
+def _bind_console(stack: ExitStack, options: argparse.Namespace, server: ServerOptions) -> Binding | None:
+    if options.console_port is None:
+        return None
+    host = options.console_host or options.host
+    return stack.enter_context(Binding(host, options.console_port, server.check_exposed))
 
 
 def _bind(stack: ExitStack, host: str, ports: list[int | None], server: ServerOptions) -> list[Binding]:
@@ -178,12 +189,15 @@ def _check_flags(options: argparse.Namespace) -> None:
     if options.replicas and options.listen and not options.listen.endswith(":0"):
         message = "the instances of --replicas cannot share a port; pass --listen HOST:0"
         raise InvalidOption(message, option="listen", expected="HOST:0", got=options.listen)
-    for flag in ("pg_port", "reader_port", "mysql_port", "mysql_reader_port", "http_port"):
+    for flag in ("pg_port", "reader_port", "mysql_port", "mysql_reader_port", "http_port", "console_port"):
         if (port := getattr(options, flag)) is not None:
             check_number(flag, port, 0, PORT_MAX)
     if options.mysql_reader_port is not None and options.mysql_port is None:
         message = "--mysql-reader-port needs a writer endpoint too; also pass --mysql-port"
         raise InvalidOption(message, option="mysql_reader_port", expected="--mysql-port", got="none")
+    if options.console_host is not None and options.console_port is None:
+        message = "--console-host needs a port too; also pass --console-port"
+        raise InvalidOption(message, option="console_host", expected="--console-port", got="none")
     if options.writers is not None:
         check_number("writers", options.writers, 1, WRITERS_MAX)
     if options.replicas is not None:
@@ -233,7 +247,8 @@ def _run_instance(
         with starting(endpoint, http, tls_cert=server.tls_cert, tls_key=server.tls_key):
             db = stack.enter_context(open_instance(instance))
             apply_password(db, None)
-        stack.enter_context(Server(db, server, endpoint[0], http, *endpoint[1:]))
+        console = {"console": options.console, "open_worker": partial(open_worker, instance)}
+        stack.enter_context(Server(db, server, endpoint[0], http, *endpoint[1:], **console))
         _announce_own(options, db, endpoint, http)
         while True:
             time.sleep(1)
@@ -276,6 +291,10 @@ def _run_supervisor(
             from aurora_engine.server.monitor import monitoring  # noqa: PLC0415 - importing HTTP takes 20 ms
 
             stack.enter_context(monitoring(http, supervisor.health, supervisor.metrics))
+        if options.console is not None:
+            from aurora_engine.console.web import console  # noqa: PLC0415 - importing HTTP takes 20 ms
+
+            stack.enter_context(console(options.console, server, supervisor.for_console))
         if all(one["role"] != "writer" for one in supervisor.instances()):
             _log.warning("another process is the writer; only the reader endpoint answers until a failover")
         _announce(options, supervisor.instances(), endpoint, reader, http, password)
@@ -307,6 +326,9 @@ def _announce(  # noqa: PLR0917 - the parts of one message
     lines += [f"  read     {binding.shell_command}" for binding in reader]
     if http is not None:
         lines.append(f"  monitor  {result['http_url']}/health and /metrics")
+    if options.console is not None:
+        result["console_url"] = options.console.web_url(has_tls=options.tls_cert is not None)
+        lines.append(f"  console  {result['console_url']}")
     if password is not None:
         lines.append(announcement(password))
     _log.info("ready for connections on %s", " and ".join(binding.authority for binding in endpoint))

@@ -51,6 +51,8 @@ class Serving(_engine.Cluster):
         statement_stats: bool = True,
         http_port: int | None = None,
         http_host: str = HOST,
+        console_port: int | None = None,
+        console_host: str | None = None,
     ) -> Server:
         """Serves the cluster to SQL clients in the background, until the server stops or the cluster closes.
 
@@ -75,6 +77,8 @@ class Serving(_engine.Cluster):
             statement_stats: If false, the handle stops counting statements for ``pg_stat_statements``.
             http_port: Serve ``/health`` and Prometheus ``/metrics`` on this port, without authentication.
             http_host: The address for ``http_port``.
+            console_port: Serve the web console on this port. It shares the users and TLS of the SQL server.
+            console_host: The address for ``console_port``, by default ``host``. Any but a loopback address needs TLS.
 
         Raises:
             InvalidOption: An option is invalid or unsafe for ``host``, or a port is in use.
@@ -96,9 +100,12 @@ class Serving(_engine.Cluster):
             if mysql_port is not None:
                 mysql = undo.enter_context(Binding(host, mysql_port, options.check_exposed, is_mysql=True))
             http = None if http_port is None else undo.enter_context(Binding(http_host, http_port))
+            console = None
+            if console_port is not None:
+                console = undo.enter_context(Binding(console_host or host, console_port, options.check_exposed))
             self._set_recording(audit_log, statement_stats=statement_stats)
             apply_password(self, password)
-            server = undo.enter_context(Server(self, options, postgres, http, mysql))
+            server = undo.enter_context(Server(self, options, postgres, http, mysql, console=console))
             generated = generate_missing_password(self, trust=trust)
             if generated is not None:
                 print(announcement(generated), flush=True)  # noqa: T201 - a log would keep it

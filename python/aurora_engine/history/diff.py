@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import datetime as dt
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
 from inspect import iscoroutinefunction
@@ -103,11 +103,13 @@ class _State:
         self._key = [self._names.index(name) for name, _ in schema.key]
         types = {name: kind for name, kind, _ in schema.columns}
         self.key_types = [(name, types[name]) for name, _ in schema.key]
+        self.before_batch: Callable[[], None] = lambda: None
 
     def batches(self, lo: Any, hi: Any, where: Expr | None) -> Iterator[list[Any]]:
         """The rows of a range, some at a time."""
         rows = iter(self._reader.range(self._table, lo, hi, where=where))
         while batch := list(islice(rows, _AT_ONCE)):
+            self.before_batch()
             yield [self._made(row) for row in batch]
 
     def find(self, keys: list[Any]) -> list[Any]:
@@ -197,21 +199,32 @@ class _Cloneable(Protocol):
 def changes_between(cluster: _Cloneable, name: str, since: Any, until: Any) -> Changes:
     """Returns the row changes of a table between two points in time, which may be on different timelines."""
     with ExitStack() as stack:
-        views = _views(cluster, (since, until), stack)
-        tables = [_table_in(view, name) for view in views]
-        early, late = sorted((0, 1), key=lambda place: views[place].lsn)
-        newer = tables[late]
-        if newer is not None and tables[early] is not None and _shows(views[early], newer):
-            # Both with the same columns: one that was added is no change of every row.
-            tables[early] = newer
-        shown = tables[1] or tables[0]
-        if shown is None:
-            raise UnknownTable(f'table "{name}" does not exist at either point in time', table=name)
-        before, after = (
-            None if table is None else _State(view, table) for view, table in zip(views, tables, strict=True)
-        )
+        shown, before, after = _states(_views(cluster, (since, until), stack), name)
         # The handle outlives the clone it came from: only its class and schema are used.
         return Changes(shown, differences(before, after))
+
+
+def changes_in(views: Sequence[_engine.View], name: str, before_batch: Callable[[], None]) -> Iterator[Change]:
+    """Yields the row changes of a table from one view to another. ``before_batch`` may raise to stop the search."""
+    _, before, after = _states(views, name)
+    for state in filter(None, (before, after)):
+        state.before_batch = before_batch
+    return differences(before, after)
+
+
+def _states(views: Sequence[_engine.View], name: str) -> tuple[_engine.Table[Any], _State | None, _State | None]:
+    """Returns a handle of the table, and its state in each of two views."""
+    tables = [_table_in(view, name) for view in views]
+    early, late = sorted((0, 1), key=lambda place: views[place].lsn)
+    newer = tables[late]
+    if newer is not None and tables[early] is not None and _shows(views[early], newer):
+        # Both with the same columns: one that was added is no change of every row.
+        tables[early] = newer
+    shown = tables[1] or tables[0]
+    if shown is None:
+        raise UnknownTable(f'table "{name}" does not exist at either point in time', table=name)
+    before, after = (None if table is None else _State(view, table) for view, table in zip(views, tables, strict=True))
+    return shown, before, after
 
 
 def _views(cluster: _Cloneable, moments: Sequence[Any], stack: ExitStack) -> list[_engine.View]:

@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import atexit
 import os
+from collections.abc import Callable
 from contextlib import ExitStack
+from functools import partial
 from typing import Self
 
 from aurora_engine import _engine
@@ -30,10 +32,14 @@ class Server:
         postgres: Binding,
         http: Binding | None,
         mysql: Binding | None = None,
+        *,
+        console: Binding | None = None,
+        open_worker: Callable[[], _engine.Cluster] | None = None,
     ) -> None:
+        self._console_url = None if console is None else console.web_url(has_tls=options.tls_cert is not None)
         self._postgres, self._mysql, self._http, self._pid = postgres, mysql, http, os.getpid()
         with ExitStack() as stack:
-            for binding in filter(None, (postgres, mysql, http)):
+            for binding in filter(None, (postgres, mysql, http, console)):
                 stack.enter_context(binding)
             service = Service(cluster, options, [postgres, mysql] if mysql else [postgres])
             stack.callback(service.stop)
@@ -41,6 +47,12 @@ class Server:
                 from aurora_engine.server.monitor import monitoring  # noqa: PLC0415 - importing HTTP takes 20 ms
 
                 stack.enter_context(monitoring(http, service.health, lambda: service.metrics(of_cluster=True)))
+            if console is not None:
+                from aurora_engine.console import instances, web  # noqa: PLC0415 - importing HTTP takes 20 ms
+
+                deliver = instances.in_thread(partial(service.answer_console, open_worker=open_worker))
+                own = partial(instances.Instance, service.name, deliver=deliver)
+                stack.enter_context(web.console(console, options, lambda: [own(service.role)]))
             atexit.register(self.stop)
             stack.callback(atexit.unregister, self.stop)
             self._running: ExitStack | None = stack.pop_all()
@@ -69,6 +81,11 @@ class Server:
     def http_url(self) -> str | None:
         """The URL under which ``/health`` and ``/metrics`` are served, if an HTTP port was given."""
         return None if self._http is None else f"http://{self._http.authority}"
+
+    @property
+    def console_url(self) -> str | None:
+        """The URL of the web console, if a console port was given."""
+        return self._console_url
 
     @property
     def stopped(self) -> bool:

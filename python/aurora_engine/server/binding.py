@@ -58,6 +58,10 @@ class Binding:
         """The URL of the default database, for the user ``admin``."""
         return f"{'mysql' if self.is_mysql else 'postgresql'}://admin@{self.authority}/aurora"
 
+    def web_url(self, *, has_tls: bool) -> str:
+        """The URL of the web console."""
+        return f"{'https' if has_tls else 'http'}://{self.authority}"
+
     @property
     def shell_command(self) -> str:
         """How ``psql`` or ``mysql`` connects to the default database."""

@@ -104,6 +104,17 @@ class Service:
             if is_taken:
                 self._listener.adopt(connection, is_mysql=is_mysql)
 
+    def answer_console(self, console: socket.socket, open_worker: Callable[[], Any] | None) -> None:
+        """Answers one request of the web console, and closes the socket. A replica acts through ``open_worker``."""
+        from aurora_engine.console.agent import Agent  # noqa: PLC0415 - most servers have no console
+
+        def adopt(connection: int, client: tuple[str, int]) -> None:
+            with self._lock:
+                self._check_role()
+                self._listener.adopt(connection, is_mysql=False, client=client)
+
+        Agent(cast("Any", self._cluster), adopt, open_worker).answer(console)
+
     def cancel(self, process_id: int, secret: str) -> None:
         """Cancels the statement of a connection, if it is here and the secret is right."""
         self._listener.cancel(process_id, secret)
