@@ -8,7 +8,7 @@
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxBuildHasher, FxHashSet};
 
 use crate::distance::Space;
 use crate::records::{
@@ -37,29 +37,69 @@ pub(crate) fn links_on(mut record: &[u8], level: usize) -> impl Iterator<Item = 
     ids.as_chunks().0.iter().map(|id| u64::from_le_bytes(*id))
 }
 
-/// Finds up to `breadth` near nodes on one level, the nearest first. `expand` appends those neighbors of a node that it
-/// has not seen before.
+/// The nearest nodes that a search has found.
+///
+/// Nodes that tie with an earlier one have a list of their own. Otherwise many equal vectors, such as placeholders of
+/// zeros, would displace all others and end the search.
+struct Nearest<N> {
+    breadth: usize,
+    distinct: BinaryHeap<Near<N>>,
+    ties: BinaryHeap<Near<N>>,
+    /// The ranks that have entered `distinct`.
+    ranks: FxHashSet<i64>,
+}
+
+impl<N: Copy + Ord> Nearest<N> {
+    /// Whether a node of this rank is near enough to lead to nearer ones.
+    #[inline]
+    fn reaches(&self, rank: i64) -> bool {
+        self.distinct.len() < self.breadth
+            || self.distinct.peek().is_some_and(|worst| rank <= worst.0)
+    }
+
+    /// Returns whether the node is kept.
+    #[inline]
+    fn offer(&mut self, near: Near<N>) -> bool {
+        if !self.reaches(near.0) {
+            return false;
+        }
+        let list = match self.ranks.insert(near.0) {
+            true => &mut self.distinct,
+            false => &mut self.ties,
+        };
+        if list.len() < self.breadth {
+            list.push(near);
+            return true;
+        }
+        let worst = list.peek_mut().filter(|worst| near.0 < worst.0);
+        worst.map(|mut worst| *worst = near).is_some()
+    }
+}
+
+/// Finds up to `breadth` near nodes on one level, and as many that tie with them, the nearest first. `expand` appends
+/// those neighbors of a node that it has not seen before.
 pub(crate) fn explore<N: Copy + Ord>(
     starts: Vec<Near<N>>,
     breadth: usize,
     mut expand: impl FnMut(N, &mut Vec<Near<N>>) -> Result<(), Failure>,
 ) -> Result<Vec<Near<N>>, Failure> {
-    let mut frontier: BinaryHeap<_> = starts.iter().copied().map(Reverse).collect();
-    let (mut best, mut fresh) = (BinaryHeap::from(starts), Vec::new());
-    while let Some(Reverse(next)) = frontier.pop().filter(|next| Some(&next.0) <= best.peek()) {
-        expand(next.1, &mut fresh)?;
-        for near in fresh.drain(..) {
-            if best.len() < breadth {
-                best.push(near);
-            } else if let Some(mut worst) = best.peek_mut().filter(|worst| near.0 < worst.0) {
-                *worst = near;
-            } else {
-                continue;
-            }
-            frontier.push(Reverse(near));
+    let mut nearest = Nearest {
+        breadth,
+        distinct: BinaryHeap::new(),
+        ties: BinaryHeap::new(),
+        ranks: FxHashSet::with_capacity_and_hasher(4 * breadth.min(1024), FxBuildHasher),
+    };
+    let (mut frontier, mut fresh) = (BinaryHeap::new(), starts);
+    loop {
+        let kept = fresh.drain(..).filter(|near| nearest.offer(*near));
+        kept.for_each(|near| frontier.push(Reverse(near)));
+        match frontier.pop() {
+            Some(Reverse((rank, node))) if nearest.reaches(rank) => expand(node, &mut fresh)?,
+            _ => break,
         }
     }
-    Ok(best.into_sorted_vec())
+    nearest.distinct.append(&mut nearest.ties);
+    Ok(nearest.distinct.into_sorted_vec())
 }
 
 /// The breadth on the levels above 0. With a breadth of 1, a search often ends in the wrong cluster.
@@ -105,6 +145,7 @@ pub(crate) fn search(
             measure(&keys, fresh)
         })?;
     }
+    nearest.truncate(breadth);
     read_neighbors(
         store,
         space,

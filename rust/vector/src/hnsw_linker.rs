@@ -337,6 +337,11 @@ impl GraphLinker {
             );
             near.sort_unstable();
             near.dedup();
+            // One link reaches all copies of another vector, and more would leave no room for other neighbors.
+            near.dedup_by(|(rank, copy), (kept_rank, kept)| {
+                let vector = self.vector(*copy);
+                rank == kept_rank && vector == self.vector(*kept) && vector != self.vector(slot)
+            });
             near.truncate(self.breadth);
             self.choose(&near, self.links_max(level) / 2, self.links_max(level))
         };

@@ -4,6 +4,7 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
+import numpy as np
 import pytest
 
 import aurora_engine as au
@@ -285,3 +286,22 @@ def test_an_index_follows_the_dimensions_of_its_column(tmp_path, method):
         assert "Queued Changes: 50" in plan(session, SEARCH, [0.0, 0.0])
         session.sql("COMMIT")
     verify(tmp_path / "db")
+
+
+@pytest.mark.parametrize("is_built_first", [False, True])
+def test_placeholders_of_zeros_do_not_hide_loose_clusters(is_built_first):
+    """Every vector is nearer to the zeros than to its own cluster."""
+    random = np.random.default_rng(1)
+    vectors = random.normal(size=(20, 64))[random.integers(0, 20, 1000)] + random.normal(0, 1.5, (1000, 64))
+    vectors /= np.linalg.norm(vectors, axis=1)[:, None]
+    vectors[9::10] = 0
+    texts = [str(vector.tolist()) for vector in vectors]
+    rows = ", ".join(f"({number}, '{text}')" for number, text in enumerate(texts))
+    steps = [f"INSERT INTO items VALUES {rows}", "CREATE INDEX ON items USING hnsw (v vector_l2_ops)"]
+    with au.open(memory=True) as db:
+        run(db, "CREATE EXTENSION vector", "CREATE TABLE items (id int PRIMARY KEY, v vector(64))")
+        run(db, *(reversed(steps) if is_built_first else steps))
+        search = "SELECT id FROM items ORDER BY v <-> '{}' LIMIT 1".format
+        assert eventually(lambda: "Queued Changes: 0" in plan(db, search(texts[0])))
+        found = [run(db, search(texts[number])) == [(number,)] for number in range(0, 1000, 10)]
+    assert sum(found) >= 95
