@@ -250,6 +250,13 @@ INSERT INTO restricted VALUES ('14', '1 2:03:04.56', '{1:59}');
 SELECT * FROM restricted;
 : a interval | b interval | c interval[]
 | 1 year 2 mons | 1 day 02:03:04.6 | {01:00:00}
+CREATE TABLE copied (a interval day, b interval year, c interval hour to minute, d interval minute to second);
+= CREATE TABLE
+INSERT INTO copied SELECT '3', '4', '5', '1:30';
+= INSERT 0 1
+SELECT * FROM copied;
+: a interval | b interval | c interval | d interval
+| 3 days | 4 years | 00:05:00 | 00:01:30
 SELECT atttypmod, format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 'restricted'::regclass AND attnum > 0;
 : atttypmod integer | format_type text
 | 458751 | interval year to month

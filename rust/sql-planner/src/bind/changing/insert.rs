@@ -1,6 +1,6 @@
 //! INSERT and ON CONFLICT.
 
-use aurora_datum::{Result, SqlState, Type};
+use aurora_datum::{Result, SqlState};
 use aurora_engine::IndexSource;
 use sqlparser::ast;
 
@@ -281,7 +281,7 @@ impl Binder<'_> {
                 binder.inserted_values(table, rows, &columns[..width], insert.overriding.as_ref())
             });
         }
-        let types: Vec<Type> = columns.iter().map(|column| column.ty).collect();
+        let types = Vec::from_iter(columns.iter().map(|column| (column.ty, column.modifier)));
         let rows = self.query_for(query, &types)?;
         check_width(rows.columns.len(), columns.len(), is_listed)?;
         let values = rows

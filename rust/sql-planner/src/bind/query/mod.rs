@@ -21,7 +21,7 @@ use crate::plan::{Derivation, Expr, ExprKind, Plan, Query, SetKind, Shape};
 use crate::syntax::refuse;
 
 /// A set operation decides the type of a literal in its inputs, so they leave it unknown.
-const UNDECIDED: [Type; 256] = [Type::Unknown; 256];
+const UNDECIDED: [(Type, Modifier); 256] = [(Type::Unknown, Modifier::None); 256];
 
 /// The data change that the parser has read as a query, if it is one.
 pub(super) fn change_in(query: &ast::Query) -> Result<Option<&ast::Statement>> {
@@ -54,7 +54,11 @@ impl Binder<'_> {
     }
 
     /// `expected` has the types that the literals and parameters of the select list take.
-    pub(super) fn query_for(&mut self, query: &ast::Query, expected: &[Type]) -> Result<Rows> {
+    pub(super) fn query_for(
+        &mut self,
+        query: &ast::Query,
+        expected: &[(Type, Modifier)],
+    ) -> Result<Rows> {
         let tail = Tail::of(query)?;
         self.with(query.with.as_ref(), |binder| {
             binder.body(&query.body, tail, expected)
@@ -65,7 +69,7 @@ impl Binder<'_> {
         &mut self,
         body: &SetExpr,
         tail: Tail<'_>,
-        expected: &[Type],
+        expected: &[(Type, Modifier)],
     ) -> Result<Rows> {
         self.nested(Scope::default(), |binder| {
             let rows = match body {

@@ -136,7 +136,7 @@ impl Binder<'_> {
         &mut self,
         select: &ast::Select,
         mut tail: Tail<'_>,
-        expected: &[Type],
+        expected: &[(Type, Modifier)],
     ) -> Result<Rows> {
         refuse_foreign_clauses(select)?;
         let (group_by, has_rollup) = match &select.group_by {
@@ -258,7 +258,7 @@ impl Binder<'_> {
     pub(crate) fn outputs<'t>(
         &mut self,
         items: &'t [ast::SelectItem],
-        expected: &[Type],
+        expected: &[(Type, Modifier)],
     ) -> Result<Vec<Output<'t>>> {
         let mut outputs = Vec::new();
         for item in items {
@@ -319,7 +319,10 @@ impl Binder<'_> {
             };
             let value = match expected.get(outputs.len()) {
                 _ if self.is_mysql() => mysql::rounded(value)?,
-                Some(ty) if value.ty == Type::Unknown => self.cast(value, *ty)?,
+                Some(&(ty, modifier)) if value.ty == Type::Unknown => {
+                    let value = self.with_fields(value, ty, modifier)?;
+                    self.cast(value, ty)?
+                }
                 _ => self.typed(value)?,
             };
             let modifier = match without_parentheses(tree) {
