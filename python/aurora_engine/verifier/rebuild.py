@@ -11,7 +11,7 @@ from aurora_engine.verifier.report import TableReport
 from aurora_engine.verifier.storage.volume import Volume
 from aurora_engine.verifier.tables.catalogue import Index, Table
 from aurora_engine.verifier.tables.digest import Digest
-from aurora_engine.verifier.tables.inverted import Evaluator, derived_entries
+from aurora_engine.verifier.tables.inverted import Evaluator, derived_entries, without_negative_zeros
 from aurora_engine.verifier.tables.rows import batches
 from aurora_engine.verifier.tables.vectors import VectorCheck, records
 
@@ -99,7 +99,7 @@ class Rebuild:
         got = Digest([column.type for column in index.schema.columns])
         with self._checks.collect_problems():
             for batch in batches(self._volume, index):
-                got.add(batch)
+                got.add(without_negative_zeros(index, batch) if index.key_lists else batch)
             if (got.rows, got.hex) != (expected.rows, expected.hex):
                 wanted = f"the {_entries(expected.rows)} derived from the rows, digest {expected.hex}"
                 self._problem(f"index {table.name}.{index.name}", wanted, f"{_entries(got.rows)}, digest {got.hex}")

@@ -216,3 +216,13 @@ def test_a_value_with_too_many_keys_is_refused(db):
     assert raised.value.sqlstate == "54000"
     run(db, "DROP INDEX by_body", huge)
     assert state(db, INDEX) == "54000"
+
+
+def test_verify_accepts_a_negative_zero_as_the_primary_key(tmp_path):
+    with au.open(tmp_path / "db") as db:
+        for table in ("inserted", "updated"):
+            run(db, f"CREATE TABLE {table} (id float8 PRIMARY KEY, a text[])", f"CREATE INDEX ON {table} USING gin (a)")
+            run(db, f"INSERT INTO {table} VALUES ('-0', '{{a}}')")
+        run(db, "UPDATE updated SET a = '{a,b}'")
+    with au.verify(tmp_path / "db") as report:
+        assert not report.problems

@@ -19,6 +19,7 @@ from collections.abc import Callable
 from aurora_engine.verifier.damage import damaged
 from aurora_engine.verifier.encoding.cursor import Cursor
 from aurora_engine.verifier.encoding.rowcodec import write_row
+from aurora_engine.verifier.encoding.types import Cell, DataType
 from aurora_engine.verifier.tables.catalogue import Index, KeyLists, Table
 from aurora_engine.verifier.tables.claims import split_claim
 from aurora_engine.verifier.tables.rows import Batch
@@ -51,4 +52,16 @@ def derived_entries(table: Table, index: Index, lists: KeyLists, batch: Batch, e
         entries[0].extend(keys)
         for cells, column in zip(entries[1:], index.columns, strict=True):
             cells.extend([batch[column][row]] * len(keys))
-    return entries
+    return without_negative_zeros(index, entries)
+
+
+def without_negative_zeros(index: Index, entries: Batch) -> Batch:
+    """Replaces -0 by 0 in the primary keys of entries. An entry has either, because both give the same key."""
+
+    def normalized(cells: list[Cell], kind: DataType) -> list[Cell]:
+        if kind.width is None or not kind.name.startswith("float"):
+            return cells
+        negative_zero = 1 << (8 * kind.width - 1)
+        return [0 if cell == negative_zero else cell for cell in cells]
+
+    return [normalized(cells, column.type) for cells, column in zip(entries, index.schema.columns, strict=True)]
