@@ -195,3 +195,27 @@ def test_a_concurrent_index_is_built_beside_an_open_writer(members, index):
     run(writer, "INSERT INTO t VALUES (3, 3)", "COMMIT")
     assert [state(writer, f"INSERT INTO t VALUES (9, {v})") for v in (1, 2, 3)] == ["23505"] * 3
     assert run(writer, "SELECT pg_get_indexdef('i'::regclass)")[0][0].endswith(index)
+
+
+@pytest.mark.parametrize(
+    ("index", "condition"),
+    [("(v)", "v = 7"), ("USING gin (tags)", "tags @> '{7}'"), ("USING gist (span)", "span @> 7")],
+)
+def test_an_open_writer_reads_on_without_an_index_that_is_built_beside_it(members, index, condition):
+    admin, writer = map(session_of, members)
+    fill = "INSERT INTO q SELECT {}, n, ARRAY[n], int4range(n, n + 1) FROM generate_series({}) n".format
+    query = f"SELECT id FROM q WHERE {condition} ORDER BY id"
+
+    def uses_index(session):
+        return any("built_beside" in line for (line,) in run(session, f"EXPLAIN {query}"))
+
+    run(
+        admin, "CREATE TABLE q (id int PRIMARY KEY, v int, tags int[], span int4range)", fill("n", "1, 1000"), "ANALYZE"
+    )
+    run(writer, "BEGIN", fill(2000, "7, 7"))
+    run(admin, f"CREATE INDEX CONCURRENTLY built_beside ON q {index}")
+    # The other session leaves a plan with the index in the shared cache.
+    assert (run(admin, query), uses_index(admin)) == ([(7,)], True)
+    assert (run(writer, query), uses_index(writer)) == ([(7,), (2000,)], False)
+    assert run(writer, fill(3000, "7, 7"), f"DELETE FROM q WHERE {condition} AND id < 9", query) == [(2000,), (3000,)]
+    assert (run(writer, "COMMIT", query), uses_index(writer)) == ([(2000,), (3000,)], True)

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, LeafRef, Lsn, Page};
+use aurora_page::{KeyBuf, LeafRef, Lsn, ObjectId, Page};
 use aurora_proto::Volume;
 use rustc_hash::FxHashSet;
 
@@ -12,6 +12,7 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::index::intersection::RowSet;
 use crate::read::cursor::{Block, Cursor, RangeSpec};
 use crate::read::merged;
+use crate::schema::definition::IndexState;
 use crate::schema::index::Index;
 use crate::schema::table::{Table, schema_changed};
 use crate::storage::row::RowView;
@@ -199,6 +200,30 @@ impl<V: Volume> Engine<V> {
             false => "is still being built",
         };
         Err(table.unknown_index(index.name(), txn.snapshot(), got))
+    }
+}
+
+impl Txn {
+    /// The indexes of a table that lack entries for the transaction's writes, because they were created after those.
+    #[inline]
+    pub fn incomplete_indexes<'t>(
+        &'t self,
+        table: &'t Table,
+    ) -> impl Iterator<Item = ObjectId> + 't {
+        let trees = table.indexes.iter().map(|index| index.tree.id);
+        trees.filter(|tree| self.writes.misses_index_entries(table.id, *tree))
+    }
+}
+
+impl Table {
+    /// The same definition, but with these indexes still being built, so that writes maintain them and nothing reads them.
+    pub fn with_unready_indexes(&self, trees: &[ObjectId]) -> Table {
+        let mut table = self.clone();
+        let indexes = table.indexes.iter_mut();
+        for index in indexes.filter(|index| trees.contains(&index.tree.id)) {
+            Arc::make_mut(index).def.state = IndexState::Building;
+        }
+        table
     }
 }
 

@@ -54,6 +54,7 @@ mod schema_change;
 mod statements;
 mod temporary;
 mod triggers;
+mod usable_indexes;
 mod variables;
 mod violation;
 

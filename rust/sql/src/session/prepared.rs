@@ -6,13 +6,14 @@ use std::time::Instant;
 
 use aurora_datum::{Context, Result, Type};
 use aurora_engine::{Attempt, Txn};
-use aurora_page::Lsn;
+use aurora_page::{Lsn, ObjectId};
 use aurora_session::{Database, Engine, Transaction};
 use sqlparser::ast;
 
 use super::explain;
 use super::measuring::Planning;
 use super::request::{Request, data_statement};
+use super::usable_indexes::{WithUsableIndexes, incomplete_indexes};
 use crate::bind::{Namespace, bind, bind_embedded};
 use crate::catalog::routines::HostFunctions;
 use crate::catalog::{EngineCatalog, ObjectEdits, SearchPath};
@@ -35,6 +36,8 @@ pub(super) struct Prepared {
     branch: u64,
     /// Identifies the uncommitted changes of objects that the plan has seen.
     objects_stamp: u64,
+    /// The indexes that the plan avoids, because its transaction wrote their tables before they were created.
+    incomplete_indexes: Vec<ObjectId>,
     /// The version of the embedding program's functions that it has seen.
     pub host_version: u32,
     /// The last read point that had the plan's table definitions.
@@ -63,12 +66,12 @@ impl Prepared {
         let (db, waiter) = (statistics.db()?, statistics.waiter);
         let cluster = db.cluster().or_sql()?;
         let branch = cluster.engine().branch();
-        let catalog = EngineCatalog {
+        let catalog = WithUsableIndexes(EngineCatalog {
             db,
             waiter,
             at: seen_by.map(|(_, at)| at),
             txn: seen_by.map(|(txn, _)| txn),
-        };
+        });
         let types: Vec<Type> = request.types().collect();
         let (mut names, host_version) = (Namespace::new(&catalog, path)?, host_functions.version());
         names.host_functions = request.embedding.is_none().then_some(host_functions);
@@ -124,6 +127,7 @@ impl Prepared {
     ) -> Result<Prepared> {
         let cluster = db.cluster().or_sql()?;
         Ok(Prepared {
+            incomplete_indexes: incomplete_indexes(txn, waiter, &statement.tables)?,
             statement,
             explain: None,
             host_version: 0,
@@ -220,6 +224,11 @@ impl Prepared {
     pub fn is_valid_in(&self, engine: &Engine, branch: u64, txn: &Txn) -> Attempt<bool> {
         let at = txn.snapshot();
         if branch != self.branch || ObjectEdits::stamp_in(txn) != self.objects_stamp {
+            return Ok(false);
+        }
+        let incomplete =
+            (self.statement.tables.iter()).flat_map(|table| txn.incomplete_indexes(table.table()));
+        if !incomplete.eq(self.incomplete_indexes.iter().copied()) {
             return Ok(false);
         }
         if self.valid_at.load(Ordering::Relaxed) == at.0 && !txn.has_drafts() {
