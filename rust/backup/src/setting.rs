@@ -114,9 +114,12 @@ impl BackupSetup {
             options.must_exist = has_written && !is_explicit;
             wanted.at_close = stored.at_close.clone();
             // If the backup has a key of its own, a derived key means that the caller has passed none.
-            let lacks_key = options.is_key_derived && stored.key_fingerprint != wanted.key_fingerprint;
+            let lacks_key =
+                options.is_key_derived && stored.key_fingerprint != wanted.key_fingerprint;
             let mut passed = wanted.clone();
-            passed.key_fingerprint.take_if(|_| lacks_key && stored.key_fingerprint.is_some());
+            passed
+                .key_fingerprint
+                .take_if(|_| lacks_key && stored.key_fingerprint.is_some());
             pause = match is_explicit {
                 true => stored.missing_secret_reason(&passed),
                 false => stored.pause_reason(&passed, cluster),

@@ -26,3 +26,10 @@ ALTER TABLE k TRUNCATE PARTITION p1, p2;
 SELECT COUNT(*), SUM(a) FROM k;
 : COUNT(*) integer | SUM(a) decimal
 | 56 | 11406
+CREATE TABLE listed (a mediumint, b smallint) PARTITION BY KEY (b, a) PARTITIONS 2;
+= 0
+INSERT INTO listed SELECT a % 1000, a % 7 FROM k;
+= 56
+SELECT COUNT(*), SUM(a) FROM listed PARTITION (p0);
+: COUNT(*) integer | SUM(a) decimal
+| 31 | 6396

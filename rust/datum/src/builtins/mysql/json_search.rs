@@ -20,7 +20,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         |_, a| search(a),
     ),
     // These two take a document, a path, and the kind of the result.
-    scalar("_json_value(jsonb, text, text) text", |_, a| {
+    scalar("_json_value_text(jsonb, text, text) text", |_, a| {
         Ok(value(a)?.unwrap_or(Datum::Null))
     }),
     scalar("_json_value_state(jsonb, text, text) int8", |_, a| {

@@ -137,6 +137,8 @@ impl Partitioning {
                 .flat_map(|key| &key.parts);
             ids.extend(parts.filter_map(|part| part.column()));
         }
+        // MySQL hashes them in the order of the table.
+        ids.sort_by_key(|id| position_of_id(table, *id));
         let argument = |id: &u16| {
             let bytes = match shown.columns.iter().find(|of| of.id == *id)?.ty {
                 MySqlType::Bool => 1,

@@ -109,7 +109,7 @@ impl Binder<'_> {
             }
             branches.push(value);
             let (text, body) = (
-                call("_json_value", arguments)?,
+                call("_json_value_text", arguments)?,
                 Expr::case(branches, column.ty),
             );
             let whole = Expr::new(

@@ -85,10 +85,19 @@ fn stored_number(value: Expr, ty: &MySqlType, column: &SqlColumn) -> Result<Expr
     }
 }
 
-/// MySQL converts a text before it looks for its label. So a character that the column lacks finds a question mark.
+/// MySQL converts a string before it looks for its label. So a character that the column lacks finds a question mark.
 fn for_labels(value: Expr, labels: &[String], column: &SqlColumn) -> Result<Expr> {
-    match Class::of(&value) == Class::Text && labels.iter().any(|label| label.contains('?')) {
-        true => in_charset(value, column.collation().charset(), ""),
+    let charset = column.collation().charset();
+    let is_converted = match is_binary(&value) {
+        true => {
+            charset == Charset::Latin1
+                && matches!(Class::of(&value), Class::Text | Class::Bytes)
+                && !value.shape.is_bits
+        }
+        false => Class::of(&value) == Class::Text && labels.iter().any(|label| label.contains('?')),
+    };
+    match is_converted {
+        true => in_charset(value, charset, ""),
         false => Ok(value),
     }
 }

@@ -282,7 +282,7 @@ impl Design {
         for part in &def.parts {
             key.parts.push(MySqlKeyPart {
                 source: match part.is_expression {
-                    true => KeySource::Expression(self.row_text(&part.text)?),
+                    true => KeySource::Expression(self.key_text(&part.text)?),
                     false => KeySource::Column(self.key_column(&part.text)?),
                 },
                 prefix: part.prefix.map(|of| u32::try_from(of).unwrap_or(u32::MAX)),

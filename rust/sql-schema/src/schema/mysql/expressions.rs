@@ -6,6 +6,7 @@ use aurora_datum::{Error, Result};
 use aurora_engine::{IndexOn, IndexSpec};
 use aurora_scan::collation::Order;
 use aurora_scan::expr::{ColumnName, Expr, Function};
+use sqlparser::tokenizer::Token;
 
 use super::design::Design;
 use super::fault;
@@ -21,6 +22,29 @@ const WHOLE_CHARS_MAX: u32 = 255;
 const ARRAY_CAST_END: &str = " array)";
 
 impl Design {
+    /// The text of a key's expression. Only there may it be a cast to an array, which no query can have.
+    pub fn key_text(&self, text: &str) -> Result<RowText> {
+        let tokens = mysql::tokens(text)?;
+        let last = tokens.iter().rfind(|of| of.token != Token::RParen);
+        let Some(word) =
+            last.filter(|of| mysql::source(text, of.span).eq_ignore_ascii_case("array"))
+        else {
+            return self.row_text(text);
+        };
+        let [start, end] = [word.span.start, word.span.end].map(|of| of.column as usize - 1);
+        // A column may have that name too.
+        self.row_text(text).or_else(|_| {
+            let RowText(scalar) = self.row_text(&[&text[..start], &text[end..]].concat())?;
+            match scalar
+                .strip_suffix(')')
+                .filter(|_| scalar.starts_with("cast("))
+            {
+                Some(open) => Ok(RowText([open, ARRAY_CAST_END].concat())),
+                None => self.row_text(text),
+            }
+        })
+    }
+
     /// An expression with the ids of its columns in place of their names.
     pub fn with_ids(&self, stored: &Expr) -> Result<Expr> {
         stored.replace_columns(&mut |name| {

@@ -2,8 +2,6 @@
 //!
 //! It matters because a copy stores each value again, and so may change one that stays as it is otherwise.
 
-use aurora_datum::SqlMode;
-
 use super::columns::Column;
 use super::design::Design;
 use super::logged_labels::keeps_label_bytes;
@@ -132,16 +130,8 @@ impl Ddl<'_> {
 
     /// Whether a copy at the source tests the dates of a column against the statement's mode again.
     pub(super) fn copy_tests_dates(&self, column: &SqlColumn) -> bool {
-        let modes = [
-            SqlMode::NO_ZERO_IN_DATE,
-            SqlMode::NO_ZERO_DATE,
-            SqlMode::ALLOW_INVALID_DATES,
-        ];
-        let is_tested = column.mysql_type() != MySqlType::Date
-            || modes.into_iter().any(|mode| self.path().sql_mode.has(mode))
-            || self.logged().is_some_and(|of| of.is_mariadb);
         // In a strict mode, a copy with such a date would have failed.
-        is_tested && column.has_partial_dates() && !self.settings.mysql.is_strict
+        column.has_partial_dates() && !self.settings.mysql.is_strict
     }
 
     /// Whether the source has stored the values of a column again, although its type stays.

@@ -144,9 +144,6 @@ fn rewritten(tokens: &[TokenWithSpan]) -> Result<Vec<TokenWithSpan>> {
             {
                 (3, explain_format(rest.get(2))?)
             }
-            (Token::Word(_), _) if begins_with(rest, "sounds like") => {
-                return Err(Error::unsupported("SOUNDS LIKE"));
-            }
             (_, K::STRAIGHT_JOIN) => (1, &["JOIN"]),
             (_, K::FROM) if is_among(rest.get(1), "dual") => (2, &[]),
             (_, K::LOCK) if begins_with(rest, "lock in share mode") => (4, &["FOR", "SHARE"]),
