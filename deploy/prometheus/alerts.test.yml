@@ -158,3 +158,15 @@ tests:
           - exp_labels: {severity: warning}
             exp_annotations:
               summary: The commits of over 15 minutes cannot be restored yet. Check the backup's store and the network.
+  - name: the disk of the audit log is full
+    interval: 1m
+    input_series:
+      - {series: 'aurora_engine_server_audit_records_lost_total', values: 0x9 3x9}
+    alert_rule_test:
+      - {alertname: AuroraAuditRecordsLost, eval_time: 9m}
+      - alertname: AuroraAuditRecordsLost
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: The audit log cannot be written, and loses records. The server's log has the reason.

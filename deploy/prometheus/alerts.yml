@@ -96,3 +96,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The commits of over 15 minutes cannot be restored yet. Check the backup's store and the network.
+
+  - name: aurora-audit
+    rules:
+      - alert: AuroraAuditRecordsLost
+        expr: increase(aurora_engine_server_audit_records_lost_total[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: The audit log cannot be written, and loses records. The server's log has the reason.

@@ -39,6 +39,7 @@ def test_each_has_a_test_in_which_it_fires() -> None:
 def test_every_metric_and_state_that_they_name_is_exported(tmp_path: Path, replicas) -> None:
     tls = self_signed(tmp_path)
     flags = ["--http-port", "0", "--backup", str(tmp_path / "backup"), "--tls-cert", tls["tls_cert"], *replicas]
+    flags += ["--audit-log", str(tmp_path / "audit.jsonl")]
     with serving(tmp_path / "shop", *flags, "--tls-key", tls["tls_key"]) as served:
         families = text_string_to_metric_families(get(f"{served.http_url}/metrics")[1])
     exported = {(sample.name, sample.labels.get("state")) for family in families for sample in family.samples}
