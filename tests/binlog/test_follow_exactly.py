@@ -106,6 +106,9 @@ FOLLOWED = {
         insert into t values (49, 5, 1.5, -1, 70000, '"12"', '2024-12-31 23:59:59.9', '12', 'A');
         alter table t modify b text, modify c double, modify f bit(9), modify d bit(9), modify e tinyint, modify j int,
             modify at bigint, modify s bit(9), modify v set('a')""",
+    "a null in a timestamp": """
+        create table t (a datetime, b timestamp null); insert into t values (null, null);
+        alter table t modify a timestamp(3) not null; set sql_mode = ''; alter table t modify b timestamp not null""",
     "a value that is adjusted": """
         create table t (s text); insert into t values ('abc'); set sql_mode = ''; alter table t modify s char(1)""",
 }

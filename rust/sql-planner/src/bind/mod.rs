@@ -340,7 +340,8 @@ fn bind_copy(
     binder.level.scope = Scope::of(Relation::new(String::new(), visible));
     let name = ast::Expr::Identifier(ast::Ident::with_quote('`', &columns[position].name));
     let value = binder.expr_in(Clause::Plain("conversions"), &name)?;
-    let mut value = binder.assign(convert(value)?, to)?;
+    let value = binder.assign(convert(value)?, to)?;
+    let mut value = binder.now_for_null(value, to)?;
     if !binder.has_mode(aurora_datum::SqlMode::STRICT) {
         value = binder.forgiving_null(value, to)?;
     }

@@ -362,6 +362,22 @@ impl Binder<'_> {
         }
     }
 
+    /// When `ALTER TABLE` copies a null into a `TIMESTAMP NOT NULL`, that gets the present time in every mode.
+    pub(in crate::bind) fn now_for_null(
+        &mut self,
+        value: Expr,
+        column: &SqlColumn,
+    ) -> Result<Expr> {
+        let (MySqlType::Timestamp(digits), false) = (column.mysql_type(), column.nullable) else {
+            return Ok(value);
+        };
+        let now = self.scalar_call("now", vec![integer(digits)])?;
+        Ok(Expr::coalesce(
+            vec![value, self.mysql_store(now, column)?],
+            column.ty,
+        ))
+    }
+
     /// With IGNORE or without strict mode, a null that a column refuses becomes its zero.
     pub(in crate::bind) fn forgiving_null(
         &mut self,
