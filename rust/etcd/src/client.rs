@@ -2,7 +2,7 @@
 
 use std::error::Error;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use etcd_client::{
     Channel, Client, Compare, CompareOp, GetOptions, KeyValue, PutOptions, Txn, TxnOp,
@@ -29,6 +29,8 @@ pub const MEMBERS_KEY: &str = "members/";
 pub(crate) const REQUEST_LIMIT: Duration = Duration::from_secs(5);
 /// A request also goes to the next member after this long. A member in a lost zone must not cost anyone a lease.
 const HEDGE_AFTER: Duration = Duration::from_millis(250);
+/// [`Claim::keep`] looks at its key after this long, because deleting a key does not end its lease.
+const CHECK_AFTER: Duration = Duration::from_secs(6);
 /// The most that a request or an answer may have.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 16 << 20;
 
@@ -367,6 +369,8 @@ pub struct Claim {
     lease: i64,
     /// Whether the current value is known to be stored under that lease.
     is_stored: bool,
+    /// When [`Claim::hold`] last read the key.
+    checked: Instant,
 }
 
 impl Claim {
@@ -380,6 +384,7 @@ impl Claim {
             granted: lease,
             lease: 0,
             is_stored: false,
+            checked: Instant::now(),
         }
     }
 
@@ -402,10 +407,12 @@ impl Claim {
             (self.lease, self.is_stored) = (0, false);
         }
         loop {
-            let revision = match self.etcd.get(&self.key)? {
+            let found = self.etcd.get(&self.key)?;
+            self.is_stored &= found.as_ref().is_some_and(|it| it.value == self.value);
+            self.checked = Instant::now();
+            let revision = match found {
                 Some(own) if own.value == self.value && self.lease != 0 => return Ok(None),
                 Some(other) if other.value != self.value && !may_replace(&other) => {
-                    self.is_stored = false;
                     return Ok(Some(other));
                 }
                 found => found.map_or(0, |entry| entry.revision),
@@ -428,12 +435,13 @@ impl Claim {
         }
     }
 
-    /// Like [`Claim::hold`], in one request: while its lease lasts, it does not look whether another has replaced it.
+    /// Like [`Claim::hold`], but most calls only renew the lease, which saves a request.
     pub fn keep(
         &mut self,
         may_replace: &dyn Fn(&Entry) -> bool,
     ) -> Result<Option<Entry>, NetError> {
-        match self.is_stored && self.etcd.renew(self.lease)? {
+        let is_trusted = self.is_stored && self.checked.elapsed() < CHECK_AFTER;
+        match is_trusted && self.etcd.renew(self.lease)? {
             true => Ok(None),
             false => self.hold(may_replace),
         }

@@ -89,9 +89,9 @@ pub(crate) struct Socket {
     tcp: Tcp,
     tls: Option<Box<ServerConnection>>,
     compression: Option<Compression>,
-    /// Set once a write has failed. Part of a message may have left, so nothing more is sent.
     /// The certificate of the handshake. The server may have loaded another since.
     pub identity: Option<Arc<Tls>>,
+    /// Set once a write has failed. Part of a message may have left, so nothing more is sent.
     is_broken: bool,
 }
 

@@ -6,13 +6,15 @@ import json
 import os
 import signal
 import time
+from base64 import b64decode
 from pathlib import Path
 
 import pytest
 
 from benches.groups.replication.idle import Meter
 from tests.cli.serving import ask, serving
-from tests.distributed.deployment import up
+from tests.distributed.deployment import NAMES, Deployment, Etcd, up
+from tests.distributed.test_long_history import Stored
 from tests.support import eventually
 
 
@@ -53,3 +55,19 @@ def test_up_rests_and_then_survives_a_dead_node_and_a_hung_writer(tmp_path: Path
         ask(url, "INSERT INTO t VALUES (2)")
         assert ask(started["reader_url"], "SELECT sum(n) FROM t") == 3
         assert eventually(lambda: json.loads((tmp_path / "up.json").read_text())["pids"]["writer"] != pids["writer"])
+
+
+@pytest.mark.parametrize("own_etcd", ["plain"], indirect=True)
+def test_members_register_again_when_their_keys_are_deleted(cluster: Deployment, own_etcd: Etcd) -> None:
+    """Deleting a key does not end its lease, so the renewals alone go on succeeding."""
+    stored, prefix = Stored(cluster, own_etcd), f"/aurora/{cluster.name}/".encode()
+
+    def registered() -> list[bytes]:
+        found = stored.call("range", key=prefix + b"members/", range_end=prefix + b"nodes0")
+        return sorted(b64decode(entry["key"]) for entry in found)
+
+    cluster.open(shared=True)
+    before = registered()
+    assert len(before) == len(NAMES) + 1
+    stored.call("deleterange", key=prefix + b"members/", range_end=prefix + b"nodes0")
+    assert eventually(lambda: registered() == before, every_s=0.2)

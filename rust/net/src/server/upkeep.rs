@@ -16,6 +16,9 @@ const TICK: Duration = Duration::from_millis(100);
 const SLOW_EVERY: u64 = 10;
 /// An idle server runs only the slow rounds.
 const IDLE_TICK: Duration = TICK.saturating_mul(SLOW_EVERY as u32);
+/// An idle round's scrub budget is one part in so many of the node's bytes, up to the usual rate. The scrub reads a
+/// sixteenth of its budget, so a pass then takes an hour.
+const IDLE_SCRUB_SHARE: u64 = 3600 / 16;
 /// The end of the WAL is recorded, and a node that could not be read is tried again, in one of so many rounds.
 const RARE_EVERY: u64 = 100;
 /// The pause after an estimate of the share of history. It reads every layer, and flushes wait for it, so the pause is
@@ -237,7 +240,11 @@ fn scrub_and_compact(
     slice: u64,
 ) -> Result<bool, HostError> {
     let (budget, mut used) = (slice.div_ceil(COMPACT_SHARE), 0);
-    let has_scrubbed_all = served.repairs.lock().scrub(store, budget)?.finished;
+    let scrubbed = match state.backoff.is_idle() {
+        true => (served.size.lock().bytes / IDLE_SCRUB_SHARE).clamp(budget, budget * SLOW_EVERY),
+        false => budget,
+    };
+    let has_scrubbed_all = served.repairs.lock().scrub(store, scrubbed)?.finished;
     let manifest = served.peers.lock().manifest.clone();
     let roots = manifest.and_then(|it| served.host.lock().roots(served.identity.node, &it));
     if let Some(roots) = roots {

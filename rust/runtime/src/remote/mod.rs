@@ -65,7 +65,7 @@ use crate::error::{AtPath, Error, Result};
 use crate::io::permissions::{FileMode, ModeDisk};
 use crate::io::temp_file::configured_dir;
 use crate::meta::etcd_store::{EtcdMetaStore, recovery_hint};
-use crate::options::{OpenOptions, RemoteOptions};
+use crate::options::{LEASE_DEFAULT, OpenOptions, RemoteOptions};
 use crate::remote::client::NodeClient;
 use crate::remote::courier::Couriers;
 use crate::remote::endpoint::Endpoint;
@@ -190,7 +190,8 @@ impl Remote {
         self.every("aurora-nodes", ticks, move |it, rest| {
             it.tick(&mut watch, rest)
         })?;
-        let renewals = ((self.lease / 4).min(5 * TICK), self.lease / 4);
+        let quarter = self.lease / 4;
+        let renewals = (quarter.min(5 * TICK), quarter.min(LEASE_DEFAULT / 4));
         let mut surveyed = Instant::now();
         self.every("aurora-lease", renewals, move |it, _| {
             it.renew(&mut surveyed)

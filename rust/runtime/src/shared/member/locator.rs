@@ -9,7 +9,7 @@ use aurora_net::{Backoff, Claim, Dialer, Etcd, Inlet, MEMBERS_KEY, MemberEntry, 
 use parking_lot::Mutex;
 
 use crate::error::{AtPath, Error, Result};
-use crate::options::RemoteOptions;
+use crate::options::{LEASE_DEFAULT, RemoteOptions};
 use crate::remote::registry::{is_on_this_host, own_process};
 use crate::remote::{Remote, reach};
 use crate::shared::socket::Socket;
@@ -91,7 +91,7 @@ impl Locator {
                 .inspect(|it| it.renew())
                 .is_some()
             {
-                if !backoff.rest(lease * 2 / 5) {
+                if !backoff.rest(lease.min(LEASE_DEFAULT) * 2 / 5) {
                     std::thread::sleep(pause);
                 }
             }
@@ -151,7 +151,7 @@ impl Locator {
 
     fn refresh_holder_if_due(&self) {
         let age = self.state.lock().holder.1.elapsed();
-        if age >= self.lease || !self.backoff.is_idle() {
+        if age >= self.lease.min(LEASE_DEFAULT) || !self.backoff.is_idle() {
             self.refresh_holder();
         }
     }
