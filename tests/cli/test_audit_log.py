@@ -139,6 +139,21 @@ def test_refused_statements_are_recorded_without_their_values(served, log):
     ]
 
 
+def test_a_long_refused_statement_keeps_its_end(served, log):
+    statement = f"/* {'x' * 2000} */ SELECT '{SECRET * 300}' FROM notes"
+    with connect(served.url, user="ann", password=SECRET) as one, mysql(served, "ann") as other:
+        attempt(one, statement)
+        attempt(other, statement)
+    assert log.new("statement") == [("SELECT $1 FROM notes",), ("SELECT ? FROM notes",)]
+
+
+def test_a_member_sends_all_changes_of_a_transaction(directory, log):
+    with au.open(directory, shared=True) as db, db.sql_session() as session:
+        for statement in ["BEGIN", "CREATE SCHEMA one", "DROP SCHEMA one", "COMMIT"]:
+            session.sql(statement)
+    assert log.new("action", "outcome") == [("CREATE SCHEMA", "committed"), ("DROP SCHEMA", "committed")]
+
+
 def test_changes_say_whether_they_have_committed(admin, log):
     attempt(
         admin,

@@ -166,6 +166,9 @@ def test_mysql_statements_have_question_marks(served, admin):
         "DO $$ BEGIN EXECUTE 'ALTER ROLE bob PASSWORD ''hunter2'''; END $$",
         "DO $$ BEGIN ALTER ROLE bob PASSWORD 'hunter2'; END $$",
         "SET app.key = hunter2",
+        "SET SESSION app.a.b TO hunter2",
+        'ALTER ROLE bob SET "app.key" = hunter2',
+        "SET app.key = a, hunter2",
         "EXPLAIN SELECT 'hunter2'",
     ],
 )
@@ -180,10 +183,11 @@ def test_the_text_has_no_password(admin, statement):
     "statement",
     [
         "SELECT definer FROM (SELECT 'a' AS definer) t WHERE definer = 'hunter2'",
+        "SELECT 1 /*!99999 , 'hunter2' */ + 1",
         "CREATE PROCEDURE p() BEGIN DROP USER u; SELECT 1, 'hunter2'; END",
     ],
 )
-def test_a_value_of_mysql_is_not_taken_for_an_account(statement):
+def test_a_value_of_mysql_is_not_kept_as_an_account_or_a_comment(statement):
     with au.open(memory=True) as db:
         db.sql(statement, dialect="mysql")
         [(text,)] = db.sql("SELECT query FROM aurora_stat_statements")

@@ -91,6 +91,7 @@ pub fn audit_schema_change(
     let record = record_of("schema", &fields);
     match scope.txn.filter(|_| is_done) {
         Some(core) => core.txn.audit_change(Gil(py), record).or_raise(py)?,
+        None if outcome == "failed" => detach(py, || db.audit(&record, outcome)),
         None => detach(py, || db.audit_change(&record, outcome)),
     }
     Ok(())

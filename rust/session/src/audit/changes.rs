@@ -34,10 +34,8 @@ impl Stack {
     fn write_above(&mut self, height: usize, outcome: &str) {
         let records = self.records.split_off(height.min(self.records.len()));
         // A fork drops its copy of the transaction, which goes on in the parent.
-        if self.generation == generation() {
-            for record in &records {
-                self.db.audit_change(record, outcome);
-            }
+        if self.generation == generation() && !records.is_empty() {
+            self.db.audit_changes(&records, outcome);
         }
     }
 }

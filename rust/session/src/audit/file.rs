@@ -94,23 +94,25 @@ impl AuditLog {
         self.path.metadata().ok().as_ref().map(identity_of)
     }
 
-    /// Appends a line, and returns the identity of the file that has it. A line that cannot be written is counted and
+    /// Appends lines, and returns the identity of the file that has them. Lines that cannot be written are counted and
     /// reported, and the next one that can is preceded by a record of the gap.
-    pub fn append(&self, line: &str) -> Option<String> {
+    pub fn append(&self, lines: &str) -> Option<String> {
         let gap = self.gap.swap(0, Ordering::AcqRel);
         let written = match gap {
-            0 => self.write(line),
+            0 => self.write(lines),
             _ => {
                 let actor = Actor {
                     interface: "cluster".to_owned(),
                     ..Actor::default()
                 };
                 let record = Record::new("gap", &actor).with("records", gap);
-                self.write(&(record.line("lost") + line))
+                self.write(&(record.line("lost") + lines))
             }
         };
         if let Err(error) = &written {
-            self.gap.fetch_add(gap + 1, Ordering::AcqRel);
+            let count = lines.lines().count() as u64;
+            self.gap.fetch_add(gap + count, Ordering::AcqRel);
+            self.lost.fetch_add(count, Ordering::Relaxed);
             self.report(error, gap == 0);
         }
         written.ok()
@@ -136,7 +138,7 @@ impl AuditLog {
         let message = format!(
             "cannot write to the audit log {}: {error}; records are lost until that is fixed ({} so far)",
             self.path.display(),
-            self.lost.fetch_add(1, Ordering::Relaxed) + 1
+            self.lost()
         );
         if self.opened_by != std::process::id() {
             // A fork has no thread that waits for faults.

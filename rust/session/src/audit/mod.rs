@@ -34,11 +34,11 @@ const OWNER_WAIT_AFTER_FAILURE: Duration = Duration::from_secs(1);
 owner_calls! {
     /// Whether the owner keeps an audit log.
     Read HasAuditLog {} -> bool = |at| handles::log_of(&at.cluster.engine()).is_some();
-    /// Appends a line to the owner's audit log, unless that is the file which has it already.
-    Act AppendToAuditLog { line: String, written_to: Option<String> } -> () = |at| {
+    /// Appends lines to the owner's audit log, unless that is the file which has them already.
+    Act AppendToAuditLog { lines: String, written_to: Option<String> } -> () = |at| {
         let log = handles::log_of(&at.cluster.engine());
         if let Some(log) = log.filter(|log| written_to.is_none() || log.identity() != written_to) {
-            log.append(&line);
+            log.append(&lines);
         }
     };
 }
@@ -67,8 +67,13 @@ impl Database {
 
     /// Writes the record of a change to the handle's own log, and to the owner's.
     pub fn audit_change(&self, record: &Record, outcome: &str) {
-        let line = record.line(outcome);
-        let written_to = self.audit_log().and_then(|log| log.append(&line));
+        self.audit_changes(std::slice::from_ref(record), outcome);
+    }
+
+    /// The same for several changes, in one write and one call.
+    fn audit_changes(&self, records: &[Record], outcome: &str) {
+        let lines: String = records.iter().map(|of| of.line(outcome)).collect();
+        let written_to = self.audit_log().and_then(|log| log.append(&lines));
         if self.has_other_owner() {
             let deadline = Instant::now()
                 + match outcome {
@@ -77,7 +82,7 @@ impl Database {
                 };
             let waiter = Interruptible(&|| Instant::now() >= deadline);
             // The change has happened, and an error would tell the caller otherwise.
-            let _ = self.call(waiter, AppendToAuditLog { line, written_to });
+            let _ = self.call(waiter, AppendToAuditLog { lines, written_to });
         }
     }
 

@@ -39,6 +39,10 @@ pub struct Progress {
     pub application_name: String,
     pub state: &'static str,
     pub query: String,
+    /// Set if there is an audit log, which needs the end of a long statement too.
+    pub keeps_long_query: bool,
+    /// All of the running statement, if `query` is only its beginning.
+    long_query: Option<Arc<str>>,
     pub transaction_us: Option<i64>,
     pub query_us: Option<i64>,
     pub changed_us: i64,
@@ -185,6 +189,8 @@ impl Activity {
     pub fn begin(&self, text: &str) {
         let (mut progress, now) = (self.progress.lock(), wall_us());
         aurora_datum::truncated(text, QUERY_BYTES_MAX).clone_into(&mut progress.query);
+        progress.long_query =
+            (progress.keeps_long_query && text.len() > QUERY_BYTES_MAX).then(|| text.into());
         (progress.state, progress.changed_us, progress.query_us) = ("active", now, Some(now));
         progress.transaction_us.get_or_insert(now);
     }
@@ -193,6 +199,16 @@ impl Activity {
     pub fn whole_query(&self) -> Option<String> {
         let query = self.progress.lock().query.clone();
         (query.len() + char::MAX.len_utf8() <= QUERY_BYTES_MAX).then_some(query)
+    }
+
+    /// The running statement with its values, for the audit log to remove them.
+    pub fn audited_query(&self) -> String {
+        let progress = self.progress.lock();
+        progress
+            .long_query
+            .as_deref()
+            .unwrap_or(&progress.query)
+            .to_owned()
     }
 
     /// The beginning of the last statement, in a form that may be logged.
@@ -209,7 +225,7 @@ impl Activity {
         let mut progress = self.progress.lock();
         (progress.state, progress.changed_us, progress.transaction_us) =
             (state, wall_us(), transaction_us);
-        progress.is_failing_over = false;
+        (progress.is_failing_over, progress.long_query) = (false, None);
     }
 }
 

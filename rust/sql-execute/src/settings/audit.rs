@@ -8,7 +8,7 @@ use crate::error::mysql_code;
 use crate::syntax::mysql::in_default_syntax;
 use crate::syntax::{Layout, normalized};
 
-const STATEMENT_BYTES_MAX: usize = 8 << 10;
+const STATEMENT_BYTES_MAX: usize = 64 << 10;
 
 /// Why a statement was refused, if that is what its error means.
 pub fn refusal_reason(error: &Error) -> Option<&'static str> {

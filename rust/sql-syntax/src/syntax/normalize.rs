@@ -107,6 +107,36 @@ fn is_among(token: &str, words: &str) -> bool {
     words.split(' ').any(|word| is(token, word))
 }
 
+/// The place within `SET app.name = a, b`.
+#[derive(Clone, Copy, PartialEq, Eq, Default)]
+enum Setting {
+    #[default]
+    Outside,
+    InName,
+    /// The name has a period, so the setting is an application's own.
+    InOwnName,
+    BeforeValue,
+    AfterValue,
+}
+
+impl Setting {
+    fn after(self, kind: Kind, token: &str) -> Setting {
+        match self {
+            Setting::BeforeValue => Setting::AfterValue,
+            Setting::AfterValue if token == "," => Setting::BeforeValue,
+            Setting::InOwnName if is_among(token, "= to") => Setting::BeforeValue,
+            Setting::InName | Setting::InOwnName if token.contains('.') => Setting::InOwnName,
+            Setting::InName | Setting::InOwnName
+                if matches!(kind, Kind::Word | Kind::QuotedName) && !is(token, "to") =>
+            {
+                self
+            }
+            _ if is(token, "set") => Setting::InName,
+            _ => Setting::Outside,
+        }
+    }
+}
+
 /// What the tokens so far say about the next one.
 #[derive(Default)]
 struct Place<'t> {
@@ -116,11 +146,12 @@ struct Place<'t> {
     first: &'t str,
     is_data: bool,
     /// The last tokens, the newest first.
-    before: [&'t str; 5],
+    before: [&'t str; 3],
     /// Whether the last one can end an operand.
     follows_operand: bool,
     is_about_role: bool,
     is_in_type: bool,
+    setting: Setting,
     depth: usize,
     /// The depth of an ORDER BY or a GROUP BY, where a number may stand for a column.
     list_depth: Option<usize>,
@@ -148,7 +179,7 @@ impl<'t> Place<'t> {
     }
 
     fn names_account(&self) -> bool {
-        let [last, earlier, verb, ..] = self.before;
+        let [last, earlier, verb] = self.before;
         let is_about_accounts = self.is_about_role || is_among(self.first, "grant revoke");
         last == "@"
             || last == "=" && is(earlier, "definer") && is_among(verb, DEFINER_WORDS)
@@ -158,14 +189,11 @@ impl<'t> Place<'t> {
 
     /// A password, and the value of an application's own setting, need not be written as a string.
     fn takes_secret(&self) -> bool {
-        let [last, _, period, _, verb] = self.before;
+        let last = self.before[0];
         match self.is_mysql {
             true => self.is_about_role && is(last, "by"),
             false => {
-                self.is_about_role && is(last, "password")
-                    || period == "."
-                        && is_among(last, "= to")
-                        && is_among(verb, "set local session")
+                self.is_about_role && is(last, "password") || self.setting == Setting::BeforeValue
             }
         }
     }
@@ -207,6 +235,7 @@ impl<'t> Place<'t> {
         self.is_about_role |= !self.is_data
             && is_among(token, "role user group")
             && is_among(last, "create alter drop rename");
+        self.setting = self.setting.after(kind, token);
         self.follows_operand = kind != Kind::Symbol || token == ")" || token == "]";
         self.before.rotate_right(1);
         self.before[0] = token;
@@ -298,7 +327,7 @@ pub fn query_id(text: &str, dialect: Dialect) -> i64 {
 /// What becomes of comments and white space.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Layout {
-    /// They stay, unless the statement mentions a password.
+    /// They stay, unless the statement mentions a password or has code in a comment of MySQL.
     AsWritten,
     /// Each run of them becomes one space.
     Compact,
@@ -311,7 +340,7 @@ pub fn normalized(text: &str, dialect: Dialect, layout: Layout, bytes_max: usize
         windows.any(|part| part.eq_ignore_ascii_case(word.as_bytes()))
     };
     let keeps_layout =
-        layout == Layout::AsWritten && !mentions("password") && !mentions("identified");
+        layout == Layout::AsWritten && !["password", "identified", "/*!"].into_iter().any(mentions);
     let (mut shown, mut copied, mut number) = (String::new(), 0, highest_placeholder(text));
     each_token(text, dialect, &mut |(kind, range)| {
         if shown.len() > bytes_max {

@@ -76,8 +76,10 @@ pub(super) fn audit_change(
     };
     match &outcome {
         Ok(_) if db.is_audited(waiter) => txn.audit_change(waiter, record()).or_sql()?,
-        Ok(_) => {}
-        Err(error) => db.audit_change(&settings.with_error(record(), error), "failed"),
+        Err(error) if db.audit_log().is_some() => {
+            db.audit(&settings.with_error(record(), error), "failed")
+        }
+        _ => {}
     }
     outcome
 }
@@ -87,7 +89,7 @@ impl Session {
     /// it is about the client's last statement.
     pub fn audit_refusal(&self, error: &Error, command: Option<&str>) {
         if refusal_reason(error).is_some() {
-            let last = || Some(self.settings.activity()?.progress.lock().query.clone());
+            let last = || Some(self.settings.activity()?.audited_query());
             let text = command.map(str::to_owned).or_else(last).unwrap_or_default();
             self.settings.audit_refusal(&self.database.db, error, &text);
         }

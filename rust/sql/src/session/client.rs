@@ -47,6 +47,7 @@ impl Session {
             let mut progress = activity.progress.lock();
             let user = &self.settings.identity.login;
             (progress.user, progress.user_oid) = (user.name.to_string(), user.oid);
+            progress.keeps_long_query = self.database.db.audit_log().is_some();
             progress.claimant = Some(self.state.advisory_locks.lock().claimant());
             progress.database.clone_from(&self.settings.path.database);
         }
