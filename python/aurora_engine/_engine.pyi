@@ -85,6 +85,7 @@ __all__ = [
     "backups",
     "bounded",
     "certificate_expiry",
+    "change_encryption_key",
     "change_log",
     "change_log_at",
     "coalesce",
@@ -94,6 +95,7 @@ __all__ = [
     "create_index",
     "create_table",
     "default_memory_bytes",
+    "derived_backup_key",
     "describe_certificates",
     "drop_column",
     "drop_constraint",
@@ -136,6 +138,7 @@ __all__ = [
     "table_names",
     "table_schema",
     "truncate",
+    "unlock_backup",
     "update_replication_state",
     "widen_column",
 ]
