@@ -1982,7 +1982,7 @@ class MetadataServer:
     def close(self) -> None:
         """Stops the server."""
 
-def drop_distributed(url: str, tls: str) -> list[str]:
+def drop_distributed(url: str, tls: str, key: bytes | None = None) -> list[str]:
     """Deletes a distributed cluster. Returns the addresses of the nodes that did not answer."""
 
 def make_certificates(directory: str, hosts: list[str], days: int | None = None) -> None:

@@ -17,7 +17,7 @@ from aurora_engine._engine import drop_distributed
 from aurora_engine._util.arguments import cluster_place
 from aurora_engine._util.paths import location
 from aurora_engine._util.urls import is_url
-from aurora_engine.backup import Key
+from aurora_engine.backup import Key, key_of
 from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import AlreadyOpen, InvalidOption
 
@@ -118,7 +118,7 @@ def _drop_distributed(
         if kept is not None:
             with open_cluster(url, tls=tls, create=False, encryption_key=key) as db:
                 db.clone(kept).close()
-        left = drop_distributed(url, tls)
+        left = drop_distributed(url, tls, key_of(key, "encryption_key"))
     except AlreadyOpen as error:
         message = (
             f"cannot drop {url}: it is open; stop its SQL servers and close all handles, but leave the nodes running"

@@ -66,6 +66,5 @@ pub use upload::claim::{record_clone, record_restore};
 pub use upload::lineage::{record_salvage, record_writer_end};
 pub use upload::source::{BackupSource, PinnedBase, SourceNode, known_as};
 pub use upload::state::{BackupState, BackupStatus};
-pub use upload::uploader::UploadLoop;
+pub use upload::uploader::{UploadLoop, store_wrapped_key};
 pub use upload::wait::BackupWait;
-pub use wrapped_keys::store_wrapped_key;

@@ -5,9 +5,8 @@
 //!   keys/<cluster>   the manifest's setting, as plain text; replaced when the cluster's key changes
 //! ```
 
-use aurora_proto::Manifest;
+use aurora_proto::ClusterId;
 
-use crate::error::Result;
 use crate::object_store::BackupStore;
 use crate::objects::{StepResult, at};
 use crate::options::BackupOptions;
@@ -34,20 +33,9 @@ pub(crate) fn has_wrapped_keys(options: &BackupOptions) -> bool {
     store.is_ok_and(|store| store.list(KEYS).is_ok_and(|names| !names.is_empty()))
 }
 
-/// Writes the wrapped data key of a cluster, if it has one.
-pub(crate) fn write(root: &dyn BackupStore, manifest: &Manifest) -> StepResult<()> {
-    let Some(wrapped) = manifest.config.get(Manifest::ENCRYPTION_KEY) else {
-        return Ok(());
-    };
-    let name = format!("{KEYS}/{}", manifest.cluster);
-    let written = root.put(&name, wrapped.clone().into_bytes(), false);
+/// Writes the wrapped data key of a cluster.
+pub(crate) fn write(root: &dyn BackupStore, cluster: ClusterId, wrapped: &str) -> StepResult<()> {
+    let name = format!("{KEYS}/{cluster}");
+    let written = root.put(&name, wrapped.as_bytes().to_vec(), false);
     written.map_err(at(&name))
-}
-
-/// Stores a cluster's wrapped data key in its backup now, without waiting for the uploader.
-///
-/// # Errors
-/// [`Error::Backup`](crate::Error::Backup) if the location cannot be written.
-pub fn store_wrapped_key(options: &BackupOptions, manifest: &Manifest) -> Result<()> {
-    write(&*options.open_store(false)?, manifest).map_err(|error| error.of(options))
 }

@@ -136,9 +136,19 @@ pub fn certificate_expiry(directory: PathBuf) -> Option<u64> {
 
 /// Deletes a distributed cluster. Returns the addresses of the nodes that did not answer.
 #[pyfunction]
-pub fn drop_distributed(py: Python<'_>, url: String, tls: PathBuf) -> PyResult<Vec<String>> {
+#[pyo3(signature = (url, tls, key=None))]
+pub fn drop_distributed(
+    py: Python<'_>,
+    url: String,
+    tls: PathBuf,
+    key: Option<Vec<u8>>,
+) -> PyResult<Vec<String>> {
     let at = RemoteOptions::at(url, tls);
-    let dropped = detach(py, || aurora_runtime::drop_cluster(&at));
+    let dropped = detach(py, || {
+        let key = key.map(|key| EncryptionKey::new(&key)).transpose()?;
+        aurora_runtime::check_remote_key(&at, &key.into())?;
+        aurora_runtime::drop_cluster(&at)
+    });
     dropped.map_err(|error| raise(py, error))
 }
 

@@ -55,6 +55,9 @@ pub struct BackupState {
     pub(super) uploaded: AtomicU64,
     /// Row counts and digests of the snapshots taken since the cluster was opened.
     pub(super) proofs: Mutex<BTreeMap<(String, Lsn), Vec<TableChecksum>>>,
+    /// The wrapped data key that was last stored in the backup, and when. It stays locked during such a write, so that
+    /// an older key never replaces a newer one.
+    pub(super) stored_key: Mutex<Option<(String, Instant)>>,
 }
 
 impl BackupState {
@@ -65,6 +68,7 @@ impl BackupState {
             opened: Instant::now(),
             uploaded: AtomicU64::new(0),
             proofs: Mutex::default(),
+            stored_key: Mutex::default(),
         }
     }
 

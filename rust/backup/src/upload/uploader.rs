@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use aurora_control::backup::uploader::{Rules, Uploader};
 use aurora_page::Lsn;
@@ -21,6 +21,8 @@ use crate::wrapped_keys;
 /// The pause after a failed round. It doubles with each consecutive failure.
 const BACK_OFF: Duration = Duration::from_millis(500);
 const BACK_OFF_MAX: Duration = Duration::from_secs(30);
+/// An unchanged wrapped key is written again after this time, because no restore works if its object is lost.
+const KEY_REFRESH: Duration = Duration::from_secs(60);
 const SECOND_US: u64 = 1_000_000;
 
 /// The body of the backup thread. Dropping it stops a base that is being uploaded.
@@ -31,8 +33,6 @@ pub struct UploadLoop<'a> {
     uploader: Option<Uploader<ClusterDriver>>,
     /// Consecutive failed rounds.
     failures: u32,
-    /// The wrapped data key that this loop has stored in the backup.
-    wrapped_key: Option<String>,
 }
 
 impl<'a> UploadLoop<'a> {
@@ -43,7 +43,6 @@ impl<'a> UploadLoop<'a> {
             options,
             uploader: None,
             failures: 0,
-            wrapped_key: None,
         }
     }
 
@@ -74,12 +73,7 @@ impl<'a> UploadLoop<'a> {
             none => none.insert(connect(self.source, self.options)?),
         };
         if self.options.is_key_derived {
-            let (manifest, _) = self.source.manifest_and_vdl();
-            let current = manifest.config.get(Manifest::ENCRYPTION_KEY);
-            if current != self.wrapped_key.as_ref() {
-                wrapped_keys::write(&*self.options.open_store(false)?, &manifest)?;
-                self.wrapped_key = current.cloned();
-            }
+            refresh_wrapped_key(&**self.source, self.options)?;
         }
         run(uploader.round())
     }
@@ -106,6 +100,33 @@ impl<'a> UploadLoop<'a> {
             }
         });
     }
+}
+
+/// Stores a cluster's current wrapped data key in its backup now, without waiting for the next round.
+///
+/// # Errors
+/// [`Error::Backup`](crate::Error::Backup) if the location cannot be written.
+pub fn store_wrapped_key(
+    source: &dyn BackupSource,
+    options: &BackupOptions,
+) -> Result<(), crate::Error> {
+    refresh_wrapped_key(source, options).map_err(|error| error.of(options))
+}
+
+/// Writes the cluster's wrapped data key to the backup, unless the same was written recently.
+fn refresh_wrapped_key(source: &dyn BackupSource, options: &BackupOptions) -> StepResult<()> {
+    let mut stored = source.state().stored_key.lock();
+    let (manifest, _) = source.manifest_and_vdl();
+    let Some(current) = manifest.config.get(Manifest::ENCRYPTION_KEY) else {
+        return Ok(());
+    };
+    if (stored.as_ref()).is_some_and(|(key, at)| key == current && at.elapsed() < KEY_REFRESH) {
+        return Ok(());
+    }
+    *stored = None;
+    wrapped_keys::write(&*options.open_store(false)?, manifest.cluster, current)?;
+    *stored = Some((current.clone(), Instant::now()));
+    Ok(())
 }
 
 /// Claims the cluster's part of the location, and reads its existing backup.

@@ -26,7 +26,7 @@ impl Cluster {
         self.check_writable()?;
         let (storage, backups) = (&self.parts().storage, &self.parts().backups);
         let wrapped = storage.key.wrapped_with(key)?;
-        let manifest = storage.edit(|m| Ok(m.with_config(Manifest::ENCRYPTION_KEY, &wrapped)))?;
+        storage.edit(|m| Ok(m.with_config(Manifest::ENCRYPTION_KEY, &wrapped)))?;
         storage.note_event("encryption key changed", "cluster", "no data was rewritten");
         {
             // The old key still unwraps the data key in older versions of the manifest.
@@ -41,7 +41,7 @@ impl Cluster {
         };
         let cause = match backups.active() {
             None => "the backup is paused".into(),
-            Some(_) => match aurora_backup::store_wrapped_key(backup, &manifest) {
+            Some(_) => match aurora_backup::store_wrapped_key(&**backups, backup) {
                 Ok(()) => return Ok(()),
                 Err(error) => error.to_string(),
             },

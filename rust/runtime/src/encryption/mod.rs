@@ -112,6 +112,11 @@ impl Encryption {
         self.key.is_some() || self.data_key.is_some()
     }
 
+    /// Whether the user's key has yet to unwrap a data key.
+    pub(crate) fn is_locked(&self) -> bool {
+        self.key.is_some() && self.data_key.is_none()
+    }
+
     /// Whether the rows that this process handles may come from an encrypted cluster.
     pub(crate) fn may_be_encrypted(&self) -> bool {
         self.has_key() || self.is_unchecked

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use aurora_proto::{Manifest, MetaStore};
 use aurora_store::Disk;
 
-use crate::encryption::wrapped_key;
+use crate::encryption::{Encryption, wrapped_key};
 use crate::error::Result;
 use crate::io::os_disk::OsDisk;
 use crate::meta::etcd_store::EtcdMetaStore;
@@ -20,21 +20,34 @@ use crate::storage::site::Site;
 /// Checks the key against the cluster that the options name. Passes if no manifest can be read: the open then creates
 /// the cluster or reports the fault, and it checks the key again in any case.
 pub(crate) fn check_key(options: &OpenOptions) -> Result<()> {
-    let found = match (&options.remote, &options.path) {
+    match (&options.remote, &options.path) {
         // Without a takeover, taking the lease harms nobody, so the open's own read of the manifest is early enough.
-        (Some(at), _) if options.takeover => in_etcd(at).map(|it| (it, at.url.clone())),
-        (None, Some(dir)) => in_directory(dir).map(|it| (it, dir.display().to_string())),
-        _ => None,
-    };
-    found.map_or(Ok(()), |(manifest, place)| {
-        (options.encryption.unlock(wrapped_key(&manifest), place)).map(drop)
-    })
+        (Some(at), _) if options.takeover => check_remote_key(at, &options.encryption),
+        (None, Some(dir)) => in_directory(dir).map_or(Ok(()), |manifest| {
+            (options
+                .encryption
+                .unlock(wrapped_key(&manifest), dir.display()))
+            .map(drop)
+        }),
+        _ => Ok(()),
+    }
 }
 
 /// Reads the manifest of a distributed cluster without taking its lease.
-pub(crate) fn in_etcd(at: &RemoteOptions) -> Option<Manifest> {
-    let store = EtcdMetaStore::new(reach(at).ok()?.0, 0);
-    store.read_latest().ok()?.filter(is_finished)
+pub(crate) fn in_etcd(at: &RemoteOptions) -> Result<Option<Manifest>> {
+    let store = EtcdMetaStore::new(reach(at)?.0, 0);
+    Ok(store.read_latest()?.filter(is_finished))
+}
+
+/// Checks a key against a distributed cluster, without opening it. Passes if etcd has no readable manifest of it.
+///
+/// # Errors
+/// [`Error::Unavailable`](crate::Error::Unavailable) if the key is wrong or missing.
+pub fn check_remote_key(at: &RemoteOptions, encryption: &Encryption) -> Result<()> {
+    let found = in_etcd(at).ok().flatten();
+    found.map_or(Ok(()), |manifest| {
+        (encryption.unlock(wrapped_key(&manifest), &at.url)).map(drop)
+    })
 }
 
 fn in_directory(dir: &Path) -> Option<Manifest> {

@@ -101,7 +101,10 @@ fn probe_backup(options: &OpenOptions) -> Result<()> {
             read_only: false,
             is_also_at: &|_| false,
         };
-        if !BackupSetup::new(Some(backup), &opening)?.is_active() {
+        let key = (options.encryption).unlock(wrapped_key(&manifest), dir.display());
+        let mut backup = backup.clone();
+        backup.key = backup.key.or_else(|| key.ok()?.backup_key());
+        if !BackupSetup::new(Some(&backup), &opening)?.is_active() {
             return Ok(());
         }
     }

@@ -21,7 +21,7 @@ use crate::storage::Storage;
 use crate::storage::site::{identity, node_config};
 
 const REMEDY: &str = "a recovery has missed these records, and they may hold acknowledged commits; read them with \
-                      au.open(folder, salvage=True, read_only=True), and remove the folder to end this alarm";
+                      au.open(folder, salvage=True, read_only=True) and any encryption_key of that time, and remove the folder to end this alarm";
 
 /// Preserves the node's records that the manifest's timeline would discard, if they may have been acknowledged.
 pub(crate) fn review(

@@ -3,6 +3,7 @@
 use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use aurora_node::{Directory, Unlock};
 use aurora_proto::Manifest;
@@ -11,10 +12,14 @@ use parking_lot::Mutex;
 
 use crate::encryption::disk::EncryptedDisk;
 use crate::encryption::{Encryption, wrapped_key};
-use crate::error::Result;
+use crate::error::{AtPath, Error, Result};
 use crate::io::os_disk::OsDisk;
 use crate::options::RemoteOptions;
 use crate::startup::key_check::in_etcd;
+use crate::util::helpers::spawn_named;
+
+/// How often a server without a data key asks etcd whether its cluster has been created.
+const ASK_EVERY: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(super) struct ServerKeys {
@@ -30,18 +35,51 @@ impl ServerKeys {
         let unlock = |manifest: &Manifest| encryption.unlock(wrapped_key(manifest), &at.url);
         let own = Directory::new(Arc::new(OsDisk), dir.into()).read_volume();
         let key = match own {
-            // The key may have changed while the server was down.
-            Ok(own) => unlock(&own).or_else(|error| {
-                let current = in_etcd(at).filter(|it| it.cluster == own.cluster);
-                current.map_or(Err(error), |current| unlock(&current))
-            })?,
-            Err(_) => match encryption.has_key().then(|| in_etcd(at)).flatten() {
+            Ok(own) => match unlock(&own) {
+                // The key may have changed while the server was down.
+                Err(error) if encryption.has_key() && wrapped_key(&own).is_some() => {
+                    let current = in_etcd(at).map_err(|cause| Error::Unreachable {
+                        detail: format!(
+                            "the encryption key does not fit this node's copy of the manifest, and etcd cannot tell whether the key has changed ({cause}); check the key, or start etcd first"
+                        ),
+                    })?;
+                    unlock(
+                        &current
+                            .filter(|it| it.cluster == own.cluster)
+                            .ok_or(error)?,
+                    )?
+                }
+                unlocked => unlocked?,
+            },
+            Err(_) => match encryption.has_key().then(|| in_etcd(at).ok()?).flatten() {
                 Some(current) => unlock(&current)?,
                 None => return Ok(()),
             },
         };
         encryption.remember(&key);
         Ok(())
+    }
+
+    /// If the cluster does not exist yet, starts a thread that unwraps its data key once it does. A spare could
+    /// otherwise not replace a node after the user's key has changed.
+    pub(super) fn await_cluster(self: &Arc<Self>, at: RemoteOptions) -> Result<()> {
+        let is_waiting = |keys: Arc<ServerKeys>| keys.encryption.lock().is_locked();
+        if !is_waiting(self.clone()) {
+            return Ok(());
+        }
+        let this = Arc::downgrade(self);
+        let ask = move || {
+            while this.upgrade().is_some_and(is_waiting) {
+                if let (Ok(Some(manifest)), Some(keys)) = (in_etcd(&at), this.upgrade()) {
+                    // A wrong key is reported when the server is given a node.
+                    let _ = keys.unlock(&manifest);
+                    return;
+                }
+                std::thread::sleep(ASK_EVERY);
+            }
+        };
+        let name = "aurora-keys";
+        spawn_named(name, ask).map(drop).at_path(Path::new(name))
     }
 
     /// Returns the keys, and the disk through which the server must reach its files.

@@ -104,6 +104,7 @@ impl StorageNode {
         let lock = DirectoryLock::take(&dir, false, FileMode::PRIVATE)?;
         let disk = FaultDisk::over(Arc::new(disk));
         let (keys, files) = ServerKeys::over(disk.0, &at.url, encryption);
+        keys.await_cluster(at)?;
         let location = (files.clone(), dir.clone());
         let directory = Directory::new(files.clone(), dir).with_keys(keys);
         let faults = ServerFaults::new(directory.clone(), (files, disk.1));
