@@ -124,6 +124,13 @@ STOPPED = {
         create table t (e enum('é')); insert into t values (1);
         set sql_mode = ''; alter table t convert to charset latin1, algorithm = copy""",
     "'f' has a new type": "create table t (f float); insert into t values (1.234); alter table t modify f float(3, 1)",
+    "ALGORITHM = 1": """
+        create table t (k int) partition by key algorithm = 1 (k) partitions 2; alter table t truncate partition p0""",
+    "encrypts or compresses": f"{ONE_ROW}; alter table t add g varbinary(64) as (aes_encrypt(k, 'key')) stored",
+    "the compressor": f"{ONE_ROW}; alter table t add packed blob default (compress('text'))",
+    "2020-00-01": """
+        set sql_mode = ''; create table t (s text); insert into t values ('2020-00-01');
+        alter table t add d date as (s) stored""",
     "38 digits": "create table t (k decimal(50) primary key, up decimal(50), foreign key (up) references t (k))",
     "computed in UTC": """
         set time_zone = '+05:00'; create table t (at timestamp); insert into t values ('2020-01-01 01:00');

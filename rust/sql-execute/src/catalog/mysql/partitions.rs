@@ -148,11 +148,11 @@ impl Partitioning {
             Some(format!("{}, {bytes}", RowText::column(*id)))
         };
         match ids.iter().map(argument).collect::<Option<Vec<_>>>() {
-            Some(all) if !all.is_empty() => {
+            Some(all) if !all.is_empty() && !self.scheme.has_old_hash => {
                 Ok(format!("aurora_partition_hash({})", all.join(", ")))
             }
             _ => Err(Error::unsupported(
-                "naming a single partition of PARTITION BY KEY on other columns than integers",
+                "naming a single partition of PARTITION BY KEY with ALGORITHM = 1, or on other columns than integers,",
             )),
         }
     }
@@ -217,8 +217,13 @@ impl Partitioning {
     pub fn definition(&self, table: &Table) -> String {
         let clause = |scheme: &Scheme| {
             format!(
-                "PARTITION BY {} ({})",
+                "PARTITION BY {}{} ({})",
                 method_name(scheme),
+                if scheme.has_old_hash {
+                    " ALGORITHM = 1"
+                } else {
+                    ""
+                },
                 with_names_of(table, &RowText(scheme.parts.join(",")))
             )
         };

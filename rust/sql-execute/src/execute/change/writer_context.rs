@@ -61,6 +61,7 @@ pub(crate) fn lenient_context() -> Option<(Context, Arc<Settings>)> {
         && settings.mysql.logged.is_none();
     let context = Context {
         warnings: writer.warnings.or_else(|| Some(Warnings(Arc::new(drop)))),
+        sql_mode: writer.sql_mode,
         ..Context::default()
     };
     (!is_strict).then_some((context, settings))

@@ -3,7 +3,7 @@
 //! The log has no rows for a schema change. So whatever the change computes must come out the same here.
 
 use aurora_datum::{Datum, Error, Result, SqlState};
-use sqlparser::tokenizer::Token;
+use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::columns::Column;
 use super::design::Design;
@@ -35,8 +35,15 @@ fn is_instant(ty: &MySqlType) -> bool {
 }
 
 fn may_read_unlogged_setting(expression: &str) -> bool {
-    let mut between_strings = expression.split('\'').step_by(2);
-    between_strings.any(|part| part.contains('/') || part.to_ascii_lowercase().contains("week("))
+    let mut between_strings = expression
+        .split('\'')
+        .step_by(2)
+        .map(str::to_ascii_lowercase);
+    between_strings.any(|part| {
+        ["/", "week(", "aes_encrypt(", "aes_decrypt(", "compress("]
+            .iter()
+            .any(|of| part.contains(of))
+    })
 }
 
 /// Whether the conversion between two types depends on the time zone.
@@ -94,7 +101,7 @@ impl Ddl<'_> {
         } else if logged.has_other_time_names && is_expression {
             "has a default that may depend on lc_time_names; set that to en_US at the source"
         } else if is_expression && may_read_unlogged_setting(text) {
-            "has a default that may depend on default_week_format or div_precision_increment, which the log lacks; use a literal at the source"
+            "has a default that may depend on default_week_format, div_precision_increment, block_encryption_mode or the compressor, which the log lacks; use a literal at the source"
         } else {
             return Ok(());
         };
@@ -215,22 +222,33 @@ impl Ddl<'_> {
         Ok(text)
     }
 
-    /// Refuses a generated column that gets bytes which are invalid in its character set.
+    /// Refuses a generated column that may have other bytes at the source.
     pub(super) fn check_logged_generation(&self, column: &Column, generation: &str) -> Result<()> {
+        if self.logged().is_none() {
+            return Ok(());
+        }
         let charsets = (
             self.path().collation.charset(),
             column.sql.collation().charset(),
         );
-        match self.logged().is_some()
-            && charsets == (Charset::Binary, Charset::Ascii)
-            && !generation.is_ascii()
-        {
-            true => Err(unrepeatable(
-                column.name(),
-                "has an expression that is not in its character set; use utf8mb4 at the source",
-            )),
-            false => Ok(()),
-        }
+        // The log lacks `block_encryption_mode`, and compressors differ.
+        let is_unrepeatable = |pair: &[TokenWithSpan]| match (&pair[0].token, &pair[1].token) {
+            (Token::Word(word), Token::LParen) => {
+                matches!(
+                    &*word.value.to_ascii_lowercase(),
+                    "aes_encrypt" | "aes_decrypt" | "compress"
+                )
+            }
+            _ => false,
+        };
+        let fault = if charsets == (Charset::Binary, Charset::Ascii) && !generation.is_ascii() {
+            "has an expression that is not in its character set; use utf8mb4 at the source"
+        } else if mysql::tokens(generation)?.windows(2).any(is_unrepeatable) {
+            "encrypts or compresses, which may give other bytes here; make it a plain column at the source"
+        } else {
+            return Ok(());
+        };
+        Err(unrepeatable(column.name(), fault))
     }
 
     /// Refuses a new type for the column at a position, if the source may have converted one of its values differently.

@@ -26,6 +26,9 @@ pub struct Scheme {
     pub method: Method,
     pub is_linear: bool,
     pub has_columns: bool,
+    /// `KEY ALGORITHM = 1`, the hash of MySQL 5.1.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_old_hash: bool,
     /// One expression, or the columns.
     pub parts: Vec<String>,
 }
@@ -152,9 +155,10 @@ impl Words<'_> {
         let has_bounds = matches!(method, Method::Range | Method::List);
         self.require(!(is_linear && has_bounds))?;
         let has_columns = method == Method::Key || has_bounds && self.take("columns");
+        let mut has_old_hash = false;
         if method == Method::Key && self.take("algorithm") {
             self.expect(&Token::Eq)?;
-            self.number()?;
+            has_old_hash = self.number()? == 1;
         }
         let parts = if method == Method::Key
             && self
@@ -172,6 +176,7 @@ impl Words<'_> {
             method,
             is_linear,
             has_columns,
+            has_old_hash,
             parts,
         })
     }
