@@ -106,6 +106,8 @@ FOLLOWED = {
         insert into t values (49, 5, 1.5, -1, 70000, '"12"', '2024-12-31 23:59:59.9', '12', 'A');
         alter table t modify b text, modify c double, modify f bit(9), modify d bit(9), modify e tinyint, modify j int,
             modify at bigint, modify s bit(9), modify v set('a')""",
+    "a JSON string as a decimal": """
+        create table t (j json); insert into t values ('"12"'); set sql_mode = ''; alter table t modify j decimal(5, 1)""",
     "a null in a timestamp": """
         create table t (a datetime, b timestamp null); insert into t values (null, null);
         alter table t modify a timestamp(3) not null; set sql_mode = ''; alter table t modify b timestamp not null""",
@@ -131,6 +133,11 @@ STOPPED = {
     "2020-00-01": """
         set sql_mode = ''; create table t (s text); insert into t values ('2020-00-01');
         alter table t add d date as (s) stored""",
+    "the mode ANSI has left out": """
+        set sql_mode = ANSI, sql_generate_invisible_primary_key = on; create table t (n int) charset latin1;
+        insert into t values (1); alter table t add s varchar(5) default 'é'; alter table t modify s varbinary(5)""",
+    "'c' has a new type": """
+        create table t (c text); insert into t values ('1.5e1x'); set sql_mode = ''; alter table t modify c time""",
     "38 digits": "create table t (k decimal(50) primary key, up decimal(50), foreign key (up) references t (k))",
     "computed in UTC": """
         set time_zone = '+05:00'; create table t (at timestamp); insert into t values ('2020-01-01 01:00');

@@ -159,7 +159,11 @@ fn stored_set(value: Expr, labels: &[String], column: &SqlColumn) -> Result<Expr
 pub fn copied(value: Expr, to: &SqlColumn) -> Result<Expr> {
     let class = Class::of(&value);
     match to.mysql_type() {
-        ty if class == Class::Json && ty != MySqlType::Json => copied(call("concat", [value])?, to),
+        ty if class == Class::Json
+            && !matches!(ty, MySqlType::Json | MySqlType::Decimal { .. }) =>
+        {
+            copied(call("concat", [value])?, to)
+        }
         MySqlType::Set(_) | MySqlType::Enum(_) if class.is_temporal() => {
             converted(value, Class::Text)
         }

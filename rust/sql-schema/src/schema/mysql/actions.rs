@@ -135,6 +135,7 @@ impl Ddl<'_> {
                 design.collation = collation_of(self, encoding)?.unwrap_or(design.collation);
                 if matches!(action, Action::Convert(_)) {
                     self.check_logged_labels(design)?;
+                    design.has_assumed_collation = false;
                     let collation = self.settings.mysql.meaning_of(design.collation);
                     design.convert(collation, self.logged().is_some())?;
                 }

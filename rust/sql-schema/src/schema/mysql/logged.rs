@@ -24,6 +24,18 @@ const UNKNOWN_ZONE: &str =
 const OTHER_VALUES: &str =
     "has a new type to which MySQL converts its values differently; follow from a newer dump";
 
+const UNKNOWN_BYTES: &str =
+    "has a character set that the mode ANSI has left out of the log; follow from a newer dump";
+
+/// Whether a column has taken its character set from a table whose own is only assumed.
+fn has_assumed_bytes(design: &Design, column: &SqlColumn) -> bool {
+    design.has_assumed_collation
+        && column
+            .mysql
+            .as_ref()
+            .is_some_and(|of| of.ty.is_text() && !of.has_own_collation)
+}
+
 /// `fault` completes a sentence about the column.
 pub(super) fn unrepeatable(column: &str, fault: &str) -> Error {
     let message = format!("the replica could differ from its source: column '{column}' {fault}");
@@ -144,7 +156,7 @@ impl Ddl<'_> {
         if design.engine.is_some() {
             design.foreign_keys.clear();
         }
-        design.has_assumed_collation = logged.omits_table_options;
+        design.has_assumed_collation |= logged.omits_table_options;
     }
 
     /// Corrects the collation that a new table was assumed to have, when the log tells it together with the first row.
@@ -169,8 +181,14 @@ impl Ddl<'_> {
         self.change_to(design)
     }
 
-    /// Refuses MariaDB's `CONVERT TO` if it could garble a label, as MySQL's does.
+    /// Refuses `CONVERT TO` if it is unknown how the source has garbled a label.
     pub(super) fn check_logged_labels(&self, design: &Design) -> Result<()> {
+        let is_unknown = |of: &&Column| {
+            has_assumed_bytes(design, &of.sql) && !label_bytes(&of.sql).concat().is_ascii()
+        };
+        if let Some(column) = self.logged().and(design.columns.iter().find(is_unknown)) {
+            return Err(unrepeatable(column.name(), UNKNOWN_BYTES));
+        }
         let is_latin1 = |of: Collation| of.charset() == Charset::Latin1;
         let is_garbled = |of: &&Column| {
             (is_latin1(of.sql.collation()) != is_latin1(design.collation)
@@ -321,6 +339,22 @@ impl Ddl<'_> {
                     &column.name,
                     "has a date that the statement's sql_mode does not allow; follow from a newer dump",
                 ));
+            }
+        }
+        let computes = design.columns.iter().any(|new| {
+            let at = stored.iter().position(|of| of.id == new.id);
+            new.sql.generation.is_some()
+                && at.is_none_or(|at| old.columns[at].generation != new.sql.generation)
+        });
+        for (at, column) in old.columns.iter().enumerate() {
+            let gets_bytes = design
+                .column(stored[at].id)
+                .is_some_and(|new| new.sql.collation() == Collation::BINARY);
+            if has_assumed_bytes(design, column)
+                && (computes || gets_bytes)
+                && !self.all_values(old, at, &is_ascii)?
+            {
+                return Err(unrepeatable(&column.name, UNKNOWN_BYTES));
             }
         }
         let mut fault = None;

@@ -120,6 +120,10 @@ pub(super) fn converts_alike(
         }
         (Datum::Bytes(bytes), MySqlType::Bit(_)) => is_whole(bytes),
         (_, MySqlType::Bit(_)) => false,
+        (Datum::Text(text) | Datum::Char(text), MySqlType::Time(_)) => {
+            let has = |test: fn(&u8) -> bool| text.as_bytes().iter().any(test);
+            mode.has(SqlMode::STRICT) || !(has(u8::is_ascii_digit) && has(u8::is_ascii_alphabetic))
+        }
         (Datum::Bytes(bytes), MySqlType::Set(_)) => bytes.is_ascii(),
         // Only the last second of a day can be rounded to another date.
         (Datum::Timestamp(us), MySqlType::Date)
