@@ -51,11 +51,14 @@ pub enum FeatureLevel {
     SearchIndexes = 14,
     /// The volume's files are encrypted. Older code would take them for corrupt, and rebuild or discard them.
     Encryption = 15,
+    /// The schema holds MySQL accounts with a host, or stored expressions introduced with them. Older code would accept
+    /// such an account from any host, and could not change the rows of such a table.
+    HostAccounts = 16,
 }
 
 impl FeatureLevel {
     /// The highest level that this release opens.
-    pub const SUPPORTED: FeatureLevel = FeatureLevel::Encryption;
+    pub const SUPPORTED: FeatureLevel = FeatureLevel::HostAccounts;
 
     /// The level as the manifest's header stores it.
     pub const fn number(self) -> u32 {
@@ -94,6 +97,9 @@ impl Manifest {
     /// The setting with the wrapped data key of an encrypted volume.
     pub const ENCRYPTION_KEY: &str = "encryption";
 
+    /// The setting that a volume gets before it needs [`FeatureLevel::HostAccounts`].
+    pub const HOST_ACCOUNTS_KEY: &str = "host-accounts";
+
     /// Whether the nodes on the cluster directory's disk have a WAL for each zone.
     pub fn has_zone_wals(&self) -> bool {
         let mut keys = self.config.keys();
@@ -102,7 +108,9 @@ impl Manifest {
 
     /// The lowest level that covers every feature that the volume uses.
     pub fn feature_level(&self) -> FeatureLevel {
-        if self.config.contains_key(Manifest::ENCRYPTION_KEY) {
+        if self.config.contains_key(Manifest::HOST_ACCOUNTS_KEY) {
+            FeatureLevel::HostAccounts
+        } else if self.config.contains_key(Manifest::ENCRYPTION_KEY) {
             FeatureLevel::Encryption
         } else if self.config.contains_key(Manifest::SEARCH_INDEXES_KEY) {
             FeatureLevel::SearchIndexes

@@ -36,7 +36,7 @@ use crate::meta::layout;
 pub(crate) const WINDOW_KEY: &str = "window_us";
 
 /// The manifest settings that a clone or a restored volume inherits from its source.
-pub(crate) const INHERITED_KEYS: [&str; 10] = [
+pub(crate) const INHERITED_KEYS: [&str; 11] = [
     WINDOW_KEY,
     Manifest::ENCRYPTION_KEY,
     Manifest::COLUMN_RUNS_KEY,
@@ -47,6 +47,7 @@ pub(crate) const INHERITED_KEYS: [&str; 10] = [
     Manifest::ROW_WRITERS_KEY,
     Manifest::SPILLED_COMMITS_KEY,
     Manifest::SEARCH_INDEXES_KEY,
+    Manifest::HOST_ACCOUNTS_KEY,
 ];
 
 /// The file name prefix of manifest versions.

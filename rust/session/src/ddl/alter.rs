@@ -248,6 +248,11 @@ impl Database {
         self.call(waiter, calls::AllowFormat14 {})
     }
 
+    /// The same for level 16.
+    pub fn allow_format_16(&self, waiter: impl Waiter) -> Result<()> {
+        self.call(waiter, calls::AllowFormat16 {})
+    }
+
     fn head_ref(&self, waiter: impl Waiter, table: &TableHandle) -> Result<TableRef> {
         self.writable(table)?;
         Ok(TableRef::of(&*self.latest_definition(waiter, table)?))

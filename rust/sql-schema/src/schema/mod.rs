@@ -306,6 +306,11 @@ impl<'a> Ddl<'a> {
         self.edit().allow_format_14().or_sql()
     }
 
+    /// The same for MySQL's accounts with a host, and the stored expressions that were introduced with them.
+    pub fn allow_format_16(&self) -> Result<()> {
+        self.edit().allow_format_16().or_sql()
+    }
+
     fn db(&self) -> &'a Database {
         self.txn.database()
     }
