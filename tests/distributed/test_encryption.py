@@ -1,6 +1,8 @@
 """Encryption at rest on storage servers."""
 
+import contextlib
 import pickle
+from pathlib import Path
 
 import pytest
 
@@ -84,6 +86,29 @@ def test_the_key_changes_while_a_node_is_down_and_repairs_go_on(bare, tmp_path, 
     check_rows(bare.open(encryption_key=OTHER_KEY))
     check_verifies(tmp_path / "clone", OTHER_KEY)
     assert not files_with_marker(tmp_path)
+
+
+def test_a_spare_from_before_the_cluster_replaces_a_node_after_a_change_of_the_key(bare):
+    use_key(bare, KEY)
+    bare.start(*NAMES, "az1-c")
+    db = bare.open(encryption_key=KEY, replace_after=0.5)
+    plant(db)
+    (spare,) = (name for name in bare.nodes if not (bare.directory / name / "volume").exists())
+    threads = Path(f"/proc/{bare.nodes[spare].pid}/task")
+
+    def has_unwrapped():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            return all(name.read_text() != "aurora-keys\n" for name in threads.glob("*/comm"))
+
+    assert eventually(has_unwrapped, every_s=0.1)
+    db.change_encryption_key(OTHER_KEY)
+    bare.kill("az1-b" if spare == "az1-a" else "az1-a")
+    assert eventually(lambda: any((bare.directory / spare).rglob("blob-*")), every_s=0.1)
+    db.close()
+    for key in (None, KEY):
+        with refused("encrypt"):
+            au.drop_cluster(bare.url, name=bare.name, tls=bare.tls, skip_final_snapshot=True, encryption_key=key)
+    check_rows(bare.open(encryption_key=OTHER_KEY))
 
 
 def test_a_restore_encrypts_a_plain_cluster_onto_servers(bare, tmp_path_factory):

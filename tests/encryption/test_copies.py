@@ -60,7 +60,6 @@ def test_the_cluster_key_opens_its_backup_also_after_a_change(tmp_path):
     backup, copy = tmp_path / "backup", tmp_path / "copy"
     with au.open(tmp_path / "cluster", encryption_key=KEY, backup=backup) as db:
         plant(db)
-        db.sql("SELECT 1")
         db.backup.wait()
         assert au.backups(backup, encryption_key=KEY).encrypted
         db.change_encryption_key(OTHER_KEY)

@@ -129,7 +129,11 @@ def swap_units(data):
         pytest.param("layer", lambda data: flip(data, 10), id="layer header"),
     ],
 )
-def test_a_tampered_file_is_found_and_repaired(encrypted, kind, tamper):
+def test_a_tampered_file_is_found_and_repaired(encrypted, tmp_path, kind, tamper):
+    with au.open(encrypted, encryption_key=KEY) as source:
+        # A clone starts with a layer, which its source would write only after a pause.
+        source.clone(tmp_path / "clone").close()
+    encrypted = shutil.copytree(tmp_path / "clone", tmp_path / "without links")
     path = max((encrypted / "az1/node1").rglob(f"{kind}-*"), key=lambda path: path.stat().st_size)
     data = bytearray(path.read_bytes())
     tamper(data)
