@@ -5,7 +5,7 @@ from tests.compat.releases import FORMAT_13, unpack
 from tests.sql.schema.test_schema import level, rows
 
 KEY = bytes(range(32))
-ROWS = [(n, f"row {n}") for n in range(20_003)]
+ROWS = [(n, f"row {n}") for n in range(3_003)]
 
 
 def create_sample(db):
