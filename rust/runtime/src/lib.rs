@@ -157,6 +157,7 @@ pub use failover::crash::CommitCrash;
 pub use faults::corrupt::Corruption;
 pub use faults::{Fault, FaultInfo};
 pub use instance::lock_wait::LOCK_TIMEOUT_DEFAULT;
+pub use instance::promotions::{PromotionObserver, observe_promotions};
 pub use instance::registry::EndpointRule;
 pub use instance::set::{ReplicaSpec, WriterChooser};
 pub use instance::volume::InstanceVolume;
@@ -195,7 +196,6 @@ pub use storage_node::{
 };
 pub use telemetry::events::Event;
 pub use telemetry::metrics::Activity;
-pub use telemetry::promotions::{PromotionObserver, observe_promotions};
 pub use timeline::backtrack::{Backtracked, SnapshotInfo, Window};
 pub use timeline::lookup::Target;
 pub use util::clock::{utc, wall_us};

@@ -9,7 +9,7 @@ use aurora_engine::Stop;
 use aurora_page::Lsn;
 use aurora_runtime::{Cluster, Instance, LOCK_TIMEOUT_DEFAULT};
 
-use crate::audit::AuditLog;
+use crate::audit_log::AuditLog;
 use crate::backend::Backend;
 use crate::error::{Error, Result};
 use crate::fork::{ForkSafe, generation, watch_forks};

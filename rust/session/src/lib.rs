@@ -44,14 +44,15 @@
 //! | `step` | the outcomes of a step, and how a caller blocks |
 //! | `host` | such a caller as a trait object |
 //! | `parallel_query` | a cluster's parallel query settings and counters |
+//! | `audit_log` | the lines of the audit log, and its file |
 //! | `database` | the open cluster; steps outside of transactions |
 //! | `call` | calls that run at the cluster's owner |
 //! | `admin` | status, time travel, nodes, backups and faults, as such calls |
+//! | `audit` | what a handle records, and in whose log |
 //! | `tokens` | commit tokens |
 //! | `table` | table handles that follow schema changes; column defaults |
 //! | `statement` | reads and writes of rows |
 //! | `transaction` | begin, statements, savepoints and commit |
-//! | `audit` | the audit log |
 //! | `retry` | the retry policy and its blocking driver |
 //! | `query` | query planning and execution; row cursors |
 //! | `load` | bulk loads |
@@ -61,6 +62,7 @@
 
 pub mod admin;
 mod audit;
+mod audit_log;
 mod backend;
 mod call;
 mod changes;
@@ -81,7 +83,7 @@ mod tokens;
 mod transaction;
 mod waiting;
 
-pub use audit::{Actor, AuditLog, Record};
+pub use audit_log::{Actor, AuditLog, Record};
 pub use backend::Backend;
 pub use call::OwnerCall;
 pub use changes::applier::Applier;

@@ -29,11 +29,11 @@ use parking_lot::{Mutex, MutexGuard};
 
 use crate::error::{Error, Result};
 use crate::instance::Instance;
+use crate::instance::promotions;
 use crate::instance::set::{Instances, WriterChooser};
 use crate::instance::volume::InstanceVolume;
 use crate::repair::Repair;
 use crate::storage::Storage;
-use crate::telemetry::promotions;
 use crate::timeline::Timeline;
 use crate::util::helpers::spawn_named;
 use crate::util::interrupt::{check_interrupt, run_interruptible};

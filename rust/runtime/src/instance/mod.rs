@@ -2,6 +2,7 @@
 
 pub(crate) mod lock_wait;
 pub(crate) mod prefetch;
+pub(crate) mod promotions;
 pub(crate) mod registry;
 pub(crate) mod scan_budget;
 pub(crate) mod set;

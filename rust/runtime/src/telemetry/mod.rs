@@ -3,4 +3,3 @@
 pub(crate) mod event_log;
 pub(crate) mod events;
 pub(crate) mod metrics;
-pub(crate) mod promotions;

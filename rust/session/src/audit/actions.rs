@@ -2,8 +2,8 @@
 
 use aurora_runtime::{Backtracked, Error as ClusterError, Failover, SnapshotInfo, Target, utc};
 
-use super::record::{Actor, Record};
 use crate::admin;
+use crate::audit_log::{Actor, Record};
 use crate::database::Database;
 use crate::error::{Error, Result};
 use crate::step::Waiter;

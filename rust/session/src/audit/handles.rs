@@ -6,8 +6,7 @@ use std::time::Duration;
 use aurora_runtime::{Instance, observe_promotions};
 use parking_lot::Mutex;
 
-use super::file::AuditLog;
-use super::record::{Actor, Record};
+use crate::audit_log::{Actor, AuditLog, Record};
 use crate::backend::Backend;
 use crate::database::{Database, WeakDatabase};
 

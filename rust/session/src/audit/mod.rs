@@ -5,24 +5,16 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `record` | a line of the log, and who has caused it |
-//! | `file` | appends lines, and reports those that are lost |
 //! | `handles` | finds the log of a cluster's owner, and records its promotions |
-//! | `changes` | holds a transaction's changes until their outcome is known |
 //! | `actions` | backtracks, snapshots and failovers |
 
 mod actions;
-pub(crate) mod changes;
-mod file;
 mod handles;
-mod record;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-pub use file::AuditLog;
-pub use record::{Actor, Record};
-
+use crate::audit_log::{AuditLog, Record};
 use crate::call::owner_calls;
 use crate::database::Database;
 use crate::step::{Interruptible, Waiter};
@@ -71,7 +63,7 @@ impl Database {
     }
 
     /// The same for several changes, in one write and one call.
-    fn audit_changes(&self, records: &[Record], outcome: &str) {
+    pub(crate) fn audit_changes(&self, records: &[Record], outcome: &str) {
         let lines: String = records.iter().map(|of| of.line(outcome)).collect();
         let written_to = self.audit_log().and_then(|log| log.append(&lines));
         if self.has_other_owner() {

@@ -5,6 +5,7 @@
 //!                    └── rollback, or a failed commit ──> Ended
 //! ```
 
+mod audited;
 pub(crate) mod before_commit;
 pub(crate) mod commit;
 pub(crate) mod execute;
@@ -22,13 +23,13 @@ use aurora_runtime::{Connection, Instance, LOCK_TIMEOUT_DEFAULT, PqMode};
 use parking_lot::Mutex;
 
 use crate::admin::CheckReadable;
-use crate::audit::changes::PendingChanges;
 use crate::backend::Backend;
 use crate::database::{Commit, Database};
 use crate::error::{Error, Result};
 use crate::fork::ForkSafe;
 use crate::step::{Engine, Waiter};
 use crate::table::handle::TableHandle;
+use crate::transaction::audited::PendingChanges;
 
 /// The settings of a transaction. The default is read-write with snapshot isolation.
 #[derive(Clone, Copy, Debug)]
@@ -98,7 +99,7 @@ pub struct Transaction {
     parallel_query: Mutex<Option<PqMode>>,
     /// The memory for a large commit, until that is acknowledged.
     commit_memory: Mutex<Option<aurora_memory::Claim>>,
-    pub(crate) audited: PendingChanges,
+    audited: PendingChanges,
 }
 
 impl Transaction {

@@ -90,7 +90,7 @@ impl AuditLog {
     }
 
     /// A text that is the same in all processes that have this file.
-    pub(super) fn identity(&self) -> Option<String> {
+    pub(crate) fn identity(&self) -> Option<String> {
         self.path.metadata().ok().as_ref().map(identity_of)
     }
 

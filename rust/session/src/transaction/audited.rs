@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 use aurora_engine::Attempt;
 use parking_lot::Mutex;
 
-use super::record::Record;
+use crate::audit_log::Record;
 use crate::database::Database;
 use crate::error::{Error, Result};
 use crate::fork::generation;
