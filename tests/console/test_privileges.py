@@ -95,7 +95,7 @@ def test_a_session_ends_with_its_login(db: au.Cluster, ann: Client, change: str)
     ann.get("queries/running")
     for statement in change.split(";"):
         db.sql(statement)
-    assert ann.try_get("cluster").status == 401
+    assert [ann.try_get(path).status for path in ("history", "cluster")] == [401, 401]
     if change.endswith("NOLOGIN"):
         db.sql("ALTER ROLE ann LOGIN")
     assert ann.try_post("sql", sql="SELECT 1").status == 401

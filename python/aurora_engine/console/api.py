@@ -15,7 +15,7 @@ from typing import Any, ClassVar
 from aurora_engine.console import queries
 from aurora_engine.console.editor import MODES
 from aurora_engine.console.errors import ApiError
-from aurora_engine.console.instances import Address, Instances
+from aurora_engine.console.instances import READ_S, Address, Instances
 from aurora_engine.console.outages import Outages
 from aurora_engine.console.recorder import SAMPLE_S, Recorder
 from aurora_engine.console.request import Request, invalid
@@ -26,6 +26,8 @@ FAULT_S_MAX = 3600
 GO_FORWARD_S = 600
 """How long a session may reverse a backtrack that has undone its login."""
 _ACTION_S = 120.0
+_OUTAGE_S = 5.0
+"""A cluster that has not read a role within this time counts as being in an outage."""
 _SCRIPT_CHARS_MAX = 1 << 20
 _AUDITED_REFUSALS_MAX = 100
 """In a minute, from an address without a session. Other web pages can send requests, and must not fill the disk."""
@@ -94,7 +96,7 @@ class Api:
         if may_go_forward and route.handle in (Api._go_forward, Api._log_out):
             return
         try:
-            is_valid = self.sessions.refresh(session)
+            is_valid = self.sessions.refresh(session, _OUTAGE_S if route.works_in_outage else READ_S)
         except ApiError:
             if may_go_forward or not route.works_in_outage:
                 raise
@@ -187,7 +189,9 @@ class Api:
     def _failover(self, request: Request, session: Session) -> Document:
         # The events of a distributed cluster end with its writer.
         self.recorder.read_events()
-        return self._act(request, session, "failover", to=request.optional_text("to"))
+        done = self._act(request, session, "failover", to=request.optional_text("to"))
+        self._instances.await_writer(done["to"])
+        return done
 
     def _snapshot(self, request: Request, session: Session) -> Document:
         return self._act(request, session, "snapshot", name=request.text("name"))

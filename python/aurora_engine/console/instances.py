@@ -10,6 +10,7 @@ import datetime as dt
 import json
 import socket
 import threading
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from http import HTTPStatus
@@ -19,9 +20,10 @@ from aurora_engine.console.errors import ApiError
 
 Address = tuple[str, int]
 """A browser's IP address and port."""
-READ_S = 5.0
+READ_S = 20.0
 """The time limit of a question that reads no table."""
 _LENGTH_BYTES = 4
+_ROLE_POLL_S = 0.02
 
 
 def encode(document: object) -> bytes:
@@ -103,6 +105,14 @@ class Instances:
     def serving(self) -> list[Instance]:
         """Returns those that are up, the writers first."""
         return sorted((one for one in self.all() if one.role != "down"), key=lambda one: one.role != "writer")
+
+    def await_writer(self, name: str) -> None:
+        """Waits until a promoted instance of this server has noticed its role, so that SQL goes to a writer."""
+        deadline = time.monotonic() + READ_S
+        while time.monotonic() < deadline:
+            if all(one.role == "writer" for one in self.serving() if one.name == name):
+                return
+            time.sleep(_ROLE_POLL_S)
 
     def pick(self, name: str | None = None) -> Instance:
         """Returns the named instance. By default it is the writer, or a replica while there is no writer here."""

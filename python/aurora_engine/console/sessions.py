@@ -151,9 +151,9 @@ class Sessions:
         session.used = time.monotonic()
         return session
 
-    def refresh(self, session: Session) -> bool:
+    def refresh(self, session: Session, limit_s: float = READ_S) -> bool:
         """Reads the role's present privileges. Returns false if the login that made the session would now fail."""
-        role = self._instances.pick().call("role", name=session.user)
+        role = self._instances.pick().call("role", limit_s, name=session.user)
         if role is None or role["stamp"] != session.role["stamp"]:
             return False
         session.role = role

@@ -1,6 +1,6 @@
 // The page's only way to the server. The token lasts as long as the tab.
 
-const READ_TIMEOUT_MS = 20_000;
+const READ_TIMEOUT_MS = 45_000;
 
 /**
  * `session` is the role that has logged in, and `cluster` the latest answer of GET /api/cluster.
