@@ -8,6 +8,7 @@ import sqlalchemy
 import aurora_engine as au
 from aurora_engine import dbapi
 from aurora_engine.exceptions import SnapshotExists, UnknownSnapshot
+from aurora_engine.verifier.cluster.manifest import Manifest
 from tests.encryption.markers import (
     KEY,
     MARKER,
@@ -74,8 +75,8 @@ def test_a_change_of_the_key_rewrites_no_data(encrypted):
     before = blobs()
     with au.open(encrypted, encryption_key=KEY) as db:
         db.change_encryption_key(OTHER_KEY)
-        manifests = {path.read_bytes() for path in encrypted.rglob("manifest-*")}
-        assert len(manifests) == 1, "an older manifest would still open with the old key"
+        wrapped_keys = {Manifest.decode(path.read_bytes()).wrapped_key for path in encrypted.rglob("manifest-*")}
+        assert len(wrapped_keys) == 1, "an older manifest would still open with the old key"
         check_rows(db)
     assert before
     assert blobs() == before

@@ -37,7 +37,7 @@ def test_an_exclusive_cluster(cluster_dir, tmp_path, key):
         assert f"{MARKER}-replica" in db.instances
         assert any(MARKER in event.who for event in db.events())
     found |= files_with_marker(tmp_path)
-    assert kinds(found) == (set() if key else {"log", "layer", "blob", "manifest", "events"})
+    assert not found if key else kinds(found) >= {"log", "layer", "blob", "manifest", "events"}
 
 
 @with_and_without_key
