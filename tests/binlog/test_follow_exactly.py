@@ -107,7 +107,8 @@ FOLLOWED = {
         alter table t modify b text, modify c double, modify f bit(9), modify d bit(9), modify e tinyint, modify j int,
             modify at bigint, modify s bit(9), modify v set('a')""",
     "a JSON string as a decimal": """
-        create table t (j json); insert into t values ('"12"'); set sql_mode = ''; alter table t modify j decimal(5, 1)""",
+        create table t (j json); insert into t values ('"12"');
+        set sql_mode = ''; alter table t modify j decimal(5, 1)""",
     "a null in a timestamp": """
         create table t (a datetime, b timestamp null); insert into t values (null, null);
         alter table t modify a timestamp(3) not null; set sql_mode = ''; alter table t modify b timestamp not null""",
