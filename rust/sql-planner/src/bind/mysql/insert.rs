@@ -331,6 +331,10 @@ impl Binder<'_> {
                 .zip(earlier)
                 .find(|(at, _)| **at == position);
             let present = match given {
+                // Its number comes later, and until then a null reads as 0.
+                Some((_, given)) if matches!(column.default, ColumnDefault::Auto { .. }) => {
+                    Expr::coalesce(vec![given.clone(), self.initial_value(column)?], column.ty)
+                }
                 Some((_, given)) => given.clone(),
                 None => self.initial_value(column)?,
             };

@@ -12,18 +12,22 @@ use crate::syntax::mysql::AccountName;
 use crate::syntax::mysql::ddl::{Account, AccountStatement};
 use crate::syntax::{Granting, RoleName, RoleStatement};
 
-fn check_host(role: &str) -> Result<()> {
-    let account = AccountName::of_role(role);
-    if account.has_known_host() {
-        return Ok(());
-    }
-    let message = format!(
-        "the host of {account} is a name, and the server looks up no names; use 'localhost', an address, a pattern or a network"
-    );
-    Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message))
-}
-
 impl Ddl<'_> {
+    /// Checks the host of a new account. An earlier release would let its role log in from anywhere.
+    fn allow_host(&self, role: &str) -> Result<()> {
+        let account = AccountName::of_role(role);
+        if !account.has_known_host() {
+            let message = format!(
+                "the host of {account} is a name, and the server looks up no names; use 'localhost', an address, a pattern or a network"
+            );
+            return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        } else if account.user == role {
+            return Ok(());
+        }
+        self.require_createrole()?;
+        self.allow_format_16()
+    }
+
     /// The role that a `DEFINER` clause names, if it exists. A dump's `'app'@'localhost'` also stands for `'app'@'%'`.
     pub(super) fn existing_definer(&self, named: &str) -> Result<Option<String>> {
         let objects = self.objects()?;
@@ -63,7 +67,9 @@ impl Ddl<'_> {
                 users.iter().try_for_each(|(account, options)| {
                     let name = self.account_name(account);
                     match expect(&name, false, *is_optional, "CREATE")? {
-                        true => check_host(&name).and_then(|()| self.create_role(&name, options)),
+                        true => self
+                            .allow_host(&name)
+                            .and_then(|()| self.create_role(&name, options)),
                         false => Ok(()),
                     }
                 })
@@ -90,7 +96,7 @@ impl Ddl<'_> {
                 let (old, new) = (self.account_name(old), self.account_name(new));
                 expect(&old, true, false, "RENAME")?;
                 expect(&new, false, false, "RENAME")?;
-                check_host(&new)?;
+                self.allow_host(&new)?;
                 self.run_on_roles(&RoleStatement::Rename(old, new))
             }),
             AccountStatement::Membership(roles, to) => {

@@ -21,7 +21,49 @@ const WHOLE_CHARS_MAX: u32 = 255;
 /// How the text of a multi-valued part ends.
 const ARRAY_CAST_END: &str = " array)";
 
+/// Feature level 15 lacks what these begin or end. A literal that has one only raises the level early.
+const LEVEL_16_TEXTS: [&str; 15] = [
+    ARRAY_CAST_END,
+    "aes_decrypt(",
+    "aes_encrypt(",
+    "compress(",
+    "uncompressed_length(",
+    "get_format(",
+    "interval (",
+    "json_array_insert(",
+    "json_pretty(",
+    "json_search(",
+    "json_value(",
+    " sounds like ",
+    "uuid_short(",
+    "rand(",
+    "aurora_partition_hash(",
+];
+
 impl Design {
+    /// Whether a release before feature level 16 would misread the table, or could not write to it.
+    pub fn needs_format_16(&self) -> bool {
+        let is_new = |text: &str| {
+            let text = text.replace("rand()", "");
+            LEVEL_16_TEXTS.iter().any(|of| text.contains(of))
+        };
+        let mut declared = self.columns.iter().filter_map(|of| of.sql.mysql.as_ref());
+        let mut parts = self.keys.iter().flat_map(|key| &key.parts);
+        declared.any(|of| {
+            !of.invalid_labels.is_empty()
+                || of
+                    .generated
+                    .as_ref()
+                    .is_some_and(|of| of.is_lenient || is_new(&of.text.0))
+                || of
+                    .expression
+                    .as_ref()
+                    .is_some_and(|(shown, _)| is_new(shown))
+        }) || parts
+            .any(|part| matches!(&part.source, KeySource::Expression(text) if is_new(&text.0)))
+            || self.checks.iter().any(|check| is_new(&check.condition.0))
+    }
+
     /// The text of a key's expression. Only there may it be a cast to an array, which no query can have.
     pub fn key_text(&self, text: &str) -> Result<RowText> {
         let tokens = mysql::tokens(text)?;

@@ -341,17 +341,21 @@ impl Ddl<'_> {
                 ));
             }
         }
-        let computes = design.columns.iter().any(|new| {
-            let at = stored.iter().position(|of| of.id == new.id);
-            new.sql.generation.is_some()
-                && at.is_none_or(|at| old.columns[at].generation != new.sql.generation)
-        });
+        let is_read_anew = |id: u16| {
+            design.columns.iter().any(|new| {
+                let at = stored.iter().position(|of| of.id == new.id);
+                new.sql
+                    .mysql_generated()
+                    .is_some_and(|of| of.text.columns().any(|read| read == id))
+                    && at.is_none_or(|at| old.columns[at].generation != new.sql.generation)
+            })
+        };
         for (at, column) in old.columns.iter().enumerate() {
             let gets_bytes = design
                 .column(stored[at].id)
                 .is_some_and(|new| new.sql.collation() == Collation::BINARY);
             if has_assumed_bytes(design, column)
-                && (computes || gets_bytes)
+                && (gets_bytes || is_read_anew(stored[at].id))
                 && !self.all_values(old, at, &is_ascii)?
             {
                 return Err(unrepeatable(&column.name, UNKNOWN_BYTES));

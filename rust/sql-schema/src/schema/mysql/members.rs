@@ -150,6 +150,9 @@ impl Ddl<'_> {
 
     /// Raises the feature level if an earlier release would misread the table.
     fn allow_format_for(&self, design: &Design) -> Result<()> {
+        if design.needs_format_16() {
+            self.allow_format_16()?;
+        }
         let is_new = |column: &Column| {
             column
                 .sql

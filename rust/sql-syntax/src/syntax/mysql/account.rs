@@ -71,7 +71,7 @@ impl<'n> AccountName<'n> {
     fn network(self) -> Option<(u32, u32)> {
         let (address, mask) = self.host.split_once('/')?;
         let mask = match mask.parse::<u32>() {
-            Ok(bits @ 1..=32) => u32::MAX << (32 - bits),
+            Ok(bits @ 0..=32) => u32::MAX.unbounded_shl(32 - bits),
             _ => mask.parse::<Ipv4Addr>().ok()?.to_bits(),
         };
         Some((address.parse::<Ipv4Addr>().ok()?.to_bits(), mask))
