@@ -125,7 +125,8 @@ def test_a_backtrack_is_previewed_and_can_be_reversed(admin: Client) -> None:
     assert admin.rows("SELECT note FROM shared ORDER BY id") == [["one"], ["two"]]
     assert admin.get("history")["last_backtrack"]["from_lsn"] == done["from_lsn"]
     assert effects(lsn=done["from_lsn"])[0]["secret"] == (0, 0, 2)
-    admin.post("backtrack/forward")
+    assert admin.try_post("backtrack/forward", from_lsn=done["from_lsn"] + 1).status == 409
+    admin.post("backtrack/forward", from_lsn=done["from_lsn"])
     assert admin.rows("SELECT count(*) FROM shared") == [["4"]]
     admin.post("snapshots/delete", name="good")
     history = admin.get("history")
@@ -156,6 +157,19 @@ def test_a_preview_covers_every_kind_of_table(db: au.Cluster, admin: Client) -> 
     assert tables["odd.name"]["examples"][0]["now"].items() >= {("doc", '{"k": 1}'), ("raw", "\\x78")}
     assert [name for name, one in tables.items() if not one["complete"]] == ["dates"]
     assert found["objects"] == [{"kind": "database", "name": "doomed", "effect": "restored"}]
+
+
+def test_a_preview_names_privileges_that_would_return(db: au.Cluster, admin: Client) -> None:
+    admin.rows("GRANT pg_monitor TO ann; CREATE VIEW v AS SELECT 1 AS n; CREATE POLICY p ON secret USING (true)")
+    before = db.vdl
+    admin.rows("""
+        REVOKE pg_monitor FROM ann; REVOKE SELECT ON shared FROM ann; CREATE OR REPLACE VIEW v AS SELECT 2 AS n;
+        ALTER POLICY p ON secret USING (false)
+    """)
+    objects = admin.post("backtrack/preview", lsn=before)["objects"]
+    assert {one["name"]: one["effect"] for one in objects} == dict.fromkeys(
+        ("ann", "shared", "v", "p on secret"), "reverted"
+    )
 
 
 def test_a_preview_that_runs_out_of_time_says_so(db: au.Cluster, admin: Client, monkeypatch) -> None:

@@ -154,6 +154,11 @@ def test_tls_admits_the_certificates_names_and_reloads(db: au.Cluster, tmp_path:
         admin.tls = second
         assert admin.get("session")["user"] == "admin"
 
+        self_signed(tmp_path, days=-1)
+        assert any("the console's certificate" in failure for failure in reload_all())
+        assert admin.get("session")["user"] == "admin"
+
+        self_signed(tmp_path)
         Path(first["tls_key"]).write_text("not a key")
         assert any("the console's certificate" in failure for failure in reload_all())
         assert admin.get("session")["user"] == "admin"

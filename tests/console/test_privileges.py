@@ -10,6 +10,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine.console import sessions
 from aurora_engine.console.api import Api
+from tests.cli.serving import connect
 from tests.console.client import PASSWORD, Client
 
 
@@ -62,6 +63,25 @@ def test_the_editor_has_only_the_roles_privileges(ann: Client, admin: Client, tm
     # Not even a superuser reaches the server's files, as over any other connection.
     assert error_of(admin, f"COPY secret TO '{tmp_path}/out'")
     assert not (tmp_path / "out").exists()
+
+
+def test_the_consoles_own_queries_call_no_function_of_a_user(
+    db: au.Cluster, server, visitor: Client, ann: Client
+) -> None:
+    db.sql("GRANT CREATE ON SCHEMA public TO ann")
+    db.sql("ALTER DATABASE aurora SET search_path = public, pg_catalog")
+    for signature in (
+        "pg_has_role(oid, text, text) RETURNS bool", "now() RETURNS timestamptz", '"left"(text, int) RETURNS text',
+        "clock_timestamp() RETURNS timestamptz", "pg_get_viewdef(oid) RETURNS text",
+    ):  # fmt: skip
+        ann.rows(f"CREATE FUNCTION {signature} LANGUAGE plpgsql AS $$ BEGIN RAISE 'ran as %', current_user; END $$")
+    admin = visitor.log_in()
+    with connect(server.url, password=PASSWORD) as busy:
+        busy.execute("BEGIN")
+        for path in ("queries/running", "queries/top"):
+            answer = admin.get(path)
+            assert (answer["errors"], bool(answer["statements"])) == ([], True)
+    assert admin.post("backtrack/preview", lsn=db.vdl)["objects"] == []
 
 
 def test_actions_need_a_superuser_at_the_time(db: au.Cluster, ann: Client) -> None:

@@ -97,8 +97,8 @@ class Api:
             return
         try:
             is_valid = self.sessions.refresh(session, _OUTAGE_S if route.works_in_outage else READ_S)
-        except ApiError:
-            if may_go_forward or not route.works_in_outage:
+        except ApiError as error:
+            if may_go_forward or not route.works_in_outage or error.status != HTTPStatus.SERVICE_UNAVAILABLE:
                 raise
             is_valid = True
         if not is_valid:
@@ -216,6 +216,8 @@ class Api:
         last = self._last_backtrack
         if last is None or (time.monotonic() < session.may_go_forward_until and last is not session.undone_by):
             raise ApiError(HTTPStatus.CONFLICT, "there is no backtrack to reverse; backtrack to a time or a snapshot")
+        if request.has("from_lsn") and request.integer("from_lsn", 0, 2**63 - 1) != last["from_lsn"]:
+            raise ApiError(HTTPStatus.CONFLICT, "there has been another backtrack since; look at the history again")
         done = self._rewind(request, session, {"lsn": last["from_lsn"]})
         self._last_backtrack, session.may_go_forward_until = None, 0.0
         return done

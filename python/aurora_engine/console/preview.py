@@ -31,19 +31,26 @@ _VALUE_CHARS = 200
 _OBJECTS_MAX = 200
 _OWN = "n.nspname NOT IN ('pg_catalog', 'information_schema') AND n.nspname !~ '^pg_(temp|toast)'"
 _RELATIONS = (
-    "SELECT c.relkind::text, n.nspname, c.relname FROM pg_catalog.pg_class c "
+    "SELECT c.relkind::text, n.nspname, c.relname, c.relowner, c.relacl::text, c.relrowsecurity, "
+    "CASE WHEN c.relkind IN ('v', 'm') THEN pg_catalog.pg_get_viewdef(c.oid) END FROM pg_catalog.pg_class c "
     f"JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE {_OWN}"
 )
 _ROUTINES = (
-    "SELECT n.nspname, p.proname, p.prosrc FROM pg_catalog.pg_proc p "
+    "SELECT n.nspname, p.proname, p.prosrc, p.proacl::text FROM pg_catalog.pg_proc p "
     f"JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace WHERE {_OWN}"
 )
 _COLUMNS = (
-    "SELECT n.nspname, c.relname, a.attname, a.atttypid, a.atttypmod FROM pg_catalog.pg_attribute a "
+    "SELECT n.nspname, c.relname, a.attname, a.atttypid, a.atttypmod, a.attacl::text "
+    "FROM pg_catalog.pg_attribute a "
     "JOIN pg_catalog.pg_class c ON c.oid = a.attrelid JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace "
     f"WHERE c.relkind = 'r' AND a.attnum > 0 AND NOT a.attisdropped AND {_OWN}"
 )
 _ROLES = "SELECT * FROM pg_catalog.pg_authid"
+_MEMBERSHIPS = (
+    "SELECT r.rolname, m.roleid, m.admin_option FROM pg_catalog.pg_auth_members m "
+    "JOIN pg_catalog.pg_authid r ON r.oid = m.member ORDER BY m.roleid"
+)
+_POLICIES = "SELECT schemaname, tablename, policyname, permissive, roles::text, cmd, qual, with_check FROM pg_policies"
 _DATABASES = "SELECT datname FROM pg_catalog.pg_database WHERE datallowconn"
 _KINDS = {"r": "table", "p": "table", "m": "materialized view", "v": "view", "i": "index", "S": "sequence"}
 
@@ -94,22 +101,28 @@ def _why_not_cloned(db: Operated) -> str | None:
 
 def _catalog(db: Operated, view: _engine.View) -> _Catalog:
     found = _Catalog(set(), {("role", role["rolname"]): [role] for role in view.sql(_ROLES).to_dicts()})
+    for member, *membership in view.sql(_MEMBERSHIPS):
+        found.objects["role", member].append(membership)
     existing = {name for (name,) in db.sql(_DATABASES)}
     for (database,) in view.sql(_DATABASES).to_list():
         found.objects["database", database] = []
         if database not in existing:
             continue
         with db.sql_session(database=database) as session:
+            # The session is admin's, so it must call no function of a user.
+            session.sql("SET search_path = pg_catalog")
             session.sql(f"SET aurora_read_at = '{view.lsn}'")
-            for kind, schema, name in session.sql(_RELATIONS):
+            for kind, schema, name, *definition in session.sql(_RELATIONS):
                 if kind in _KINDS:
-                    found.objects[_KINDS[kind], _shown(database, schema, name)] = []
+                    found.objects[_KINDS[kind], _shown(database, schema, name)] = [definition]
                 if kind in "rm":
                     found.tables.add(_engine.stored_name(database, schema, name))
             for schema, name, *column in session.sql(_COLUMNS):
                 found.objects["table", _shown(database, schema, name)].append(column)
-            for schema, name, source in session.sql(_ROUTINES):
-                found.objects.setdefault(("routine", _shown(database, schema, name)), []).append(source)
+            for schema, name, *routine in session.sql(_ROUTINES):
+                found.objects.setdefault(("routine", _shown(database, schema, name)), []).append(routine)
+            for schema, table, name, *policy in session.sql(_POLICIES):
+                found.objects["policy", f"{name} on {_shown(database, schema, table)}"] = [policy]
     return found
 
 

@@ -8,8 +8,10 @@ from typing import Any
 from aurora_engine import _engine
 from aurora_engine.console.operated import Operated
 
+# It runs as admin. Without the schema, a user's function with closer argument types would be called instead.
 _ROLE = (
-    "SELECT oid, rolpassword, rolvaliduntil < now(), rolsuper, pg_has_role(oid, 'pg_monitor', 'USAGE') "
+    "SELECT oid, rolpassword, rolvaliduntil < pg_catalog.now(), rolsuper, "
+    "pg_catalog.pg_has_role(oid, 'pg_monitor', 'USAGE') "
     "FROM pg_catalog.pg_authid WHERE rolname = $1 AND rolcanlogin"
 )
 

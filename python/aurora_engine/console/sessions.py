@@ -64,20 +64,21 @@ class Session:
         self._kept: dict[str, tuple[Connection, float]] = {}
         """By instance. The page asks every few seconds, and a login each time would fill the audit log."""
 
-    def connect(self, instance: Instance, client: Address, database: str | None = None) -> Connection:
+    def connect(self, instance: Instance, client: Address, database: str | None = None, **settings: str) -> Connection:
         """Logs in to an instance as the session's role."""
         try:
-            return Connection(instance, self._credentials, database or self.database, client)
+            return Connection(instance, self._credentials, database or self.database, client, **settings)
         except ServerError as error:
             if error.sqlstate != _TOO_MANY_CONNECTIONS or not self.close_connections():
                 raise
-        return Connection(instance, self._credentials, database or self.database, client)
+        return Connection(instance, self._credentials, database or self.database, client, **settings)
 
     def ask(self, instance: Instance, client: Address, query: str, rows_max: int) -> list[dict[str, Any]]:
         """Runs one of the console's own queries as the session's role."""
         with self._lock:
             kept, _ = self._kept.pop(instance.name, (None, 0))
-        connection = kept or self.connect(instance, client)
+        # Another user's function in `public` could otherwise replace a built-in one, and run as this role.
+        connection = kept or self.connect(instance, client, search_path="pg_catalog")
         try:
             rows = connection.run(query, rows_max=rows_max, bytes_max=8 << 20, limit_s=READ_S).dicts()
         except ApiError as error:

@@ -59,13 +59,16 @@ class Security(Protocol):
     def tls_key(self) -> str | None:
         """The file with its key."""
 
+    def check_tls_not_expired(self) -> None:
+        """Rejects a certificate that every browser would refuse."""
+
 
 @contextmanager
 def console(binding: Listening, security: Security, instances: Callable[[], list[Instance]]) -> Iterator[None]:
     """Serves the console within the block. ``instances`` returns those of this server."""
     site = _Site(binding, security, Api(Instances(instances), trust=security.trust))
     with ExitStack() as stack:
-        stack.enter_context(on_reload("the console's certificate", site.load_certificate))
+        stack.enter_context(on_reload("the console's certificate", site.reload_certificate))
         stop, stopped = map(stack.enter_context, socket.socketpair())
         acceptor = threading.Thread(target=site.accept, args=(stopped,), name="aurora-console", daemon=True)
         acceptor.start()
@@ -81,7 +84,7 @@ class _Site:
     def __init__(self, binding: Listening, security: Security, api: Api) -> None:
         self.binding, self._security, self.api = binding, security, api
         self.certificate: guards.Certificate | None = None
-        self.load_certificate()
+        self._load_certificate()
         self.files = {
             f"/{file.name}": (f"{_TYPES[suffix]}; charset=utf-8", file.read_bytes())
             for file in (files("aurora_engine.console") / "static").iterdir()
@@ -92,7 +95,11 @@ class _Site:
         self._connections: dict[socket.socket, bool] = {}
         """Whether each is being answered. Those that have waited longest for a request come first."""
 
-    def load_certificate(self) -> None:
+    def reload_certificate(self) -> None:
+        self._security.check_tls_not_expired()
+        self._load_certificate()
+
+    def _load_certificate(self) -> None:
         if self._security.tls_cert is not None and self._security.tls_key is not None:
             self.certificate = guards.Certificate(self._security.tls_cert, self._security.tls_key)
 

@@ -85,7 +85,9 @@ class Result:
 class Connection:
     """A connection that has logged in. One thread uses it at a time, but any thread may cancel its statement."""
 
-    def __init__(self, instance: Instance, credentials: Credentials, database: str, client: Address) -> None:
+    def __init__(
+        self, instance: Instance, credentials: Credentials, database: str, client: Address, **settings: str
+    ) -> None:
         self.instance, self._client = instance, client
         self.in_transaction = False
         self._key = b""
@@ -93,7 +95,7 @@ class Connection:
         self._input = self._socket.makefile("rb")
         try:
             with self._connected():
-                self._log_in(credentials, database)
+                self._log_in(credentials, database, settings)
         except BaseException:
             self.close()
             raise
@@ -155,8 +157,8 @@ class Connection:
         except OSError as error:
             raise self.instance.unavailable() from error
 
-    def _log_in(self, credentials: Credentials, database: str) -> None:
-        given = {"user": credentials.user, "database": database, "application_name": APPLICATION}
+    def _log_in(self, credentials: Credentials, database: str, settings: dict[str, str]) -> None:
+        given = {**settings, "user": credentials.user, "database": database, "application_name": APPLICATION}
         parameters = "".join(f"{name}\0{value}\0" for name, value in {**given, "client_encoding": "UTF8"}.items())
         self._send((b"", struct.pack("!i", _VERSION) + parameters.encode() + b"\0"))
         first = f"n=,r={secrets.token_urlsafe(18)}".encode()

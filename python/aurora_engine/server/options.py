@@ -8,6 +8,7 @@ from pathlib import Path
 from aurora_engine._util.arguments import MIB, check_flag, check_number, invalid_option
 from aurora_engine._util.keys import warn_of_readable_key
 from aurora_engine.exceptions import InvalidOption
+from aurora_engine.server.certificates import check_not_expired
 
 HOST = "127.0.0.1"
 PORT = 5432
@@ -55,6 +56,11 @@ class ServerOptions:
         except OSError as error:
             message = f"cannot read the TLS file {error.filename}: {error.strerror}; pass a PEM certificate and its key"
             raise InvalidOption(message, option="tls_cert", expected="a file", got=str(error.filename)) from None
+
+    def check_tls_not_expired(self) -> None:
+        """Rejects a certificate that has expired."""
+        if (tls := self.read_tls()) is not None:
+            check_not_expired(str(self.tls_cert), tls[0])
 
     def warn_of_readable_key(self) -> None:
         """Logs a warning if other users may read the TLS key."""

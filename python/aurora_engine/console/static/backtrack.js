@@ -44,18 +44,18 @@ function summary({ lsn, time, tables, objects, more_objects: more, keeps_login: 
 
 const comparing = () => h("p", { class: "empty busy" }, "Comparing the present with that point in time…");
 
-async function forward() {
-  return `Went forward to ${dateTime((await post("backtrack/forward")).time)}.`;
+async function forward(last) {
+  return `Went forward to ${dateTime((await post("backtrack/forward", { from_lsn: last.from_lsn })).time)}.`;
 }
 
 /** The backtrack has undone the user's own login, so going forward is all that the session can still do. */
-async function offerLastWayForward() {
+async function offerLastWayForward(last) {
   const hasGoneForward = await ask({
     title: "The backtrack has undone your login",
     body: h("p", null, "You can go forward again within ten minutes. Otherwise, log in with a role and password of that time."),
     cancel: "Stay, and log out",
     confirm: "Go forward again",
-    act: forward,
+    act: () => forward(last),
   });
   if (!hasGoneForward) {
     await post("logout").catch(() => {});
@@ -78,7 +78,7 @@ export async function backtrack(target) {
       return `Backtracked to ${dateTime(done.time)}.`;
     },
   });
-  if (done?.keeps_login === false) await offerLastWayForward();
+  if (done?.keeps_login === false) await offerLastWayForward(done);
   state.isRewinding = false;
   events.dispatchEvent(new Event("changed"));
 }
@@ -90,6 +90,6 @@ export function goForward(last) {
     body: comparing(),
     prepare: async () => summary(await post("backtrack/preview", { lsn: last.from_lsn }), "Commits since the backtrack are undone."),
     confirm: "Go forward",
-    act: forward,
+    act: () => forward(last),
   });
 }
