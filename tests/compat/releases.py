@@ -48,6 +48,8 @@ FORMAT_12 = FORMAT_2.with_name("12")
 # An encrypted cluster and its backup, of format version 13 and feature level 15: `create_sample` of
 # tests/compat/test_stored_encryption.py.
 FORMAT_13 = FORMAT_2.with_name("13")
+# A cluster of feature level 16: `create_sample` of tests/compat/test_stored_accounts.py.
+FORMAT_14 = FORMAT_2.with_name("14")
 each_api = pytest.mark.parametrize("release", ALL_RELEASES, ids=lambda path: path.name)
 each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 
