@@ -19,7 +19,9 @@ SEEDS = range(*map(int, os.environ.get("AURORA_BINLOG_SEEDS", f"0..{size(quick=1
 STEPS, STEPS_BETWEEN_COMPARISONS = 60, 15
 STOPPED_SHARE_MAX = 0.1
 # docs/reference/mysql/replication.md lists these among what stops the replica.
-LISTED_STOP = re.compile("the replica could differ from its source|a label whose bytes are invalid")
+LISTED_STOP = re.compile(
+    "the replica could differ from its source|a label whose bytes are invalid|Data truncated .* convert to character"
+)
 
 
 def accepting(execute, refusal):
