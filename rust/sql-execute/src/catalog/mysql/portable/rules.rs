@@ -127,6 +127,22 @@ fn key_types(
     ids.iter().map(family).collect()
 }
 
+/// Whether a stored generated column reads one of a foreign key's columns.
+fn feeds_stored_column(table: &Table, key: &Reference) -> bool {
+    let columns = table.schema.columns();
+    let is_own = |id| {
+        key.columns
+            .iter()
+            .any(|at| columns[usize::from(*at)].id == id)
+    };
+    columns.iter().any(|column| {
+        let subject = aurora_engine::Subject::Column(column.id);
+        notes::read(table, subject, notes::COLUMN)
+            .and_then(|of: notes::Declared| of.generated)
+            .is_some_and(|of| of.is_stored && of.text.columns().any(is_own))
+    })
+}
+
 /// Whether MySQL accepts a foreign key. A parent that `find` lacks is assumed to suit it.
 pub fn is_portable(table: &Table, key: &Reference, find: Find<'_>) -> bool {
     let (def, columns) = (&key.def, || key.columns.iter().map(|at| usize::from(*at)));
@@ -145,5 +161,7 @@ pub fn is_portable(table: &Table, key: &Reference, find: Find<'_>) -> bool {
                 .is_some_and(|of: notes::ReferenceNote| of.missing.is_some()))
         && whole_key(&def.name).is_none()
         && !(is_adopted && has_action(ReferenceAction::SetDefault))
+        && !((assigns(key) || has_action(ReferenceAction::Cascade))
+            && feeds_stored_column(table, key))
         && (takes_null || !has_action(ReferenceAction::SetNull))
 }
