@@ -52,14 +52,16 @@ def test_clone_and_restore_encrypt_a_plain_cluster(tmp_path):
         check_verifies(tmp_path / command)
 
 
-def test_the_key_of_a_supervised_cluster_changes_while_it_serves(encrypted, tmp_path):
+def test_the_key_of_a_supervised_cluster_changes_while_it_serves(encrypted, tmp_path, capsys):
     old, new = key_file(tmp_path), key_file(tmp_path, OTHER_KEY)
     change = ["change-encryption-key", str(encrypted), FLAG, old, "--new-key-file", new]
     flags = ("--replicas", "1", "--http-port", "0", "--trust", "--backup", str(tmp_path / "backup"), FLAG, old)
     with serving(encrypted, *flags) as served:
         writer, _ = served.instances("writer", "replica")
         assert main(change) == 0
+        assert "Changed the key" in capsys.readouterr().out
         assert main(change) == 0, "the command can be repeated"
+        assert "already has the key" in capsys.readouterr().out
         shutil.copy(new, old)
         served.kill(writer)
         served.instances("writer", "replica")

@@ -30,15 +30,17 @@ def add_commands(commands: Commands) -> None:
 
 def _change_key(options: argparse.Namespace) -> int:
     old, new = encryption_key(options), read_encryption_key(options.new_key_file)
+    changed = old != new
     try:
         db = join_or_open(options.directory, old)
     except InvalidOption as error:
         if (error.option, error.got) != ("encryption_key", "another key"):
             raise
         # An interrupted run may have changed the key already, and this run then completes it.
-        db = join_or_open(options.directory, new)
+        db, changed = join_or_open(options.directory, new), False
     with db:
         db.change_encryption_key(new or b"")
     text = f"Changed the key of {options.directory}. Put the new key in the key file of each of its servers."
-    show(options, {"changed": True}, text)
+    unchanged = f"{options.directory} already has the key in {options.new_key_file}."
+    show(options, {"changed": changed}, text if changed else unchanged)
     return 0
