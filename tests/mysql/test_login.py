@@ -77,6 +77,18 @@ def test_a_change_of_user_needs_the_password_and_starts_a_new_session(guarded):
         connection.cmd_change_user("admin", "of änn", "aurora")
 
 
+def test_a_backup_user_can_lock_the_tables_that_it_may_read(guarded):
+    with guarded.connect() as admin, guarded.connect(user="ann", password="of änn".encode()) as ann:
+        ask(admin, "create table posts (a int primary key)")
+        ask(admin, "grant lock tables on aurora.* to ann")
+        assert refusal(ann, "lock tables posts read") == 1142
+        ask(admin, "grant select on aurora.* to ann")
+        ask(ann, "lock tables posts read")
+        assert ask(ann, "select * from posts") == []
+        ask(ann, "unlock tables")
+        assert refusal(ann, "insert into posts values (1)") == 1142
+
+
 def test_a_user_has_only_its_own_rights(guarded):
     with guarded.connect() as admin, guarded.connect(user="ann", password="of änn".encode()) as ann:
         guarded.db.sql("create table secrets (a int primary key)")

@@ -166,8 +166,7 @@ pub(super) fn without_token(error: Error) -> Error {
     if error.state() != SqlState::SYNTAX_ERROR {
         return error;
     }
-    let message =
-        "syntax error; its place is not quoted, because the statement may hold a password";
+    let message = "syntax error; the text at its place is not shown, because the statement may hold a password";
     Error::new(SqlState::SYNTAX_ERROR, message).at(error.position())
 }
 

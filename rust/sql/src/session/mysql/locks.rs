@@ -66,9 +66,14 @@ impl Session {
                 if temporary_owner(table.name()).is_some() {
                     continue;
                 }
-                // Any lock stops the writers, so a user who may only read cannot take one.
+                // Any lock stops the writers, so a user who may only read needs a privilege of its own for it.
+                let on = Guarded::Table(table.table().clone());
+                let any_of = match authority.allows_in(&on.schema().database, "LOCK TABLES") {
+                    true => Privileges::SELECT,
+                    false => Privileges::NONE,
+                };
                 let changes = Privileges::INSERT | Privileges::UPDATE | Privileges::DELETE;
-                authority.require(Guarded::Table(table.table().clone()), changes)?;
+                authority.require(on, any_of | changes)?;
                 *modes.entry(table.name().to_owned()).or_default() |= allows_writes;
             }
         }
