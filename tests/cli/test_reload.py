@@ -104,8 +104,13 @@ def test_the_log_is_reopened(tmp_path: Path, flags, processes) -> None:
 
 def test_a_variable_lets_sighup_end_the_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("AURORA_SIGHUP", "stop")
-    with serving(tmp_path / "shop", "--trust") as served:
-        assert served.stop(signal.SIGHUP) == -signal.SIGHUP
+    # Under nohup, the server would inherit that the signal is ignored.
+    inherited = signal.signal(signal.SIGHUP, signal.SIG_DFL)
+    try:
+        with serving(tmp_path / "shop", "--trust") as served:
+            assert served.stop(signal.SIGHUP) == -signal.SIGHUP
+    finally:
+        signal.signal(signal.SIGHUP, inherited)
 
 
 def test_a_program_reloads_its_server(tmp_path: Path) -> None:

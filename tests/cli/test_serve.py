@@ -139,8 +139,8 @@ def test_the_old_password_fails_as_soon_as_the_server_accepts_logins(db, monkeyp
     db.sql("ALTER ROLE admin PASSWORD 'old'")
     start = Server.__init__
 
-    def start_and_log_in(server, *arguments):
-        start(server, *arguments)
+    def start_and_log_in(server, *arguments, **options):
+        start(server, *arguments, **options)
         with pytest.raises(psycopg.OperationalError, match="password"):
             connect(server.url, password="old")
 

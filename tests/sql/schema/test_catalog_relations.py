@@ -11,7 +11,7 @@ COLUMNS = """
     FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace JOIN pg_attribute ON attrelid = c.oid
     JOIN pg_type t ON t.oid = atttypid
     WHERE nspname IN ('pg_catalog', 'information_schema') AND relkind IN ('r', 'v') AND attnum > 0 ORDER BY 1, attnum"""
-OUR_OWN = "pg_catalog.aurora_stat_statements"
+OUR_OWN = {"pg_catalog.aurora_stat_statements", "pg_catalog.aurora_stat_statements_info"}
 # The manual lists these differences.
 AS_TEXT = dict.fromkeys(["pg_node_tree", "pg_ndistinct", "pg_dependencies", "pg_mcv_list"], "text")
 AS_TEXT |= dict.fromkeys(["aclitem[]", "anyarray", "pg_statistic[]"], "text[]")
@@ -78,7 +78,7 @@ def test_every_relation_has_the_columns_of_postgresql(reference):
         for relation, column, kind in reference.execute(COLUMNS)
     ]
     with au.open(memory=True) as db:
-        ours = [tuple(row) for row in db.sql(COLUMNS) if row[0] != OUR_OWN]
+        ours = [tuple(row) for row in db.sql(COLUMNS) if row[0] not in OUR_OWN]
     assert sorted(set(ours) ^ set(theirs)) == []
     assert ours == theirs
 
