@@ -87,6 +87,7 @@ def test_a_backup_user_can_lock_the_tables_that_it_may_read(guarded):
         assert ask(ann, "select * from posts") == []
         ask(ann, "unlock tables")
         assert refusal(ann, "insert into posts values (1)") == 1142
+        ask(admin, "revoke select, lock tables on aurora.* from ann")
 
 
 def test_a_user_has_only_its_own_rights(guarded):

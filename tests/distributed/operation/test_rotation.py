@@ -9,6 +9,7 @@ import signal
 import socket
 import ssl
 import stat
+import time
 from contextlib import closing
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -119,6 +120,14 @@ def test_up_rotates_its_certificates_and_logs_under_load(tmp_path: Path) -> None
         ask(started["url"], "INSERT INTO commits VALUES (-1)")
 
 
+def reaches_etcd(db) -> bool:
+    try:
+        db.snapshot(f"at {time.monotonic_ns()}")
+    except ex.AuroraError:
+        return False
+    return True
+
+
 @pytest.mark.crash
 def test_members_on_several_machines_take_each_step_in_turn(tmp_path: Path) -> None:
     source = tmp_path / "source"
@@ -167,6 +176,8 @@ def test_members_on_several_machines_take_each_step_in_turn(tmp_path: Path) -> N
         with pytest.raises(ex.InvalidOption, match=r"ca\.pem has no certificate"):
             db.reload_certificates()
         install("writer")
+        # A close gives up the lease only if etcd answers, and etcd has just been restarted.
+        assert eventually(lambda: reaches_etcd(db), every_s=0.1)
         db.close()
         db = cluster.open()
         insert(db, range(-1, 0))
