@@ -9,7 +9,6 @@ import signal
 import socket
 import ssl
 import stat
-import time
 from contextlib import closing
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -121,11 +120,8 @@ def test_up_rotates_its_certificates_and_logs_under_load(tmp_path: Path) -> None
 
 
 def reaches_etcd(db) -> bool:
-    try:
-        db.snapshot(f"at {time.monotonic_ns()}")
-    except ex.AuroraError:
-        return False
-    return True
+    changes = [event.what for event in db.events() if event.what in ("etcd unreachable", "etcd is back")]
+    return changes[-1:] != ["etcd unreachable"]
 
 
 @pytest.mark.crash
@@ -176,7 +172,7 @@ def test_members_on_several_machines_take_each_step_in_turn(tmp_path: Path) -> N
         with pytest.raises(ex.InvalidOption, match=r"ca\.pem has no certificate"):
             db.reload_certificates()
         install("writer")
-        # A close gives up the lease only if etcd answers, and etcd has just been restarted.
+        # A close gives up the lease only if etcd answered the last renewal, and etcd has just been restarted.
         assert eventually(lambda: reaches_etcd(db), every_s=0.1)
         db.close()
         db = cluster.open()
