@@ -94,10 +94,11 @@ impl Design {
                     // In place, the default would be set before the column is extended.
                     let has_special_default = matches!(&column.sql.default, ColumnDefault::Value(value) if old.columns[at].needs_extension(value));
                     let gets_null = column.sql.nullable && !old.columns[at].nullable;
+                    let changes_index = gets_null && is_indexed_without_null(table, at);
                     ddl.keeps_values(column, &old.columns[at])
                         && !ddl.stores_again(self, &old.columns[at])
                         && !has_special_default
-                        && !(gets_null && is_indexed_without_null(table, at))
+                        && !changes_index
                 })
         };
         key.map(|part| (id_at(part.column), part.descending))
