@@ -119,11 +119,6 @@ def test_up_rotates_its_certificates_and_logs_under_load(tmp_path: Path) -> None
         ask(started["url"], "INSERT INTO commits VALUES (-1)")
 
 
-def reaches_etcd(db) -> bool:
-    changes = [event.what for event in db.events() if event.what in ("etcd unreachable", "etcd is back")]
-    return changes[-1:] != ["etcd unreachable"]
-
-
 @pytest.mark.crash
 def test_members_on_several_machines_take_each_step_in_turn(tmp_path: Path) -> None:
     source = tmp_path / "source"
@@ -172,10 +167,9 @@ def test_members_on_several_machines_take_each_step_in_turn(tmp_path: Path) -> N
         with pytest.raises(ex.InvalidOption, match=r"ca\.pem has no certificate"):
             db.reload_certificates()
         install("writer")
-        # A close gives up the lease only if etcd answered the last renewal, and etcd has just been restarted.
-        assert eventually(lambda: reaches_etcd(db), every_s=0.1)
         db.close()
-        db = cluster.open()
+        # A close keeps the lease if the last renewal fell into etcd's restart.
+        db = cluster.open(takeover=True)
         insert(db, range(-1, 0))
         assert keys(db) == [-1, *committed]
         assert not [name for name in NAMES if "refused" in cluster.log(name)]
