@@ -115,11 +115,11 @@ def test_so_does_one_in_mysqls_dialect(db, relation, column, count):
 
 
 def test_every_lookup_finds_what_a_scan_finds(db):
-    """Each statement changes the rows of the two views that are left out."""
+    """Each statement changes the rows of the views that are left out."""
     keys = db.sql(
         """SELECT table_schema || '.' || table_name, column_name FROM information_schema.columns
         WHERE table_schema <> 'public' AND udt_name IN ('oid', 'name')
-        AND table_name NOT IN ('pg_stat_activity', 'pg_stat_database')"""
+        AND table_name NOT IN ('pg_stat_activity', 'pg_stat_database', 'aurora_stat_statements')"""
     ).to_list()
     choose = random.Random(1).choice
     for relation, group in itertools.groupby(keys, key=lambda key: key[0]):
