@@ -128,7 +128,7 @@ def operating(options: argparse.Namespace, title: str) -> Iterator[Cluster]:
 
 
 def attach_audit_log(options: argparse.Namespace, db: Cluster) -> None:
-    """Gives a cluster the file of ``--audit-log``, if the command has got one."""
+    """Gives a cluster the file of ``--audit-log``, if the command was given one."""
     if (path := getattr(options, "audit_log", None)) is not None:
         audit.attach(db, path)
 
