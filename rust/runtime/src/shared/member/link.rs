@@ -379,6 +379,8 @@ impl Core {
                                 Some(detail),
                                 Some(begun.elapsed()),
                             );
+                            // An owner that dies before its first round of maintenance would leave no trace.
+                            events.write();
                             let sequencer = owner.cluster().engine();
                             cold_sequencer = Some((sequencer.clone(), sequencer.branch()));
                             *self.owner.lock() = Some(Arc::new(owner));
