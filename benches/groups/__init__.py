@@ -10,6 +10,7 @@ MODULES = {path.stem: f"{__name__}.{path.parent.name}.{path.stem}" for path in P
 SERVED = (
     "serve_tpch",
     "serve_tpcc",
+    "serve_sustained",
     "serve_shapes",
     "serve_changes",
     "serve_large_update",

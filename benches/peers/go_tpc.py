@@ -5,13 +5,25 @@ from __future__ import annotations
 import re
 import subprocess
 import time
+from decimal import Decimal
 from urllib.parse import urlsplit
+
+import psycopg
 
 from benches.peers.sysbench import Missing
 from benches.report import ROOT
 
 PROGRAM = ROOT / ".go-tpc" / "go-tpc"
-CLIENTS = 8
+CLIENTS = 16
+WAREHOUSES = 4
+BALANCES = (
+    ("sum(w_ytd) from warehouse", "sum(d_ytd) from district"),
+    ("sum(w_ytd) from warehouse", "sum(h_amount) from history"),
+    ("sum(d_next_o_id - 1) from district", "count(*) from orders"),
+    ("sum(o_ol_cnt) from orders", "count(*) from order_line"),
+    ("count(*) from orders where o_carrier_id is null", "count(*) from new_order"),
+)
+"""Totals that every transaction keeps equal. go-tpc's own check has a quadratic query, which takes minutes."""
 
 
 class Tpcc:
@@ -20,6 +32,7 @@ class Tpcc:
     def __init__(self, url: str, warehouses: int) -> None:
         if not PROGRAM.exists():
             raise Missing("go-tpc is not installed; run `make go-tpc`")
+        self._url = url
         server = urlsplit(url)
         self._options = {
             "driver": "postgres",
@@ -57,3 +70,19 @@ class Tpcc:
         output = self._run("run", f"--time={seconds}s")
         minutes = (time.perf_counter() - began) / 60
         return sum(map(int, re.findall(r"\[Summary\] NEW_ORDER - .*?Count: (\d+)", output))) / minutes
+
+    def orders(self) -> int:
+        """Return the number of committed orders."""
+        return int(self._total("sum(d_next_o_id - 1) from district"))
+
+    def check(self) -> None:
+        """Raise an error unless the tables agree with each other. No client may be running."""
+        for pair in BALANCES:
+            one, other = map(self._total, pair)
+            if one != other:
+                raise AssertionError(f"{pair[0]} is {one}, but {pair[1]} is {other}")
+
+    def _total(self, total: str) -> Decimal | int:
+        with psycopg.connect(self._url, autocommit=True) as connection:
+            found: Decimal | int = connection.execute(f"select {total}").fetchall()[0][0]
+            return found

@@ -64,7 +64,7 @@ def run(context: Context) -> Iterator[Row]:
                 yield _compare(
                     f"pgbench -S, 8 clients, {mode}", ours(*select), ("PostgreSQL", theirs(*select), 1), rounds
                 )
-            yield _compare("pgbench, 16 clients", ours(16), ("PostgreSQL", theirs(16), 0.8), rounds)
+            yield _compare("pgbench, 16 clients", ours(16), ("PostgreSQL", theirs(16), 1.4), rounds)
         (context.folder / "quorum").mkdir(mode=0o755)
         with Quorum(context.folder / "quorum") as servers:
             peer = "PostgreSQL, 4 of 6 copies", filled(servers.url)(16), 2

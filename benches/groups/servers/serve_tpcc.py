@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import psycopg
 
 from benches.measure import in_turns
-from benches.peers.go_tpc import CLIENTS, Tpcc
+from benches.peers.go_tpc import CLIENTS, WAREHOUSES, Tpcc
 from benches.peers.servers import FOR_SSD, Single, our_server
 from benches.report import Budget, Row
 
@@ -16,24 +16,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from benches.groups import Context
-
-WAREHOUSES = 4
-BALANCES = (
-    ("sum(w_ytd) from warehouse", "sum(d_ytd) from district"),
-    ("sum(w_ytd) from warehouse", "sum(h_amount) from history"),
-    ("sum(d_next_o_id - 1) from district", "count(*) from orders"),
-    ("sum(o_ol_cnt) from orders", "count(*) from order_line"),
-    ("count(*) from orders where o_carrier_id is null", "count(*) from new_order"),
-)
-"""Totals that every transaction keeps equal. go-tpc's own check has a quadratic query, which takes minutes."""
-
-
-def _check(url: str) -> None:
-    with psycopg.connect(url, autocommit=True) as connection:
-        for pair in BALANCES:
-            one, other = (connection.execute(f"select {total}").fetchone() for total in pair)
-            if one != other:
-                raise AssertionError(f"{pair[0]} is {one}, but {pair[1]} is {other}")
 
 
 def run(context: Context) -> Iterator[Row]:
@@ -48,7 +30,7 @@ def run(context: Context) -> Iterator[Row]:
             connection.execute("vacuum analyze")
             connection.execute("checkpoint")
         what = f"TPC-C new orders, {CLIENTS} clients, {warehouses} warehouses"
-        peer = "PostgreSQL", partial(theirs.rate, seconds), Budget(">=", 0.8)
+        peer = "PostgreSQL", partial(theirs.rate, seconds), Budget(">=", 1.3)
         row = in_turns("serve_tpcc", what, "/min", partial(ours.rate, seconds), peer, context.rounds)
-        _check(url)
+        ours.check()
     yield row

@@ -1,0 +1,106 @@
+"""Whether `aurora-engine serve` keeps its rate under TPC-C, and whether its memory and disk space level off."""
+
+from __future__ import annotations
+
+import datetime as dt
+import time
+from concurrent.futures import Future, ThreadPoolExecutor, wait
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+import aurora_engine as au
+from benches.peers.go_tpc import WAREHOUSES, Tpcc
+from benches.peers.servers import our_server, resident_kb
+from benches.report import Budget, Row
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+    from benches.groups import Context
+
+GROUP = "serve_sustained"
+TURNS_PER_STAGE = 500
+"""A stage lasts 5 minutes with the default `--seconds`."""
+STAGES = 4
+"""The stages with the default backtrack window, which no version leaves during the run."""
+SHORT_WINDOW_STAGES = 2
+WINDOWS_PER_STAGE = 5
+
+
+@dataclass(frozen=True)
+class Reading:
+    """The server's state at the end of a stage."""
+
+    minutes: float
+    orders: int
+    memory_mb: float
+    disk_mb: float
+
+    def rate_since(self, earlier: Reading) -> float:
+        """Return the new orders per minute."""
+        return (self.orders - earlier.orders) / (self.minutes - earlier.minutes)
+
+    def growth_since(self, earlier: Reading) -> float:
+        """Return the KB by which the directory has grown for each new order."""
+        return 1e3 * (self.disk_mb - earlier.disk_mb) / (self.orders - earlier.orders)
+
+
+def _disk_mb(folder: Path) -> float:
+    """Return the space of the files. One with several hard links counts once."""
+    blocks = {}
+    for path in folder.rglob("*"):
+        with suppress(FileNotFoundError):
+            found = path.stat()
+            blocks[found.st_ino] = found.st_blocks
+    return sum(blocks.values()) * 512 / 1e6
+
+
+def _readings(context: Context, stage_s: float) -> list[Reading]:
+    """Return the state at the start, and after each stage of one uninterrupted run."""
+    folder = context.folder / "ours"
+    with our_server(folder) as (url, pid), ThreadPoolExecutor(1) as pool:
+        tpcc = Tpcc(url, context.scaled(WAREHOUSES))
+        tpcc.prepare()
+
+        def read() -> Reading:
+            return Reading(time.monotonic() / 60, tpcc.orders(), resident_kb(pid) / 1e3, _disk_mb(folder))
+
+        readings = [read()]
+        stages = STAGES + SHORT_WINDOW_STAGES
+        clients: Future[float] = pool.submit(tpcc.rate, stages * stage_s)
+        for stage in range(stages):
+            if stage == STAGES:
+                with au.open(folder, shared=True) as db:
+                    db.set_backtrack_window(dt.timedelta(seconds=stage_s / WINDOWS_PER_STAGE))
+            if wait([clients], stage_s).done:
+                clients.result()
+            readings.append(read())
+        clients.result()
+        tpcc.check()
+    return readings
+
+
+def _row(what: str, unit: str, later: float, earlier: tuple[str, float], budget: Budget) -> Row:
+    name, figure = earlier
+    return Row(GROUP, what, later, unit, name, figure, later / figure, budget)
+
+
+def run(context: Context) -> Iterator[Row]:
+    """Run TPC-C for 20 minutes, and then for 10 more with a short backtrack window."""
+    stage_s = TURNS_PER_STAGE * context.seconds
+    readings = _readings(context, stage_s)
+    start, first, half = readings[0], readings[1], readings[STAGES // 2]
+    before_last, last = readings[STAGES - 1 : STAGES + 1]
+    stage, whole = f"{stage_s / 60:g}", f"{STAGES * stage_s / 60:g}"
+
+    what = f"TPC-C new orders in the last {stage} of {whole} minutes"
+    peer = f"the first {stage}", first.rate_since(start)
+    yield _row(what, "/min", last.rate_since(before_last), peer, Budget(">=", 0.85))
+    peer = "after half that time", half.memory_mb
+    yield _row(f"memory after {whole} minutes", "MB", last.memory_mb, peer, Budget("<=", 1.25))
+    # The tables grow with each order, so the space cannot stop growing altogether.
+    what = "disk space for each new order, once old versions leave the backtrack window"
+    peer = "while the window keeps them all", last.growth_since(start)
+    yield _row(what, "KB", readings[-1].growth_since(readings[-2]), peer, Budget("<=", 0.5))
