@@ -9,7 +9,7 @@ import aurora_engine as au
 from benches.measure import Sample, fresh, interleave, paired_row, rates_of, run_each, run_one, run_threads
 from benches.mode import open_cluster
 from benches.peers.mix_peers import PAYLOAD, PEERS, RANGE, Keys, MixPeer, Steps, tag_of
-from benches.report import Row
+from benches.report import Budget, Row
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -35,6 +35,7 @@ OPERATIONS = {
     "index": "index lookups",
 }
 THREADS = (1, 16)
+TARGETS = {("index lookups, 1 thread, data ten times the cache", "SQLite"): Budget(">=", 0.8)}
 KEYS_PER_SLOT = 1_024
 """Rows that a slot inserts or deletes."""
 
@@ -128,9 +129,10 @@ def run(context: Context, rows: int | None = None) -> Iterator[Row]:
                     rates = rates_of(interleave(slots, context.rounds))
                     ours = rates[OurMix.name]
                     many = "1 thread" if threads == 1 else f"{threads} threads"
+                    label = f"{plural}, {many}, data {what}"
                     for peer in PEERS:
-                        compared = peer.name, rates[peer.name], None
-                        yield paired_row("mixes", f"{plural}, {many}, data {what}", "/s", ours, compared)
+                        compared = peer.name, rates[peer.name], TARGETS.get((label, peer.name))
+                        yield paired_row("mixes", label, "/s", ours, compared)
         finally:
             for engine in engines:
                 engine.close()
