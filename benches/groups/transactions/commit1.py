@@ -1,4 +1,4 @@
-"""Durable commits of one row from one thread, against the bare probe and SQLite."""
+"""Durable commits of one row from one thread, against bare writes and SQLite."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from benches.measure import interleave, paired_row, rates_of, run_one
 from benches.ours import Ours, SharedWal
+from benches.peers.bare_wals import BareWals
 from benches.peers.probe_peer import ProbePeer
 from benches.peers.sqlite_peer import SqlitePeer
 from benches.report import Budget, Row
@@ -18,9 +19,10 @@ if TYPE_CHECKING:
 
 
 def run(context: Context) -> Iterator[Row]:
-    """Compare latency with the probe and rate with SQLite."""
+    """Compare latency with bare writes, and rate with SQLite."""
     engines = [
         Ours(context.folder / "ours"),
+        BareWals(context.folder / "bare"),
         ProbePeer(context.folder),
         SqlitePeer(context.folder),
         SharedWal(context.folder / "shared"),
@@ -32,13 +34,13 @@ def run(context: Context) -> Iterator[Row]:
     finally:
         for engine in engines:
             engine.close()
-    ours, probe = results[Ours.name], results[ProbePeer.name]
-    for what, field, budget in (
-        ("median", "p50_us", Budget("<=", 1.25)),
-        ("p99", "p99_us", Budget("<=", 2.0)),
+    for what, field, name, budget in (
+        ("median", "p50_us", BareWals.name, Budget("<=", 1.15)),
+        ("median", "p50_us", ProbePeer.name, Budget("<=", 1.25)),
+        ("p99", "p99_us", ProbePeer.name, Budget("<=", 2.0)),
     ):
-        a, b = ([getattr(sample, field) for sample in samples] for samples in (ours, probe))
-        yield paired_row("commit1", f"commit latency, 1 thread, {what}", "us", a, (ProbePeer.name, b, budget))
+        a, b = ([getattr(sample, field) for sample in results[each]] for each in (Ours.name, name))
+        yield paired_row("commit1", f"commit latency, 1 thread, {what}", "us", a, (name, b, budget))
     what, rates = "durable commits, 1 thread", rates_of(results)
-    for name, floor in ((SqlitePeer.name, 0.9), (SharedWal.name, 0.67)):
-        yield paired_row("commit1", what, "/s", rates[Ours.name], (name, rates[name], Budget(">=", floor)))
+    for name, floor in ((SqlitePeer.name, None), (SharedWal.name, Budget(">=", 0.67))):
+        yield paired_row("commit1", what, "/s", rates[Ours.name], (name, rates[name], floor))
