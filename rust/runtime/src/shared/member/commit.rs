@@ -115,6 +115,12 @@ impl ForwardedCommit {
         matches!(self.progress.lock().outcome, Some(Err(Error::Interrupted)))
     }
 
+    /// Whether the commit has run and only waits for durability, or is on its way without help from the waiting
+    /// thread. If not, [`Member::wait_forwarded`] must still run it.
+    pub fn has_lsn(&self) -> bool {
+        (self.held.lock().as_ref()).is_none_or(|held| held.request.is_none())
+    }
+
     /// Leaves the commit to the owner's threads, for a caller that will not block.
     pub fn send(&self) {
         *self.rows.lock() = None;

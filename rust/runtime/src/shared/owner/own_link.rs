@@ -5,6 +5,7 @@
 //! been served, which keeps each transaction's requests in order. Replies and the change stream (the feed) go through
 //! one queue, which keeps them in order too.
 
+use std::cell::Cell;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,14 +20,14 @@ use crate::shared::message::{ToMember, ToOwner};
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
 use crate::shared::owner::replies::{Batch, Replier};
-use crate::shared::owner::slow::is_long_wait;
+use crate::shared::owner::slow::{HandsOffAt, is_long_wait};
 use crate::shared::socket::{Outbox, frame_of, without_wakeup};
 use crate::util::clock::wall_us;
 use crate::util::interrupt::Interrupt;
 
 /// [`OwnLink::try_commit`] declines a commit of at least this many rows or KiB. Running it on the calling thread would
 /// stall an event loop, and a cache miss would waste the work done.
-const IMMEDIATE_SIZE_MAX: usize = 64;
+const IMMEDIATE_SIZE_MAX: usize = 256;
 
 /// Applies the messages in the member's in-memory queue. Returns false if that would exceed the [`Effort`].
 pub(in crate::shared) type Follow = Arc<dyn Fn(Effort) -> bool + Send + Sync>;
@@ -43,9 +44,8 @@ pub(in crate::shared) enum Effort {
 pub(in crate::shared) struct OwnLink {
     server: Weak<Server>,
     peer: Weak<Peer>,
-    /// Whether ordinary requests may bypass the socket. False in a distributed cluster, where only uncontended locks
-    /// and large commits bypass the socket. Network latency dominates the other requests.
-    serves_requests: bool,
+    /// The waits at which a commit moves to another thread.
+    hands_off_at: HandsOffAt,
     /// The number of lock requests and commits sent through the socket.
     sent: AtomicU64,
     follow: Follow,
@@ -58,7 +58,10 @@ impl OwnLink {
         OwnLink {
             server: Arc::downgrade(server),
             peer: Arc::downgrade(peer),
-            serves_requests: server.cluster.parts().storage.remote.is_none(),
+            hands_off_at: match server.cluster.parts().storage.remote {
+                Some(_) => waits_for_network,
+                None => waits_for_storage,
+            },
             sent: AtomicU64::new(0),
             follow,
             replier: OnceLock::new(),
@@ -86,7 +89,7 @@ impl OwnLink {
         self.peer.upgrade().is_some_and(|peer| {
             let is_idle =
                 peer.requests_served.load(Ordering::Acquire) == self.sent.load(Ordering::Acquire);
-            (is_large_commit || self.serves_requests && is_idle)
+            (is_large_commit || is_idle)
                 && peer.may_take_locks.try_read().is_some_and(|takes| *takes)
         })
     }
@@ -118,16 +121,14 @@ impl OwnLink {
     /// [`Error::Interrupted`].
     pub fn sync(&self, durable: Lsn, interrupt: Interrupt<'_>) -> Result<Option<(u64, Lsn)>> {
         let both = self.server.upgrade().zip(self.peer.upgrade());
-        let Some((server, peer)) =
-            both.filter(|(_, peer)| self.serves_requests && peer.outbox.has_local_queue())
-        else {
+        let Some((server, peer)) = both.filter(|(_, peer)| peer.outbox.has_local_queue()) else {
             return Ok(None);
         };
         let cluster = &server.cluster;
-        match cluster.wait_durable(durable.min(cluster.engine().published()), interrupt) {
-            Ok(()) => {}
-            Err(Error::Interrupted) => return Err(Error::Interrupted),
-            Err(_) => return Ok(None),
+        let durable = durable.min(cluster.engine().published());
+        match wait_on_link(&peer, interrupt, |stop| cluster.wait_durable(durable, stop))? {
+            Some(Ok(())) if !server.is_replaced() => {}
+            _ => return Ok(None),
         }
         // Hold this guard so that the answer cannot be stale: the next owner cannot open the cluster and acknowledge
         // later commits until the guard is released.
@@ -154,7 +155,7 @@ impl OwnLink {
         else {
             return None;
         };
-        if !self.serves_requests || set.has_drafts() || set.reaches(IMMEDIATE_SIZE_MAX) {
+        if set.has_drafts() || set.reaches(IMMEDIATE_SIZE_MAX) {
             return None;
         }
         let (server, peer) = self.server.upgrade().zip(self.peer.upgrade())?;
@@ -201,7 +202,7 @@ impl OwnLink {
             } => {
                 let mut commit = server.forwarded((id, branch), token, set);
                 let has_outcome = !commit.set.is_spilled()
-                    && server.commit(&peer, &mut commit, waits_for_storage, batch)?;
+                    && server.commit(&peer, &mut commit, self.hands_off_at, batch)?;
                 waiting = (!has_outcome).then_some(commit);
                 Ok(())
             }
@@ -220,7 +221,8 @@ impl OwnLink {
         batch
     }
 
-    /// Waits until a commit is durable, and delivers its reply.
+    /// Waits until a commit is durable, and delivers its reply. If the link ends first, the reply thread or the next
+    /// owner delivers it.
     ///
     /// # Errors
     /// [`Error::Interrupted`]. The reply thread then delivers the reply.
@@ -229,10 +231,12 @@ impl OwnLink {
             return Ok(());
         };
         if let [(_, Ok(Some(commit)))] = &batch.commits[..]
-            && let Err(Error::Interrupted) = server.cluster.confirm(commit, interrupt)
+            && let stopped @ (Ok(None) | Err(_)) = wait_on_link(&peer, interrupt, |stop| {
+                server.cluster.confirm(commit, stop)
+            })
         {
             self.answer_later(batch);
-            return Err(Error::Interrupted);
+            return stopped.map(drop);
         }
         without_wakeup(|| server.reply_apart(&peer, batch));
         (self.follow)(Effort::Unlimited);
@@ -269,6 +273,33 @@ fn waits_for_storage(stop: &Stop, set: &WriteSet) -> bool {
                 | Stop::NeedSegment
                 | Stop::Failed(EngineError::Volume(Refused::BackPressure { .. }))
         )
+}
+
+/// The same in a distributed cluster, where a page read may hang too.
+fn waits_for_network(stop: &Stop, set: &WriteSet) -> bool {
+    matches!(stop, Stop::NeedPage { .. }) || waits_for_storage(stop, set)
+}
+
+/// Runs a wait for the owner's storage, and returns its result. Returns `None` if the link has ended first: an owner
+/// that was cut off from its nodes may wait for long, while its successor already knows the answer.
+///
+/// # Errors
+/// [`Error::Interrupted`].
+fn wait_on_link(
+    peer: &Peer,
+    interrupt: Interrupt<'_>,
+    wait: impl FnOnce(Interrupt<'_>) -> Result<()>,
+) -> Result<Option<Result<()>>> {
+    let has_ended = Cell::new(false);
+    let should_stop = || {
+        has_ended.set(peer.may_take_locks.try_read().is_none_or(|takes| !*takes));
+        has_ended.get() || interrupt()
+    };
+    match wait(&should_stop) {
+        Err(Error::Interrupted) if has_ended.get() => Ok(None),
+        Err(Error::Interrupted) => Err(Error::Interrupted),
+        result => Ok(Some(result)),
+    }
 }
 
 /// Serves a request on the calling thread, in place of the link's thread. Returns `None` if the link is closing. The
