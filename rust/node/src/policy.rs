@@ -1,8 +1,10 @@
 //! When a node flushes, and how it spends its background I/O on compaction, garbage collection and the scrub.
 
+use std::time::Duration;
+
 use aurora_page::{Lsn, inject_bug};
 use aurora_redo::PgId;
-use aurora_store::{NodeStore, Roots, SharedImages, StoreError, WalSet};
+use aurora_store::{Load, NodeStore, Roots, Round, SharedWork, StoreError, WalSet};
 
 /// A node flushes when its records take this much memory. A small record takes several times its size in the WAL.
 pub const FLUSH_AT_MEMORY_BYTES: u64 = 4 << 20;
@@ -10,6 +12,15 @@ pub const FLUSH_AT_MEMORY_BYTES: u64 = 4 << 20;
 const FLUSH_AT_BYTES: u64 = 40 << 20;
 /// The scrub reads one byte for this many bytes of compaction's budget.
 pub(crate) const SCRUB_SHARE: u64 = 16;
+/// The load is heavy from this many records a second.
+const HEAVY_RECORDS_PER_S: u128 = 2000;
+/// Reads from storage matter if there is one for this many records. The longer chains then cost about as much as the
+/// images that would shorten them.
+const RECORDS_PER_READ: u64 = 256;
+/// The rates are measured over at least this long.
+const LOAD_PERIOD: Duration = Duration::from_millis(500);
+/// A high rate counts for this long afterwards, so that a short stall does not set off all the postponed work.
+const LOAD_HOLD: Duration = Duration::from_secs(2);
 
 /// Whether a WAL, or the memory of one of its nodes, is full enough for a flush.
 pub fn is_flush_due<'s>(wal: &WalSet, stores: impl IntoIterator<Item = &'s NodeStore>) -> bool {
@@ -30,12 +41,51 @@ pub fn slices(budget: u64, slice: u64) -> impl Iterator<Item = u64> {
     (0..budget.div_ceil(slice)).map(move |index| (budget - index * slice).min(slice))
 }
 
+/// Derives the [`Load`] from the rates of records and of page reads.
+#[derive(Debug, Default)]
+pub struct LoadMeter {
+    /// The VDL and the count of reads when the current period began. LSNs are dense, so the VDL counts records.
+    start: Option<(Lsn, u64)>,
+    period: Duration,
+    /// How much longer each rate counts as high.
+    writes_hold: Duration,
+    reads_hold: Duration,
+}
+
+impl LoadMeter {
+    /// Returns the load. `reads` is the total of [`NodeStore::pages_read`], and `elapsed` the time since the last call.
+    pub fn measure(&mut self, vdl: Lsn, reads: u64, elapsed: Duration) -> Load {
+        let start = *self.start.get_or_insert((vdl, reads));
+        self.period += elapsed;
+        if self.period >= LOAD_PERIOD {
+            let period = std::mem::take(&mut self.period);
+            let hold = |left: Duration, is_high| match is_high {
+                true => LOAD_HOLD,
+                false => left.saturating_sub(period),
+            };
+            let records = vdl.0.saturating_sub(start.0.0);
+            let is_heavy = u128::from(records) * 1000 >= HEAVY_RECORDS_PER_S * period.as_millis();
+            let is_read = reads.saturating_sub(start.1) > records / RECORDS_PER_READ;
+            self.writes_hold = hold(self.writes_hold, is_heavy);
+            self.reads_hold = hold(self.reads_hold, is_read);
+            self.start = Some((vdl, reads));
+        }
+        match (self.writes_hold.is_zero(), self.reads_hold.is_zero()) {
+            (true, _) => Load::Light,
+            (false, false) => Load::Mixed,
+            (false, true) => Load::WriteOnly,
+        }
+    }
+}
+
 /// One slice of compaction and garbage collection.
 pub struct Compaction<'a> {
     /// The page versions that must be kept.
     pub roots: &'a Roots,
-    /// Page images for the same roots, which the nodes of one process build only once.
-    pub images: Option<&'a SharedImages<'a>>,
+    /// The load on the volume, from a [`LoadMeter`].
+    pub load: Load,
+    /// Images and merges for the same roots, which the nodes of one process compute only once.
+    pub shared: Option<&'a SharedWork>,
     /// About how many bytes each of the two steps may use.
     pub step_bytes: u64,
     /// About how many both together may use.
@@ -47,7 +97,8 @@ impl<'a> Compaction<'a> {
     pub fn new(roots: &'a Roots, step_bytes: u64) -> Compaction<'a> {
         Compaction {
             roots,
-            images: None,
+            load: Load::Light,
+            shared: None,
             step_bytes,
             total_bytes: u64::MAX,
         }
@@ -70,12 +121,15 @@ impl<'a> Compaction<'a> {
         inject_bug!(ImageAboveVdl => let for_images = &all);
         let vacated =
             (mapped.into_iter()).try_for_each(|pg| store.reclaim_if_unused(pg, roots).map(drop));
-        let compacted = match self.images {
-            Some(images) => store.compact_sharing(self.step_bytes, images),
-            None => store.compact(self.step_bytes, for_images),
+        let (load, shared) = (self.load, self.shared);
+        let round = |roots| Round {
+            roots,
+            load,
+            shared,
         };
+        let compacted = store.compact_in(round(for_images), self.step_bytes);
         let left = (self.total_bytes).saturating_sub(*compacted.as_ref().unwrap_or(&0));
-        let collected = store.collect(self.step_bytes.min(left), roots);
+        let collected = store.collect_in(round(roots), self.step_bytes.min(left));
         let mut used = 0;
         for step in [vacated.map(|()| 0), compacted, collected] {
             match step {
@@ -90,6 +144,20 @@ impl<'a> Compaction<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_load_follows_the_rates_and_outlasts_a_short_stall() {
+        use Load::{Light, Mixed, WriteOnly};
+        let (mut meter, mut vdl, mut reads) = (LoadMeter::default(), 1 << 40, 500);
+        let mut second = |(more_records, more_reads)| {
+            (vdl, reads) = (vdl + more_records, reads + more_reads);
+            meter.measure(Lsn(vdl), reads, Duration::from_secs(1))
+        };
+        let busy = [(0, 0), (100, 0), (9000, 5), (0, 0), (9000, 500)].map(&mut second);
+        assert_eq!(busy, [Light, Light, WriteOnly, WriteOnly, Mixed]);
+        let calming = [(9000, 0), (9000, 0), (0, 0), (0, 0)].map(&mut second);
+        assert_eq!(calming, [Mixed, WriteOnly, WriteOnly, Light]);
+    }
 
     #[test]
     fn a_high_limit_gives_more_slices_and_no_longer_ones() {

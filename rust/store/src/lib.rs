@@ -84,6 +84,8 @@ pub use backup::{
 pub use blob::run::BlobRun;
 pub use blob::writer::{BlobLayout, BlobPart, BlobWriter, PersistedBlob};
 pub use compact::flush::{Flush, Frozen, flush_together};
+pub use compact::round::{Load, Round};
+pub use compact::shared::SharedWork;
 pub use disk::link::is_link_unsupported;
 pub use disk::mem_disk::MemDisk;
 pub use disk::{
@@ -91,7 +93,6 @@ pub use disk::{
 };
 pub use error::{LogError, NotRestoredYet, Shortage, StoreError, is_full, is_host_error};
 pub use fork::{Fork, fork_linked};
-pub use layer::shared_images::SharedImages;
 pub use meta::identity::{IDENTITY_FILE, NodeIdentity};
 pub use node::{ForkTarget, NodeStore};
 pub use read::materialize::CaughtUp;

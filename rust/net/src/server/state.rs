@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
+use aurora_node::policy::LoadMeter;
 use aurora_node::wire::{Identity, Report, Size};
 use aurora_node::{
     Checkpoint, CorruptionRepair, Directory, Found, HistoryMeter, Host, HostError, Idleness, Marks,
@@ -95,6 +96,8 @@ pub(super) struct Served {
     /// Only the upkeep thread locks these.
     pub(super) idleness: Mutex<Idleness>,
     pub(super) history: Mutex<HistoryMeter>,
+    /// With the time of its last measurement.
+    pub(super) load: Mutex<(LoadMeter, Instant)>,
     /// Whether garbage collection waits for a flush.
     pub(super) flush_soon: AtomicBool,
     /// The marks that are on disk.
@@ -130,6 +133,7 @@ impl Served {
             size: Mutex::default(),
             idleness: Mutex::default(),
             history: Mutex::default(),
+            load: Mutex::new((LoadMeter::default(), Instant::now())),
             flush_soon: AtomicBool::new(false),
             marks: Mutex::new(marks),
             marking: Mutex::default(),

@@ -248,7 +248,13 @@ fn scrub_and_compact(
     let manifest = served.peers.lock().manifest.clone();
     let roots = manifest.and_then(|it| served.host.lock().roots(served.identity.node, &it));
     if let Some(roots) = roots {
-        let compacted = Compaction::new(&roots, budget).run(store, [], drop);
+        let (meter, measured) = &mut *served.load.lock();
+        let elapsed = std::mem::replace(measured, Instant::now()).elapsed();
+        let compaction = Compaction {
+            load: meter.measure(roots.vdl, store.pages_read(), elapsed),
+            ..Compaction::new(&roots, budget)
+        };
+        let compacted = compaction.run(store, [], drop);
         unless_full(state, compacted.map(|bytes| used = bytes))?;
     }
     if used > 0 {

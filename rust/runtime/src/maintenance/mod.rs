@@ -6,6 +6,7 @@
 //! The thread works in *rounds*, each under the maintenance lock. The policies that both this thread and the storage
 //! servers follow are in `aurora_node::policy`.
 
+mod compaction;
 pub(crate) mod gc_horizon;
 mod linker;
 mod reclaim;
@@ -21,10 +22,9 @@ use std::time::{Duration, Instant};
 
 use aurora_control::repair::Budget;
 use aurora_coordinator::TailTrim;
-use aurora_node::policy::{Compaction, FLUSH_AT_MEMORY_BYTES, slices};
+use aurora_node::policy::{FLUSH_AT_MEMORY_BYTES, LoadMeter};
 use aurora_node::{HistoryMeter, Idleness};
 use aurora_proto::{NodeId, NodeSet, Volume};
-use aurora_store::SharedImages;
 use parking_lot::Mutex;
 
 use crate::backup::Backups;
@@ -42,8 +42,6 @@ use crate::timeline::Timeline;
 use crate::util::clock::{retention_clock_us, wall_us};
 use crate::volume::EmbeddedVolume;
 
-/// One second's compaction budget is spent in this many slices, because nothing is flushed during a slice.
-const REWRITE_SLICES: u64 = 5;
 /// How often the GC horizon advances. Each advance is a CAS of the manifest. A short backtrack window shortens this
 /// interval.
 const GC_EVERY: Duration = Duration::from_secs(5);
@@ -86,6 +84,7 @@ struct RoundState {
     next_repack: Instant,
     history: HistoryMeter,
     inflow: Inflow,
+    load: LoadMeter,
     /// Records are piling up in memory, so this thread must get to the next flush quickly.
     is_backlogged: bool,
     started: Instant,
@@ -152,6 +151,7 @@ impl Maintenance {
             next_repack: now,
             history: HistoryMeter::default(),
             inflow: Inflow::new(now),
+            load: LoadMeter::default(),
             is_backlogged: false,
             started: now,
             last_round: Duration::ZERO,
@@ -300,46 +300,6 @@ impl Maintenance {
                 state.last_round,
             ),
         }
-    }
-
-    /// Spends `budget` on compaction and garbage collection in several slices, and flushes between them.
-    fn rewrite_in_slices(&self, budget: u64, mut pace: Pace, state: &mut RoundState) {
-        let rate = self.storage.options.background_bytes_per_s;
-        for (index, slice) in
-            slices(budget.max(1), rate.div_ceil(REWRITE_SLICES).max(1)).enumerate()
-        {
-            if index > 0 {
-                pace = self.pace(state);
-                pace.runs(|| self.storage.prepare_and_flush());
-            }
-            if !pace.runs(|| self.rewrite(slice)) || self.storage.is_closed() {
-                break;
-            }
-        }
-    }
-
-    /// Compacts each full node and collects its garbage. Returns whether any node used its whole share of the budget.
-    pub(crate) fn rewrite(&self, budget: u64) -> bool {
-        let roots = self.storage.roots();
-        let mut full = self.storage.full();
-        full.retain(|node| !node.reach.is_hung());
-        let share = budget / full.len().max(1) as u64;
-        let images = SharedImages::new(&roots);
-        let compaction = Compaction {
-            images: Some(&images),
-            total_bytes: share,
-            ..Compaction::new(&roots, share)
-        };
-        let mut has_more = false;
-        for node in full {
-            let written = compaction.run(&node.store, [], |it| self.storage.background.note(it));
-            has_more |= written.as_ref().is_ok_and(|bytes| *bytes >= share);
-            match written {
-                Ok(bytes) => drop(self.compacted_bytes.fetch_add(bytes, Ordering::Relaxed)),
-                Err(error) => self.storage.background.note(error),
-            }
-        }
-        has_more
     }
 
     fn scrub(&self, budget: u64, state: &mut RoundState) {

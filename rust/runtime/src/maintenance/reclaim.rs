@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use aurora_node::HistoryMeter;
 use aurora_node::policy::flush_frees_space;
 use aurora_proto::Volume;
+use aurora_store::Load;
 
 use crate::error::Result;
 use crate::maintenance::gc_horizon::SpaceShortage;
@@ -122,7 +123,7 @@ impl Maintenance {
         // Allow two rounds that do not use up their budget. The first builds the images of freed pages and raises the
         // nodes' GC horizon, and the second deletes the versions that those images supersede.
         while idle_rounds < 2 && !is_late() {
-            idle_rounds += usize::from(!self.rewrite(CLOSE_STEP_BYTES));
+            idle_rounds += usize::from(!self.rewrite(CLOSE_STEP_BYTES, Load::Light));
         }
         Ok(())
     }

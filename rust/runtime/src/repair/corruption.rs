@@ -346,7 +346,9 @@ mod tests {
         assert_eq!(damaged.len(), 1);
         while !node.store.damage().is_empty() {
             parts.repair.repair_corruption(Some(Duration::ZERO));
-            parts.maintenance.rewrite(1 << 30);
+            parts
+                .maintenance
+                .rewrite(1 << 30, aurora_store::Load::Light);
         }
         for page in (damaged[0].pages.start().0..=damaged[0].pages.end().0).map(PageId) {
             let read =

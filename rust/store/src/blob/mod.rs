@@ -25,7 +25,7 @@ use crate::blob::run::BlobRun;
 use crate::disk::link::link_or_copy;
 use crate::disk::{Disk, OpenMode};
 use crate::error::StoreError;
-use crate::layer::writer::list_and_clean;
+use crate::layer::dir::list_and_clean;
 
 const NAME: &str = "blob-";
 const TEMP: &str = "new-";

@@ -5,6 +5,7 @@
 //! because an image would be larger. Compaction has already made images of pages with long record chains.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use aurora_page::{Lsn, PageId, inject_bug};
@@ -13,12 +14,12 @@ use bytes::Bytes;
 
 use crate::compact::merge::SEARCH_BYTES;
 use crate::compact::repacked::has_repacks;
+use crate::compact::round::Round;
 use crate::error::StoreError;
 use crate::layer::Layer;
 use crate::layer::map::LayerSet;
-use crate::layer::shared_images::SharedImages;
 use crate::node::NodeStore;
-use crate::node::jobs::{Background, GcProgress, Job};
+use crate::node::jobs::{Background, GcProgress, Job, Pause};
 use crate::read::commit_times::Bound;
 use crate::types::{CommitPoint, LayerKind, Roots};
 
@@ -31,9 +32,26 @@ const MOVED_DIVISOR: u64 = 8;
 const LOOKUP_BYTES: u64 = 64;
 /// The maximum number of a layer's blocks that one pass searches for blob references.
 const BLOCKS_PER_PASS: usize = 256;
+/// Under a heavy load, a layer with too little garbage is passed over for this many changes of the inputs: the least
+/// after its first examination, and half as many again after each further one. Every flush is such a change, and
+/// examining all layers after each would cost more and more as the volume grows.
+const PAUSE: RangeInclusive<u64> = 8..=256;
+
+impl Background {
+    fn is_paused(&self, layer: u64) -> bool {
+        (self.pauses.get(&layer)).is_some_and(|pause| self.gc_changes < pause.until)
+    }
+
+    fn pause(&mut self, layer: u64) {
+        let last = self.pauses.get(&layer).map_or(0, |pause| pause.length);
+        let length = (last * 3 / 2).clamp(*PAUSE.start(), *PAUSE.end());
+        let until = self.gc_changes + length;
+        self.pauses.insert(layer, Pause { until, length });
+    }
+}
 
 impl GcProgress {
-    fn now(node: &NodeStore, roots: &Roots) -> GcProgress {
+    fn now(node: &NodeStore, Round { roots, load, .. }: Round<'_>) -> GcProgress {
         GcProgress {
             set: Arc::downgrade(&node.map.set()),
             state: Arc::downgrade(&node.state()),
@@ -41,6 +59,7 @@ impl GcProgress {
             floor: roots.floor,
             histories: roots.histories.clone(),
             moved_groups: node.moved_groups(),
+            is_heavy: load.is_heavy(),
             layers: 0,
             blobs: false,
         }
@@ -51,6 +70,7 @@ impl GcProgress {
         self.set.ptr_eq(&other.set)
             && self.state.ptr_eq(&other.state)
             && (self.damaged, self.floor) == (other.damaged, other.floor)
+            && self.is_heavy == other.is_heavy
             && (&self.histories, &self.moved_groups) == (&other.histories, &other.moved_groups)
     }
 }
@@ -89,22 +109,30 @@ impl NodeStore {
     /// Persists `roots.floor` as the GC horizon, so that older reads are rejected. Then rewrites or removes layers that
     /// are mostly garbage, until about `budget` bytes are used. Returns the bytes used.
     pub fn collect(&self, budget: u64, roots: &Roots) -> Result<u64, StoreError> {
+        self.collect_in(Round::new(roots), budget)
+    }
+
+    /// Like [`collect`](Self::collect), but adapts to the load and reuses the results of other nodes.
+    pub fn collect_in(&self, round: Round<'_>, budget: u64) -> Result<u64, StoreError> {
+        let roots = round.roots;
         inject_bug!(GcIgnoresHorizon => let roots = &Roots { floor: roots.vdl, ..roots.clone() });
-        let mut background = self.background.lock();
+        let (round, is_heavy) = (Round { roots, ..round }, round.load.is_heavy());
+        let background = &mut *self.background.lock();
         if roots.histories.is_empty() {
             return Ok(0);
         }
         let mut used = self.raise_floor(roots)?;
-        let shared = SharedImages::new(roots);
         if !matches!(background.job, Job::None) {
-            used += self.step(&mut background.job, budget.saturating_sub(used), &shared)?;
+            used += self.step(background, budget.saturating_sub(used), round)?;
         }
-        if self.is_clean(&mut background, roots) {
+        if self.is_clean(background, round) {
             return Ok(used);
         }
         let set = self.covering();
         let mut layers: Vec<&Arc<Layer>> = set.all().collect();
         layers.sort_by_key(|l| l.layer);
+        let exists = |number: &u64| layers.binary_search_by_key(number, |l| l.layer).is_ok();
+        background.pauses.retain(|number, _| exists(number));
         let start = layers.partition_point(|l| l.layer <= background.collected);
         layers.rotate_left(start);
         let damaged = self.damaged_layers();
@@ -114,35 +142,28 @@ impl NodeStore {
             }
             background.collected = layer.layer;
             used += LOOKUP_BYTES;
-            let is_new = layer.footer.first_lsn > roots.floor;
-            let found = match is_new && self.moved_groups().is_empty() {
+            let is_new = layer.footer.first_lsn > roots.floor && self.moved_groups().is_empty();
+            let is_passed_over = is_new || is_heavy && background.is_paused(layer.layer);
+            let found = match is_passed_over {
                 true => Garbage::default(),
                 false => self
                     .garbage(&set, layer, roots)
                     .inspect_err(|e| self.record_corruption(e))?,
             };
             used += found.cost;
-            if !found.justifies_rewrite(layer.footer.weight) {
-                match found.is_partial {
-                    true => background.gc_progress = None,
-                    false => background
-                        .gc_progress
-                        .iter_mut()
-                        .for_each(|c| c.layers += 1),
+            if found.justifies_rewrite(layer.footer.weight) {
+                (background.gc_progress, background.is_collecting) = (None, true);
+                self.begin_merge(background, vec![layer.clone()], round)?;
+                used += self.step(background, budget.saturating_sub(used).max(1), round)?;
+            } else if found.is_partial {
+                background.gc_progress = None;
+            } else {
+                let progress = background.gc_progress.iter_mut();
+                progress.for_each(|progress| progress.layers += 1);
+                if is_heavy && !is_passed_over {
+                    background.pause(layer.layer);
                 }
-                continue;
             }
-            background.gc_progress = None;
-            let inputs = vec![layer.clone()];
-            background.job = match layer.kind() {
-                LayerKind::Delta => self.merge_job(inputs, roots, &Arc::default())?,
-                LayerKind::Image => self.merge_images_job(inputs, roots, &Arc::default())?,
-            };
-            used += self.step(
-                &mut background.job,
-                budget.saturating_sub(used).max(1),
-                &shared,
-            )?;
         }
         if used < budget {
             used += self.collect_blobs()?;
@@ -155,8 +176,8 @@ impl NodeStore {
     }
 
     /// Whether earlier passes found nothing to collect, and the inputs of garbage collection have not changed since.
-    fn is_clean(&self, background: &mut Background, roots: &Roots) -> bool {
-        let now = GcProgress::now(self, roots);
+    fn is_clean(&self, background: &mut Background, round: Round<'_>) -> bool {
+        let now = GcProgress::now(self, round);
         match &background.gc_progress {
             Some(clean) if clean.has_same_inputs(&now) => {
                 let layers = self.map.set().all().count();
@@ -165,6 +186,7 @@ impl NodeStore {
             }
             _ => {
                 background.gc_progress = Some(now);
+                background.gc_changes += 1;
                 false
             }
         }

@@ -1,35 +1,31 @@
-//! Compaction: merges layers, and writes images of pages that have long record chains.
+//! Compaction: chooses between writing images and merging layers, and does the merges.
 //!
-//! Two rules bound write amplification:
-//!
-//! - *Size-tiered merging*: `fan_in` layers of similar size are merged into one, so a record is rewritten once per
-//!   tier. With flushes of 2 MiB and a fan-in of 8, the tiers are 2, 16 and 128 MiB.
-//! - *Images only when they pay off*: a page gets a new image when the records since its last image reach
-//!   `image_percent` of that image's size. At 50 percent, an image of 8 KiB is replaced by a new one after 4 KiB of
-//!   records. Images then take at most twice the bytes of the records, and a read applies about 4 KiB of records at
-//!   most. A freed page gets an image at once, because that image is tiny and makes all earlier data obsolete.
+//! Merging is *size-tiered*: `fan_in` layers of similar size are merged into one, so a record is rewritten once per
+//! tier. With flushes of 2 MiB and a fan-in of 8, the tiers are 2, 16 and 128 MiB.
 //!
 //! A job resumes where the last call stopped, so a call stays within its budget however large a layer is. A crash loses
 //! only the job's progress, because the output has a temporary name until it is complete.
 
+use std::borrow::Borrow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aurora_page::{Lsn, PageId};
 use aurora_redo::{History, Op, Record};
 
+use crate::compact::round::Round;
+use crate::compact::shared::Outcome;
 use crate::error::StoreError;
-use crate::layer::iter::{Images, LayerRecords, Merge, Records, merged_commits};
+use crate::layer::iter::{Images, LayerRecords, Merge, Records, key_of, merged_commits};
 use crate::layer::map::LayerSet;
-use crate::layer::shared_images::{BuiltImage, SharedImages};
-use crate::layer::{DeltaWriter, ImageEntry, ImageWriter, Layer, Meta};
+use crate::layer::{DeltaWriter, ImageEntry, ImageWriter, Layer};
 use crate::node::NodeStore;
-use crate::node::jobs::{ImageJob, Job, MergeImagesJob, MergeJob};
+use crate::node::jobs::{
+    Background, Dropped, ImageJob, Job, MergeImagesJob, MergeJob, MergeKey, Offer,
+};
 use crate::read::chain::Chain;
 use crate::types::{LayerKind, Roots};
 
-/// An image layer is closed at this size.
-const IMAGE_LAYER_BYTES: u64 = 64 << 20;
 /// The fan-in for image layers is this multiple of the fan-in for delta layers.
 const IMAGE_FAN_IN_FACTOR: usize = 2;
 /// The budget charged for searching all layers for one page.
@@ -42,30 +38,30 @@ impl NodeStore {
     /// Images are built on the current timeline, at or below the VDL. Merges drop obsolete data below the GC horizon,
     /// but only as far as [`collect`](Self::collect) has persisted that horizon.
     pub fn compact(&self, budget: u64, roots: &Roots) -> Result<u64, StoreError> {
-        self.compact_sharing(budget, &SharedImages::new(roots))
+        self.compact_in(Round::new(roots), budget)
     }
 
-    /// Like [`compact`](Self::compact), but reuses images that other nodes have built for the same roots.
-    pub fn compact_sharing(
-        &self,
-        budget: u64,
-        images: &SharedImages<'_>,
-    ) -> Result<u64, StoreError> {
-        let roots = images.roots;
-        let mut background = self.background.lock();
-        if roots.histories.is_empty() {
+    /// Like [`compact`](Self::compact), but adapts to the load and reuses the results of other nodes.
+    pub fn compact_in(&self, round: Round<'_>, budget: u64) -> Result<u64, StoreError> {
+        let background = &mut *self.background.lock();
+        if round.roots.histories.is_empty() {
             return Ok(0);
         }
         if !std::mem::replace(&mut background.has_scanned_for_images, true) {
             self.find_candidates()?;
         }
-        let job = &mut background.job;
+        self.resume_images(&mut background.postponed, round);
+        let takes_turns = round.load.is_heavy() && !round.roots.floor.is_none();
         let mut used = 0;
         while used < budget {
-            if matches!(job, Job::None) && !self.begin(job, roots)? {
-                break;
+            if matches!(background.job, Job::None) {
+                // Garbage collection can begin a job only between two of compaction's, which may never run out of work.
+                let yields = takes_turns && used > 0 && !background.is_collecting;
+                if yields || !self.begin(background, round)? {
+                    break;
+                }
             }
-            used += self.step(job, budget - used, images)?;
+            used += self.step(background, budget - used, round)?;
         }
         Ok(used)
     }
@@ -76,26 +72,28 @@ impl NodeStore {
         self.background.lock().job = Job::None;
     }
 
-    /// Chooses the next compaction job and stores it in `job`. Returns false if there is no work.
-    fn begin(&self, job: &mut Job, roots: &Roots) -> Result<bool, StoreError> {
-        if !self.candidates.lock().is_empty() {
-            *job = Job::Images(Box::new(ImageJob {
-                writer: None,
-                last: None,
-            }));
-            return Ok(true);
+    /// Begins the next compaction job. Returns false if there is no work.
+    fn begin(&self, background: &mut Background, round: Round<'_>) -> Result<bool, StoreError> {
+        let (set, fan_in) = (self.map.set(), self.config.fan_in);
+        let tier = self
+            .full_tier(&set.deltas, fan_in)
+            .or_else(|| self.full_tier(&set.images, fan_in * IMAGE_FAN_IN_FACTOR));
+        // Images come first. Under a heavy load every flush brings new candidates, so merges get every other turn.
+        let is_merge_turn = round.load.is_heavy() && background.chose_images && tier.is_some();
+        background.chose_images = !is_merge_turn && !self.candidates.lock().is_empty();
+        background.is_collecting = false;
+        match tier {
+            _ if background.chose_images => {
+                background.offer = None;
+                background.job = Job::Images(Box::new(ImageJob {
+                    writer: None,
+                    last: None,
+                }));
+            }
+            Some(inputs) => self.begin_merge(background, inputs, round)?,
+            None => return Ok(false),
         }
-        let set = self.map.set();
-        if let Some(inputs) = self.full_tier(&set.deltas, self.config.fan_in) {
-            *job = self.merge_job(inputs, roots, &Arc::default())?;
-            return Ok(true);
-        }
-        if let Some(inputs) = self.full_tier(&set.images, self.config.fan_in * IMAGE_FAN_IN_FACTOR)
-        {
-            *job = self.merge_images_job(inputs, roots, &Arc::default())?;
-            return Ok(true);
-        }
-        Ok(false)
+        Ok(true)
     }
 
     /// The layer set used to decide which data is obsolete. Excludes corrupt image layers: a repair will discard them
@@ -141,19 +139,51 @@ impl NodeStore {
         roots
     }
 
-    pub(crate) fn merge_job(
+    /// Begins to merge layers of one kind. Follows another node that has begun the same merge in this round.
+    pub(super) fn begin_merge(
+        &self,
+        background: &mut Background,
+        inputs: Vec<Arc<Layer>>,
+        round: Round<'_>,
+    ) -> Result<(), StoreError> {
+        let roots = self.persisted_roots(round.roots);
+        let key = MergeKey::of(&inputs, &roots).inspect_err(|e| self.record_corruption(e))?;
+        let sharing = round.shared.zip(key);
+        let may_follow = !std::mem::take(&mut background.must_lead);
+        background.offer = None;
+        if let Some((shared, key)) = sharing.as_ref().filter(|_| may_follow)
+            && let Some(leader) = shared.new_merge(key)
+        {
+            background.job = self.follow_job(inputs, roots, leader)?;
+            return Ok(());
+        }
+        let offer = sharing.map(|(_, key)| Offer {
+            key: Arc::new(key),
+            steps: 0,
+            output: Arc::default(),
+            dropped: Dropped::default(),
+        });
+        background.job = match inputs[0].kind() {
+            LayerKind::Delta => self.merge_job(inputs, roots, offer.as_ref())?,
+            LayerKind::Image => self.merge_images_job(inputs, roots, offer.as_ref())?,
+        };
+        background.offer = offer;
+        Ok(())
+    }
+
+    fn merge_job(
         &self,
         inputs: Vec<Arc<Layer>>,
-        roots: &Roots,
-        skip: &Arc<BTreeSet<u64>>,
+        roots: Roots,
+        offer: Option<&Offer>,
     ) -> Result<Job, StoreError> {
         let sources: Result<Vec<_>, _> = inputs
             .iter()
-            .map(|l| LayerRecords::new(l.clone(), PageId(0), skip.clone()).map(Records::Layer))
+            .map(|l| LayerRecords::new(l.clone(), PageId(0), Arc::default()).map(Records::Layer))
             .collect();
         let merge = Merge::new(sources.inspect_err(|e| self.record_corruption(e))?);
-        let writer = DeltaWriter::create(&self.map.dir, self.map.number())?;
-        let roots = self.persisted_roots(roots);
+        let mut writer = DeltaWriter::create(&self.map.dir, self.map.number())?;
+        offer.inspect(|offer| writer.copy_to(&offer.output));
         Ok(Job::Merge(Box::new(MergeJob {
             inputs,
             merge,
@@ -163,19 +193,19 @@ impl NodeStore {
         })))
     }
 
-    pub(crate) fn merge_images_job(
+    fn merge_images_job(
         &self,
         inputs: Vec<Arc<Layer>>,
-        roots: &Roots,
-        skip: &Arc<BTreeSet<u64>>,
+        roots: Roots,
+        offer: Option<&Offer>,
     ) -> Result<Job, StoreError> {
         let sources: Result<Vec<_>, _> = inputs
             .iter()
-            .map(|l| Images::new(l.clone(), PageId(0), skip.clone()))
+            .map(|l| Images::new(l.clone(), PageId(0), Arc::default()))
             .collect();
         let merge = Merge::new(sources.inspect_err(|e| self.record_corruption(e))?);
-        let writer = ImageWriter::create(&self.map.dir, self.map.number())?;
-        let roots = self.persisted_roots(roots);
+        let mut writer = ImageWriter::create(&self.map.dir, self.map.number())?;
+        offer.inspect(|offer| writer.copy_to(&offer.output));
         Ok(Job::MergeImages(Box::new(MergeImagesJob {
             inputs,
             merge,
@@ -184,35 +214,50 @@ impl NodeStore {
         })))
     }
 
-    /// Continues the job for about `budget` bytes. Resets it to `Job::None` when it finishes or fails.
-    pub(crate) fn step(
+    /// Continues the job for about `budget` bytes. Resets it to `Job::None` when it finishes or fails. Dropping a job
+    /// removes its unfinished output.
+    pub(super) fn step(
         &self,
-        job: &mut Job,
+        background: &mut Background,
         budget: u64,
-        shared: &SharedImages<'_>,
+        round: Round<'_>,
     ) -> Result<u64, StoreError> {
+        let mut job = std::mem::take(&mut background.job);
+        let mut offer = background.offer.take().zip(round.shared);
+        let dropped = offer.as_mut().map(|(offer, _)| &mut offer.dropped);
         let stepped = match job {
             Job::None => Ok((0, true)),
-            Job::Merge(merge) => self.step_merge(merge, budget),
-            Job::Images(images) => self.step_images(images, budget, shared),
-            Job::MergeImages(merge) => self.step_merge_images(merge, budget),
+            Job::Merge(ref mut merge) => self.step_merge(merge, dropped, budget),
+            Job::MergeImages(ref mut merge) => self.step_merge_images(merge, dropped, budget),
+            Job::Images(ref mut images) => {
+                self.step_images(images, &mut background.postponed, budget, round)
+            }
+            Job::Follow(follow) => {
+                let used = self.step_follow(follow, background, budget, round.shared);
+                return Ok(used.inspect_err(|e| self.record_corruption(e))?.max(1));
+            }
         };
-        match stepped {
-            Ok((used, false)) => Ok(used.max(1)),
-            Ok((used, true)) => {
-                self.finish(std::mem::take(job))?;
-                Ok(used.max(1))
+        let (used, has_ended) = stepped.inspect_err(|e| self.record_corruption(e))?;
+        let outcome = match has_ended {
+            true => self.finish(job)?,
+            false => {
+                background.job = job;
+                Outcome::Continues
             }
-            Err(error) => {
-                // Dropping the job removes its unfinished output.
-                *job = Job::None;
-                self.record_corruption(&error);
-                Err(error)
-            }
+        };
+        if let Some((mut offer, shared)) = offer {
+            offer.publish(shared, used.max(1), outcome);
+            background.offer = (!has_ended).then_some(offer);
         }
+        Ok(used.max(1))
     }
 
-    fn step_merge(&self, job: &mut MergeJob, budget: u64) -> Result<(u64, bool), StoreError> {
+    fn step_merge(
+        &self,
+        job: &mut MergeJob,
+        mut dropped: Option<&mut Dropped>,
+        budget: u64,
+    ) -> Result<(u64, bool), StoreError> {
         let set = self.covering();
         let before = job.writer.bytes();
         let mut read = 0;
@@ -223,15 +268,18 @@ impl NodeStore {
             let Some(page) = job.head.as_ref().map(|r| r.page) else {
                 return Ok((job.writer.bytes() - before + read, true));
             };
-            let mut group = job.take_group(page)?;
+            let group = job.take_group(page)?;
             read += group.iter().map(|r| 8 + r.op.len() as u64).sum::<u64>();
             let needs_layer_search =
                 |r: &Record| r.lsn <= job.roots.floor && Op::blob_in(&r.op).is_some();
             read += SEARCH_BYTES * u64::from(group.iter().any(needs_layer_search));
-            self.keep_needed(&set, page, &mut group, &job.roots)?;
-            group
-                .iter()
-                .try_for_each(|record| job.writer.push(record))?;
+            let mut kept: Vec<&Record> = group.iter().collect();
+            self.keep_needed(&set, page, &mut kept, &job.roots)?;
+            kept.iter().try_for_each(|record| job.writer.push(record))?;
+            if let Some(dropped) = dropped.as_mut().filter(|_| kept.len() < group.len()) {
+                let keys = kept.into_iter().map(key_of).collect();
+                dropped.groups.push((group, keys));
+            }
         }
         Ok((job.writer.bytes() - before + read, false))
     }
@@ -242,11 +290,11 @@ impl NodeStore {
     ///   records 10 20 30 40 50, image at 20, GC horizon 35   keeps 30 40 50 (a read at 35 is the image plus 30)
     ///   records 10 20 30 40 50, image at 40, GC horizon 35   keeps all (a read at 35 cannot use the image)
     /// ```
-    pub(crate) fn keep_needed(
+    pub(crate) fn keep_needed<R: Borrow<Record>>(
         &self,
         set: &LayerSet,
         page: PageId,
-        group: &mut Vec<Record>,
+        group: &mut Vec<R>,
         roots: &Roots,
     ) -> Result<(), StoreError> {
         if self.is_moved_away(page) {
@@ -254,9 +302,11 @@ impl NodeStore {
             return Ok(());
         }
         let empty_maps = self.empty_map_versions_of(page, roots);
-        group.retain(|r| !empty_maps.cover(r.origin, r.lsn, roots));
-        if group.first().is_some_and(|r| r.lsn > roots.floor)
-            && group.iter().all(|r| roots.contain(r.origin, r.lsn))
+        let record_of = <R as Borrow<Record>>::borrow;
+        group.retain(|r| !empty_maps.cover(record_of(r).origin, record_of(r).lsn, roots));
+        let records = || group.iter().map(record_of);
+        if records().next().is_some_and(|r| r.lsn > roots.floor)
+            && records().all(|r| roots.contain(r.origin, r.lsn))
         {
             return Ok(());
         }
@@ -264,24 +314,23 @@ impl NodeStore {
         // them.
         let persisted_scl = self.persisted_scl(page);
         let proves_scl = |r: &Record| r.lsn > persisted_scl && roots.contain(r.origin, r.lsn);
-        let mut needed: Vec<bool> = group.iter().map(proves_scl).collect();
+        let mut needed: Vec<bool> = records().map(proves_scl).collect();
         for history in &roots.histories {
             let valid = |origin, lsn| history.contains(origin, lsn);
             let covered = self.covered_in(set, page, roots.floor, history)?;
-            let initialisations = group
-                .iter()
+            let initialisations = records()
                 .filter(|r| r.lsn <= roots.floor && valid(r.origin, r.lsn) && r.initializes_page());
             let mut initialised_at = initialisations.map(|r| r.lsn).max().unwrap_or(Lsn::NONE);
             // If the record that initialises the page refers to a blob, search the other layers for a later
             // initialisation that makes it obsolete. The search pays off because a single reference keeps a whole blob
             // alive.
-            if group.iter().any(|r| {
+            if records().any(|r| {
                 r.lsn == initialised_at && initialised_at > covered && Op::blob_in(&r.op).is_some()
             }) {
                 initialised_at =
                     self.last_initialisation(set, page, initialised_at, roots.floor, history);
             }
-            for (needed, record) in needed.iter_mut().zip(group.iter()) {
+            for (needed, record) in needed.iter_mut().zip(records()) {
                 *needed |= valid(record.origin, record.lsn)
                     && record.lsn > covered
                     && record.lsn >= initialised_at;
@@ -311,124 +360,10 @@ impl NodeStore {
         }
     }
 
-    fn step_images(
-        &self,
-        job: &mut ImageJob,
-        budget: u64,
-        shared: &SharedImages<'_>,
-    ) -> Result<(u64, bool), StoreError> {
-        let before = job.bytes();
-        let mut read = 0;
-        while job.bytes() - before + read < budget {
-            let from = job.last.map_or(PageId(0), |p| PageId(p.0 + 1));
-            let Some(page) = self.next_candidate(from) else {
-                return Ok((job.bytes() - before + read, true));
-            };
-            job.last = Some(page);
-            match self.image_if_due(page, shared) {
-                Ok((chain, image)) => {
-                    read += chain;
-                    image.map_or(Ok(()), |image| self.write_image(job, &image))?;
-                }
-                // Record the corruption and skip the page, which gets its image after the repair.
-                Err(error) if error.other_copy_may_have_it() => self.record_corruption(&error),
-                Err(error) => return Err(error),
-            }
-            if job.bytes() >= IMAGE_LAYER_BYTES {
-                return Ok((job.bytes() - before + read, true));
-            }
-        }
-        Ok((job.bytes() - before + read, false))
-    }
-
-    fn next_candidate(&self, from: PageId) -> Option<PageId> {
-        let mut candidates = self.candidates.lock();
-        let page = candidates.range(from..).next().copied()?;
-        candidates.remove(&page);
-        Some(page)
-    }
-
-    fn write_image(&self, job: &mut ImageJob, image: &BuiltImage) -> Result<(), StoreError> {
-        let writer = match &mut job.writer {
-            Some(writer) => writer,
-            none => none.insert(ImageWriter::create(&self.map.dir, self.map.number())?),
-        };
-        writer.push(&image.entry, &image.sealed)
-    }
-
-    /// Builds a new image of the page if enough records have accumulated. Also returns the budget to charge, in bytes.
-    fn image_if_due(
-        &self,
-        page: PageId,
-        shared: &SharedImages<'_>,
-    ) -> Result<(u64, Option<BuiltImage>), StoreError> {
-        let roots = shared.roots;
-        let history = roots
-            .histories
-            .first()
-            .filter(|_| !self.is_moved_away(page));
-        let Some(history) = history else {
-            return Ok((64, None));
-        };
-        let set = self.map.set();
-        let image = set.image(&self.map.cache, page, roots.vdl, |origin, lsn| {
-            history.contains(origin, lsn)
-        })?;
-        let (after, size) = image
-            .map_or((Lsn::NONE, self.config.page_bytes as u64 / 2), |(_, i)| {
-                (i.lsn, u64::from(i.len))
-            });
-        let (mut chain, mut newest, mut is_freed) = (64, after, false);
-        for layer in set
-            .deltas
-            .iter()
-            .filter(|l| l.overlaps(page, after, Lsn::MAX))
-        {
-            let meta = layer.meta()?;
-            let found = meta
-                .image_candidates
-                .binary_search_by_key(&page, |h| h.page);
-            let candidate = found.ok().map(|i| &meta.image_candidates[i]);
-            if let Some(candidate) = candidate.filter(|candidate| candidate.last_lsn > after) {
-                chain += candidate.bytes;
-                is_freed = if candidate.last_lsn > newest {
-                    candidate.is_freed
-                } else {
-                    is_freed
-                };
-                newest = newest.max(candidate.last_lsn);
-            }
-        }
-        let is_short = |chain: u64| chain * 100 < size * self.config.image_percent as u64;
-        // For a repacked leaf, also require enough records since the repack. An image would replace the leaf's columnar
-        // form in the blob, and so undo the repack.
-        let since_repack = || self.bytes_since_repack(page, (after, roots.vdl), history);
-        if !is_freed && (is_short(chain) || since_repack()?.is_some_and(is_short)) {
-            return Ok((64, None));
-        }
-        // A shared image from a lagging copy would not shorten the chain, so require one that has the newest record.
-        let image = match shared.of(page, newest.min(roots.vdl)) {
-            Some(image) => image,
-            None => {
-                // Take the image at the LSN that freed the page. A bulk load may have reused the page since, and an
-                // image of that newer version would replace the blob's columnar form, which is faster to scan.
-                let freed = (is_freed && newest <= roots.vdl)
-                    .then(|| self.version_at(page, newest, history));
-                let page = match freed {
-                    Some(Ok(freed)) if freed.lsn() == newest => freed,
-                    _ => self.materialise(page, roots.vdl, history)?,
-                };
-                let image = BuiltImage::of(&page);
-                shared.keep(&image);
-                image
-            }
-        };
-        Ok((chain, Some(image).filter(|image| image.entry.lsn > after)))
-    }
-
     fn step_merge_images(
         &self,
         job: &mut MergeImagesJob,
+        mut dropped: Option<&mut Dropped>,
         budget: u64,
     ) -> Result<(u64, bool), StoreError> {
         let set = self.covering();
@@ -441,6 +376,8 @@ impl NodeStore {
             read += u64::from(image.len);
             if self.image_needed(&set, &image, &job.roots)? {
                 job.writer.push(&image, &layer.image(&image)?)?;
+            } else if let Some(dropped) = &mut dropped {
+                dropped.images.push(image);
             }
         }
         Ok((job.writer.bytes() - before + read, false))
@@ -481,69 +418,70 @@ impl NodeStore {
         Ok(false)
     }
 
-    fn finish(&self, job: Job) -> Result<(), StoreError> {
-        let mut blobs = BTreeSet::new();
+    /// Makes the output of a job durable, and publishes it.
+    fn finish(&self, job: Job) -> Result<Outcome, StoreError> {
+        let numbers = |inputs: &[Arc<Layer>]| Vec::from_iter(inputs.iter().map(|l| l.layer));
         let (layer, inputs) = match job {
-            Job::None => return Ok(()),
+            Job::None | Job::Follow(_) => return Ok(Outcome::Empty),
             Job::Images(job) => {
-                let layer = job
-                    .writer
-                    .map(|writer| writer.finish(Lsn::NONE, &[]))
-                    .transpose()?;
-                return self.map.publish(layer.into_iter().collect(), &[]);
+                let layer = job.writer.map(|writer| writer.finish(Lsn::NONE, &[]));
+                (layer, Vec::new())
             }
             Job::Merge(job) => {
-                let replaced: Vec<u64> = job.inputs.iter().map(|l| l.layer).collect();
-                for input in &job.inputs {
-                    blobs.extend(input.meta()?.blobs.iter().copied());
-                }
-                let roots = &job.roots;
-                let commits = merged_commits(&job.inputs, |c| {
+                let MergeJob {
+                    inputs,
+                    writer,
+                    roots,
+                    ..
+                } = *job;
+                let commits = merged_commits(&inputs, |c| {
                     c.lsn > roots.floor && roots.contain(c.origin, c.lsn)
                 });
                 let mut commits = commits.peekable();
-                let empty = job.writer.is_empty() && commits.peek().is_none();
-                let layer = if empty {
-                    None
-                } else {
-                    Some(job.writer.finish(commits, roots.floor, &replaced)?)
-                };
-                (layer, replaced)
+                let is_empty = writer.is_empty() && commits.peek().is_none();
+                let finish = || writer.finish(commits, roots.floor, &numbers(&inputs));
+                ((!is_empty).then(finish), inputs.clone())
             }
             Job::MergeImages(job) => {
-                let replaced: Vec<u64> = job.inputs.iter().map(|l| l.layer).collect();
-                let empty = job.writer.is_empty();
-                let layer = if empty {
-                    None
-                } else {
-                    Some(job.writer.finish(job.roots.floor, &replaced)?)
-                };
-                (layer, replaced)
+                let MergeImagesJob {
+                    inputs,
+                    writer,
+                    roots,
+                    ..
+                } = *job;
+                let is_empty = writer.is_empty();
+                let finish = || writer.finish(roots.floor, &numbers(&inputs));
+                ((!is_empty).then(finish), inputs)
             }
         };
-        if let Some(layer) = layer.as_ref().filter(|l| l.kind() == LayerKind::Delta) {
+        let layer = layer.transpose()?;
+        let outcome = match &layer {
+            Some(layer) => Outcome::Written(layer.footer.clone(), layer.meta()?),
+            None => Outcome::Empty,
+        };
+        self.replace(&inputs, layer)?;
+        Ok(outcome)
+    }
+
+    /// Publishes a durable layer in the place of `inputs`.
+    pub(super) fn replace(
+        &self,
+        inputs: &[Arc<Layer>],
+        layer: Option<Layer>,
+    ) -> Result<(), StoreError> {
+        let mut blobs = BTreeSet::new();
+        for input in inputs {
+            blobs.extend(input.meta()?.blobs.iter().copied());
+        }
+        if let Some(layer) = &layer {
             let meta = layer.meta()?;
             self.note_candidates(&meta);
             blobs.retain(|blob| !meta.blobs.contains(blob));
         }
-        self.map.publish(layer.into_iter().collect(), &inputs)?;
+        let replaced: Vec<u64> = inputs.iter().map(|l| l.layer).collect();
+        self.map.publish(layer.into_iter().collect(), &replaced)?;
         // Remove the blobs whose references this merge dropped. Other unreferenced blobs may belong to a running load,
         // so they are removed only in a later epoch.
         self.release_blobs(&blobs).map(drop)
-    }
-
-    /// Rebuilds the set of image candidates after the node is opened.
-    fn find_candidates(&self) -> Result<(), StoreError> {
-        for layer in &self.map.set().deltas {
-            let meta = layer.meta().inspect_err(|e| self.record_corruption(e))?;
-            self.note_candidates(&meta);
-        }
-        Ok(())
-    }
-
-    /// Marks the pages with many records in a layer as candidates for an image.
-    pub(crate) fn note_candidates(&self, meta: &Meta) {
-        let pages = meta.image_candidates.iter().map(|candidate| candidate.page);
-        self.candidates.lock().extend(pages);
     }
 }

@@ -33,6 +33,8 @@ const KNOWN_FLAGS: u8 = CPL | NO_PREV_PAGE | NO_PREV_PG | SAME_PAGE | CHAINED | 
 /// The minimum distance in bytes between bookmarks, the saved positions from which decoding of a block can resume.
 /// Bookmarks add about 5% to a block's memory, which the cache does not count.
 const BOOKMARK_BYTES: usize = 1 << 10;
+/// The same for a block of image locations. Such a block is small, and compaction searches it for page after page.
+const IMAGE_BOOKMARK_BYTES: usize = 128;
 
 /// The previous record's fields, which are the base for delta encoding.
 #[derive(Clone, Debug, Default)]
@@ -169,12 +171,23 @@ impl Block {
         upto: Lsn,
         out: &mut Vec<ImageEntry>,
     ) -> Result<(), RedoError> {
-        read_images_while(&self.bytes, |image| {
+        let mut bookmarks = self.bookmarks.lock();
+        let passed = bookmarks.partition_point(|(_, last)| last.page < page.0);
+        let (start, mut last) = bookmarks[..passed].last().cloned().unwrap_or_default();
+        let mut reader = Reader::new("layer images", &self.bytes[start..]);
+        let mut bookmark_due = bookmarks.last().map_or(0, |(at, _)| *at) + IMAGE_BOOKMARK_BYTES;
+        while reader.remaining() > 0 && last.page <= page.0 {
+            let at = start + reader.position();
+            if at >= bookmark_due {
+                bookmarks.push((at, last.clone()));
+                bookmark_due = at + IMAGE_BOOKMARK_BYTES;
+            }
+            let image = read_image(&mut reader, &mut last.page)?;
             if image.page == page && image.lsn <= upto {
                 out.push(image);
             }
-            image.page <= page
-        })
+        }
+        Ok(())
     }
 }
 
@@ -325,34 +338,24 @@ pub(crate) fn put_images(out: &mut Vec<u8>, entries: &[ImageEntry]) {
 }
 
 pub(crate) fn read_images(block: &[u8]) -> Result<Vec<ImageEntry>, RedoError> {
-    let mut out = Vec::new();
-    read_images_while(block, |image| {
-        out.push(image);
-        true
-    })?;
+    let mut reader = Reader::new("layer images", block);
+    let (mut out, mut page) = (Vec::new(), 0);
+    while reader.remaining() > 0 {
+        out.push(read_image(&mut reader, &mut page)?);
+    }
     Ok(out)
 }
 
-fn read_images_while(
-    block: &[u8],
-    mut visit: impl FnMut(ImageEntry) -> bool,
-) -> Result<(), RedoError> {
-    let mut reader = Reader::new("layer images", block);
-    let mut page = 0u64;
-    while reader.remaining() > 0 {
-        page = page.wrapping_add(reader.u64()?);
-        let image = ImageEntry {
-            page: PageId(page),
-            lsn: Lsn(reader.u64()?),
-            origin: VolumeId(reader.u64()?),
-            offset: reader.u64()?,
-            len: reader.narrow("image length")?,
-        };
-        if !visit(image) {
-            break;
-        }
-    }
-    Ok(())
+/// Decodes the next entry. `page` is that of the previous one, and is updated.
+fn read_image(reader: &mut Reader<'_>, page: &mut u64) -> Result<ImageEntry, RedoError> {
+    *page = page.wrapping_add(reader.u64()?);
+    Ok(ImageEntry {
+        page: PageId(*page),
+        lsn: Lsn(reader.u64()?),
+        origin: VolumeId(reader.u64()?),
+        offset: reader.u64()?,
+        len: reader.narrow("image length")?,
+    })
 }
 
 #[cfg(test)]
@@ -417,6 +420,27 @@ mod tests {
             block.bookmarks.lock().len(),
             block.bytes.len() / BOOKMARK_BYTES
         );
+    }
+
+    #[test]
+    fn a_search_for_images_from_a_bookmark_finds_all_versions() {
+        let image = |n: u64| ImageEntry {
+            page: PageId(n / 9 * 2),
+            lsn: Lsn(n),
+            origin: VolumeId(u64::MAX),
+            offset: n * 1000,
+            len: 1000,
+        };
+        let (images, mut bytes) = (Vec::from_iter((0..128).map(image)), Vec::new());
+        put_images(&mut bytes, &images);
+        let block = Block::new(bytes.into());
+        for page in [8, 2, 31].into_iter().chain(0..31).map(PageId) {
+            let mut found = Vec::new();
+            (block.select_images(page, Lsn(100), &mut found)).expect("readable");
+            let is_wanted = |it: &&ImageEntry| it.page == page && it.lsn <= Lsn(100);
+            assert!(images.iter().filter(is_wanted).eq(&found), "{page}");
+        }
+        assert!(block.bookmarks.lock().len() > 8);
     }
 
     #[test]

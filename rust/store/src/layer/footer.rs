@@ -286,6 +286,9 @@ pub(crate) struct Meta {
     pub(crate) image_candidates: Vec<ImageCandidate>,
     pub(crate) blobs: Vec<BlobId>,
     pub(crate) bloom: Bloom,
+    /// A hash of the checksums of all blocks, which is equal for layers with equal content. It is not stored, so only
+    /// a layer that this process has written has one.
+    pub(crate) digest: Option<u64>,
 }
 
 impl Meta {

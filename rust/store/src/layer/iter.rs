@@ -11,7 +11,7 @@ use super::{Layer, Meta};
 use crate::error::StoreError;
 use crate::types::CommitPoint;
 
-type Key = (PageId, Lsn, VolumeId);
+pub(crate) type Key = (PageId, Lsn, VolumeId);
 
 pub(crate) fn key_of(record: &Record) -> Key {
     (record.page, record.lsn, record.origin)

@@ -21,17 +21,20 @@
 pub(crate) mod cache;
 pub(crate) mod map;
 pub(crate) mod memory;
-pub(crate) mod shared_images;
 
 pub(crate) mod bloom;
+pub(crate) mod dir;
 pub(crate) mod entry;
+pub(crate) mod file;
 pub(crate) mod footer;
 pub(crate) mod frame;
 pub(crate) mod iter;
 pub(crate) mod reader;
 pub(crate) mod writer;
 
+pub(crate) use dir::LayerDir;
 pub(crate) use entry::ImageEntry;
+pub(crate) use file::{CopyWriter, Tee};
 pub(crate) use footer::Meta;
 pub(crate) use reader::Layer;
-pub(crate) use writer::{DeltaWriter, ImageWriter, LayerDir};
+pub(crate) use writer::{DeltaWriter, ImageWriter};

@@ -10,10 +10,10 @@ use aurora_redo::{BlobId, Record, RedoError};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+use super::dir::LayerDir;
 use super::entry::{self, Block, ImageEntry, RecordReader};
 use super::footer::{BlockEntry, CommitBlock, Footer, Meta};
 use super::frame;
-use super::writer::LayerDir;
 use crate::disk::{DiskFile, OpenMode};
 use crate::error::StoreError;
 use crate::layer::cache::BlockCache;

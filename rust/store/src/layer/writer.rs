@@ -1,20 +1,18 @@
-//! Writes a layer file: streams the blocks, adds the meta block and both footers, syncs once, and renames the file.
+//! Encodes records or images as the blocks and the index of a layer.
 
 use std::borrow::Borrow;
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
-use aurora_page::{Lsn, PageId, skip_if_bug};
+use aurora_page::{Lsn, PageId};
 use aurora_redo::{BlobId, Op, Record};
 use bytes::Bytes;
 
 use super::bloom::Bloom;
 use super::entry::{self, ImageEntry};
-use super::footer::{BlockEntry, CommitBlock, FRONT_BYTES, Footer, ImageCandidate, Meta};
+use super::file::{FanOutWriter, NodeResults, Tee, single_result};
+use super::footer::{BlockEntry, CommitBlock, Footer, ImageCandidate, Meta};
 use super::memory::commit_of;
-use super::{Layer, frame};
-use crate::disk::{Disk, DiskFile, OpenMode, STEP_BYTES};
+use super::{Layer, LayerDir};
 use crate::error::StoreError;
 use crate::types::{CommitPoint, LayerKind};
 
@@ -22,226 +20,6 @@ use crate::types::{CommitPoint, LayerKind};
 const BLOCK_BYTES: usize = 16 << 10;
 const IMAGES_PER_BLOCK: usize = 128;
 const COMMITS_PER_BLOCK: usize = 4096;
-/// The write buffer is small so that commits do not wait long for the CPU: the runtime makes background threads yield
-/// between writes.
-const BUFFER_BYTES: usize = 32 << 10;
-const TEMP_PREFIX: &str = "new-";
-const LAYER_PREFIX: &str = "layer-";
-
-/// Where a node keeps its layers.
-#[derive(Clone, Debug)]
-pub(crate) struct LayerDir {
-    pub(crate) disk: Arc<dyn Disk>,
-    pub(crate) dir: PathBuf,
-}
-
-impl LayerDir {
-    fn temp_path(&self, layer: u64) -> PathBuf {
-        self.dir.join(format!("{TEMP_PREFIX}{layer:016}"))
-    }
-
-    pub(crate) fn path(&self, layer: u64) -> PathBuf {
-        self.dir.join(format!("{LAYER_PREFIX}{layer:016}"))
-    }
-
-    /// Returns the sorted numbers of the layer files, and removes unfinished files.
-    pub(crate) fn list(&self) -> Result<Vec<u64>, StoreError> {
-        let names = list_and_clean(&*self.disk, &self.dir, TEMP_PREFIX)?;
-        let number = |name: &String| name.strip_prefix(LAYER_PREFIX)?.parse().ok();
-        let mut layers: Vec<u64> = names.iter().filter_map(number).collect();
-        layers.sort_unstable();
-        Ok(layers)
-    }
-
-    pub(crate) fn remove(&self, layer: u64) -> Result<(), StoreError> {
-        let path = self.path(layer);
-        self.disk.remove_file(&path).map_err(StoreError::io(&path))
-    }
-
-    /// Makes the removal of layers durable.
-    pub(crate) fn sync(&self) -> Result<(), StoreError> {
-        self.disk
-            .sync_dir(&self.dir)
-            .map_err(StoreError::io(&self.dir))
-    }
-}
-
-/// A layer file that is being written. Dropping it before it is finished deletes the file.
-#[derive(Debug)]
-struct NewFile {
-    dir: LayerDir,
-    layer: u64,
-    temp: PathBuf,
-    file: Arc<dyn DiskFile>,
-    is_renamed: bool,
-}
-
-impl NewFile {
-    fn create(dir: &LayerDir, layer: u64) -> Result<NewFile, StoreError> {
-        let temp = dir.temp_path(layer);
-        let file = dir
-            .disk
-            .open(&temp, OpenMode::Create)
-            .map_err(StoreError::io(&temp))?;
-        Ok(NewFile {
-            dir: dir.clone(),
-            layer,
-            temp,
-            file,
-            is_renamed: false,
-        })
-    }
-
-    fn write(&self, bytes: &[u8], at: u64, needs_writeback: bool) -> Result<(), StoreError> {
-        let written = self.file.write_all_at(bytes, at);
-        let result = written.and_then(|()| match needs_writeback {
-            true => self.file.write_back(),
-            false => Ok(()),
-        });
-        result.map_err(StoreError::io(&self.temp))
-    }
-
-    /// Writes the front footer and makes the file durable under its final name.
-    fn finish(mut self, footer: &Footer, bytes: u64, meta: Arc<Meta>) -> Result<Layer, StoreError> {
-        self.write(&footer.encode_front(), 0, false)?;
-        let failed = StoreError::io(&self.temp);
-        skip_if_bug!(LayerNotSynced, self.file.sync_data().map_err(failed)?);
-        let path = self.dir.path(self.layer);
-        self.dir
-            .disk
-            .rename(&self.temp, &path)
-            .map_err(StoreError::io(&path))?;
-        self.is_renamed = true;
-        self.dir
-            .disk
-            .sync_dir(&self.dir.dir)
-            .map_err(StoreError::io(&path))?;
-        let (file, footer) = (self.file.clone(), footer.clone());
-        Ok(Layer::new(
-            self.layer,
-            path,
-            file,
-            footer,
-            bytes,
-            Some(meta),
-        ))
-    }
-}
-
-impl Drop for NewFile {
-    fn drop(&mut self) {
-        if !self.is_renamed {
-            // A failure is harmless: the next open removes the file.
-            let _ = self.dir.disk.remove_file(&self.temp);
-        }
-    }
-}
-
-/// A buffered writer that sends the same bytes to one new file per node.
-#[derive(Debug)]
-struct FanOutWriter {
-    /// Each node's file or its error. One file's failure does not stop the others.
-    files: Vec<Result<NewFile, StoreError>>,
-    buf: Vec<u8>,
-    flushed: u64,
-    written_back: u64,
-}
-
-impl FanOutWriter {
-    fn create(dir: &LayerDir, layer: u64) -> Result<FanOutWriter, StoreError> {
-        let file = NewFile::create(dir, layer)?;
-        let mut buf = Vec::with_capacity(BUFFER_BYTES);
-        buf.resize(FRONT_BYTES, 0);
-        Ok(FanOutWriter {
-            files: vec![Ok(file)],
-            buf,
-            flushed: 0,
-            written_back: 0,
-        })
-    }
-
-    fn position(&self) -> u64 {
-        self.flushed + self.buf.len() as u64
-    }
-
-    fn write_block(&mut self, raw: &[u8], compress: bool) -> Result<(u64, u32), StoreError> {
-        let offset = self.position();
-        frame::put_block(&mut self.buf, raw, compress);
-        let len = (self.position() - offset) as u32;
-        if self.buf.len() >= BUFFER_BYTES {
-            self.flush()?;
-        }
-        Ok((offset, len))
-    }
-
-    /// Writes the buffer to every file. If all have failed, removes and returns the first file's error.
-    fn flush(&mut self) -> Result<(), StoreError> {
-        let needs_writeback = self.position() - self.written_back >= STEP_BYTES;
-        for file in &mut self.files {
-            let written = match file {
-                Ok(file) => file.write(&self.buf, self.flushed, needs_writeback),
-                Err(_) => continue,
-            };
-            if let Err(error) = written {
-                *file = Err(error);
-            }
-        }
-        self.flushed += self.buf.len() as u64;
-        if needs_writeback {
-            self.written_back = self.flushed;
-        }
-        self.buf.clear();
-        match self.files.iter().any(Result::is_ok) {
-            true => Ok(()),
-            false => self.files.remove(0).map(drop),
-        }
-    }
-
-    fn write_trailer(&mut self, footer: &mut Footer, meta: &Meta) -> Result<(), StoreError> {
-        (footer.meta_offset, footer.meta_len) = self.write_block(&meta.encode(), true)?;
-        self.buf.extend_from_slice(&footer.encode_back());
-        self.flush()
-    }
-
-    fn finish(mut self, mut footer: Footer, meta: Meta) -> NodeResults {
-        if let Err(first) = self.write_trailer(&mut footer, &meta) {
-            return self.into_errors(first);
-        }
-        let (bytes, meta) = (self.flushed, Arc::new(meta));
-        let finish = |file: NewFile| file.finish(&footer, bytes, meta.clone());
-        let files = self.files.into_iter();
-        files.map(|file| file.and_then(finish)).collect()
-    }
-
-    /// Returns one error per output file after all have failed. `first` is the error that [`FanOutWriter::flush`] returned.
-    fn into_errors(self, first: StoreError) -> NodeResults {
-        let others = self.files.into_iter().filter_map(Result::err);
-        std::iter::once(first).chain(others).map(Err).collect()
-    }
-}
-
-/// The result of writing one layer to several nodes, starting with the writer's own node.
-pub(crate) type NodeResults = Vec<Result<Layer, StoreError>>;
-
-/// Unwraps the result of a write to a single node.
-fn single_result(written: NodeResults) -> Result<Layer, StoreError> {
-    debug_assert_eq!(written.len(), 1, "the layer has one destination");
-    written.into_iter().next().expect("a writer has a file")
-}
-
-/// Lists the names in `dir`, and deletes the files whose names begin with `temp`, which a crash has left unfinished.
-pub(crate) fn list_and_clean(
-    disk: &dyn Disk,
-    dir: &Path,
-    temp: &str,
-) -> Result<Vec<String>, StoreError> {
-    let names = disk.list(dir).map_err(StoreError::io(dir))?;
-    for name in names.iter().filter(|name| name.starts_with(temp)) {
-        let path = dir.join(name);
-        disk.remove_file(&path).map_err(StoreError::io(&path))?;
-    }
-    Ok(names)
-}
 
 /// The minimum and maximum of the values added.
 #[derive(Clone, Copy, Debug)]
@@ -361,8 +139,12 @@ impl DeltaWriter {
             self.is_empty(),
             "destinations are added before the first record"
         );
-        let create = |(dir, layer): &(LayerDir, u64)| NewFile::create(dir, *layer);
-        self.out.files.extend(destinations.iter().map(create));
+        self.out.add_files(destinations);
+    }
+
+    /// See [`FanOutWriter::copy_to`].
+    pub(crate) fn copy_to(&mut self, tee: &Tee) {
+        self.out.copy_to(tee);
     }
 
     pub(crate) fn push(&mut self, record: &Record) -> Result<(), StoreError> {
@@ -464,6 +246,7 @@ impl DeltaWriter {
             image_candidates: self.image_candidates,
             blobs: self.blobs.into_iter().collect(),
             bloom: Bloom::build(&self.stats.distinct_pages),
+            digest: None,
         };
         self.out.finish(footer, meta)
     }
@@ -525,6 +308,11 @@ impl ImageWriter {
             listing: Vec::new(),
             stats: LayerStats::default(),
         })
+    }
+
+    /// See [`FanOutWriter::copy_to`].
+    pub(crate) fn copy_to(&mut self, tee: &Tee) {
+        self.out.copy_to(tee);
     }
 
     /// Writes one image. Uses only the key of `image`, and assigns the offset and length itself.

@@ -1,6 +1,7 @@
 //! The progress of a node's background work: compaction, garbage collection and scrubbing.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 use aurora_page::{Lsn, PageId, VolumeId};
@@ -8,9 +9,9 @@ use aurora_redo::{BlobId, History, PgId, Record};
 
 use crate::blob::CheckProgress;
 use crate::error::StoreError;
-use crate::layer::iter::{Images, Merge, Records};
+use crate::layer::iter::{Images, Key, Merge, Records};
 use crate::layer::map::LayerSet;
-use crate::layer::{DeltaWriter, ImageWriter, Layer};
+use crate::layer::{CopyWriter, DeltaWriter, ImageEntry, ImageWriter, Layer, Tee};
 use crate::meta::state::State;
 use crate::types::Roots;
 
@@ -23,6 +24,15 @@ const GROUP_RECORDS_MAX: usize = 512;
 #[derive(Debug, Default)]
 pub(crate) struct Background {
     pub(crate) job: Job,
+    /// Set if the current job is a merge whose output other nodes may follow.
+    pub(crate) offer: Option<Offer>,
+    /// Whether the next merge must not follow another node's.
+    pub(crate) must_lead: bool,
+    /// Whether garbage collection has begun the current job.
+    pub(crate) is_collecting: bool,
+    /// Whether the last job that compaction has begun writes images.
+    pub(crate) chose_images: bool,
+    pub(crate) postponed: Postponed,
     /// Whether the layer files have been scanned for pages whose redo records are worth materializing as a page image.
     /// This scan runs once after the node is opened.
     pub(crate) has_scanned_for_images: bool,
@@ -31,9 +41,29 @@ pub(crate) struct Background {
     /// How far garbage collection has searched without finding anything to reclaim, and the node's state at the time.
     /// While that state is unchanged, the search is not repeated.
     pub(crate) gc_progress: Option<GcProgress>,
+    /// Counts the changes of garbage collection's inputs. It is the clock of `pauses`.
+    pub(crate) gc_changes: u64,
+    /// The layers that had too little garbage under a heavy load, by number.
+    pub(crate) pauses: BTreeMap<u64, Pause>,
     /// For each layer, the offsets of corrupt blocks whose data has been fetched from another copy. An entry is removed
     /// once the layer has been rewritten without those blocks.
     pub(crate) replaced: BTreeMap<u64, BTreeSet<u64>>,
+}
+
+/// The pages whose images are due, but wait because nobody needs them yet.
+#[derive(Debug, Default)]
+pub(crate) struct Postponed {
+    /// Each page, and the LSN at which its chain of records begins.
+    pub(crate) pages: BTreeMap<PageId, Lsn>,
+    /// The pages whose chains begin at or below this LSN have become candidates again.
+    pub(crate) resumed_upto: Lsn,
+}
+
+/// The time for which garbage collection passes over a layer, in terms of `Background::gc_changes`.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Pause {
+    pub(crate) until: u64,
+    pub(crate) length: u64,
 }
 
 /// Work that may take several calls.
@@ -44,6 +74,45 @@ pub(crate) enum Job {
     Merge(Box<MergeJob>),
     Images(Box<ImageJob>),
     MergeImages(Box<MergeImagesJob>),
+    Follow(Box<FollowJob>),
+}
+
+/// Merges with equal keys and timelines have the same output, unless they disagree on what is obsolete.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct MergeKey {
+    /// The digests of the input layers.
+    pub(crate) digests: Vec<u64>,
+    /// The GC horizon.
+    pub(crate) floor: Lsn,
+}
+
+/// What a merge records in each step for the nodes that follow it.
+#[derive(Debug)]
+pub(crate) struct Offer {
+    pub(crate) key: Arc<MergeKey>,
+    /// The number of steps so far.
+    pub(crate) steps: u64,
+    pub(crate) output: Tee,
+    pub(crate) dropped: Dropped,
+}
+
+/// The data that a step of a merge has found obsolete.
+#[derive(Debug, Default)]
+pub(crate) struct Dropped {
+    /// Groups of one page's records of which some were dropped, each with the sorted keys of the others.
+    pub(crate) groups: Vec<(Vec<Record>, Vec<Key>)>,
+    pub(crate) images: Vec<ImageEntry>,
+}
+
+/// Replaces layers with the output of another node's merge of equal layers.
+#[derive(Debug)]
+pub(crate) struct FollowJob {
+    pub(crate) inputs: Vec<Arc<Layer>>,
+    pub(crate) writer: CopyWriter,
+    pub(crate) roots: Roots,
+    pub(crate) leader: Arc<MergeKey>,
+    /// The number of the leader's steps that are written.
+    pub(crate) steps: u64,
 }
 
 /// Merges delta layers into one, dropping obsolete records.
@@ -102,8 +171,33 @@ pub(crate) struct GcProgress {
     pub(crate) floor: Lsn,
     pub(crate) histories: Vec<Arc<History>>,
     pub(crate) moved_groups: Arc<BTreeSet<PgId>>,
+    /// Under a heavy load a pass leaves out layers, so it must be repeated afterwards.
+    pub(crate) is_heavy: bool,
     pub(crate) layers: usize,
     pub(crate) blobs: bool,
+}
+
+/// Counts the pages that are read from a node.
+#[derive(Debug, Default)]
+pub(crate) struct ReadCount {
+    all: AtomicU64,
+    by_compaction: AtomicU64,
+}
+
+impl ReadCount {
+    pub(crate) fn note(&self) {
+        self.all.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Notes that one of the reads is compaction's own.
+    pub(crate) fn note_own(&self) {
+        self.by_compaction.fetch_add(1, Ordering::Relaxed);
+    }
+
+    pub(crate) fn by_others(&self) -> u64 {
+        let own = self.by_compaction.load(Ordering::Relaxed);
+        self.all.load(Ordering::Relaxed).saturating_sub(own)
+    }
 }
 
 /// The position at which a scrub resumes.

@@ -41,7 +41,7 @@ use crate::meta::identity::NodeIdentity;
 use crate::meta::layer_list;
 use crate::meta::rewrite::Rewrite;
 use crate::meta::state::State;
-use crate::node::jobs::{Background, EmptyMapVersions, ScrubCursor};
+use crate::node::jobs::{Background, EmptyMapVersions, ReadCount, ScrubCursor};
 use crate::types::{Damage, LayerInfo, NodeConfig};
 
 pub(crate) const LAYERS: &str = "layers";
@@ -64,6 +64,7 @@ pub struct NodeStore {
     pub(crate) candidates: Mutex<BTreeSet<PageId>>,
     /// The lock serialises background work.
     pub(crate) background: Mutex<Background>,
+    pub(crate) reads: ReadCount,
     pub(crate) damaged: Mutex<Vec<Damage>>,
     pub(crate) damaged_blobs: Mutex<BTreeSet<BlobId>>,
     pub(crate) scrubbed: Mutex<ScrubCursor>,
@@ -143,6 +144,7 @@ impl NodeStore {
             blobs: Arc::new(blobs),
             candidates: Mutex::default(),
             background: Mutex::default(),
+            reads: ReadCount::default(),
             damaged_blobs: Mutex::default(),
             damaged: Mutex::new(damaged),
             scrubbed: Mutex::default(),
@@ -189,6 +191,11 @@ impl NodeStore {
     /// Bytes of records in memory that a flush would write to layer files.
     pub fn unflushed_bytes(&self) -> u64 {
         self.memory().iter().map(|m| m.bytes()).sum()
+    }
+
+    /// About how many pages were read since the node was opened, other than by compaction.
+    pub fn pages_read(&self) -> u64 {
+        self.reads.by_others()
     }
 
     /// Layers in memory, newest first.

@@ -1,0 +1,71 @@
+//! Spends the budget for compaction and garbage collection on the nodes in this process, which share their results.
+
+use std::sync::atomic::Ordering;
+
+use aurora_node::policy::{Compaction, slices};
+use aurora_proto::Volume;
+use aurora_store::{Load, SharedWork};
+
+use crate::io::throttle::Pace;
+use crate::maintenance::{Maintenance, RoundState};
+
+/// One second's budget is spent in this many slices, because nothing is flushed during a slice.
+const SLICES: u64 = 5;
+/// The most that a node does before the next one's turn. The results stay in memory until all nodes have had theirs.
+const TURN_BYTES_MAX: u64 = 4 << 20;
+
+impl Maintenance {
+    /// Spends `budget` in several slices, and flushes between them.
+    pub(super) fn rewrite_in_slices(&self, budget: u64, mut pace: Pace, state: &mut RoundState) {
+        let nodes = self.storage.full();
+        let reads = nodes.iter().map(|node| node.store.pages_read()).sum();
+        drop(nodes);
+        let load = (state.load).measure(self.volume.vdl(), reads, state.last_round);
+        let slice_bytes = self.storage.options.background_bytes_per_s.div_ceil(SLICES);
+        for (index, slice) in slices(budget.max(1), slice_bytes.max(1)).enumerate() {
+            if index > 0 {
+                pace = self.pace(state);
+                pace.runs(|| self.storage.prepare_and_flush());
+            }
+            if !pace.runs(|| self.rewrite(slice, load)) || self.storage.is_closed() {
+                break;
+            }
+        }
+    }
+
+    /// Compacts each full node and collects its garbage, for about `budget` bytes. Returns whether work may be left.
+    pub(crate) fn rewrite(&self, budget: u64, load: Load) -> bool {
+        let roots = self.storage.roots();
+        let mut full = self.storage.full();
+        let mut left = budget;
+        loop {
+            full.retain(|node| !node.reach.is_hung());
+            let share = (left / full.len().max(1) as u64).min(TURN_BYTES_MAX);
+            let shared = SharedWork::default();
+            let compaction = Compaction {
+                load,
+                shared: Some(&shared),
+                total_bytes: share,
+                ..Compaction::new(&roots, share)
+            };
+            let (mut charged, mut has_more) = (0, false);
+            for node in &full {
+                let note = |error| self.storage.background.note(error);
+                match compaction.run(&node.store, [], note) {
+                    Ok(bytes) => {
+                        (charged, has_more) = (charged + bytes, has_more || bytes >= share)
+                    }
+                    Err(error) => note(error),
+                }
+            }
+            let used = charged.saturating_sub(shared.saved_bytes());
+            self.compacted_bytes.fetch_add(used, Ordering::Relaxed);
+            // The reads that sharing has saved pay for another round.
+            left = left.saturating_sub(used);
+            let is_spent = used == 0 || left <= (budget / 4).min(TURN_BYTES_MAX);
+            if !has_more || is_spent || self.storage.is_closed() {
+                return has_more;
+            }
+        }
+    }
+}
