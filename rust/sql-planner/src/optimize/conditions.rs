@@ -293,6 +293,9 @@ pub(super) fn take_through(
             .map(|(slot, _)| *slot),
     );
     let mut moved = take_independent(conditions, &blocked);
+    // An OR that has to stay may still imply something about the other columns.
+    let ors = (conditions.iter()).filter(|of| matches!(of.kind, ExprKind::Or(_)));
+    moved.extend(ors.filter_map(|of| implied_for(of, &(&of.slots() - &blocked))));
     moved
         .iter_mut()
         .for_each(|condition| substitute(condition, columns));

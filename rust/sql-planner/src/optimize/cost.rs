@@ -4,7 +4,7 @@
 
 use crate::catalog::AccessPaths;
 use crate::optimize::Optimizer;
-use crate::plan::{Expr, Plan, SortKey};
+use crate::plan::{Expr, ExprKind, Plan, SortKey};
 
 /// Finding a key in a tree.
 pub(super) const SEEK_COST: f64 = 12.0;
@@ -14,6 +14,9 @@ pub(super) const ROW_COST: f64 = 0.5;
 const SUBQUERY_COST: f64 = 30.0;
 /// Another plan for the same rows is not worth the time to make it if the first costs less than this.
 const CHEAP: f64 = 1500.0;
+/// A plan that costs more takes far longer to run than to make. It is worth a wider search, and is made again for other
+/// values of its parameters.
+pub(super) const COSTLY: f64 = 30_000.0;
 /// What `aurora_access_paths = force` adds to the work that a key or an index can avoid.
 const FORCE_FACTOR: f64 = 1000.0;
 
@@ -123,9 +126,13 @@ impl Goal {
     }
 }
 
-/// The cost of the subqueries in some expressions, for one row.
+/// The cost of the subqueries in some expressions, for one row. One that reads no outer row runs only once.
 pub(super) fn subquery_cost<'e>(exprs: impl IntoIterator<Item = &'e Expr>) -> f64 {
-    let count = exprs.into_iter().filter(|expr| expr.has_subquery()).count();
+    let is_correlated = |part: &Expr| matches!(&part.kind, ExprKind::Subquery(of) if !of.query.plan.outer_slots().is_empty());
+    let count = exprs
+        .into_iter()
+        .filter(|expr| expr.contains(&is_correlated))
+        .count();
     count as f64 * SUBQUERY_COST
 }
 

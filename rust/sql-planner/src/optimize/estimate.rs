@@ -9,21 +9,20 @@ use rustc_hash::FxHashMap;
 use crate::execute::evaluating;
 use crate::optimize::Optimizer;
 use crate::optimize::assumptions::{Assumption, has_parameter, is_immutable};
+use crate::optimize::columns::DISTINCT_DEFAULT;
+use crate::optimize::frequencies::Frequencies;
+use crate::optimize::join_method::Side;
 use crate::optimize::sample::Sample;
 use crate::plan::{Comparison, Expr, ExprKind, Plan, Scan, Search, SetCall, Slot, substitute};
 
 /// A small table is planned as if it had this many rows, because a cached plan outlives its first inserts.
 pub(super) const TABLE_ROWS_MIN: f64 = 100.0;
-/// The assumed number of distinct values of a column without statistics.
-const DISTINCT_DEFAULT: f64 = 50.0;
 /// The assumed share of rows that pass a condition about which nothing is known.
 pub(super) const UNKNOWN_SHARE: f64 = 0.25;
 /// The same for a search by containment, overlap, words or similarity.
 pub(super) const SEARCH_SHARE: f64 = 0.005;
 /// The assumed length of an array that is not a constant, and of a function's result.
 pub(super) const LIST_LENGTH: f64 = 10.0;
-/// The counts of ANALYZE are used until the table has grown or shrunk by this factor.
-const ANALYZED_FACTOR_MAX: f64 = 1.5;
 /// With fewer matches in a sample, the share is only known to be small.
 const MATCHES_MIN: usize = 3;
 /// The functions that are tried on a sample. They are quick on any arguments, and planning has no time limit.
@@ -49,16 +48,6 @@ const QUICK_FUNCTIONS: [&str; 20] = [
     "substr",
     "substring",
 ];
-
-#[derive(Clone, Copy)]
-pub(super) struct ColumnEstimate {
-    /// The table that it is about. Partitions share their slots.
-    table: Option<ObjectId>,
-    table_rows: f64,
-    distinct: Option<f64>,
-    /// Whether it is one of several columns of the primary key.
-    is_key_part: bool,
-}
 
 /// What is expected of some conditions on a table.
 #[derive(Clone, Copy)]
@@ -100,6 +89,37 @@ fn is_quick(condition: &Expr) -> bool {
                 _ => false,
             }
     })
+}
+
+/// The numbers of the sample's rows that meet some conditions, and the conditions whose columns it lacks.
+fn matching_rows<'e>(
+    scan: &Scan,
+    sample: &Sample,
+    conditions: &'e [Expr],
+) -> Result<(Vec<usize>, Vec<&'e Expr>)> {
+    let values_of = |slot: Slot| sample.columns[scan.position_of(slot)?].values.as_ref();
+    let (tried, others): (Vec<&Expr>, Vec<&Expr>) = conditions.iter().partition(|condition| {
+        let slots = condition.slots();
+        slots.into_iter().all(|slot| values_of(slot).is_some())
+    });
+    let mut all = Expr::all(tried.iter().copied().cloned().collect());
+    let slots = all.slots();
+    let renumbered = slots
+        .iter()
+        .zip(0..)
+        .map(|(slot, place)| (*slot, Expr::slot(place, Type::Unknown)));
+    substitute(&mut all, &renumbered.collect::<Vec<_>>());
+    let columns: Vec<_> = slots.into_iter().filter_map(values_of).collect();
+    let matches: Vec<usize> = evaluating(columns.len(), &Context::default(), None, |evaluate| {
+        let mut row = Vec::new();
+        let passes = |index: &usize| {
+            row.clear();
+            row.extend(columns.iter().map(|values| values[*index].clone()));
+            matches!(evaluate(&all, &row), Ok(Datum::Bool(true)))
+        };
+        Ok((0..sample.kept_rows).filter(passes).collect())
+    })?;
+    Ok((matches, others))
 }
 
 impl Optimizer<'_> {
@@ -180,7 +200,7 @@ impl Optimizer<'_> {
         Ok(found)
     }
 
-    fn sample(&mut self, scan: &Scan) -> Result<Option<Arc<Sample>>> {
+    pub(super) fn sample(&mut self, scan: &Scan) -> Result<Option<Arc<Sample>>> {
         let id = scan.table.table().id;
         if let Some(sample) = self.memo.samples.get(&id) {
             return Ok(sample.clone());
@@ -214,96 +234,38 @@ impl Optimizer<'_> {
         Ok(rows)
     }
 
-    /// Notes what is known about the columns of a union of partitions.
-    pub(super) fn note_partitions(&mut self, union: &Plan) -> Result<()> {
-        /// A column with more distinct values than this share of a partition's rows is assumed to have others in each partition.
-        const OWN_VALUES_SHARE: f64 = 0.5;
-        let (mut scans, mut rows, mut largest) = (Vec::new(), 0.0, None::<(f64, &Scan)>);
-        union.walk(&mut |plan| {
-            if let Plan::Scan(scan) = plan {
-                scans.push(&**scan);
-            }
-        });
-        if self.is_simple {
-            return Ok(());
-        }
-        for scan in scans {
-            let own = self.table_size(scan)?;
-            rows += own;
-            largest = largest
-                .filter(|(most, _)| *most >= own)
-                .or(Some((own, scan)));
-        }
-        let Some((_, scan)) = largest else {
-            return Ok(());
+    /// A small table is planned with more rows than it has. Returns the share of a side's rows that are real.
+    pub(super) fn unpadded_share(&mut self, side: &Side) -> Result<f64> {
+        let Plan::Scan(scan) = &side.planned.plan else {
+            return Ok(1.0);
         };
-        let own = self.table_rows(scan)?;
-        let rows = own.max(rows);
-        for (_, slot) in &scan.columns {
-            if let Some(column) = self.columns.get_mut(slot) {
-                (column.table, column.table_rows) = (None, rows);
-                column.distinct = column.distinct.map(|count| {
-                    if count > own * OWN_VALUES_SHARE {
-                        count * rows / own
-                    } else {
-                        count
-                    }
-                });
-            }
-        }
-        Ok(())
+        let sample = self.sample(scan)?.filter(|sample| sample.is_complete());
+        Ok(sample.map_or(1.0, |sample| (sample.rows / TABLE_ROWS_MIN).min(1.0)))
     }
 
-    /// Notes what is known about the columns of a scan. Returns the rows of its table.
-    pub(super) fn table_rows(&mut self, scan: &Scan) -> Result<f64> {
-        if let Some(known) = scan
-            .columns
-            .first()
-            .and_then(|(_, slot)| self.columns.get(slot))
-            .filter(|known| known.table == Some(scan.table.table().id))
-        {
-            return Ok(known.table_rows);
-        }
-        let rows = self.table_size(scan)?;
-        let sample = match rows > TABLE_ROWS_MIN {
-            true => self.sample(scan)?,
-            false => None,
+    /// The values of a column in the rows of a scan, if the sample has all of its table.
+    pub(super) fn counted_values(
+        &mut self,
+        plan: &Plan,
+        column: &Expr,
+    ) -> Result<Option<Frequencies>> {
+        let (Plan::Scan(scan), Some(slot)) = (plan, column.as_slot()) else {
+            return Ok(None);
         };
-        // A sample has read more pages than that estimate.
-        let rows = sample.as_ref().map_or(rows, |sample| sample.rows);
-        let table_rows = rows.max(TABLE_ROWS_MIN);
-        let (table, key) = (scan.table.table(), scan.table.key());
-        for (position, slot) in &scan.columns {
-            let id = table.schema.columns()[*position].id;
-            let is_unique = key == [*position]
-                || table.indexes.iter().any(|index| {
-                    index.def.unique && matches!(&index.def.parts[..], [part] if part.is_column(id))
-                });
-            let analyzed = table.definition.statistics.iter().filter(|analyzed| {
-                let factor = rows / analyzed.rows as f64;
-                factor.max(factor.recip()) <= ANALYZED_FACTOR_MAX
-            });
-            let counted = analyzed
-                .flat_map(|analyzed| &analyzed.columns)
-                .find(|column| column.column == id)
-                .map(|column| column.distinct.max(1) as f64)
-                .or_else(|| Some(sample.as_ref()?.columns[*position].distinct.min(rows)));
-            let distinct = if is_unique { Some(table_rows) } else { counted };
-            self.columns.insert(
-                *slot,
-                ColumnEstimate {
-                    table: Some(table.id),
-                    table_rows,
-                    distinct,
-                    is_key_part: key.contains(position),
-                },
-            );
-        }
-        Ok(table_rows)
+        let sample = self.sample(scan)?.filter(|sample| sample.is_complete());
+        let Some((sample, position)) = sample.zip(scan.position_of(slot)) else {
+            return Ok(None);
+        };
+        let (tried, _) = self.triable(scan, &Vec::from_iter(&scan.conditions));
+        let (rows, _) = matching_rows(scan, &sample, &tried)?;
+        let values = sample.columns[position].values.as_ref();
+        Ok(values
+            .filter(|_| !rows.is_empty())
+            .map(|values| Frequencies::counted(rows.iter().map(|row| &values[*row]).collect())))
     }
 
-    /// Estimates conditions on a table. Those with known values are tried on its sample.
-    pub(super) fn sampled(&mut self, scan: &Scan, conditions: &[&Expr]) -> Result<Sampled> {
+    /// The conditions that can be tried on a sample, with their values inserted, and the others.
+    fn triable<'e>(&mut self, scan: &Scan, conditions: &[&'e Expr]) -> (Vec<Expr>, Vec<&'e Expr>) {
         let (mut tried, mut others) = (Vec::new(), Vec::new());
         for condition in conditions {
             let slots = condition.slots();
@@ -317,9 +279,15 @@ impl Optimizer<'_> {
             self.insert_values(&mut known);
             match is_quick(&known) {
                 true => tried.push(known),
-                false => others.push(condition),
+                false => others.push(*condition),
             }
         }
+        (tried, others)
+    }
+
+    /// Estimates conditions on a table. Those with known values are tried on its sample.
+    pub(super) fn sampled(&mut self, scan: &Scan, conditions: &[&Expr]) -> Result<Sampled> {
+        let (tried, others) = self.triable(scan, conditions);
         let sampled = match self
             .memo
             .conditions
@@ -354,29 +322,7 @@ impl Optimizer<'_> {
         let Some(sample) = sample.filter(|sample| sample.kept_rows > 0) else {
             return Ok(guessed);
         };
-        let values_of = |slot: Slot| sample.columns[scan.position_of(slot)?].values.as_ref();
-        let (tried, others): (Vec<&Expr>, Vec<&Expr>) = conditions.iter().partition(|condition| {
-            let slots = condition.slots();
-            slots.into_iter().all(|slot| values_of(slot).is_some())
-        });
-        let mut all = Expr::all(tried.iter().copied().cloned().collect());
-        let slots = all.slots();
-        let renumbered = slots
-            .iter()
-            .zip(0..)
-            .map(|(slot, place)| (*slot, Expr::slot(place, Type::Unknown)));
-        substitute(&mut all, &renumbered.collect::<Vec<_>>());
-        let columns: Vec<_> = slots.into_iter().filter_map(values_of).collect();
-        let matches: Vec<usize> =
-            evaluating(columns.len(), &Context::default(), None, |evaluate| {
-                let mut row = Vec::new();
-                let passes = |index: &usize| {
-                    row.clear();
-                    row.extend(columns.iter().map(|values| values[*index].clone()));
-                    matches!(evaluate(&all, &row), Ok(Datum::Bool(true)))
-                };
-                Ok((0..sample.kept_rows).filter(passes).collect())
-            })?;
+        let (matches, others) = matching_rows(scan, &sample, conditions)?;
         let kept = sample.kept_rows as f64;
         let mut share = (matches.len() as f64).max(0.5) / kept * self.share(others);
         if matches.len() < MATCHES_MIN && sample.rows > kept {
@@ -398,59 +344,6 @@ impl Optimizer<'_> {
         Ok(Sampled { share, skipped })
     }
 
-    /// The number of groups that rows form by some keys.
-    pub(super) fn groups<'e>(&self, rows: f64, keys: impl IntoIterator<Item = &'e Expr>) -> f64 {
-        rows.min(keys.into_iter().map(|key| self.distinct(key)).product())
-    }
-
-    /// Notes that slots are copies of the columns that they are computed from, where that is so.
-    pub(super) fn note_copies(&mut self, columns: &[(Slot, Expr)]) {
-        for (slot, value) in columns {
-            if let Some(column) = self.column(value) {
-                self.columns.insert(*slot, column);
-            }
-        }
-    }
-
-    /// The distinct values of an expression that is a stored column.
-    pub(super) fn column_distinct(&self, expr: &Expr) -> Option<f64> {
-        self.column(expr).map(|_| self.distinct(expr))
-    }
-
-    fn column(&self, expr: &Expr) -> Option<ColumnEstimate> {
-        // This cast keeps all values apart. MySQL's `BIGINT UNSIGNED` needs it to meet an auto-increment key.
-        let slot = match &expr.kind {
-            ExprKind::Cast(of) if of.ty.is_integer() && expr.ty == aurora_datum::Type::Numeric => {
-                of.as_slot()
-            }
-            _ => expr.as_slot(),
-        };
-        self.columns.get(&slot?).copied()
-    }
-
-    pub(super) fn distinct(&self, expr: &Expr) -> f64 {
-        let column = match &expr.kind {
-            ExprKind::Call(function, text)
-                if matches!(function.name, "lower" | "upper" | "collation_key") =>
-            {
-                &text[0]
-            }
-            _ => expr,
-        };
-        match self.column(column) {
-            Some(ColumnEstimate {
-                distinct: Some(distinct),
-                ..
-            }) => distinct,
-            Some(ColumnEstimate {
-                table_rows,
-                is_key_part: true,
-                ..
-            }) => table_rows / LIST_LENGTH,
-            _ => DISTINCT_DEFAULT,
-        }
-    }
-
     /// The share of rows for which all conditions are true.
     pub(super) fn share<'e>(&self, conditions: impl IntoIterator<Item = &'e Expr>) -> f64 {
         conditions
@@ -462,6 +355,11 @@ impl Optimizer<'_> {
     fn share_of(&self, condition: &Expr) -> f64 {
         match &condition.kind {
             ExprKind::Compare(Comparison::Eq, left, right) => {
+                if let ExprKind::Constant(value) = &right.kind
+                    && let Some(skewed) = self.frequencies(left).filter(Frequencies::is_skewed)
+                {
+                    return skewed.share_of(value);
+                }
                 let distinct = |side: &Expr| self.column_distinct(side.collated().unwrap_or(side));
                 let (left, right) = (distinct(left), distinct(right));
                 1.0 / left
@@ -487,40 +385,5 @@ impl Optimizer<'_> {
             }
             _ => UNKNOWN_SHARE,
         }
-    }
-
-    /// The number of distinct values that the keys of a join have, of which each pair of rows matches one.
-    pub(super) fn join_values(&self, keys: &[(&Expr, &Expr)], rows: (f64, f64)) -> f64 {
-        let (mut values, mut most) = (1.0, 1.0_f64);
-        for (position, (left, right)) in keys.iter().enumerate() {
-            // Two keys with a common side are, as a rule, one key that is stated twice.
-            if keys[..position]
-                .iter()
-                .any(|(a, b)| a == left || b == right)
-            {
-                continue;
-            }
-            let column = |key: &Expr| self.column(key.collated().unwrap_or(key));
-            let sides = [(column(left), rows.0), (column(right), rows.1)];
-            let table_rows =
-                sides.map(|(column, rows)| column.map_or(rows, |column| column.table_rows));
-            let smaller = table_rows[0].min(table_rows[1]);
-            let known = sides
-                .iter()
-                .filter_map(|(column, _)| column.as_ref()?.distinct)
-                .reduce(f64::max);
-            let is_key = sides
-                .iter()
-                .any(|(column, _)| column.is_none_or(|column| column.is_key_part));
-            // A key is usually that of the smaller table, and the other side refers to it.
-            let own = known.unwrap_or(if is_key {
-                smaller
-            } else {
-                smaller.min(DISTINCT_DEFAULT)
-            });
-            values *= own;
-            most = most.max(own).max(smaller);
-        }
-        values.clamp(1.0, most)
     }
 }

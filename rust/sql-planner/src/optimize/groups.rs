@@ -2,10 +2,12 @@
 
 use aurora_datum::{Datum, Result, Type};
 
+use crate::catalog::AccessPaths;
 use crate::execute::SMALL_TABLE_ROWS;
 use crate::optimize::bounds::has_fixed_offset;
 use crate::optimize::conditions::{take_independent, take_on_collation_keys, take_through};
-use crate::optimize::cost::{Estimate, Goal, Planned, ROW_COST};
+use crate::optimize::cost::{COSTLY, Estimate, Goal, Planned, ROW_COST};
+use crate::optimize::stages::may_have_stages;
 use crate::optimize::{Optimizer, Source, take};
 use crate::plan::{
     Aggregate, AggregateCall, Comparison, Expr, ExprKind, JoinKind, Plan, Slot, SlotSet, SortKey,
@@ -20,6 +22,10 @@ const TRIED_KEYS: usize = 3;
 
 fn limited_to_one(input: Plan) -> Plan {
     input.limited(Expr::constant(Datum::Int(1), Type::Int8))
+}
+
+fn is_plain(aggregate: &Aggregate) -> bool {
+    matches!(&aggregate.sets[..], [set] if set.len() == aggregate.keys.len())
 }
 
 /// The order in which the first row decides a call of `min` or `max`.
@@ -67,18 +73,17 @@ fn use_collation_keys(expr: &mut Expr, aggregate: &Aggregate) {
 impl Optimizer<'_> {
     pub(super) fn aggregate(
         &mut self,
-        mut aggregate: Box<Aggregate>,
+        aggregate: Box<Aggregate>,
         conditions: &mut Vec<Expr>,
         goal: &Goal,
     ) -> Result<Planned> {
-        let is_plain = aggregate.sets.len() == 1 && aggregate.sets[0].len() == aggregate.keys.len();
         // An empty grouping set gives a row even if its input has none.
         let moved = match aggregate.sets.len() == 1 && !aggregate.keys.is_empty() {
             true => {
                 let calls = aggregate.calls.iter().map(|call| call.slot);
                 let groupings = aggregate.groupings.iter().map(|(slot, _)| *slot);
                 let blocked: SlotSet = calls.chain(groupings).collect();
-                for condition in conditions.iter_mut().filter(|_| is_plain) {
+                for condition in conditions.iter_mut().filter(|_| is_plain(&aggregate)) {
                     let mut on_keys = condition.clone();
                     use_collation_keys(&mut on_keys, &aggregate);
                     if on_keys.slots().is_disjoint(&blocked) {
@@ -90,6 +95,25 @@ impl Optimizer<'_> {
             false => Vec::new(),
         };
         let goal = &self.goal_below(goal, conditions);
+        let copy = (self.access_paths != AccessPaths::Off && may_have_stages(&aggregate))
+            .then(|| (aggregate.clone(), moved.clone()));
+        let planned = self.in_one_stage(aggregate, moved, goal)?;
+        let staged = match copy {
+            Some((aggregate, moved)) if self.cost_for(goal, &planned.estimate) > COSTLY => {
+                self.in_stages(aggregate, moved, goal)?
+            }
+            _ => None,
+        };
+        Ok(self.cheaper(goal, planned, staged))
+    }
+
+    /// Plans the groups of the rows that meet the conditions `moved`.
+    pub(super) fn in_one_stage(
+        &mut self,
+        mut aggregate: Box<Aggregate>,
+        moved: Vec<Expr>,
+        goal: &Goal,
+    ) -> Result<Planned> {
         let has_other_plan = match aggregate.keys.is_empty() {
             true => aggregate
                 .calls
@@ -97,20 +121,24 @@ impl Optimizer<'_> {
                 .all(|call| extreme_order(call).is_some()),
             false => !goal.asks_for_all(),
         };
-        let source = (is_plain && has_other_plan).then(|| Source {
+        let source = (is_plain(&aggregate) && has_other_plan).then(|| Source {
             plan: aggregate.input.clone(),
             conditions: moved.clone(),
         });
         let below = self.below(&mut aggregate.input, moved, &Goal::ALL)?;
         self.note_copies(&aggregate.keys);
-        let groups = self.groups(below.rows, aggregate.keys.iter().map(|(_, key)| key));
-        aggregate.rows = groups * aggregate.sets.len() as f64;
-        let in_batches =
-            matches!(&aggregate.input, Plan::Scan(scan) if scan.access.key_range().is_some());
+        self.note_grouped(aggregate.keys.iter().map(|(slot, _)| *slot));
+        let groups = aggregate
+            .sets
+            .iter()
+            .map(|set| self.groups(below.rows, set.iter().map(|at| &aggregate.keys[*at].1)));
+        aggregate.rows = groups.sum();
+        let in_batches = is_plain(&aggregate)
+            && matches!(&aggregate.input, Plan::Scan(scan) if scan.access.key_range().is_some());
         let row_cost = if in_batches && below.rows > SMALL_TABLE_ROWS {
             BATCH_ROW_COST
         } else {
-            GROUPED_ROW_COST
+            GROUPED_ROW_COST * aggregate.sets.len() as f64
         };
         let cost = self.avoidable(below.rows * row_cost + aggregate.rows * GROUP_COST);
         let estimate = Estimate {
@@ -301,6 +329,7 @@ impl Optimizer<'_> {
             true => self.groups(all.estimate.rows, &values),
             false => all.estimate.rows,
         };
+        self.note_grouped(keys.iter().copied());
         let first = match again {
             Some(source) => self.plan_again(
                 &source,

@@ -1,8 +1,8 @@
 //! Join order.
 //!
-//! The first plan joins the two sides with the fewest matches, again and again. It suits a query that reads much. Then a
-//! chain is tried from each promising input, in which the others are joined one by one. A chain keeps the order of its
-//! first input, and can end after a few rows.
+//! The first plan joins the two sides with the fewest matches, again and again. If it is costly, `join_search` replaces
+//! it. Then a chain is tried from each promising input, in which the others are joined one by one. A chain keeps the order
+//! of its first input, and can end after a few rows.
 
 use aurora_datum::{Error, Result, SqlState};
 
@@ -19,12 +19,12 @@ const CHAINS_MAX: usize = 4;
 
 /// Adjacent inner joins, and the joins that stand for the subqueries of their conditions.
 #[derive(Clone)]
-struct Joins {
-    sides: Vec<Side>,
-    conditions: Vec<Expr>,
+pub(super) struct Joins {
+    pub sides: Vec<Side>,
+    pub conditions: Vec<Expr>,
     /// The slots of all sides.
-    all: SlotSet,
-    later: Vec<(JoinKind, Side, Vec<Expr>)>,
+    pub all: SlotSet,
+    pub later: Vec<(JoinKind, Side, Vec<Expr>)>,
 }
 
 /// Collects the inputs and conditions of adjacent inner joins.
@@ -131,6 +131,13 @@ impl Optimizer<'_> {
 
     fn best_order(&mut self, joins: Joins, goal: &Goal) -> Result<Planned> {
         let mut best = self.joined(joins.clone(), None)?;
+        if let Some(searched) = self.searched_order(&joins, self.cost_for(goal, &best.estimate))? {
+            // The search has tried all chains that read every row.
+            if goal.asks_for_all() {
+                return Ok(searched);
+            }
+            best = searched;
+        }
         let rows = best.estimate.rows;
         let has_order = |side: &Side| {
             let first = goal
@@ -270,7 +277,7 @@ impl Optimizer<'_> {
 
     /// The right side of a left, semi or anti join, and the conditions that remain for the join. A condition that reads no
     /// left slot filters the right side first.
-    fn right_side(
+    pub(super) fn right_side(
         &mut self,
         right: Plan,
         conditions: Vec<Expr>,

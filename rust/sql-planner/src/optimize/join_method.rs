@@ -15,7 +15,7 @@ const BUILD_ROW_COST: f64 = 2.0;
 const MISS_SHARE: f64 = 1.0 / 4000.0;
 const MISS_COST_MAX: f64 = 300.0;
 /// The keys of a join filter a scan if they are at most this share of its column's values.
-const FILTER_SHARE_MAX: f64 = 0.5;
+pub(super) const FILTER_SHARE_MAX: f64 = 0.5;
 
 /// One input of a join, or several that are already joined.
 #[derive(Clone)]
@@ -40,7 +40,7 @@ impl Side {
     }
 }
 
-enum Method {
+pub(super) enum Method {
     /// The right side with the join's conditions in it, which runs for each left row.
     Lookup(Box<Plan>),
     /// A hash join, if there are keys.
@@ -51,7 +51,7 @@ enum Method {
 
 /// The cheapest way to run a join.
 pub(super) struct Chosen {
-    method: Method,
+    pub method: Method,
     pub estimate: Estimate,
 }
 
@@ -83,14 +83,21 @@ impl Optimizer<'_> {
             .iter()
             .copied()
             .filter(|condition| equality(condition, &left.slots, &right.slots).is_none());
-        // The sides have been filtered by what an OR implies for each, which must not count twice.
-        let share = |condition: &Expr| {
-            let implied = [left, right].map(|side| implied_for(condition, &side.slots));
-            (self.share([condition]) / self.share(implied.iter().flatten()).max(f64::MIN_POSITIVE))
-                .min(1.0)
-        };
+        let share = |condition: &Expr| self.share_between(condition, [left, right]);
         (rows.0 * rows.1 * others.map(share).product::<f64>() / self.join_values(&keys, rows))
             .clamp(1.0, 1e30)
+    }
+
+    /// The share of the combinations of some sides' rows that meet a condition.
+    pub(super) fn share_between<'s>(
+        &self,
+        condition: &Expr,
+        sides: impl IntoIterator<Item = &'s Side>,
+    ) -> f64 {
+        // The sides have been filtered by what an OR implies for each, which must not count twice.
+        let sides = sides.into_iter();
+        let implied = Vec::from_iter(sides.filter_map(|side| implied_for(condition, &side.slots)));
+        (self.share([condition]) / self.share(&implied).max(f64::MIN_POSITIVE)).min(1.0)
     }
 
     /// The share of one side's rows that the keys of the other let through. Each pair has the other side's key first.
@@ -163,28 +170,41 @@ impl Optimizer<'_> {
         }
         let to_beat = best.estimate.cost_of(share);
         let may_win = estimate(0.0, ours.rows * SEEK_COST).cost_of(share) < to_beat;
+        if may_win && let Some((plan, cost)) = self.lookup(kind, right, conditions)? {
+            // The first lookup is made whatever the share.
+            let lookups = estimate(cost, (ours.rows - 1.0).max(0.0) * cost);
+            if lookups.cost_of(share) < to_beat {
+                (best.method, best.estimate) = (Method::Lookup(Box::new(plan)), lookups);
+            }
+        }
+        Ok(best)
+    }
+
+    /// The plan that finds the matches of one left row, and its cost. `None` unless that is less than the whole side's.
+    pub(super) fn lookup(
+        &mut self,
+        kind: JoinKind,
+        right: &Side,
+        conditions: &[Expr],
+    ) -> Result<Option<(Plan, f64)>> {
         let source = right.source.as_ref().filter(|source| {
-            may_win
-                && kind != JoinKind::Full
-                && !conditions.is_empty()
-                && is_repeatable(&source.plan)
+            kind != JoinKind::Full && !conditions.is_empty() && is_repeatable(&source.plan)
         });
         let goal = match kind {
             JoinKind::Semi | JoinKind::Anti => Goal::first(1.0),
             _ => Goal::ALL,
         };
-        if let Some(source) = source
-            && let Some(each) = self.plan_again(source, conditions, &goal)?
-        {
-            let misses = (theirs.total * MISS_SHARE).min(MISS_COST_MAX);
-            let cost = self.cost_for(&goal, &each.estimate) + misses;
-            // The first lookup is made whatever the share.
-            let lookups = estimate(cost, (ours.rows - 1.0).max(0.0) * cost);
-            if cost < theirs.total && lookups.cost_of(share) < to_beat {
-                (best.method, best.estimate) = (Method::Lookup(Box::new(each.plan)), lookups);
-            }
-        }
-        Ok(best)
+        let Some(source) = source else {
+            return Ok(None);
+        };
+        let whole = right.planned.estimate.total;
+        Ok(self
+            .plan_again(source, conditions, &goal)?
+            .and_then(|each| {
+                let misses = (whole * MISS_SHARE).min(MISS_COST_MAX);
+                let cost = self.cost_for(&goal, &each.estimate) + misses;
+                (cost < whole).then_some((each.plan, cost))
+            }))
     }
 
     pub(super) fn join(

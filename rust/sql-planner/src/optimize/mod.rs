@@ -1,6 +1,6 @@
 //! Turns a bound plan into one that is fast to run, with the same rows.
 //!
-//! 1. `shared` moves each WITH query that is read once to its reader.
+//! 1. `shared` moves each WITH query that is read once to its reader, and filters the others for their readers.
 //! 2. `pushdown` goes down the tree with the conditions and with a goal: the order and the number of rows that the reader
 //!    wants. Each operator returns its cheapest plan for that goal.
 //! 3. `prune` drops the columns and joins that nothing reads, and has `subplans` plan the remaining subqueries.
@@ -11,9 +11,11 @@
 //! | `facts`, `implied`, `bounds`, `paths`, `partial`, `access`, `intersection`, `inverted` | what a scan reads |
 //! | `nearest` | scans in the order of a distance between vectors |
 //! | `partitions` | the partitions that a scan reads |
-//! | `unnest`, `join`, `join_method` | subqueries as joins, the order of joins and the method of each |
-//! | `order`, `groups`, `union` | sorts and limits; aggregates and DISTINCT; set operations |
-//! | `cost`, `estimate`, `statistics`, `sample` | the numbers on which the choices rest |
+//! | `unnest`, `correlated` | subqueries as joins |
+//! | `join`, `join_graph`, `join_search`, `join_method` | the order of joins and the method of each |
+//! | `order`, `groups`, `stages`, `union` | sorts and limits; aggregates and DISTINCT; set operations |
+//! | `cost`, `estimate`, `columns`, `statistics`, `sample`, `frequencies` | the numbers on which the choices rest |
+//! | `risk` | the errors that a rewrite could add or hide |
 //! | `system_lookup` | joins and lookups where only the catalog is read |
 //! | `record` | the estimates that EXPLAIN shows |
 //! | `assumptions` | when a cached plan is replaced |
@@ -21,18 +23,23 @@
 mod access;
 mod assumptions;
 mod bounds;
+mod columns;
 mod conditions;
+mod correlated;
 mod cost;
 mod equivalence;
 mod estimate;
 mod facts;
+mod frequencies;
 mod groups;
 mod hoist;
 mod implied;
 mod intersection;
 mod inverted;
 mod join;
+mod join_graph;
 mod join_method;
+mod join_search;
 mod nearest;
 mod order;
 mod partial;
@@ -41,9 +48,11 @@ mod paths;
 mod prune;
 mod pushdown;
 mod record;
+mod risk;
 mod sample;
 mod settle;
 mod shared;
+mod stages;
 mod statistics;
 mod subplans;
 mod system_lookup;
@@ -61,8 +70,10 @@ pub use statistics::{SampleCache, Statistics};
 
 use crate::catalog::AccessPaths;
 use crate::optimize::assumptions::Assumption;
-use crate::optimize::cost::{Estimate, Goal, Planned};
-use crate::optimize::estimate::{ColumnEstimate, Memo};
+use crate::optimize::columns::ColumnEstimate;
+use crate::optimize::cost::{COSTLY, Estimate, Goal, Planned};
+use crate::optimize::estimate::Memo;
+use crate::optimize::shared::SharedQuery;
 use crate::plan::{
     Action, Change, Expr, ExprKind, PartitionTree, Plan, Query, Slot, SlotSet, Statement,
 };
@@ -70,8 +81,6 @@ use crate::plan::{
 /// The operators that may be planned a second time, in search of a better plan. The search is exponential in the depth of
 /// a statement, so it needs an end.
 const SECOND_PLANS_MAX: usize = 2000;
-/// A plan that costs more takes longer to run than to make, so it is made again for other values of its parameters.
-const REUSED_COST_MAX: f64 = 30_000.0;
 
 struct Optimizer<'a> {
     statistics: Statistics<'a>,
@@ -91,8 +100,10 @@ struct Optimizer<'a> {
     /// What is known about the slots of stored columns.
     columns: FxHashMap<Slot, ColumnEstimate>,
     memo: Memo,
-    shared_rows: Vec<f64>,
+    shared: Vec<SharedQuery>,
     second_plans_left: usize,
+    /// See [`join_search::SPLITS_MAX`].
+    splits_left: usize,
     record: Option<&'a mut Record>,
 }
 
@@ -105,6 +116,10 @@ pub fn optimize(
     record: Option<&mut Record>,
 ) -> Result<Assumptions> {
     shared::inline(statement);
+    let narrowed = match access_paths {
+        AccessPaths::Off => Vec::new(),
+        _ => shared::filter_for_readers(statement, values),
+    };
     let (is_simple, read) = (is_simple(statement), prune::read_slots(statement));
     let keeps_insert_id = statement.uses_insert_id
         && access_paths != AccessPaths::Off
@@ -130,7 +145,8 @@ pub fn optimize(
         read,
         columns: FxHashMap::default(),
         memo: Memo::default(),
-        shared_rows: Vec::new(),
+        shared: Vec::new(),
+        splits_left: join_search::SPLITS_MAX,
         record,
         second_plans_left: SECOND_PLANS_MAX * usize::from(access_paths != AccessPaths::Off),
     };
@@ -138,20 +154,22 @@ pub fn optimize(
     for (index, query) in shared.iter_mut().enumerate() {
         let estimate = match changes.get_mut(&index) {
             Some(change) => optimizer.change(change)?,
-            None => optimizer.query(query, &Goal::ALL)?,
+            None => optimizer.below(&mut query.plan, Vec::new(), &Goal::ALL)?,
         };
-        optimizer.shared_rows.push(estimate.rows);
+        optimizer.note_shared(query, estimate.rows, narrowed.get(index));
         cost += estimate.total;
     }
     let estimate = match action {
         Action::Query(query) => optimizer.query(query, &Goal::ALL)?,
         Action::Change(change) => optimizer.change(change)?,
     };
+    optimizer.prune_shared(action, changes, shared)?;
     let assumption = match values.parameters {
         _ if !optimizer.asked_for_parameter => None,
         None => Some(Assumption::NoParameters),
-        Some(parameters) => (cost + estimate.total > REUSED_COST_MAX)
-            .then(|| Assumption::Parameters(parameters.to_vec())),
+        Some(parameters) => {
+            (cost + estimate.total > COSTLY).then(|| Assumption::Parameters(parameters.to_vec()))
+        }
     };
     optimizer.assumptions.list.splice(..0, assumption);
     Ok(optimizer.assumptions)

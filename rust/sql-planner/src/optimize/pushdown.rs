@@ -125,9 +125,7 @@ impl Optimizer<'_> {
                 let input = self.below(input, moved, &goal)?;
                 Estimate::of(input.rows, query.total + input.total)
             }
-            Plan::Shared { index, .. } => {
-                streamed(self.shared_rows.get(*index).copied().unwrap_or(LIST_LENGTH))
-            }
+            Plan::Shared { index, slots } => streamed(self.shared_rows(*index, slots)),
             Plan::Compute { input, columns }
                 if columns
                     .iter()
@@ -151,8 +149,9 @@ impl Optimizer<'_> {
                 });
                 goal.row_cost += cost;
                 let estimate = self.below(input, moved, &goal)?;
+                let estimate = self.join_aggregates((input, estimate), columns, &goal)?;
                 self.note_copies(columns);
-                estimate.streamed(cost)
+                estimate.streamed(subquery_cost(columns.iter().map(|(_, value)| value)))
             }
             Plan::Window(window) => {
                 // A condition on the partition removes whole partitions.

@@ -1,12 +1,36 @@
-//! Moves a WITH query that is read once to its reader, so that conditions and limits reach it.
+//! WITH queries. One that is read once moves to its reader, so that conditions and limits reach it. One that is read
+//! several times computes only the rows and the columns that some reader wants.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use aurora_datum::Type;
+use aurora_datum::{Result, Type};
 
-use crate::optimize::take;
-use crate::plan::{Action, Change, Expr, ExprKind, Plan, Query, Statement};
+use crate::optimize::assumptions::Values;
+use crate::optimize::conditions::{implied_for, split_all};
+use crate::optimize::estimate::LIST_LENGTH;
+use crate::optimize::risk::Risk;
+use crate::optimize::{Optimizer, take};
+use crate::plan::{
+    Action, Change, Expr, ExprKind, JoinKind, Plan, Query, Slot, SlotSet, Statement, substitute,
+};
 use crate::recurse;
+
+/// How a shared query is narrowed for its readers.
+#[derive(Clone, Default)]
+pub(super) struct Narrowing {
+    /// Whether no error or effect is lost with the rows and columns that it leaves out.
+    is_allowed: bool,
+    /// The condition that was added to it.
+    filter: Option<Expr>,
+}
+
+/// What the readers of a shared query know about it.
+pub(super) struct SharedQuery {
+    rows: f64,
+    slots: Vec<Slot>,
+    /// The positions of the columns that are read. `None` if it keeps them all.
+    read: Option<BTreeSet<usize>>,
+}
 
 pub(super) fn inline(statement: &mut Statement) {
     let Statement {
@@ -33,13 +57,177 @@ pub(super) fn inline(statement: &mut Statement) {
         }
         let (mut plan, own) = (take(&mut query.plan), std::mem::take(&mut query.slots));
         each_reader(action, changes, later, index, &mut |reader| {
-            // Nothing asks for the type of a value that is only copied.
-            let copies = reader
-                .own_slots()
-                .into_iter()
-                .zip(own.iter().map(|slot| Expr::slot(*slot, Type::Unknown)));
-            *reader = take(&mut plan).computing(copies.collect());
+            *reader = take(&mut plan).computing(copies(&reader.own_slots(), &own));
         });
+    }
+}
+
+/// Adds the OR of its readers' conditions to each shared query. The readers still test their own.
+pub(super) fn filter_for_readers(statement: &mut Statement, values: Values<'_>) -> Vec<Narrowing> {
+    let Statement {
+        action,
+        shared,
+        changes,
+        ..
+    } = statement;
+    let mut all = vec![Narrowing::default(); shared.len()];
+    for index in (0..shared.len()).rev() {
+        let (earlier, later) = shared.split_at_mut(index + 1);
+        let query = &mut earlier[index];
+        if query.slots.is_empty()
+            || changes.contains_key(&index)
+            || Risk::of_plan(&query.plan, values) == Risk::Any
+        {
+            continue;
+        }
+        let (mut readers, mut wanted) = (0, Vec::new());
+        each_reader(action, changes, later, index, &mut |_| readers += 1);
+        let main = match &*action {
+            Action::Query(query) => query,
+            Action::Change(change) => &change.source,
+        };
+        let sources = changes.values().map(|change| &change.source);
+        for reader in later.iter().chain(sources).chain([main]) {
+            each_filtered(&reader.plan, index, &[], &mut |slots, conditions| {
+                wanted.extend(wanted_rows((slots, conditions), &query.slots, values));
+            });
+        }
+        let filter = (wanted.len() == readers).then(|| Expr::any(wanted));
+        query.plan = take(&mut query.plan).filtered(Vec::from_iter(filter.clone()));
+        all[index] = Narrowing {
+            is_allowed: true,
+            filter,
+        };
+    }
+    all
+}
+
+/// What the conditions above a reader require of its `slots`, in terms of the query's `own` slots.
+fn wanted_rows(
+    (slots, conditions): (&[Slot], &[&Expr]),
+    own: &[Slot],
+    values: Values<'_>,
+) -> Option<Expr> {
+    let read = SlotSet::from_iter(slots.iter().copied());
+    let parts = split_all(conditions.iter().copied().cloned().collect());
+    let parts = parts.into_iter().filter_map(|part| {
+        let part = match part.slots().is_subset(&read) {
+            true => part,
+            false => implied_for(&part, &read)?,
+        };
+        let is_usable = !part.slots().is_empty()
+            && !part.has_subquery()
+            && Risk::of(&part, values) == Risk::None;
+        is_usable.then_some(part)
+    });
+    let parts: Vec<Expr> = parts.collect();
+    let mut wanted = (!parts.is_empty()).then(|| Expr::all(parts))?;
+    substitute(&mut wanted, &copies(slots, own));
+    Some(wanted)
+}
+
+/// A reader's slots as copies of its query's. Nothing asks for the type of a value that is only copied.
+fn copies(slots: &[Slot], own: &[Slot]) -> Vec<(Slot, Expr)> {
+    let own = own.iter().map(|slot| Expr::slot(*slot, Type::Unknown));
+    slots.iter().copied().zip(own).collect()
+}
+
+/// Visits the slots of each reader in an unoptimized plan, with the conditions without which its rows have no effect.
+fn each_filtered(
+    plan: &Plan,
+    index: usize,
+    above: &[&Expr],
+    visit: &mut dyn FnMut(&[Slot], &[&Expr]),
+) {
+    for expr in plan.exprs() {
+        each_subquery(expr, &mut |plan| each_filtered(plan, index, &[], visit));
+    }
+    let (own, passes): (&[Expr], bool) = match plan {
+        Plan::Shared { index: read, slots } if *read == index => return visit(slots, above),
+        Plan::Filter { conditions, .. } => (conditions, true),
+        Plan::Join(join) => (&join.conditions, join.kind != JoinKind::Full),
+        Plan::Compute { .. } => (&[], true),
+        _ => (&[], false),
+    };
+    let passes = passes && !plan.exprs().into_iter().any(Expr::is_volatile);
+    for (position, input) in plan.inputs().into_iter().enumerate() {
+        let conditions: Vec<&Expr> = match plan {
+            _ if !passes => Vec::new(),
+            Plan::Join(join) if join.kind != JoinKind::Inner && position == 0 => above.to_vec(),
+            Plan::Join(join) if join.kind != JoinKind::Inner => own.iter().collect(),
+            _ => own.iter().chain(above.iter().copied()).collect(),
+        };
+        recurse(|| each_filtered(input, index, &conditions, visit));
+    }
+}
+
+fn each_subquery(expr: &Expr, visit: &mut dyn FnMut(&Plan)) {
+    expr.each_operand(&mut |operand| each_subquery(operand, visit));
+    if let ExprKind::Subquery(subquery) = &expr.kind {
+        visit(&subquery.query.plan);
+    }
+}
+
+impl Optimizer<'_> {
+    /// Notes the next shared query, once it is planned.
+    pub(super) fn note_shared(&mut self, query: &Query, rows: f64, narrowing: Option<&Narrowing>) {
+        // Each reader counts its own conditions, which must not count twice.
+        let share = self.share(narrowing.and_then(|of| of.filter.as_ref()));
+        self.shared.push(SharedQuery {
+            rows: rows / share.max(1e-6),
+            slots: query.slots.clone(),
+            read: narrowing
+                .is_some_and(|of| of.is_allowed)
+                .then(BTreeSet::new),
+        });
+    }
+
+    /// Notes what is known about the slots of a reader, and returns its rows.
+    pub(super) fn shared_rows(&mut self, index: usize, slots: &[Slot]) -> f64 {
+        let Some(query) = self.shared.get(index) else {
+            return LIST_LENGTH;
+        };
+        let (rows, copies) = (query.rows, copies(slots, &query.slots));
+        self.note_copies(&copies);
+        rows
+    }
+
+    /// Notes which of a reader's slots are `needed`.
+    pub(super) fn note_read(&mut self, index: usize, slots: &[Slot], needed: &SlotSet) {
+        if let Some(read) = self.shared.get_mut(index).and_then(|of| of.read.as_mut()) {
+            read.extend((0..slots.len()).filter(|at| needed.contains(&slots[*at])));
+        }
+    }
+
+    /// Prunes each shared query after all its readers, to the columns that those need.
+    pub(super) fn prune_shared(
+        &mut self,
+        action: &mut Action,
+        changes: &mut BTreeMap<usize, Change>,
+        shared: &mut [Query],
+    ) -> Result<()> {
+        for index in (0..shared.len()).rev() {
+            if changes.contains_key(&index) {
+                continue;
+            }
+            let (earlier, later) = shared.split_at_mut(index + 1);
+            let query = &mut earlier[index];
+            if let Some(mut read) = self.shared[index].read.take() {
+                if read.is_empty() {
+                    read.insert(0);
+                }
+                let narrow =
+                    |slots: &mut Vec<Slot>| *slots = read.iter().map(|at| slots[*at]).collect();
+                narrow(&mut query.slots);
+                each_reader(action, changes, later, index, &mut |reader| {
+                    if let Plan::Shared { slots, .. } = reader {
+                        narrow(slots);
+                    }
+                });
+            }
+            self.prune(&mut query.plan, query.slots.iter().copied().collect())?;
+        }
+        Ok(())
     }
 }
 

@@ -2,13 +2,13 @@
 
 use aurora_datum::{Datum, Result};
 
+use crate::optimize::Optimizer;
 use crate::optimize::access::indexed_by;
 use crate::optimize::conditions::{equality, split, split_all, take_independent};
 use crate::optimize::cost::{Goal, SEEK_COST};
-use crate::optimize::{Optimizer, take};
 use crate::plan::{
     Expr, ExprKind, JoinKind, Plan, Quantifier, Scan, Slot, SlotSet, Subquery, SubqueryKind,
-    is_null_with, substitute,
+    substitute,
 };
 
 /// A join that follows the inner joins: its kind, its right side and its conditions.
@@ -107,7 +107,7 @@ impl Optimizer<'_> {
             } else {
                 let before = joins.later.len();
                 if !condition.is_volatile() {
-                    self.group_aggregates(&mut condition, all, &mut joins.later);
+                    self.group_aggregates(&mut condition, (all, true), &mut joins.later);
                 }
                 match joins.later.len() > before {
                     true => last.push(condition),
@@ -188,82 +188,6 @@ impl Optimizer<'_> {
         Ok(are_few
             .then(|| self.joined_values(plan, conditions, outer))
             .flatten())
-    }
-
-    /// Replaces `(SELECT sum(v) FROM t WHERE t.k = outer.k)` by a left join with the sums of all `k`, unless an index
-    /// finds the rows of one `k`.
-    fn group_aggregates(&mut self, expr: &mut Expr, outer: &SlotSet, later: &mut Vec<LaterJoin>) {
-        match &expr.kind {
-            ExprKind::Subquery(subquery) if subquery.kind == SubqueryKind::Scalar => {
-                if let Some((value, join)) = self.grouped(subquery, expr, outer) {
-                    *expr = value;
-                    later.push(join);
-                }
-            }
-            // These evaluate all their operands, so nothing is computed that the condition would have skipped.
-            ExprKind::Compare(..) | ExprKind::Call(..) | ExprKind::Cast(_) => {
-                expr.each_operand_mut(&mut |operand| self.group_aggregates(operand, outer, later));
-            }
-            _ => {}
-        }
-    }
-
-    fn grouped(
-        &mut self,
-        subquery: &Subquery,
-        whole: &Expr,
-        outer: &SlotSet,
-    ) -> Option<(Expr, LaterJoin)> {
-        let (mut value, mut plan) = (
-            Expr::slot(*subquery.query.slots.first()?, whole.ty),
-            &subquery.query.plan,
-        );
-        if let Plan::Compute { input, columns } = plan {
-            substitute(&mut value, columns);
-            plan = input;
-        }
-        let Plan::Aggregate(aggregate) = plan else {
-            return None;
-        };
-        // Without a group the join gives null, which must be what the subquery gives without rows.
-        let is_null_without_rows = aggregate
-            .calls
-            .iter()
-            .all(|call| ["sum", "avg", "min", "max"].contains(&call.function.name))
-            && is_null_with(&value, &plan.own_slots().into_iter().collect());
-        let reads_outer = plan
-            .exprs()
-            .iter()
-            .any(|expr| !expr.slots().is_disjoint(outer));
-        if !is_null_without_rows
-            || reads_outer
-            || !aggregate.keys.is_empty()
-            || aggregate.sets.len() != 1
-        {
-            return None;
-        }
-        let mut aggregate = aggregate.clone();
-        let (computed, input, correlated) = decorrelated(take(&mut aggregate.input), outer)?;
-        let (own, mut conditions) = (input.slots(), Vec::new());
-        for condition in &correlated {
-            let (ours, theirs) = equality(condition, outer, &own)?;
-            if theirs
-                .as_slot()
-                .is_some_and(|slot| indexed_by(&input, slot).is_some())
-            {
-                return None;
-            }
-            let slot = self.new_slot("key");
-            aggregate.keys.push((slot, theirs.clone()));
-            conditions.push(Expr::equal(ours.clone(), Expr::slot(slot, theirs.ty)));
-        }
-        (aggregate.input, aggregate.sets) = (input, vec![(0..conditions.len()).collect()]);
-        (computed.is_empty() && !conditions.is_empty()).then(|| {
-            (
-                value,
-                (JoinKind::Left, Plan::Aggregate(aggregate), conditions),
-            )
-        })
     }
 }
 
