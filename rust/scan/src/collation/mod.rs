@@ -124,6 +124,15 @@ impl Order {
             space: self.pads().then_some(space),
             waiting_spaces: 0,
         };
+        if let Some(table) = table.filter(|_| text.is_ascii()) {
+            let weights = (text.bytes()).map(|byte| table.ascii_bytes[usize::from(byte & 0x7f)]);
+            writer.key.extend(weights);
+            // Only ignored characters and padding need more than this.
+            if !writer.key.contains(&0) && writer.space.is_none_or(|of| !writer.key.contains(&of)) {
+                return writer;
+            }
+            writer.key.clear();
+        }
         match table {
             Some(table) => table.encode(text, |lead, rest| writer.put(lead, rest)),
             // UTF-8 does not use the highest bytes.

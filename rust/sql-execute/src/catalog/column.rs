@@ -252,6 +252,9 @@ impl SqlColumn {
         match (self.ty, self.modifier) {
             (Type::Char, Modifier::Length(length)) => {
                 let missing = (length as usize).saturating_sub(text.chars().count());
+                if missing == 0 {
+                    return Ok(Datum::Char(text.into()));
+                }
                 let mut padded = String::with_capacity(text.len() + missing);
                 padded.push_str(text);
                 padded.extend(std::iter::repeat_n(' ', missing));

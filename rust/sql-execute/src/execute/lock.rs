@@ -35,12 +35,14 @@ pub(super) fn key_in_slots(
     table.table().key(&values).map(Some).or_sql()
 }
 
-/// Locks a row and writes it to `slots`. Returns its read point, or `None` if it is gone or was skipped.
+/// Locks a row, and writes it to those of `slots` that are wanted. Returns its read point, or `None` if it is gone or was
+/// skipped.
 pub(super) fn lock_row(
     env: &mut Env<'_, '_>,
     (table, slots): (&SqlTable, &[Slot]),
     key: &[u8],
     how: (LockMode, LockWaitPolicy),
+    is_wanted: &dyn Fn(Slot) -> bool,
 ) -> Result<Option<Lsn>> {
     // InnoDB keeps the lock of a row that is gone. PostgreSQL has none, and lets others insert its key.
     let unlocks = how.1 == LockWaitPolicy::Wait && !env.run.settings.is_mysql();
@@ -54,7 +56,12 @@ pub(super) fn lock_row(
         })
     })?;
     let Some(row) = row else { return Ok(None) };
-    env.decode(table, (&row, at), slots.iter().copied().enumerate())?;
+    let columns = slots.iter().copied().enumerate();
+    env.decode(
+        table,
+        (&row, at),
+        columns.filter(|(_, slot)| is_wanted(*slot)),
+    )?;
     if env.reads_xmin(table) {
         env.note_locked_version(table, slots, key)?;
     }
@@ -99,6 +106,7 @@ pub(super) struct LockRows<'p> {
     input: Node<'p>,
     locks: &'p [RowLock],
     recheck: &'p [Expr],
+    /// The slots of its input, in ascending order.
     slots: Vec<Slot>,
     rows: Rows<'p>,
     read_at: Lsn,
@@ -188,7 +196,8 @@ impl<'p> LockRows<'p> {
                 env.set_null(slots);
                 continue;
             };
-            let Some(at) = lock_row(env, (table, slots), &key, (*mode, *waiting))? else {
+            let is_read = |slot| self.slots.binary_search(&slot).is_ok();
+            let Some(at) = lock_row(env, (table, slots), &key, (*mode, *waiting), &is_read)? else {
                 return Ok(false);
             };
             has_moved |= at != self.read_at || env.reads_xmin(table);

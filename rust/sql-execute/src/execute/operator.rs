@@ -13,6 +13,7 @@ use super::parallel_query::key_filter::KeyFilter;
 use super::read_ahead::{ReadAhead, has_effects};
 use super::rows::{Rows, restore};
 use super::scan::TableScan;
+use super::scan::key_lookup::KeyLookup;
 use super::scan::nearest::NearestScan;
 use super::scan::probe_scan::ProbeScan;
 use super::set::{Append, MergeAppend, Recursion, SetOperation};
@@ -191,7 +192,10 @@ impl<'p> Node<'p> {
 fn plain_scan(scan: &Scan) -> Box<dyn Operator<'_> + '_> {
     match &scan.access.probes {
         Some(probes) => Box::new(ProbeScan::new(scan, probes)),
-        None => Box::new(TableScan::new(scan)),
+        None => match KeyLookup::of(scan) {
+            Some(lookup) => Box::new(lookup),
+            None => Box::new(TableScan::new(scan)),
+        },
     }
 }
 

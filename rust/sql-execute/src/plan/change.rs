@@ -1,6 +1,6 @@
 //! INSERT, UPDATE, DELETE and MERGE.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use aurora_engine::Index;
 
@@ -20,6 +20,8 @@ pub struct Change {
     /// `PARTITION (...)` has no name.
     pub view_checks: Vec<(String, Expr)>,
     pub policy_checks: Vec<PolicyCheck>,
+    /// See [`Change::has_subquery`].
+    pub known_subquery: OnceLock<bool>,
 }
 
 /// Makes a change work as MySQL's do. An assignment sees those before it, constraints are checked after each row, a row
@@ -162,6 +164,13 @@ impl ChangeKind {
 impl Change {
     traversal!(exprs, iter);
     traversal!(exprs_mut, iter_mut, mut);
+
+    /// Whether one of [`Change::exprs`] has a subquery. The answer is kept, so only a finished plan may be asked.
+    #[inline]
+    pub(crate) fn has_subquery(&self) -> bool {
+        let find = || self.exprs().into_iter().any(Expr::has_subquery);
+        *self.known_subquery.get_or_init(find)
+    }
 
     /// Each table that it changes, and how.
     pub fn targets(&self) -> impl Iterator<Item = (&Target, &ChangeKind)> {

@@ -39,7 +39,22 @@ impl<'p> Changer<'p> {
         mode: LockMode,
     ) -> Result<bool> {
         let how = (mode, LockWaitPolicy::Wait);
-        Ok(lock_row(env, (self.table, self.slots), key, how)?.is_some())
+        Ok(lock_row(env, (self.table, self.slots), key, how, &|_| true)?.is_some())
+    }
+
+    /// The same, but reads only the source's columns if those are enough.
+    fn lock_and_reread(
+        &self,
+        env: &mut Env<'_, 'p>,
+        key: &[u8],
+        kind: &ChangeKind,
+    ) -> Result<bool> {
+        let (how, is_whole) = (
+            (self.lock_mode(kind), LockWaitPolicy::Wait),
+            self.needs_whole_row(env, kind),
+        );
+        let is_wanted = |slot| is_whole || self.change.source.slots.contains(&slot);
+        Ok(lock_row(env, (self.table, self.slots), key, how, &is_wanted)?.is_some())
     }
 
     /// If the source row with this number begins a group, locks the group's target rows. It overwrites the source's
@@ -107,7 +122,7 @@ impl<'p> Changer<'p> {
             return Ok(None);
         }
         if !self.is_group_unchanged {
-            if !self.lock_and_read(env, &key, self.lock_mode(kind))? {
+            if !self.lock_and_reread(env, &key, kind)? {
                 return self.note_missing(env, (row, read_at)).map(|()| None);
             }
             if self.has_changed(env, row)

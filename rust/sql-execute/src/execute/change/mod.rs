@@ -132,6 +132,11 @@ fn may_meet_a_row_twice(change: &Change) -> bool {
         let action = on_conflict.as_ref().map(|of| &of.action);
         return change.in_turn.is_none() && matches!(action, Some(ConflictAction::Update { .. }));
     }
+    if matches!(change.source.plan, Plan::Scan(_))
+        && !matches!(change.kind, ChangeKind::Merge { .. })
+    {
+        return false;
+    }
     let mut has_join = matches!(change.kind, ChangeKind::Merge { .. });
     change.source.plan.walk(&mut |plan| {
         has_join |= matches!(plan, Plan::Join(join) if !matches!(join.kind, JoinKind::Semi | JoinKind::Anti));
@@ -164,6 +169,22 @@ impl<'p> Changer<'p> {
 
     /// Reads the source, and changes its rows.
     fn change_source(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        let change = self.change;
+        if let ChangeKind::Insert {
+            values,
+            on_conflict,
+        } = &change.kind
+            && let Plan::Values { rows, slots } = &change.source.plan
+            && let [row] = &rows[..]
+            && self.table.view.is_none()
+            && !env.run.analyze
+        {
+            // One row needs no queue.
+            for (slot, expr) in slots.iter().zip(row) {
+                env.slots[*slot] = env.value(expr)?;
+            }
+            return self.insert(env, values, on_conflict.as_ref());
+        }
         let first = env.step(|_, txn| Ok(txn.hold_snapshot()))?;
         let mut rows = RowQueue::of_query(env, &self.change.source)?;
         self.change_all(env, &mut rows, &first)
@@ -197,7 +218,7 @@ impl<'p> Changer<'p> {
     fn needs_view(&self, env: &Env<'_, 'p>) -> bool {
         env.run.statement.needs.routines.is_some()
             || !env.run.statement.needs.xmin_of.is_empty()
-            || self.change.exprs().into_iter().any(Expr::has_subquery)
+            || self.change.has_subquery()
     }
 
     /// Whether it is a plain insert in which only the source reads the statement's view. That saves leaving the view for each

@@ -119,6 +119,28 @@ pub fn intervals<'e>(
     Ok(all)
 }
 
+/// The primary key whose parts have these values, if a row can have it.
+pub(super) fn whole_key<'v>(
+    table: &Table,
+    values: impl Iterator<Item = &'v Datum>,
+) -> Option<KeyBuf> {
+    let (schema, mut key) = (&table.schema, KeyBuf::new());
+    for (part, value) in schema.key().iter().zip(values) {
+        let column = schema.key_column(*part);
+        let value = key_value(column.data_type, value)?;
+        column.check(value.as_ref()).ok()?;
+        let (value, descending) = (value.as_ref(), part.descending);
+        encode_part(
+            &mut key,
+            column.data_type,
+            value,
+            column.nullable,
+            descending,
+        );
+    }
+    (key.len() <= KEY_BYTES_MAX).then_some(key)
+}
+
 /// The keys that have the same values as an entry in all parts before a reordered one.
 pub(crate) fn group_of(
     table: &SqlTable,

@@ -1,6 +1,7 @@
 //! Reads the rows of a table.
 
 pub(super) mod intersection;
+pub(super) mod key_lookup;
 pub(super) mod key_ranges;
 pub(super) mod key_search;
 pub(super) mod nearest;

@@ -194,6 +194,7 @@ impl Binder<'_> {
             in_turn: None,
             view_checks: Vec::new(),
             policy_checks: Vec::new(),
+            known_subquery: Default::default(),
         };
         self.need_for_change(&change);
         if let Some(view) = self.changed_view.take() {
