@@ -41,6 +41,11 @@ impl Compression {
         }
     }
 
+    /// Whether some of the last frame is unread.
+    pub fn has_contents(&self) -> bool {
+        self.contents.has_remaining()
+    }
+
     /// Reads at least one byte of the contents of the frames in `source`.
     pub fn read(&mut self, source: &mut impl Read, into: &mut [u8]) -> io::Result<usize> {
         while !self.contents.has_remaining() {

@@ -11,52 +11,120 @@ use crate::audit::record_login;
 use crate::peer::Peer;
 use crate::shared::{Level, Place, Shared, count};
 use crate::socket::Socket;
+use crate::workers::{Duty, Pause, Task};
 
 /// How long a client has to take the last message.
 const FAREWELL: Duration = Duration::from_secs(1);
 
-/// Serves a client until it leaves. Its transaction is then rolled back.
-///
-/// `log_in` returns `None` for a client that wants no session. `report` writes the error that ends the connection.
-pub(crate) fn serve<O: Default + AsMut<Vec<u8>>, S>(
-    stream: Arc<TcpStream>,
-    mut place: Place,
-    log_in: impl FnOnce(&mut Place, &Peer<O>) -> Result<Option<S>>,
-    converse: impl FnOnce(S, &Place, &Peer<O>) -> Result<()>,
-    report: impl FnOnce(&mut O, &Error),
-) {
-    let (server, activity) = (place.server.clone(), place.activity.clone());
-    activity.waits.attach();
-    let socket = Socket::new(stream, activity.clone());
-    let peer = Peer::new(socket, activity, server.config.max_message_bytes);
-    let ended = catch_unwind(AssertUnwindSafe(|| {
-        let session = within_login_timeout(&server, &peer, || log_in(&mut place, &peer));
-        match session.inspect_err(|_| count(&server.counters.refused))? {
-            Some(session) => converse(session, &place, &peer),
-            None => Ok(()),
+/// What a protocol knows of a client that has logged in.
+pub(crate) trait Dialogue: Send + Sized {
+    /// It writes the protocol's messages into a buffer.
+    type Out: Default + AsMut<Vec<u8>> + Send;
+
+    /// Returns `None` for a client that wants no session.
+    fn log_in(place: &mut Place, peer: &Peer<Self::Out>) -> Result<Option<Self>>;
+
+    /// Tells the client that it may send requests.
+    fn welcome(&mut self, place: &Place, peer: &Peer<Self::Out>) -> Result<()>;
+
+    /// Answers requests until it has to pause. Returns `None` if the client leaves.
+    fn converse(&mut self, place: &Place, peer: &Peer<Self::Out>) -> Result<Option<Pause>>;
+
+    /// Answers the request for which it has returned [`Pause::Committing`].
+    fn finish_commit(&mut self, place: &Place, peer: &Peer<Self::Out>) -> Result<()>;
+
+    /// Ends the session, and rolls its transaction back.
+    fn close(self, peer: &Peer<Self::Out>);
+
+    /// Writes the error that ends the connection.
+    fn report(out: &mut Self::Out, error: &Error);
+}
+
+/// A connection. Its place is freed last, because a server that stops waits for that.
+pub(crate) struct Conversation<D: Dialogue> {
+    /// `None` before the login.
+    dialogue: Option<D>,
+    peer: Peer<D::Out>,
+    place: Place,
+}
+
+impl<D: Dialogue> Conversation<D> {
+    pub fn new(stream: Arc<TcpStream>, place: Place) -> Conversation<D> {
+        let activity = place.activity.clone();
+        let socket = Socket::new(stream, activity.clone());
+        Conversation {
+            dialogue: None,
+            peer: Peer::new(socket, activity, place.server.config.max_message_bytes),
+            place,
         }
-    }));
-    let error = match ended {
-        Ok(Ok(())) => return,
-        Ok(Err(error)) => error,
-        Err(_) => {
-            // The buffer may end within a message.
-            peer.out().as_mut().clear();
-            Error::new(
-                SqlState::INTERNAL_ERROR,
-                "the server has a fault and ends this connection; please report it",
-            )
+    }
+
+    fn proceed(&mut self, duty: Duty, has_input: bool) -> Result<Option<Pause>> {
+        let (peer, place) = (&self.peer, &mut self.place);
+        let Some(dialogue) = &mut self.dialogue else {
+            let server = place.server.clone();
+            let logged_in = within_login_timeout(&server, peer, || D::log_in(place, peer));
+            self.dialogue = logged_in.inspect_err(|_| count(&server.counters.refused))?;
+            let Some(dialogue) = &mut self.dialogue else {
+                return Ok(None);
+            };
+            dialogue.welcome(place, peer)?;
+            return dialogue.converse(place, peer);
+        };
+        if duty == Duty::Commits {
+            dialogue.finish_commit(place, peer)?;
+            // Further requests must not keep the next commits waiting.
+            if peer.may_have_input() {
+                return Ok(Some(Pause::Ready));
+            }
+        } else {
+            peer.begin_turn(has_input)?;
         }
-    };
-    let level = match error.state() {
-        SqlState::CONNECTION_FAILURE | SqlState::ADMIN_SHUTDOWN => Level::Debug,
-        SqlState::INTERNAL_ERROR => Level::Error,
-        _ => Level::Warning,
-    };
-    place.log(level, &error);
-    peer.socket.borrow_mut().set_timeout(Some(FAREWELL));
-    report(&mut peer.out(), &error);
-    let _ = peer.flush();
+        dialogue.converse(place, peer)
+    }
+
+    #[cold]
+    fn end_with(&self, error: &Error) {
+        let level = match error.state() {
+            SqlState::CONNECTION_FAILURE | SqlState::ADMIN_SHUTDOWN => Level::Debug,
+            SqlState::INTERNAL_ERROR => Level::Error,
+            _ => Level::Warning,
+        };
+        self.place.log(level, error);
+        self.peer.socket.borrow_mut().set_timeout(Some(FAREWELL));
+        D::report(&mut self.peer.out(), error);
+        let _ = self.peer.flush();
+    }
+}
+
+impl<D: Dialogue> Task for Conversation<D> {
+    fn advance(&mut self, duty: Duty, has_input: bool) -> Option<Pause> {
+        self.peer.activity.waits.attach();
+        let proceeded = catch_unwind(AssertUnwindSafe(|| {
+            let proceeded = self.proceed(duty, has_input);
+            if !matches!(proceeded, Ok(Some(_)))
+                && let Some(dialogue) = self.dialogue.take()
+            {
+                dialogue.close(&self.peer);
+            }
+            proceeded
+        }));
+        let error = match proceeded {
+            Ok(Ok(pause)) => return pause,
+            Ok(Err(error)) => error,
+            Err(_) => {
+                self.dialogue = None;
+                // The buffer may end within a message.
+                self.peer.out().as_mut().clear();
+                Error::new(
+                    SqlState::INTERNAL_ERROR,
+                    "the server has a fault and ends this connection; please report it",
+                )
+            }
+        };
+        self.end_with(&error);
+        None
+    }
 }
 
 pub(crate) fn within_login_timeout<O, T>(
@@ -85,22 +153,27 @@ pub(crate) fn timed<O, T>(
     if let Some(error) = peer.interruption() {
         return Err(error);
     }
-    let (server, began) = (&place.server, peer.begin_statement(text));
+    peer.begin_statement(text);
     let result = run();
-    count(&server.counters.statements);
-    if server
-        .config
-        .slow_query
-        .is_some_and(|limit| began.elapsed() >= limit)
+    count(&place.server.counters.statements);
+    log_if_slow(place, peer);
+    result
+}
+
+/// Logs the running statement once, if it has taken too long so far.
+#[inline]
+pub(crate) fn log_if_slow<O>(place: &Place, peer: &Peer<O>) {
+    if let Some((limit, began)) = place.server.config.slow_query.zip(peer.began.get())
+        && began.elapsed() >= limit
     {
-        count(&server.counters.slow_statements);
+        peer.began.set(None);
+        count(&place.server.counters.slow_statements);
         let ms = began.elapsed().as_secs_f64() * 1000.0;
         place.log(
             Level::Warning,
             format_args!("slow statement ({ms:.1} ms): {}", peer.activity.query()),
         );
     }
-    result
 }
 
 /// The error that the client is told of. It fails if the error ends the connection.

@@ -47,6 +47,22 @@ impl Incoming {
         Ok(())
     }
 
+    /// Appends what has arrived, if anything, and returns whether there was some. `source` does not wait.
+    #[inline]
+    pub fn try_fill(
+        &mut self,
+        source: impl FnOnce(&mut [u8]) -> Result<Option<usize>>,
+    ) -> Result<bool> {
+        // The worker's stack is in the CPU's cache, and most of a connection's buffer is not.
+        let mut arrived = [0; READ_BYTES_MIN];
+        let Some(count) = source(&mut arrived)? else {
+            return Ok(false);
+        };
+        self.bytes.reserve(READ_BYTES_MIN);
+        self.bytes.extend_from_slice(&arrived[..count]);
+        Ok(true)
+    }
+
     /// Reads once, at most `more` bytes.
     pub fn read(&mut self, source: &mut Source<'_>, more: usize) -> Result<()> {
         let known = self.bytes.len();

@@ -1,4 +1,4 @@
-//! Serves a database to PostgreSQL and MySQL clients, with a thread for each connection.
+//! Serves a database to PostgreSQL and MySQL clients.
 //!
 //! Prepared statements, portals and transactions belong to [`aurora_sql::Session`], so this crate only moves bytes.
 //!
@@ -9,6 +9,7 @@
 //! | `config` | the options of a server, and its TLS identity |
 //! | `binlog` | MySQL's binary log, made from the change log |
 //! | `shared` | the connections, counters and events of a server |
+//! | `workers` | the threads that serve the connections |
 //! | `compression` | the compressed form of MySQL's protocol |
 //! | `socket` | a socket, with or without TLS, whose waits can be ended |
 //! | `incoming` | the bytes that a client has sent |
@@ -32,6 +33,7 @@ mod postgres;
 mod server;
 mod shared;
 mod socket;
+mod workers;
 
 pub use config::{Config, Tls};
 pub use follow::{MySqlApplier, MySqlQuery, MySqlSource, is_position};

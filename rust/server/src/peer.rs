@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_memory::Overhead;
 use aurora_session::{Actor, Awaited, Waiting};
 use aurora_sql::{Activity, Host, Signal};
 
 use crate::incoming::Incoming;
 use crate::socket::{Socket, terminated};
+use crate::workers::{self, Duty, Pause};
 
 /// How often a running statement looks whether its client is still there, and a COPY that waits whether it is canceled.
 pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -18,10 +18,17 @@ pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const SEND_BYTES: usize = 32 << 10;
 /// What an idle connection keeps of their buffer.
 const IDLE_BYTES: usize = 4 << 10;
-/// What a connection's thread takes unseen by the allocator: its stack, and the free parts of its own heap pages.
-const THREAD_BYTES: usize = 128 << 10;
-/// The same once it has run a long statement. The thread keeps the pages that it has touched.
-const BUSY_THREAD_BYTES: usize = 384 << 10;
+/// A statement that has run for so long lets the other connections go on.
+const SHORT_STATEMENT: Duration = Duration::from_millis(1);
+
+/// The result of a wait for a request.
+pub(crate) enum Arrival<T> {
+    Request(T),
+    /// The connection has nothing to do now.
+    Pause(Pause),
+    /// The client has been silent for too long.
+    Overdue,
+}
 
 /// `O` writes the messages of a protocol into a buffer.
 pub(crate) struct Peer<O> {
@@ -30,7 +37,12 @@ pub(crate) struct Peer<O> {
     pub incoming: RefCell<Incoming>,
     outgoing: RefCell<O>,
     pub max_message_bytes: usize,
-    thread: Cell<Overhead>,
+    /// When the running statement began, until it is logged as slow.
+    pub began: Cell<Option<Instant>>,
+    /// Set from the first wait for a request until that arrives.
+    is_idle: Cell<bool>,
+    /// Set while a whole answer waits for the connection's next turn.
+    has_answer: Cell<bool>,
     checked: Cell<Instant>,
     has_hung_up: Cell<bool>,
     /// Set when the start of the next message is unknown.
@@ -47,7 +59,9 @@ impl<O: Default + AsMut<Vec<u8>>> Peer<O> {
             incoming: RefCell::default(),
             outgoing: RefCell::default(),
             max_message_bytes,
-            thread: Cell::new(Overhead::new(THREAD_BYTES)),
+            began: Cell::new(None),
+            is_idle: Cell::new(false),
+            has_answer: Cell::new(false),
             checked: Cell::new(Instant::now()),
             has_hung_up: Cell::new(false),
             is_out_of_step: Cell::new(false),
@@ -76,36 +90,83 @@ impl<O: Default + AsMut<Vec<u8>>> Peer<O> {
         if is_full { self.flush() } else { Ok(()) }
     }
 
-    /// Sends the end of an answer, and frees the memory of large messages.
+    /// Sends the end of an answer, now or at the start of the next turn.
+    ///
+    /// Sending wakes the client, which may take the worker's core. So a worker runs the requests that are ready, and
+    /// then sends their answers together.
     pub fn end_answer(&self) -> Result<()> {
         self.activity.resume();
+        if workers::has_backlog() && self.incoming.borrow().is_empty() {
+            self.has_answer.set(true);
+            return Ok(());
+        }
+        self.send_answer()
+    }
+
+    /// Also frees the memory of large messages.
+    fn send_answer(&self) -> Result<()> {
         self.flush()?;
         self.out().as_mut().shrink_to(IDLE_BYTES);
         self.incoming.borrow_mut().shrink();
         Ok(())
     }
+
+    /// Begins a turn for requests.
+    pub fn begin_turn(&self, has_input: bool) -> Result<()> {
+        if has_input {
+            self.socket.borrow_mut().expect_input();
+        }
+        match self.has_answer.take() {
+            true => self.send_answer(),
+            false => Ok(()),
+        }
+    }
 }
 
 impl<O> Peer<O> {
-    /// Reads the next request. Returns `None` if the client is silent for longer than `limit`.
+    /// False if all that the client has sent is handled, apart from what the workers will learn of.
+    pub fn may_have_input(&self) -> bool {
+        !self.incoming.borrow().is_empty() || self.socket.borrow().may_have_input()
+    }
+
+    /// Reads the next request, for which the client has `limit` time. `read` waits for it only if it `keeps_thread`.
     pub fn await_request<T>(
         &self,
         limit: Option<Duration>,
+        keeps_thread: bool,
         read: impl FnOnce() -> Result<T>,
-    ) -> Result<Option<T>> {
+    ) -> Result<Arrival<T>> {
+        if self.has_answer.get() {
+            return Ok(Arrival::Pause(Pause::Ready));
+        }
         if !self.incoming.borrow().is_empty() {
-            return read().map(Some);
+            return read().map(Arrival::Request);
         }
-        self.socket.borrow_mut().set_timeout(limit);
-        let request = read();
+        if !self.is_idle.replace(true) {
+            self.socket.borrow_mut().set_timeout(limit);
+        }
+        let request = match keeps_thread {
+            true => read().map(Some),
+            false => (self.try_fill()).and_then(|has_input| has_input.then(read).transpose()),
+        };
         let mut socket = self.socket.borrow_mut();
-        if request.is_err() && socket.is_overdue() {
-            return Ok(None);
+        if !matches!(request, Ok(Some(_))) && socket.is_overdue() {
+            return Ok(Arrival::Overdue);
         }
+        let Some(request) = request? else {
+            return Ok(Arrival::Pause(Pause::Idle(socket.deadline())));
+        };
+        self.is_idle.set(false);
         socket.set_timeout(None);
         // A request to cancel that came while no statement ran is not meant for the next one.
         self.activity.resume();
-        request.map(Some)
+        Ok(Arrival::Request(request))
+    }
+
+    fn try_fill(&self) -> Result<bool> {
+        let mut socket = self.socket.borrow_mut();
+        Ok(socket.may_have_input()
+            && (self.incoming.borrow_mut()).try_fill(|into| socket.try_read(into))?)
     }
 
     /// Whether the client is on this machine.
@@ -137,19 +198,30 @@ impl<O> Peer<O> {
     }
 
     fn is_interrupted(&self) -> bool {
-        if self.checked.get().elapsed() >= CHECK_INTERVAL {
+        let elapsed = self.checked.get().elapsed();
+        if elapsed >= SHORT_STATEMENT {
+            leave_request_seat();
+        }
+        if elapsed >= CHECK_INTERVAL {
             self.checked.set(Instant::now());
-            self.thread.set(Overhead::new(BUSY_THREAD_BYTES));
+            workers::note_long_statement();
             self.has_hung_up.set(self.socket.borrow().has_hung_up());
         }
         self.activity.signal().is_some() || self.has_hung_up.get()
     }
 
     /// Starts the clock of a statement. A short one is not stopped by a client that leaves without waiting for it.
-    pub fn begin_statement(&self, text: &str) -> Instant {
+    pub fn begin_statement(&self, text: &str) {
         self.activity.begin(text);
         self.checked.set(Instant::now());
-        self.checked.get()
+        self.began.set(Some(self.checked.get()));
+    }
+}
+
+/// The seat for commits is there to wait.
+fn leave_request_seat() {
+    if workers::duty() == Some(Duty::Requests) {
+        workers::leave_seat();
     }
 }
 
@@ -158,6 +230,7 @@ impl<O> Host for Peer<O> {
         &self,
         call: &mut (dyn FnMut(&dyn Fn() -> bool) -> Result<(), aurora_runtime::Error> + Send + '_),
     ) -> aurora_session::Result<()> {
+        leave_request_seat();
         Ok(call(&|| self.is_interrupted())?)
     }
 

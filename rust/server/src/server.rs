@@ -14,11 +14,11 @@ use rustix::event::{EventfdFlags, PollFd, PollFlags, eventfd, poll};
 use rustix::net::{SocketFlags, accept_with};
 
 use crate::config::{Config, Tls};
+use crate::conversation::Conversation;
 use crate::shared::{Event, Level, Shared, count};
+use crate::workers::{Task, Workers};
 use crate::{mysql, postgres, socket};
 
-/// The parser would otherwise map a stack of this size for each statement. Only the pages that are touched take memory.
-const STACK_BYTES: usize = 232 << 20;
 /// The pause after `accept` has failed, as it does while the process has no free descriptor.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
 
@@ -34,6 +34,7 @@ pub enum Protocol {
 /// A server. Dropping it stops it.
 pub struct Server {
     shared: Arc<Shared>,
+    workers: Arc<Workers>,
     /// It becomes readable at the stop.
     stopped: Arc<OwnedFd>,
     acceptors: Mutex<Vec<JoinHandle<()>>>,
@@ -47,6 +48,7 @@ impl Server {
         Ok(Server {
             shared: Arc::new(Shared::new(database, config).map_err(io::Error::other)?),
             stopped: Arc::new(eventfd(0, EventfdFlags::CLOEXEC)?),
+            workers: Workers::start()?,
             acceptors: Mutex::default(),
             process: std::process::id(),
         })
@@ -56,17 +58,17 @@ impl Server {
     pub fn listen(&self, listener: TcpListener, protocol: Protocol) -> io::Result<()> {
         listener.set_nonblocking(true)?;
         let (shared, stopped) = (self.shared.clone(), self.stopped.clone());
+        let workers = self.workers.clone();
+        let work = move || accept(&shared, &workers, &listener, protocol, &stopped);
         let thread = thread::Builder::new().name("aurora-accept".into());
-        self.acceptors
-            .lock()
-            .push(thread.spawn(move || accept(&shared, &listener, protocol, &stopped))?);
+        self.acceptors.lock().push(thread.spawn(work)?);
         Ok(())
     }
 
     /// Serves a connection that was accepted elsewhere. With a `client`, it is one that the console has made on this
     /// machine for the browser at that address.
     pub fn adopt(&self, stream: TcpStream, protocol: Protocol, client: Option<SocketAddr>) {
-        adopt(&self.shared, stream, protocol, client);
+        adopt(&self.shared, &self.workers, stream, protocol, client);
     }
 
     /// Waits for the next event. Returns `None` once the server has stopped.
@@ -119,6 +121,7 @@ impl Server {
                 .drain(..)
                 .for_each(|thread| drop(thread.join()));
             self.shared.stop();
+            self.workers.stop();
         }
     }
 }
@@ -129,7 +132,13 @@ impl Drop for Server {
     }
 }
 
-fn accept(shared: &Arc<Shared>, listener: &TcpListener, protocol: Protocol, stopped: &OwnedFd) {
+fn accept(
+    shared: &Arc<Shared>,
+    workers: &Arc<Workers>,
+    listener: &TcpListener,
+    protocol: Protocol,
+    stopped: &OwnedFd,
+) {
     loop {
         let mut waits = [
             PollFd::new(stopped, PollFlags::IN),
@@ -140,7 +149,7 @@ fn accept(shared: &Arc<Shared>, listener: &TcpListener, protocol: Protocol, stop
         }
         // The standard library's `accept` refuses the address of a Unix socket.
         match accept_with(listener, SocketFlags::CLOEXEC).map_err(io::Error::from) {
-            Ok(stream) => adopt(shared, stream.into(), protocol, None),
+            Ok(stream) => adopt(shared, workers, stream.into(), protocol, None),
             Err(error)
                 if matches!(
                     error.kind(),
@@ -157,7 +166,13 @@ fn accept(shared: &Arc<Shared>, listener: &TcpListener, protocol: Protocol, stop
     }
 }
 
-fn adopt(shared: &Arc<Shared>, stream: TcpStream, protocol: Protocol, client: Option<SocketAddr>) {
+fn adopt(
+    shared: &Arc<Shared>,
+    workers: &Arc<Workers>,
+    stream: TcpStream,
+    protocol: Protocol,
+    client: Option<SocketAddr>,
+) {
     count(&shared.counters.accepted);
     // These fail only if the client is gone already.
     let Ok(peer) = socket::configure(&stream) else {
@@ -175,17 +190,11 @@ fn adopt(shared: &Arc<Shared>, stream: TcpStream, protocol: Protocol, client: Op
     let Ok(place) = shared.admit(client.unwrap_or(peer), client.is_some(), wake) else {
         return;
     };
-    let mut thread = thread::Builder::new().name("aurora-client".into());
-    // A few such stacks would use up a limited address space.
-    if aurora_memory::address_space::limit().is_none() {
-        thread = thread.stack_size(STACK_BYTES);
-    }
-    let serve = match protocol {
-        Protocol::Postgres => postgres::serve,
-        Protocol::MySql => mysql::serve,
+    let task: Box<dyn Task> = match protocol {
+        Protocol::Postgres => Box::new(Conversation::<postgres::State>::new(stream.clone(), place)),
+        Protocol::MySql => Box::new(Conversation::<mysql::State>::new(stream.clone(), place)),
     };
-    let serve = move || aurora_memory::with_recycling(|| serve(stream, place));
-    if let Err(error) = thread.spawn(serve) {
+    if let Err(error) = workers.add(stream, task) {
         count(&shared.counters.refused);
         shared.tell(Event::Log(
             Level::Error,

@@ -9,10 +9,13 @@ use std::time::{Duration, Instant};
 use aurora_datum::{Error, Result, SqlState};
 use aurora_sql::{Activity, Encryption, Signal, Transport};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::Errno;
+use rustix::net::{RecvFlags, SendFlags, recv, send};
 use rustls::{ServerConnection, Stream};
 
 use crate::compression::{Codec, Compression};
 use crate::config::Tls;
+use crate::workers;
 
 /// How often a write to a client that does not read looks for a reason to give up.
 const WRITE_CHECK: Duration = Duration::from_millis(200);
@@ -22,6 +25,10 @@ struct Tcp {
     stream: Arc<TcpStream>,
     activity: Arc<Activity>,
     deadline: Option<Instant>,
+    /// Set while a read fails instead of waiting.
+    is_probing: bool,
+    /// Whether the last read has taken all that had arrived. The workers learn of anything later.
+    is_drained: bool,
 }
 
 impl Tcp {
@@ -41,6 +48,9 @@ impl Tcp {
 
     /// Whether one of the events happens in time.
     fn poll(&self, events: PollFlags, limit: Duration) -> bool {
+        if !limit.is_zero() {
+            workers::leave_seat();
+        }
         let limit = Timespec::try_from(limit).ok();
         poll(&mut [PollFd::new(&*self.stream, events)], limit.as_ref()).is_ok_and(|ready| ready > 0)
     }
@@ -49,13 +59,24 @@ impl Tcp {
 impl Read for Tcp {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         while !self.is_terminated() {
-            if self
-                .time_left()?
-                .is_none_or(|left| self.poll(PollFlags::IN, left))
-            {
-                match (&*self.stream).read(into) {
-                    Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                    read => return read,
+            let may_wait = !self.is_probing && workers::duty().is_none();
+            let flags = match may_wait {
+                false => RecvFlags::DONTWAIT,
+                true => match self.time_left()? {
+                    Some(left) if !self.poll(PollFlags::IN, left) => continue,
+                    _ => RecvFlags::empty(),
+                },
+            };
+            match recv(&*self.stream, &mut *into, flags) {
+                Ok((count, _)) => {
+                    self.is_drained = count < into.len();
+                    return Ok(count);
+                }
+                Err(Errno::INTR) => {}
+                Err(Errno::AGAIN) if !may_wait && !self.is_probing => workers::leave_seat(),
+                Err(error) => {
+                    self.is_drained = true;
+                    return Err(error.into());
                 }
             }
         }
@@ -65,6 +86,13 @@ impl Read for Tcp {
 
 impl Write for Tcp {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if workers::duty().is_some() {
+            let flags = SendFlags::DONTWAIT | SendFlags::NOSIGNAL;
+            match send(&*self.stream, bytes, flags) {
+                Err(Errno::AGAIN | Errno::INTR) => workers::leave_seat(),
+                written => return Ok(written?),
+            }
+        }
         loop {
             match (&*self.stream).write(bytes) {
                 Err(error)
@@ -125,6 +153,8 @@ impl Socket {
                 stream,
                 activity,
                 deadline: None,
+                is_probing: false,
+                is_drained: false,
             },
             tls: None,
             identity: None,
@@ -136,6 +166,10 @@ impl Socket {
     /// Waits fail once this time has passed.
     pub fn set_timeout(&mut self, limit: Option<Duration>) {
         self.tcp.deadline = limit.and_then(|limit| Instant::now().checked_add(limit));
+    }
+
+    pub fn deadline(&self) -> Option<Instant> {
+        self.tcp.deadline
     }
 
     pub fn is_overdue(&self) -> bool {
@@ -207,6 +241,7 @@ impl Socket {
         else {
             return false;
         };
+        workers::leave_seat();
         let mut both = [
             PollFd::new(&*self.tcp.stream, PollFlags::IN),
             PollFd::new(&other, PollFlags::IN),
@@ -219,8 +254,41 @@ impl Socket {
         both[0].revents().is_empty()
     }
 
+    /// Notes that input may have arrived since the last read.
+    pub fn expect_input(&mut self) {
+        self.tcp.is_drained = false;
+    }
+
+    /// False if all input has been read, apart from what arrives after the last read.
+    pub fn may_have_input(&self) -> bool {
+        !self.tcp.is_drained
+            || self.tls.as_ref().is_some_and(|tls| !tls.wants_read())
+            || (self.compression.as_ref()).is_some_and(Compression::has_contents)
+    }
+
+    /// As [`Socket::read`], but returns `None` instead of waiting for a message to begin.
+    pub fn try_read(&mut self, into: &mut [u8]) -> Result<Option<usize>> {
+        if let Some(compression) = &self.compression {
+            // The read of a frame cannot be resumed.
+            let has_input = compression.has_contents() || self.is_readable(Duration::ZERO);
+            self.tcp.is_drained = !has_input;
+            return has_input.then(|| self.read(into)).transpose();
+        }
+        self.tcp.is_probing = true;
+        let read = self.read_some(into);
+        self.tcp.is_probing = false;
+        match read {
+            Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(None),
+            read => read.map(Some).map_err(|error| self.lost(&error)),
+        }
+    }
+
     /// Reads at least one byte.
     pub fn read(&mut self, into: &mut [u8]) -> Result<usize> {
+        self.read_some(into).map_err(|error| self.lost(&error))
+    }
+
+    fn read_some(&mut self, into: &mut [u8]) -> io::Result<usize> {
         let mut read_from = |mut source: &mut dyn Read| match &mut self.compression {
             Some(compression) => compression.read(&mut source, into),
             None => source.read(into),
@@ -230,8 +298,8 @@ impl Socket {
             None => read_from(&mut self.tcp),
         };
         match read {
-            Ok(0) => Err(self.lost(&ErrorKind::UnexpectedEof.into())),
-            read => read.map_err(|error| self.lost(&error)),
+            Ok(0) => Err(ErrorKind::UnexpectedEof.into()),
+            read => read,
         }
     }
 

@@ -1,10 +1,10 @@
-//! Shows other threads what a thread waits for. A server gives each connection's thread a slot.
+//! Shows other threads what a thread waits for. A server gives each connection a slot.
 
-use std::cell::OnceCell;
+use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU8, Ordering};
 
-thread_local!(static SLOT: OnceCell<Arc<WaitSlot>> = const { OnceCell::new() });
+thread_local!(static SLOT: RefCell<Option<Arc<WaitSlot>>> = const { RefCell::new(None) });
 
 /// What a thread can wait for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -33,9 +33,9 @@ pub struct WaitSlot {
 }
 
 impl WaitSlot {
-    /// Makes this the slot of the calling thread, for the rest of its life.
+    /// Makes this the slot of the calling thread, until another takes its place.
     pub fn attach(self: &Arc<Self>) {
-        SLOT.with(|slot| _ = slot.set(self.clone()));
+        SLOT.set(Some(self.clone()));
     }
 
     /// What the thread waits for.
@@ -79,5 +79,5 @@ impl Drop for Waiting {
 }
 
 fn with_slot(change: impl FnOnce(&Arc<WaitSlot>)) {
-    _ = SLOT.try_with(|slot| slot.get().map(change));
+    _ = SLOT.try_with(|slot| slot.borrow().as_ref().map(change));
 }

@@ -1,8 +1,5 @@
 //! The commands of a client that has logged in. The whole answer to one leaves in a single write, unless it is large.
 
-use std::net::TcpStream;
-use std::sync::Arc;
-
 use aurora_datum::{Error, Result, SqlMode, SqlState, decode_text};
 use aurora_sql::{
     Charset, ClientFiles, Collation, FieldType, MySqlField, Outcome, OutputColumn, Session, Signal,
@@ -21,9 +18,11 @@ use super::statement::{Cursor, Statement, malformed};
 use super::upload::Upload;
 use crate::binlog::dump;
 use crate::compression::Codec;
-use crate::conversation::{self, survivable, timed, within_login_timeout};
+use crate::conversation::{Dialogue, log_if_slow, survivable, timed, within_login_timeout};
 use crate::incoming::{MESSAGE_COPIES, violation};
+use crate::peer::Arrival;
 use crate::shared::Place;
+use crate::workers::Pause;
 
 const QUIT: u8 = 1;
 const INIT_DB: u8 = 2;
@@ -55,23 +54,81 @@ const PARAMETER: MySqlField = MySqlField {
     is_not_null: false,
 };
 
-/// Serves a client until it leaves.
-pub(crate) fn serve(stream: Arc<TcpStream>, place: Place) {
-    let converse = |(login, session), place: &Place, peer: &Peer| {
-        let mut connection = Connection {
-            login,
-            session,
+/// What a connection keeps between its turns.
+pub(crate) struct State {
+    login: Login,
+    session: Session,
+    prepared: Prepared,
+}
+
+#[derive(Default)]
+struct Prepared {
+    statements: FxHashMap<u32, Statement>,
+    last_id: u32,
+    /// The bytes of the parameters that have come in parts, in all statements.
+    long_bytes: usize,
+}
+
+impl State {
+    fn on<'a>(&'a mut self, place: &'a Place, peer: &'a Peer) -> Connection<'a> {
+        Connection {
+            login: &mut self.login,
+            session: &mut self.session,
+            prepared: &mut self.prepared,
             peer,
             place,
-            statements: FxHashMap::default(),
-            last_id: 0,
-            long_bytes: 0,
-        };
-        let ended = connection.run();
-        connection.session.close(peer);
-        ended
-    };
-    conversation::serve(stream, place, log_in, converse, Outgoing::error);
+        }
+    }
+}
+
+impl Dialogue for State {
+    type Out = Outgoing;
+
+    fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<State>> {
+        Ok(log_in(place, peer)?.map(|(login, session)| State {
+            login,
+            session,
+            prepared: Prepared::default(),
+        }))
+    }
+
+    fn welcome(&mut self, place: &Place, peer: &Peer) -> Result<()> {
+        let connection = self.on(place, peer);
+        connection.ok();
+        let codecs = [
+            (Can::CLIENT_COMPRESS, Codec::Zlib),
+            (Can::CLIENT_ZSTD_COMPRESSION_ALGORITHM, Codec::Zstd),
+        ];
+        if let Some((_, codec)) = codecs.into_iter().find(|of| connection.client_can(of.0)) {
+            peer.flush()?;
+            peer.socket.borrow_mut().start_compression(codec);
+        }
+        connection.end_answer()
+    }
+
+    fn converse(&mut self, place: &Place, peer: &Peer) -> Result<Option<Pause>> {
+        self.on(place, peer).run()
+    }
+
+    fn finish_commit(&mut self, place: &Place, peer: &Peer) -> Result<()> {
+        let _statement = aurora_memory::Statement::begin();
+        let committed = self.session.finish_commit(peer);
+        log_if_slow(place, peer);
+        let mut connection = self.on(place, peer);
+        match committed {
+            Ok(()) => connection.answer(Outcome::command(""), false, false)?,
+            Err(error) => connection.fail(error, None)?,
+        }
+        connection.end_answer()
+    }
+
+    fn close(self, peer: &Peer) {
+        self.session.close(peer);
+    }
+
+    fn report(out: &mut Outgoing, error: &Error) {
+        out.error(error);
+    }
 }
 
 /// The name of a command that can be refused, and that has no statement.
@@ -85,42 +142,31 @@ fn command_name(request: &[u8]) -> Option<&'static str> {
     }
 }
 
+/// A connection during a turn.
 struct Connection<'a> {
-    login: Login,
-    session: Session,
+    login: &'a mut Login,
+    session: &'a mut Session,
+    prepared: &'a mut Prepared,
     peer: &'a Peer,
     place: &'a Place,
-    statements: FxHashMap<u32, Statement>,
-    last_id: u32,
-    /// The bytes of the parameters that have come in parts, in all statements.
-    long_bytes: usize,
 }
 
 impl Connection<'_> {
-    fn run(&mut self) -> Result<()> {
+    fn run(&mut self) -> Result<Option<Pause>> {
         let peer = self.peer;
-        self.ok();
-        let codecs = [
-            (Can::CLIENT_COMPRESS, Codec::Zlib),
-            (Can::CLIENT_ZSTD_COMPRESSION_ALGORITHM, Codec::Zstd),
-        ];
-        if let Some((_, codec)) = codecs.into_iter().find(|(flag, _)| self.client_can(*flag)) {
-            peer.flush()?;
-            peer.socket.borrow_mut().start_compression(codec);
-        }
         loop {
-            let limit = self.session.await_mysql_client();
-            peer.end_answer()?;
-            peer.out().sequence = 0;
             let _statement = aurora_memory::Statement::begin();
-            let Some(request) =
-                peer.await_request(limit, || peer.message(peer.max_message_bytes))?
-            else {
-                let message = "The client was disconnected by the server because of inactivity; see wait_timeout";
-                return Err(Error::new(SqlState::CONNECTION_FAILURE, message).mysql(4031));
+            let read = || peer.message(peer.max_message_bytes);
+            let request = match peer.await_request(self.session.idle_timeout(), false, read)? {
+                Arrival::Request(request) => request,
+                Arrival::Pause(pause) => return Ok(Some(pause)),
+                Arrival::Overdue => {
+                    let message = "The client was disconnected by the server because of inactivity; see wait_timeout";
+                    return Err(Error::new(SqlState::CONNECTION_FAILURE, message).mysql(4031));
+                }
             };
             match &*request {
-                [QUIT, ..] => return Ok(()),
+                [QUIT, ..] => return Ok(None),
                 // A failure of these leaves no session, so it ends the connection.
                 [CHANGE_USER, rest @ ..] => {
                     let change = || self.login.change_user(self.place, peer, ParseBuf(rest));
@@ -135,19 +181,36 @@ impl Connection<'_> {
                 }
                 _ => {
                     if let Err(error) = self.handle(&request) {
-                        self.session.audit_refusal(&error, command_name(&request));
-                        let error = survivable(self.place, peer, error)?;
-                        let error = self.session.fail_mysql(error, peer);
-                        peer.out().error(&error);
+                        self.fail(error, command_name(&request))?;
                     }
                 }
             }
+            if self.session.is_committing() {
+                return Ok(Some(Pause::Committing));
+            }
+            drop(request);
+            self.end_answer()?;
         }
     }
 
+    /// Reports an error, or returns it if it ends the connection.
+    fn fail(&mut self, error: Error, command: Option<&str>) -> Result<()> {
+        self.session.audit_refusal(&error, command);
+        let error = survivable(self.place, self.peer, error)?;
+        let error = self.session.fail_mysql(error, self.peer);
+        self.peer.out().error(&error);
+        Ok(())
+    }
+
+    fn end_answer(&self) -> Result<()> {
+        self.session.await_mysql_client();
+        self.peer.out().sequence = 0;
+        self.peer.end_answer()
+    }
+
     fn begin_again(&mut self, session: Session) {
-        (self.statements, self.long_bytes) = (FxHashMap::default(), 0);
-        std::mem::replace(&mut self.session, session).close(self.peer);
+        (self.prepared.statements, self.prepared.long_bytes) = (FxHashMap::default(), 0);
+        std::mem::replace(self.session, session).close(self.peer);
         self.ok();
     }
 
@@ -213,7 +276,7 @@ impl Connection<'_> {
             &self.place.server.binlog,
             dump::Request::read(command, body)?,
         );
-        replica::dump(binlog, request, &self.session, self.peer)?;
+        replica::dump(binlog, request, self.session, self.peer)?;
         self.peer.out().end(0, self.status(), false);
         Ok(())
     }
@@ -270,7 +333,7 @@ impl Connection<'_> {
         let (place, peer, mut next) = (self.place, self.peer, first.or(Some((text, ""))));
         while let Some((statement, rest)) = next {
             timed(place, peer, statement, || {
-                let outcome = self.start(statement)?;
+                let outcome = self.start(statement, rest.is_empty())?;
                 // The statement may have changed the mode, which decides where a string ends.
                 next = first_mysql_statement(rest, self.session.sql_mode());
                 self.answer(outcome, false, next.is_some())
@@ -280,12 +343,15 @@ impl Connection<'_> {
         Ok(())
     }
 
-    fn start(&mut self, statement: &str) -> Result<Outcome> {
+    /// The last statement of a request may leave its commit to [`State::finish_commit`].
+    fn start(&mut self, statement: &str, is_last: bool) -> Result<Outcome> {
         let upload = Upload::new(self.peer);
         let files = self
             .client_can(Can::CLIENT_LOCAL_FILES)
             .then_some(&upload as &dyn ClientFiles);
-        let outcome = self.session.start(statement, files, self.peer);
+        let peer = self.peer;
+        let start = |session: &mut Session| session.start(statement, files, peer);
+        let outcome = self.session.deferring_commit(is_last, start);
         upload.finish()?;
         self.send_call_results(false)?;
         outcome
@@ -325,6 +391,9 @@ impl Connection<'_> {
 
     /// Sends the rows as they come, and the end of the statement.
     fn answer(&mut self, mut outcome: Outcome, is_binary: bool, has_more: bool) -> Result<()> {
+        if self.session.is_committing() {
+            return Ok(());
+        }
         let peer = self.peer;
         if let Some(columns) = outcome.columns() {
             self.begin_result(columns, None);
@@ -389,7 +458,7 @@ impl Connection<'_> {
         if !matches!(request.eat_null_str(), [] | [b'%']) {
             return Err(Error::unsupported("a pattern in COM_FIELD_LIST"));
         }
-        let outcome = self.start(&format!("SELECT * FROM `{table}` LIMIT 0"))?;
+        let outcome = self.start(&format!("SELECT * FROM `{table}` LIMIT 0"), false)?;
         for column in outcome.columns().unwrap_or_default() {
             self.peer.out().packet(|out| {
                 put_column(out, described(column), self.session.results_charset());
@@ -403,9 +472,14 @@ impl Connection<'_> {
 
     fn prepare(&mut self, text: &str) -> Result<()> {
         let id = loop {
-            self.last_id = self.last_id.wrapping_add(1);
-            if self.last_id != 0 && !self.statements.contains_key(&self.last_id) {
-                break self.last_id;
+            self.prepared.last_id = self.prepared.last_id.wrapping_add(1);
+            if self.prepared.last_id != 0
+                && !self
+                    .prepared
+                    .statements
+                    .contains_key(&self.prepared.last_id)
+            {
+                break self.prepared.last_id;
             }
         };
         self.peer.begin_statement(text);
@@ -424,7 +498,9 @@ impl Connection<'_> {
             None,
         );
         self.describe(columns.iter().map(described), None);
-        self.statements.insert(id, Statement::new(prepared));
+        self.prepared
+            .statements
+            .insert(id, Statement::new(prepared));
         Ok(())
     }
 
@@ -437,22 +513,24 @@ impl Connection<'_> {
                 format!("Unknown prepared statement handler ({id})"),
             )
         };
-        let statement = self.statements.get_mut(&id).ok_or_else(unknown)?;
-        self.long_bytes -= statement.long_bytes();
+        let statement = self.prepared.statements.get_mut(&id).ok_or_else(unknown)?;
+        self.prepared.long_bytes -= statement.long_bytes();
         Ok(statement)
     }
 
     fn change_statement(&mut self, command: u8, mut request: ParseBuf<'_>) {
         let id = request.checked_eat_u32_le().unwrap_or(0);
-        let Some(statement) = self.statements.get_mut(&id) else {
+        let Some(statement) = self.prepared.statements.get_mut(&id) else {
             return;
         };
         if command == STMT_SEND_LONG_DATA {
-            self.long_bytes +=
-                statement.append(request, self.peer.max_message_bytes - self.long_bytes);
+            self.prepared.long_bytes += statement.append(
+                request,
+                self.peer.max_message_bytes - self.prepared.long_bytes,
+            );
         } else {
-            self.long_bytes -= statement.long_bytes();
-            self.statements.remove(&id);
+            self.prepared.long_bytes -= statement.long_bytes();
+            self.prepared.statements.remove(&id);
             self.session.close_statement(&id.to_string());
         }
     }
@@ -472,7 +550,11 @@ impl Connection<'_> {
             statement.prepared.clone(),
         );
         timed(place, peer, &prepared.text, || {
-            let outcome = self.session.start_prepared(&prepared, &parameters, peer);
+            let start =
+                |session: &mut Session| session.start_prepared(&prepared, &parameters, peer);
+            let outcome = self
+                .session
+                .deferring_commit(*crate::workers::DEFER != 0, start);
             self.send_call_results(true)?;
             let mut outcome = outcome?;
             // Many small cursors would exceed the budget. So rows get none while memory is short, as the protocol allows.
@@ -488,7 +570,7 @@ impl Connection<'_> {
                 Some(self.status() | StatusFlags::SERVER_STATUS_CURSOR_EXISTS),
             );
             let format = self.row_format(columns, true);
-            if let Some(statement) = self.statements.get_mut(&id) {
+            if let Some(statement) = self.prepared.statements.get_mut(&id) {
                 statement.cursor = Some(Box::new(Cursor {
                     rows,
                     context: outcome.context().clone(),

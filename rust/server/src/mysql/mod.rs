@@ -22,4 +22,4 @@ mod rows;
 mod statement;
 mod upload;
 
-pub(crate) use connection::serve;
+pub(crate) use connection::State;

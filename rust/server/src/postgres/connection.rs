@@ -3,91 +3,153 @@
 //! The statements of one Query message, and those between two Sync messages, form one transaction unless they begin
 //! or end their own. A statement that is alone runs as it does in process, where it may be retried.
 
-use std::net::TcpStream;
-use std::sync::Arc;
-
 use aurora_datum::{Error, Result, SqlState};
 use aurora_sql::{Session, TransactionStatus};
 use bytes::BytesMut;
 use pgwire::messages::PgWireFrontendMessage as Request;
 use pgwire::messages::extendedquery::{Bind, Execute};
 
-use super::incoming::{decode, transcoded};
+use super::incoming::{decode, query_text, transcoded};
 use super::login::log_in;
-use super::outgoing::Bare;
+use super::outgoing::{Bare, Outgoing};
 use super::peer::Peer;
-use crate::conversation;
+use crate::conversation::{self, Dialogue};
 use crate::incoming::{MESSAGE_COPIES, is_shortage, violation};
+use crate::peer::Arrival;
 use crate::shared::Place;
+use crate::workers::Pause;
 
-/// Serves a client until it leaves.
-pub(crate) fn serve(stream: Arc<TcpStream>, place: Place) {
-    let converse = |session, place: &Place, peer: &Peer| {
-        let mut connection = Connection {
-            session,
-            peer,
-            place,
-            skips_to_sync: false,
-            is_ready: false,
-            offset: 0,
-        };
-        let ended = connection.run();
-        connection.session.close(peer);
-        ended
-    };
-    conversation::serve(stream, place, log_in, converse, |out, error| {
-        out.error("FATAL", error, 0)
-    });
+/// What a connection keeps between its turns.
+pub(crate) struct State {
+    session: Session,
+    progress: Progress,
 }
 
-struct Connection<'a> {
-    session: Session,
-    peer: &'a Peer,
-    place: &'a Place,
+#[derive(Default)]
+struct Progress {
     /// Set after an error in the extended protocol.
     skips_to_sync: bool,
     /// Whether the client has the answer to all that it has sent.
     is_ready: bool,
+    /// Whether the last message ends a request.
+    is_last: bool,
     /// The characters before the running statement in its Query message.
     offset: usize,
 }
 
+impl State {
+    fn on<'a>(&'a mut self, place: &'a Place, peer: &'a Peer) -> Connection<'a> {
+        Connection {
+            session: &mut self.session,
+            progress: &mut self.progress,
+            peer,
+            place,
+        }
+    }
+}
+
+impl Dialogue for State {
+    type Out = Outgoing;
+
+    fn log_in(place: &mut Place, peer: &Peer) -> Result<Option<State>> {
+        Ok(log_in(place, peer)?.map(|session| State {
+            session,
+            progress: Progress::default(),
+        }))
+    }
+
+    fn welcome(&mut self, place: &Place, peer: &Peer) -> Result<()> {
+        self.on(place, peer).ready()
+    }
+
+    fn converse(&mut self, place: &Place, peer: &Peer) -> Result<Option<Pause>> {
+        self.on(place, peer).run()
+    }
+
+    fn finish_commit(&mut self, place: &Place, peer: &Peer) -> Result<()> {
+        let _statement = aurora_memory::Statement::begin();
+        let committed = self.session.finish_commit(peer);
+        conversation::log_if_slow(place, peer);
+        let mut connection = self.on(place, peer);
+        connection.conclude(committed.map(|()| peer.out().complete("COMMIT")))?;
+        if !connection.progress.is_last {
+            // `execute` has seen that this is a Sync.
+            connection.dispatch(b'S', peer.frame())?;
+        }
+        Ok(())
+    }
+
+    fn close(self, peer: &Peer) {
+        self.session.close(peer);
+    }
+
+    fn report(out: &mut Outgoing, error: &Error) {
+        out.error("FATAL", error, 0);
+    }
+}
+
+/// A connection during a turn.
+struct Connection<'a> {
+    session: &'a mut Session,
+    progress: &'a mut Progress,
+    peer: &'a Peer,
+    place: &'a Place,
+}
+
 impl Connection<'_> {
-    fn run(&mut self) -> Result<()> {
-        self.ready()?;
-        loop {
+    fn run(&mut self) -> Result<Option<Pause>> {
+        while !self.session.is_committing() {
             let _statement = aurora_memory::Statement::begin();
-            let (kind, frame) = self.next_frame()?;
-            match kind {
-                b'X' => return Ok(()),
-                // The rest of a COPY that has failed.
-                b'd' | b'c' | b'f' => continue,
-                b'S' => self.skips_to_sync = false,
-                b'Q' | b'P' | b'B' | b'D' | b'E' | b'C' | b'H' | b'F' if self.skips_to_sync => {
-                    continue;
+            match self.next_frame()? {
+                Arrival::Request((b'X', _)) => return Ok(None),
+                Arrival::Request((kind, frame)) => self.dispatch(kind, frame)?,
+                Arrival::Pause(pause) => return Ok(Some(pause)),
+                Arrival::Overdue => return Err(self.timeout()),
+            }
+        }
+        Ok(Some(Pause::Committing))
+    }
+
+    fn dispatch(&mut self, kind: u8, frame: Result<BytesMut>) -> Result<()> {
+        match kind {
+            // The rest of a COPY that has failed.
+            b'd' | b'c' | b'f' => return Ok(()),
+            b'S' => self.progress.skips_to_sync = false,
+            b'Q' | b'P' | b'B' | b'D' | b'E' | b'C' | b'H' | b'F' => {
+                if self.progress.skips_to_sync {
+                    return Ok(());
                 }
-                b'Q' | b'P' | b'B' | b'D' | b'E' | b'C' | b'H' | b'F' => {}
-                _ => {
-                    return Err(violation(format!(
-                        "unknown message type {:?}",
-                        char::from(kind)
-                    )));
-                }
             }
-            self.is_ready = false;
-            let is_last = matches!(kind, b'Q' | b'S' | b'F');
-            if let Err(error) = frame.and_then(|frame| self.handle(frame)) {
-                self.fail(error)?;
-                self.skips_to_sync = !is_last;
+            _ => {
+                return Err(violation(format!(
+                    "unknown message type {:?}",
+                    char::from(kind)
+                )));
             }
-            if is_last {
-                self.ready()?;
-            }
+        }
+        self.progress.is_ready = false;
+        self.progress.is_last = matches!(kind, b'Q' | b'S' | b'F');
+        let handled = frame.and_then(|frame| self.handle(frame));
+        match self.session.is_committing() {
+            true => handled,
+            false => self.conclude(handled),
+        }
+    }
+
+    /// Ends the answer to a message.
+    fn conclude(&mut self, handled: Result<()>) -> Result<()> {
+        if let Err(error) = handled {
+            self.fail(error)?;
+            self.progress.skips_to_sync = !self.progress.is_last;
+        }
+        match self.progress.is_last {
+            true => self.ready(),
+            false => Ok(()),
         }
     }
 
     /// The type of the next message, and the message unless it does not fit in memory.
-    fn next_frame(&mut self) -> Result<(u8, Result<BytesMut>)> {
+    fn next_frame(&self) -> Result<Arrival<(u8, Result<BytesMut>)>> {
         let read = || match (
             self.relay_while_idle().and_then(|()| self.peer.peek())?,
             self.peer.frame(),
@@ -95,23 +157,25 @@ impl Connection<'_> {
             (_, Err(error)) if !is_shortage(&error) => Err(error),
             read => Ok(read),
         };
-        let frame = self.peer.await_request(self.session.idle_timeout(), read)?;
-        frame.ok_or_else(|| {
-            let (state, limit) = match self.session.status() {
-                TransactionStatus::Idle => ("57P05", "idle-session"),
-                _ => ("25P03", "idle-in-transaction"),
-            };
-            Error::new(
-                SqlState(state),
-                format!("terminating connection due to {limit} timeout"),
-            )
-        })
+        let listens = self.session.notification_descriptor().is_some();
+        (self.peer).await_request(self.session.idle_timeout(), listens, read)
+    }
+
+    fn timeout(&self) -> Error {
+        let (state, limit) = match self.session.status() {
+            TransactionStatus::Idle => ("57P05", "idle-session"),
+            _ => ("25P03", "idle-in-transaction"),
+        };
+        Error::new(
+            SqlState(state),
+            format!("terminating connection due to {limit} timeout"),
+        )
     }
 
     /// Sends notifications as they arrive, until the client sends something.
     fn relay_while_idle(&self) -> Result<()> {
         while let Some(arrivals) = self.session.notification_descriptor()
-            && self.is_ready
+            && self.progress.is_ready
             && self.peer.incoming.borrow().is_empty()
             && self.peer.socket.borrow().wait_for_other(arrivals)
         {
@@ -132,12 +196,16 @@ impl Connection<'_> {
     }
 
     fn handle(&mut self, frame: BytesMut) -> Result<()> {
-        if frame[0] == b'F' {
-            return Err(Error::unsupported("the protocol's function call"));
+        match frame[0] {
+            b'F' => return Err(Error::unsupported("the protocol's function call")),
+            b'S' => return self.sync(),
+            _ => aurora_memory::reserve(MESSAGE_COPIES * frame.len())?,
         }
-        aurora_memory::reserve(MESSAGE_COPIES * frame.len())?;
-        match decode(transcoded(frame, self.session.encoding())?)? {
-            Request::Query(query) => self.query(&query.query)?,
+        let frame = transcoded(frame, self.session.encoding())?;
+        if frame[0] == b'Q' {
+            return self.query(query_text(&frame)?);
+        }
+        match decode(frame)? {
             Request::Parse(parse) => {
                 self.peer.begin_statement(&parse.query);
                 self.session.prepare(
@@ -169,15 +237,16 @@ impl Connection<'_> {
                 self.peer.out().bare(Bare::CloseComplete);
             }
             Request::Flush(_) => self.peer.flush()?,
-            Request::Sync(_) => {
-                // Deferred triggers run in the commit.
-                let ended = self.session.end_implicit(self.peer);
-                self.send_notices();
-                ended?;
-            }
             _ => unreachable!("the caller has checked the type"),
         }
         self.peer.flush_if_full()
+    }
+
+    fn sync(&mut self) -> Result<()> {
+        // Deferred triggers run in the commit.
+        let ended = self.session.end_implicit(self.peer);
+        self.send_notices();
+        ended
     }
 
     fn query(&mut self, text: &str) -> Result<()> {
@@ -193,7 +262,7 @@ impl Connection<'_> {
         for statement in statements.clone().take_while(|_| has_several) {
             self.peer.interruption().map_or(Ok(()), Err)?;
             aurora_sql::check_syntax(statement)
-                .inspect_err(|_| self.offset = offset_of(statement, text))?;
+                .inspect_err(|_| self.progress.offset = offset_of(statement, text))?;
         }
         while let Some(statement) = statements.next() {
             let is_last = statements.peek().is_none();
@@ -201,15 +270,18 @@ impl Connection<'_> {
                 self.session.begin_implicit()?;
             }
             let tag = self.timed(statement, |session, peer| {
-                let tag = session.query(statement, peer, peer)?;
+                let tag = session
+                    .deferring_commit(!has_several && *crate::workers::DEFER != 0, |session| {
+                        session.query(statement, peer, peer)
+                    })?;
                 // A client must not see the last statement succeed before its commit has.
                 if is_last {
                     session.end_implicit(peer)?;
                 }
                 Ok(tag)
             });
-            let tag = tag.inspect_err(|_| self.offset = offset_of(statement, text))?;
-            self.peer.out().complete(&tag);
+            let tag = tag.inspect_err(|_| self.progress.offset = offset_of(statement, text))?;
+            self.complete(&tag);
             self.peer.flush_if_full()?;
         }
         Ok(())
@@ -249,13 +321,21 @@ impl Connection<'_> {
         let limit = usize::try_from(execute.max_rows)
             .ok()
             .filter(|limit| *limit > 0);
+        let is_last = self.peer.incoming.borrow().has_sync();
         match self.timed(&statement.text, |session, peer| {
-            session.execute(name, limit, peer, peer)
+            session.deferring_commit(is_last, |session| session.execute(name, limit, peer, peer))
         })? {
-            Some(tag) => self.peer.out().complete(&tag),
+            Some(tag) => self.complete(&tag),
             None => self.peer.out().bare(Bare::PortalSuspended),
         }
         Ok(())
+    }
+
+    /// A commit gets its tag only when it is durable.
+    fn complete(&self, tag: &str) {
+        if !self.session.is_committing() {
+            self.peer.out().complete(tag);
+        }
     }
 
     /// Runs a statement, sends its notices, and logs it if it was slow.
@@ -264,9 +344,8 @@ impl Connection<'_> {
         text: &str,
         run: impl FnOnce(&mut Session, &Peer) -> Result<T>,
     ) -> Result<T> {
-        let result = conversation::timed(self.place, self.peer, text, || {
-            run(&mut self.session, self.peer)
-        });
+        let result =
+            conversation::timed(self.place, self.peer, text, || run(self.session, self.peer));
         self.peer.out().encoding = self.session.encoding();
         self.send_notices();
         result
@@ -283,20 +362,20 @@ impl Connection<'_> {
         self.session.audit_refusal(&error, None);
         self.session.fail();
         let error = conversation::survivable(self.place, self.peer, error)?;
-        self.peer.out().error("ERROR", &error, self.offset);
+        self.peer.out().error("ERROR", &error, self.progress.offset);
         // A client may wait for it after a Flush, which is skipped now.
         self.peer.flush()
     }
 
     fn ready(&mut self) -> Result<()> {
-        self.offset = 0;
+        self.progress.offset = 0;
         self.peer.out().encoding = self.session.encoding();
         for (name, value) in self.session.await_client()? {
             self.peer.out().setting(name, &value);
         }
         self.session.receive_notifications(self.peer);
         self.send_notifications()?;
-        self.is_ready = true;
+        self.progress.is_ready = true;
         self.peer.out().ready(self.session.status());
         self.peer.end_answer()
     }

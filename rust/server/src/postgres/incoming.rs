@@ -17,6 +17,11 @@ impl Incoming {
         (length < self.bytes.len()).then_some(length + 1)
     }
 
+    /// Whether the next message is a Sync, and has arrived.
+    pub fn has_sync(&self) -> bool {
+        self.bytes.starts_with(b"S\0\0\0\x04")
+    }
+
     /// Whether the next message is yet to arrive, and may be a short one of a COPY's data.
     pub fn awaits_copy_data(&self, bytes_max: usize) -> bool {
         let is_short = |length: u32| length as usize <= bytes_max.min(COPY_READ_BYTES / 4);
@@ -112,15 +117,22 @@ fn take_string<'a>(rest: &mut &'a [u8]) -> Result<&'a [u8]> {
     Ok(text.to_bytes())
 }
 
+/// The text of a Query message.
+pub(crate) fn query_text(frame: &[u8]) -> Result<&str> {
+    let mut rest = &frame[5..];
+    let text = decode_text(take_string(&mut rest)?)?;
+    match rest.is_empty() {
+        true => Ok(text),
+        false => Err(violation("the statement contains a zero byte; remove it")),
+    }
+}
+
 /// Decodes a whole message.
 pub(crate) fn decode(mut frame: BytesMut) -> Result<PgWireFrontendMessage> {
     // The decoder would replace invalid bytes, and take a text without its end for an empty one.
     let (kind, mut rest) = (frame[0], &frame[5..]);
     for _ in 0..leading_strings(kind) {
         decode_text(take_string(&mut rest)?)?;
-    }
-    if kind == b'Q' && !rest.is_empty() {
-        return Err(violation("the statement contains a zero byte; remove it"));
     }
     let mut context = DecodeContext::new(ProtocolVersion::PROTOCOL3_0);
     (

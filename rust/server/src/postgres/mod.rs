@@ -14,4 +14,4 @@ mod login;
 mod outgoing;
 mod peer;
 
-pub(crate) use connection::serve;
+pub(crate) use connection::State;

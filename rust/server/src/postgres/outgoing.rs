@@ -139,7 +139,10 @@ impl Outgoing {
     pub fn complete(&mut self, tag: &str) {
         match tag {
             "" => self.bare(Bare::EmptyQuery),
-            _ => self.message(b'C', |out| put_text(out, Encoding::UTF8, tag)),
+            _ => self.message(b'C', |out| {
+                out.put_slice(tag.as_bytes());
+                out.push(0);
+            }),
         }
     }
 

@@ -262,6 +262,18 @@ impl Transaction {
         Ok(commit)
     }
 
+    /// Whether [`Transaction::wait_committed`] has to wait for durability, and has nothing else to do. One thread can
+    /// then wait for many commits in turn.
+    pub fn only_awaits_durability(&self, submitted: &Submitted) -> bool {
+        self.unlinked.get().is_none()
+            && match &submitted.0 {
+                Stage::Numbered { .. } => {
+                    (self.db.cluster()).is_ok_and(|cluster| !submitted.is_durable(cluster))
+                }
+                Stage::Forwarded(commit) => commit.has_lsn(),
+            }
+    }
+
     /// Has [`Transaction::wait_committed`] also wait until the vector indexes of a table have linked its rows.
     pub fn link_vectors_after_commit(&self, table: &str) {
         self.unlinked

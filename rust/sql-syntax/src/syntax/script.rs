@@ -53,8 +53,10 @@ fn take_complete<'a>(text: &mut &'a str) -> Option<&'a str> {
 /// The statements of a script, without those that have only white space and comments. The last needs no semicolon.
 pub fn statements(mut text: &str) -> impl Iterator<Item = &str> + Clone {
     let next = move || {
-        (!text.is_empty())
-            .then(|| take_complete(&mut text).unwrap_or_else(|| std::mem::take(&mut text)))
+        let (_, before_last) = text.as_bytes().split_last()?;
+        // Most scripts are one statement, and need no tokens.
+        let first = memchr::memchr(b';', before_last).and_then(|_| take_complete(&mut text));
+        Some(first.unwrap_or_else(|| std::mem::take(&mut text)))
     };
     std::iter::from_fn(next).filter(|statement| !is_blank(statement.as_bytes()))
 }

@@ -1,4 +1,4 @@
-//! The plans of a database, by text and parameter types.
+//! The plans of a database, by text and parameter types, and the trees of `BEGIN`, `COMMIT` and `ROLLBACK`.
 
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -13,6 +13,7 @@ use rustc_hash::FxBuildHasher;
 use super::prepared::Prepared;
 use super::request::Request;
 use crate::bind::ParameterNames;
+use crate::syntax::Control;
 
 /// The size of a plan is roughly proportional to that of its text, so the cache is bounded in bytes of text.
 const TEXT_BYTES_MAX: u64 = 1 << 20;
@@ -57,8 +58,15 @@ impl Equivalent<Key> for Lookup<'_> {
     }
 }
 
-/// A plan and its weight.
-type Entry = (Arc<Prepared>, u64);
+/// What is known of a text.
+#[derive(Clone)]
+pub(super) enum Cached {
+    Plan(Arc<Prepared>),
+    Control(Control),
+}
+
+/// With its weight.
+type Entry = (Cached, u64);
 
 #[derive(Clone)]
 struct BySize;
@@ -92,14 +100,14 @@ impl PlanCache {
     }
 
     #[inline]
-    pub fn get(&self, request: Request<'_>) -> Option<Arc<Prepared>> {
+    pub fn get(&self, request: Request<'_>) -> Option<Cached> {
         self.lock()?
             .get(&Lookup(request))
-            .map(|(prepared, _)| prepared.clone())
+            .map(|(cached, _)| cached.clone())
     }
 
     /// Keeps a plan that takes about so many bytes, if there is room.
-    pub fn insert(&self, request: Request<'_>, prepared: &Arc<Prepared>, bytes: usize) {
+    pub fn insert(&self, request: Request<'_>, cached: Cached, bytes: usize) {
         let rate = (aurora_memory::limit() / BUDGET_PART / TEXT_BYTES_MAX as usize).max(1);
         let weight = ENTRY_BYTES + request.text.len().max(bytes / rate) as u64;
         if request.text.len() <= STATEMENT_BYTES_MAX
@@ -111,7 +119,7 @@ impl PlanCache {
                 types: request.types().collect(),
                 names: request.names().cloned(),
             };
-            plans.insert(key, (prepared.clone(), weight));
+            plans.insert(key, (cached, weight));
         }
     }
 }

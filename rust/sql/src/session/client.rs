@@ -109,6 +109,7 @@ impl Session {
     /// How long the client may stay silent now.
     pub fn idle_timeout(&self) -> Option<Duration> {
         match self.is_in_block() {
+            _ if self.settings.is_mysql() => self.settings.mysql.idle_timeout,
             true => self.settings.idle_in_transaction_timeout,
             false => self.settings.idle_session_timeout,
         }

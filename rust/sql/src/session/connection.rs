@@ -13,6 +13,7 @@ use aurora_page::Lsn;
 use aurora_runtime::Connection;
 use aurora_session::{Engine, Transaction};
 
+use super::committing::Committing;
 use super::database::SqlDatabase;
 use super::mysql::MySqlParts;
 use super::notifications::Listener;
@@ -82,6 +83,7 @@ pub struct Session {
     pub(super) statements: Statements,
     pub(super) portals: Portals,
     pub(super) block: Option<Block>,
+    pub(super) committing: Committing,
     /// The state that `aurora_read_at` named when it was last used, with the setting's text.
     pub(super) past: Option<(String, Arc<SqlDatabase>)>,
     pub(super) mysql: MySqlParts,
@@ -118,6 +120,7 @@ impl Session {
             portals: Portals::default(),
             database,
             block: None,
+            committing: Committing::default(),
             past: None,
             mysql: MySqlParts::default(),
             temporary: None,
@@ -273,32 +276,39 @@ impl Session {
 
     /// Ends the transaction block, if any. Returns false if the block had failed and was rolled back instead.
     pub fn commit(&mut self, host: &dyn Host) -> Result<bool> {
-        self.portals.end_transaction();
-        let committed = self
-            .commit_block(host)
-            .map_err(|error| self.report(error, host));
-        self.rollback();
-        committed
+        let committed = match &self.block {
+            Some(block) if !block.is_failed => {
+                let txn = block.txn.clone();
+                self.prepare_commit(host)
+                    .and_then(|()| self.commit_with_outbox(txn.as_ref(), host))
+                    .map(|()| true)
+            }
+            block => Ok(block.is_none()),
+        };
+        self.end_commit(committed, host)
     }
 
-    /// Leaves the block in place, unless it has committed it.
-    fn commit_block(&mut self, host: &dyn Host) -> Result<bool> {
-        let Some(block) = self.block.as_ref().filter(|block| !block.is_failed) else {
-            return Ok(self.block.is_none());
-        };
-        let (txn, settings) = (block.txn.clone(), block.after_commit.clone());
+    pub(super) fn prepare_commit(&mut self, host: &dyn Host) -> Result<()> {
+        self.portals.end_transaction();
         self.portals
             .outcomes()
             .try_for_each(|outcome| outcome.hold(host))?;
-        if txn.is_some() {
+        if self.begun().is_some() {
             self.settings.apply_memory_limit();
             self.expose_temporary();
         }
-        self.commit_with_outbox(txn.as_ref(), host)?;
-        self.block = None;
-        self.restore(settings);
-        self.settings.count_transaction(true);
-        Ok(true)
+        Ok(())
+    }
+
+    /// Ends the block, which is rolled back unless it has committed.
+    pub(super) fn end_commit(&mut self, committed: Result<bool>, host: &dyn Host) -> Result<bool> {
+        if let Some(block) = self.block.take_if(|_| matches!(committed, Ok(true))) {
+            self.restore(block.after_commit);
+            self.settings.count_transaction(true);
+        }
+        let committed = committed.map_err(|error| self.report(error, host));
+        self.rollback();
+        committed
     }
 
     /// Discards the transaction block, if any.
@@ -427,8 +437,14 @@ impl Session {
     }
 
     pub(super) fn run_command(&mut self, request: Request<'_>) -> Result<Outcome> {
+        let may_defer = self.committing.take_permission();
         match self.admit(request)? {
             Command::Empty => Ok(Outcome::command("")),
+            Command::Control(Control::Commit { chain: false })
+                if may_defer && self.submit_commit(request.host)? =>
+            {
+                Ok(Outcome::command("COMMIT"))
+            }
             Command::Control(control) => self.control(request, control),
             Command::SchemaChange(tree) if self.block.is_none() => {
                 self.source()

@@ -67,7 +67,10 @@ impl Session {
                     );
                 }
                 self.begin()?;
-                if modes != TransactionModes::default() {
+                // Drivers often name the modes that are in force, and a change would copy all settings.
+                let mut wanted = self.settings.modes;
+                apply(modes, &mut wanted)?;
+                if wanted != self.settings.modes {
                     self.set(true, |settings| apply(modes, &mut settings.modes))?;
                 }
                 if request.starts_with("START") {
@@ -173,7 +176,9 @@ impl Session {
     ) -> Result<bool> {
         let modes = self.settings.modes;
         let is_committed = commits && self.commit(host)?;
-        self.rollback();
+        if !commits {
+            self.rollback();
+        }
         if chain {
             self.begin()?;
             Arc::make_mut(&mut self.settings).modes = modes;

@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use aurora_datum::{Context, Error, Result, SqlState};
 use aurora_page::Lsn;
 use aurora_runtime::{Error as ClusterError, OpenOptions, Target};
-use aurora_session::{Database, Options, Transaction, admin};
+use aurora_session::{Database, Options, Submitted, Transaction, admin};
 use parking_lot::Mutex;
 
 use super::cache::PlanCache;
@@ -256,15 +256,31 @@ pub(super) fn read_only(what: &str) -> Error {
     Error::new(SqlState::READ_ONLY_SQL_TRANSACTION, message).mysql(1792)
 }
 
-/// Commits. An interrupt that ends the wait is reported as a cancellation only if the commit was rolled back.
 pub(super) fn commit(txn: &Transaction, host: &dyn Host, settings: &Settings) -> Result<()> {
-    // A commit may wait for MySQL's global read lock.
-    let host = &Timed {
+    await_commit(txn, submit(txn, host, settings)?, host, settings)
+}
+
+/// A commit may wait for MySQL's global read lock.
+fn commit_host<'a>(host: &'a dyn Host, settings: &Settings) -> Timed<'a> {
+    Timed {
         host,
         deadline: None,
         lock_timeout: settings.lock_timeout,
-    };
-    let submitted = txn.submit(Via(host)).or_sql()?;
+    }
+}
+
+pub(super) fn submit(txn: &Transaction, host: &dyn Host, settings: &Settings) -> Result<Submitted> {
+    txn.submit(Via(&commit_host(host, settings))).or_sql()
+}
+
+/// An interrupt that ends the wait is reported as a cancellation only if the commit was rolled back.
+pub(super) fn await_commit(
+    txn: &Transaction,
+    submitted: Submitted,
+    host: &dyn Host,
+    settings: &Settings,
+) -> Result<()> {
+    let host = &commit_host(host, settings);
     let forwarded = submitted.forwarded().and_then(|commit| commit.upgrade());
     txn.wait_committed(Via(host), submitted).or_sql().map(drop).map_err(|error| match error.state() {
         SqlState::QUERY_CANCELED if forwarded.is_none_or(|commit| !commit.is_rolled_back()) => Error::new(

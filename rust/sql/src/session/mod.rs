@@ -16,6 +16,7 @@
 //! | `planning` | the kind of a statement, and its plan |
 //! | `running`, `schema_change` | runs single statements |
 //! | `connection` | transaction blocks |
+//! | `committing` | a `COMMIT` whose wait is left to the server |
 //! | `control`, `variables` | `BEGIN`, `SET` and their relatives |
 //! | `statements`, `cursor`, `portals`, `locked_rows` | prepared statements and cursors |
 //! | `routines` | `CALL`, `DO`, and the sessions in which functions run |
@@ -30,6 +31,7 @@
 mod auditing;
 mod cache;
 mod client;
+mod committing;
 mod connection;
 mod control;
 mod cursor;

@@ -97,7 +97,7 @@ impl Outcome {
     }
 
     /// The outcome of a statement without rows.
-    pub(super) fn command(tag: impl Into<Cow<'static, str>>) -> Outcome {
+    pub fn command(tag: impl Into<Cow<'static, str>>) -> Outcome {
         Outcome::new(Source::Command(tag.into(), None))
     }
 
@@ -273,7 +273,11 @@ impl Outcome {
                 },
             },
         };
-        format!("{verb} {}", self.row_count().unwrap_or(0))
+        match self.row_count().unwrap_or(0) {
+            // Most statements end here, and `format!` is slow.
+            1 => [verb, " 1"].concat(),
+            count => format!("{verb} {count}"),
+        }
     }
 
     /// The row with this index; `None` if it has not been fetched.

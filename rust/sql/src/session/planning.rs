@@ -8,7 +8,7 @@ use aurora_engine::{Attempt, Txn};
 use aurora_page::Lsn;
 use aurora_session::{Engine, Transaction};
 
-use super::cache::PlanCache;
+use super::cache::{Cached, PlanCache};
 use super::database::SqlDatabase;
 use super::prepared::Prepared;
 use super::request::{Request, Tree};
@@ -18,6 +18,7 @@ use crate::error::OrSql;
 use crate::execute::{Host, Via};
 use crate::optimize::Statistics;
 use crate::schema;
+use crate::syntax::mysql::SessionStatement;
 use crate::syntax::{Control, Named, Parsed, with_large_stack};
 
 /// What a text asks for.
@@ -56,6 +57,20 @@ impl Data {
     }
 }
 
+/// Other statements of control have names or values, so few of their texts would come again.
+fn begins_or_ends_block(control: &Control) -> bool {
+    match control {
+        Control::MySql(statement) => matches!(
+            **statement,
+            SessionStatement::Begin { .. } | SessionStatement::End { .. }
+        ),
+        _ => matches!(
+            control,
+            Control::Begin(_) | Control::Commit { .. } | Control::Rollback { .. }
+        ),
+    }
+}
+
 impl SqlDatabase {
     /// Uses the cache for a path: the same text has another meaning in each.
     #[inline]
@@ -89,13 +104,32 @@ impl SqlDatabase {
         request: Request<'_>,
         path: &Arc<SearchPath>,
     ) -> Option<Arc<Prepared>> {
-        self.with_plans(path, |plans| plans.get(request))
+        match self.with_plans(path, |plans| plans.get(request))? {
+            Cached::Plan(prepared) => Some(prepared),
+            Cached::Control(_) => None,
+        }
     }
 
     pub(super) fn command(&self, request: Request<'_>, path: &Arc<SearchPath>) -> Result<Command> {
-        if let Some(prepared) = self.cached_plan(request, path) {
-            return Ok(Command::Data(Data::Planned(prepared)));
+        match self.with_plans(path, |plans| plans.get(request)) {
+            Some(Cached::Plan(prepared)) => Ok(Command::Data(Data::Planned(prepared))),
+            Some(Cached::Control(control)) => {
+                self.db.cluster().or_sql()?;
+                Ok(Command::Control(control))
+            }
+            None => self.parse(request, path).inspect(|command| {
+                if let Command::Control(control) = command
+                    && begins_or_ends_block(control)
+                {
+                    let cached = Cached::Control(control.clone());
+                    self.with_plans(path, |plans| plans.insert(request, cached, 0));
+                }
+            }),
         }
+    }
+
+    #[inline(never)]
+    fn parse(&self, request: Request<'_>, path: &SearchPath) -> Result<Command> {
         self.db.cluster().or_sql()?;
         let command = match with_large_stack(|| path.dialect.parse(request.text))? {
             Parsed::Fault(statement) => Command::SchemaChange(SchemaChange::Fault(statement)),
@@ -163,7 +197,8 @@ impl SqlDatabase {
             interrupt::confirm()?;
             if prepared.explain.is_none() {
                 let bytes = aurora_memory::held().saturating_sub(held);
-                self.with_plans(path, |plans| plans.insert(request, &prepared, bytes));
+                let cached = Cached::Plan(prepared.clone());
+                self.with_plans(path, |plans| plans.insert(request, cached, bytes));
             }
             Ok(prepared)
         })

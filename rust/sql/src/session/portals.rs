@@ -310,7 +310,7 @@ impl Session {
             let tag = cursor.outcome.tag();
             let is_query = cursor.outcome.columns().is_some() && tag.starts_with("SELECT");
             Ok((Some(sent) != limit).then(|| {
-                if is_query {
+                if is_query && cursor.outcome.row_count() != Some(sent as u64) {
                     format!("SELECT {sent}")
                 } else {
                     tag

@@ -1,7 +1,6 @@
 //! What a server does with a session of MySQL besides running statements, and `USE` and `KILL`.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use aurora_datum::{Error, Result, SqlMode, SqlState};
 
@@ -123,8 +122,8 @@ impl Session {
         (settings.path, settings.mysql.file_charset) = (Arc::new(path), None);
     }
 
-    /// Records that the session waits for its client. Returns how long the client may stay silent.
-    pub fn await_mysql_client(&self) -> Option<Duration> {
+    /// Records that the session waits for its client.
+    pub fn await_mysql_client(&self) {
         if let Some(activity) = self.state.activity.get() {
             let state = if self.is_in_block() {
                 "idle in transaction"
@@ -133,7 +132,6 @@ impl Session {
             };
             activity.wait(state, self.began_us());
         }
-        self.settings.mysql.idle_timeout
     }
 
     /// The connections to this instance.

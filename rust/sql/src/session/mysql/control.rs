@@ -13,6 +13,22 @@ use crate::syntax::Control;
 use crate::syntax::mysql::SessionStatement;
 
 impl Session {
+    /// As [`Session::control_mysql`], but if it `may_defer`, a `COMMIT` need not wait until it is durable.
+    pub(super) fn control_or_submit(
+        &mut self,
+        request: Request<'_>,
+        statement: &SessionStatement,
+        may_defer: bool,
+    ) -> Result<Outcome> {
+        match statement {
+            SessionStatement::End {
+                commits: true,
+                chain: false,
+            } if may_defer && self.submit_commit(request.host)? => Ok(Outcome::command("")),
+            _ => self.control_mysql(request, statement),
+        }
+    }
+
     pub(in crate::session) fn control_mysql(
         &mut self,
         request: Request<'_>,

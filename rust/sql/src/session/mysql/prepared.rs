@@ -94,9 +94,10 @@ impl Session {
         let request = streamed(&statement.text, values, host);
         match (&statement.control, &statement.path) {
             (Some(control), _) => {
+                let may_defer = self.committing.take_permission();
                 self.refresh_role(host)?;
                 self.confirm_advisory_locks(host)?;
-                self.control_mysql(request, control)
+                self.control_or_submit(request, control, may_defer)
             }
             // Its names keep the meaning that they had before a USE.
             (None, Some(path)) if !Arc::ptr_eq(path, &self.settings.path) => {

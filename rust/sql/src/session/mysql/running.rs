@@ -227,6 +227,7 @@ impl Session {
         &mut self,
         request: Request<'_>,
     ) -> Result<Outcome> {
+        let may_defer = self.committing.take_permission();
         // `@@read_only` must not be one statement late.
         self.refresh_role(request.host)?;
         if !self.mysql.temporary_changes.is_empty() {
@@ -239,7 +240,9 @@ impl Session {
         };
         match self.admit(request)? {
             Command::Empty => Ok(Outcome::command("")),
-            Command::Control(Control::MySql(statement)) => self.control_mysql(request, &statement),
+            Command::Control(Control::MySql(statement)) => {
+                self.control_or_submit(request, &statement, may_defer)
+            }
             Command::Control(control) => self.control(request, control),
             Command::SchemaChange(change) => {
                 if let SchemaChange::MySql(statement) = &change
