@@ -13,9 +13,10 @@ const CLASSES: usize = 64;
 /// A kept block also keeps its page from being returned to the system, so there are few in each class.
 const KEPT_MAX: u8 = 16;
 
-/// For each size class, a stack of free blocks. Each block begins with the address of the next.
+/// For each size class, a stack of free blocks. The addresses are not kept in the blocks, because reading one from
+/// there would wait for memory whenever the block has left the CPU's cache.
 struct FreeLists {
-    tops: [Cell<*mut u8>; CLASSES],
+    blocks: [[Cell<*mut u8>; KEPT_MAX as usize]; CLASSES],
     lengths: [Cell<u8>; CLASSES],
     capacity: Cell<u8>,
 }
@@ -23,7 +24,7 @@ struct FreeLists {
 thread_local! {
     static FREE: FreeLists = const {
         FreeLists {
-            tops: [const { Cell::new(null_mut()) }; CLASSES],
+            blocks: [const { [const { Cell::new(null_mut()) }; KEPT_MAX as usize] }; CLASSES],
             lengths: [const { Cell::new(0) }; CLASSES],
             capacity: Cell::new(0),
         }
@@ -54,11 +55,9 @@ fn rounded(layout: Layout) -> Layout {
 fn take(layout: Layout) -> Option<*mut u8> {
     let class = class_of(layout)?;
     FREE.with(|free| {
-        free.lengths[class].set(free.lengths[class].get().checked_sub(1)?);
-        let block = free.tops[class].get();
-        // SAFETY: the stack was not empty, and `keep` wrote an address to the start of its top block.
-        free.tops[class].set(unsafe { block.cast::<*mut u8>().read() });
-        Some(block)
+        let top = free.lengths[class].get().checked_sub(1)?;
+        free.lengths[class].set(top);
+        Some(free.blocks[class].get(usize::from(top))?.get())
     })
 }
 
@@ -72,13 +71,12 @@ unsafe fn keep(block: *mut u8, layout: Layout) -> bool {
     };
     FREE.with(|free| {
         let length = free.lengths[class].get();
-        if length >= free.capacity.get() {
+        let place = free.blocks[class].get(usize::from(length));
+        let Some(place) = place.filter(|_| length < free.capacity.get()) else {
             return false;
-        }
+        };
         free.lengths[class].set(length + 1);
-        let next = free.tops[class].replace(block);
-        // SAFETY: the block is unused, and its size and alignment are at least `STEP`.
-        unsafe { block.cast::<*mut u8>().write(next) };
+        place.set(block);
         true
     })
 }
