@@ -21,6 +21,7 @@ use crate::error::PageError;
 use crate::header::HEADER_BYTES;
 use crate::ids::{ObjectId, PageId};
 use crate::page::{Page, PageKind};
+use crate::prefetch::prefetch;
 
 const LEVEL_AT: usize = HEADER_BYTES;
 const LEN_AT: usize = LEVEL_AT + 2;
@@ -99,6 +100,10 @@ impl<'a> InnerRef<'a> {
         let (mut low, mut children) = (0, self.len + 1);
         while children > 1 {
             let half = children / 2;
+            // The next comparison reads one of these two entries.
+            for next in [low + half / 2, low + half + half / 2] {
+                prefetch(self.bytes.as_ptr().wrapping_add(entry_at(next)));
+            }
             // Branchless, because the CPU would mispredict half of these comparisons.
             low = select_unpredictable(is_left(low + half - 1), low + half, low);
             children -= half;

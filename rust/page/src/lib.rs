@@ -10,6 +10,7 @@
 //! | Plain page | The fixed-size, updatable form of a page: a [`Page`]. |
 //! | Sealed page | The compact, read-only form, with packed columns. |
 //! | Column run | Several leaves of a bulk load, stored together column by column. |
+//! | Excerpt | A small leaf that holds a few adjacent rows of another leaf. |
 //! | Rank | A row's index in key order within its leaf. |
 //! | Slot | A row's physical index in each column array of a plain leaf. |
 //! | Cell | One value in its stored form. |

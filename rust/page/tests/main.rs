@@ -11,6 +11,7 @@ mod golden;
 mod inner_model;
 mod key;
 mod leaf_cases;
+mod leaf_lookups;
 mod leaf_model;
 mod patched;
 mod schema;

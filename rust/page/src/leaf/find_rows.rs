@@ -41,7 +41,9 @@ impl LeafRef<'_> {
         Some(rank)
     }
 
-    fn prefetch_columns(&self, slot: u16) {
+    /// Starts to load a row's entry in each column into the CPU's cache, so that those misses overlap.
+    #[inline]
+    pub fn prefetch_columns(&self, slot: u16) {
         for column in 0..self.shape.columns {
             let descriptor = self.descriptor(column);
             self.prefetch_at(descriptor.values_at + usize::from(slot) * descriptor.slot_bytes());
@@ -55,6 +57,7 @@ impl LeafRef<'_> {
         }
     }
 
+    #[inline]
     fn prefetch_at(&self, offset: usize) {
         prefetch(self.bytes.as_ptr().wrapping_add(offset));
     }

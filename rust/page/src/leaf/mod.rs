@@ -34,9 +34,11 @@
 //! use. In a descriptor, `nulls at` and `values at` are the page offsets of the column's two arrays.
 
 mod compact;
+mod excerpt;
 mod fill;
 mod find_rows;
 mod layout;
+mod leading_numbers;
 mod read;
 mod search;
 mod upgrade;

@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 
 use super::layout::Descriptor;
+use super::leading_numbers::LeadingNumbers;
 use super::read::LeafRef;
 use crate::bytes_at::{array_at, slice_at};
 use crate::cell::code;
@@ -16,6 +17,15 @@ const SIGN128: u128 = 1 << 127;
 
 /// How many ranks on each side of an interpolated guess are searched first.
 const GUESS_RADIUS: usize = 4;
+/// A search for a compound key moves away from its guess in these steps, until it has passed the key.
+const GUESS_STEPS: [usize; 4] = [1, 4, 16, 64];
+
+/// Converts an encoded 32-bit number to the encoding of the same number in 64 bits. A descending key is the ascending
+/// encoding of the inverted number, so the conversion suits it too.
+#[inline(always)]
+fn widened(target: u32) -> u64 {
+    i64::from((target ^ SIGN32) as i32) as u64 ^ SIGN64
+}
 
 impl LeafRef<'_> {
     /// Searches for an encoded key. Returns `Ok` with its rank (index in key order), or `Err` with the rank at which it
@@ -73,7 +83,10 @@ impl LeafRef<'_> {
                 by!(u64, from_le_bytes, SIGN64, |target| self
                     .guess(column, target, descending))
             }
-            code::INT32 | code::DATE => by!(u32, from_le_bytes, SIGN32),
+            code::INT32 | code::DATE => {
+                let guess = |target| self.guess(column, widened(target), descending);
+                by!(u32, from_le_bytes, SIGN32, guess)
+            }
             code::INT16 => by!(u16, from_le_bytes, SIGN16),
             code::INT8 => by!(u8, from_le_bytes, SIGN8),
             code::BOOL => by!(u8, from_le_bytes, 0),
@@ -86,7 +99,10 @@ impl LeafRef<'_> {
     /// The rank that [`LeafRef::search`] is likely to probe first, if the zone map allows an estimate.
     #[inline]
     pub(super) fn likely_rank(&self, key: &[u8]) -> Option<usize> {
-        let target = u64::from_be_bytes(key.try_into().ok()?);
+        let target = match key.try_into() {
+            Ok(narrow) => widened(u32::from_be_bytes(narrow)),
+            Err(_) => u64::from_be_bytes(key.try_into().ok()?),
+        };
         let is_simple = self.shape.key_parts == 1;
         let (column, descending) = is_simple.then(|| self.shape.key_part(self.bytes, 0))?;
         self.guess(column, target, descending)
@@ -163,24 +179,34 @@ impl LeafRef<'_> {
     }
 
     fn search_encoded(&self, key: &[u8]) -> Result<usize, usize> {
-        let mut scratch = KeyBuf::new();
+        let (leading, mut scratch) = (LeadingNumbers::of(self, key), KeyBuf::new());
         let (mut low, mut high) = (0, self.shape.len);
+        let (mut likely, mut steps) = (leading.guess(self), GUESS_STEPS.into_iter());
         while low < high {
-            let middle = low.midpoint(high);
-            match self.compare(middle, key, &mut scratch) {
-                Ordering::Less => low = middle + 1,
-                Ordering::Equal => return Ok(middle),
-                Ordering::Greater => high = middle,
+            likely = likely.filter(|rank| (low..high).contains(rank));
+            let rank = likely.unwrap_or(low.midpoint(high));
+            let slot = self.slot(rank);
+            let order = (leading.compare(self, slot))
+                .then_with(|| self.compare(slot, leading.count, leading.rest, &mut scratch));
+            let step = likely.and_then(|_| steps.next());
+            match order {
+                Ordering::Less => (low, likely) = (rank + 1, step.map(|step| rank + step)),
+                Ordering::Equal => return Ok(rank),
+                Ordering::Greater => {
+                    (high, likely) = (rank, step.and_then(|step| rank.checked_sub(step)));
+                }
             }
         }
         Err(low)
     }
 
-    /// Compares a row's key with an encoded key. It can go part by part, because no encoded part is a prefix of
-    /// another.
-    fn compare(&self, rank: usize, key: &[u8], scratch: &mut KeyBuf) -> Ordering {
-        let (slot, mut rest) = (self.slot(rank), key);
-        for part in 0..self.shape.key_parts {
+    /// Compares a row's key parts from `first` on with the `rest` of an encoded key. It can go part by part, because no
+    /// encoded part is a prefix of another.
+    fn compare(&self, slot: u16, first: usize, mut rest: &[u8], scratch: &mut KeyBuf) -> Ordering {
+        for part in first..self.shape.key_parts {
+            if rest.is_empty() {
+                return Ordering::Greater;
+            }
             match self.compare_in_place(slot, part, rest) {
                 Some(Ok(tail)) => {
                     rest = tail;
