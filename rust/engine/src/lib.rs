@@ -175,6 +175,7 @@ pub use naming::{
     INTERNAL_PREFIX, INTERNAL_TEMPORARY_PREFIX, LOG_STATE, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX,
     TEMPORARY_PREFIX, TRANSACTION_COUNTER, check_new_name, temporary_owner,
 };
+pub use pool::excerpts::{Excerpt, ExcerptSource};
 pub use pool::{CacheStats, PageReads};
 pub use read::cursor::{Block, Cursor, RangeSpec};
 pub use read::leaf_walk::{LeafInRange, LeafWalk};
@@ -207,6 +208,7 @@ pub use schema::table::Table;
 pub use schema::table_list::TableList;
 pub use spill::run_merge::{MERGED_RUNS_MAX, RunMerge, SortedRun};
 pub use spill::store::{MemorySpillStore, SpillBlock, SpillFile, SpillStore};
+pub use storage::btree::separator;
 pub use storage::extents::Run;
 pub use storage::overflow::{OverflowReader, VALUE_BYTES_MAX};
 pub use storage::parts::LoadPart;

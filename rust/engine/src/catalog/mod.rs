@@ -24,7 +24,7 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::naming::{
     LOG_PREFIX, LOG_STATE, can_exist, check_name, check_new_name, hidden_name, is_replicated,
 };
-use crate::schema::cache::DefinitionCache;
+use crate::schema::cache::{CatalogRow, DefinitionCache};
 use crate::schema::counter::DraftCounter;
 use crate::schema::definition::{Definition, IndexDef};
 use crate::schema::index::Index;
@@ -349,17 +349,35 @@ impl<V: Volume> Engine<V> {
 
     #[inline(never)]
     fn look_up_table(&self, name: &str, at: Lsn, newest: &mut Lsn) -> Attempt<Option<Arc<Table>>> {
+        let (tables, view) = (&self.system.tables, self.view(at));
+        let (known, table) = self.names.read().row_of(name).unzip();
+        if let Some((row, table)) = known.zip(table.flatten())
+            && row.lsn <= at
+            && view.page(row.leaf).is_ok_and(|leaf| leaf.lsn() == row.lsn)
+        {
+            *newest = (*newest).max(row.lsn);
+            return Ok(Some(table));
+        }
         if !can_exist(name) {
             return Ok(None);
         }
-        let (tables, view) = (&self.system.tables, self.view(at));
         let key = name_key(tables, name)?;
         let page = descend(&view, tables, &key, newest)?;
         let leaf = LeafRef::new(&page)?;
-        match leaf.search(&key) {
-            Ok(rank) => self.table_of_row(&view, &leaf, rank).map(Some),
-            Err(_) => Ok(None),
+        let Ok(rank) = leaf.search(&key) else {
+            return Ok(None);
+        };
+        let table = self.table_of_row(&view, &leaf, rank)?;
+        if known.is_none_or(|row| row.lsn < page.lsn()) {
+            let entry = Entry::of_row(&leaf, rank);
+            let row = CatalogRow {
+                leaf: page.id(),
+                lsn: page.lsn(),
+                definition: (entry.id, entry.version),
+            };
+            self.names.write().note_row(name, row);
         }
+        Ok(Some(table))
     }
 
     fn tables_named(&self, at: Lsn, is_wanted: fn(&str) -> bool) -> Attempt<Vec<Arc<Table>>> {

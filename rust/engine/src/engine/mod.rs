@@ -24,6 +24,7 @@ use crate::engine::spilled_claims::SpilledClaims;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::locks::remote::RemoteLocks;
 use crate::locks::{Locks, PackingLimits, TxnLockSet};
+use crate::pool::excerpts::ExcerptSource;
 use crate::pool::read_points::{ReadPoint, ReadPoints};
 use crate::pool::{CacheStats, Pins, Pool};
 use crate::schema::cache::DefinitionCache;
@@ -484,6 +485,17 @@ impl<V: Volume> Engine<V> {
         self.points
             .oldest()
             .map_or(readable, |oldest| oldest.min(readable))
+    }
+
+    /// Tells the buffer pool which older page versions the open transactions may need. Call it before pages change.
+    pub(crate) fn note_oldest_reader(&self) {
+        let oldest = self.points.oldest();
+        self.pool.note_oldest_reader(oldest.unwrap_or(Lsn::MAX));
+    }
+
+    /// Registers the source of excerpts. Without one, a lookup that misses a leaf fetches all of it.
+    pub fn set_excerpt_source(&self, source: Arc<dyn ExcerptSource>) {
+        self.pool.set_excerpt_source(source);
     }
 
     /// The buffer pool's statistics.

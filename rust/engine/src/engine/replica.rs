@@ -244,15 +244,15 @@ impl<V: Volume> Engine<V> {
     /// Applies one MTR to the cached pages, and then makes it visible to readers. Returns the number of pages changed.
     /// The caller passes each MTR once, in order, and only after storage can serve its pages.
     pub fn apply(&self, redo: &Redo) -> usize {
-        self.apply_with(redo, Offered::default())
+        self.apply_except(redo, &Offered::default())
     }
 
-    /// As [`Engine::apply`], where `results` has the finished versions of some of the MTR's pages.
-    pub(crate) fn apply_with(&self, redo: &Redo, mut results: Offered) -> usize {
+    /// As [`Engine::apply`], for the pages that are not in `done`.
+    pub(crate) fn apply_except(&self, redo: &Redo, done: &Offered) -> usize {
         let mut by_page: SmallVec<[(PageId, SmallVec<[Record; 2]>); 4]> = SmallVec::new();
         let mut index_of_page = FxHashMap::default();
         let mut replaced = FxHashSet::default();
-        for record in redo.records() {
+        for record in redo.records().filter(|it| !done.contains_key(&it.page)) {
             // Evict a page whose new content is in a blob, because the redo does not contain it. The next read fetches
             // it from storage. A spilled commit (`write::spilled`) can have millions of such pages, so keep their
             // records out of `by_page`.
@@ -274,11 +274,7 @@ impl<V: Volume> Engine<V> {
         }
         let mut changed = 0;
         for (page, records) in by_page {
-            if !replaced.contains(&page)
-                && self
-                    .pool
-                    .apply(page, records.into_vec(), results.remove(&page))
-            {
+            if !replaced.contains(&page) && self.pool.apply(page, records.into_vec()) {
                 changed += 1;
             }
         }

@@ -6,29 +6,16 @@ use aurora_page::{Lsn, Page, PageId};
 use aurora_redo::Record;
 use smallvec::SmallVec;
 
+use super::older::{Base, Horizon, OlderVersions, is_cold};
+use super::replay;
 use super::tail::Tail;
-use super::{replaces_content, replay};
 use crate::sync::atomic::{AtomicBool, Ordering};
 
 /// Older versions kept per page.
 const OLD_MAX: usize = 3;
 
-/// Replaying up to this many records is faster than copying a page.
-const REPLAY_MAX: usize = 8;
-
-/// A page with this many records that are not durable yet counts as hot: it will probably change again soon.
-const HOT_TAIL_MIN: usize = 3;
-
-/// A frame's tail (its redo between base and head) is trimmed as soon as possible once it has this many records. The
-/// head of a continuously updated page is never durable, so the tail would otherwise grow without bound.
-pub(super) const TAIL_TRIM_RECORDS: usize = 64;
-
 /// The most redo to buffer for a page without a head. It covers the changes to a hot page during one fetch.
 const UNAPPLIED_BYTES_MAX: usize = 256 << 10;
-
-fn is_quick_to_replay(records: &[Record]) -> bool {
-    records.len() <= REPLAY_MAX && Record::count_ops(records) <= REPLAY_MAX
-}
 
 /// A page version that is valid for the read points from its LSN to `upto`.
 struct Version {
@@ -55,27 +42,13 @@ pub(super) enum Lookup {
 
 /// The versions of one page.
 ///
-/// The *head* is the latest version. The *base* is an earlier, normally durable version, and the *tail* is the redo
-/// that leads from the base to the head. `old` caches a few standalone versions, each with its range of read points.
-///
-/// ```text
-///   base at LSN 10 ---- tail: 20, 30, 40 ----> head at LSN 40
-///
-///   read point 45   the head
-///   read point 35   the base plus records 20 and 30; the result is cached in `old` for 30..=39
-///   read point 15   the base
-///   read point  5   a miss, unless `old` has the version
-/// ```
+/// The *head* is the latest version. `older` serves the read points shortly before it. `old` caches a few standalone
+/// versions that were rebuilt or fetched, each with its range of read points.
 #[derive(Default)]
 pub(super) struct Frame {
     page: PageId,
     head: Option<Arc<Page>>,
-    /// `None` while the tail is empty, or if the tail begins by formatting the page.
-    base: Option<Arc<Page>>,
-    tail: Tail,
-    /// For a hot page, a version between base and head. It is recycled as the next draft or, once the tail is long,
-    /// becomes the next base.
-    recent: Option<Arc<Page>>,
+    older: OlderVersions,
     /// On a replica or follower, while there is no head: the page's latest redo records, without gaps.
     unapplied: Tail,
     old: SmallVec<[Version; OLD_MAX]>,
@@ -132,29 +105,9 @@ impl Frame {
 
     fn lookup_older(&self, at: Lsn) -> Lookup {
         let covers_read_point = |version: &&Version| version.page.lsn() <= at && at <= version.upto;
-        if let Some(version) = self.old.iter().find(covers_read_point) {
-            return Lookup::Hit(version.page.clone());
-        }
-        let end = self.tail.count_upto(at);
-        let upto = self
-            .tail
-            .get(end)
-            .map_or(Lsn::MAX, |record| record.lsn.prev());
-        if let Some(start) = self.tail[..end].iter().rposition(replaces_content) {
-            return Lookup::Rebuild {
-                base: None,
-                records: self.tail[start..end].to_vec(),
-                upto,
-            };
-        }
-        match &self.base {
-            Some(base) if base.lsn() <= at && end == 0 => Lookup::Hit(base.clone()),
-            Some(base) if base.lsn() <= at => Lookup::Rebuild {
-                base: Some(base.clone()),
-                records: self.tail[..end].to_vec(),
-                upto,
-            },
-            _ => Lookup::Miss,
+        match self.old.iter().find(covers_read_point) {
+            Some(version) => Lookup::Hit(version.page.clone()),
+            None => self.older.lookup(at),
         }
     }
 
@@ -218,79 +171,43 @@ impl Frame {
         let before = match self.head.take() {
             Some(head) if head.lsn() < first => Some(head),
             _ => {
-                self.begin_tail(None);
+                self.older = OlderVersions::default();
                 old
             }
         };
-        match before {
-            Some(before) if before.lsn() <= vdl || self.tail.is_empty() => {
-                self.begin_tail(Some(before));
-            }
-            Some(before) => self.note_recent(before, vdl),
-            None => {}
+        if let Some(before) = before {
+            self.older.push(before, records, vdl);
         }
-        self.tail.extend(records);
         self.head = Some(new);
         self.unapplied = Tail::default();
     }
 
     /// Makes `new` the head, without keeping the means to rebuild the versions before it.
     pub fn replace_head(&mut self, new: Arc<Page>) {
-        self.begin_tail(None);
+        self.older = OlderVersions::default();
         self.head = Some(new);
         self.unapplied = Tail::default();
     }
 
-    fn begin_tail(&mut self, base: Option<Arc<Page>>) {
-        (self.base, self.recent) = (base, None);
-        self.tail = Tail::default();
+    /// Removes an older version whose memory can hold the next draft, as [`OlderVersions::take`] does.
+    pub fn take_older(&mut self, horizon: Horizon) -> Option<Base> {
+        self.older.take(self.head.as_ref()?.lsn(), horizon)
     }
 
-    /// If the page is hot, keeps `version`, a former head that is not durable yet, as `recent`. With a long tail, the
-    /// current `recent` stays until it is durable, and then becomes the base, which trims the tail.
-    fn note_recent(&mut self, version: Arc<Page>, vdl: Lsn) {
-        let is_long = self.tail.len() >= TAIL_TRIM_RECORDS;
-        if let Some(base) = self.recent.take_if(|recent| is_long && recent.lsn() <= vdl) {
-            self.tail.drop_upto(base.lsn());
-            self.base = Some(base);
+    /// Drops the older versions of a page that has not changed for long. Returns whether there were any.
+    pub fn drop_older_if_cold(&mut self, vdl: Lsn) -> bool {
+        let is_cold = |head: &Arc<Page>| is_cold(head.lsn(), vdl);
+        let drops = !self.older.is_empty() && self.head.as_ref().is_some_and(is_cold);
+        if drops {
+            self.older = OlderVersions::default();
         }
-        let awaits_durability = is_long && self.recent.is_some();
-        if self.tail.len() >= HOT_TAIL_MIN && !awaits_durability {
-            self.recent = Some(version);
-        }
-    }
-
-    /// Removes an older version, and returns it with the records that lead to the head. Replaying them yields a draft
-    /// for the next change without copying the head. Takes only a version that the next change would drop anyway, and
-    /// that no reader holds.
-    pub fn take_older(&mut self, vdl: Lsn) -> Option<(Page, Vec<Record>)> {
-        self.take_recent().or_else(|| self.take_base(vdl))
-    }
-
-    fn take_recent(&mut self) -> Option<(Page, Vec<Record>)> {
-        let since = &self.tail[self.tail.count_upto(self.recent.as_ref()?.lsn())..];
-        if self.tail.len() >= TAIL_TRIM_RECORDS || !is_quick_to_replay(since) {
-            return None;
-        }
-        Some((take_unshared(&mut self.recent)?, since.to_vec()))
-    }
-
-    fn take_base(&mut self, vdl: Lsn) -> Option<(Page, Vec<Record>)> {
-        let durable = self.head.as_ref().is_some_and(|head| head.lsn() <= vdl);
-        if !durable || self.tail.is_empty() || !is_quick_to_replay(&self.tail) {
-            return None;
-        }
-        let base = take_unshared(&mut self.base)?;
-        self.recent = None;
-        Some((base, self.tail.take()))
+        drops
     }
 
     /// Drops all but the head.
     pub fn drop_all_but_head(&mut self) {
         self.old.clear();
-        if self.head.is_some() {
-            self.begin_tail(None);
-        }
+        self.older = OlderVersions::default();
     }
 
     /// Whether any standalone older versions are cached.
@@ -321,23 +238,8 @@ impl Frame {
 
     /// The frame's memory use in bytes.
     pub fn weight(&self) -> usize {
-        let pages = self
-            .head
-            .iter()
-            .chain(&self.base)
-            .chain(&self.recent)
-            .map(|page| page.bytes().len());
-        let old = self.old.iter().map(|version| version.page.bytes().len());
-        size_of::<Frame>()
-            + pages.sum::<usize>()
-            + old.sum::<usize>()
-            + self.tail.weight()
-            + self.unapplied.weight()
+        let old = self.old.iter().map(|version| &version.page);
+        let pages = self.head.iter().chain(old).map(|page| page.bytes().len());
+        size_of::<Frame>() + pages.sum::<usize>() + self.older.weight() + self.unapplied.weight()
     }
-}
-
-/// Takes ownership of the version in `cached`, unless a reader also holds it.
-fn take_unshared(cached: &mut Option<Arc<Page>>) -> Option<Page> {
-    let taken = Arc::try_unwrap(cached.take()?);
-    taken.map_err(|shared| *cached = Some(shared)).ok()
 }

@@ -21,22 +21,28 @@
 //! Each shard has one reader-writer lock, held only for a lookup or a pointer swap. Older versions are rebuilt outside
 //! it. The one exception is rolling a fetched version forward, which happens once per page.
 
+pub(crate) mod excerpts;
 pub(crate) mod read_points;
 
 mod frame;
+mod older;
+mod pins;
 mod shard;
 mod tail;
 #[cfg(test)]
 mod tests;
 
 use std::cell::Cell;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use aurora_page::{Lsn, Page, PageId, prefetch};
 use aurora_redo::{History, Record, RedoError, apply_in_place};
+use excerpts::ExcerptSource;
 use frame::{Frame, Lookup};
-use rustc_hash::{FxHashMap, FxHashSet};
-use shard::{Base, RedoTarget, Shard};
+use older::{Base, Horizon};
+pub(crate) use pins::Pins;
+use rustc_hash::FxHashMap;
+use shard::{RedoTarget, Shard};
 
 use crate::error::{Attempt, EngineError, Stop};
 use crate::sync::RwLock;
@@ -105,6 +111,9 @@ pub(crate) struct Pool {
     /// The pool of a sequencer in the same process, if any. This *source* pool keeps the older versions of the pages
     /// that both pools share. Pages that are pinned here are pinned there too.
     source: RwLock<Weak<Pool>>,
+    /// The oldest read point that was in use lately. It only decides which older versions are worth keeping.
+    oldest_reader: AtomicU64,
+    excerpts: OnceLock<Arc<dyn ExcerptSource>>,
     page_bytes: usize,
 }
 
@@ -135,6 +144,8 @@ impl Pool {
         Pool {
             shards: (0..count).map(|_| slot()).collect(),
             source: RwLock::new(Weak::new()),
+            oldest_reader: AtomicU64::new(Lsn::MAX.0),
+            excerpts: OnceLock::new(),
             page_bytes,
         }
     }
@@ -147,6 +158,26 @@ impl Pool {
     /// Disconnects this pool from its source.
     pub fn clear_source(&self) {
         *self.source.write() = Weak::new();
+    }
+
+    /// Asks this pool and its source to keep the versions that read points from `at` on need, where that is cheap.
+    pub fn note_oldest_reader(&self, at: Lsn) {
+        if self.oldest_reader.swap(at.0, Ordering::Relaxed) != at.0 {
+            let source = self.source.read().upgrade();
+            if let Some(source) = source {
+                source.oldest_reader.store(at.0, Ordering::Relaxed);
+            }
+        }
+    }
+
+    fn horizon(&self, vdl: Lsn) -> Horizon {
+        let oldest_reader = Lsn(self.oldest_reader.load(Ordering::Relaxed));
+        Horizon { vdl, oldest_reader }
+    }
+
+    /// Whether the pool has about reached its budget, so that pages are being evicted.
+    pub fn is_full(&self) -> bool {
+        self.shards[0].shard.read().is_full()
     }
 
     /// Changes the budget, and drops what exceeds it.
@@ -178,29 +209,32 @@ impl Pool {
             slot.hits.fetch_add(1, Ordering::Relaxed);
             return Ok(version);
         }
-        PageReads::note(matches!(found, Lookup::Miss));
-        match found {
-            Lookup::Hit(version) => {
-                slot.hits.fetch_add(1, Ordering::Relaxed);
-                Ok(version)
-            }
+        let version = self.version_of(page, at, found);
+        version.unwrap_or_else(|| {
+            PageReads::note(true);
+            slot.misses.fetch_add(1, Ordering::Relaxed);
+            Err(self.miss(page, at, vdl))
+        })
+    }
+
+    /// Turns the result of a lookup into the page, and counts the hit. Returns `None` for a miss.
+    #[inline]
+    fn version_of(&self, page: PageId, at: Lsn, found: Lookup) -> Option<Attempt<Arc<Page>>> {
+        let slot = self.slot(page);
+        let version = match found {
+            Lookup::Miss => return None,
+            Lookup::Hit(version) => Ok(version),
             Lookup::Rebuild {
                 base,
                 records,
                 upto,
-            } => {
-                slot.hits.fetch_add(1, Ordering::Relaxed);
-                let version = self.rebuild(page, base, &records)?;
-                slot.shard
-                    .write()
-                    .cache_old_version(page, at, version.clone(), upto);
-                Ok(version)
-            }
-            Lookup::Miss => {
-                slot.misses.fetch_add(1, Ordering::Relaxed);
-                Err(self.miss(page, at, vdl))
-            }
-        }
+            } => self.rebuild(page, base, &records).inspect(|version| {
+                (slot.shard.write()).cache_old_version(page, at, version.clone(), upto);
+            }),
+        };
+        PageReads::note(false);
+        slot.hits.fetch_add(1, Ordering::Relaxed);
+        Some(version)
     }
 
     /// Returns the page as of `at` from the source pool, if that has a later version too. The later version proves that
@@ -209,8 +243,8 @@ impl Pool {
     #[cold]
     fn older_in_source(&self, page: PageId, at: Lsn) -> Option<Arc<Page>> {
         let source = self.source.read().upgrade()?;
-        let is_cached = source.newest_above(page, at).is_some() && source.has(page, at);
-        is_cached.then(|| source.at(page, at, at).ok())?
+        let found = source.slot(page).shard.read().lookup_older(page, at);
+        source.version_of(page, at, found)?.ok()
     }
 
     /// Builds the [`Stop`] for a page that is not cached as of `at`: a fetch, or a wait until storage can serve it.
@@ -281,7 +315,7 @@ impl Pool {
     /// commit that has claimed the page.
     pub fn draft(&self, page: PageId, vdl: Lsn) -> Attempt<(Arc<Page>, Page)> {
         let slot = self.slot(page);
-        let Some((head, base)) = slot.shard.write().draft(page, vdl) else {
+        let Some((head, base)) = slot.shard.write().draft(page, self.horizon(vdl)) else {
             slot.misses.fetch_add(1, Ordering::Relaxed);
             return Err(self.miss(page, Lsn::MAX, vdl));
         };
@@ -370,11 +404,7 @@ impl Pool {
     /// Applies one MTR's records to a cached page, and returns whether it did. Storage must be able to serve the
     /// result. The previous version stays for older read points. If the records do not apply, the page is evicted,
     /// because storage has the correct version.
-    ///
-    /// `result` is the page after the records, if the source pool has built it. In that case this pool drops the
-    /// previous version, because the source can reuse a version's memory for a draft only if no other pool holds that
-    /// version.
-    pub fn apply(&self, page: PageId, records: Vec<Record>, result: Option<Weak<Page>>) -> bool {
+    pub fn apply(&self, page: PageId, records: Vec<Record>) -> bool {
         let Some((first, last)) = records
             .first()
             .zip(records.last())
@@ -385,15 +415,11 @@ impl Pool {
         let slot = self.slot(page);
         // A record that reformats the page makes everything before it unnecessary.
         let begins = records.iter().rposition(replaces_content);
-        let (head, base) = match slot.shard.write().follow(page, &records, (first, last)) {
+        let horizon = self.horizon(first);
+        let (head, base) = match slot.shard.write().follow(page, &records, last, horizon) {
             RedoTarget::Absent => return false,
             RedoTarget::Change(head, base) => (head, base),
         };
-        let result = result.filter(|_| self.source.read().strong_count() > 0);
-        if let Some(new) = result.and_then(|page| page.upgrade()) {
-            slot.shard.write().replace_head(new);
-            return true;
-        }
         let replayed = match begins {
             Some(start) => replay(Page::empty(page, self.page_bytes), &records[start..]),
             None => replay(draft_of(&head, base), &records),
@@ -408,6 +434,25 @@ impl Pool {
                 false
             }
         }
+    }
+
+    /// Takes the heads that the source pool has built for an MTR that ends at `last`, and returns how many cached pages
+    /// have changed. The pages that remain in `results` need no [`Pool::apply`].
+    ///
+    /// The previous versions are dropped, because the source can reuse a version's memory for a draft only if no other
+    /// pool holds that version.
+    pub fn take_results(&self, results: &mut Offered, last: Lsn) -> usize {
+        if results.is_empty() || self.source.read().strong_count() == 0 {
+            results.clear();
+            return 0;
+        }
+        let mut changed = 0;
+        results.retain(|page, result| {
+            let followed = (self.slot(*page).shard.write()).follow_result(*page, result, last);
+            changed += usize::from(followed == Some(true));
+            followed.is_some()
+        });
+        changed
     }
 
     /// Drops a page that was changed by record `lsn`, with all its versions.
@@ -523,71 +568,4 @@ fn replay(mut page: Page, records: &[Record]) -> Option<Page> {
         .iter()
         .try_for_each(|record| apply_cached(&mut page, record));
     applied.is_ok().then_some(page)
-}
-
-/// A set of pinned pages, which stay cached until a retried step completes.
-pub(crate) struct Pins {
-    pool: Arc<Pool>,
-    /// The upstream pool, in which the pages are pinned too. Fixed when the first page is pinned.
-    source: Weak<Pool>,
-    pages: FxHashSet<PageId>,
-}
-
-impl Pins {
-    /// Creates an empty set.
-    pub fn new(pool: Arc<Pool>) -> Pins {
-        Pins {
-            pool,
-            source: Weak::new(),
-            pages: FxHashSet::default(),
-        }
-    }
-
-    /// Rebinds the set to `pool`. If the transaction has moved to another instance, its old pins are released.
-    pub fn of(&mut self, pool: &Arc<Pool>) -> &mut Pins {
-        if !Arc::ptr_eq(&self.pool, pool) {
-            self.release();
-            self.pool = pool.clone();
-        }
-        self
-    }
-
-    /// Pins a page.
-    pub fn add(&mut self, page: PageId) {
-        if self.pages.is_empty() {
-            self.source = Weak::clone(&self.pool.source.read());
-        }
-        if self.pages.insert(page) {
-            self.pool.pin(page);
-            if let Some(source) = self.source.upgrade() {
-                source.pin(page);
-            }
-        }
-    }
-
-    /// The number of pinned pages.
-    pub fn count(&self) -> usize {
-        self.pages.len()
-    }
-
-    /// Unpins all pages if there are more than `most`.
-    pub fn release_above(&mut self, most: usize) {
-        if self.pages.len() > most {
-            self.release();
-        }
-    }
-
-    /// Unpins all pages.
-    pub fn release(&mut self) {
-        if let Some(source) = self.source.upgrade() {
-            self.pages.iter().for_each(|page| source.unpin(*page));
-        }
-        self.pages.drain().for_each(|page| self.pool.unpin(page));
-    }
-}
-
-impl Drop for Pins {
-    fn drop(&mut self) {
-        self.release();
-    }
 }

@@ -1,6 +1,6 @@
 //! Tracks the read points in use, which keep old page versions and conflict records alive.
 
-use std::collections::BTreeMap;
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use aurora_page::{Lsn, inject_bug};
@@ -15,7 +15,8 @@ struct Count {
     writers: usize,
 }
 
-type Open = Mutex<BTreeMap<Lsn, Count>>;
+/// The open read points in LSN order. A new one is usually the last, and opening it allocates nothing.
+type Open = Mutex<VecDeque<(Lsn, Count)>>;
 
 /// Counts the open snapshots by read point. The lock is held for a few instructions and nothing is called under it.
 #[derive(Clone, Default)]
@@ -53,7 +54,11 @@ impl ReadPoints {
         let mut open = self.open.lock();
         let at = choose();
         inject_bug!("a read point is chosen before the lock" => open = { drop(open); self.open.lock() });
-        let count = open.entry(at).or_default();
+        let index = open.partition_point(|(other, _)| *other < at);
+        if open.get(index).is_none_or(|(other, _)| *other != at) {
+            open.insert(index, (at, Count::default()));
+        }
+        let count = &mut open[index].1;
         *(if writes {
             &mut count.writers
         } else {
@@ -70,7 +75,7 @@ impl ReadPoints {
 
     /// The oldest open read point, if any is open.
     pub fn oldest(&self) -> Option<Lsn> {
-        self.open.lock().keys().next().copied()
+        self.open.lock().front().map(|(at, _)| *at)
     }
 
     /// The oldest read point of any read-write transaction, capped at `newest`. The caller must read `newest` first.
@@ -100,14 +105,15 @@ impl ReadPoint {
 impl Drop for ReadPoint {
     fn drop(&mut self) {
         let mut open = self.open.lock();
-        if let Some(count) = open.get_mut(&self.at) {
+        if let Ok(index) = open.binary_search_by_key(&self.at, |(at, _)| *at) {
+            let count = &mut open[index].1;
             *(if self.writes {
                 &mut count.writers
             } else {
                 &mut count.readers
             }) -= 1;
             if count.readers + count.writers == 0 {
-                open.remove(&self.at);
+                open.remove(index);
             }
         }
     }

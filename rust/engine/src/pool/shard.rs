@@ -1,7 +1,7 @@
 //! One shard of the buffer pool: the frames under one lock, with clock (second-chance) eviction. A *frame* holds the
 //! cached versions of one page, and its *head* is the latest version.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use aurora_page::{Lsn, Page, PageId, inject_bug, skip_if_bug};
 use aurora_redo::{History, Record};
@@ -9,6 +9,7 @@ use rustc_hash::FxHashMap;
 
 use super::CacheStats;
 use super::frame::{Frame, Lookup};
+use super::older::{Base, Horizon};
 use crate::error::EngineError;
 
 /// The number of evictable frames to keep when unevictable ones fill the whole budget.
@@ -16,9 +17,6 @@ const KEEP_MIN: usize = 12;
 /// An over-budget shard with more frames than this is swept again only after growing by 1/[`SLACK_DIVISOR`].
 const SLACK_FRAMES_MIN: usize = 96;
 const SLACK_DIVISOR: usize = 16;
-
-/// An older version with the records that lead to the head.
-pub(super) type Base = (Page, Vec<Record>);
 
 /// The state in which incoming redo finds a page.
 pub(super) enum RedoTarget {
@@ -119,6 +117,15 @@ impl Shard {
             .map_or(Lookup::Miss, |frame| frame.lookup(at))
     }
 
+    /// As [`Shard::lookup`], but a miss unless the read point is valid and the head is above it.
+    pub fn lookup_older(&self, page: PageId, at: Lsn) -> Lookup {
+        let is_later = |frame: &&Frame| frame.head().is_some_and(|head| head.lsn() > at);
+        match self.frame(page).filter(is_later) {
+            Some(frame) if self.check(at).is_ok() => frame.lookup(at),
+            _ => Lookup::Miss,
+        }
+    }
+
     #[inline]
     pub fn head(&self, page: PageId) -> Option<Arc<Page>> {
         self.frame(page)?.head().cloned()
@@ -138,10 +145,11 @@ impl Shard {
     }
 
     /// Returns the page's latest version, and possibly an older version whose memory can be reused for a mutable copy.
-    pub fn draft(&mut self, page: PageId, vdl: Lsn) -> Option<(Arc<Page>, Option<Base>)> {
-        let head = self.head(page)?;
-        let mut base = None;
-        self.change(page, |frame| base = frame.take_older(vdl));
+    pub fn draft(&mut self, page: PageId, horizon: Horizon) -> Option<(Arc<Page>, Option<Base>)> {
+        let frame = &mut self.frames[*self.index.get(&page)?];
+        let (head, base) = (frame.head()?.clone(), frame.take_older(horizon));
+        frame.mark();
+        self.bytes = self.bytes + frame.weight() - frame.recharge();
         Some((head, base))
     }
 
@@ -186,11 +194,22 @@ impl Shard {
         self.sweep(vdl);
     }
 
-    pub fn replace_head(&mut self, new: Arc<Page>) {
-        self.change(new.id(), |frame| frame.replace_head(new));
-        // Treat every page as durable, because the sequencer can serve every version. Passing the same LSN each time
-        // also lets `sweep` skip a pass after one that ended over budget.
-        self.sweep(Lsn::MAX);
+    /// Follows an MTR that ends at `last`, and has made `result` the page's head in the source pool. Returns whether
+    /// the cached page has changed, or `None` if the MTR's records are needed.
+    pub fn follow_result(&mut self, page: PageId, result: &Weak<Page>, last: Lsn) -> Option<bool> {
+        let Some(&at) = self.index.get(&page) else {
+            self.floor = self.floor.max(last);
+            return Some(false);
+        };
+        let frame = &mut self.frames[at];
+        let (cached, new) = (frame.head()?.lsn(), result.upgrade()?);
+        if cached >= new.lsn() {
+            return Some(false);
+        }
+        frame.replace_head(new);
+        frame.mark();
+        self.bytes = self.bytes + frame.weight() - frame.recharge();
+        Some(true)
     }
 
     pub fn supersede(&mut self, page: PageId, lsn: Lsn, vdl: Lsn) {
@@ -219,20 +238,21 @@ impl Shard {
         self.superseded.get(&page).copied()
     }
 
-    /// Prepares to apply a page's redo records `first` to `last`. Without a head, raises the floor instead, so that a
+    /// Prepares to apply a page's redo records, which end at `last`. Without a head, raises the floor instead, so that a
     /// fetch in flight is not mistaken for the latest version. If such a stale fetch has already arrived, the records
     /// are buffered to roll the next fetch forward.
     pub fn follow(
         &mut self,
         page: PageId,
         records: &[Record],
-        (first, last): (Lsn, Lsn),
+        last: Lsn,
+        horizon: Horizon,
     ) -> RedoTarget {
         match self.head(page) {
             Some(head) if head.lsn() >= last => RedoTarget::Absent,
             Some(head) => {
                 let mut base = None;
-                self.change(page, |frame| base = frame.take_older(first));
+                self.change(page, |frame| base = frame.take_older(horizon));
                 RedoTarget::Change(head, base)
             }
             None => {
@@ -295,11 +315,16 @@ impl Shard {
     }
 
     /// Runs the clock until the shard is within budget. The hand clears reference bits, and evicts frames whose bit is
-    /// already clear. A frame that is pinned or not durable stays, and only loses older versions.
+    /// already clear. A frame that is pinned or not durable stays, and only loses older versions. So does one that is
+    /// still read but no longer changed, because a fetch costs far more than the copy that those versions save.
     ///
     /// If pages that are not durable fill the budget, a few evictable frames stay beyond it. A descent needs its whole
     /// path cached at once, and would otherwise refetch forever.
     fn sweep(&mut self, vdl: Lsn) {
+        if self.bytes <= self.bytes_max {
+            self.is_over_budget = false;
+            return;
+        }
         // Skip the sweep if the last one failed and little has changed. A large commit adds many unevictable pages, and
         // sweeping once for each would take quadratic time.
         let is_futile = |(swept_at, left): (Lsn, usize)| {
@@ -325,6 +350,9 @@ impl Shard {
             self.hand %= self.frames.len();
             let frame = &mut self.frames[self.hand];
             if frame.unmark() || spare == 0 {
+                if frame.drop_older_if_cold(vdl) {
+                    self.bytes = self.bytes + frame.weight() - frame.recharge();
+                }
                 self.hand += 1;
                 continue;
             }
@@ -377,6 +405,11 @@ impl Shard {
                 at += 1;
             }
         }
+    }
+
+    /// Whether the shard has about reached its budget.
+    pub fn is_full(&self) -> bool {
+        self.bytes >= self.bytes_max - self.bytes_max / 8
     }
 
     pub fn add_to(&self, stats: &mut CacheStats) {

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use aurora_page::{Lsn, Page, PageId, VolumeId};
 use aurora_redo::{Op, Record, apply};
 
-use super::frame::TAIL_TRIM_RECORDS;
-use super::{PAGES_MIN, Pool};
+use super::older::{COLD_LSNS, TAIL_BYTES_MAX, TAIL_TRIM_RECORDS};
+use super::{Offered, PAGES_MIN, Pool};
 use crate::error::Stop;
 
 const BYTES: usize = 1024;
@@ -114,7 +114,7 @@ fn every_read_point_between_base_and_head_is_served_from_memory() {
             "at {at}"
         );
     }
-    // Once those changes are durable, the next one starts a new base. Earlier versions come from storage.
+    // Once those changes are durable, the next one reuses the oldest version.
     commit(&pool, ID, 50, 45);
     pool.evict_all(Lsn(45));
     assert_eq!(*pool.at(ID, Lsn(49), Lsn(45)).unwrap(), version(ID, 49));
@@ -133,7 +133,7 @@ fn a_draft_made_of_the_base_equals_a_copy_of_the_head() {
     assert_eq!(*held, version(ID, 10));
     drop(held);
     assert_eq!(pool.draft(ID, Lsn(25)).unwrap().1, version(ID, 20));
-    // Now the base is recycled: the head is still cached, but older read points miss.
+    // Now the base is gone: the head is still cached, but older read points miss.
     assert_eq!(*pool.at(ID, Lsn(25), Lsn(25)).unwrap(), version(ID, 20));
     assert!(is_missing(&pool, 15, 25));
     commit(&pool, ID, 30, 25);
@@ -263,7 +263,7 @@ fn a_page_whose_head_is_never_durable_keeps_a_short_tail() {
 #[test]
 fn a_fetch_that_redo_overtakes_is_brought_up_to_date() {
     let pool = pool();
-    let passes = |lsn: usize| pool.apply(ID, vec![history(ID).swap_remove(lsn / 10 - 1)], None);
+    let passes = |lsn: usize| pool.apply(ID, vec![history(ID).swap_remove(lsn / 10 - 1)]);
     let arrives = |at| {
         pool.install(ID, version(ID, at), Lsn(at), Lsn(50), 0)
             .unwrap()
@@ -290,8 +290,9 @@ fn a_follower_shares_the_versions_of_its_source() {
     (source.install(ID, version(ID, 20), Lsn(20), Lsn(20), 0)).unwrap();
     follower.adopt(vec![read(&source, 20)], Lsn(20), Lsn::MAX, 0);
     commit(&source, ID, 30, 20);
-    let offered = Arc::downgrade(&read(&source, 30));
-    assert!(follower.apply(ID, history(ID)[2..3].to_vec(), Some(offered)));
+    let mut offered = Offered::from_iter([(ID, Arc::downgrade(&read(&source, 30)))]);
+    assert_eq!(follower.take_results(&mut offered, Lsn(30)), 1);
+    assert!(offered.contains_key(&ID));
     for at in [25, 30] {
         assert!(Arc::ptr_eq(&read(&follower, at), &read(&source, at)));
     }
@@ -299,11 +300,119 @@ fn a_follower_shares_the_versions_of_its_source() {
     assert_eq!(Arc::strong_count(&read(&source, 25)), 2);
 
     // Another sequencer takes over, and the source's head becomes stale.
-    assert!(follower.apply(ID, history(ID)[3..4].to_vec(), None));
+    assert!(follower.apply(ID, history(ID)[3..4].to_vec()));
     follower.evict_all(Lsn::MAX);
     assert!(is_missing(&follower, 40, 40));
 
     assert!(!is_missing(&follower, 25, 40));
     follower.clear_source();
     assert!(is_missing(&follower, 25, 40));
+}
+
+/// A page that gets one record for each LSN, and all of its versions.
+struct HotPage {
+    pool: Pool,
+    versions: Vec<Page>,
+    /// The number of drafts that were copies of the head.
+    copies: usize,
+}
+
+impl HotPage {
+    fn new() -> HotPage {
+        let mut first = Page::empty(ID, 8 * BYTES);
+        let format = Op::FormatExtentMap {
+            first_extent: 0,
+            count: 32,
+        };
+        apply(&mut first, &record(ID, 1, 0, &format)).unwrap();
+        let pool = Pool::new(0, 8 * BYTES, Lsn(0));
+        pool.install(ID, first.clone(), Lsn(1), Lsn(1), 0).unwrap();
+        HotPage {
+            pool,
+            versions: vec![first],
+            copies: 0,
+        }
+    }
+
+    fn head(&self) -> u64 {
+        self.versions.len() as u64
+    }
+
+    fn change(&mut self, vdl: u64) {
+        let (head, bytes) = (self.head(), self.pool.stats().bytes);
+        let op = Op::ExtentUse {
+            extent: (head / 64) as _,
+            bit: (head % 64) as u8,
+        };
+        let change = record(ID, head + 1, head, &op);
+        let (before, mut draft) = self.pool.draft(ID, Lsn(vdl)).unwrap();
+        assert!(draft == *before, "a draft begins as the head");
+        self.copies += usize::from(self.pool.stats().bytes == bytes);
+        apply(&mut draft, &change).unwrap();
+        self.versions.push(draft.clone());
+        (self.pool).publish(Some(before), Arc::new(draft), vec![change], Lsn(vdl));
+    }
+
+    fn serves(&self, at: u64) -> bool {
+        let found = self.pool.at(ID, Lsn(at), Lsn(self.head()));
+        found.is_ok_and(|page| {
+            assert!(*page == self.versions[at as usize - 1], "at {at}");
+            true
+        })
+    }
+
+    fn pages_held(&self) -> u64 {
+        self.pool.stats().bytes / (8 * BYTES) as u64
+    }
+}
+
+#[test]
+fn a_hot_page_is_rarely_copied_and_serves_all_open_snapshots() {
+    for (in_flight, snapshot_age) in [(0, 0), (1, 0), (8, 0), (0, 1), (0, 5), (3, 40)] {
+        let mut page = HotPage::new();
+        for _ in 0..640 {
+            let vdl = page.head().saturating_sub(in_flight).max(1);
+            let oldest = page.head().saturating_sub(snapshot_age).max(1);
+            page.pool.note_oldest_reader(Lsn(oldest));
+            page.change(vdl);
+            assert!((vdl.min(oldest)..=page.head()).all(|at| page.serves(at)));
+        }
+        let most = 640 / TAIL_TRIM_RECORDS + 3;
+        assert!(page.copies <= most, "{} copies", page.copies);
+    }
+}
+
+#[test]
+fn a_version_that_a_reader_holds_is_never_changed() {
+    let (mut page, mut held) = (HotPage::new(), Vec::new());
+    for n in 0..200 {
+        page.change(page.head().saturating_sub(n % 5).max(1));
+        let at = page.head() - n % 2;
+        held.push((at, page.pool.at(ID, Lsn(at), Lsn(at)).unwrap()));
+        held.retain(|(other, version)| {
+            assert!(**version == page.versions[*other as usize - 1]);
+            at.saturating_sub(*other) < n % 7
+        });
+    }
+}
+
+#[test]
+fn a_snapshot_that_stays_open_holds_a_bounded_tail() {
+    let mut page = HotPage::new();
+    page.pool.note_oldest_reader(Lsn(1));
+    for _ in 0..2_000 {
+        page.change(page.head());
+        assert!(page.pool.stats().bytes <= (5 * 8 * BYTES + TAIL_BYTES_MAX) as u64);
+    }
+    assert!(!page.serves(1));
+}
+
+#[test]
+fn a_page_that_has_cooled_keeps_one_older_version() {
+    let mut page = HotPage::new();
+    page.pool.note_oldest_reader(Lsn(1));
+    (0..3).for_each(|_| page.change(1));
+    assert_eq!(page.pages_held(), 3);
+    page.change(page.head() + COLD_LSNS);
+    assert_eq!(page.pages_held(), 2);
 }

@@ -16,7 +16,7 @@ use crate::read::own_changes::OwnChanges;
 use crate::read::prefetch::{LEAVES_AHEAD, leaves_after};
 use crate::schema::table::Table;
 use crate::spill::KeyRange;
-use crate::storage::btree::{Fences, child_below, column_map, descend_choosing};
+use crate::storage::btree::{Fences, child_below, column_map, descend_recording_fences};
 use crate::storage::row::RowView;
 use crate::txn::read_set::{ReadRange, Reads};
 use crate::txn::{Txn, Write};
@@ -196,15 +196,26 @@ struct ReadAhead {
     is_cold: bool,
     /// The number of rows in range on the previous leaf, used to estimate how many leaves to prefetch.
     leaf_rows: usize,
+    /// Whether the range is that of one key prefix, which usually has few rows.
+    is_prefix: bool,
+    /// How many more excerpts the cursor may read in place of missing leaves.
+    excerpts_left: u8,
 }
 
 impl ReadAhead {
-    fn new(expected: usize) -> ReadAhead {
+    fn new(expected: usize, is_prefix: bool) -> ReadAhead {
         ReadAhead {
             expected,
             is_cold: false,
             leaf_rows: 0,
+            is_prefix,
+            excerpts_left: EXCERPTS_MAX,
         }
+    }
+
+    /// Whether the reader probably needs only a small part of the next leaf.
+    fn wants_excerpt(&self) -> bool {
+        self.excerpts_left > 0 && (self.is_prefix || self.expected <= EXCERPT_ROWS)
     }
 
     /// The number of leaves to prefetch.
@@ -221,6 +232,10 @@ impl ReadAhead {
 
 /// The assumed rows per leaf, until a leaf has been read.
 const LEAF_ROWS: usize = 128;
+/// A cursor that is expected to return at most this many rows reads excerpts.
+const EXCERPT_ROWS: usize = 10;
+/// A range that goes on after this many excerpts reads whole leaves.
+const EXCERPTS_MAX: u8 = 2;
 
 impl<V: Volume> Engine<V> {
     /// Opens a range of a table.
@@ -241,7 +256,7 @@ impl<V: Volume> Engine<V> {
         txn.check_open("range")?;
         self.check_definition_in(txn, table)?;
         table.check_not_dropped(txn.snapshot())?;
-        let is_prefix = txn.is_spilled() && spec.low == spec.high;
+        let is_prefix = spec.low != Bound::Unbounded && spec.low == spec.high;
         let (low, empty_low) = match spec.low {
             Bound::Unbounded => (None, false),
             Bound::Included(key) => (Some(key), false),
@@ -273,7 +288,7 @@ impl<V: Volume> Engine<V> {
             done,
             own,
             reads: txn.reads.clone(),
-            ahead: ReadAhead::new(left),
+            ahead: ReadAhead::new(left, is_prefix),
         })
     }
 }
@@ -446,11 +461,22 @@ impl Cursor {
         }
     }
 
-    fn leaf_slice<V: Volume>(&self, engine: &Engine<V>) -> Attempt<LeafSlice> {
+    fn leaf_slice<V: Volume>(&mut self, engine: &Engine<V>) -> Attempt<LeafSlice> {
         let view = engine.view_of(&self.point);
-        let mut newest = Lsn::NONE;
+        let (mut newest, mut fences) = (Lsn::NONE, Fences::default());
         let choose = |inner: &InnerRef<'_>| self.next_child(inner);
-        let (page, mut fences) = descend_choosing(&view, &self.table, choose, &mut newest)?;
+        let page =
+            match descend_recording_fences(&view, &self.table, choose, &mut newest, &mut fences) {
+                Err(stop) if !self.reverse && self.own.is_none() && self.ahead.wants_excerpt() => {
+                    let key = self.low.as_deref().unwrap_or_default();
+                    let excerpt = view.excerpt_for(stop, (&self.table, key), &mut newest)?;
+                    self.ahead.excerpts_left -= 1;
+                    fences.lower = excerpt.lower.or(fences.lower);
+                    fences.upper = excerpt.upper.or(fences.upper);
+                    Arc::new(excerpt.page)
+                }
+                page => page?,
+            };
         self.point.note(newest);
         let leaf = LeafRef::new(&page)?;
         let (mut low, mut high) = (self.low.as_ref(), self.high.as_ref());

@@ -16,13 +16,14 @@ use aurora_page::{
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
-use crate::error::Attempt;
+use crate::error::{Attempt, Stop};
 use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
 use crate::storage::btree::{corrupt_row, descend, descend_from, tree_page};
 use crate::storage::edit::View;
 use crate::storage::overflow::OverflowReader;
-use crate::storage::row::RowView;
+use crate::storage::row::{RowView, slot_of};
+use crate::txn::last_lookup::LastLookup;
 use crate::txn::{Row, Txn, Write};
 
 impl<V: Volume> Engine<V> {
@@ -53,7 +54,8 @@ impl<V: Volume> Engine<V> {
     pub fn get_readable(&self, table: &Table, key: &[u8]) -> Attempt<Option<RowView>> {
         let view = self.view(self.readable());
         self.check_definition(table, view.at)?;
-        RowView::find(&view, table, key)
+        let page = view.leaf_or_excerpt(table, key, &mut Lsn::default())?;
+        RowView::in_leaf(table, page, key)
     }
 
     /// Looks up `keys` in order and appends the rows to `found`. A retry after a `Stop` resumes after the rows already
@@ -118,13 +120,30 @@ impl<V: Volume> Engine<V> {
         if let Some(reads) = &txn.reads {
             reads.note_key(table, key);
         }
-        self.look_up(txn, table, key)
+        let (view, mut newest) = (self.view_of(&txn.point), Lsn::NONE);
+        let page = view.leaf_or_excerpt(table, key, &mut newest)?;
+        txn.point.note(newest);
+        RowView::in_leaf(table, page, key)
     }
 
-    /// The row as it is at the transaction's snapshot.
-    #[inline]
+    /// The row as it is at the transaction's snapshot. The steps of one write each ask for it, so the last answer is
+    /// remembered.
+    #[inline(never)]
     pub(crate) fn look_up(&self, txn: &Txn, table: &Table, key: &[u8]) -> Attempt<Option<RowView>> {
-        self.look_up_at(&txn.point, table, key)
+        let place = (table.id, txn.snapshot());
+        let known = txn.last_lookup.lock().answer(place, key);
+        let (found, newest) = match known.filter(|_| txn.branch == self.branch()) {
+            Some(answer) => answer,
+            None => {
+                let (view, mut newest) = (self.view_of(&txn.point), Lsn::NONE);
+                let page = descend(&view, table, key, &mut newest)?;
+                let answer = (slot_of(&page, key)?.map(|slot| (page, slot)), newest);
+                *txn.last_lookup.lock() = LastLookup::new(place, key, &answer);
+                answer
+            }
+        };
+        txn.point.note(newest);
+        (found.map(|(page, slot)| RowView::of(table, page, slot))).transpose()
     }
 
     #[inline]
@@ -153,7 +172,8 @@ impl<V: Volume> Engine<V> {
     }
 }
 
-/// Appends the leaf for each of `keys` to `leaves`, stopping at the first cache miss. Looks up the root only once.
+/// Appends the leaf for each of `keys` to `leaves`, or an excerpt of it, stopping at the first cache miss. Looks up the
+/// root only once.
 pub(crate) fn leaves_of(
     view: &View<'_>,
     table: &Table,
@@ -166,13 +186,27 @@ pub(crate) fn leaves_of(
     *newest = (*newest).max(root.lsn());
     let is_inner = root.kind() != PageKind::Leaf;
     let inner = is_inner.then(|| InnerRef::new(&root)).transpose()?;
+    // The leaf of which the previous key has read an excerpt.
+    let mut excerpted = None;
     for key in keys {
         let child = inner
             .as_ref()
             .map_or(table.root, |inner| inner.child_for(key).1);
-        leaves.push(match leaves.last() {
-            Some(last) if last.id() == child => last.clone(),
-            _ => descend_from(view, table, child, key, newest)?,
+        let leaf = match leaves.last() {
+            Some(last) if last.id() == child && excerpted.is_none() => Ok(last.clone()),
+            _ => descend_from(view, table, child, key, newest),
+        };
+        leaves.push(match (leaf, excerpted.take()) {
+            (Ok(leaf), _) => leaf,
+            // More keys of this leaf are likely to follow, so the whole page is cheaper.
+            (Err(stop @ Stop::NeedPage { page, .. }), Some(last)) if page == last => {
+                return Err(stop);
+            }
+            (Err(stop), _) => {
+                let excerpt = view.excerpt_for(stop, (table, key), newest)?;
+                excerpted = Some(excerpt.page.id());
+                Arc::new(excerpt.page)
+            }
         });
     }
     Ok(())

@@ -11,8 +11,8 @@
 //!
 //! A commit fetches its pages outside the commit lock, so that it does not restart for each one. A page that cannot be
 //! predicted, such as a sibling to merge with, still stops it under the lock. The keys to look up in indexes and
-//! foreign key tables derive from the rows, so the first attempt that misses one of their pages lists them all
-//! (`Probes`).
+//! foreign key tables derive from the rows. The write buffer has some of them, and the first attempt that misses the
+//! page of another lists them all (`Probes`).
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -36,6 +36,9 @@ use crate::txn::{CommitFetch, Txn, Write};
 pub(crate) const LEAVES_AHEAD: usize = 8;
 /// The most pages that a commit prefetches at once, which leaves the driver capacity for other readers.
 const COMMIT_AHEAD: usize = 64;
+
+/// While the pool is full, a commit with this many changes fetches its pages before its first attempt.
+const FETCH_FIRST_CHANGES: usize = 64;
 
 /// Pages to prefetch.
 pub(crate) type PrefetchList = SmallVec<[PageId; LEAVES_AHEAD]>;
@@ -183,7 +186,9 @@ fn values_read(
     is_logged: bool,
 ) -> Vec<PageId> {
     // Skip a leaf with an older schema, because its column positions differ.
-    if page.schema_version() != table.schema.version {
+    if page.schema_version() != table.schema.version
+        || matches!(write, Write::Put { new: true, .. })
+    {
         return Vec::new();
     }
     let Ok(leaf) = LeafRef::new(page) else {
@@ -206,6 +211,14 @@ fn values_read(
 }
 
 impl<V: Volume> Engine<V> {
+    /// Whether a commit should fetch its pages first. An attempt that misses one has copied the others in vain.
+    pub(crate) fn expects_misses(&self, txn: &Txn) -> bool {
+        txn.changes() >= FETCH_FIRST_CHANGES
+            && txn.prepared.is_none()
+            && !txn.has_drafts()
+            && self.pool.is_full()
+    }
+
     /// Requests pages until all that the commit predictably needs are cached. They stay pinned until the commit
     /// completes, so each pass makes progress however small the pool is.
     pub(crate) fn fetch_commit_pages(&self, txn: &mut Txn) -> Attempt<()> {
@@ -306,6 +319,11 @@ impl<V: Volume> Engine<V> {
         for table in writes.applied_tables().filter(|_| probes.is_empty()) {
             for (key, write) in writes.of(table.id) {
                 search.visit_change(table, key, write, is_logged);
+            }
+            for tree in table.indexes.iter().map(|index| &index.tree) {
+                for (key, _) in writes.of(tree.id) {
+                    search.visit_key(tree, key);
+                }
             }
         }
         for (tree, key) in probes {

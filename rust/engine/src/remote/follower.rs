@@ -69,8 +69,14 @@ impl<V: Volume> Engine<V> {
         if let Some(writer) = update.writer {
             conflicts.note_writer(update.numbered, writer);
         }
+        let changed = self.pool.take_results(&mut update.pages, lsn);
+        if (update.mtr.records.iter()).all(|record| update.pages.contains_key(&record.page)) {
+            self.advance(lsn);
+            return Ok(changed);
+        }
+        self.note_oldest_reader();
         let redo = Redo::new(update.numbered, update.origin, update.mtr);
-        Ok(self.apply_with(&redo, update.pages))
+        Ok(changed + self.apply_except(&redo, &update.pages))
     }
 
     /// Moves this follower to a new timeline, for example after a backtrack. The `switch` callback must set the
@@ -143,6 +149,7 @@ impl<V: Volume> Engine<V> {
 
     fn validate(&self, txn: &Txn) -> Attempt<WriteSet> {
         txn.check_open("commit")?;
+        self.note_oldest_reader();
         let committing = self.committing.lock();
         let (at, conflicts) = (self.published(), &committing.conflicts);
         if txn.branch != committing.branch {

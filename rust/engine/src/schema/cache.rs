@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Weak};
 
-use aurora_page::{Lsn, ObjectId};
+use aurora_page::{Lsn, ObjectId, PageId};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::schema::table::{DropMark, Table};
@@ -10,6 +10,19 @@ use crate::schema::table_list::LastList;
 
 /// `DefinitionCache::altered` is not pruned until it has at least twice this many tables.
 const PRUNED_MIN: usize = 32;
+
+/// `DefinitionCache::rows` is emptied when it reaches this size.
+const ROWS_MAX: usize = 4096;
+
+/// Where a table's row was found in the catalog. It is still there, unchanged, at any read point at which its leaf has
+/// the same LSN.
+#[derive(Clone, Copy)]
+pub(crate) struct CatalogRow {
+    pub leaf: PageId,
+    pub lsn: Lsn,
+    /// The table's id and the definition's version.
+    pub definition: (ObjectId, u64),
+}
 
 /// The cached table definitions, their change history, and the loads and builds in progress.
 #[derive(Default)]
@@ -21,6 +34,8 @@ pub(crate) struct DefinitionCache {
     /// Every definition that was looked up, keyed by table id and definition version.
     pub(crate) known: FxHashMap<(ObjectId, u64), Arc<Table>>,
     pub(crate) last_list: LastList,
+    /// The newest known catalog row of each table that was looked up by name.
+    rows: FxHashMap<String, CatalogRow>,
     /// Each table's history of alterations, oldest first, keyed by the id that it had before the change. A truncation
     /// assigns a new id, under which the history then continues.
     altered: FxHashMap<ObjectId, Vec<Arc<Table>>>,
@@ -83,6 +98,21 @@ impl DefinitionCache {
         adopted.for_each(|(_, mark)| mark.set(lsn));
     }
 
+    /// The last known catalog row of the table `name`, with its definition if that is still cached.
+    #[inline]
+    pub fn row_of(&self, name: &str) -> Option<(CatalogRow, Option<Arc<Table>>)> {
+        let row = *self.rows.get(name)?;
+        Some((row, self.known.get(&row.definition).cloned()))
+    }
+
+    /// Remembers where a table's row was found.
+    pub fn note_row(&mut self, name: &str, row: CatalogRow) {
+        if self.rows.len() >= ROWS_MAX {
+            self.rows.clear();
+        }
+        self.rows.insert(name.to_owned(), row);
+    }
+
     /// Returns the table's drop mark, creating it if necessary.
     pub fn mark(&mut self, id: ObjectId) -> DropMark {
         self.drop_marks.entry(id).or_default().clone()
@@ -91,6 +121,7 @@ impl DefinitionCache {
     /// Forgets cached catalog rows before a timeline switch, after which the same version may have other content.
     pub fn forget_known(&mut self) {
         self.known.clear();
+        self.rows.clear();
         self.last_list = None;
     }
 

@@ -6,10 +6,11 @@ use aurora_page::{ExtentRef, ExtentState, Geometry, Lsn, ObjectId, Page, PageId,
 use aurora_redo::Op;
 use rustc_hash::FxHashSet;
 
-use crate::error::{Attempt, EngineError};
+use crate::error::{Attempt, EngineError, Stop};
+use crate::pool::excerpts::Excerpt;
 use crate::schema::cache::DefinitionCache;
-use crate::schema::table::System;
-use crate::storage::btree::Pages;
+use crate::schema::table::{System, Table};
+use crate::storage::btree::{Pages, descend};
 use crate::storage::deferred::Deferred;
 use crate::storage::effects::Effects;
 use crate::storage::free_space::FreeSpace;
@@ -144,6 +145,39 @@ pub(crate) struct View<'v> {
     pub pool: &'v crate::pool::Pool,
     pub at: Lsn,
     pub vdl: Lsn,
+}
+
+impl View<'_> {
+    /// Answers a descent to `key` that has stopped. If it has missed a leaf of which there is an excerpt, returns that,
+    /// and raises `newest` to its LSN. Otherwise returns the stop.
+    #[cold]
+    pub fn excerpt_for(
+        &self,
+        stop: Stop,
+        (table, key): (&Table, &[u8]),
+        newest: &mut Lsn,
+    ) -> Attempt<Excerpt> {
+        let Stop::NeedPage { page, .. } = stop else {
+            return Err(stop);
+        };
+        let excerpt = self.pool.excerpt(page, self.at, key);
+        let excerpt = excerpt.filter(|it| it.page.object() == table.id);
+        let excerpt = excerpt.ok_or(stop)?;
+        *newest = (*newest).max(excerpt.page.lsn());
+        Ok(excerpt)
+    }
+
+    /// The leaf where `key` belongs, or an excerpt of it. It is for readers that will not change the row.
+    #[inline]
+    pub fn leaf_or_excerpt(
+        &self,
+        table: &Table,
+        key: &[u8],
+        newest: &mut Lsn,
+    ) -> Attempt<Arc<Page>> {
+        descend(self, table, key, newest)
+            .or_else(|stop| Ok(Arc::new(self.excerpt_for(stop, (table, key), newest)?.page)))
+    }
 }
 
 impl Pages for View<'_> {

@@ -13,7 +13,6 @@ use aurora_page::{
 use aurora_proto::{AssignedLsns, Refused, Volume};
 use aurora_redo::{Mtr, MtrRecord, Op, Prev, Record, RowsRef, apply_op, apply_op_in_place};
 use rustc_hash::FxHashMap;
-use smallvec::SmallVec;
 
 use crate::error::{Attempt, EngineError, Stop};
 use crate::pool::{Offered, Pool};
@@ -24,12 +23,27 @@ use crate::storage::deferred::Claimant;
 /// The base of provisional LSNs. Until the MTR is appended, record `i` has this LSN plus `i`. No real LSN is this high.
 const PROVISIONAL_LSN_BASE: u64 = 1 << 63;
 
+/// An MTR begins with room for this many pages and records, which suffices for most small commits.
+const FIRST_CAPACITY: usize = 7;
+
 /// A page that this MTR changes.
 #[derive(Clone)]
 struct Draft {
     page: Page,
     /// The page's latest published version (its *head*) before this MTR; `None` if the MTR formats the page.
     before: Option<Arc<Page>>,
+    /// The page's records with their LSNs. They are collected only when the MTR is published.
+    published: Vec<Record>,
+}
+
+impl Draft {
+    fn new(page: Page, before: Option<Arc<Page>>) -> Draft {
+        Draft {
+            page,
+            before,
+            published: Vec::new(),
+        }
+    }
 }
 
 /// Consecutive inserts at the end of one leaf. They share one redo record, so the common case of ascending keys logs a
@@ -249,8 +263,11 @@ impl<'p> MtrBuilder<'p> {
                 Some(private) if !self.is_logged => (private.clone(), Page::clone(&private)),
                 _ => self.pool.draft(id, self.vdl)?,
             };
-            let before = Some(before);
-            self.drafts.insert(id, Draft { page, before });
+            if self.drafts.is_empty() {
+                self.drafts.reserve(FIRST_CAPACITY);
+                self.records.reserve(FIRST_CAPACITY);
+            }
+            self.drafts.insert(id, Draft::new(page, Some(before)));
         }
         self.record(id, op)
     }
@@ -258,13 +275,8 @@ impl<'p> MtrBuilder<'p> {
     /// Formats a page. Its previous version need not be cached.
     pub fn start(&mut self, id: PageId, op: &Op<'_>) -> Attempt<()> {
         debug_assert!(op.initializes_page());
-        self.drafts.insert(
-            id,
-            Draft {
-                page: Page::empty(id, self.page_bytes),
-                before: None,
-            },
-        );
+        let page = Page::empty(id, self.page_bytes);
+        self.drafts.insert(id, Draft::new(page, None));
         self.record(id, op)
     }
 
@@ -361,8 +373,7 @@ impl<'p> MtrBuilder<'p> {
                 self.origin,
                 Lsn(PROVISIONAL_LSN_BASE + self.records.len() as u64),
             );
-            let before = Some(before);
-            self.drafts.insert(id, Draft { page, before });
+            self.drafts.insert(id, Draft::new(page, Some(before)));
         }
         self.reference(id, op);
     }
@@ -447,18 +458,16 @@ impl<'p> MtrBuilder<'p> {
     }
 
     fn publish(&mut self, numbered: AssignedLsns, vdl: Lsn, time_us: i64, offers: bool) -> Offered {
-        let mut by_page: SmallVec<[(PageId, Vec<Record>); 4]> = SmallVec::new();
-        let mut index_of_page: FxHashMap<PageId, usize> = FxHashMap::default();
         for (index, record) in std::mem::take(&mut self.records).into_iter().enumerate() {
             // A page that now points to a blob, or was freed unread, has no new version in memory. Invalidate its
             // cached one.
-            if !self.drafts.contains_key(&record.page) {
+            let Some(draft) = self.drafts.get_mut(&record.page) else {
                 skip_if_bug!(
                     ReplacedPageStaysCached,
                     self.pool.supersede(record.page, numbered.last, vdl)
                 );
                 continue;
-            }
+            };
             let lsn = numbered.base.offset(index as u64);
             let prev_page = match record.prev {
                 Prev::Lsn(lsn) => lsn,
@@ -475,22 +484,24 @@ impl<'p> MtrBuilder<'p> {
                 cpl,
                 op,
             };
-            let at = *index_of_page.entry(page).or_insert_with(|| {
-                by_page.push((page, Vec::new()));
-                by_page.len() - 1
-            });
-            by_page[at].1.push(record);
+            // Most pages get one record, which the pool then keeps for a long time.
+            if draft.published.is_empty() {
+                draft.published.reserve_exact(1);
+            }
+            draft.published.push(record);
         }
         let mut offered = Offered::default();
-        for (id, records) in by_page {
-            if let Some(mut draft) = self.drafts.remove(&id) {
-                restamp(&mut draft.page, self.origin, |index| {
-                    numbered.base.offset(index)
-                });
-                let head = Arc::new(draft.page);
-                offered.extend(offers.then(|| (id, Arc::downgrade(&head))));
-                self.pool.publish(draft.before, head, records, vdl);
+        offered.reserve(if offers { self.drafts.len() } else { 0 });
+        for (id, mut draft) in self.drafts.drain() {
+            if draft.published.is_empty() {
+                continue;
             }
+            restamp(&mut draft.page, self.origin, |index| {
+                numbered.base.offset(index)
+            });
+            let head = Arc::new(draft.page);
+            offered.extend(offers.then(|| (id, Arc::downgrade(&head))));
+            self.pool.publish(draft.before, head, draft.published, vdl);
         }
         offered
     }

@@ -62,8 +62,7 @@ impl RowView {
     /// The row with `key`, if the leaf `page` has it.
     #[inline]
     pub(crate) fn in_leaf(table: &Table, page: Arc<Page>, key: &[u8]) -> Attempt<Option<RowView>> {
-        let leaf = LeafRef::new(&page)?;
-        let found = leaf.search(key).ok().map(|rank| leaf.slot(rank));
+        let found = slot_of(&page, key)?;
         found.map(|slot| RowView::of(table, page, slot)).transpose()
     }
 
@@ -127,6 +126,14 @@ impl RowView {
         self.for_each(|_, value| values.push(value.to_owned()))?;
         Ok(values)
     }
+}
+
+/// The slot of the row with `key`, if the leaf has it. The row's values are prefetched.
+#[inline]
+pub(crate) fn slot_of(page: &Page, key: &[u8]) -> Attempt<Option<u16>> {
+    let leaf = LeafRef::new(page)?;
+    let slot = leaf.search(key).ok().map(|rank| leaf.slot(rank));
+    Ok(slot.inspect(|slot| leaf.prefetch_columns(*slot)))
 }
 
 fn check_column(column: usize, count: usize, page: &Page) -> Attempt<()> {

@@ -7,6 +7,7 @@ pub(crate) mod deferred;
 pub(crate) mod drafts;
 mod frozen;
 pub(crate) mod inserted_keys;
+pub(crate) mod last_lookup;
 pub(crate) mod lock_scopes;
 mod lookup;
 pub(crate) mod prepared;
@@ -41,6 +42,7 @@ use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::txn::deferred::Deferred;
 use crate::txn::drafts::Draft;
+use crate::txn::last_lookup::LastLookup;
 use crate::txn::prepared::Prepared;
 use crate::txn::read_set::Reads;
 
@@ -109,6 +111,7 @@ pub struct Txn {
     pub(crate) isolation: Isolation,
     pub(crate) writable: bool,
     pub(crate) writes: Writes,
+    pub(crate) last_lookup: Mutex<LastLookup>,
     pub(crate) chains: Chains,
     pub(crate) pins: Pins,
     /// Set after a cache miss in the commit, while it fetches all other pages that it needs.
@@ -181,6 +184,7 @@ impl Txn {
             isolation,
             writable,
             writes: Writes::default(),
+            last_lookup: Mutex::default(),
             chains: Chains::default(),
             pins,
             commit_fetch: None,

@@ -121,6 +121,9 @@ impl<V: Volume> Engine<V> {
         now_us: i64,
         token: Option<&str>,
     ) -> Attempt<Option<Commit>> {
+        if txn.commit_fetch.is_none() && self.expects_misses(txn) {
+            txn.commit_fetch = Some(Box::default());
+        }
         if txn.commit_fetch.is_some() {
             self.fetch_commit_pages(txn)?;
         }
@@ -194,6 +197,10 @@ impl<V: Volume> Engine<V> {
         // safe.
         let oldest = self.points.oldest_writer(self.published());
         let forwarded = txn.forwarded.as_deref();
+        // A follower's reports of its read points are too rare for this. One in this process tells the pool itself.
+        if forwarded.is_none() {
+            self.note_oldest_reader();
+        }
         let changed = Cell::<ChangedKeys>::default();
         let make = |edit: &mut Edit<'_>, conflicts: &Conflicts| {
             edit.check_branch(txn.branch)?;

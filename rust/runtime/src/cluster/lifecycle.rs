@@ -190,6 +190,7 @@ impl Cluster {
         });
         storage.resize_disk_cache();
         writer.set_spill_store(Arc::new(storage.temp_location()));
+        writer.set_excerpt_source(storage.fetcher.excerpts(&storage.volume));
         let instances = Arc::new(Instances::new(storage.clone(), writer, registry));
         let parts = Parts::new(storage, instances, opened.jobs, opened.parent_links, backup);
         parts.backups.store_setting()?;

@@ -325,6 +325,7 @@ impl Instances {
             Ok(engine) => {
                 let instance = Arc::new(Instance::new(id, spec, engine, joined));
                 self.prefetcher.serve(&instance);
+                instance.set_excerpt_source(self.storage.fetcher.excerpts(&self.volume));
                 Ok(instance)
             }
             Err(error) => {

@@ -34,5 +34,5 @@ pub(crate) use descend::{
 pub(crate) use insert::Found;
 pub(crate) use root::Root;
 pub(crate) use rows::{corrupt_row, first_layout, format_op, is_empty_leaf};
-pub(crate) use split::separator;
+pub use split::separator;
 pub(crate) use upgrade::column_map;

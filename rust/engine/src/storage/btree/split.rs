@@ -28,7 +28,7 @@ pub(super) struct Group {
 
 /// The shortest prefix of `right` that is greater than `left` (suffix truncation). For "apple" and "apricot" it is
 /// "apr".
-pub(crate) fn separator(left: &[u8], right: &[u8]) -> KeyBuf {
+pub fn separator(left: &[u8], right: &[u8]) -> KeyBuf {
     let common = left.iter().zip(right).take_while(|(a, b)| a == b).count();
     KeyBuf::from_slice(&right[..right.len().min(common + 1)])
 }

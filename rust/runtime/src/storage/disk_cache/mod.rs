@@ -6,10 +6,13 @@
 //!
 //! The file has no name and is never synced, so it vanishes with the process. Any error is treated as a cache miss.
 
+mod excerpts;
+
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::sync::OnceLock;
+use std::sync::atomic::AtomicBool;
 
 use aurora_page::{Lsn, Page, PageId, VolumeId, page_buffer};
 use aurora_redo::History;
@@ -19,6 +22,7 @@ use rustix::buffer::spare_capacity;
 
 use crate::encryption::cipher::{Cipher, OVERHEAD_BYTES};
 use crate::io::temp_file::create_unnamed;
+use crate::storage::disk_cache::excerpts::Excerpts;
 
 /// The cache takes at most `1 / FREE_SPACE_DIVISOR` of the disk's free space.
 const FREE_SPACE_DIVISOR: u64 = 10;
@@ -29,19 +33,19 @@ const MISSED_MAX: usize = 1 << 18;
 /// before it.
 type Point = (VolumeId, Lsn);
 
-#[derive(Clone, Copy)]
 struct Entry {
     slot: usize,
     /// The page's newest record.
     version: Point,
     /// The point up to which this version is known to be current.
     valid_upto: Point,
+    excerpts: Excerpts,
 }
 
 #[derive(Default)]
 struct Index {
     entries: FxHashMap<PageId, Entry>,
-    /// The page of each slot of the file.
+    /// For each slot of the file, the page that it was last assigned to, whole or in excerpts.
     slots: Vec<PageId>,
     slots_max: usize,
     /// The position of the round-robin eviction, which starts once all slots are in use.
@@ -72,7 +76,11 @@ impl Index {
         }
         self.hand = (self.hand + 1) % self.slots.len();
         let evicted = std::mem::replace(&mut self.slots[self.hand], page);
-        self.entries.remove(&evicted);
+        match self.entries.get_mut(&evicted) {
+            Some(entry) if entry.slot == self.hand => _ = self.entries.remove(&evicted),
+            Some(entry) => entry.excerpts.evict(self.hand),
+            None => {}
+        }
         Some(self.hand)
     }
 }
@@ -87,6 +95,8 @@ pub(crate) struct DiskCache {
     index: Mutex<Index>,
     /// Set in an encrypted cluster. Each slot then holds a sealed page.
     cipher: Option<Cipher>,
+    /// Set once the file system has refused a read that must not wait. Pages are then no longer cut into excerpts.
+    reads_may_wait: AtomicBool,
 }
 
 fn version_of(page: &Page) -> Point {
@@ -108,6 +118,7 @@ impl DiskCache {
             file: OnceLock::new(),
             index: Mutex::default(),
             cipher: None,
+            reads_may_wait: AtomicBool::new(false),
         }
     }
 
@@ -119,23 +130,23 @@ impl DiskCache {
 
     /// A version of the page in `history` at or below `at`, and the LSN up to which it is known to be current.
     pub(crate) fn get(&self, id: PageId, at: Lsn, history: &History) -> Option<(Page, Lsn)> {
-        let entry = *self.index.lock().entries.get(&id)?;
-        let (origin, valid_upto) = entry.valid_upto;
-        if entry.version.1 > at || !history.contains(origin, valid_upto) {
+        let place = |entry: &Entry| (entry.slot, entry.version, entry.valid_upto);
+        let (slot, version, (origin, valid_upto)) =
+            self.index.lock().entries.get(&id).map(place)?;
+        if version.1 > at || !history.contains(origin, valid_upto) {
             return None;
         }
-        let bytes = self.read_slot(self.file.get()?.as_ref()?, entry.slot);
+        let bytes = self.read_slot(self.file.get()?.as_ref()?, slot);
         // Verify the page and its version. The read holds no lock, so another thread may have overwritten the slot.
         let page = bytes.and_then(|bytes| Page::from_disk(bytes.into(), id).ok());
-        match page.filter(|page| version_of(page) == entry.version) {
+        match page.filter(|page| version_of(page) == version) {
             Some(page) => Some((page, valid_upto)),
             None => {
                 // Invalidate the entry, so that the next `put` rewrites the slot.
-                let mut index = self.index.lock();
-                index
-                    .entries
-                    .entry(id)
-                    .and_modify(|entry| entry.version.1 = Lsn::NONE);
+                if let Some(entry) = self.index.lock().entries.get_mut(&id) {
+                    entry.version.1 = Lsn::NONE;
+                    entry.excerpts.discard();
+                }
                 None
             }
         }
@@ -164,22 +175,23 @@ impl DiskCache {
             let Some(slot) = index.admit(id) else {
                 return;
             };
+            let mut excerpts =
+                (index.entries.remove(&id)).map_or_else(Excerpts::default, |it| it.excerpts);
+            excerpts.discard();
             index.entries.insert(
                 id,
                 Entry {
                     slot,
                     version,
                     valid_upto,
+                    excerpts,
                 },
             );
             slot
         };
-        let written = self.file().map(|file| match &self.cipher {
-            Some(cipher) => {
-                file.write_all_at(&cipher.seal(&[], &page.to_disk()), self.offset(slot))
-            }
-            None => file.write_all_at(&page.to_disk(), self.offset(slot)),
-        });
+        let write =
+            |file: &File| file.write_all_at(&self.sealed(page.to_disk()), self.offset(slot));
+        let written = self.file().map(write);
         if !matches!(written, Some(Ok(()))) {
             // The write may have failed on a full disk. Free the cache's space for commits.
             self.clear();
@@ -219,21 +231,42 @@ impl DiskCache {
     }
 
     fn slot_bytes(&self) -> usize {
-        self.page_bytes + self.cipher.as_ref().map_or(0, |_| OVERHEAD_BYTES)
+        self.stored_bytes(self.page_bytes)
+    }
+
+    /// The space that this many bytes take in the file.
+    fn stored_bytes(&self, bytes: usize) -> usize {
+        bytes + self.cipher.as_ref().map_or(0, |_| OVERHEAD_BYTES)
+    }
+
+    /// Encrypts bytes for the file, if it is encrypted.
+    fn sealed(&self, plain: Box<[u8]>) -> Vec<u8> {
+        match &self.cipher {
+            Some(cipher) => cipher.seal(&[], &plain),
+            None => plain.into_vec(),
+        }
+    }
+
+    /// Reverses [`DiskCache::sealed`]. Returns `None` if the bytes fail authentication.
+    fn opened(&self, mut stored: Vec<u8>) -> Option<Vec<u8>> {
+        let Some(cipher) = &self.cipher else {
+            return Some(stored);
+        };
+        let plain = cipher.open(&[], &mut stored)?;
+        let mut bytes = page_buffer(plain.len());
+        bytes.extend_from_slice(plain);
+        Some(bytes)
     }
 
     /// Reads the bytes of a page. Returns `None` if they cannot be read, or fail authentication.
     fn read_slot(&self, file: &File, slot: usize) -> Option<Vec<u8>> {
-        let mut bytes = page_buffer(self.page_bytes);
-        if let Some(cipher) = &self.cipher {
-            let mut sealed = vec![0; self.slot_bytes()];
-            file.read_exact_at(&mut sealed, self.offset(slot)).ok()?;
-            bytes.extend_from_slice(cipher.open(&[], &mut sealed)?);
-        } else {
-            // Read into uninitialized memory, because zeroing the buffer would cost as much as the read.
-            rustix::io::pread(file, spare_capacity(&mut bytes), self.offset(slot)).ok()?;
-        }
-        Some(bytes)
+        let mut bytes = match self.cipher {
+            Some(_) => Vec::with_capacity(self.slot_bytes()),
+            None => page_buffer(self.page_bytes),
+        };
+        // Read into uninitialized memory, because zeroing the buffer would cost as much as the read.
+        rustix::io::pread(file, spare_capacity(&mut bytes), self.offset(slot)).ok()?;
+        self.opened(bytes)
     }
 
     fn file(&self) -> Option<&File> {
