@@ -1,6 +1,7 @@
 //! Builds record batches from leaves in key order, at an instance or on a storage server.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::Arc;
 
 use arrow_array::RecordBatch;
@@ -17,6 +18,7 @@ use parking_lot::Mutex;
 use crate::error::{Error, Result};
 use crate::query::batch_size::BatchSize;
 use crate::query::ordered_pages::LastExtent;
+use crate::scan_cache::columns::ColumnRun;
 use crate::scan_cache::runs::leaf_bytes;
 use crate::util::cores::cores;
 use crate::util::cpu_yield::yield_cpu;
@@ -27,6 +29,9 @@ const THREADS_MAX: usize = 16;
 /// The number of batches in memory per thread: two that the thread builds in advance, and about two more that the
 /// consumer holds.
 const BATCHES_PER_THREAD: usize = 4;
+
+/// Reads a value from its overflow pages.
+type LongReader<'a> = &'a dyn Fn(OverflowRef) -> Result<Vec<u8>>;
 
 /// An error of an ordered scan.
 #[derive(Debug, thiserror::Error)]
@@ -58,7 +63,12 @@ pub(crate) enum LoadedLeaf {
     Pooled(Arc<Page>),
     /// A plain leaf, rebuilt by decompressing a sealed leaf and applying its later row changes (patches).
     Unsealed(Arc<Page>),
+    /// Several leaves, of which only the columns that the plan reads are in memory.
+    Run(Arc<ColumnRun>),
 }
+
+/// A column run, and a range of its leaves.
+pub(crate) type RunLeaves = (Arc<ColumnRun>, Range<usize>);
 
 impl LoadedLeaf {
     /// Wraps a page so that its rows can be read in key order. A compressed leaf with later changes (a patched leaf)
@@ -77,12 +87,23 @@ impl LoadedLeaf {
         match self {
             LoadedLeaf::Scanned(page) => leaf_bytes(page),
             LoadedLeaf::Pooled(page) | LoadedLeaf::Unsealed(page) => page.bytes().len(),
+            LoadedLeaf::Run(columns) => columns.run.bytes(),
         }
     }
 }
 
 /// Where the leaves of a scan come from.
 pub(crate) trait Leaves: Send + Sync {
+    /// Finds the first leaves of `next` in a column run that has the plan's columns, or whose zone map excludes all rows.
+    fn run(
+        &self,
+        _job: &Arc<Job>,
+        _next: &VecDeque<LeafInRange>,
+        _last: &mut Option<LastExtent>,
+    ) -> Result<Option<RunLeaves>> {
+        Ok(None)
+    }
+
     /// Reads a leaf. `next` lists the leaves that follow it. A leaf that contains a bound of the key range must be
     /// returned uncompressed, because its rows are searched by key.
     fn get(
@@ -212,26 +233,14 @@ impl BatchMaker {
         while !builder.is_full() {
             let (held, mut rows) = match part.open_leaf.take() {
                 Some(open_leaf) => open_leaf,
+                None if part.leaves.is_empty() => break,
+                None if is_cancelled() => return Err(Error::Interrupted.into()),
                 None => {
-                    let Some(leaf_ref) = part.leaves.pop_front() else {
-                        break;
-                    };
-                    if is_cancelled() {
-                        return Err(Error::Interrupted.into());
-                    }
-                    let held = source.get(leaf_ref, &part.leaves, &mut extent, is_cancelled)?;
-                    extent
-                        .iter()
-                        .for_each(|last| last.look_ahead(leaf_ref.page, &self.reader));
-                    let rows = self.with_page(&held, |page| {
-                        let rows = self.begin_page(page, leaf_ref, &long)?;
-                        self.reader.count(page, &rows, &mut counters);
-                        Ok(rows)
-                    })?;
-                    counters.pages_patched += u64::from(matches!(held, LoadedLeaf::Unsealed(_)));
-                    bytes_scanned += held.bytes() as u64;
+                    let (leaves, done) = (&mut part.leaves, (&mut counters, &mut bytes_scanned));
+                    let opened =
+                        self.open(source, (leaves, &mut extent), done, (&long, is_cancelled))?;
                     yield_cpu();
-                    (held, rows)
+                    opened
                 }
             };
             self.with_page(&held, |page| {
@@ -259,12 +268,54 @@ impl BatchMaker {
         })
     }
 
+    /// Reads and filters the first of some leaves, or as many of the first ones as are in one column run.
+    fn open(
+        &self,
+        source: &dyn Leaves,
+        (leaves, extent): (&mut VecDeque<LeafInRange>, &mut Option<LastExtent>),
+        (counters, bytes_scanned): (&mut Counters, &mut u64),
+        (mut long, is_cancelled): (LongReader<'_>, Interrupt<'_>),
+    ) -> Result<(LoadedLeaf, PageRows), OrderedError> {
+        if let Some(job) = self.reader.copying_job()
+            && let Some((columns, range)) = source.run(job, leaves, extent)?
+        {
+            let count = range.len() as u64;
+            leaves.drain(..range.len());
+            if columns.excluding_zone_map(job).is_some() {
+                counters.pages += count;
+                counters.pages_sealed += count;
+                counters.pages_skipped += count;
+                return Ok((LoadedLeaf::Run(columns), PageRows::default()));
+            }
+            let rows = (self.reader).begin_run(&columns.run, range, counters, &mut long)?;
+            let all = columns.head.leaves().len() as u64;
+            let held = LoadedLeaf::Run(columns);
+            *bytes_scanned += held.bytes() as u64 * count / all;
+            return Ok((held, rows));
+        }
+        let Some(leaf_ref) = leaves.pop_front() else {
+            unreachable!("the caller has checked that there is a leaf");
+        };
+        let held = source.get(leaf_ref, leaves, extent, is_cancelled)?;
+        extent
+            .iter()
+            .for_each(|last| last.look_ahead(leaf_ref.page, &self.reader));
+        let rows = self.with_page(&held, |page| {
+            let rows = self.begin_page(page, leaf_ref, long)?;
+            self.reader.count(page, &rows, counters);
+            Ok(rows)
+        })?;
+        counters.pages_patched += u64::from(matches!(held, LoadedLeaf::Unsealed(_)));
+        *bytes_scanned += held.bytes() as u64;
+        Ok((held, rows))
+    }
+
     /// Selects the rows of a leaf that are in the key range and pass the filter.
     fn begin_page(
         &self,
         page: &PageView<'_>,
         leaf_ref: LeafInRange,
-        mut long: &dyn Fn(OverflowRef) -> Result<Vec<u8>>,
+        mut long: LongReader<'_>,
     ) -> Result<PageRows, ScanError> {
         let ranks = match page {
             PageView::Leaf(leaf) if leaf_ref.is_cut => {
@@ -285,6 +336,7 @@ impl BatchMaker {
     ) -> Result<T, OrderedError> {
         let page = match held {
             LoadedLeaf::Pooled(page) | LoadedLeaf::Unsealed(page) => page,
+            LoadedLeaf::Run(columns) => return work(&PageView::Run(&columns.run)),
             LoadedLeaf::Scanned(scanned) => match &**scanned {
                 ScanPage::Sealed { leaf, .. } if leaf.header().object == self.table => {
                     return work(&PageView::Sealed(leaf));

@@ -1,7 +1,8 @@
 //! Reads leaves for ordered scans: from the scan cache, the buffer pool, or storage.
 //!
 //! If a unit of work needs most leaves of an extent, the whole extent is read and cached, as in parallel query.
-//! Otherwise only the needed leaves are read.
+//! Otherwise only the needed leaves are read. A scan that only filters and selects columns reads those columns of
+//! column runs, in place of their leaves.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -10,8 +11,8 @@ use aurora_engine::LeafInRange;
 use aurora_page::{Lsn, ObjectId, OverflowRef, Page, PageId};
 use aurora_proto::Volume;
 use aurora_redo::{History, PgId};
-use aurora_scan::{PageReader, prefetch_value};
-use aurora_store::{ScanPage, Scanned};
+use aurora_scan::{Job, PageReader, prefetch_value};
+use aurora_store::{ColumnChoice, ScanPage, Scanned};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
@@ -20,13 +21,16 @@ use crate::link::pace::RoundRobin;
 use crate::link::scan::ScanReads;
 use crate::query::Query;
 use crate::query::head::used_of;
-use crate::query::leaf_batches::{Leaves, LoadedLeaf};
+use crate::query::leaf_batches::{Leaves, LoadedLeaf, RunLeaves};
 use crate::query::on_servers::Servers;
 use crate::query::ordered::ScanHead;
 use crate::query::rows_on_servers::{Answer, ReachesServers};
 use crate::query::stats::{NodeReport, ScanReport};
 use crate::scan_cache::extent::{CachedExtent, ScanPoint, UsedPages};
 use crate::util::interrupt::Interrupt;
+
+/// Reading a few columns of an extent pays if a unit of work needs so many of its leaves.
+const RUN_LEAVES_MIN: usize = 8;
 
 /// The source of leaves for one ordered scan.
 pub(crate) struct LeafPages {
@@ -92,14 +96,27 @@ impl LeafPages {
         Ok(Arc::new(page))
     }
 
-    fn point(&self) -> ScanPoint<'_> {
+    fn point<'a>(&'a self, job: Option<&'a Arc<Job>>) -> ScanPoint<'a> {
         ScanPoint {
             volume: &*self.query.volume,
             history: &self.reads.history,
             at: self.reads.at,
             scan: self.number,
-            job: None,
+            job,
         }
+    }
+
+    /// Returns the cache's entry for an extent, and remembers it in `last`.
+    fn cached<'l>(
+        &self,
+        number: u64,
+        last: &'l mut Option<LastExtent>,
+    ) -> Option<&'l Arc<CachedExtent>> {
+        if last.as_ref().is_none_or(|last| last.number != number) {
+            let extent = self.query.instances.scans.get(number, self.number);
+            *last = extent.map(|extent| LastExtent { number, extent });
+        }
+        last.as_ref().map(|last| &last.extent)
     }
 
     /// Reads all used pages of an extent, reusing the valid ones in the earlier cache entry `kept`. `None` if the table
@@ -108,20 +125,21 @@ impl LeafPages {
         &self,
         number: u64,
         kept: Option<&Arc<CachedExtent>>,
+        point: &ScanPoint<'_>,
     ) -> Result<Option<Arc<CachedExtent>>> {
         let query = &self.query;
         let Some(bits) = self.used_pages(number)? else {
             return Ok(None);
         };
         let first = PageId(query.volume.geometry().page_range(number).start);
-        let read = |missing: &[PageId], _| self.read(number, missing);
+        let read = |missing: &[PageId], choice| self.read(number, missing, choice);
         let used = UsedPages {
             extent: number,
             first,
             bits,
         };
         (query.instances.scans)
-            .renew(used, kept, &self.point(), read)
+            .renew(used, kept, point, read)
             .map(Some)
     }
 
@@ -144,7 +162,12 @@ impl LeafPages {
     }
 
     /// Reads the given pages of an extent. Extents are assigned to nodes round-robin, skipping slow ones.
-    fn read(&self, extent: u64, pages: &[PageId]) -> Result<Vec<Scanned>> {
+    fn read(
+        &self,
+        extent: u64,
+        pages: &[PageId],
+        choice: Option<Arc<dyn ColumnChoice>>,
+    ) -> Result<Vec<Scanned>> {
         let geometry = self.query.volume.geometry();
         let segment = geometry.segment_of(PageId(geometry.page_range(extent).start));
         let turn = RoundRobin {
@@ -152,12 +175,54 @@ impl LeafPages {
             position: extent as usize,
         };
         let check_cancelled = || self.query.storage.check_open();
-        let read = self.reads.pages(pages, None, turn, &check_cancelled)?;
+        let read = self.reads.pages(pages, choice, turn, &check_cancelled)?;
         Ok(read.into_iter().map(|read| read.found).collect())
     }
 }
 
 impl Leaves for LeafPages {
+    fn run(
+        &self,
+        job: &Arc<Job>,
+        next: &VecDeque<LeafInRange>,
+        last: &mut Option<LastExtent>,
+    ) -> Result<Option<RunLeaves>> {
+        self.query.storage.check_open()?;
+        let geometry = self.query.volume.geometry();
+        let uncut = next
+            .iter()
+            .take_while(|leaf| !leaf.is_cut)
+            .map(|leaf| leaf.page);
+        let first = uncut.clone().next();
+        let Some((first, number)) = first.and_then(|id| Some((id, geometry.extent_of(id)?))) else {
+            return Ok(None);
+        };
+        let wanted = uncut.take_while(|id| geometry.extent_of(*id) == Some(number));
+        let (kept, point) = (self.cached(number, last), self.point(Some(job)));
+        let mut found = kept.and_then(|kept| kept.run_with(wanted.clone(), &point));
+        let is_resident = |id| {
+            self.query
+                .instances
+                .writer()
+                .resident(id, self.reads.at)
+                .is_some()
+        };
+        if found.is_none()
+            && kept.is_none_or(|kept| kept.page(first, &point).is_none())
+            && let Some(later) = wanted.clone().nth(RUN_LEAVES_MIN - 1)
+            && !(is_resident(first) && is_resident(later))
+            && let Some(extent) = self.extent(number, kept, &point)?
+        {
+            found = extent.run_with(wanted, &point);
+            *last = Some(LastExtent { number, extent });
+        }
+        // The leaves of a run with an older schema are converted one by one.
+        Ok(found.filter(|(run, _)| {
+            run.head.object() == self.table
+                && (run.run.serves(job) || run.excluding_zone_map(job).is_some())
+        }))
+    }
+
     fn get(
         &self,
         leaf_ref: LeafInRange,
@@ -172,12 +237,8 @@ impl Leaves for LeafPages {
             // A leaf at a range bound is searched by key, which needs the uncompressed form.
             return self.resident_or_read(id).map(LoadedLeaf::Pooled);
         };
-        if last.as_ref().is_none_or(|last| last.number != number) {
-            let extent = self.query.instances.scans.get(number, self.number);
-            *last = extent.map(|extent| LastExtent { number, extent });
-        }
-        let kept = last.as_ref().map(|last| &last.extent);
-        if let Some(page) = kept.and_then(|kept| kept.page(id, &self.point())) {
+        let (kept, point) = (self.cached(number, last), self.point(None));
+        if let Some(page) = kept.and_then(|kept| kept.page(id, &point)) {
             return LoadedLeaf::of(page);
         }
         if let Some(page) = self.query.instances.writer().resident(id, self.reads.at) {
@@ -187,15 +248,15 @@ impl Leaves for LeafPages {
             .iter()
             .take_while(|leaf_ref| geometry.extent_of(leaf_ref.page) == Some(number));
         if wanted.count() as u64 >= geometry.page_range(number).count() as u64 / 2
-            && let Some(extent) = self.extent(number, kept)?
+            && let Some(extent) = self.extent(number, kept, &point)?
         {
-            let found = extent.page(id, &self.point());
+            let found = extent.page(id, &point);
             *last = Some(LastExtent { number, extent });
             if let Some(page) = found {
                 return LoadedLeaf::of(page);
             }
         }
-        match self.read(number, &[id])?.pop() {
+        match self.read(number, &[id], None)?.pop() {
             Some(Scanned::Page(_, page) | Scanned::LeafOfRun(_, page)) => {
                 LoadedLeaf::of(Arc::new(page))
             }

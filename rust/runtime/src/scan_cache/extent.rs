@@ -1,5 +1,6 @@
 //! The scan cache's entry for one extent: its pages and its column runs.
 
+use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
 use aurora_page::{Lsn, ObjectId, PageId, PageKind};
@@ -318,6 +319,26 @@ impl CachedExtent {
         let is_valid =
             Arc::ptr_eq(&self.history, point.history) && self.is_valid(id, found.page.lsn(), point);
         is_valid.then(|| found.page.clone())
+    }
+
+    /// Finds the column run that has the first of these leaves and serves the plan. Returns it with the range of its
+    /// leaves that equal the first ones of `leaves`, and are valid at the read point.
+    pub(crate) fn run_with(
+        &self,
+        leaves: impl Iterator<Item = PageId>,
+        point: &ScanPoint<'_>,
+    ) -> Option<(Arc<ColumnRun>, Range<usize>)> {
+        let mut leaves = leaves.peekable();
+        let (first, job) = (*leaves.peek()?, point.job?);
+        let mut runs = self.column_runs.iter();
+        let (run, start) =
+            runs.find_map(|run| Some((run, run.pages().position(|(page, _)| page == first)?)))?;
+        let pairs = run.pages().skip(start).zip(leaves);
+        let count = pairs
+            .take_while(|((page, lsn), leaf)| page == leaf && self.is_valid(*page, *lsn, point))
+            .count();
+        let is_usable = count > 0 && Arc::ptr_eq(&self.history, point.history) && run.serves(job);
+        is_usable.then(|| (run.clone(), start..start + count))
     }
 
     /// Whether the cached version `lsn` of a page is valid at the read point.

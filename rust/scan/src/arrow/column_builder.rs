@@ -192,20 +192,21 @@ impl ColumnBuilder {
         self.start();
         let each = ranks.iter().map(|rank| usize::from(*rank));
         match &mut self.values {
-            Values::Var { .. } => {
-                return self.append_vars(each.map(|rank| column.var_value(rank)), limit, overflow);
+            Values::Var { offsets, bytes } => {
+                let mut texts = Texts {
+                    offsets,
+                    bytes,
+                    bytes_max: limit.var_bytes_max,
+                };
+                if !texts.pick(column, ranks) {
+                    let cells = each.map(|rank| column.var_value(rank));
+                    return self.append_vars(cells, limit, overflow);
+                }
             }
             Values::Bool(bits) => {
                 each.for_each(|rank| bits.append(column.fixed_bits(rank) & 0xFF != 0))
             }
-            Values::Fixed { width, bytes } => {
-                for rank in each {
-                    // Copying a fixed 16 bytes is one instruction, whereas a variable length would call `memcpy`.
-                    let end = bytes.len() + *width;
-                    bytes.extend_from_slice(&column.fixed_bits(rank).to_le_bytes());
-                    bytes.truncate(end);
-                }
-            }
+            Values::Fixed { width, bytes } => unpack::pick(bytes, *width, column, ranks),
         }
         append_nulls(&mut self.nulls, column.nulls, ranks);
         Ok(ranks.len())

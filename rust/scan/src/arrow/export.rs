@@ -15,6 +15,7 @@ use thiserror::Error;
 use crate::arrow::column_builder::{ColumnBuilder, SizeLimit};
 use crate::arrow::schema::to_arrow_field;
 use crate::cpu::prefetch::prefetch_all;
+use crate::view::run::LeafRun;
 
 /// The maximum bytes of variable-length data in one column of a batch. Any single value is far smaller.
 const VAR_BYTES_MAX: usize = 1 << 30;
@@ -228,6 +229,31 @@ impl BatchBuilder {
         }
         self.append(ranks.len(), |column, taken, limit| {
             column.append_scattered(&leaf.column(column.index), &ranks[..taken], limit, overflow)
+        })
+    }
+
+    /// Appends a range of rows of a run, which must have the table's schema. Returns the number appended.
+    pub(crate) fn append_run<E>(
+        &mut self,
+        run: &LeafRun,
+        ranks: Range<usize>,
+        overflow: ReadOverflow<'_, E>,
+    ) -> Result<usize, AppendError<E>> {
+        self.append(ranks.len(), |column, taken, limit| {
+            let ranks = ranks.start..ranks.start + taken;
+            column.append_packed(&run.column(column.index), ranks, limit, overflow)
+        })
+    }
+
+    /// As [`Self::append_run`], for scattered rows.
+    pub(crate) fn append_from_run<E>(
+        &mut self,
+        run: &LeafRun,
+        ranks: &[u16],
+        overflow: ReadOverflow<'_, E>,
+    ) -> Result<usize, AppendError<E>> {
+        self.append(ranks.len(), |column, taken, limit| {
+            column.append_scattered(&run.column(column.index), &ranks[..taken], limit, overflow)
         })
     }
 

@@ -168,6 +168,60 @@ fn look_up<const WIDTH: usize>(
     true
 }
 
+/// Decodes scattered rows of a fixed-width column, and appends the values to `out`.
+pub(crate) fn pick(
+    out: &mut MutableBuffer,
+    width: usize,
+    column: &SealedColumn<'_>,
+    ranks: &[u16],
+) {
+    match width {
+        1 => pick_each(grow::<1>(out, ranks.len()), column, ranks),
+        2 => pick_each(grow::<2>(out, ranks.len()), column, ranks),
+        4 => pick_each(grow::<4>(out, ranks.len()), column, ranks),
+        8 => pick_each(grow::<8>(out, ranks.len()), column, ranks),
+        _ => pick_each(grow::<16>(out, ranks.len()), column, ranks),
+    }
+}
+
+fn pick_each<const WIDTH: usize>(
+    targets: &mut [[u8; WIDTH]],
+    column: &SealedColumn<'_>,
+    ranks: &[u16],
+) {
+    let pairs = targets.iter_mut().zip(ranks);
+    macro_rules! from_lanes {
+        ($lane:ty, $lanes:expr, $value:expr) => {{
+            let (lanes, _) = $lanes.bytes().as_chunks::<{ size_of::<$lane>() }>();
+            for (target, rank) in pairs {
+                let lane = lanes.get(usize::from(*rank)).copied().unwrap_or_default();
+                *target = $value(<$lane>::from_le_bytes(lane));
+            }
+        }};
+    }
+    match column.data {
+        SealedData::Packed { base, offsets } if (1..=8).contains(&offsets.width()) => {
+            let value = |offset: u64| low_bytes((base as u128).wrapping_add(offset.into()));
+            match offsets.width() {
+                1 => from_lanes!(u8, offsets, |lane: u8| value(lane.into())),
+                2 => from_lanes!(u16, offsets, |lane: u16| value(lane.into())),
+                4 => from_lanes!(u32, offsets, |lane: u32| value(lane.into())),
+                _ => from_lanes!(u64, offsets, value),
+            }
+        }
+        SealedData::Dictionary { codes, values, .. }
+            if codes.width() == 1 && values.width() == WIDTH =>
+        {
+            let (values, _) = values.bytes().as_chunks::<WIDTH>();
+            let value = |code: u8| values.get(usize::from(code)).copied().unwrap_or([0; WIDTH]);
+            from_lanes!(u8, codes, value);
+        }
+        _ => {
+            pairs.for_each(|(target, rank)| *target = low_bytes(column.fixed_bits((*rank).into())))
+        }
+    }
+}
+
 fn low_bytes<const WIDTH: usize>(bits: u128) -> [u8; WIDTH] {
     let mut low = [0; WIDTH];
     low.copy_from_slice(&bits.to_le_bytes()[..WIDTH]);
@@ -231,6 +285,36 @@ impl Texts<'_> {
             }
             SealedData::Packed { .. } | SealedData::Dictionary { .. } => false,
         }
+    }
+
+    /// Appends scattered rows of a dictionary column without nulls. Returns false without appending for other columns,
+    /// and if the rows are too few to pay for reading the dictionary.
+    pub(crate) fn pick(&mut self, column: &SealedColumn<'_>, ranks: &[u16]) -> bool {
+        let (
+            SealedData::VarDictionary {
+                codes,
+                offsets,
+                bytes,
+                len,
+            },
+            None,
+            None,
+        ) = (column.data, column.nulls, column.overflow)
+        else {
+            return false;
+        };
+        let entries = (len <= ranks.len()).then(|| Entries::of(offsets, bytes, len));
+        let fits = |entries: &Entries<'_>| {
+            self.bytes.len() + ranks.len().saturating_mul(entries.longest) <= self.bytes_max
+        };
+        let Some(entries) = entries.flatten().filter(fits) else {
+            return false;
+        };
+        self.append_entries(
+            &entries,
+            ranks.iter().map(|rank| codes.get((*rank).into()) as usize),
+        );
+        true
     }
 
     fn append_empty(&mut self, count: usize) -> bool {

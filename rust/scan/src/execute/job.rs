@@ -169,6 +169,20 @@ impl Job {
         Ok(positions.into_iter().map(usize::from).collect())
     }
 
+    /// As [`passing_ranks`](Self::passing_ranks), for a sealed leaf or a run that has the plan's schema.
+    pub(super) fn passing_positions(
+        &self,
+        page: &PageView<'_>,
+        ranks: Range<usize>,
+        fetch: OverflowFetcher<'_>,
+    ) -> Result<Vec<u16>, ScanError> {
+        let mut positions = Vec::new();
+        if let Some(mask) = self.mask(page, &self.identity_columns, Some(&[ranks]), fetch)? {
+            kernels::positions_of(&mask, &mut positions);
+        }
+        Ok(positions)
+    }
+
     /// Whether a row passes.
     ///
     /// # Errors

@@ -1,7 +1,7 @@
 //! Filters and projects the pages of a table into record batches.
 //!
-//! If no output column is computed, the values are copied in *runs*, which here are consecutive passing rows of one
-//! page. Computed columns, and pages with an older schema, are processed row by row.
+//! If no output column is computed, the values are copied a column at a time: as ranges of consecutive passing rows, or
+//! by their positions. Computed columns, and pages with an older schema, are processed row by row.
 
 use std::fmt::Display;
 use std::ops::Range;
@@ -15,6 +15,7 @@ use crate::eval::arrow_kernels::KernelResults;
 use crate::execute::job::{Job, page_row};
 use crate::execute::partial::Counters;
 use crate::view::PageView;
+use crate::view::run::LeafRun;
 
 /// Below this average run length, gathering single rows is faster than copying runs.
 const RUN_ROWS_MIN: usize = 16;
@@ -30,9 +31,12 @@ pub struct PageReader {
 }
 
 /// The passing rows of a page that have not been output yet.
+#[derive(Default)]
 pub struct PageRows {
     /// Runs of consecutive ranks (row indexes in key order), in reverse order so that the next run can be popped.
     runs: Vec<Range<usize>>,
+    /// In place of `runs`, the scattered rows of a sealed leaf or a column run whose values are copied.
+    scattered: Vec<u16>,
     /// Whether the page has the current schema.
     has_current_schema: bool,
     /// Precomputed kernel results for the computed columns.
@@ -42,11 +46,11 @@ pub struct PageRows {
 impl PageRows {
     /// Whether all rows have been output.
     pub fn is_done(&self) -> bool {
-        self.runs.is_empty()
+        self.runs.is_empty() && self.scattered.is_empty()
     }
 
     fn len(&self) -> usize {
-        self.runs.iter().map(Range::len).sum()
+        self.runs.iter().map(Range::len).sum::<usize>() + self.scattered.len()
     }
 
     /// Returns the positions of the remaining rows, if the runs are too short to copy efficiently.
@@ -137,10 +141,24 @@ impl PageReader {
     ) -> Result<PageRows, ScanError> {
         let has_current_schema = page.has_schema(&self.schema, self.shape);
         let drops = self.job.as_ref().filter(|job| job.plan().drops_rows());
+        let is_packed = !matches!(page, PageView::Leaf(_));
+        let mut long = |reference| fetch(reference).map_err(|error| error.to_string());
         let runs = match drops {
             None => vec![ranks],
+            Some(job) if is_packed && has_current_schema && self.columns.is_some() => {
+                let scattered = job.passing_positions(page, ranks, &mut long)?;
+                let start = scattered.first().map_or(0, |first| usize::from(*first));
+                let span = start..scattered.last().map_or(0, |last| usize::from(*last) + 1);
+                if span.len() > scattered.len() {
+                    return Ok(PageRows {
+                        scattered,
+                        has_current_schema,
+                        ..PageRows::default()
+                    });
+                }
+                vec![span]
+            }
             Some(job) => {
-                let mut long = |reference| fetch(reference).map_err(|error| error.to_string());
                 let mut runs = runs_of(&job.passing_ranks(page, ranks, &mut long)?);
                 runs.reverse();
                 runs
@@ -155,9 +173,45 @@ impl PageReader {
         };
         Ok(PageRows {
             runs,
+            scattered: Vec::new(),
             has_current_schema,
             results,
         })
+    }
+
+    /// The job, if it only filters and selects columns. Such a job can read column runs.
+    pub fn copying_job(&self) -> Option<&Arc<Job>> {
+        self.job.as_ref().filter(|_| self.columns.is_some())
+    }
+
+    /// As [`begin`](Self::begin) and [`count`](Self::count), for some leaves of a run that [serves](LeafRun::serves)
+    /// the job.
+    ///
+    /// # Errors
+    /// The filter fails on a row.
+    pub fn begin_run<E: Display>(
+        &self,
+        run: &LeafRun,
+        leaves: Range<usize>,
+        counters: &mut Counters,
+        fetch: Fetch<'_, E>,
+    ) -> Result<PageRows, ScanError> {
+        let wanted = (self.job.as_ref()).map_or(0..run.leaves(), |job| job.leaves_of(run));
+        let wanted = wanted.start.max(leaves.start)..wanted.end.min(leaves.end);
+        // A run does not record which of its leaves are patched, so they count as its first ones.
+        let patched = (leaves.start..leaves.end.min(run.patched as usize)).len();
+        counters.pages += leaves.len() as u64;
+        counters.pages_patched += patched as u64;
+        counters.pages_sealed += (leaves.len() - patched) as u64;
+        counters.pages_skipped += (leaves.len() - wanted.len()) as u64;
+        if wanted.is_empty() {
+            return Ok(PageRows::default());
+        }
+        let ranks = run.rows_of(wanted);
+        counters.rows_scanned += ranks.len() as u64;
+        let rows = self.begin(&PageView::Run(run), ranks, fetch)?;
+        counters.rows_passed += rows.len() as u64;
+        Ok(rows)
     }
 
     /// Prefetches the column headers of a leaf that will be read soon.
@@ -189,17 +243,32 @@ impl PageReader {
         fetch: Fetch<'_, E>,
     ) -> Result<(), PageRowsError<E>> {
         let is_copied = rows.has_current_schema && self.columns.is_some();
+        while !rows.scattered.is_empty() {
+            let taken = match page {
+                PageView::Sealed(leaf) => {
+                    builder.append_scattered(leaf, &rows.scattered, &mut *fetch)?
+                }
+                PageView::Run(run) => builder.append_from_run(run, &rows.scattered, &mut *fetch)?,
+                PageView::Leaf(_) => unreachable!("the rows of a plain leaf are ranges"),
+            };
+            if taken == 0 {
+                return Ok(());
+            }
+            rows.scattered.drain(..taken);
+        }
         while let Some(run) = rows.runs.last() {
             let taken = match (is_copied, page) {
-                (true, PageView::Sealed(leaf)) => match rows.positions_if_scattered(page) {
-                    Some(ranks) => builder.append_scattered(leaf, &ranks, &mut *fetch)?,
-                    None => builder.append_sealed(leaf, run.clone(), &mut *fetch)?,
-                },
+                (true, PageView::Sealed(leaf)) => {
+                    builder.append_sealed(leaf, run.clone(), &mut *fetch)?
+                }
+                (true, PageView::Run(columns)) => {
+                    builder.append_run(columns, run.clone(), &mut *fetch)?
+                }
                 (true, PageView::Leaf(leaf)) => match rows.positions_if_scattered(page) {
                     Some(slots) => builder.append_slots(leaf, &slots, &mut *fetch)?,
                     None => builder.append_leaf(leaf, run.clone(), &mut *fetch)?,
                 },
-                (false, _) | (true, PageView::Run(_)) => {
+                (false, _) => {
                     let row = self.row(
                         page,
                         (run.start, rows.has_current_schema),

@@ -8,7 +8,9 @@ use aurora_page::{Lsn, OverflowRef, PageId};
 use aurora_scan::Job;
 
 use crate::error::{Error, Result};
-use crate::query::leaf_batches::{BatchMaker, Leaves, LoadedLeaf, OrderedError, Part, PartOutput};
+use crate::query::leaf_batches::{
+    BatchMaker, Leaves, LoadedLeaf, OrderedError, Part, PartOutput, RunLeaves,
+};
 use crate::query::on_servers::Servers;
 use crate::query::ordered::{OrderedScan, ScanHead};
 use crate::query::ordered_pages::{LastExtent, LeafPages};
@@ -67,6 +69,16 @@ impl MemberHead {
 }
 
 impl Leaves for MemberHead {
+    fn run(
+        &self,
+        job: &Arc<Job>,
+        next: &VecDeque<LeafInRange>,
+        last: &mut Option<LastExtent>,
+    ) -> Result<Option<RunLeaves>> {
+        self.read_own(|pages| pages.run(job, next, last))
+            .unwrap_or(Ok(None))
+    }
+
     fn get(
         &self,
         place: LeafInRange,
