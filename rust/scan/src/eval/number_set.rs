@@ -6,6 +6,9 @@ use rustc_hash::FxHashSet;
 const BITS_MAX: i128 = 1 << 20;
 /// A larger bitmap is used up to this many bits per member, about the size of a hash set.
 const BITS_PER_NUMBER_MAX: i128 = 256;
+/// Testing a bit is so much faster that a bitmap of up to `SPARSE_BITS_MAX` may have this many bits per member.
+const SPARSE_BITS_PER_NUMBER_MAX: i128 = 4096;
+const SPARSE_BITS_MAX: i128 = 1 << 26;
 
 /// The numbers of an `IN` list, or the keys of a semi-join.
 #[derive(Clone, PartialEq, Debug)]
@@ -33,10 +36,10 @@ impl NumberSet {
             (Some(low), Some(high)) => high.checked_sub(*low),
             _ => None,
         };
+        let count = numbers.len() as i128;
+        let sparse = (count * SPARSE_BITS_PER_NUMBER_MAX).clamp(BITS_MAX, SPARSE_BITS_MAX);
         let members = match (numbers.first(), span) {
-            (Some(low), Some(span))
-                if span < BITS_MAX.max(numbers.len() as i128 * BITS_PER_NUMBER_MAX) =>
-            {
+            (Some(low), Some(span)) if span < sparse.max(count * BITS_PER_NUMBER_MAX) => {
                 let mut bits = vec![0u64; span as usize / 64 + 1];
                 for number in &numbers {
                     let at = (number - low) as usize;
@@ -50,6 +53,11 @@ impl NumberSet {
             sorted: numbers,
             members,
         }
+    }
+
+    /// The members, in ascending order.
+    pub(crate) fn as_slice(&self) -> &[i128] {
+        &self.sorted
     }
 
     /// Whether the number is in the set.

@@ -80,6 +80,7 @@ enum Keys {
 #[derive(Clone, PartialEq, Debug)]
 pub struct KeySet {
     kinds: Vec<Kind>,
+    /// Its sets of numbers are empty unless there is a Bloom filter, because `numbers` then has them all.
     keys: Keys,
     /// The numeric keys, in a form that can filter a whole page at once. If there is a Bloom filter, this holds only
     /// the smallest and largest key, for comparison with zone maps.
@@ -200,6 +201,8 @@ impl KeySetBuilder {
                 Keys::Encoded(keys) => keys.iter().for_each(|key| bloom.add(hash_bytes(key))),
             }
             set.bloom = Some(bloom);
+        } else if let Keys::Numbers { small, wide } = &mut set.keys {
+            (*small, *wide) = Default::default();
         }
         set
     }
@@ -208,7 +211,20 @@ impl KeySetBuilder {
 /// The Bloom filter is not serialised, because a remote node needs the keys themselves.
 impl Serialize for KeySet {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        (&self.kinds, &self.keys, self.bytes).serialize(to)
+        if self.bloom.is_some() || matches!(self.keys, Keys::Encoded(_)) {
+            return (&self.kinds, &self.keys, self.bytes).serialize(to);
+        }
+        let all = self.numbers.as_slice().iter().copied();
+        let keys = Keys::Numbers {
+            small: all
+                .clone()
+                .filter_map(|number| number.try_into().ok())
+                .collect(),
+            wide: all
+                .filter(|number| i64::try_from(*number).is_err())
+                .collect(),
+        };
+        (&self.kinds, &keys, self.bytes).serialize(to)
     }
 }
 
@@ -232,9 +248,22 @@ impl KeySet {
         KeySetBuilder::new(parts, usize::MAX).finish(usize::MAX)
     }
 
+    /// Creates a set for an integer column. That is quickest if the keys are sorted.
+    pub fn of_integers(keys: &[i64]) -> KeySet {
+        let numbers = NumberSet::new(keys.iter().map(|key| i128::from(*key)).collect());
+        KeySet {
+            bytes: numbers.as_slice().len() * NUMERIC_KEY_BYTES,
+            numbers,
+            ..KeySet::empty(vec![Kind::Int])
+        }
+    }
+
     /// Returns the number of distinct keys.
     pub fn len(&self) -> usize {
         match &self.keys {
+            Keys::Numbers { small, wide } if small.is_empty() && wide.is_empty() => {
+                self.numbers.as_slice().len()
+            }
             Keys::Numbers { small, wide } => small.len() + wide.len(),
             Keys::Encoded(keys) => keys.len(),
         }
@@ -266,9 +295,10 @@ impl KeySet {
 
     #[inline]
     fn has_number(&self, number: i128) -> bool {
-        if let Some(bloom) = &self.bloom
-            && !bloom.may_have(hash_number(number))
-        {
+        let Some(bloom) = &self.bloom else {
+            return self.numbers.contains(number);
+        };
+        if !bloom.may_have(hash_number(number)) {
             return false;
         }
         match &self.keys {

@@ -152,6 +152,26 @@ impl Scan {
         })
     }
 
+    /// As [`Scan::join_arrow`], with a list of integers as the other side. That is quickest if they are sorted.
+    pub fn join_integers(self, column: &str, (keys, name): (&[i64], &str)) -> Result<Scan> {
+        let on = JoinOn {
+            left: vec![Expr::column(column)],
+            right: vec![Expr::column(column)],
+            anti: false,
+        };
+        self.check_join(&on)?;
+        let (left, kinds) = self.bind_keys(&on, &[Kind::Int])?;
+        let chain = self.next_chain();
+        self.with_join(Join {
+            chain,
+            on: left,
+            kinds,
+            anti: false,
+            other: Other::Keys(Arc::new(KeySet::of_integers(keys))),
+            name: format!("{} of {name}", comma_separated(&on.right)),
+        })
+    }
+
     /// The length of the chain that a further join with this scan has at least.
     fn next_chain(&self) -> usize {
         self.joins.last().map_or(0, |join| join.chain) + 1
