@@ -5,6 +5,7 @@
 
 use aurora_datum::{Datum, Result};
 
+use super::batch::{BatchRows, Stage, Supply};
 use super::env::{Env, Run};
 use super::operator::{Node, Operator, output_slots};
 use super::parallel_query::key_filter::KeyFilter;
@@ -14,7 +15,7 @@ use crate::plan::{Plan, Slot};
 
 pub(super) struct Distinct<'p> {
     plan: &'p Plan,
-    input: Node<'p>,
+    input: Input<'p>,
     keys: &'p [Slot],
     seen: KeySet<'p>,
     key: Vec<Datum>,
@@ -22,11 +23,35 @@ pub(super) struct Distinct<'p> {
     rest: Option<(Sorted<'p>, Vec<Slot>)>,
 }
 
+struct Input<'p> {
+    node: Node<'p>,
+    keys: &'p [Slot],
+    /// Set if it comes in batches, from which most repeated keys are dropped before they become rows.
+    batches: Option<Box<BatchRows<'p>>>,
+}
+
+impl<'p> Input<'p> {
+    #[inline]
+    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        let Some(batches) = &mut self.batches else {
+            return self.node.next(env);
+        };
+        batches.next(env, |env| {
+            let morsel = self.node.next_morsel(env)?;
+            Ok(morsel.map(|morsel| morsel.then(Stage::DropRepeats(self.keys))))
+        })
+    }
+}
+
 impl<'p> Distinct<'p> {
     pub fn new(run: &'p Run, input: &'p Plan, keys: &'p [Slot]) -> Distinct<'p> {
         Distinct {
             plan: input,
-            input: Node::new(run, input),
+            input: Input {
+                node: Node::new(run, input),
+                keys,
+                batches: None,
+            },
             keys,
             seen: KeySet::new(&run.memory, keys.len()),
             key: Vec::new(),
@@ -74,8 +99,10 @@ impl<'p> Operator<'p> for Distinct<'p> {
         self.seen.clear();
         self.rest = None;
         let is_key = |slot| self.keys.contains(&slot).then_some(slot);
-        self.input
-            .open_filtered(env, &KeyFilter::renamed(filters, is_key))
+        let input = &mut self.input.node;
+        input.open_filtered(env, &KeyFilter::renamed(filters, is_key))?;
+        self.input.batches = (input.supply(env.run) == Supply::Streamed).then(Box::default);
+        Ok(())
     }
 
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {

@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use super::Inputs;
+use super::batch::Memo;
 use super::change::read_locks::ReadLocks;
 use super::change::triggers::Events;
 use super::change::{Compound, View};
@@ -106,6 +107,8 @@ pub(super) struct Caches<'p> {
     pub lists: FxHashMap<usize, Option<KeySet<'p>>>,
     /// The values of the expressions that are computed once, by address.
     pub constants: FxHashMap<usize, Datum>,
+    /// The results of the expressions that a batch computes row by row, by address.
+    pub memos: FxHashMap<usize, Memo>,
     /// How often each switch has taken its first way, by address; `None` if it can take no other.
     pub switches: FxHashMap<usize, Option<u64>>,
     /// By index in the statement.
@@ -157,6 +160,7 @@ impl Caches<'_> {
     pub fn release(&mut self) {
         self.subqueries.clear();
         self.lists.clear();
+        self.memos.clear();
         self.shared.clear();
         self.with_queries.clear();
         self.work_tables.clear();

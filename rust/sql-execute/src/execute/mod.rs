@@ -1,4 +1,5 @@
-//! Runs plans. Each operator pulls rows from its inputs one at a time, and writes its own to the slots.
+//! Runs plans. Each operator pulls rows from its inputs one at a time, and writes its own to the slots. Large inputs
+//! go through the `batch` pipeline instead.
 //!
 //! | module | contents |
 //! |---|---|
@@ -9,7 +10,9 @@
 //! | `external` | the functions that need the database |
 //! | `expression` | the values of expressions and subqueries |
 //! | `operator` | the interface of operators, and the tree of them |
-//! | `threads`, `chunks` | work on all cores |
+//! | `threads` | work on all cores |
+//! | `chunks` | all rows of an operator, some at a time |
+//! | `batch` | filters, expressions and joins on batches of rows |
 //! | `spill` | rows in temporary files |
 //! | `scan` | reads of tables and indexes |
 //! | `parallel_query` | reads that run on the storage nodes |
@@ -20,6 +23,7 @@
 //! | `work`, `explain` | the measured work of operators, and EXPLAIN |
 
 mod aggregate;
+mod batch;
 mod change;
 mod chunks;
 mod distinct;

@@ -3,12 +3,12 @@
 use aurora_datum::Result;
 
 use super::aggregate::HashAggregate;
+use super::batch::{Morsel, Packer, Stage, Supply, is_worth_packing};
 use super::distinct::Distinct;
-use super::env::{Env, Run, address};
+use super::env::{Env, Run, address, internal};
 use super::expression::host_calls::BatchCompute;
 use super::join::{HashJoin, NestedLoop};
 use super::lock::LockRows;
-use super::parallel_query::batches::Batches;
 use super::parallel_query::key_filter::KeyFilter;
 use super::read_ahead::{ReadAhead, has_effects};
 use super::rows::{Rows, restore};
@@ -26,6 +26,7 @@ use super::with::{With, WithScan};
 use super::work::Call;
 use crate::plan::{Expr, JoinKind, Plan, Scan, SetKind, Slot, SlotSet};
 use crate::recurse;
+use crate::settings::BatchMode;
 
 pub(super) trait Operator<'p>: Send {
     /// Goes before the first row. It may be called again at any time, and then sees the new outer slots.
@@ -44,29 +45,33 @@ pub(super) trait Operator<'p>: Send {
         self.open(env)
     }
 
-    /// A copy for another thread, if it was just opened and only streams the batches of a scan. The copy reads the morsels
-    /// that its `source` is fed, and `next` is false after each.
-    fn fork(&self) -> Option<Box<dyn Operator<'p> + 'p>> {
-        None
-    }
-
     /// Its input, if it passes on that one's rows as they come, and the most rows that it needs of it to give `rows_max`.
     fn streamed_input(&mut self, _rows_max: u64) -> Option<(&mut Node<'p>, u64)> {
         None
     }
 
-    /// The batches that it streams.
-    fn source(&mut self) -> Option<&mut Batches> {
-        None
+    /// How it can give the rows of the run that it has just opened.
+    fn supply(&mut self, _run: &Run) -> Supply {
+        Supply::Rows
+    }
+
+    /// Its next rows, unless its supply is [`Supply::Rows`]. A run is read either by this method or by `next`.
+    fn next_morsel(&mut self, _env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
+        Err(internal("an operator of rows is read in batches"))
     }
 }
 
 /// An operator, and what is done around every call of one.
 pub(super) struct Node<'p> {
     operator: Box<dyn Operator<'p> + 'p>,
+    plan: Option<&'p Plan>,
     /// The address of its plan, if its rows are counted.
     counted: Option<usize>,
     is_open: bool,
+    /// Set once a reader has asked how this run gives its rows.
+    supply: Option<Supply>,
+    /// Set once the rows of this run are put into batches.
+    packer: Option<Box<Packer>>,
 }
 
 impl<'p> Node<'p> {
@@ -78,8 +83,11 @@ impl<'p> Node<'p> {
     pub fn unordered(scan: &'p Scan) -> Node<'p> {
         Node {
             operator: plain_scan(scan),
+            plan: None,
             counted: None,
             is_open: false,
+            supply: None,
+            packer: None,
         }
     }
 
@@ -87,8 +95,11 @@ impl<'p> Node<'p> {
     fn below_filter(run: &'p Run, plan: &'p Plan, conditions: &'p [Expr]) -> Node<'p> {
         Node {
             operator: recurse(|| build(run, plan, conditions)),
+            plan: Some(plan),
             counted: run.analyze.then(|| address(plan)),
             is_open: false,
+            supply: None,
+            packer: None,
         }
     }
 
@@ -97,7 +108,7 @@ impl<'p> Node<'p> {
     }
 
     pub fn open_filtered(&mut self, env: &mut Env<'_, 'p>, filters: &[KeyFilter]) -> Result<()> {
-        self.is_open = true;
+        (self.is_open, self.supply, self.packer) = (true, None, None);
         let mut open =
             |env: &mut Env<'_, 'p>| env.deeper(|env| self.operator.open_filtered(env, filters));
         match self.counted {
@@ -135,20 +146,49 @@ impl<'p> Node<'p> {
         Ok(self.is_open)
     }
 
-    /// See [`Operator::fork`].
-    pub fn fork(&self) -> Option<Node<'p>> {
-        Some(Node {
-            operator: recurse(|| self.operator.fork())?,
-            counted: self.counted,
-            is_open: false,
-        })
+    /// See [`Operator::supply`].
+    pub fn supply(&mut self, run: &Run) -> Supply {
+        *self
+            .supply
+            .get_or_insert_with(|| match run.settings.batch_mode {
+                BatchMode::Off => Supply::Rows,
+                BatchMode::On | BatchMode::Force => recurse(|| self.operator.supply(run)),
+            })
     }
 
-    /// See [`Operator::source`]. The caller may feed it, so the operators above it are asked for rows again.
-    pub fn source(&mut self) -> Option<&mut Batches> {
-        let source = recurse(|| self.operator.source())?;
-        self.is_open = true;
-        Some(source)
+    /// Whether a reader that computes these expressions for all rows should take morsels.
+    pub fn is_batched<'e>(&mut self, run: &Run, exprs: impl IntoIterator<Item = &'e Expr>) -> bool {
+        let has_morsels = self.supply(run) != Supply::Rows
+            || self.plan.is_some_and(|plan| is_worth_packing(run, plan));
+        has_morsels && Supply::of(exprs) != Supply::Rows
+    }
+
+    /// Its next rows, whatever its supply. At the end it stays `None`.
+    pub fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
+        if !self.is_open {
+            return Ok(None);
+        }
+        if let (Supply::Rows, Some(plan)) = (self.supply(env.run), self.plan) {
+            let mut packer = self
+                .packer
+                .take()
+                .unwrap_or_else(|| Box::new(Packer::new(plan)));
+            let morsel = packer.next_morsel(env, |env| self.next(env));
+            self.packer = Some(packer);
+            return morsel;
+        }
+        let mut morsel = None;
+        let mut fetch = |env: &mut Env<'_, 'p>| {
+            morsel = env.deeper(|env| self.operator.next_morsel(env))?;
+            Ok(false)
+        };
+        match self.counted {
+            None => fetch(env)?,
+            Some(plan) => env.counting(plan, Call::Next, fetch)?,
+        };
+        self.is_open = morsel.is_some();
+        let counts = self.counted.map(Stage::Count).into_iter();
+        Ok(morsel.map(|morsel| counts.fold(morsel, Morsel::then)))
     }
 
     /// Reads all that the `needed` slots of its next `rows_max` rows need from the tables. The filters and computed columns
@@ -306,13 +346,6 @@ fn build<'p>(run: &'p Run, plan: &'p Plan, above: &'p [Expr]) -> Box<dyn Operato
 /// Whether every run within the statement gives the same rows.
 pub(super) fn is_constant(plan: &Plan) -> bool {
     plan.outer_slots().is_empty() && !plan.reads_work_table() && !plan.is_volatile()
-}
-
-/// Whether several threads may compute these. Each would run a subquery again.
-pub(super) fn is_shareable<'e>(exprs: impl IntoIterator<Item = &'e Expr>) -> bool {
-    exprs
-        .into_iter()
-        .all(|expr| !expr.has_subquery() && !expr.is_volatile() && !expr.has_routine())
 }
 
 /// The slots in which an operator gives its rows.

@@ -92,6 +92,11 @@ impl<'p> Reservation<'p> {
         }
     }
 
+    /// Grows to so many bytes, unless it has them.
+    pub fn grow_to(&mut self, bytes: usize) -> Result<()> {
+        self.grow(bytes.saturating_sub(self.bytes))
+    }
+
     fn take_more(&mut self) -> Result<()> {
         let more = self.bytes - self.taken + (self.bytes / 16).min(SPARE_BYTES_MAX);
         self.taken += more;

@@ -4,11 +4,13 @@ use std::sync::Arc;
 
 use aurora_datum::{Datum, Result};
 
+use super::batch::{Morsel, Output, Stage, Supply, is_worth_packing};
 use super::env::{Env, Run, internal};
 use super::operator::{Node, Operator};
+use super::parallel_query::key_filter::KeyFilter;
 use super::rows::{KeySet, Rows, gather, restore};
 use super::sort::sorter::{Direction, Sorted, Sorter, compare_rows};
-use crate::plan::{Query, SetKind, Slot, SortKey};
+use crate::plan::{Plan, Query, SetKind, Slot, SortKey};
 
 /// An input, and the slots of its columns.
 struct Branch<'p> {
@@ -36,15 +38,23 @@ impl<'p> Branch<'p> {
 pub(super) struct Append<'p> {
     inputs: Vec<Branch<'p>>,
     slots: &'p [Slot],
+    queries: &'p [Query],
+    /// What the reader says about `slots` in this run.
+    filters: Vec<KeyFilter>,
     current: usize,
     row: Vec<Datum>,
 }
 
 impl<'p> Append<'p> {
-    pub fn new(run: &'p Run, inputs: &'p [Query], slots: &'p [Slot]) -> Append<'p> {
-        let inputs = inputs.iter().map(|query| Branch::new(run, query)).collect();
+    pub fn new(run: &'p Run, queries: &'p [Query], slots: &'p [Slot]) -> Append<'p> {
+        let inputs = queries
+            .iter()
+            .map(|query| Branch::new(run, query))
+            .collect();
         Append {
             inputs,
+            queries,
+            filters: Vec::new(),
             slots,
             current: 0,
             row: Vec::new(),
@@ -53,15 +63,49 @@ impl<'p> Append<'p> {
 
     fn begin(&mut self, env: &mut Env<'_, 'p>, input: usize) -> Result<()> {
         self.current = input;
-        self.inputs
-            .get_mut(input)
-            .map_or(Ok(()), |input| input.node.open(env))
+        let Some(input) = self.inputs.get_mut(input) else {
+            return Ok(());
+        };
+        let source = |slot| Some(input.slots[self.slots.iter().position(|own| *own == slot)?]);
+        input
+            .node
+            .open_filtered(env, &KeyFilter::renamed(&self.filters, source))
     }
 }
 
 impl<'p> Operator<'p> for Append<'p> {
     fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        self.open_filtered(env, &[])
+    }
+
+    fn open_filtered(&mut self, env: &mut Env<'_, 'p>, filters: &[KeyFilter]) -> Result<()> {
+        filters.clone_into(&mut self.filters);
         self.begin(env, 0)
+    }
+
+    fn supply(&mut self, run: &Run) -> Supply {
+        let plans = || self.queries.iter().map(|query| &query.plan);
+        let is_large = self
+            .inputs
+            .first_mut()
+            .is_some_and(|first| first.node.supply(run) != Supply::Rows)
+            || plans().any(|plan| is_worth_packing(run, plan));
+        match is_large && !plans().any(Plan::is_volatile) {
+            true => Supply::Drained,
+            false => Supply::Rows,
+        }
+    }
+
+    fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
+        while let Some(input) = self.inputs.get_mut(self.current) {
+            if let Some(morsel) = input.node.next_morsel(env)? {
+                let pairs = input.slots.iter().zip(self.slots);
+                let outputs = pairs.map(|(source, target)| Output::Slot(*source, *target));
+                return Ok(Some(morsel.then(Stage::Project(outputs.collect()))));
+            }
+            self.begin(env, self.current + 1)?;
+        }
+        Ok(None)
     }
 
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {

@@ -2,10 +2,10 @@
 
 use aurora_datum::{Datum, Error, Result, SqlState};
 
-use super::env::Env;
+use super::batch::{Morsel, Stage, Supply};
+use super::env::{Env, Run};
 use super::expression::integer_of;
-use super::operator::{Node, Operator, is_shareable};
-use super::parallel_query::batches::Batches;
+use super::operator::{Node, Operator};
 use super::parallel_query::key_filter::KeyFilter;
 use super::rows::gather;
 use crate::plan::{Expr, Slot};
@@ -37,13 +37,13 @@ impl<'p> Operator<'p> for Filter<'p> {
         self.input.open_filtered(env, filters)
     }
 
-    fn fork(&self) -> Option<Box<dyn Operator<'p> + 'p>> {
-        let (input, conditions) = (self.input.fork()?, self.conditions);
-        is_shareable(conditions).then(|| Box::new(Filter { input, conditions }) as _)
+    fn supply(&mut self, run: &Run) -> Supply {
+        self.input.supply(run).through(self.conditions)
     }
 
-    fn source(&mut self) -> Option<&mut Batches> {
-        self.input.source()
+    fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
+        let morsel = self.input.next_morsel(env)?;
+        Ok(morsel.map(|morsel| morsel.then(Stage::Filter(self.conditions.iter().collect()))))
     }
 }
 
@@ -80,14 +80,14 @@ impl<'p> Operator<'p> for Compute<'p> {
             .open_filtered(env, &KeyFilter::renamed(filters, origin))
     }
 
-    fn fork(&self) -> Option<Box<dyn Operator<'p> + 'p>> {
-        let (input, columns) = (self.input.fork()?, self.columns);
-        is_shareable(columns.iter().map(|(_, value)| value))
-            .then(|| Box::new(Compute { input, columns }) as _)
+    fn supply(&mut self, run: &Run) -> Supply {
+        let values = self.columns.iter().map(|(_, value)| value);
+        self.input.supply(run).through(values)
     }
 
-    fn source(&mut self) -> Option<&mut Batches> {
-        self.input.source()
+    fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
+        let morsel = self.input.next_morsel(env)?;
+        Ok(morsel.map(|morsel| morsel.then(Stage::Compute(self.columns))))
     }
 }
 

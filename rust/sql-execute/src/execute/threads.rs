@@ -17,11 +17,16 @@ use super::host::Timed;
 
 const THREADS_MAX: usize = 16;
 
-/// The most threads that work on a statement at a time.
-pub(super) fn threads() -> usize {
-    static CORES: LazyLock<usize> =
-        LazyLock::new(|| std::thread::available_parallelism().map_or(1, usize::from));
-    CORES.min(THREADS_MAX)
+impl Run {
+    /// The most threads that work on the statement at a time.
+    pub(super) fn threads(&self) -> usize {
+        static CORES: LazyLock<usize> =
+            LazyLock::new(|| std::thread::available_parallelism().map_or(1, usize::from));
+        match self.settings.query_threads {
+            0 => CORES.min(THREADS_MAX),
+            threads => threads,
+        }
+    }
 }
 
 /// The waiter of a helper thread. It is interrupted when another thread has failed.
@@ -51,26 +56,35 @@ pub(super) fn in_parallel<T: Send>(
     tasks: Vec<T>,
     work: impl Fn(T, Timed<'_>) -> Result<()> + Sync,
 ) -> Result<()> {
-    if tasks.len() < 2 || threads() < 2 {
+    let count = tasks.len().min(run.threads());
+    if count < 2 {
         return tasks.into_iter().try_for_each(|task| work(task, waiter));
     }
-    let count = tasks.len().min(threads());
-    run.usage.threads.fetch_max(count, Ordering::Relaxed);
     let tasks = Mutex::new(tasks.into_iter());
+    let take_tasks = |waiter: Timed<'_>| {
+        let mut own = std::iter::from_fn(|| tasks.lock().next());
+        let done = own.try_for_each(|task| work(task, waiter));
+        // After an error, the other threads find no more tasks.
+        tasks.lock().by_ref().for_each(drop);
+        done
+    };
+    beside_helpers(run, waiter, count, take_tasks, || take_tasks(waiter))
+}
+
+/// Does `own` on this thread, and `help` on each of the other `count - 1`. The first error interrupts the helpers.
+pub(super) fn beside_helpers(
+    run: &Run,
+    waiter: Timed<'_>,
+    count: usize,
+    help: impl Fn(Timed<'_>) -> Result<()> + Sync,
+    own: impl FnOnce() -> Result<()>,
+) -> Result<()> {
+    run.usage.threads.fetch_max(count, Ordering::Relaxed);
     let (failure, has_failed) = (OnceLock::<Error>::new(), AtomicBool::new(false));
     let note = |result: Result<()>| {
         if let Err(error) = result {
             let _ = failure.set(error);
             has_failed.store(true, Ordering::Release);
-        }
-    };
-    let take_tasks = |waiter: Timed<'_>| {
-        let next = || tasks.lock().next();
-        while let Some(task) = next().filter(|_| !has_failed.load(Ordering::Acquire)) {
-            note(waiter.watch(|| {
-                let done = work(task, waiter);
-                interrupt::confirm().and(done)
-            }));
         }
     };
     let (deadline, lock_timeout) = (waiter.deadline, waiter.lock_timeout);
@@ -79,14 +93,24 @@ pub(super) fn in_parallel<T: Send>(
     let help = || {
         let _part = can_be_refused.then(|| Statement::holding(held_before));
         run.settings.apply_memory_limit();
-        take_tasks(Timed {
+        let waiter = Timed {
             host: &Helper(&has_failed),
             deadline,
             lock_timeout,
-        });
+        };
+        note(waiter.watch(|| {
+            let done = help(waiter);
+            interrupt::confirm().and(done)
+        }));
         held_by_helpers.fetch_add(held().saturating_sub(held_before), Ordering::Relaxed);
     };
-    let (own, poll) = (|| take_tasks(waiter), || note(waiter.check()));
+    let own = || {
+        note(waiter.watch(|| {
+            let done = own();
+            interrupt::confirm().and(done)
+        }));
+    };
+    let poll = || note(waiter.check());
     with_helpers("aurora-sql", count - 1, help, own, poll);
     Statement::adopt(held_by_helpers.load(Ordering::Relaxed));
     failure.into_inner().map_or(Ok(()), Err)

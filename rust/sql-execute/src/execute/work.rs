@@ -75,12 +75,12 @@ pub(super) struct Counts {
 }
 
 impl Counts {
-    /// Adds the work of a copy on one of several threads. The other threads have worked meanwhile.
-    pub fn add_share(&mut self, share: &Counts, threads: usize) {
+    /// Adds the work of a helper thread. The statement's own thread has worked meanwhile, and has counted that time.
+    pub fn add_share(&mut self, share: &Counts) {
         self.rows += share.rows;
         self.removed += share.removed;
         self.cost.add(Cost {
-            time: share.cost.time / threads.max(1) as u32,
+            time: Duration::ZERO,
             ..share.cost
         });
     }

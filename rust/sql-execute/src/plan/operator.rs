@@ -112,6 +112,8 @@ pub struct Scan {
     pub alias: String,
     /// The positions of the columns that are read, and their slots.
     pub columns: Vec<(usize, Slot)>,
+    /// The slots among those that only its own conditions read. A scan need not write them.
+    pub tested_only: Vec<Slot>,
     /// All conditions, also those that `access` stands for: it only has to cover the rows that pass.
     pub conditions: Vec<Expr>,
     /// For a partition: a condition without columns. A run in which it does not hold has no rows.

@@ -9,7 +9,7 @@ use aurora_runtime::PqMode;
 
 use super::definitions::{Definition, IDENTITY};
 use super::values::{format_date_style, format_number, on_or_off, parse_number, with_date_style};
-use super::{SEVERITIES, Settings, severity_rank};
+use super::{BatchMode, SEVERITIES, Settings, severity_rank};
 use crate::catalog::AccessPaths;
 use crate::error::fail;
 
@@ -106,6 +106,12 @@ impl Settings {
                 AccessPaths::On => "on",
                 AccessPaths::Force => "force",
             },
+            "aurora_batch_execution" => match self.batch_mode {
+                BatchMode::Off => "off",
+                BatchMode::On => "on",
+                BatchMode::Force => "force",
+            },
+            "aurora_query_threads" => &self.query_threads.to_string(),
             "aurora_parallel_query" => match self.parallel_query {
                 None => "default",
                 Some(PqMode::Off) => "off",
@@ -184,6 +190,14 @@ impl Settings {
                     _ => AccessPaths::On,
                 };
             }
+            "aurora_batch_execution" => {
+                self.batch_mode = match value {
+                    "off" => BatchMode::Off,
+                    "force" => BatchMode::Force,
+                    _ => BatchMode::On,
+                };
+            }
+            "aurora_query_threads" => self.query_threads = value.parse().unwrap_or(0),
             "aurora_parallel_query" => {
                 self.parallel_query = match value {
                     "off" => Some(PqMode::Off),

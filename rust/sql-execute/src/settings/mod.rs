@@ -40,6 +40,16 @@ fn severity_rank(severity: &str) -> Option<usize> {
 /// The most bytes of the names and values of an application's own settings.
 const CUSTOM_BYTES_MAX: usize = 1 << 20;
 
+/// When operators work on batches of rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BatchMode {
+    Off,
+    /// For large inputs.
+    On,
+    /// Wherever they can.
+    Force,
+}
+
 /// The variables of a session.
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -49,6 +59,9 @@ pub struct Settings {
     pub lock_timeout: Option<Duration>,
     /// `None` uses the cluster's mode.
     pub parallel_query: Option<PqMode>,
+    pub batch_mode: BatchMode,
+    /// The threads that run the operators of one statement; zero for one for each core.
+    pub query_threads: usize,
     /// The memory limit of one statement.
     pub memory_bytes: usize,
     /// Whether it was set beyond the budget of the process, and so replaces that.
@@ -125,6 +138,8 @@ impl Default for Settings {
             statement_timeout: None,
             lock_timeout: None,
             parallel_query: None,
+            batch_mode: BatchMode::On,
+            query_threads: 0,
             memory_bytes: (aurora_memory::limit() >> 20 << 20).min(2 << 30),
             exceeds_budget: false,
             bulk_copy: true,

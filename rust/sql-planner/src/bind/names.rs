@@ -495,6 +495,7 @@ impl<'a> Binder<'a> {
             table,
             alias: alias.to_owned(),
             columns: slots.iter().copied().enumerate().collect(),
+            tested_only: Vec::new(),
             conditions: Vec::new(),
             gate: None,
             access: Access::default(),

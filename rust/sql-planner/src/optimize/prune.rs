@@ -270,6 +270,10 @@ impl Optimizer<'_> {
             Plan::Scan(scan) => {
                 settled = settled_columns(scan, &scan.access);
                 settled.retain(|slot| !needed.contains(slot));
+                if scan.access.nearest.is_none() && scan.access.probes.is_none() {
+                    let slots = scan.columns.iter().map(|(_, slot)| *slot);
+                    scan.tested_only = slots.filter(|slot| !needed.contains(slot)).collect();
+                }
                 scan.conditions.iter_mut().for_each(compute_once);
             }
             Plan::Filter { conditions, .. } => conditions.iter_mut().for_each(compute_once),

@@ -62,7 +62,13 @@ impl<'p> CallState<'p> {
         state
     }
 
-    fn start_sorting(&mut self) {
+    /// Returns whether it needs a hash table for DISTINCT, which the caller then keeps. The caller adds only the rows that
+    /// its table lacks, and calls [`CallState::start_sorting`] once that is full.
+    pub fn leave_distinct_to_caller(&mut self) -> bool {
+        self.seen.take().is_some()
+    }
+
+    pub fn start_sorting(&mut self) {
         let call = self.call;
         let width = 1 + call.order.len() + call.arguments.len();
         let mut order = vec![Direction::default()];
@@ -72,6 +78,10 @@ impl<'p> CallState<'p> {
             order.resize(width, Direction::default());
         }
         self.unsorted = Some(Box::new(Sorter::new(self.run, order, width)));
+    }
+
+    pub fn groups(&self) -> usize {
+        self.accumulators.len()
     }
 
     pub fn start_group(&mut self) -> Result<()> {

@@ -11,7 +11,7 @@ use crate::execute::rows::{KeySet, Reservation, hash_of};
 use crate::execute::spill::{Partitions, RowReader, SpillFile};
 
 /// An estimate of the size of one accumulator.
-const ACCUMULATOR_BYTES: usize = 80;
+pub(super) const ACCUMULATOR_BYTES: usize = 80;
 const PARTITIONS: usize = 16;
 
 pub(super) struct Groups<'p> {
@@ -30,6 +30,30 @@ pub(super) struct Groups<'p> {
 pub(super) struct Postponed<'p> {
     rows: RowReader<'p>,
     level: u32,
+}
+
+impl<'p> Postponed<'p> {
+    /// The rows that a table of this level has written.
+    pub fn all_of(overflow: Option<Partitions<'p>>, level: u32) -> Result<Vec<Postponed<'p>>> {
+        let parts = overflow.map(Partitions::finish).transpose()?;
+        let parts = parts.into_iter().flatten().filter(|rows| !rows.is_empty());
+        let level = level + 1;
+        Ok(parts.map(|rows| Postponed { rows, level }).collect())
+    }
+}
+
+/// The files for the rows that a table of this level has no room for.
+pub(super) fn overflow_files<'p>(
+    run: &'p Run,
+    layout: Layout<'p>,
+    level: u32,
+) -> Result<Partitions<'p>> {
+    Ok(Partitions::new(
+        &SpillFile::new(run)?,
+        layout.width,
+        PARTITIONS,
+        level,
+    ))
 }
 
 impl<'p> Groups<'p> {
@@ -82,8 +106,7 @@ impl<'p> Groups<'p> {
     fn overflow(&mut self) -> Result<Option<&mut Partitions<'p>>> {
         let bytes = self.keys.bytes() + self.accumulators.bytes();
         if self.overflow.is_none() && self.run.memory.is_crowded_by(bytes) {
-            let (file, width) = (SpillFile::new(self.run)?, self.layout.width);
-            self.overflow = Some(Partitions::new(&file, width, PARTITIONS, self.level));
+            self.overflow = Some(overflow_files(self.run, self.layout, self.level)?);
         }
         Ok(self.overflow.as_mut())
     }
@@ -101,10 +124,7 @@ impl<'p> Groups<'p> {
         for state in &mut self.calls {
             state.finish(waiter)?;
         }
-        let parts = self.overflow.take().map(Partitions::finish).transpose()?;
-        let parts = parts.into_iter().flatten().filter(|rows| !rows.is_empty());
-        let level = self.level + 1;
-        Ok(parts.map(|rows| Postponed { rows, level }).collect())
+        Postponed::all_of(self.overflow.take(), self.level)
     }
 
     /// Writes the next group to the slots.
@@ -120,12 +140,7 @@ impl<'p> Groups<'p> {
             env.slots[*slot] = value.clone();
         }
         let set = key.get(plan.keys.len()).and_then(integer_of).unwrap_or(0);
-        for (slot, keys) in &plan.groupings {
-            let bits = keys.iter().fold(0, |bits, key| {
-                bits << 1 | i64::from(!plan.sets[set as usize].contains(key))
-            });
-            env.slots[*slot] = Datum::Int(bits);
-        }
+        self.layout.write_groupings(env, set as usize);
         self.next += 1;
         Ok(true)
     }

@@ -8,10 +8,11 @@
 
 use aurora_datum::{Datum, Result};
 
+use crate::execute::batch::Output;
 use crate::execute::chunks::{Chunk, Shape};
 use crate::execute::env::Env;
 use crate::execute::rows::hash_of;
-use crate::plan::{Aggregate, AggregateCall, Expr};
+use crate::plan::{Aggregate, AggregateCall};
 
 #[derive(Clone, Copy)]
 pub(super) struct Layout<'p> {
@@ -34,6 +35,38 @@ impl<'p> Layout<'p> {
             is_plain: matches!(&plan.sets[..], [set] if set.len() == plan.keys.len()),
             key_width,
             width: key_width + plan.calls.iter().map(call_width).sum::<usize>(),
+        }
+    }
+
+    /// The vectors of a batch: the values of all keys, then those of the calls.
+    pub fn outputs(&self) -> Vec<Output<'p>> {
+        let mut all: Vec<_> = self
+            .plan
+            .keys
+            .iter()
+            .map(|(_, key)| Output::Value(key))
+            .collect();
+        for call in &self.plan.calls {
+            let values = call
+                .order
+                .iter()
+                .map(|key| &key.value)
+                .chain(&call.arguments);
+            match &call.filter {
+                Some(filter) => all.push(Output::Filtered(filter, values.collect())),
+                None => all.extend(values.map(Output::Value)),
+            }
+        }
+        all
+    }
+
+    /// Writes the values of GROUPING() for a row of a grouping set.
+    pub fn write_groupings(&self, env: &mut Env<'_, 'p>, set: usize) {
+        for (slot, keys) in &self.plan.groupings {
+            let bits = keys.iter().fold(0, |bits, key| {
+                bits << 1 | i64::from(!self.plan.sets[set].contains(key))
+            });
+            env.slots[*slot] = Datum::Int(bits);
         }
     }
 
@@ -78,14 +111,5 @@ impl<'p> Shape<'p> for Layout<'p> {
             chunk.end_row(|row| hash_of(&row[..self.key_width]));
         }
         Ok(())
-    }
-
-    fn exprs(&self) -> Vec<&'p Expr> {
-        let mut all: Vec<_> = self.plan.keys.iter().map(|(_, key)| key).collect();
-        for call in &self.plan.calls {
-            all.extend(call.arguments.iter().chain(&call.filter));
-            all.extend(call.order.iter().map(|key| &key.value));
-        }
-        all
     }
 }

@@ -1,36 +1,35 @@
 //! GROUP BY and aggregates.
 //!
-//! The groups of a large input are split among the threads by the hash of their keys. So each group still gets its rows in
-//! the input's order, and no two states of one group have to be combined.
+//! A large input comes in batches, whose keys and arguments all cores compute. One thread adds them to the groups, so each
+//! group gets its rows in the input's order, and no two states of one group have to be combined.
 //!
 //! An input that is ordered by some of the keys is read in runs with equal values of those keys. The groups of a run are
 //! given before the next is read, so a limit ends the input early.
 
+mod batch_call;
+mod batch_groups;
 mod call;
 mod groups;
 mod layout;
 mod running;
+mod sums;
 
 use aurora_datum::Result;
 
 pub(super) use call::{accumulator, skips};
 pub(super) use running::Running;
 
+use super::batch::Output;
 use super::chunks::{Chunk, Shape, read_chunks};
 use super::env::{Env, Run};
-use super::host::Timed;
 use super::operator::{Node, Operator};
 use super::parallel_query::key_filter::KeyFilter;
 use super::parallel_query::pushed::PushedGroups;
 use super::rows::hash_of;
-use super::spill::share_of;
-use super::threads::{in_parallel, threads};
 use crate::plan::{Aggregate, Expr};
+use batch_groups::BatchGroups;
 use groups::{Groups, Postponed};
 use layout::Layout;
-
-/// Fewer rows at a time are not worth starting threads for.
-const PARALLEL_ROWS_MIN: usize = 4096;
 
 pub(super) struct HashAggregate<'p> {
     layout: Layout<'p>,
@@ -39,8 +38,10 @@ pub(super) struct HashAggregate<'p> {
     address: usize,
     input: Node<'p>,
     pushed: Option<PushedGroups<'p>>,
-    /// The tables whose groups are complete. The last is being written.
-    tables: Vec<Groups<'p>>,
+    /// The tables whose groups are complete, one for each grouping set. The last is being written.
+    batch_tables: Vec<BatchGroups<'p>>,
+    /// A table whose groups are complete, and which took its input by rows.
+    table: Option<Groups<'p>>,
     postponed: Vec<Postponed<'p>>,
     /// The first row of the next run, if there is one.
     ahead: Chunk,
@@ -59,7 +60,8 @@ impl<'p> HashAggregate<'p> {
             address,
             input: Node::new(run, &plan.input),
             pushed: None,
-            tables: Vec::new(),
+            batch_tables: Vec::new(),
+            table: None,
             postponed: Vec::new(),
             ahead: Chunk::default(),
         }
@@ -89,60 +91,41 @@ impl<'p> HashAggregate<'p> {
             table.add(env.waiter, row, hash)?;
             self.read_ahead(env)?;
         }
+        self.complete(env, table)
+    }
+
+    fn complete(&mut self, env: &Env<'_, 'p>, mut table: Groups<'p>) -> Result<()> {
         self.postponed.extend(table.finish(env.waiter)?);
-        self.tables.push(table);
+        self.table = Some(table);
         Ok(())
     }
 
     fn read(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
-        let (run, layout, tables) = (env.run, self.layout, &mut self.tables);
-        read_chunks(env, &mut self.input, &layout, |env, chunks| {
-            let chunks = &*chunks;
-            let is_large =
-                chunks.iter().map(|chunk| chunk.len()).sum::<usize>() >= PARALLEL_ROWS_MIN;
-            if tables.is_empty() {
-                let count = if is_large && layout.key_width > 0 {
-                    threads()
-                } else {
-                    1
-                };
-                *tables = start_tables(run, layout, count)?;
+        let layout = self.layout;
+        // The list is made only if the input is large.
+        let exprs = std::iter::once(())
+            .flat_map(|()| Vec::from_iter(layout.outputs().iter().flat_map(Output::exprs)));
+        if self.input.is_batched(env.run, exprs) {
+            self.batch_tables = BatchGroups::read(env, layout, &mut self.input)?;
+            self.batch_tables.reverse();
+            for table in &mut self.batch_tables {
+                self.postponed.extend(table.finish(env)?);
             }
-            let count = tables.len();
-            let add = |(share, table): (usize, &mut Groups<'p>), waiter: Timed<'_>| {
-                let mut rows = chunks.iter().flat_map(|chunk| chunk.rows());
-                rows.try_for_each(|(row, hash)| match share_of(hash, count) == share {
-                    true => table.add(waiter, row, hash),
-                    false => Ok(()),
-                })
-            };
-            let mut shares = tables.iter_mut().enumerate();
-            match is_large {
-                true => in_parallel(run, env.waiter, shares.collect(), add),
-                false => shares.try_for_each(|share| add(share, env.waiter)),
-            }
+            return Ok(());
+        }
+        let (mut table, sets) = (Groups::new(env.run, layout, 0), &layout.plan.sets);
+        // An empty grouping set gives a row even without input.
+        for set in (0..sets.len()).filter(|set| sets[*set].is_empty()) {
+            let mut key = Vec::new();
+            layout.push_key(set, &[], &mut key);
+            table.start_group(&key, hash_of(&key))?;
+        }
+        read_chunks(env, &mut self.input, &layout, |env, chunk| {
+            let mut rows = chunk.rows();
+            rows.try_for_each(|(row, hash)| table.add(env.waiter, row, hash))
         })?;
-        if tables.is_empty() {
-            *tables = start_tables(run, layout, 1)?;
-        }
-        for table in tables {
-            self.postponed.extend(table.finish(env.waiter)?);
-        }
-        Ok(())
+        self.complete(env, table)
     }
-}
-
-/// Tables that have only the groups of the empty grouping sets, which give a row even without input.
-fn start_tables<'p>(run: &'p Run, layout: Layout<'p>, count: usize) -> Result<Vec<Groups<'p>>> {
-    let mut tables: Vec<_> = (0..count).map(|_| Groups::new(run, layout, 0)).collect();
-    let sets = &layout.plan.sets;
-    for set in (0..sets.len()).filter(|set| sets[*set].is_empty()) {
-        let mut key = Vec::new();
-        layout.push_key(set, &[], &mut key);
-        let hash = hash_of(&key);
-        tables[share_of(hash, count)].start_group(&key, hash)?;
-    }
-    Ok(tables)
 }
 
 impl<'p> Operator<'p> for HashAggregate<'p> {
@@ -153,7 +136,8 @@ impl<'p> Operator<'p> for HashAggregate<'p> {
     fn open_filtered(&mut self, env: &mut Env<'_, 'p>, filters: &[KeyFilter]) -> Result<()> {
         let plan = self.layout.plan;
         self.pushed = None;
-        self.tables.clear();
+        self.table = None;
+        self.batch_tables.clear();
         self.postponed.clear();
         // A filter on a key removes whole groups.
         let filters = KeyFilter::renamed(filters, |slot| {
@@ -177,15 +161,19 @@ impl<'p> Operator<'p> for HashAggregate<'p> {
             return groups.next(env);
         }
         loop {
-            if let Some(table) = self.tables.last_mut() {
+            if let Some(table) = self.batch_tables.last_mut() {
                 if table.write_next(env)? {
                     return Ok(true);
                 }
-                self.tables.pop();
+                self.batch_tables.pop();
+            } else if let Some(table) = &mut self.table {
+                if table.write_next(env)? {
+                    return Ok(true);
+                }
+                self.table = None;
             } else if let Some(rows) = self.postponed.pop() {
-                let mut table = Groups::of_postponed(env, self.layout, rows)?;
-                self.postponed.extend(table.finish(env.waiter)?);
-                self.tables.push(table);
+                let table = Groups::of_postponed(env, self.layout, rows)?;
+                self.complete(env, table)?;
             } else if self.ahead.len() > 0 {
                 self.read_run(env)?;
             } else {

@@ -4,7 +4,7 @@ use aurora_datum::Result;
 
 use super::{Details, Tree, identity};
 use crate::execute::env::{Env, address};
-use crate::execute::parallel_query::push_down::{Lowering, project};
+use crate::execute::parallel_query::push_down::{Lowering, given_columns, project};
 use crate::execute::parallel_query::push_groups::grouped_table;
 use crate::execute::scan::nearest::{enabled_index, pushed_nearest, queued_changes};
 use crate::execute::scan::scan_method::obstacle;
@@ -124,7 +124,7 @@ impl<'p> Tree<'_, '_, 'p> {
             (_, 0) => "scan and filter".to_owned(),
             (all, remaining) => format!("scan and {} of {all} conditions", all - remaining),
         };
-        match project(pushed, scan) {
+        match project(pushed, scan, &given_columns(scan, &remaining)) {
             Some((pushed, _)) => self.parallel_query(&what, scan, &pushed),
             None => Ok("not used, because the columns cannot be read in batches".to_owned()),
         }

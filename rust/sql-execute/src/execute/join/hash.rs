@@ -2,27 +2,33 @@
 //!
 //! The keys of the side that is read first filter the scans of the other. That is the right side, unless the optimizer
 //! expects the left one to be much smaller: then the left rows are read ahead and wait in memory.
+//!
+//! If either side comes in batches, the table is kept by column, and the join is a stage of the batch pipeline.
 
 use aurora_datum::{Datum, Result};
 
+use super::columns::{ColumnMatches, RightSide, by_column, read_right};
+use super::left::LeftSide;
 use super::probe::{Probe, needs_match};
 use super::spilled::{RightPartitions, SpilledJoin};
 use super::table::{JoinTable, Matches, join_hash};
+use crate::execute::batch::{BatchRows, Morsel, Stage, Supply};
 use crate::execute::chunks::{ValuesAndSlots, read_chunks};
-use crate::execute::env::{Env, Run};
-use crate::execute::operator::{Node, Operator, is_constant, is_shareable, output_slots};
-use crate::execute::parallel_query::batches::Batches;
-use crate::execute::parallel_query::key_filter::{KEYS_MAX, KeyFilter};
-use crate::execute::rows::{Rows, restore};
-use crate::plan::{Expr, Join, JoinKind, Slot};
+use crate::execute::env::{Env, Run, internal};
+use crate::execute::operator::{Node, Operator, is_constant};
+use crate::execute::parallel_query::key_filter::KeyFilter;
+use crate::plan::{Expr, Join, JoinKind};
 
 pub(in crate::execute) struct HashJoin<'p> {
     join: &'p Join,
     left: LeftSide<'p>,
-    /// `None` in a fork.
-    right: Option<Node<'p>>,
+    right: Node<'p>,
     probe: Probe<'p>,
     state: State<'p>,
+    /// How this run can give its rows.
+    supply: Supply,
+    /// Set once a reader takes the batches of this run row by row.
+    stream: Option<Box<BatchRows<'p>>>,
     /// What the right keys say about the left side.
     filters: Vec<KeyFilter>,
     has_run: bool,
@@ -33,74 +39,21 @@ pub(in crate::execute) struct HashJoin<'p> {
 enum State<'p> {
     /// The join has no rows.
     Empty,
-    InMemory(Matches<'p>),
+    Rows(Matches<'p>),
+    Columns(ColumnMatches<'p>),
     Spilled(Box<SpilledJoin<'p>>),
-}
-
-struct LeftSide<'p> {
-    input: Node<'p>,
-    /// Rows that were read ahead: the keys, then the slots.
-    ahead: Option<(Rows<'p>, Vec<Slot>)>,
-    next: usize,
-}
-
-impl<'p> LeftSide<'p> {
-    fn new(input: Node<'p>) -> LeftSide<'p> {
-        LeftSide {
-            input,
-            ahead: None,
-            next: 0,
-        }
-    }
-
-    /// Reads as many rows as fit. Returns them if they are all.
-    fn read_ahead(&mut self, env: &mut Env<'_, 'p>, join: &'p Join) -> Result<Option<&Rows<'p>>> {
-        let (slots, mut key) = (output_slots(&join.left), Vec::new());
-        let rows = Rows::new(&env.run.memory, join.keys.len() + slots.len());
-        let (rows, slots) = self.ahead.insert((rows, slots));
-        self.next = 0;
-        while rows.len() < KEYS_MAX && !rows.is_full() {
-            if !self.input.next(env)? {
-                return Ok(Some(rows));
-            }
-            env.values(join.keys.iter().map(|(left, _)| left), &mut key)?;
-            let values = slots.iter().map(|slot| env.slots[*slot].clone());
-            rows.push(key.drain(..).chain(values))?;
-        }
-        Ok(None)
-    }
-
-    /// The input may rely on its slots, which have its last row again once the rows ahead are written.
-    #[inline]
-    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
-        if let Some((rows, slots)) = &self.ahead {
-            if self.next < rows.len() {
-                let row = rows.row(self.next);
-                restore(env.slots, slots, &row[row.len() - slots.len()..]);
-                self.next += 1;
-                return env.tick().map(|()| true);
-            }
-            self.ahead = None;
-        }
-        self.input.next(env)
-    }
 }
 
 impl<'p> HashJoin<'p> {
     pub fn new(run: &'p Run, join: &'p Join) -> HashJoin<'p> {
         HashJoin {
-            right: Some(Node::new(run, &join.right)),
-            ..HashJoin::probing(join, Node::new(run, &join.left), State::Empty)
-        }
-    }
-
-    fn probing(join: &'p Join, left: Node<'p>, state: State<'p>) -> HashJoin<'p> {
-        HashJoin {
             join,
-            left: LeftSide::new(left),
-            right: None,
+            left: LeftSide::new(Node::new(run, &join.left)),
+            right: Node::new(run, &join.right),
             probe: Probe::new(join),
-            state,
+            state: State::Empty,
+            supply: Supply::Rows,
+            stream: None,
             filters: Vec::new(),
             has_run: false,
             is_reusable: None,
@@ -134,18 +87,33 @@ impl<'p> HashJoin<'p> {
         env: &mut Env<'_, 'p>,
         filters: &[KeyFilter],
     ) -> Result<Option<RightPartitions<'p>>> {
-        let (join, Some(right)) = (self.join, &mut self.right) else {
-            return Ok(None);
+        let join = self.join;
+        self.right.open_filtered(env, filters)?;
+        let keys = join.keys.iter().map(|(_, right)| right);
+        if join.kind == JoinKind::Full || !self.right.is_batched(env.run, keys) {
+            return self.build_from_rows(env);
+        }
+        let table = match read_right(env, join, &mut self.right)? {
+            RightSide::Table(table) => table,
+            RightSide::Files(files) => return Ok(Some(files)),
         };
+        if !join.filters.from_left {
+            self.filters = KeyFilter::of_columns(env.run, join, &table.keys);
+        }
+        self.state = State::Columns(ColumnMatches::new(table));
+        Ok(None)
+    }
+
+    fn build_from_rows(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<RightPartitions<'p>>> {
+        let join = self.join;
         let shape = ValuesAndSlots {
             values: join.keys.iter().map(|(_, right)| right).collect(),
             slots: &join.keep,
             hash: Some(join_hash),
         };
         let (mut table, mut spilled) = (JoinTable::new(env.run, join), None::<RightPartitions>);
-        right.open_filtered(env, filters)?;
-        read_chunks(env, right, &shape, |env, chunks| {
-            let mut add = |row: &mut [Datum], hash| {
+        read_chunks(env, &mut self.right, &shape, |env, chunk| {
+            chunk.drain(|row: &mut [Datum], hash| {
                 if join.kind != JoinKind::Full && row[..join.keys.len()].iter().any(Datum::is_null)
                 {
                     return Ok(());
@@ -160,40 +128,57 @@ impl<'p> HashJoin<'p> {
                     spilled = Some(RightPartitions::new(env, join, &full)?);
                 }
                 Ok(())
-            };
-            chunks
-                .iter_mut()
-                .try_for_each(|chunk| chunk.drain(&mut add))
+            })
         })?;
         if spilled.is_none() {
             if !join.filters.from_left {
-                self.filters = key_filters(env.run, join, &table.rows);
+                self.filters = KeyFilter::of_rows(env.run, join, &table.rows);
             }
-            self.state = State::InMemory(Matches::new(table));
+            self.state = State::Rows(Matches::new(table));
         }
         Ok(spilled)
     }
 
-    fn has_no_rows(&self) -> bool {
-        matches!(&self.state, State::InMemory(matches) if matches.table.rows.len() == 0 && needs_match(self.join.kind))
-    }
-}
-
-/// The filters for one side, from all rows of the other. Those begin with their keys.
-fn key_filters(run: &Run, join: &Join, rows: &Rows<'_>) -> Vec<KeyFilter> {
-    let mut filters: Vec<KeyFilter> = Vec::new();
-    let keys = join.keys.iter().zip(&join.filters.keys_max);
-    for (position, ((left, right), keys_max)) in keys.enumerate() {
-        let target = if join.filters.from_left { right } else { left };
-        if filters
+    /// Decides whether this run probes with batches, once both sides are open.
+    fn choose_supply(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        let join = self.join;
+        if join.kind == JoinKind::Full || self.has_no_rows() {
+            return Ok(());
+        }
+        let exprs = join
+            .keys
             .iter()
-            .all(|known| Some(known.slot) != target.as_slot())
+            .map(|(left, _)| left)
+            .chain(&join.conditions);
+        let supply = self.left.supply(env).through(exprs);
+        if let State::Rows(matches) = &self.state
+            && supply != Supply::Rows
+            && let Some(table) = by_column(env, &matches.table)?
         {
-            let values = rows.iter().map(|row| &row[position]);
-            filters.extend(KeyFilter::new(run, target, values, *keys_max));
+            self.state = State::Columns(ColumnMatches::new(table));
+        }
+        if matches!(self.state, State::Columns(_)) {
+            self.supply = supply;
+        }
+        Ok(())
+    }
+
+    fn has_no_rows(&self) -> bool {
+        let is_empty = match &self.state {
+            State::Rows(matches) => matches.table.rows.len() == 0,
+            State::Columns(matches) => matches.table.len == 0,
+            State::Empty | State::Spilled(_) => false,
+        };
+        is_empty && needs_match(self.join.kind)
+    }
+
+    /// Frees what the next run does not need.
+    fn end_run(&mut self) {
+        self.left.discard_ahead();
+        if self.is_reusable != Some(true) {
+            self.state = State::Empty;
         }
     }
-    filters
 }
 
 impl<'p> Operator<'p> for HashJoin<'p> {
@@ -213,20 +198,19 @@ impl<'p> Operator<'p> for HashJoin<'p> {
         let reads_ahead = is_first && join.filters.from_left;
         let mut right_filters = self.right_filters(if is_first { filters } else { &[] });
         self.probe.restart();
-        self.left.ahead = None;
+        self.left.discard_ahead();
+        (self.supply, self.stream) = (Supply::Rows, None);
         if reads_ahead {
             self.left.input.open_filtered(env, filters)?;
-            match self.left.read_ahead(env, join)? {
-                Some(rows) if rows.len() == 0 => return Ok(()),
-                Some(rows) => right_filters.extend(key_filters(env.run, join, rows)),
-                None => {}
-            }
+            let Some(filters) = self.left.read_ahead(env, join)? else {
+                return Ok(());
+            };
+            right_filters.extend(filters);
         }
         let mut spilled = None;
-        match &self.state {
-            State::InMemory(matches) if self.is_reusable == Some(true) => {
-                self.state = State::InMemory(Matches::sharing(matches.table.clone()));
-            }
+        match &mut self.state {
+            State::Rows(matches) if self.is_reusable == Some(true) => matches.restart(),
+            State::Columns(_) if self.is_reusable == Some(true) => {}
             _ => {
                 (self.state, self.filters) = (State::Empty, Vec::new());
                 spilled = self.build(env, &right_filters)?;
@@ -239,10 +223,12 @@ impl<'p> Operator<'p> for HashJoin<'p> {
             let filters = [&self.filters, filters].concat();
             self.left.input.open_filtered(env, &filters)?;
         }
-        if let Some(right) = spilled {
-            let join = SpilledJoin::new(env, right, |env| self.left.next(env))?;
-            self.state = State::Spilled(Box::new(join));
-        }
+        let Some(right) = spilled else {
+            return self.choose_supply(env);
+        };
+        let join = SpilledJoin::new(env, right, |env| self.left.next(env))?;
+        self.left.discard_ahead();
+        self.state = State::Spilled(Box::new(join));
         Ok(())
     }
 
@@ -252,41 +238,38 @@ impl<'p> Operator<'p> for HashJoin<'p> {
         }
         let has_row = match &mut self.state {
             State::Empty => false,
-            State::InMemory(matches) => {
+            State::Rows(matches) => {
                 self.probe.next(env, |env| self.left.next(env), matches)?
                     || matches.next_unmatched(env)
             }
+            State::Columns(matches) if self.supply == Supply::Streamed => {
+                self.stream.get_or_insert_default().next(env, |env| {
+                    let morsel = self.left.next_morsel(env)?;
+                    Ok(morsel.map(|morsel| morsel.then(Stage::Join(matches.table.clone()))))
+                })?
+            }
+            State::Columns(matches) => self.probe.next(env, |env| self.left.next(env), matches)?,
             State::Spilled(join) => join.next(env)?,
         };
-        // A fork goes on with its next morsel.
-        if !has_row && self.right.is_some() && self.is_reusable != Some(true) {
-            self.state = State::Empty;
+        if !has_row {
+            self.end_run();
         }
         Ok(has_row)
     }
 
-    fn fork(&self) -> Option<Box<dyn Operator<'p> + 'p>> {
-        let (join, State::InMemory(matches)) = (self.join, &self.state) else {
-            return None;
-        };
-        let exprs = join
-            .keys
-            .iter()
-            .map(|(left, _)| left)
-            .chain(&join.conditions);
-        let only_streams = join.kind != JoinKind::Full && self.left.ahead.is_none();
-        if !only_streams || self.has_no_rows() || !is_shareable(exprs) {
-            return None;
-        }
-        let state = State::InMemory(Matches::sharing(matches.table.clone()));
-        Some(Box::new(HashJoin::probing(
-            join,
-            self.left.input.fork()?,
-            state,
-        )))
+    fn supply(&mut self, _: &Run) -> Supply {
+        self.supply
     }
 
-    fn source(&mut self) -> Option<&mut Batches> {
-        self.left.input.source()
+    fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
+        let State::Columns(matches) = &self.state else {
+            return Err(internal("a join of rows is read in batches"));
+        };
+        let morsel = self.left.next_morsel(env)?;
+        let morsel = morsel.map(|morsel| morsel.then(Stage::Join(matches.table.clone())));
+        if morsel.is_none() {
+            self.end_run();
+        }
+        Ok(morsel)
     }
 }

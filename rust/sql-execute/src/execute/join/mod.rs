@@ -4,10 +4,13 @@
 //! |---|---|
 //! | `probe` | the left side, and the rules of each kind of join |
 //! | `nested_loop` | runs the right side for each left row |
-//! | `table`, `hash` | keeps the right side in a hash table |
+//! | `table`, `columns` | the right side in a hash table, by row or by column |
+//! | `left`, `hash` | the hash join, and its left rows that are read ahead |
 //! | `spilled` | a hash join whose right side does not fit in memory |
 
+mod columns;
 mod hash;
+mod left;
 mod nested_loop;
 mod probe;
 mod spilled;

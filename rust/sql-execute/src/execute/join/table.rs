@@ -30,8 +30,6 @@
 //! front of their chains from last to first, which makes matches come out in input order. A null key matches nothing.
 //! A full join must still return its row, so that row is stored but is in no chain.
 
-use std::sync::Arc;
-
 use aurora_datum::{Datum, Result};
 
 use super::probe::Candidates;
@@ -119,8 +117,7 @@ impl<'p> JoinTable<'p> {
 
 /// The right rows whose keys equal those of the current left row.
 pub(super) struct Matches<'p> {
-    /// Threads share it.
-    pub table: Arc<JoinTable<'p>>,
+    pub table: JoinTable<'p>,
     key: Vec<Datum>,
     hash: u32,
     current: usize,
@@ -134,10 +131,6 @@ impl<'p> Matches<'p> {
     /// Only the table of a full join may have rows with a null key.
     pub fn new(mut table: JoinTable<'p>) -> Matches<'p> {
         table.link();
-        Matches::sharing(Arc::new(table))
-    }
-
-    pub fn sharing(table: Arc<JoinTable<'p>>) -> Matches<'p> {
         let is_full = table.join.kind == JoinKind::Full;
         Matches {
             key: Vec::new(),
@@ -148,6 +141,12 @@ impl<'p> Matches<'p> {
             unmatched: 0,
             table,
         }
+    }
+
+    /// Forgets the matches of the last run.
+    pub fn restart(&mut self) {
+        self.matched.fill(false);
+        self.unmatched = 0;
     }
 
     fn write(&self, env: &mut Env<'_, 'p>, row: usize) {
@@ -176,7 +175,7 @@ impl<'p> Matches<'p> {
 impl<'p> Candidates<'p> for Matches<'p> {
     #[inline]
     fn begin(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
-        let JoinTable { join, buckets, .. } = &*self.table;
+        let JoinTable { join, buckets, .. } = &self.table;
         env.values(join.keys.iter().map(|(left, _)| left), &mut self.key)?;
         self.hash = join_hash(&self.key);
         self.next = buckets[self.hash as usize & (buckets.len() - 1)];

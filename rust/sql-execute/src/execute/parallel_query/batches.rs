@@ -24,12 +24,12 @@ use crate::plan;
 const WINDOW_ROWS: usize = 1024;
 
 pub(crate) struct Batches {
-    /// `None` after its end, and in a fork, which reads only the morsels that it is fed.
+    /// `None` after its end.
     answer: Option<ForkSafe<Answer>>,
     report: Option<Report>,
     /// The table for which its rows are counted, and how many have been.
-    counted: Option<(Arc<Table>, u64)>,
-    columns: Arc<[SqlColumn]>,
+    counted: (Arc<Table>, u64),
+    pub columns: Arc<[SqlColumn]>,
     /// The rows of the last batch that follow the window.
     waiting: Option<RecordBatch>,
     window: Vec<Values>,
@@ -69,11 +69,18 @@ impl Batches {
                     .insert(address(planned), choice);
             }
             let answer = env.waiter.finish(scan.run_in_statement(env.waiter))?;
-            let mut batches = Batches::new(Some(ForkSafe::new(answer)), columns.into());
-            batches.report = report;
-            batches.counted = Some((table.clone(), 0));
+            let mut batches = Batches {
+                answer: Some(ForkSafe::new(answer)),
+                report,
+                counted: (table.clone(), 0),
+                columns: columns.into(),
+                waiting: None,
+                window: Vec::new(),
+                window_rows: 0,
+                position: 0,
+            };
             env.run.settings.count(table, Event::Scan, 1);
-            batches.waiting = batches.take_morsel(env, usize::MAX)?;
+            batches.waiting = batches.take_rows(env, usize::MAX)?;
             Ok::<_, Error>(batches)
         };
         match start() {
@@ -84,36 +91,14 @@ impl Batches {
         }
     }
 
-    fn new(answer: Option<ForkSafe<Answer>>, columns: Arc<[SqlColumn]>) -> Batches {
-        Batches {
-            answer,
-            report: None,
-            counted: None,
-            columns,
-            waiting: None,
-            window: Vec::new(),
-            window_rows: 0,
-            position: 0,
-        }
-    }
-
-    pub fn fork(&self) -> Batches {
-        Batches::new(None, self.columns.clone())
-    }
-
     /// Removes at most `rows_max` of the next rows; `None` at the end.
-    pub fn take_morsel(
-        &mut self,
-        env: &Env<'_, '_>,
-        rows_max: usize,
-    ) -> Result<Option<RecordBatch>> {
+    pub fn take_rows(&mut self, env: &Env<'_, '_>, rows_max: usize) -> Result<Option<RecordBatch>> {
         if let (None, Some(answer)) = (&self.waiting, &mut self.answer) {
             self.waiting = env.waiter.finish(answer.get_mut().next_batch(env.waiter))?;
-            if let Some((table, counted)) = &mut self.counted {
-                let read = answer.get_mut().report().counters.rows_scanned;
-                let new = read.saturating_sub(std::mem::replace(counted, read));
-                env.run.settings.count(table, Event::Read, new);
-            }
+            let (table, counted) = &mut self.counted;
+            let read = answer.get_mut().report().counters.rows_scanned;
+            let new = read.saturating_sub(std::mem::replace(counted, read));
+            env.run.settings.count(table, Event::Read, new);
             if let Some(report) = &self.report {
                 report.lock().clone_from(answer.get_mut().report());
             }
@@ -129,11 +114,6 @@ impl Batches {
         Ok(Some(batch.slice(0, rows_max)))
     }
 
-    /// Gives a fork its next rows.
-    pub fn feed(&mut self, morsel: RecordBatch) {
-        self.waiting = Some(morsel);
-    }
-
     /// Goes to the next row.
     #[inline]
     pub fn advance(&mut self, env: &Env<'_, '_>) -> Result<bool> {
@@ -147,7 +127,7 @@ impl Batches {
     }
 
     fn move_window(&mut self, env: &Env<'_, '_>) -> Result<bool> {
-        let Some(batch) = self.take_morsel(env, WINDOW_ROWS)? else {
+        let Some(batch) = self.take_rows(env, WINDOW_ROWS)? else {
             return Ok(false);
         };
         let columns = self.columns.iter().zip(batch.columns());
@@ -191,7 +171,7 @@ impl Values {
     }
 }
 
-fn convert(column: &SqlColumn, array: &ArrayRef) -> Result<Vec<Datum>> {
+pub(crate) fn convert(column: &SqlColumn, array: &ArrayRef) -> Result<Vec<Datum>> {
     let mut values = Vec::with_capacity(array.len());
     let converted = each_row(&[(column.stored, &**array)], |row| {
         values.push(match (column.ty, row[0]) {

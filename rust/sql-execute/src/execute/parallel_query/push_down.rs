@@ -13,7 +13,7 @@ use crate::execute::env::{Env, address};
 use crate::execute::parallel_query::key_filter::KeyFilter;
 use crate::execute::scan::scan_method::fixed_range;
 use crate::lower::{Need, lower_with_subqueries};
-use crate::plan::{Expr, ExprKind, Plan, Scan, Slot};
+use crate::plan::{Expr, ExprKind, Plan, Scan, Slot, SlotSet};
 
 /// The smallest memory limit that a scan accepts.
 const MEMORY_BYTES_MIN: usize = 64 << 10;
@@ -188,12 +188,30 @@ fn part_of<'p>(whole: &'p Expr, part: &Expr) -> Option<&'p Expr> {
     found
 }
 
-/// Reduces a scan to the columns that the plan reads. A result needs at least one.
+/// The positions and slots of the columns that the executor reads, if it tests the `remaining` conditions.
+pub(crate) fn given_columns(scan: &Scan, remaining: &[&Expr]) -> Vec<(usize, Slot)> {
+    let tested = SlotSet::from_iter(remaining.iter().flat_map(|condition| condition.slots()));
+    let is_given =
+        |(_, slot): &(usize, Slot)| !scan.tested_only.contains(slot) || tested.contains(slot);
+    scan.columns.iter().copied().filter(is_given).collect()
+}
+
+/// Reduces a scan to some columns. A result needs at least one.
 pub(crate) fn project(
     pushed: aurora_session::Scan,
     scan: &Scan,
+    given: &[(usize, Slot)],
 ) -> Option<(aurora_session::Scan, Vec<SqlColumn>)> {
-    let mut positions: Vec<usize> = scan.columns.iter().map(|(position, _)| *position).collect();
+    let mut positions: Vec<usize> = given.iter().map(|(position, _)| *position).collect();
+    if positions.is_empty() {
+        // A column that a condition reads anyway costs the least.
+        positions.extend(
+            scan.columns
+                .iter()
+                .map(|(position, _)| *position)
+                .find(|at| scan.table.columns[*at].stored.fixed_width().is_some()),
+        );
+    }
     if positions.is_empty() {
         positions.extend(scan.table.key().first());
     }

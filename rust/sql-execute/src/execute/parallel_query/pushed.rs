@@ -1,19 +1,22 @@
 //! Runs parallel queries, and writes their rows and groups to the slots.
 
+use std::sync::Arc;
+
 use aurora_datum::{Body, Datum, Result, Type, cast, resolve_operator};
 
+use crate::execute::batch::{Imported, Morsel, Stage, Supply};
 use crate::execute::env::{Env, internal};
-use crate::execute::operator::is_shareable;
 use crate::execute::parallel_query::batches::Batches;
 use crate::execute::parallel_query::key_filter::KeyFilter;
-use crate::execute::parallel_query::push_down::{Lowering, project};
+use crate::execute::parallel_query::push_down::{Lowering, given_columns, project};
 use crate::execute::parallel_query::push_groups::{Combine, grouped_table};
-use crate::plan::{Aggregate, Expr, Scan};
+use crate::plan::{Aggregate, Expr, Scan, Slot};
 
 /// The rows of a scan.
 pub(crate) struct PushedRows<'p> {
-    scan: &'p Scan,
-    pub batches: Batches,
+    batches: Batches,
+    /// The slot of each column.
+    slots: Arc<[Slot]>,
     remaining: Vec<&'p Expr>,
 }
 
@@ -25,30 +28,39 @@ impl<'p> PushedRows<'p> {
         filters: &[KeyFilter],
     ) -> Result<Option<PushedRows<'p>>> {
         let (pushed, remaining) = Lowering::to_run(env, scan, filters).filtered()?;
-        let Some((pushed, columns)) = project(pushed, scan) else {
+        let given = given_columns(scan, &remaining);
+        let Some((pushed, columns)) = project(pushed, scan, &given) else {
             return Ok(None);
         };
         Ok(
             Batches::start(env, &pushed, columns, scan)?.map(|batches| PushedRows {
-                scan,
                 batches,
+                slots: given.iter().map(|(_, slot)| *slot).collect(),
                 remaining,
             }),
         )
     }
 
-    pub fn fork(&self) -> Option<PushedRows<'p>> {
-        is_shareable(self.remaining.iter().copied()).then(|| PushedRows {
-            scan: self.scan,
-            batches: self.batches.fork(),
-            remaining: self.remaining.clone(),
-        })
+    pub fn supply(&self) -> Supply {
+        Supply::of(self.remaining.iter().copied())
+    }
+
+    pub fn next_morsel(&mut self, env: &Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
+        let Some(rows) = self.batches.take_rows(env, usize::MAX)? else {
+            return Ok(None);
+        };
+        let (columns, slots) = (self.batches.columns.clone(), self.slots.clone());
+        let morsel = Morsel::of_arrow(rows, Imported { columns, slots });
+        Ok(Some(match self.remaining.is_empty() {
+            true => morsel,
+            false => morsel.then(Stage::Filter(self.remaining.clone())),
+        }))
     }
 
     #[inline]
     pub fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
         while self.batches.advance(env)? {
-            for (column, (_, slot)) in self.scan.columns.iter().enumerate() {
+            for (column, slot) in self.slots.iter().enumerate() {
                 env.slots[*slot] = self.batches.value(column);
             }
             if env.passes(self.remaining.iter().copied())? {

@@ -17,9 +17,9 @@ use aurora_page::{KeyBuf, Lsn};
 use aurora_session::{Engine, ForkSafe};
 use smallvec::SmallVec;
 
-use super::env::Env;
+use super::batch::{Morsel, Supply};
+use super::env::{Env, Run};
 use super::operator::Operator;
-use super::parallel_query::batches::Batches;
 use super::parallel_query::key_filter::KeyFilter;
 use super::parallel_query::pushed::PushedRows;
 use super::rows::{KeySet, Reservation};
@@ -248,15 +248,16 @@ impl<'p> Operator<'p> for TableScan<'p> {
         self.advance(env, false)
     }
 
-    fn fork(&self) -> Option<Box<dyn Operator<'p> + 'p>> {
-        Some(Box::new(TableScan {
-            pushed: Some(Box::new(self.pushed.as_ref()?.fork()?)),
-            ..TableScan::new(self.scan)
-        }))
+    fn supply(&mut self, _: &Run) -> Supply {
+        self.pushed
+            .as_ref()
+            .map_or(Supply::Rows, |rows| rows.supply())
     }
 
-    fn source(&mut self) -> Option<&mut Batches> {
-        Some(&mut self.pushed.as_mut()?.batches)
+    fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
+        self.pushed
+            .as_mut()
+            .map_or(Ok(None), |rows| rows.next_morsel(env))
     }
 }
 

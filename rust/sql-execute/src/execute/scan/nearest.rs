@@ -250,7 +250,7 @@ impl<'p> NearestScan<'p> {
         let Some(mut batches) = Batches::start(env, &pushed.limit(count), Vec::new(), scan)? else {
             return Ok(found);
         };
-        while let Some(batch) = batches.take_morsel(env, usize::MAX)? {
+        while let Some(batch) = batches.take_rows(env, usize::MAX)? {
             let key_types = scan
                 .table
                 .key()

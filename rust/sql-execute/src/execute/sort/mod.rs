@@ -4,6 +4,7 @@ pub(super) mod sorter;
 
 use aurora_datum::{Datum, Result};
 
+use super::batch::{Batch, Output, Supply, drain};
 use super::chunks::{ValuesAndSlots, read_chunks};
 use super::env::Env;
 use super::expression::integer_of;
@@ -52,6 +53,25 @@ impl<'p> FirstRows<'_, 'p> {
         }
         Ok(())
     }
+
+    fn add_batch(&mut self, env: &mut Env<'_, 'p>, batch: &Batch) -> Result<()> {
+        let mut row = Vec::new();
+        for index in 0..batch.len {
+            // The first key alone rejects most of the rows that are not wanted.
+            if let (Some(last), [direction, ..]) = (&self.last_wanted, self.order)
+                && direction
+                    .compare(&batch.vectors[0].datum(index), &last[0])
+                    .is_gt()
+            {
+                continue;
+            }
+            env.tick()?;
+            row.clear();
+            row.extend(batch.vectors.iter().map(|vector| vector.datum(index)));
+            self.add(env, &mut row)?;
+        }
+        Ok(())
+    }
 }
 
 impl<'p> SortedRuns<'p> {
@@ -97,10 +117,26 @@ impl<'p> SortedRuns<'p> {
             last_wanted: None,
         };
         if presorted == 0 {
-            read_chunks(env, &mut self.input, shape, |env, chunks| {
-                let mut chunks = chunks.iter_mut();
-                chunks.try_for_each(|chunk| chunk.drain(|row, _| rows.add(env, row)))
-            })?;
+            if self
+                .input
+                .supply(env.run)
+                .through(shape.values.iter().copied())
+                == Supply::Rows
+            {
+                read_chunks(env, &mut self.input, shape, |env, chunk| {
+                    chunk.drain(|row, _| rows.add(env, row))
+                })?;
+            } else {
+                let values = shape.values.iter().copied().map(Output::Value);
+                let outputs = values.chain(shape.slots.iter().map(Output::kept)).collect();
+                drain(
+                    env,
+                    &mut self.input,
+                    outputs,
+                    |batch| batch,
+                    |env, batch| rows.add_batch(env, &batch),
+                )?;
+            }
             return rows.sorter.finish(env.waiter).map(Some);
         }
         let (mut row, mut group, mut count) = (Vec::new(), Vec::new(), 0);

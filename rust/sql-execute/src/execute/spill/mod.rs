@@ -213,6 +213,6 @@ impl<'p> Partitions<'p> {
 
 /// Which of `count` equal ranges a hash is in. Hash tables use its low bits, so they are unaffected.
 #[inline]
-pub(super) fn share_of(hash: u32, count: usize) -> usize {
+fn share_of(hash: u32, count: usize) -> usize {
     ((u64::from(hash) * count as u64) >> 32) as usize
 }

@@ -61,11 +61,13 @@ static ALL: &[SystemVariable] = {
     use Kind::{Flag, Number, Text};
     &[
         of("aurora_access_paths", Text, Free, "on"),
+        of("aurora_batch_execution", Text, Free, "on"),
         of("aurora_bulk_numbers", Text, Free, "on"),
         of("aurora_legacy_collations", Flag, Free, "OFF"),
         of("aurora_parallel_query", Text, Free, "default"),
         of("aurora_portable_tables", Flag, Free, "ON"),
         of("aurora_query_memory", Text, Free, "2GB"),
+        of("aurora_query_threads", Text, Free, "0"),
         of("aurora_read_at", Text, Free, ""),
         of("auto_increment_increment", ANY, Fixed, "1"),
         of("auto_increment_offset", ANY, Fixed, "1"),

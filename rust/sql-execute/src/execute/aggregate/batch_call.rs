@@ -1,0 +1,165 @@
+//! The state of one aggregate call in all groups of a table that takes batches.
+
+use std::sync::Arc;
+
+use aurora_datum::{Datum, Result};
+
+use super::call::CallState;
+use super::groups::ACCUMULATOR_BYTES;
+use super::sums::Sums;
+use crate::execute::batch::{ABSENT, Column, KeyTable, Kind, Vector, hash_rows};
+use crate::execute::env::{Env, Run};
+use crate::execute::rows::Reservation;
+use crate::plan::AggregateCall;
+
+pub(super) enum BatchCall<'p> {
+    Count(Vec<i64>),
+    Sum(Sums),
+    /// Any other call takes its rows one by one. With DISTINCT, it gets only those that a table has not seen.
+    Rows(Box<CallState<'p>>, Option<Box<Seen<'p>>>),
+}
+
+/// The distinct pairs of a group and its arguments.
+pub(super) struct Seen<'p> {
+    keys: KeyTable,
+    reserved: Reservation<'p>,
+    /// Whether it has stopped growing. The call then sorts the rows that it lacks.
+    is_full: bool,
+}
+
+impl<'p> BatchCall<'p> {
+    pub fn new(run: &'p Run, call: &'p AggregateCall) -> Result<BatchCall<'p>> {
+        if !call.distinct && call.order.is_empty() {
+            if call.function.name == "count" {
+                return Ok(BatchCall::Count(Vec::new()));
+            }
+            if let Some(sums) = Sums::of(call)? {
+                return Ok(BatchCall::Sum(sums));
+            }
+        }
+        let mut state = Box::new(CallState::new(run, call));
+        let seen = state.leave_distinct_to_caller().then(|| Seen {
+            keys: KeyTable::new(1 + super::layout::call_width(call)),
+            reserved: Reservation::new(&run.memory),
+            is_full: false,
+        });
+        Ok(BatchCall::Rows(state, seen.map(Box::new)))
+    }
+
+    /// What one more group adds to its size.
+    pub fn group_bytes(&self) -> usize {
+        match self {
+            BatchCall::Count(_) => size_of::<i64>(),
+            BatchCall::Sum(_) => Sums::GROUP_BYTES,
+            BatchCall::Rows(..) => ACCUMULATOR_BYTES,
+        }
+    }
+
+    pub fn bytes(&self, groups: usize) -> usize {
+        match self {
+            BatchCall::Sum(sums) => sums.bytes(),
+            _ => groups * self.group_bytes(),
+        }
+    }
+
+    /// Starts the groups that it does not have yet.
+    pub fn resize(&mut self, groups: usize) -> Result<()> {
+        match self {
+            BatchCall::Count(counts) => counts.resize(groups, 0),
+            BatchCall::Sum(sums) => sums.resize(groups),
+            BatchCall::Rows(state, _) => {
+                (state.groups()..groups).try_for_each(|_| state.start_group())?
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes the group of each row, and its own vectors: see [`super::layout`].
+    pub fn add(&mut self, env: &mut Env<'_, 'p>, groups: &[u32], vectors: &[Vector]) -> Result<()> {
+        match (self, vectors) {
+            (BatchCall::Count(counts), _) => {
+                let nulls = Vector::any_nulls(vectors);
+                for (index, group) in groups.iter().enumerate() {
+                    counts[*group as usize] += i64::from(nulls.get(index) != Some(&true));
+                }
+                Ok(())
+            }
+            // The argument is null in the rows that a FILTER rejects.
+            (BatchCall::Sum(sums), [.., values]) => sums.add(&env.run.context, groups, values),
+            (BatchCall::Sum(_), []) => Ok(()),
+            (BatchCall::Rows(state, None), _) => add_rows(env, state, groups, vectors),
+            (BatchCall::Rows(state, Some(seen)), _) => {
+                let rows = Arc::new(seen.new_rows(env.run, state, groups, vectors)?);
+                let groups: Vec<_> = rows.iter().map(|row| groups[*row as usize]).collect();
+                let vectors: Vec<_> = vectors.iter().map(|vector| vector.take(&rows)).collect();
+                add_rows(env, state, &groups, &vectors)
+            }
+        }
+    }
+
+    /// Ends the input.
+    pub fn finish(&mut self, env: &Env<'_, 'p>) -> Result<()> {
+        let BatchCall::Rows(state, seen) = self else {
+            return Ok(());
+        };
+        *seen = None;
+        state.finish(env.waiter)
+    }
+
+    /// The groups must be asked for in their order, once each.
+    pub fn result(&mut self, env: &mut Env<'_, 'p>, group: usize) -> Result<Datum> {
+        match self {
+            BatchCall::Count(counts) => Ok(Datum::Int(counts[group])),
+            BatchCall::Sum(sums) => sums.result(&env.run.context, group),
+            BatchCall::Rows(state, _) => state.result(env, group),
+        }
+    }
+}
+
+fn add_rows<'p>(
+    env: &mut Env<'_, 'p>,
+    state: &mut CallState<'p>,
+    groups: &[u32],
+    vectors: &[Vector],
+) -> Result<()> {
+    let mut values = vec![Datum::Null; vectors.len()];
+    for (index, group) in groups.iter().enumerate() {
+        env.tick()?;
+        for (value, vector) in values.iter_mut().zip(vectors) {
+            *value = vector.datum(index);
+            value.spend_if_large()?;
+        }
+        state.add(env.waiter, *group as usize, &values)?;
+    }
+    Ok(())
+}
+
+impl<'p> Seen<'p> {
+    /// The rows that the call must get.
+    fn new_rows(
+        &mut self,
+        run: &Run,
+        state: &mut CallState<'p>,
+        groups: &[u32],
+        vectors: &[Vector],
+    ) -> Result<Vec<u32>> {
+        let numbers = groups.iter().map(|group| i64::from(*group)).collect();
+        let mut keys = vec![Column::of_numbers(Kind::Int, numbers, Vec::new()).into()];
+        keys.extend_from_slice(vectors);
+        if !self.is_full && !self.keys.has_room(run, self.reserved.bytes(), &keys, 0) {
+            self.is_full = true;
+            state.start_sorting();
+        }
+        let known = self.keys.len();
+        let numbers = (self.keys).number(&keys, &hash_rows(&keys, groups.len()), !self.is_full);
+        self.reserved.grow_to(self.keys.bytes())?;
+        let mut is_given = vec![false; self.keys.len() - known];
+        let is_new = |row: &u32| match numbers[*row as usize] {
+            ABSENT => true,
+            number => (number as usize)
+                .checked_sub(known)
+                .is_some_and(|new| !std::mem::replace(&mut is_given[new], true)),
+        };
+        Ok((0..groups.len() as u32).filter(is_new).collect())
+    }
+}

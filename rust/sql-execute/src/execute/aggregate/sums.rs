@@ -1,0 +1,171 @@
+//! The sums and averages of integers and decimals in all groups of a table, added a vector at a time.
+
+use aurora_datum::{Body, Context, Datum, Numeric, Result, Type, cast, resolve_operator};
+use rustc_hash::FxHashMap;
+
+use crate::execute::batch::{Kind, Vector};
+use crate::execute::env::internal;
+use crate::plan::AggregateCall;
+
+/// A sum below this cannot overflow by adding 64-bit numbers.
+const SUM_MAX: u128 = 1 << 126;
+/// An estimate of the size of an entry of [`Sums::others`].
+const OTHER_BYTES: usize = 160;
+
+/// `digits / 10^scale`. As in SQL, its scale is the largest among the values.
+#[derive(Clone, Copy, Default)]
+struct Total {
+    digits: i128,
+    count: i64,
+    scale: u16,
+}
+
+impl Total {
+    /// Returns whether the result fits. The caller counts the value.
+    #[inline]
+    fn add(&mut self, digits: i64, scale: u16) -> bool {
+        if scale == self.scale {
+            self.digits += i128::from(digits);
+            return true;
+        }
+        let common = scale.max(self.scale);
+        let shifted = |digits: i128, own: u16| match digits == 0 || own == common {
+            true => Some(digits),
+            false => digits.checked_mul(10_i128.checked_pow((common - own).into())?),
+        };
+        let both = shifted(self.digits, self.scale).zip(shifted(digits.into(), scale));
+        let sum = both.and_then(|(a, b)| a.checked_add(b));
+        let Some(sum) = sum.filter(|sum| sum.unsigned_abs() < SUM_MAX) else {
+            return false;
+        };
+        (self.digits, self.scale) = (sum, common);
+        true
+    }
+}
+
+type Operator = fn(&Context, &[Datum]) -> Result<Datum>;
+
+fn operator(name: &str) -> Result<Operator> {
+    match resolve_operator(name, &[Type::Numeric, Type::Numeric])?
+        .function
+        .body
+    {
+        Body::Scalar(body) => Ok(body),
+        _ => Err(internal("an operator is not a scalar function")),
+    }
+}
+
+pub(super) struct Sums {
+    totals: Vec<Total>,
+    /// By group, the sum of the values that do not fit in its total, such as NaN.
+    others: FxHashMap<u32, Datum>,
+    add: Operator,
+    /// Set for an average.
+    divide: Option<Operator>,
+    is_bigint: bool,
+}
+
+impl Sums {
+    pub const GROUP_BYTES: usize = size_of::<Total>();
+
+    /// `None` for any other aggregate.
+    pub fn of(call: &AggregateCall) -> Result<Option<Sums>> {
+        let (name @ ("sum" | "avg"), [argument]) = (call.function.name, &call.arguments[..]) else {
+            return Ok(None);
+        };
+        if !argument.ty.is_integer() && argument.ty != Type::Numeric {
+            return Ok(None);
+        }
+        Ok(Some(Sums {
+            totals: Vec::new(),
+            others: FxHashMap::default(),
+            add: operator("+")?,
+            divide: (name == "avg").then(|| operator("/")).transpose()?,
+            is_bigint: matches!(argument.ty, Type::Int2 | Type::Int4),
+        }))
+    }
+
+    pub fn bytes(&self) -> usize {
+        self.totals.len() * Sums::GROUP_BYTES + self.others.len() * OTHER_BYTES
+    }
+
+    pub fn resize(&mut self, groups: usize) {
+        self.totals.resize(groups, Total::default());
+    }
+
+    /// Adds each value to its group.
+    pub fn add(&mut self, context: &Context, groups: &[u32], values: &Vector) -> Result<()> {
+        let (scale, numbers) = match values.numbers() {
+            Some((Kind::Int, numbers)) => (0, numbers),
+            Some((Kind::Decimal(scale), numbers)) => (scale, numbers),
+            _ => {
+                let mut pairs = groups.iter().zip(values.datums());
+                return pairs.try_for_each(|(group, value)| self.add_value(context, *group, value));
+            }
+        };
+        let nulls = values.nulls();
+        for (index, (group, digits)) in groups.iter().zip(&*numbers).enumerate() {
+            if nulls.get(index) != Some(&true) {
+                self.add_digits(context, *group, *digits, scale)?;
+            }
+        }
+        Ok(())
+    }
+
+    #[inline]
+    fn add_digits(&mut self, context: &Context, group: u32, digits: i64, scale: u16) -> Result<()> {
+        let total = &mut self.totals[group as usize];
+        total.count += 1;
+        match total.add(digits, scale) {
+            true => Ok(()),
+            false => self.add_other(context, group, Kind::Decimal(scale).datum(digits)),
+        }
+    }
+
+    #[inline]
+    fn add_value(&mut self, context: &Context, group: u32, value: Datum) -> Result<()> {
+        match Kind::of(&value) {
+            Some((Kind::Decimal(scale), digits)) => self.add_digits(context, group, digits, scale),
+            Some((_, integer)) => self.add_digits(context, group, integer, 0),
+            None if value.is_null() => Ok(()),
+            None => {
+                self.totals[group as usize].count += 1;
+                self.add_other(context, group, value)
+            }
+        }
+    }
+
+    #[cold]
+    fn add_other(&mut self, context: &Context, group: u32, value: Datum) -> Result<()> {
+        value.spend_if_large()?;
+        let sum = match self.others.remove(&group) {
+            Some(sum) => (self.add)(context, &[sum, value])?,
+            None => value,
+        };
+        self.others.insert(group, sum);
+        Ok(())
+    }
+
+    pub fn result(&self, context: &Context, group: usize) -> Result<Datum> {
+        let Total {
+            digits,
+            count,
+            scale,
+        } = self.totals[group];
+        if count == 0 {
+            return Ok(Datum::Null);
+        }
+        let mut sum = Datum::Numeric(Numeric::new(digits, scale));
+        if let Some(other) = self.others.get(&(group as u32)) {
+            sum = (self.add)(context, &[sum, other.clone()])?;
+        }
+        match self.divide {
+            Some(divide) => divide(context, &[sum, Kind::Decimal(0).datum(count)]),
+            None if self.is_bigint => match i64::try_from(digits) {
+                Ok(sum) => Ok(Datum::Int(sum)),
+                Err(_) => cast(context, sum, Type::Numeric, Type::Int8),
+            },
+            None => Ok(sum),
+        }
+    }
+}

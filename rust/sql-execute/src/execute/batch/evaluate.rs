@@ -1,0 +1,317 @@
+//! The values of an expression for all rows of a batch.
+//!
+//! Each operand is computed for exactly the rows for which [`Env::value`] computes it. So a row that an earlier
+//! condition or branch has settled raises no error.
+
+use std::sync::Arc;
+
+use aurora_datum::{Body, Datum, Function, Result, Type, cast};
+
+use super::arithmetic::{calculate, convert_integers};
+use super::by_rows::by_rows;
+use super::column::{Column, Kind};
+use super::compare::compare;
+use super::hash::ABSENT;
+use super::vector::{Batch, Vector, rows_where};
+use crate::execute::env::{Env, internal};
+use crate::execute::expression::Truth;
+use crate::plan::{Expr, ExprKind};
+
+/// The values of the first rows: of all, unless those would take much more than `bytes_max`.
+pub(super) fn evaluate_within<'p>(
+    env: &mut Env<'_, 'p>,
+    expr: &'p Expr,
+    batch: &Batch,
+    bytes_max: usize,
+) -> Result<Vector> {
+    if batch.len == 0 {
+        return Ok(Column::default().into());
+    }
+    env.deeper(|env| match &expr.kind {
+        ExprKind::Slot(slot) => Ok(match batch.vector(*slot) {
+            Some(vector) => vector.clone(),
+            None => Vector::repeated(&env.slots[*slot], batch.len),
+        }),
+        ExprKind::Constant(_) | ExprKind::Parameter(_) | ExprKind::Once(_) => {
+            Ok(Vector::repeated(&env.value(expr)?, batch.len))
+        }
+        ExprKind::Cast(operand) if keeps_values(operand.ty, expr.ty) => {
+            evaluate_within(env, operand, batch, bytes_max)
+        }
+        ExprKind::Cast(operand) if operand.ty.is_integer() && is_number(expr.ty) => {
+            let integers = evaluate(env, operand, batch)?;
+            convert_integers(&integers, expr.ty).map_or_else(
+                || {
+                    each_row(env, batch.len, |env, index| {
+                        cast(&env.run.context, integers.datum(index), operand.ty, expr.ty)
+                    })
+                },
+                Ok,
+            )
+        }
+        ExprKind::Call(function, operands) if is_arithmetic(function, operands, expr.ty) => {
+            arithmetic(env, (function, expr.ty), operands, batch)
+        }
+        ExprKind::Case(parts) if is_small(expr) => case(env, parts, batch),
+        ExprKind::Coalesce(operands) if is_small(expr) => coalesce(env, operands, batch),
+        _ if is_test(expr) => {
+            let truths = test(env, expr, batch)?;
+            let numbers = truths
+                .iter()
+                .map(|truth| i64::from(*truth == Some(true)))
+                .collect();
+            Ok(Column::of_numbers(
+                Kind::Bool,
+                numbers,
+                truths.iter().map(Option::is_none).collect(),
+            )
+            .into())
+        }
+        _ => by_rows(env, expr, batch, bytes_max),
+    })
+}
+
+/// The values of an expression that [`is_small`].
+fn evaluate<'p>(env: &mut Env<'_, 'p>, expr: &'p Expr, batch: &Batch) -> Result<Vector> {
+    evaluate_within(env, expr, batch, usize::MAX)
+}
+
+/// The rows for which all conditions are true, as a batch and by their numbers.
+pub(super) fn select<'p>(
+    env: &mut Env<'_, 'p>,
+    conditions: impl IntoIterator<Item = &'p Expr>,
+    batch: Batch,
+) -> Result<(Batch, Vec<u32>)> {
+    let mut rest = Rest::new(batch);
+    for condition in conditions {
+        let truths = test(env, condition, &rest.batch)?;
+        rest.keep(rows_where(&truths, |truth| truth == Some(true)));
+    }
+    Ok((rest.batch, rest.rows))
+}
+
+/// Whether a cast gives the value that it gets.
+pub(super) fn keeps_values(from: Type, to: Type) -> bool {
+    use Type::{Int2, Int4, Int8, Text, Varchar};
+    matches!(
+        (from, to),
+        (Int2, Int4 | Int8) | (Int4, Int8) | (Text | Varchar, Text | Varchar)
+    )
+}
+
+fn is_number(ty: Type) -> bool {
+    matches!(
+        ty,
+        Type::Int2 | Type::Int4 | Type::Int8 | Type::Numeric | Type::Float8
+    )
+}
+
+fn is_arithmetic(function: &Function, operands: &[Expr], ty: Type) -> bool {
+    matches!(function.name, "+" | "-" | "*" | "/")
+        && matches!(function.body, Body::Scalar(_))
+        && function.strict
+        && is_number(ty)
+        && matches!(operands, [left, right] if is_number(left.ty) && is_number(right.ty))
+}
+
+/// Whether its values for a whole batch take little memory.
+fn is_small(expr: &Expr) -> bool {
+    match &expr.kind {
+        ExprKind::Slot(_) | ExprKind::Constant(_) | ExprKind::Parameter(_) | ExprKind::Once(_) => {
+            true
+        }
+        ExprKind::Cast(operand)
+            if operand.as_slot().is_some() && keeps_values(operand.ty, expr.ty) =>
+        {
+            true
+        }
+        _ => expr.ty == Type::Numeric || expr.ty.length() > 0,
+    }
+}
+
+/// Whether [`test`] has a loop for it.
+fn is_test(expr: &Expr) -> bool {
+    match &expr.kind {
+        ExprKind::Compare(_, left, right) => is_small(left) && is_small(right),
+        ExprKind::IsNull(operand) => is_small(operand),
+        ExprKind::Not(_) | ExprKind::And(_) | ExprKind::Or(_) => true,
+        _ => false,
+    }
+}
+
+fn test<'p>(env: &mut Env<'_, 'p>, expr: &'p Expr, batch: &Batch) -> Result<Vec<Truth>> {
+    env.deeper(|env| match &expr.kind {
+        ExprKind::Compare(comparison, left, right) if is_test(expr) => {
+            let (left, right) = (evaluate(env, left, batch)?, evaluate(env, right, batch)?);
+            Ok(compare(*comparison, &left, &right))
+        }
+        ExprKind::IsNull(operand) if is_test(expr) => {
+            let values = evaluate(env, operand, batch)?;
+            Ok((0..batch.len)
+                .map(|index| Some(values.column.is_null(values.row(index))))
+                .collect())
+        }
+        ExprKind::Not(operand) => {
+            let truths = test(env, operand, batch)?.into_iter();
+            Ok(truths.map(|truth| truth.map(|truth| !truth)).collect())
+        }
+        ExprKind::And(operands) => connect(env, false, operands, batch),
+        ExprKind::Or(operands) => connect(env, true, operands, batch),
+        _ => {
+            let truth = |value| match value {
+                Datum::Bool(truth) => Some(truth),
+                _ => None,
+            };
+            Ok(evaluate(env, expr, batch)?.datums().map(truth).collect())
+        }
+    })
+}
+
+/// AND or OR. An operand that is `decisive` settles its row.
+fn connect<'p>(
+    env: &mut Env<'_, 'p>,
+    decisive: bool,
+    operands: &'p [Expr],
+    batch: &Batch,
+) -> Result<Vec<Truth>> {
+    let (mut all, mut rest) = (vec![Some(!decisive); batch.len], Rest::new(batch.clone()));
+    for operand in operands {
+        let truths = test(env, operand, &rest.batch)?;
+        for (row, truth) in rest.rows.iter().zip(&truths) {
+            let so_far = &mut all[*row as usize];
+            *so_far = if *truth == Some(!decisive) {
+                *so_far
+            } else {
+                *truth
+            };
+        }
+        rest.keep(rows_where(&truths, |truth| truth != Some(decisive)));
+    }
+    Ok(all)
+}
+
+fn arithmetic<'p>(
+    env: &mut Env<'_, 'p>,
+    (function, ty): (&Function, Type),
+    operands: &'p [Expr],
+    batch: &Batch,
+) -> Result<Vector> {
+    let (Body::Scalar(body), [left, right]) = (function.body, operands) else {
+        return Err(internal(
+            "an operator is not a scalar function of two values",
+        ));
+    };
+    let (left, right) = (evaluate(env, left, batch)?, evaluate(env, right, batch)?);
+    if let Some(results) = calculate(function.name, ty, &left, &right) {
+        return Ok(results);
+    }
+    each_row(env, batch.len, |env, index| {
+        let values = [left.datum(index), right.datum(index)];
+        values.iter().try_for_each(Datum::spend_if_large)?;
+        match values.iter().any(Datum::is_null) {
+            true => Ok(Datum::Null),
+            false => body(&env.run.context, &values),
+        }
+    })
+}
+
+fn each_row(
+    env: &mut Env<'_, '_>,
+    len: usize,
+    value: impl Fn(&Env<'_, '_>, usize) -> Result<Datum>,
+) -> Result<Vector> {
+    let mut column = Column::default();
+    for index in 0..len {
+        env.tick()?;
+        column.push(&value(env, index)?);
+    }
+    Ok(column.into())
+}
+
+fn case<'p>(env: &mut Env<'_, 'p>, parts: &'p [Expr], batch: &Batch) -> Result<Vector> {
+    let (branches, otherwise) = parts.as_chunks();
+    let (mut merged, mut rest) = (Merged::new(batch.len), Rest::new(batch.clone()));
+    for [condition, result] in branches {
+        let truths = test(env, condition, &rest.batch)?;
+        let mut chosen = rest.clone();
+        chosen.keep(rows_where(&truths, |truth| truth == Some(true)));
+        merged.add(&chosen.rows, &evaluate(env, result, &chosen.batch)?);
+        rest.keep(rows_where(&truths, |truth| truth != Some(true)));
+    }
+    let others = match otherwise.first() {
+        Some(result) => evaluate(env, result, &rest.batch)?,
+        None => Vector::repeated(&Datum::Null, rest.batch.len),
+    };
+    merged.add(&rest.rows, &others);
+    Ok(merged.finish())
+}
+
+fn coalesce<'p>(env: &mut Env<'_, 'p>, operands: &'p [Expr], batch: &Batch) -> Result<Vector> {
+    let (mut merged, mut rest) = (Merged::new(batch.len), Rest::new(batch.clone()));
+    for operand in operands {
+        let values = evaluate(env, operand, &rest.batch)?;
+        merged.add(&rest.rows, &values);
+        rest.keep(rows_where(&values.nulls(), |is_null| is_null));
+    }
+    Ok(merged.finish())
+}
+
+/// A vector of `len` values that has the given ones in some rows, and nulls in the others.
+pub(super) fn spread(values: &Vector, rows: &[u32], len: usize) -> Vector {
+    let mut merged = Merged::new(len);
+    merged.add(rows, values);
+    merged.finish()
+}
+
+/// The rows of a batch that are not settled yet, and their numbers in it.
+#[derive(Clone)]
+struct Rest {
+    batch: Batch,
+    rows: Vec<u32>,
+}
+
+impl Rest {
+    fn new(batch: Batch) -> Rest {
+        let rows = (0..batch.len as u32).collect();
+        Rest { batch, rows }
+    }
+
+    fn keep(&mut self, kept: Vec<u32>) {
+        if kept.len() < self.rows.len() {
+            self.rows = kept.iter().map(|at| self.rows[*at as usize]).collect();
+            self.batch = self.batch.take(kept);
+        }
+    }
+}
+
+/// A vector that is put together from parts. A row has the value of the last part that lists it, or else null.
+struct Merged {
+    /// The values of all parts.
+    values: Column,
+    places: Vec<u32>,
+}
+
+impl Merged {
+    fn new(len: usize) -> Merged {
+        let (values, places) = (Column::default(), vec![ABSENT; len]);
+        Merged { values, places }
+    }
+
+    fn add(&mut self, rows: &[u32], values: &Vector) {
+        for (row, place) in rows.iter().zip(self.values.len() as u32..) {
+            self.places[*row as usize] = place;
+        }
+        values.append_to(&mut self.values);
+    }
+
+    fn finish(mut self) -> Vector {
+        if self.places.contains(&ABSENT) {
+            let null = self.values.len() as u32;
+            self.values.push(&Datum::Null);
+            self.places
+                .iter_mut()
+                .for_each(|place| *place = null.min(*place));
+        }
+        Vector::listed(Arc::new(self.values), Arc::new(self.places))
+    }
+}

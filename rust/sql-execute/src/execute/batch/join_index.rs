@@ -1,0 +1,290 @@
+//! Finds the right rows of a join by their keys.
+//!
+//! The index numbers the distinct keys, and lists the rows of each number in their order. A key that is one integer
+//! from a narrow range needs no hash: a bitmap has a bit for each integer, and a key's number is its rank among the
+//! set bits.
+//!
+//! # Example
+//!
+//! ```text
+//!   row      0   1   2   3        bits from 10    1 0 1 0 0 1      10, 12 and 15 have the numbers 0, 1 and 2
+//!   key     12  10  15  12        starts          0 1 3 4          number 1 has the positions 1..3
+//!                                 rows            1 0 3 2          which hold the rows 0 and 3
+//! ```
+//!
+//! Each read of a large array is likely to miss the CPU cache. So `starts` is left out if the keys are unique, and `rows`
+//! if they ascend. A primary key then costs a quarter of a byte for each integer of its range.
+
+use std::ops::Range;
+
+use aurora_datum::{Datum, Result};
+
+use super::column::{Column, Data, Kind};
+use super::hash::{ABSENT, HashIndex, PREFETCH_ROWS, hash_columns, hash_key, hash_rows};
+use super::vector::Vector;
+use crate::execute::env::Env;
+use crate::execute::threads::in_parallel;
+
+/// About the most that an index takes for a row.
+pub(crate) const INDEX_BYTES_PER_ROW: usize = 40;
+/// A bitmap may have so many bits for each row.
+const BITS_PER_ROW_MAX: u64 = 128;
+/// Fewer rows are hashed on one thread.
+const PART_ROWS_MIN: usize = 1 << 15;
+
+/// A set of integers that knows their ranks.
+struct Ranks {
+    low: i64,
+    /// 64 bits, and how many are set before them.
+    words: Vec<(u64, u32)>,
+    len: usize,
+}
+
+impl Ranks {
+    /// `None` if the bitmap would be too large for so few keys, or for `rows_min` if that is more.
+    fn new(keys: &[i64], rows_min: usize) -> Option<Ranks> {
+        let bounds = |(low, high): (i64, i64), key: &i64| (low.min(*key), high.max(*key));
+        let (low, high) = keys.iter().fold((*keys.first()?, i64::MIN), bounds);
+        if high.abs_diff(low) > keys.len().max(rows_min) as u64 * BITS_PER_ROW_MAX {
+            return None;
+        }
+        let mut words = vec![(0_u64, 0); (high.abs_diff(low) / 64) as usize + 1];
+        for at in keys.iter().map(|key| key.wrapping_sub(low).cast_unsigned()) {
+            words[(at / 64) as usize].0 |= 1 << (at % 64);
+        }
+        let mut len = 0;
+        for (bits, before) in &mut words {
+            *before = len as u32;
+            len += bits.count_ones() as usize;
+        }
+        Some(Ranks { low, words, len })
+    }
+
+    #[inline]
+    fn rank(&self, key: i64) -> u32 {
+        let at = key.wrapping_sub(self.low).cast_unsigned();
+        let (bits, before) = self
+            .words
+            .get((at / 64) as usize)
+            .copied()
+            .unwrap_or_default();
+        // Shifting the key's bit to the top drops those of greater keys.
+        let up_to_key = bits << (63 - at % 64);
+        let rank = (before + up_to_key.count_ones()).wrapping_sub(1);
+        if up_to_key >> 63 == 1 { rank } else { ABSENT }
+    }
+}
+
+/// The distinct integers in ascending order, or `None` if there are more than `count_max`.
+pub(crate) fn distinct_integers(keys: &[i64], count_max: usize) -> Option<Vec<i64>> {
+    let Some(ranks) = Ranks::new(keys, 0) else {
+        let mut sorted = keys.to_vec();
+        sorted.sort_unstable();
+        sorted.dedup();
+        return (sorted.len() <= count_max).then_some(sorted);
+    };
+    let mut sorted = (ranks.len <= count_max).then(|| Vec::with_capacity(ranks.len))?;
+    for (at, (mut bits, _)) in ranks.words.iter().copied().enumerate() {
+        while bits != 0 {
+            sorted.push(ranks.low + (at as i64 * 64 + i64::from(bits.trailing_zeros())));
+            bits &= bits - 1;
+        }
+    }
+    Some(sorted)
+}
+
+enum Numbering {
+    Ranks(Kind, Ranks),
+    /// Each part has a range of the hashes, and the number of its first one.
+    Hashes(Vec<(HashIndex, u32)>),
+}
+
+pub(crate) struct JoinIndex {
+    numbering: Numbering,
+    /// The first position of each number, and the end of the last. Empty if each number has one row.
+    starts: Vec<u32>,
+    /// The row at each position. Empty if those are the same.
+    rows: Vec<u32>,
+}
+
+#[inline]
+fn part_of(hash: u64, parts: usize) -> usize {
+    (((hash >> 32) * parts as u64) >> 32) as usize
+}
+
+impl JoinIndex {
+    /// The keys have no nulls.
+    pub fn new(env: &Env<'_, '_>, keys: &[&Column]) -> Result<JoinIndex> {
+        if let [key] = keys
+            && let Data::Numbers(kind, keys) = &key.data
+            && kind.is_canonical()
+            && let Some(ranks) = Ranks::new(keys, env.run.batch_rows())
+        {
+            let is_identity = ranks.len == keys.len() && keys.is_sorted();
+            let numbered = if is_identity { &[] } else { &keys[..] };
+            let numbers: Vec<_> = numbered.iter().map(|key| ranks.rank(*key)).collect();
+            let count = ranks.len.min(numbers.len());
+            return Ok(JoinIndex::listing(
+                Numbering::Ranks(*kind, ranks),
+                &numbers,
+                count,
+            ));
+        }
+        let len = keys.first().map_or(0, |key| key.len());
+        let mut hashes = vec![0; len];
+        let tasks = hashes
+            .chunks_mut(PART_ROWS_MIN)
+            .zip((0..len).step_by(PART_ROWS_MIN))
+            .collect();
+        in_parallel(
+            env.run,
+            env.waiter,
+            tasks,
+            |(hashes, start): (&mut [u64], usize), waiter| {
+                hashes.copy_from_slice(&hash_columns(keys, start..start + hashes.len()));
+                waiter.check()
+            },
+        )?;
+        let count = env.run.threads().min(hashes.len() / PART_ROWS_MIN).max(1);
+        let mut parts: Vec<_> = (0..count)
+            .map(|_| (HashIndex::new(hashes.len() / count), Vec::new()))
+            .collect();
+        let tasks = parts.iter_mut().enumerate().collect();
+        in_parallel(
+            env.run,
+            env.waiter,
+            tasks,
+            |(part, (index, numbers)): (usize, &mut (HashIndex, Vec<u32>)), waiter| {
+                for hashes in hashes.chunks(PART_ROWS_MIN) {
+                    waiter.check()?;
+                    let own: Vec<_> = hashes
+                        .iter()
+                        .filter(|hash| part_of(**hash, count) == part)
+                        .collect();
+                    for (at, hash) in own.iter().enumerate() {
+                        own.get(at + PREFETCH_ROWS)
+                            .inspect(|later| index.prefetch(***later));
+                        let found = index.search(**hash, |_| true);
+                        numbers.push(found.unwrap_or_else(|bucket| index.insert(**hash, bucket)));
+                    }
+                }
+                Ok(())
+            },
+        )?;
+        let (mut indexes, mut unread, mut total) = (Vec::new(), Vec::new(), 0);
+        for (index, numbers) in parts {
+            let first = total as u32;
+            total += index.len();
+            indexes.push((index, first));
+            unread.push(numbers.into_iter().map(move |number| first + number));
+        }
+        let numbers: Vec<_> = hashes
+            .iter()
+            .filter_map(|hash| unread[part_of(*hash, count)].next())
+            .collect();
+        Ok(JoinIndex::listing(
+            Numbering::Hashes(indexes),
+            &numbers,
+            total,
+        ))
+    }
+
+    /// Sorts the rows by the numbers of their keys, of which there are `count`.
+    fn listing(numbering: Numbering, numbers: &[u32], count: usize) -> JoinIndex {
+        let mut starts = vec![0_u32; count + 1];
+        numbers
+            .iter()
+            .for_each(|number| starts[*number as usize] += 1);
+        let mut end = 0;
+        for start in &mut starts {
+            (*start, end) = (end, end + *start);
+        }
+        let mut rows = Vec::new();
+        if !numbers.is_sorted() {
+            rows.resize(numbers.len(), 0);
+            let mut free = starts.clone();
+            for (row, number) in numbers.iter().enumerate() {
+                let position = &mut free[*number as usize];
+                rows[*position as usize] = row as u32;
+                *position += 1;
+            }
+        }
+        if count == numbers.len() {
+            starts = Vec::new();
+        }
+        JoinIndex {
+            numbering,
+            starts,
+            rows,
+        }
+    }
+
+    /// Whether the rows of a number have the key that was looked up. Otherwise they only have its hash.
+    pub fn is_exact(&self) -> bool {
+        matches!(self.numbering, Numbering::Ranks(..))
+    }
+
+    pub(super) fn is_unique(&self) -> bool {
+        self.starts.is_empty()
+    }
+
+    /// The number of each row's key, or [`ABSENT`].
+    pub(super) fn numbers(&self, keys: &[Vector], len: usize) -> Vec<u32> {
+        let mut numbers: Vec<u32> = match &self.numbering {
+            Numbering::Ranks(kind, ranks) => match keys[0].numbers() {
+                Some((own, keys)) if own == *kind => {
+                    keys.iter().map(|key| ranks.rank(*key)).collect()
+                }
+                _ => keys[0].datums().map(|key| self.number(&[key])).collect(),
+            },
+            Numbering::Hashes(parts) => {
+                let hashes = hash_rows(keys, len);
+                let number = |(row, hash): (usize, &u64)| {
+                    if let Some(later) = hashes.get(row + PREFETCH_ROWS) {
+                        parts[part_of(*later, parts.len())].0.prefetch(*later);
+                    }
+                    find(parts, *hash)
+                };
+                hashes.iter().enumerate().map(number).collect()
+            }
+        };
+        for (number, is_null) in numbers.iter_mut().zip(Vector::any_nulls(keys)) {
+            *number = if is_null { ABSENT } else { *number };
+        }
+        numbers
+    }
+
+    /// As [`JoinIndex::numbers`], for one row.
+    pub fn number(&self, key: &[Datum]) -> u32 {
+        match &self.numbering {
+            Numbering::Ranks(kind, ranks) => match Kind::of(&key[0]) {
+                Some((own, key)) if own == *kind => ranks.rank(key),
+                _ => ABSENT,
+            },
+            Numbering::Hashes(parts) => find(parts, hash_key(key)),
+        }
+    }
+
+    #[inline]
+    pub fn positions(&self, number: u32) -> Range<u32> {
+        match number {
+            ABSENT => 0..0,
+            _ if self.is_unique() => number..number + 1,
+            _ => self.starts[number as usize]..self.starts[number as usize + 1],
+        }
+    }
+
+    #[inline]
+    pub fn row(&self, position: u32) -> u32 {
+        self.rows
+            .get(position as usize)
+            .copied()
+            .unwrap_or(position)
+    }
+}
+
+#[inline]
+fn find(parts: &[(HashIndex, u32)], hash: u64) -> u32 {
+    let (index, first) = &parts[part_of(hash, parts.len())];
+    index.find(hash).saturating_add(*first)
+}
