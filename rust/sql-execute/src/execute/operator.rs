@@ -279,9 +279,10 @@ fn build<'p>(run: &'p Run, plan: &'p Plan, above: &'p [Expr]) -> Box<dyn Operato
             keep,
             first,
             presorted,
+            distinct,
         } => Box::new(Sort::new(
             node(input),
-            (keys, *presorted),
+            (keys, *presorted, *distinct),
             keep,
             first.as_ref(),
         )),

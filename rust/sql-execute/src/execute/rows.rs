@@ -246,6 +246,15 @@ impl<'p> Rows<'p> {
         self.push(row.iter_mut().map(std::mem::take))
     }
 
+    /// Exchanges a row with the given one. The memory of a longer row stays reserved.
+    pub fn replace(&mut self, index: usize, row: &mut [Datum]) -> Result<()> {
+        let block = &mut self.blocks[index / Rows::BLOCK_ROWS];
+        let own = &mut block[index % Rows::BLOCK_ROWS * self.width..][..self.width];
+        own.swap_with_slice(row);
+        self.reserved
+            .grow(bytes_of(own).saturating_sub(bytes_of(row)))
+    }
+
     /// Keeps the listed rows, in the order of the list.
     pub fn retain(&mut self, kept: impl IntoIterator<Item = usize>) -> Result<()> {
         let (mut old, width) = (std::mem::take(&mut self.blocks), self.width);

@@ -61,6 +61,8 @@ pub enum Plan {
         keep: Vec<Slot>,
         first: Option<Expr>,
         presorted: usize,
+        /// If it is not zero, the reader wants only the first of the rows that are equal in so many keys.
+        distinct: usize,
     },
     /// The first row with each value of the keys, in the input's order.
     Distinct {
@@ -484,6 +486,7 @@ impl Plan {
                 keep: Vec::new(),
                 first: None,
                 presorted: 0,
+                distinct: 0,
             },
         }
     }

@@ -3,6 +3,7 @@
 //! The unit of cost is the time to read one row from a range of the primary key.
 
 use crate::catalog::AccessPaths;
+use crate::execute::SMALL_TABLE_ROWS;
 use crate::optimize::Optimizer;
 use crate::plan::{Expr, ExprKind, Plan, SortKey};
 
@@ -10,13 +11,16 @@ use crate::plan::{Expr, ExprKind, Plan, SortKey};
 pub(super) const SEEK_COST: f64 = 12.0;
 /// Passing a row through an operator that does little with it.
 pub(super) const ROW_COST: f64 = 0.5;
+/// Adding a row of a batch to the hash table of a join.
+pub(super) const BUILD_COST: f64 = 0.2;
+/// Searching that table for a row of a batch.
+pub(super) const PROBE_COST: f64 = 0.06;
 /// One run of a subquery, whose own plan is made last.
 const SUBQUERY_COST: f64 = 30.0;
 /// Another plan for the same rows is not worth the time to make it if the first costs less than this.
 const CHEAP: f64 = 1500.0;
-/// A plan that costs more takes far longer to run than to make. It is worth a wider search, and is made again for other
-/// values of its parameters.
-pub(super) const COSTLY: f64 = 30_000.0;
+/// A plan that costs more is worth a wider search.
+pub(super) const COSTLY: f64 = 8000.0;
 /// What `aurora_access_paths = force` adds to the work that a key or an index can avoid.
 const FORCE_FACTOR: f64 = 1000.0;
 
@@ -124,6 +128,11 @@ impl Goal {
             false => Goal { order, ..*self },
         }
     }
+}
+
+/// The cost of an operator that takes few rows one by one, and many in batches.
+pub(super) fn batched_cost(rows: f64, row_cost: f64, batch_row_cost: f64) -> f64 {
+    rows.min(SMALL_TABLE_ROWS) * row_cost + (rows - SMALL_TABLE_ROWS).max(0.0) * batch_row_cost
 }
 
 /// The cost of the subqueries in some expressions, for one row. One that reads no outer row runs only once.

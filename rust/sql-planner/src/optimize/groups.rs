@@ -6,7 +6,7 @@ use crate::catalog::AccessPaths;
 use crate::execute::SMALL_TABLE_ROWS;
 use crate::optimize::bounds::has_fixed_offset;
 use crate::optimize::conditions::{take_independent, take_on_collation_keys, take_through};
-use crate::optimize::cost::{COSTLY, Estimate, Goal, Planned, ROW_COST};
+use crate::optimize::cost::{COSTLY, Estimate, Goal, Planned, ROW_COST, batched_cost};
 use crate::optimize::stages::may_have_stages;
 use crate::optimize::{Optimizer, Source, take};
 use crate::plan::{
@@ -17,8 +17,13 @@ use crate::plan::{
 const BATCH_ROW_COST: f64 = 0.1;
 const GROUPED_ROW_COST: f64 = 1.0;
 const GROUP_COST: f64 = 3.0;
+/// The same in the executor's batches.
+const BATCH_GROUPED_ROW_COST: f64 = 0.2;
+const BATCH_GROUP_COST: f64 = 1.0;
 /// Without an order to give, so many keys are tried as the order of the input.
 const TRIED_KEYS: usize = 3;
+/// Hashing rows before they are sorted pays if each key has so many.
+const REPEATS_MIN: f64 = 2.0;
 
 fn limited_to_one(input: Plan) -> Plan {
     input.limited(Expr::constant(Datum::Int(1), Type::Int8))
@@ -26,6 +31,22 @@ fn limited_to_one(input: Plan) -> Plan {
 
 fn is_plain(aggregate: &Aggregate) -> bool {
     matches!(&aggregate.sets[..], [set] if set.len() == aggregate.keys.len())
+}
+
+/// Tells the sort of a `DISTINCT ON` that only the first row of each key is read.
+fn drop_repeats_in_sort(plan: &mut Plan, own: &SlotSet) {
+    if let Plan::Sort {
+        keys,
+        presorted: 0,
+        distinct,
+        ..
+    } = plan
+    {
+        let first = keys.iter().take(own.len()).map(|key| key.value.as_slot());
+        if first.collect::<Option<SlotSet>>().as_ref() == Some(own) {
+            *distinct = own.len();
+        }
+    }
 }
 
 /// The order in which the first row decides a call of `min` or `max`.
@@ -135,12 +156,14 @@ impl Optimizer<'_> {
         aggregate.rows = groups.sum();
         let in_batches = is_plain(&aggregate)
             && matches!(&aggregate.input, Plan::Scan(scan) if scan.access.key_range().is_some());
-        let row_cost = if in_batches && below.rows > SMALL_TABLE_ROWS {
-            BATCH_ROW_COST
+        let rows_cost = if in_batches && below.rows > SMALL_TABLE_ROWS {
+            below.rows * BATCH_ROW_COST
         } else {
-            GROUPED_ROW_COST * aggregate.sets.len() as f64
+            let rows = below.rows * aggregate.sets.len() as f64;
+            batched_cost(rows, GROUPED_ROW_COST, BATCH_GROUPED_ROW_COST)
         };
-        let cost = self.avoidable(below.rows * row_cost + aggregate.rows * GROUP_COST);
+        let cost =
+            self.avoidable(rows_cost + batched_cost(aggregate.rows, GROUP_COST, BATCH_GROUP_COST));
         let estimate = Estimate {
             rows: aggregate.rows,
             ..below.collected(cost)
@@ -311,7 +334,7 @@ impl Optimizer<'_> {
             plan: input,
             conditions: moved,
         };
-        let (again, all) = match goal.asks_for_all() {
+        let (again, mut all) = match goal.asks_for_all() {
             true => (None, self.plan(source.plan, source.conditions, goal)?),
             false => {
                 let all = self.plan(source.plan.clone(), source.conditions.clone(), &Goal::ALL)?;
@@ -330,6 +353,11 @@ impl Optimizer<'_> {
             false => all.estimate.rows,
         };
         self.note_grouped(keys.iter().copied());
+        if self.access_paths != AccessPaths::Off
+            && rows * REPEATS_MIN <= self.avoidable(all.estimate.rows)
+        {
+            drop_repeats_in_sort(&mut all.plan, &key_set);
+        }
         let first = match again {
             Some(source) => self.plan_again(
                 &source,

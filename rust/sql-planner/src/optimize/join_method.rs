@@ -5,7 +5,9 @@ use std::rc::Rc;
 use aurora_datum::Result;
 
 use crate::optimize::conditions::{equality, implied_for};
-use crate::optimize::cost::{Estimate, Goal, Planned, ROW_COST, SEEK_COST};
+use crate::optimize::cost::{
+    BUILD_COST, Estimate, Goal, PROBE_COST, Planned, ROW_COST, SEEK_COST, batched_cost,
+};
 use crate::optimize::groups::is_repeatable;
 use crate::optimize::{Optimizer, Source};
 use crate::plan::{Expr, Join, JoinFilters, JoinKind, Plan, SlotSet};
@@ -158,11 +160,15 @@ impl Optimizer<'_> {
                 }
                 _ => 1.0,
             };
-            let build = theirs.total + self.avoidable(theirs.rows * BUILD_ROW_COST);
-            best.estimate = estimate(build, ours.rows * probed * ROW_COST);
+            let hashed = |rows| self.avoidable(batched_cost(rows, BUILD_ROW_COST, BUILD_COST));
+            let probes = |rows| batched_cost(rows, ROW_COST, PROBE_COST);
+            best.estimate = estimate(
+                theirs.total + hashed(theirs.rows),
+                probes(ours.rows * probed),
+            );
             let built = ours.rows + theirs.rows * self.filtered_share(keys(), ours.rows);
-            let build = theirs.total + self.avoidable(built * BUILD_ROW_COST);
-            let mut left_first = estimate(build, ours.rows * ROW_COST);
+            let build = theirs.total + hashed(built);
+            let mut left_first = estimate(build, probes(ours.rows));
             left_first.startup = ours.total + build;
             if kind != JoinKind::Full && left_first.cost_of(share) < best.estimate.cost_of(share) {
                 (best.method, best.estimate) = (Method::LeftFirst, left_first);

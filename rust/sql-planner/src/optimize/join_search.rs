@@ -4,8 +4,8 @@
 //! therefore make an earlier one cheaper. So each cost has parts, each with the inputs whose filters reduce it:
 //!
 //! ```text
-//!   sales JOIN days:   fixed 150,000 | 300,000 {sales} for its rows | 360,000 {sales} to probe | 700 {days} to build
-//!   ... JOIN stores, whose keys keep 10% of sales:   150,000 | 30,000 {sales, stores} | 36,000 {sales, stores} | 700 {days}
+//!   sales JOIN days:   fixed 150,000 | 150,000 {sales} for its rows | 180,000 {sales} to probe | 400 {days} to build
+//!   ... JOIN stores, whose keys keep 10% of sales:   150,000 | 15,000 {sales, stores} | 18,000 {sales, stores} | 400 {days}
 //! ```
 
 use aurora_datum::Result;
@@ -13,7 +13,9 @@ use rustc_hash::FxHashMap;
 
 use crate::catalog::AccessPaths;
 use crate::optimize::Optimizer;
-use crate::optimize::cost::{COSTLY, Estimate, Planned, ROW_COST, SEEK_COST, subquery_cost};
+use crate::optimize::cost::{
+    BUILD_COST, COSTLY, Estimate, PROBE_COST, Planned, ROW_COST, SEEK_COST, subquery_cost,
+};
 use crate::optimize::join::Joins;
 use crate::optimize::join_graph::{Graph, Inputs, has, only};
 use crate::optimize::join_method::{Chosen, Method, Side};
@@ -26,11 +28,9 @@ pub(super) const SPLITS_MAX: usize = 2_000_000;
 const SPLIT_COST: f64 = 2.0;
 
 // The costs of a row in a batch.
-const OUTPUT_COST: f64 = 0.1;
-const BUILD_COST: f64 = 0.4;
-const PROBE_COST: f64 = 0.12;
-const FILTER_KEY_COST: f64 = 0.3;
-const FILTER_ROW_COST: f64 = 0.03;
+const OUTPUT_COST: f64 = 0.05;
+const FILTER_KEY_COST: f64 = 0.1;
+const FILTER_ROW_COST: f64 = 0.02;
 /// The executor makes no filter of more keys.
 const FILTER_KEYS_MAX: f64 = 1e6;
 /// The share of a subquery's cost that its scans have, which no filter reduces.

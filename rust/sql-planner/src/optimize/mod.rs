@@ -71,7 +71,7 @@ pub use statistics::{SampleCache, Statistics};
 use crate::catalog::AccessPaths;
 use crate::optimize::assumptions::Assumption;
 use crate::optimize::columns::ColumnEstimate;
-use crate::optimize::cost::{COSTLY, Estimate, Goal, Planned};
+use crate::optimize::cost::{Estimate, Goal, Planned};
 use crate::optimize::estimate::Memo;
 use crate::optimize::shared::SharedQuery;
 use crate::plan::{
@@ -81,6 +81,8 @@ use crate::plan::{
 /// The operators that may be planned a second time, in search of a better plan. The search is exponential in the depth of
 /// a statement, so it needs an end.
 const SECOND_PLANS_MAX: usize = 2000;
+/// A plan that costs more takes longer to run than to make, so it is made again for other values of its parameters.
+const REUSED_COST_MAX: f64 = 30_000.0;
 
 struct Optimizer<'a> {
     statistics: Statistics<'a>,
@@ -167,9 +169,8 @@ pub fn optimize(
     let assumption = match values.parameters {
         _ if !optimizer.asked_for_parameter => None,
         None => Some(Assumption::NoParameters),
-        Some(parameters) => {
-            (cost + estimate.total > COSTLY).then(|| Assumption::Parameters(parameters.to_vec()))
-        }
+        Some(parameters) => (cost + estimate.total > REUSED_COST_MAX)
+            .then(|| Assumption::Parameters(parameters.to_vec())),
     };
     optimizer.assumptions.list.splice(..0, assumption);
     Ok(optimizer.assumptions)

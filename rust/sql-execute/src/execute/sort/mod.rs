@@ -1,5 +1,6 @@
 //! ORDER BY, of all rows or of the first ones only.
 
+mod packed;
 pub(super) mod sorter;
 
 use aurora_datum::{Datum, Result};
@@ -25,6 +26,8 @@ pub(super) struct SortedRuns<'p> {
     shape: ValuesAndSlots<'p, 'p>,
     order: Vec<Direction>,
     presorted: usize,
+    /// See [`Sorter::distinct_on`].
+    distinct: usize,
     /// The first row of the next run, if it was read.
     ahead: Option<Vec<Datum>>,
     has_ended: bool,
@@ -91,6 +94,7 @@ impl<'p> SortedRuns<'p> {
             },
             order,
             presorted,
+            distinct: 0,
             ahead: None,
             has_ended: true,
         }
@@ -111,7 +115,7 @@ impl<'p> SortedRuns<'p> {
         let (shape, presorted) = (&self.shape, self.presorted);
         let width = shape.values.len() + shape.slots.len();
         let mut rows = FirstRows {
-            sorter: Sorter::new(env.run, self.order.clone(), width),
+            sorter: Sorter::new(env.run, self.order.clone(), width).distinct_on(self.distinct),
             order: &self.order,
             first: first.max(1),
             last_wanted: None,
@@ -176,13 +180,16 @@ pub(super) struct Sort<'p> {
 impl<'p> Sort<'p> {
     pub fn new(
         input: Node<'p>,
-        (keys, presorted): (&'p [SortKey], usize),
+        (keys, presorted, distinct): (&'p [SortKey], usize, usize),
         keep: &'p [Slot],
         first: Option<&'p Expr>,
     ) -> Sort<'p> {
         let keys = keys.iter().map(|key| (&key.value, Direction::of(key)));
         Sort {
-            runs: SortedRuns::new(input, keys, presorted, keep),
+            runs: SortedRuns {
+                distinct: if first.is_none() { distinct } else { 0 },
+                ..SortedRuns::new(input, keys, presorted, keep)
+            },
             keep,
             first,
             wanted: 0,

@@ -3,14 +3,15 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use aurora_datum::mysql_dates::{date_floor, datetime_floor};
 use aurora_datum::{Datum, Result};
 use aurora_engine::{MERGED_RUNS_MAX, RunMerge, SortedRun};
 use aurora_memory::Spilling;
+use aurora_page::prefetch;
 
+use super::packed::{Place, places};
 use crate::execute::env::Run;
 use crate::execute::host::Timed;
-use crate::execute::rows::Rows;
+use crate::execute::rows::{KeySet, Rows};
 use crate::execute::spill::{RowReader, SpillFile, SpilledRows};
 use crate::execute::threads::in_parallel;
 use crate::plan::SortKey;
@@ -19,12 +20,14 @@ use crate::plan::SortKey;
 const PIECE_ROWS: usize = 1 << 14;
 /// Rows that are written between two checks for an interrupt.
 const CHECK_ROWS: usize = 1024;
+/// Sorted rows lie anywhere in memory, so each is fetched this many rows before it is read.
+const ROWS_AHEAD: usize = 8;
 
 /// The order of one column.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Direction {
-    descending: bool,
-    nulls_first: bool,
+    pub(super) descending: bool,
+    pub(super) nulls_first: bool,
 }
 
 impl Direction {
@@ -44,29 +47,6 @@ impl Direction {
         };
         if is_reversed { b.cmp(a) } else { a.cmp(b) }
     }
-
-    /// A number that never contradicts the order. Most comparisons need no more, and so do not fetch the rows.
-    fn prefix(self, value: &Datum) -> u64 {
-        let signed = |value: i64| value.cast_unsigned() ^ 1 << 63;
-        let ascending = match value {
-            Datum::Null if self.nulls_first => return 0,
-            Datum::Null => return u64::MAX,
-            Datum::Int(value) | Datum::TimestampTz(value) => signed(*value),
-            Datum::Timestamp(us) => signed(datetime_floor(*us)),
-            Datum::Date(days) => signed(date_floor(*days).into()),
-            Datum::Text(text) => {
-                let (mut bytes, count) = ([0; 8], text.len().min(8));
-                bytes[..count].copy_from_slice(&text.as_bytes()[..count]);
-                u64::from_be_bytes(bytes)
-            }
-            _ => 0,
-        };
-        if self.descending {
-            !ascending
-        } else {
-            ascending
-        }
-    }
 }
 
 /// Compares rows by their first columns.
@@ -81,9 +61,6 @@ pub(crate) fn compare_rows(order: &[Direction], a: &[Datum], b: &[Datum]) -> Ord
         .unwrap_or(Ordering::Equal)
 }
 
-/// The prefix of a row's first value, and the row's number.
-type Place = (u64, usize);
-
 pub(crate) struct Sorter<'p> {
     run: &'p Run,
     order: Vec<Direction>,
@@ -91,6 +68,15 @@ pub(crate) struct Sorter<'p> {
     rows: Rows<'p>,
     file: Option<Arc<SpillFile<'p>>>,
     runs: Vec<RowReader<'p>>,
+    distinct: Option<Box<Distinct<'p>>>,
+}
+
+/// Finds the one row in memory that has some first keys.
+struct Distinct<'p> {
+    width: usize,
+    /// Numbered like the rows.
+    keys: KeySet<'p>,
+    row: Vec<Datum>,
 }
 
 impl<'p> Sorter<'p> {
@@ -103,12 +89,41 @@ impl<'p> Sorter<'p> {
             rows: Rows::new(&run.memory, width),
             file: None,
             runs: Vec::new(),
+            distinct: None,
         }
+    }
+
+    /// Lets it drop each row that follows another with the same first `keys`, if that is not zero.
+    pub fn distinct_on(mut self, keys: usize) -> Sorter<'p> {
+        self.distinct = (keys > 0).then(|| {
+            Box::new(Distinct {
+                width: keys,
+                keys: KeySet::new(&self.run.memory, keys),
+                row: Vec::new(),
+            })
+        });
+        self
     }
 
     #[inline]
     pub fn push(&mut self, waiter: Timed<'_>, row: impl IntoIterator<Item = Datum>) -> Result<()> {
-        self.rows.push(row)?;
+        match self.distinct.as_deref_mut() {
+            None => self.rows.push(row)?,
+            Some(Distinct {
+                width,
+                keys,
+                row: new,
+            }) => {
+                new.clear();
+                new.extend(row);
+                let (number, is_new) = keys.insert(&new[..*width])?;
+                if is_new {
+                    self.rows.push_taken(new)?;
+                } else if compare_rows(&self.order, new, self.rows.row(number)).is_lt() {
+                    self.rows.replace(number, new)?;
+                }
+            }
+        }
         if self.rows.is_full() {
             self.spill(waiter)?;
         }
@@ -142,15 +157,17 @@ impl<'p> Sorter<'p> {
 
     fn sort(&self, waiter: Timed<'_>) -> Result<Vec<Place>> {
         let (order, rows) = (&self.order, &self.rows);
-        let prefix = |row: &[Datum]| order.first().map_or(0, |first| first.prefix(&row[0]));
-        let mut places: Vec<Place> = rows.iter().map(prefix).zip(0..).collect();
-        let compare = |a: &Place, b: &Place| {
-            let by_values = || compare_rows(order, rows.row(a.1), rows.row(b.1));
-            a.0.cmp(&b.0).then_with(by_values)
+        let (mut places, is_exact) = places(rows, order);
+        let compare = |a: &Place, b: &Place| match is_exact || a.0 != b.0 {
+            true => a.0.cmp(&b.0),
+            false => compare_rows(order, rows.row(a.1), rows.row(b.1)),
         };
         let pieces = places.chunks_mut(PIECE_ROWS).collect();
         in_parallel(self.run, waiter, pieces, |piece: &mut [Place], waiter| {
-            piece.sort_by(compare);
+            match is_exact {
+                true => piece.sort_by_key(|(packed, _)| *packed),
+                false => piece.sort_by(compare),
+            }
             match piece.len() {
                 PIECE_ROWS => waiter.check(),
                 _ => Ok(()),
@@ -188,6 +205,9 @@ impl<'p> Sorter<'p> {
         }
         self.runs.push(run.finish()?);
         self.rows = Rows::new(&self.run.memory, self.width);
+        if let Some(distinct) = &mut self.distinct {
+            distinct.keys.clear();
+        }
         Ok(())
     }
 
@@ -261,7 +281,14 @@ impl Sorted<'_> {
     #[inline]
     pub fn advance(&mut self) -> Result<()> {
         match self {
-            Sorted::Held(_, _, position) => *position += 1,
+            Sorted::Held(rows, places, position) => {
+                *position += 1;
+                if let Some((_, ahead)) = places.get(*position + ROWS_AHEAD) {
+                    let values = rows.row(*ahead).as_ptr_range();
+                    prefetch(values.start);
+                    prefetch(values.end.wrapping_byte_sub(1));
+                }
+            }
             Sorted::Merged(merge) => merge.advance()?,
         }
         Ok(())

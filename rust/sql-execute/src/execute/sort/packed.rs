@@ -1,0 +1,148 @@
+//! Packs the sort keys of a row into one number, so that most comparisons need not fetch the rows.
+//!
+//! Each key takes only the bits that the range of its values needs. With days from 100 to 115 and ids up to 1,000:
+//!
+//! ```text
+//!   ORDER BY day, id DESC     (103, 998)  ->  0011 0000000010
+//! ```
+//!
+//! The first key that does not fit, or that has no exact number, gives its highest bits. The rows then decide the ties.
+
+use std::mem::discriminant;
+
+use aurora_datum::Datum;
+use aurora_datum::mysql_dates::{date_floor, datetime_floor};
+
+use super::sorter::Direction;
+use crate::execute::rows::Rows;
+
+/// Numbers with more decimals, or larger ones, are slow to scale and would not fit.
+const SCALE_MAX: u16 = 30;
+const NUMERIC_BYTES_MAX: usize = 128;
+const TEXT_BYTES: usize = 14;
+
+/// A number that never contradicts the order of a column's values, and whether only equal values have it.
+fn number_of(value: &Datum, scale: u16) -> Option<(i128, bool)> {
+    let of_float = |value: f64| {
+        // Adding zero turns -0 into 0. All NaNs are equal, and the largest values.
+        let bits = (value + 0.0).to_bits().cast_signed();
+        match bits {
+            _ if value.is_nan() => i64::MAX,
+            ..0 => bits ^ i64::MAX,
+            _ => bits,
+        }
+    };
+    let (number, is_exact) = match value {
+        Datum::Int(value) | Datum::Time(value) | Datum::TimestampTz(value) => (*value, true),
+        Datum::Bool(value) => (i64::from(*value), true),
+        Datum::Label(label) => (label.number, true),
+        Datum::Float4(value) => (of_float((*value).into()), true),
+        Datum::Float8(value) => (of_float(*value), true),
+        Datum::Date(days) => (date_floor(*days).into(), date_floor(*days) == *days),
+        Datum::Timestamp(us) => (datetime_floor(*us), datetime_floor(*us) == *us),
+        Datum::Numeric(number) if scale <= SCALE_MAX && value.heap_bytes() <= NUMERIC_BYTES_MAX => {
+            return Some((number.unscaled_at(scale)?, true));
+        }
+        Datum::Text(text) => return Some((leading(text.as_bytes()), false)),
+        Datum::Bytes(bytes) => return Some((leading(bytes), false)),
+        _ => return None,
+    };
+    Some((number.into(), is_exact))
+}
+
+fn leading(bytes: &[u8]) -> i128 {
+    let (mut padded, count) = ([0; 16], bytes.len().min(TEXT_BYTES));
+    padded[16 - TEXT_BYTES..][..count].copy_from_slice(&bytes[..count]);
+    i128::from_be_bytes(padded)
+}
+
+/// The numbers of one column.
+struct Range {
+    scale: u16,
+    least: i128,
+    greatest: i128,
+    has_null: bool,
+    is_exact: bool,
+}
+
+impl Range {
+    /// `None` if a value has no number.
+    fn of(rows: &Rows<'_>, column: usize) -> Option<Range> {
+        let values = || rows.iter().map(|row| &row[column]);
+        let first = values().find(|value| !value.is_null());
+        let scale_of = |value: &Datum| match value {
+            Datum::Numeric(number) => number.scale(),
+            _ => 0,
+        };
+        let scale = match first {
+            Some(Datum::Numeric(_)) => values().map(scale_of).max()?,
+            _ => 0,
+        };
+        let (start, _) = first.map_or(Some((0, true)), |value| number_of(value, scale))?;
+        let mut range = Range {
+            scale,
+            least: start,
+            greatest: start,
+            has_null: false,
+            is_exact: true,
+        };
+        for value in values() {
+            if value.is_null() {
+                range.has_null = true;
+                continue;
+            }
+            let is_alike = first.is_some_and(|first| discriminant(first) == discriminant(value));
+            let (number, is_exact) = number_of(value, scale).filter(|_| is_alike)?;
+            (range.least, range.greatest) = (range.least.min(number), range.greatest.max(number));
+            range.is_exact &= is_exact;
+        }
+        Some(range)
+    }
+
+    /// The highest code. That of null is the lowest or the highest.
+    fn code_max(&self) -> u128 {
+        (self.greatest.abs_diff(self.least)).saturating_add(self.has_null.into())
+    }
+
+    #[inline]
+    fn code(&self, value: &Datum, direction: Direction) -> u128 {
+        let Some((number, _)) = number_of(value, self.scale) else {
+            return if direction.nulls_first {
+                0
+            } else {
+                self.code_max()
+            };
+        };
+        let first = if direction.descending {
+            self.greatest
+        } else {
+            self.least
+        };
+        (number.abs_diff(first)).saturating_add((self.has_null && direction.nulls_first).into())
+    }
+}
+
+/// The packed keys of a row, and the row's number.
+pub(super) type Place = (u64, usize);
+
+/// The place of each row, and whether rows with the same packed keys are equal in all keys.
+pub(super) fn places(rows: &Rows<'_>, order: &[Direction]) -> (Vec<Place>, bool) {
+    let mut places: Vec<Place> = (0..rows.len()).map(|row| (0, row)).collect();
+    let mut free = u64::BITS;
+    for (column, direction) in order.iter().enumerate() {
+        let Some(range) = (free > 0).then(|| Range::of(rows, column)).flatten() else {
+            return (places, false);
+        };
+        let needed = u128::BITS - range.code_max().leading_zeros();
+        let bits = needed.min(free);
+        for ((packed, _), row) in places.iter_mut().zip(rows.iter()) {
+            let code = range.code(&row[column], *direction) >> (needed - bits);
+            *packed = packed.checked_shl(bits).unwrap_or(0) | code as u64;
+        }
+        free -= bits;
+        if bits < needed || !range.is_exact {
+            return (places, false);
+        }
+    }
+    (places, true)
+}
