@@ -13,17 +13,28 @@ use crate::optimize::system_lookup::reads_only_catalog;
 use crate::optimize::unnest::{LaterJoin, decorrelated};
 use crate::optimize::{Optimizer, take};
 use crate::plan::{
-    Expr, ExprKind, JoinKind, Plan, Slot, SlotSet, Subquery, SubqueryKind, substitute,
+    Expr, ExprKind, JoinKind, Plan, Slot, SlotSet, Subquery, SubqueryKind, is_null_with, substitute,
 };
 
 /// With fewer outer rows, a join saves nothing.
 const RUNS_MIN: f64 = 2.0;
 
+/// Whether the value is null without a group.
+fn needs_group((value, (_, groups, _)): &(Expr, LaterJoin)) -> bool {
+    is_null_with(value, &groups.own_slots().into_iter().collect())
+}
+
 impl Optimizer<'_> {
+    fn is_safe(&self, (_, groups, on): &LaterJoin) -> bool {
+        Risk::of_plan(groups, self.values) == Risk::None
+            && on.iter().all(|of| Risk::of(of, self.values) == Risk::None)
+            && !reads_only_catalog(groups)
+    }
+
     /// Replaces the subqueries of an expression, and adds their joins to `later`.
     ///
-    /// `is_required` says that a row of the result needs the value, as it does that of a comparison in WHERE. Any other
-    /// subquery is replaced only if it cannot fail, because the join also computes groups that no row asks for.
+    /// `is_required` says that no row passes if the value is null, as for a comparison in WHERE. Unless a row then needs
+    /// its group, a subquery is replaced only if it cannot fail, because the join computes groups that no row asks for.
     pub(super) fn group_aggregates(
         &mut self,
         expr: &mut Expr,
@@ -33,13 +44,8 @@ impl Optimizer<'_> {
         use ExprKind as E;
         let is_required = match &expr.kind {
             E::Subquery(subquery) if subquery.kind == SubqueryKind::Scalar => {
-                let is_safe = |(_, (_, plan, on)): &(Expr, LaterJoin), values| {
-                    Risk::of_plan(plan, values) == Risk::None
-                        && on.iter().all(|of| Risk::of(of, values) == Risk::None)
-                        && !reads_only_catalog(plan)
-                };
                 if let Some(found) = self.grouped(subquery, expr.ty, outer)
-                    && (is_required || is_safe(&found, self.values))
+                    && (is_required && needs_group(&found) || self.is_safe(&found.1))
                 {
                     *expr = found.0;
                     later.push(found.1);

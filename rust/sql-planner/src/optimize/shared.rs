@@ -86,10 +86,16 @@ pub(super) fn filter_for_readers(statement: &mut Statement, values: Values<'_>) 
             Action::Query(query) => query,
             Action::Change(change) => &change.source,
         };
+        let mut failing = SlotSet::new();
+        add_failing(&query.plan, values, &mut failing);
         let sources = changes.values().map(|change| &change.source);
         for reader in later.iter().chain(sources).chain([main]) {
             each_filtered(&reader.plan, index, &[], &mut |slots, conditions| {
-                wanted.extend(wanted_rows((slots, conditions), &query.slots, values));
+                wanted.extend(wanted_rows(
+                    (slots, conditions),
+                    (&query.slots, &failing),
+                    values,
+                ));
             });
         }
         let filter = (wanted.len() == readers).then(|| Expr::any(wanted));
@@ -102,13 +108,45 @@ pub(super) fn filter_for_readers(statement: &mut Statement, values: Values<'_>) 
     all
 }
 
+/// Collects the computed slots that can fail. A condition on one could move below the join that removes its bad rows.
+fn add_failing(plan: &Plan, values: Values<'_>, failing: &mut SlotSet) {
+    for input in plan.inputs() {
+        recurse(|| add_failing(input, values, failing));
+    }
+    let computed = match plan {
+        Plan::Compute { columns, .. } => columns,
+        Plan::Aggregate(aggregate) => &aggregate.keys,
+        Plan::Set { inputs, slots, .. } => {
+            for (slot, own) in inputs
+                .iter()
+                .flat_map(|input| slots.iter().zip(&input.slots))
+            {
+                if failing.contains(own) {
+                    failing.insert(*slot);
+                }
+            }
+            return;
+        }
+        _ => return,
+    };
+    for (slot, value) in computed {
+        if Risk::of(value, values) > Risk::None || !value.slots().is_disjoint(failing) {
+            failing.insert(*slot);
+        }
+    }
+}
+
 /// What the conditions above a reader require of its `slots`, in terms of the query's `own` slots.
 fn wanted_rows(
     (slots, conditions): (&[Slot], &[&Expr]),
-    own: &[Slot],
+    (own, failing): (&[Slot], &SlotSet),
     values: Values<'_>,
 ) -> Option<Expr> {
-    let read = SlotSet::from_iter(slots.iter().copied());
+    let usable = slots
+        .iter()
+        .zip(own)
+        .filter(|(_, own)| !failing.contains(own));
+    let read: SlotSet = usable.map(|(slot, _)| *slot).collect();
     let parts = split_all(conditions.iter().copied().cloned().collect());
     let parts = parts.into_iter().filter_map(|part| {
         let part = match part.slots().is_subset(&read) {
