@@ -294,7 +294,8 @@ pub(super) fn take_through(
     );
     let mut moved = take_independent(conditions, &blocked);
     // An OR that has to stay may still imply something about the other columns.
-    let ors = (conditions.iter()).filter(|of| matches!(of.kind, ExprKind::Or(_)));
+    let has_effects = columns.iter().any(|(_, value)| value.is_volatile());
+    let ors = (conditions.iter()).filter(|of| matches!(of.kind, ExprKind::Or(_)) && !has_effects);
     moved.extend(ors.filter_map(|of| implied_for(of, &(&of.slots() - &blocked))));
     moved
         .iter_mut()

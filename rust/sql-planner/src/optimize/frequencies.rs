@@ -44,6 +44,14 @@ impl Frequencies {
         !self.common.is_empty()
     }
 
+    /// The share of the most common value, if there is one.
+    pub fn top_share(&self) -> f64 {
+        self.common
+            .iter()
+            .map(|(_, share)| *share)
+            .fold(0.0, f64::max)
+    }
+
     fn other_values(&self) -> f64 {
         (self.values - self.common.len() as f64).max(1.0)
     }

@@ -176,7 +176,9 @@ impl Optimizer<'_> {
         }
         let to_beat = best.estimate.cost_of(share);
         let may_win = estimate(0.0, ours.rows * SEEK_COST).cost_of(share) < to_beat;
-        if may_win && let Some((plan, cost)) = self.lookup(kind, right, conditions)? {
+        if may_win
+            && let Some((Planned { plan, .. }, cost)) = self.lookup(kind, right, conditions)?
+        {
             // The first lookup is made whatever the share.
             let lookups = estimate(cost, (ours.rows - 1.0).max(0.0) * cost);
             if lookups.cost_of(share) < to_beat {
@@ -192,7 +194,7 @@ impl Optimizer<'_> {
         kind: JoinKind,
         right: &Side,
         conditions: &[Expr],
-    ) -> Result<Option<(Plan, f64)>> {
+    ) -> Result<Option<(Planned, f64)>> {
         let source = right.source.as_ref().filter(|source| {
             kind != JoinKind::Full && !conditions.is_empty() && is_repeatable(&source.plan)
         });
@@ -209,7 +211,7 @@ impl Optimizer<'_> {
             .and_then(|each| {
                 let misses = (whole * MISS_SHARE).min(MISS_COST_MAX);
                 let cost = self.cost_for(&goal, &each.estimate) + misses;
-                (cost < whole).then_some((each.plan, cost))
+                (cost < whole).then_some((each, cost))
             }))
     }
 

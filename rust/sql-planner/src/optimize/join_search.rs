@@ -19,13 +19,17 @@ use crate::optimize::cost::{
 use crate::optimize::join::Joins;
 use crate::optimize::join_graph::{Graph, Inputs, has, only};
 use crate::optimize::join_method::{Chosen, Method, Side};
-use crate::plan::{JoinKind, Plan};
+use crate::optimize::sample::KEPT_ROWS;
+use crate::plan::{Comparison, Expr, ExprKind, JoinKind, Plan};
 
 /// More inputs keep their greedy order.
 const INPUTS_MAX: usize = 12;
-/// The ways to split a set in two that one statement may try. There are 3 to the power of the number of inputs.
-pub(super) const SPLITS_MAX: usize = 2_000_000;
-const SPLIT_COST: f64 = 2.0;
+/// The joins of two sets that one statement may rate. It bounds the time of planning, which has no other limit.
+pub(super) const SPLITS_MAX: usize = 100_000;
+/// A search rates one join for so much of the first plan's cost, and then takes about half as long as that plan would.
+const SPLIT_COST: f64 = 30.0;
+/// Passing over so many pairs of sets that cannot be joined takes as long as rating one.
+const SKIPS_PER_SPLIT: usize = 100;
 
 // The costs of a row in a batch.
 const OUTPUT_COST: f64 = 0.05;
@@ -33,6 +37,9 @@ const FILTER_KEY_COST: f64 = 0.1;
 const FILTER_ROW_COST: f64 = 0.02;
 /// The executor makes no filter of more keys.
 const FILTER_KEYS_MAX: f64 = 1e6;
+/// A filter may be missing when the plan runs, as when its keys exceed the memory limit. So this share of what it saves in
+/// earlier joins does not count, and the joins that remove the most rows come first.
+const DOUBT: f64 = 0.2;
 /// The share of a subquery's cost that its scans have, which no filter reduces.
 const SCANNING_SHARE: f64 = 0.3;
 
@@ -69,15 +76,22 @@ impl Tree {
 struct Filter {
     targets: Inputs,
     share: f64,
+    values: f64,
+}
+
+/// What is expected of one lookup, for a value like any other.
+#[derive(Clone, Copy)]
+struct Lookup {
     cost: f64,
+    rows: f64,
 }
 
 struct Search<'g, 'j> {
     graph: &'g Graph<'j>,
     /// The best tree of each set, if it has one.
     trees: Vec<Option<Tree>>,
-    /// The cost of a lookup in an input, by the positions of the links and tests that it can use.
-    lookups: FxHashMap<(usize, Vec<usize>), Option<f64>>,
+    /// The lookups in an input, by the positions of the links and tests that it can use.
+    lookups: FxHashMap<(usize, Vec<usize>), Option<Lookup>>,
     build_cost: f64,
 }
 
@@ -136,7 +150,7 @@ impl Search<'_, '_> {
             Some(Filter {
                 targets: filtered.fold(1 << first.input, |set, (_, key)| set | (1 << key.input)),
                 share: (link.shares[link.first_in(source)?][at] * values).min(1.0),
-                cost: values * FILTER_KEY_COST + graph.inputs[first.input].rows * FILTER_ROW_COST,
+                values,
             })
         });
         filters.collect()
@@ -154,8 +168,6 @@ impl Search<'_, '_> {
     fn hashed(&self, (left, right): (Inputs, Inputs), rows: f64, step: Step) -> Option<Tree> {
         let ((ours, theirs), kind) = (self.sides(left, right)?, self.kind(right));
         let (source, target, filters) = match (step, kind) {
-            // An inner join swaps its sides instead.
-            (Step::LeftFirst, JoinKind::Inner) => return None,
             (Step::LeftFirst, _) => (ours, theirs, self.filters((left, ours.rows), right)),
             (_, JoinKind::Inner | JoinKind::Semi) => (
                 theirs,
@@ -164,10 +176,14 @@ impl Search<'_, '_> {
             ),
             _ => (theirs, ours, Vec::new()),
         };
+        let doubt = if target.last.is_some() { DOUBT } else { 0.0 };
         let reduced = |(inputs, cost): (Inputs, f64)| {
             let own = filters.iter().filter(|filter| filter.targets & inputs != 0);
             match own.map(|filter| filter.share).reduce(f64::min) {
-                Some(share) => (inputs | source.reached, cost * share),
+                Some(share) => (
+                    inputs | source.reached,
+                    cost * (share + (1.0 - share) * doubt),
+                ),
                 None => (inputs, cost),
             }
         };
@@ -187,27 +203,45 @@ impl Search<'_, '_> {
         let reached = ours.reached | theirs.reached;
         let parts = target.parts.iter().copied().map(reduced);
         let parts = parts.chain(source.parts.iter().copied());
-        let own = [probe, build, (reached, rows * self.row_cost(left, right))];
+        let filtering = (
+            target.reached,
+            filters.len() as f64 * target.rows * FILTER_ROW_COST,
+        );
+        let own = [
+            probe,
+            build,
+            filtering,
+            (reached, rows * self.row_cost(left, right)),
+        ];
         let tree = Tree {
             last: Some((left, step)),
             rows,
             startup,
             total: 0.0,
-            fixed: ours.fixed + theirs.fixed + filters.iter().map(|of| of.cost).sum::<f64>(),
+            fixed: ours.fixed
+                + theirs.fixed
+                + filters
+                    .iter()
+                    .map(|of| of.values * FILTER_KEY_COST)
+                    .sum::<f64>(),
             parts: parts.chain(own).collect(),
             reached,
         };
         Some(tree.summed())
     }
 
-    /// A nested loop with lookups of this cost.
-    fn looked_up(&self, (left, right): (Inputs, Inputs), rows: f64, each: f64) -> Option<Tree> {
+    /// A nested loop.
+    fn looked_up(&self, (left, right): (Inputs, Inputs), rows: f64, each: Lookup) -> Option<Tree> {
         let ours = self.trees[left].as_ref()?;
-        let cost = ours.rows * each + rows * self.row_cost(left, right);
+        // Common values find more rows than others.
+        let usual = (each.rows * ours.rows).max(1.0);
+        let cost = ours.rows
+            * (each.cost + (each.cost - SEEK_COST).max(0.0) * (rows / usual - 1.0).max(0.0))
+            + rows * self.row_cost(left, right);
         let tree = Tree {
             last: Some((left, Step::Lookup)),
             rows,
-            startup: ours.startup + each,
+            startup: ours.startup + each.cost,
             parts: [&ours.parts[..], &[(ours.reached, cost)]].concat(),
             ..*ours
         };
@@ -230,11 +264,14 @@ impl Optimizer<'_> {
         if count > INPUTS_MAX || self.access_paths == AccessPaths::Off {
             return Ok(None);
         }
-        let splits = 3_usize.pow(count as u32);
-        if cost < COSTLY + splits as f64 * SPLIT_COST || splits > self.splits_left {
+        let cost = cost + self.hidden_rows(joins);
+        let splits = ((cost / SPLIT_COST) as usize).min(self.splits_left);
+        let skipped = 3_usize.pow(count as u32) / SKIPS_PER_SPLIT;
+        if cost < COSTLY || splits <= skipped {
             return Ok(None);
         }
-        self.splits_left -= splits;
+        let floor = self.splits_left - splits;
+        self.splits_left -= skipped;
         let Some(graph) = self.join_graph(joins)? else {
             return Ok(None);
         };
@@ -251,20 +288,57 @@ impl Optimizer<'_> {
             if set.count_ones() > 1 {
                 self.search_set(&mut search, set)?;
             }
+            if self.splits_left <= floor {
+                return Ok(None);
+            }
         }
         let joined = self.join_tree(&search, graph.all())?;
         Ok(joined.map(|(side, _)| self.filter(side.planned, graph.last.clone())))
     }
 
+    /// The rows that a first plan may have overlooked: those of a common key, which a condition on a small table can select.
+    fn hidden_rows(&self, joins: &Joins) -> f64 {
+        let rows_of = |(key, other): (&Expr, &Expr)| {
+            let slot = other.as_slot()?;
+            let side = joins.sides.iter().find(|side| side.slots.contains(&slot))?;
+            let is_selected = !side.source.as_ref()?.conditions.is_empty()
+                && self.column_size(other)?.0 <= KEPT_ROWS as f64;
+            Some(
+                self.frequencies(key).filter(|_| is_selected)?.top_share()
+                    * self.column_size(key)?.0,
+            )
+        };
+        let pairs = joins.conditions.iter().filter_map(|of| match &of.kind {
+            ExprKind::Compare(Comparison::Eq, a, b) => Some([(&**a, &**b), (&**b, &**a)]),
+            _ => None,
+        });
+        pairs.flatten().filter_map(rows_of).sum()
+    }
+
     fn search_set(&mut self, search: &mut Search<'_, '_>, set: Inputs) -> Result<()> {
-        let (rows, mut right) = (search.graph.rows(set), (set - 1) & set);
+        let (mut rows, mut right) = (None, (set - 1) & set);
         while right != 0 {
-            for step in [Step::RightFirst, Step::LeftFirst] {
-                search.offer(set, search.hashed((set ^ right, right), rows, step));
+            if search.sides(set ^ right, right).is_some() {
+                let rows = *rows.get_or_insert_with(|| search.graph.rows(set));
+                self.splits_left = self.splits_left.saturating_sub(1);
+                search.offer(
+                    set,
+                    search.hashed((set ^ right, right), rows, Step::RightFirst),
+                );
+                // An inner join swaps its sides instead.
+                if search.kind(right) != JoinKind::Inner {
+                    search.offer(
+                        set,
+                        search.hashed((set ^ right, right), rows, Step::LeftFirst),
+                    );
+                }
             }
             right = (right - 1) & set;
         }
-        let Some(to_beat) = search.trees[set].as_ref().map(|best| best.total) else {
+        let Some((rows, to_beat)) = search.trees[set]
+            .as_ref()
+            .map(|best| (best.rows, best.total))
+        else {
             return Ok(());
         };
         for input in members(set) {
@@ -283,7 +357,7 @@ impl Optimizer<'_> {
         search: &mut Search<'_, '_>,
         left: Inputs,
         input: usize,
-    ) -> Result<Option<f64>> {
+    ) -> Result<Option<Lookup>> {
         let (graph, right) = (search.graph, 1 << input);
         let links = graph.links.iter().map(|link| link.connects(left, right));
         let usable = links.chain(graph.tests.iter().map(|test| test.connects(left, right)));
@@ -296,7 +370,10 @@ impl Optimizer<'_> {
             &graph.inputs[input],
             graph.conditions(&members(left), &[input]),
         );
-        let cost = (self.lookup(own.kind, own.side, &conditions)?).map(|(_, cost)| cost);
+        let cost = (self.lookup(own.kind, own.side, &conditions)?).map(|(each, cost)| Lookup {
+            cost,
+            rows: each.estimate.rows,
+        });
         search.lookups.insert(key, cost);
         Ok(cost)
     }
@@ -325,8 +402,8 @@ impl Optimizer<'_> {
         );
         let method = match step {
             Step::Lookup => (self.lookup(kind, &theirs, &conditions)?)
-                .map_or(Method::RightFirst, |(plan, _)| {
-                    Method::Lookup(Box::new(plan))
+                .map_or(Method::RightFirst, |(each, _)| {
+                    Method::Lookup(Box::new(each.plan))
                 }),
             Step::RightFirst => Method::RightFirst,
             Step::LeftFirst => Method::LeftFirst,

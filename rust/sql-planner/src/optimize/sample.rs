@@ -16,7 +16,7 @@ use crate::optimize::frequencies::Frequencies;
 
 const LEAVES: usize = 48;
 /// Rows on which conditions are tried.
-const KEPT_ROWS: usize = 1536;
+pub(super) const KEPT_ROWS: usize = 1536;
 /// The values of a column are not kept if one is larger.
 const VALUE_BYTES_MAX: usize = 512;
 /// The most common values that are kept of a column.
