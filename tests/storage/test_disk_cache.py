@@ -3,6 +3,7 @@
 import contextlib
 import os
 import random
+import tempfile
 from pathlib import Path
 
 import pytest
@@ -97,3 +98,67 @@ def test_it_takes_no_more_than_it_may(filled, options, size):
         for _ in range(2):
             assert set(read_all(db, db.table("items", Item)).values()) == {0}
         assert temporary_bytes(filled) == size
+
+
+class Tagged(au.Row, key="id", indexes=[au.index("by_tag", "tag")]):
+    id: int
+    tag: int
+    version: int
+    payload: bytes
+
+
+def bytes_read():
+    """The bytes that this thread has read from files."""
+    return int(Path("/proc/thread-self/io").read_text().split()[1])
+
+
+def reads_without_waiting(folder):
+    with tempfile.TemporaryFile(dir=folder) as file:
+        try:
+            os.preadv(file.fileno(), [bytearray(1)], 0, os.RWF_NOWAIT)
+        except OSError:
+            return False
+        return True
+
+
+def look_up_all(view, table):
+    """The versions of some rows, by every kind of read that can use an excerpt."""
+    versions, index = set(), table.index("by_tag")
+    for key in random.Random(4).sample(range(0, 2 * ROWS - 20, 2), 400):
+        rows = [view.get(table, key), *view.range(index, prefix=-key), *view.range(table, key + 1, limit=3)]
+        rows += view.get_many(table, [(key + ROWS) % (2 * ROWS), key + 8, key + 10])
+        assert [row.id - key for row in rows] == [0, 0, 2, 4, 6, (key + ROWS) % (2 * ROWS) - key, 8, 10]
+        assert view.get(table, key + 1) is None
+        versions |= {row.version for row in rows}
+    return versions
+
+
+@pytest.mark.parametrize("shared", [False, True])
+def test_lookups_read_a_small_part_of_the_current_leaf(cluster_dir, shared):
+    with au.open(cluster_dir, cache_bytes=SMALL, shared=shared) as db:
+        table, keys = db.create_table("tagged", Tagged), range(0, 2 * ROWS, 2)
+        db.load(table, ((key, -key, 0, os.urandom(900)) for key in keys))
+        if not reads_without_waiting(cluster_dir):
+            pytest.skip("the file system cannot read without waiting")
+        sample = random.Random(5).sample(keys, 4_000)
+        assert all(db.get(table, key).id == key for key in sample)
+        before = bytes_read()
+        assert all(db.get(table, key).id == key for key in sample)
+        assert bytes_read() - before < len(sample) * 8_192
+        with db.transaction() as tx:
+            tx.update(table, 0, tag=0)
+        first = tx.committed
+        with db.view() as old:
+            assert look_up_all(old, table) == {0}
+            with db.transaction() as tx:
+                for key in keys:
+                    tx.update(table, key, version=1)
+            for _ in range(3):
+                with db.view() as view:
+                    assert look_up_all(view, table) == {1}
+            assert look_up_all(old, table) == {0}
+        with db.view() as view:
+            assert look_up_all(view, table) == {1}
+        db.backtrack(first)
+        with db.view() as view:
+            assert look_up_all(view, db.table("tagged", Tagged)) == {0}

@@ -77,6 +77,7 @@ impl<V: Volume> Engine<V> {
         // The transaction holds the row's lock, and has verified that the row is unchanged since its snapshot.
         let before = match &earlier {
             Some(earlier) => self.written(txn, table, key, earlier)?,
+            None if matches!(write, Write::Put { new: true, .. }) => None,
             None => self.locked_row(txn, table, key)?,
         };
         self.derive_from(

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{Lsn, Page, PageId};
+use aurora_page::{Lsn, Page, PageId, PageKind};
 use aurora_redo::Record;
 use smallvec::SmallVec;
 
@@ -48,6 +48,8 @@ pub(super) enum Lookup {
 pub(super) struct Frame {
     page: PageId,
     head: Option<Arc<Page>>,
+    /// The LSN of `head`, so that a sweep need not load each page's header.
+    head_lsn: Lsn,
     older: OlderVersions,
     /// On a replica or follower, while there is no head: the page's latest redo records, without gaps.
     unapplied: Tail,
@@ -75,6 +77,11 @@ impl Frame {
         self.head.as_ref()
     }
 
+    /// The LSN of the head, or [`Lsn::NONE`] if the frame has never had one.
+    pub fn head_lsn(&self) -> Lsn {
+        self.head_lsn
+    }
+
     /// Starts to load the fields that a lookup reads into the CPU's cache.
     #[inline]
     pub fn prefetch(&self) {
@@ -98,7 +105,7 @@ impl Frame {
     #[inline]
     pub fn lookup(&self, at: Lsn) -> Lookup {
         match &self.head {
-            Some(head) if head.lsn() <= at => Lookup::Hit(head.clone()),
+            Some(head) if self.head_lsn <= at => Lookup::Hit(head.clone()),
             _ => self.lookup_older(at),
         }
     }
@@ -132,8 +139,26 @@ impl Frame {
     pub fn set_head(&mut self, page: Arc<Page>) {
         debug_assert!(self.head.is_none());
         self.old.retain(|version| version.page.lsn() != page.lsn());
-        self.head = Some(page);
+        self.put_head(page);
+    }
+
+    fn put_head(&mut self, page: Arc<Page>) {
+        (self.head_lsn, self.head) = (page.lsn(), Some(page));
         self.unapplied = Tail::default();
+    }
+
+    /// Whether the head is the version at `at`.
+    #[inline]
+    pub fn has_head_at(&self, at: Lsn) -> bool {
+        self.head.is_some() && self.head_lsn <= at
+    }
+
+    /// Removes the head, if it is a durable leaf that no reader holds and there is no older version to reuse.
+    pub fn take_lone_leaf(&mut self, vdl: Lsn) -> Option<Page> {
+        let is_free = self.older.is_empty() && self.head_lsn <= vdl;
+        let head = (self.head).take_if(|head| is_free && head.kind() == PageKind::Leaf)?;
+        let taken = Arc::try_unwrap(head);
+        taken.map_err(|held| self.head = Some(held)).ok()
     }
 
     /// Buffers redo that cannot be applied, because there is no head.
@@ -178,26 +203,23 @@ impl Frame {
         if let Some(before) = before {
             self.older.push(before, records, vdl);
         }
-        self.head = Some(new);
-        self.unapplied = Tail::default();
+        self.put_head(new);
     }
 
     /// Makes `new` the head, without keeping the means to rebuild the versions before it.
     pub fn replace_head(&mut self, new: Arc<Page>) {
         self.older = OlderVersions::default();
-        self.head = Some(new);
-        self.unapplied = Tail::default();
+        self.put_head(new);
     }
 
     /// Removes an older version whose memory can hold the next draft, as [`OlderVersions::take`] does.
     pub fn take_older(&mut self, horizon: Horizon) -> Option<Base> {
-        self.older.take(self.head.as_ref()?.lsn(), horizon)
+        self.older.take(self.head_lsn, horizon)
     }
 
     /// Drops the older versions of a page that has not changed for long. Returns whether there were any.
     pub fn drop_older_if_cold(&mut self, vdl: Lsn) -> bool {
-        let is_cold = |head: &Arc<Page>| is_cold(head.lsn(), vdl);
-        let drops = !self.older.is_empty() && self.head.as_ref().is_some_and(is_cold);
+        let drops = !self.older.is_empty() && is_cold(self.head_lsn, vdl);
         if drops {
             self.older = OlderVersions::default();
         }
@@ -222,7 +244,7 @@ impl Frame {
 
     /// Whether storage can serve every version in this frame, so that it may be evicted.
     pub fn is_durable(&self, vdl: Lsn) -> bool {
-        self.head.as_ref().is_none_or(|head| head.lsn() <= vdl)
+        self.head.is_none() || self.head_lsn <= vdl
     }
 
     /// The bytes currently charged to the shard's budget.

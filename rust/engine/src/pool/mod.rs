@@ -263,8 +263,7 @@ impl Pool {
 
     /// Whether the page as of `at` is cached or can be rebuilt from the cache.
     pub fn has(&self, page: PageId, at: Lsn) -> bool {
-        let shard = self.slot(page).shard.read();
-        !matches!(shard.lookup(page, at), Lookup::Miss)
+        self.slot(page).shard.read().has(page, at)
     }
 
     /// Starts to load the first `bytes` of cached pages into the CPU's cache. Reaching a page takes three dependent cache
@@ -321,6 +320,18 @@ impl Pool {
         };
         let draft = draft_of(&head, base);
         Ok((head, draft))
+    }
+
+    /// Evicts a leaf and returns it, so that it becomes a draft without a copy. Returns `None` if a reader holds it, or
+    /// if [`Pool::draft`] can reuse an older version. The caller must hold the commit lock, and every commit so far
+    /// must be durable: storage then serves all read points at which the leaf had this content.
+    pub fn take_leaf(&self, page: PageId, vdl: Lsn) -> Option<Page> {
+        self.slot(page).shard.write().take_lone_leaf(page, vdl)
+    }
+
+    /// Whether a read point below `at` was in use lately.
+    pub fn has_reader_below(&self, at: Lsn) -> bool {
+        self.horizon(at).oldest_reader < at
     }
 
     /// The LSN of the page's cached head, if that is above the VDL.
@@ -387,7 +398,7 @@ impl Pool {
     }
 
     /// Makes `new` the head of its page. `records` lead from `old` to `new`. `old` is `None` if they begin by
-    /// formatting the page.
+    /// formatting the page, or if the page came from [`Pool::take_leaf`].
     pub fn publish(&self, old: Option<Arc<Page>>, new: Arc<Page>, records: Vec<Record>, vdl: Lsn) {
         self.slot(new.id())
             .shard

@@ -119,7 +119,7 @@ impl Shard {
 
     /// As [`Shard::lookup`], but a miss unless the read point is valid and the head is above it.
     pub fn lookup_older(&self, page: PageId, at: Lsn) -> Lookup {
-        let is_later = |frame: &&Frame| frame.head().is_some_and(|head| head.lsn() > at);
+        let is_later = |frame: &&Frame| frame.head_lsn() > at;
         match self.frame(page).filter(is_later) {
             Some(frame) if self.check(at).is_ok() => frame.lookup(at),
             _ => Lookup::Miss,
@@ -151,6 +151,21 @@ impl Shard {
         frame.mark();
         self.bytes = self.bytes + frame.weight() - frame.recharge();
         Some((head, base))
+    }
+
+    /// Evicts a leaf and returns it, if [`Frame::take_lone_leaf`] allows that.
+    pub fn take_lone_leaf(&mut self, page: PageId, vdl: Lsn) -> Option<Page> {
+        let at = *self.index.get(&page)?;
+        let leaf = self.frames[at].take_lone_leaf(vdl)?;
+        self.remove(at);
+        Some(leaf)
+    }
+
+    /// Whether [`Shard::lookup`] would find the page.
+    pub fn has(&self, page: PageId, at: Lsn) -> bool {
+        let has =
+            |frame: &Frame| frame.has_head_at(at) || !matches!(frame.lookup(at), Lookup::Miss);
+        self.frame(page).is_some_and(has)
     }
 
     /// Caches an older version, if the page still has a frame.
@@ -391,9 +406,7 @@ impl Shard {
             self.index.insert(moved.page(), at);
         }
         self.bytes -= frame.charged_bytes();
-        if let Some(head) = frame.head() {
-            self.floor = self.floor.max(head.lsn());
-        }
+        self.floor = self.floor.max(frame.head_lsn());
     }
 
     pub fn evict_all(&mut self, vdl: Lsn) {

@@ -100,7 +100,7 @@ fn a_stale_fetch_does_not_become_the_head() {
 }
 
 #[test]
-fn every_read_point_between_base_and_head_is_served_from_memory() {
+fn every_read_point_since_the_oldest_version_is_served_from_memory() {
     let pool = pool();
     pool.install(ID, version(ID, 10), Lsn(15), Lsn(15), 0)
         .unwrap();
@@ -122,18 +122,18 @@ fn every_read_point_between_base_and_head_is_served_from_memory() {
 }
 
 #[test]
-fn a_draft_made_of_the_base_equals_a_copy_of_the_head() {
+fn a_draft_made_of_an_older_version_equals_a_copy_of_the_head() {
     let pool = pool();
     pool.install(ID, version(ID, 10), Lsn(15), Lsn(15), 0)
         .unwrap();
     commit(&pool, ID, 20, 15);
-    // The base is not recycled while a reader holds it.
+    // A version is not reused while a reader holds it.
     let held = pool.at(ID, Lsn(15), Lsn(25)).unwrap();
     assert_eq!(pool.draft(ID, Lsn(25)).unwrap().1, version(ID, 20));
     assert_eq!(*held, version(ID, 10));
     drop(held);
     assert_eq!(pool.draft(ID, Lsn(25)).unwrap().1, version(ID, 20));
-    // Now the base is gone: the head is still cached, but older read points miss.
+    // Now it is gone: the head is still cached, but older read points miss.
     assert_eq!(*pool.at(ID, Lsn(25), Lsn(25)).unwrap(), version(ID, 20));
     assert!(is_missing(&pool, 15, 25));
     commit(&pool, ID, 30, 25);

@@ -18,7 +18,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use aurora_page::{
-    InnerRef, KeyBuf, LeafRef, Lsn, ObjectId, OverflowView, Page, PageId, PageKind, chunk_capacity,
+    InnerRef, KeyBuf, LeafRef, Lsn, ObjectId, OverflowView, Page, PageId, PageKind, Value,
+    chunk_capacity,
 };
 use aurora_proto::Volume;
 use smallvec::SmallVec;
@@ -227,7 +228,7 @@ impl<V: Volume> Engine<V> {
             return Ok(());
         }
         while let Some(commit_fetch) = &mut txn.commit_fetch {
-            if txn.applied.is_none() {
+            if txn.applied.is_none() && commit_fetch.has_missed {
                 self.check_memory(txn.pins.count(), commit_fetch)?;
             }
             self.await_next(commit_fetch)?;
@@ -244,7 +245,7 @@ impl<V: Volume> Engine<V> {
             missing.iter().for_each(|page| pins.add(*page));
             txn.commit_fetch = Some(Box::new(CommitFetch {
                 missing,
-                ..CommitFetch::default()
+                ..CommitFetch::after_miss()
             }));
         }
         Ok(())
@@ -294,6 +295,7 @@ impl<V: Volume> Engine<V> {
             missing,
             arrived,
             requested,
+            ..
         } = commit_fetch;
         let has_arrived = |page: &&PageId| self.pool.has(**page, Lsn::MAX);
         *arrived += missing[*arrived..].iter().take_while(has_arrived).count();
@@ -329,7 +331,27 @@ impl<V: Volume> Engine<V> {
         for (tree, key) in probes {
             search.visit_key(tree, key);
         }
+        if txn.changes() >= FETCH_FIRST_CHANGES {
+            self.visit_bookkeeping(&mut search, txn);
+        }
         self.still_missing(search.missing)
+    }
+
+    /// Visits the pages that a commit of many rows probably needs besides its trees: their extent maps, and the leaf of
+    /// a follower's commit id.
+    fn visit_bookkeeping(&self, search: &mut MissingPageSearch<'_>, txn: &Txn) {
+        for table in txn.writes.applied_tables() {
+            if let Some(extent) = self.geometry.extent_of(table.root) {
+                let map = search.heads.page(self.geometry.map_position(extent).0);
+                search.note(map);
+            }
+        }
+        let tokens = &self.system.tokens;
+        if let Some(forwarded) = &txn.forwarded
+            && let Ok(key) = tokens.key(&[Value::Text(forwarded.identity.clone())])
+        {
+            search.visit_key(tokens, &key);
+        }
     }
 
     /// If all pages in `arrived` are overflow pages, continues their chains and returns the next missing page of each.

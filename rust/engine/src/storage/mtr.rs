@@ -30,8 +30,11 @@ const FIRST_CAPACITY: usize = 7;
 #[derive(Clone)]
 struct Draft {
     page: Page,
-    /// The page's latest published version (its *head*) before this MTR; `None` if the MTR formats the page.
+    /// The page's latest published version (its *head*) before this MTR. `None` if the MTR formats the page, or
+    /// changes that version itself.
     before: Option<Arc<Page>>,
+    /// The page's LSN before this MTR; [`Lsn::MAX`] if the MTR formats the page.
+    seen: Lsn,
     /// The page's records with their LSNs. They are collected only when the MTR is published.
     published: Vec<Record>,
 }
@@ -40,6 +43,7 @@ impl Draft {
     fn new(page: Page, before: Option<Arc<Page>>) -> Draft {
         Draft {
             page,
+            seen: before.as_ref().map_or(Lsn::MAX, |before| before.lsn()),
             before,
             published: Vec::new(),
         }
@@ -174,6 +178,8 @@ pub(crate) struct MtrBuilder<'p> {
     claimant: Option<&'p dyn Claimant>,
     /// Whether changes produce redo records. If false, they only modify the page drafts.
     is_logged: bool,
+    /// Whether leaves are taken out of the pool and changed in place, where possible.
+    takes_leaves: bool,
     vdl: Lsn,
     origin: VolumeId,
     page_bytes: usize,
@@ -192,6 +198,7 @@ impl<'p> MtrBuilder<'p> {
             pool,
             claimant: None,
             is_logged: true,
+            takes_leaves: false,
             vdl,
             origin,
             page_bytes,
@@ -200,6 +207,12 @@ impl<'p> MtrBuilder<'p> {
             run: None,
             last_leaf: RefCell::default(),
         }
+    }
+
+    /// Lets an MTR that holds the commit lock change leaves in place, if the latest commit, `published`, is durable and
+    /// no reader is behind it. The pool then keeps no older version of those leaves, and dropping the MTR evicts them.
+    pub fn change_in_place(&mut self, published: Lsn) {
+        self.takes_leaves = published <= self.vdl && !self.pool.has_reader_below(published);
     }
 
     /// Lets the MTR be built without the commit lock, by claiming each page through `claimant`.
@@ -248,10 +261,7 @@ impl<'p> MtrBuilder<'p> {
     #[inline]
     pub fn seen(&self, id: PageId, page: &Page) -> Lsn {
         match self.drafts.get(&id) {
-            Some(draft) => draft
-                .before
-                .as_ref()
-                .map_or(Lsn::MAX, |before| before.lsn()),
+            Some(draft) => draft.seen,
             None => page.lsn(),
         }
     }
@@ -259,17 +269,31 @@ impl<'p> MtrBuilder<'p> {
     /// Changes a page.
     pub fn change(&mut self, id: PageId, op: &Op<'_>) -> Attempt<()> {
         if !self.drafts.contains_key(&id) {
-            let (before, page) = match self.claimant.map(|it| it.claim(id)).transpose()? {
-                Some(private) if !self.is_logged => (private.clone(), Page::clone(&private)),
-                _ => self.pool.draft(id, self.vdl)?,
-            };
+            let draft = self.new_draft(id)?;
             if self.drafts.is_empty() {
                 self.drafts.reserve(FIRST_CAPACITY);
                 self.records.reserve(FIRST_CAPACITY);
             }
-            self.drafts.insert(id, Draft::new(page, Some(before)));
+            self.drafts.insert(id, draft);
         }
         self.record(id, op)
+    }
+
+    fn new_draft(&self, id: PageId) -> Attempt<Draft> {
+        if self.takes_leaves
+            && let Some(page) = self.pool.take_leaf(id, self.vdl)
+        {
+            let seen = page.lsn();
+            return Ok(Draft {
+                seen,
+                ..Draft::new(page, None)
+            });
+        }
+        let (before, page) = match self.claimant.map(|it| it.claim(id)).transpose()? {
+            Some(private) if !self.is_logged => (private.clone(), Page::clone(&private)),
+            _ => self.pool.draft(id, self.vdl)?,
+        };
+        Ok(Draft::new(page, Some(before)))
     }
 
     /// Formats a page. Its previous version need not be cached.
@@ -425,7 +449,7 @@ impl<'p> MtrBuilder<'p> {
         self.records.iter().map(|record| record.page)
     }
 
-    /// The changed pages, each with its previous version unless this MTR formatted it.
+    /// The changed pages, each with its previous version unless this MTR formatted it or changed it in place.
     pub fn drafted(&self) -> impl Iterator<Item = (&Page, Option<&Page>)> {
         self.drafts
             .values()

@@ -114,7 +114,7 @@ pub struct Txn {
     pub(crate) last_lookup: Mutex<LastLookup>,
     pub(crate) chains: Chains,
     pub(crate) pins: Pins,
-    /// Set after a cache miss in the commit, while it fetches all other pages that it needs.
+    /// Set while the commit fetches the pages that it needs, after a cache miss or when it expects one.
     pub(crate) commit_fetch: Option<Box<CommitFetch>>,
     /// The index and foreign key lookups whose pages the commit must fetch. Recorded by a commit attempt that applied
     /// the rows and then had a cache miss.
@@ -144,6 +144,8 @@ pub struct Txn {
     pub(crate) has_oversized_commit: bool,
     /// The number of times that the commit has started to log new pages in advance (`storage::staging`).
     pub(crate) stagings: u8,
+    /// The number of commit attempts that were allowed to change leaves in place.
+    pub(crate) attempts_in_place: u8,
     pub(crate) deferred: Deferred,
     pub(crate) stale_entries: Mutex<Option<Box<StaleEntries>>>,
     /// The primary key changes that the transaction has made.
@@ -201,6 +203,7 @@ impl Txn {
             spilled_commit: None,
             has_oversized_commit: false,
             stagings: 0,
+            attempts_in_place: 0,
             number: None,
             lacks_number: AtomicBool::new(false),
             deferred: Deferred::default(),
@@ -434,6 +437,17 @@ pub(crate) struct CommitFetch {
     pub(crate) arrived: usize,
     /// The length of the prefix of `missing` that has been requested from the driver.
     pub(crate) requested: usize,
+    /// Whether any page has been found missing. Until then, the commit may need no further memory.
+    pub(crate) has_missed: bool,
+}
+
+impl CommitFetch {
+    pub(crate) fn after_miss() -> CommitFetch {
+        CommitFetch {
+            has_missed: true,
+            ..CommitFetch::default()
+        }
+    }
 }
 
 /// The state that a transaction commits, in addition to rows and definitions, when it replays another cluster's change

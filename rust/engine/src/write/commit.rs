@@ -44,10 +44,14 @@ use crate::sync::atomic::Ordering;
 use crate::txn::changed_keys::ChangedKeys;
 use crate::txn::conflicts::{Conflicts, Verdict};
 use crate::txn::read_set::{ReadRange, Reads};
-use crate::txn::{Commit, Forwarded, Isolation, Txn, Writes};
+use crate::txn::{Commit, CommitFetch, Forwarded, Isolation, Txn, Writes};
 use crate::write::apply::Definitions;
 use crate::write::publish::Published;
 use crate::write::tokens;
+
+/// A failed attempt loses the leaves that it has changed in place. After this many, a commit copies them, so that its
+/// pinned pages stay cached.
+const ATTEMPTS_IN_PLACE_MAX: u8 = 2;
 
 /// One attempt to commit a transaction.
 #[derive(Clone, Copy)]
@@ -121,7 +125,8 @@ impl<V: Volume> Engine<V> {
         now_us: i64,
         token: Option<&str>,
     ) -> Attempt<Option<Commit>> {
-        if txn.commit_fetch.is_none() && self.expects_misses(txn) {
+        let expects_misses = self.expects_misses(txn);
+        if txn.commit_fetch.is_none() && expects_misses {
             txn.commit_fetch = Some(Box::default());
         }
         if txn.commit_fetch.is_some() {
@@ -133,12 +138,15 @@ impl<V: Volume> Engine<V> {
             attempt = self.commit_large((txn, &mut chains), now_us, token);
         }
         if let Ok(None) = attempt {
-            attempt = self.try_commit(Request { txn, now_us, token }, &mut chains);
+            // In a full pool, the older versions that copies leave behind would only push out other pages.
+            let in_place = expects_misses && txn.attempts_in_place < ATTEMPTS_IN_PLACE_MAX;
+            txn.attempts_in_place += u8::from(in_place);
+            attempt = self.try_commit(Request { txn, now_us, token }, &mut chains, in_place);
         }
         txn.chains = chains;
         // One cache miss suggests more, so fetch all needed pages before the retry.
         if matches!(attempt, Err(Stop::NeedPage { .. })) && txn.prepared.is_none() {
-            txn.commit_fetch = Some(Box::default());
+            txn.commit_fetch = Some(Box::new(CommitFetch::after_miss()));
         }
         attempt
     }
@@ -154,9 +162,17 @@ impl<V: Volume> Engine<V> {
         }
     }
 
-    fn try_commit(&self, request: Request<'_>, chains: &mut Chains) -> Attempt<Option<Commit>> {
+    fn try_commit(
+        &self,
+        request: Request<'_>,
+        chains: &mut Chains,
+        in_place: bool,
+    ) -> Attempt<Option<Commit>> {
         let txn = request.txn;
         self.commit_with(concurrency_of(txn), request, |edit, conflicts, heads| {
+            if in_place {
+                edit.work.change_in_place(edit.at);
+            }
             let published = self.commit_drafts(edit, (txn, chains), conflicts, heads)?;
             let keys = self.apply_writes(edit, txn, (&txn.writes, chains), heads, &published)?;
             Ok((keys, published))
