@@ -31,7 +31,7 @@ struct Nodes {
 
 impl Nodes {
     fn new(configs: [NodeConfig; 3]) -> Nodes {
-        let disks = Vec::from_iter((0..4).map(|_| MemDisk::new()));
+        let disks = Vec::from_iter((0..4).map(|_| MemDisk::faulty()));
         let configs = disks.iter().zip(configs.into_iter().chain([config()]));
         let stores = Vec::from_iter(configs.map(|(disk, config)| new_node(disk, config)));
         let mut writer = Writer::new();
@@ -142,14 +142,15 @@ fn equal_layers_are_merged_once() {
 #[test]
 fn nodes_stay_alike_through_images_merges_and_garbage_collection() {
     let mut nodes = Nodes::new([config(); 3]);
-    let mut now = roots(1, 0);
+    let (mut now, mut saved) = (roots(1, 0), 0);
     for flush in 0..14_u64 {
         nodes.flush(1);
         now = roots(nodes.vdl(), flush.saturating_sub(8) * RECORDS_PER_FLUSH);
-        assert!(nodes.settle(&now) > 0);
+        saved += nodes.settle(&now);
         let sizes = |node: usize| nodes.stores[node].used_bytes();
         assert_eq!([sizes(1), sizes(2)], [sizes(0); 2]);
     }
+    assert!(saved > nodes.disks[0].written_bytes());
     (0..3).for_each(|node| nodes.check(node, &now));
 }
 
