@@ -89,7 +89,8 @@ pub use compact::shared::SharedWork;
 pub use disk::link::is_link_unsupported;
 pub use disk::mem_disk::MemDisk;
 pub use disk::{
-    Disk, DiskFile, DurableWrite, OpenMode, WalCipher, is_placeholder, write_sequentially,
+    DirectFile, Disk, DiskFile, DurableWrite, OpenMode, WalCipher, is_placeholder,
+    write_sequentially,
 };
 pub use error::{LogError, NotRestoredYet, Shortage, StoreError, is_full, is_host_error};
 pub use fork::{Fork, fork_linked};

@@ -6,25 +6,59 @@
 
 use std::fs::{File, OpenOptions};
 use std::io;
-use std::os::fd::AsRawFd;
+use std::ops::Range;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::sync::OnceLock;
 
+use aurora_store::DirectFile;
 use parking_lot::Mutex;
 use rustix::fs::OFlags;
+
+use crate::io::shared_flush::{MappedRange, flushed_device};
 
 /// The alignment of address, offset and length. No common disk has larger blocks.
 const ALIGN: usize = 4096;
 /// The size limit of a direct write. Larger writes gain nothing, and would leave a large buffer allocated.
 const BYTES_MAX: usize = 512 << 10;
 
-/// A second descriptor of an open file, for direct I/O. The first eligible write opens it.
+/// Further descriptors of an open file, for direct I/O. The first eligible write opens them.
 #[derive(Debug, Default)]
 pub(crate) struct Direct {
     /// `None` if the direct open failed.
-    file: OnceLock<Option<File>>,
+    file: OnceLock<Option<Descriptors>>,
     /// Holds an aligned copy of what is being written.
     buffer: Mutex<Vec<u8>>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Descriptors {
+    durable: File,
+    /// A descriptor without `O_DSYNC`, and its device. The first overwrite in a batch opens it, if that can help.
+    overwriting: OnceLock<Option<(File, (u32, u32))>>,
+    mapped: Mutex<MappedRange>,
+}
+
+impl DirectFile for Descriptors {
+    fn durable(&self) -> BorrowedFd<'_> {
+        self.durable.as_fd()
+    }
+
+    fn note_durable(&self, bytes: Range<u64>) {
+        self.mapped.lock().add(bytes);
+    }
+
+    fn until_flush(&self, bytes: Range<u64>) -> Option<(BorrowedFd<'_>, (u32, u32))> {
+        if !self.mapped.lock().covers(&bytes) {
+            return None;
+        }
+        let open = || {
+            let device = flushed_device(&self.durable)?;
+            Some((reopen(&self.durable, OFlags::DIRECT).ok()?, device))
+        };
+        let (file, device) = self.overwriting.get_or_init(open).as_ref()?;
+        Some((file.as_fd(), *device))
+    }
 }
 
 /// Whether a write is aligned, and small enough to gain from direct I/O.
@@ -43,9 +77,23 @@ pub(crate) fn aligned(buffer: &mut Vec<u8>, len: usize) -> &mut [u8] {
 }
 
 impl Direct {
-    /// Returns the direct descriptor of `file`, if the file system supports one.
-    pub(crate) fn of(&self, file: &File) -> Option<&File> {
-        self.file.get_or_init(|| reopen(file).ok()).as_ref()
+    /// Returns the direct descriptors of `file`, if the file system supports them.
+    pub(crate) fn of(&self, file: &File) -> Option<&Descriptors> {
+        let open = || {
+            Some(Descriptors {
+                durable: reopen(file, OFlags::DIRECT | OFlags::DSYNC).ok()?,
+                overwriting: OnceLock::new(),
+                mapped: Mutex::default(),
+            })
+        };
+        self.file.get_or_init(open).as_ref()
+    }
+
+    /// Call it before the file is truncated.
+    pub(crate) fn forget_blocks(&self) {
+        if let Some(Some(direct)) = self.file.get() {
+            *direct.mapped.lock() = MappedRange::default();
+        }
     }
 
     /// Writes durably. Returns false, having written nothing, if direct I/O cannot be used.
@@ -56,7 +104,7 @@ impl Direct {
         let mut buffer = self.buffer.lock();
         let aligned = aligned(&mut buffer, bytes.len());
         aligned.copy_from_slice(bytes);
-        match direct.write_all_at(aligned, offset) {
+        match direct.durable.write_all_at(aligned, offset) {
             Ok(()) => Ok(true),
             // Some file systems accept the open and reject the write. Nothing was written.
             Err(error) if error.raw_os_error() == Some(rustix::io::Errno::INVAL.raw_os_error()) => {
@@ -67,11 +115,11 @@ impl Direct {
     }
 }
 
-/// Reopens a file with the direct flags. Goes through `/proc`, because the file may have been renamed.
-fn reopen(file: &File) -> io::Result<File> {
+/// Reopens a file with other flags. Goes through `/proc`, because the file may have been renamed.
+fn reopen(file: &File, flags: OFlags) -> io::Result<File> {
     OpenOptions::new()
         .write(true)
-        .custom_flags((OFlags::DIRECT | OFlags::DSYNC).bits() as i32)
+        .custom_flags(flags.bits() as i32)
         .open(format!("/proc/self/fd/{}", file.as_raw_fd()))
 }
 

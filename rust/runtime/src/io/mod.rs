@@ -15,6 +15,7 @@ pub(crate) mod parallel;
 pub(crate) mod permissions;
 pub(crate) mod priority;
 pub(crate) mod readonly_disk;
+mod shared_flush;
 mod spill_store;
 pub(crate) mod temp_file;
 pub(crate) mod throttle;

@@ -4,14 +4,13 @@ use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::num::NonZero;
 use std::ops::Range;
-use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
-use aurora_store::{Disk, DiskFile, OpenMode};
+use aurora_store::{DirectFile, Disk, DiskFile, OpenMode};
 use parking_lot::Mutex;
 use rustix::fs::{Advice, AtFlags, StatxFlags, fadvise, statx};
 
@@ -188,8 +187,8 @@ impl DiskFile for OsFile {
         advise(&self.file, bytes, Advice::WillNeed);
     }
 
-    fn direct(&self) -> Option<BorrowedFd<'_>> {
-        self.direct.of(&self.file).map(File::as_fd)
+    fn direct(&self) -> Option<&dyn DirectFile> {
+        Some(self.direct.of(&self.file)?)
     }
 
     fn write_durable_at(&self, buf: &[u8], offset: u64) -> io::Result<()> {
@@ -208,6 +207,7 @@ impl DiskFile for OsFile {
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
+        self.direct.forget_blocks();
         self.file.set_len(len)
     }
 

@@ -11,11 +11,10 @@ use std::borrow::Borrow;
 use std::cell::Cell;
 use std::io;
 use std::ops::Range;
-use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use aurora_store::{Disk, DiskFile, OpenMode, forward};
+use aurora_store::{DirectFile, Disk, DiskFile, OpenMode, forward};
 use parking_lot::RwLock;
 
 use crate::io::throttle::Pace;
@@ -227,7 +226,7 @@ impl DiskFile for WatchedFile {
         });
     }
 
-    fn direct(&self) -> Option<BorrowedFd<'_>> {
+    fn direct(&self) -> Option<&dyn DirectFile> {
         let is_watched = self.watchdogs.watchdog_for(&self.path).is_some();
         self.inner.direct().filter(|_| !is_watched)
     }

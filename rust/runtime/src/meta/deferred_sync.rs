@@ -6,12 +6,11 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use aurora_store::{Disk, DiskFile, OpenMode, forward};
+use aurora_store::{DirectFile, Disk, DiskFile, OpenMode, forward};
 use parking_lot::Mutex;
 
 use crate::io::parallel::parallel_outcomes;
@@ -134,7 +133,7 @@ impl DiskFile for DeferredSyncFile {
         }
     }
 
-    fn direct(&self) -> Option<BorrowedFd<'_>> {
+    fn direct(&self) -> Option<&dyn DirectFile> {
         self.inner.direct()
     }
 

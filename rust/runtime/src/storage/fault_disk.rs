@@ -6,13 +6,12 @@
 
 use std::io;
 use std::ops::Range;
-use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
-use aurora_store::{Disk, DiskFile, OpenMode, forward};
+use aurora_store::{DirectFile, Disk, DiskFile, OpenMode, forward};
 use parking_lot::{Condvar, Mutex};
 
 use crate::io::watchdog_disk::{Watchdogs, WatchedDisk};
@@ -180,7 +179,7 @@ impl DiskFile for FaultFile {
         self.inner.write_back()
     }
 
-    fn direct(&self) -> Option<BorrowedFd<'_>> {
+    fn direct(&self) -> Option<&dyn DirectFile> {
         let is_on = self.faults.on.load(Ordering::Relaxed);
         self.inner.direct().filter(|_| !is_on)
     }

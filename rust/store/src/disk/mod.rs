@@ -98,9 +98,9 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
         self.write_all_at(buf, offset)?;
         self.sync_data()
     }
-    /// A descriptor whose writes bypass the page cache and are durable on completion, for a [`Submit`] that issues
-    /// several writes at once. A wrapper exposes the descriptor only while it does not need to intercept writes.
-    fn direct(&self) -> Option<BorrowedFd<'_>> {
+    /// Access past the page cache, for a [`Submit`] that issues several writes at once. A wrapper exposes it only while
+    /// it does not need to intercept writes.
+    fn direct(&self) -> Option<&dyn DirectFile> {
         None
     }
     /// Sends dirty data to the device, so that a later sync of any file has little to wait for. Does not guarantee
@@ -136,6 +136,17 @@ pub trait DiskFile: Send + Sync + fmt::Debug {
     }
 }
 
+/// The descriptors of a file whose writes bypass the page cache.
+pub trait DirectFile {
+    /// A descriptor whose writes are durable on completion.
+    fn durable(&self) -> BorrowedFd<'_>;
+    /// Reports that a write through [`durable`](Self::durable) has succeeded.
+    fn note_durable(&self, bytes: Range<u64>);
+    /// A descriptor for these bytes and the number of its device, if a write of them becomes durable with the next
+    /// flush of that device's cache.
+    fn until_flush(&self, bytes: Range<u64>) -> Option<(BorrowedFd<'_>, (u32, u32))>;
+}
+
 /// The arguments of one [`DiskFile::write_durable_at`].
 #[derive(Clone, Copy, Debug)]
 pub struct DurableWrite<'a> {
@@ -148,6 +159,11 @@ pub struct DurableWrite<'a> {
 }
 
 impl DurableWrite<'_> {
+    /// The bytes of the file that it writes.
+    pub fn range(&self) -> Range<u64> {
+        self.offset..self.offset + self.bytes.len() as u64
+    }
+
     /// Writes and syncs. Returns whether the file is still linked.
     pub fn run(&self) -> io::Result<bool> {
         self.file.write_durable_at(self.bytes, self.offset)?;
