@@ -219,6 +219,14 @@ impl RecordReader {
         Some(read)
     }
 
+    /// Checks that all records can be decoded, without building them.
+    pub(crate) fn check(mut self) -> Result<(), RedoError> {
+        while self.at < self.block.len() {
+            self.read(|_, _| false)?;
+        }
+        Ok(())
+    }
+
     /// Decodes the next record. Skips it and returns `None` if `is_wanted` rejects its page and LSN.
     #[inline]
     fn read(

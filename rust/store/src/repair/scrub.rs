@@ -11,6 +11,7 @@ use aurora_redo::BlobId;
 use crate::blob;
 use crate::blob::CheckProgress;
 use crate::error::{StoreError, is_host_error};
+use crate::layer::entry::RecordReader;
 use crate::layer::footer::BlockEntry;
 use crate::layer::iter::{Images, LayerRecords, Merge, Records};
 use crate::layer::{DeltaWriter, ImageWriter, Layer, Meta};
@@ -109,9 +110,10 @@ impl NodeStore {
 
     fn scrub_block(&self, layer: &Layer, entry: &BlockEntry, report: &mut ScrubReport) {
         let checked = match layer.kind() {
-            LayerKind::Delta => layer
-                .records(entry)
-                .and_then(|mut records| records.try_for_each(|record| record.map(drop))),
+            LayerKind::Delta => layer.block(entry.offset, entry.len).and_then(|block| {
+                let checked = RecordReader::new(block).check();
+                checked.map_err(|error| layer.unreadable(entry.offset, &error))
+            }),
             LayerKind::Image => layer.listing(entry).map(|images| {
                 for image in images {
                     report.bytes += u64::from(image.len);
