@@ -115,10 +115,10 @@ impl ForwardedCommit {
         matches!(self.progress.lock().outcome, Some(Err(Error::Interrupted)))
     }
 
-    /// Whether the commit has run and only waits for durability, or is on its way without help from the waiting
-    /// thread. If not, [`Member::wait_forwarded`] must still run it.
+    /// Whether the commit is known to have run, so that [`Member::wait_forwarded`] only waits for durability. A commit
+    /// that went through the socket may still wait for pages or locks.
     pub fn has_lsn(&self) -> bool {
-        (self.held.lock().as_ref()).is_none_or(|held| held.request.is_none())
+        (self.held.lock().as_ref()).is_some_and(|held| held.reply.is_some())
     }
 
     /// Leaves the commit to the owner's threads, for a caller that will not block.

@@ -14,6 +14,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use aurora_engine::{CommitRequest, DirectRequest, EngineError, LockRequest, Stop, WriteSet};
 use aurora_page::Lsn;
 use aurora_proto::Refused;
+use parking_lot::RwLock;
 
 use crate::error::{Error, Result};
 use crate::shared::message::{ToMember, ToOwner};
@@ -126,7 +127,9 @@ impl OwnLink {
         };
         let cluster = &server.cluster;
         let durable = durable.min(cluster.engine().published());
-        match wait_on_link(&peer, interrupt, |stop| cluster.wait_durable(durable, stop))? {
+        match wait_on_link(&peer.may_take_locks, interrupt, |stop| {
+            cluster.wait_durable(durable, stop)
+        })? {
             Some(Ok(())) if !server.is_replaced() => {}
             _ => return Ok(None),
         }
@@ -144,7 +147,8 @@ impl OwnLink {
     /// Gives a small commit its LSN and releases its locks, if that needs no wait. Returns its reply, for
     /// [`OwnLink::answer`] or [`OwnLink::answer_later`]. [`OwnLink::is_direct`] must have returned true.
     ///
-    /// If the commit cannot run at once, this has no effect and leaves `request` set.
+    /// If the commit cannot run at once, this has no effect and leaves `request` set. The commit gets no courier, which
+    /// would send from this same process.
     pub fn try_commit(&self, request: &mut Option<CommitRequest>) -> Option<Batch> {
         let Some(CommitRequest::Commit {
             id,
@@ -231,9 +235,10 @@ impl OwnLink {
             return Ok(());
         };
         if let [(_, Ok(Some(commit)))] = &batch.commits[..]
-            && let stopped @ (Ok(None) | Err(_)) = wait_on_link(&peer, interrupt, |stop| {
-                server.cluster.confirm(commit, stop)
-            })
+            && let stopped @ (Ok(None) | Err(_)) =
+                wait_on_link(&peer.may_take_locks, interrupt, |stop| {
+                    server.cluster.confirm(commit, stop)
+                })
         {
             self.answer_later(batch);
             return stopped.map(drop);
@@ -286,13 +291,13 @@ fn waits_for_network(stop: &Stop, set: &WriteSet) -> bool {
 /// # Errors
 /// [`Error::Interrupted`].
 fn wait_on_link(
-    peer: &Peer,
+    is_served: &RwLock<bool>,
     interrupt: Interrupt<'_>,
     wait: impl FnOnce(Interrupt<'_>) -> Result<()>,
 ) -> Result<Option<Result<()>>> {
     let has_ended = Cell::new(false);
     let should_stop = || {
-        has_ended.set(peer.may_take_locks.try_read().is_none_or(|takes| !*takes));
+        has_ended.set(is_served.try_read().is_none_or(|is_served| !*is_served));
         has_ended.get() || interrupt()
     };
     match wait(&should_stop) {
@@ -327,5 +332,21 @@ impl Server {
         if catch_unwind(AssertUnwindSafe(|| self.reply(peer, batch))).is_err() {
             peer.outbox.close();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::util::interrupt::check_interrupt;
+
+    #[test]
+    fn a_wait_ends_with_the_link_without_counting_as_interrupted() {
+        let wait = |is_served, is_interrupted| {
+            wait_on_link(&RwLock::new(is_served), &|| is_interrupted, check_interrupt)
+        };
+        assert!(matches!(wait(true, false), Ok(Some(Ok(())))));
+        assert!(matches!(wait(false, false), Ok(None)));
+        assert!(matches!(wait(true, true), Err(Error::Interrupted)));
     }
 }
