@@ -16,6 +16,7 @@ use crate::remote::client::Routes;
 use crate::remote::courier::Parcel;
 use crate::remote::endpoint::Lane;
 use crate::remote::{Phase, Remote, TICK};
+use crate::util::cpu_load::CpuLoad;
 use crate::volume::EmbeddedVolume;
 use crate::volume::remote::RemoteNodes;
 
@@ -39,6 +40,7 @@ pub(super) struct HeartbeatState {
     pgcls: Vec<Lsn>,
     /// The number of heartbeats since the VDL last advanced or the batches were last resent.
     stalled_ticks: u64,
+    cpu_load: CpuLoad,
 }
 
 impl HeartbeatState {
@@ -257,6 +259,7 @@ impl Remote {
                 .collect()
         };
         *self.recent_pgcls.lock() = std::mem::replace(&mut watch.pgcls, pgcls);
+        volume.note_saturation(vdl < points.0 && watch.cpu_load.is_saturated());
         let is_stalled = vdl == points.0 && vdl < numbered;
         let mut vouchers = Vec::new();
         for route in self.client.members().iter() {

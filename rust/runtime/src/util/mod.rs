@@ -2,6 +2,7 @@
 
 pub(crate) mod clock;
 pub(crate) mod cores;
+pub(crate) mod cpu_load;
 pub(crate) mod cpu_yield;
 pub(crate) mod deadline;
 pub(crate) mod helpers;

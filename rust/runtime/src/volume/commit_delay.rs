@@ -20,7 +20,7 @@ use crate::sync::Instant;
 /// The shortest delay. A shorter one is not worth its two context switches and the idle CPU time.
 const LIMIT_MIN: Duration = Duration::from_micros(150);
 /// The longest delay, so that a stalled disk does not also make a close, a failure or Ctrl-C wait for the leader.
-const LIMIT_MAX: Duration = Duration::from_millis(10);
+pub(super) const LIMIT_MAX: Duration = Duration::from_millis(10);
 /// The longest back-off, in rounds.
 const PAUSE_MAX: u32 = 64;
 
@@ -74,6 +74,15 @@ impl CommitDelay {
         Some((self.committers, left))
     }
 
+    /// Like [`Self::before`], for a machine whose CPUs are saturated. The timeout is for the next arrival, not for all.
+    ///
+    /// The committers then come back one by one as they get a core, which takes longer than a write. Waiting for them
+    /// costs nothing, because the cores are busy meanwhile, and it saves the CPU time of a round for every few commits.
+    pub(crate) fn before_when_saturated(&self) -> Option<(usize, Duration)> {
+        let gap = self.took[0].min(self.took[1]).min(LIMIT_MAX);
+        (self.committers >= 2 && gap >= LIMIT_MIN).then_some((self.committers, gap))
+    }
+
     /// Records how many threads arrived during the delay, and adjusts the back-off. The delay has paid off if at least
     /// 7/8 of the expected threads came. For comparison, the delay and the write together last one and a half writes.
     /// In that time, two alternating groups without a delay would commit only 3/4 of the threads.
@@ -122,6 +131,15 @@ mod tests {
             None,
             "nothing was written"
         );
+    }
+
+    #[test]
+    fn saturated_cpus_end_the_back_off_but_delay_no_lone_thread() {
+        let (mut gather, now) = after_rounds(16);
+        gather.record_arrivals(3);
+        assert_eq!(gather.before_when_saturated(), Some((16, MS)));
+        assert_eq!(gather.before(now), None);
+        assert_eq!(after_rounds(1).0.before_when_saturated(), None);
     }
 
     #[test]

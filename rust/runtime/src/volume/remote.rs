@@ -12,7 +12,7 @@ use aurora_proto::{Ack, NodeSet, Volume};
 use aurora_redo::PgBatch;
 
 use super::EmbeddedVolume;
-use super::commit_delay::CommitDelay;
+use super::commit_delay::{CommitDelay, LIMIT_MAX};
 use crate::sync::atomic::Ordering;
 use crate::sync::{Instant, Mutex};
 use crate::util::waiters::Parker;
@@ -37,6 +37,8 @@ struct Counts {
     sent: Option<(Instant, usize)>,
     /// The leader, and the number of unsent commits that it waits for.
     gatherer: Option<(usize, Arc<Parker>)>,
+    /// Whether the machine's CPUs are the bottleneck.
+    is_saturated: bool,
 }
 
 impl Commits {
@@ -73,12 +75,28 @@ impl Commits {
         }
         counts.unsent
     }
+
+    /// Waits for `wanted` unsent commits for as long as each `gap` brings another, and at most for `LIMIT_MAX`.
+    fn gather_while_arriving(&self, wanted: usize, gap: Duration) {
+        let (until, mut seen) = (Instant::now() + LIMIT_MAX, self.0.lock().unsent);
+        while seen < wanted {
+            let unsent = self.gather(wanted, gap.min(until - Instant::now()));
+            if std::mem::replace(&mut seen, unsent) == unsent {
+                return;
+            }
+        }
+    }
 }
 
 impl EmbeddedVolume {
     /// Directs a new volume's group commits to remote storage nodes.
     pub(crate) fn set_remote(&mut self, remote: Arc<dyn RemoteNodes>) {
         (self.remote, self.lead) = (Some(remote), Mutex::new(CommitDelay::patient()));
+    }
+
+    /// Reports whether the machine's CPUs are the bottleneck, which calls for larger rounds.
+    pub(crate) fn note_saturation(&self, is_saturated: bool) {
+        self.commits.0.lock().is_saturated = is_saturated;
     }
 
     /// Whether a round waits for its quorum.
@@ -126,7 +144,11 @@ impl EmbeddedVolume {
         {
             let now = Instant::now();
             lead.after(began, now, commits);
-            if let Some((wanted, limit)) = lead.before(now) {
+            let is_saturated = self.commits.0.lock().is_saturated;
+            if let Some((wanted, gap)) = lead.before_when_saturated().filter(|_| is_saturated) {
+                self.waiters.advance(self.vdl(), false);
+                self.commits.gather_while_arriving(wanted, gap);
+            } else if let Some((wanted, limit)) = lead.before(now) {
                 self.waiters.advance(self.vdl(), false);
                 lead.record_arrivals(self.commits.gather(wanted, limit));
             }
