@@ -11,6 +11,9 @@ use super::spec::{Grant, Grants, LockId, LockSpec, RequestContext, Target};
 /// The size of one generation of [`GrantCache::recent`]. It exceeds the locks of several batches of rows.
 const RECENT_MAX: usize = 100_000;
 
+/// The room for locks that a transaction begins with. It saves a small one from growing its index twice.
+const FIRST_CAPACITY: usize = 14;
+
 /// All locks of a transaction.
 #[derive(Clone, Default, Debug, Serialize, Deserialize)]
 pub(crate) struct TxnGrants {
@@ -44,6 +47,9 @@ impl GrantCache {
 
     pub fn record(&mut self, specs: &[LockSpec], context: RequestContext, limits: PackingLimits) {
         self.held.context = context;
+        if self.listed.is_empty() {
+            self.listed.reserve(FIRST_CAPACITY);
+        }
         for spec in specs {
             if self.modes(spec.lock_id).includes(spec.mode) {
                 continue;

@@ -14,6 +14,9 @@ use crate::sync::atomic::{AtomicBool, Ordering};
 /// Older versions kept per page.
 const OLD_MAX: usize = 3;
 
+/// A lookup prefetches this much of a page. Any search reads the headers and the column descriptors there.
+const PREFETCHED_BYTES: usize = 384;
+
 /// The most redo to buffer for a page without a head. It covers the changes to a hot page during one fetch.
 const UNAPPLIED_BYTES_MAX: usize = 256 << 10;
 
@@ -50,6 +53,8 @@ pub(super) struct Frame {
     head: Option<Arc<Page>>,
     /// The LSN of `head`, so that a sweep need not load each page's header.
     head_lsn: Lsn,
+    /// The address of the head's bytes, only for prefetching them while the `Arc` is still being loaded.
+    head_address: usize,
     older: OlderVersions,
     /// On a replica or follower, while there is no head: the page's latest redo records, without gaps.
     unapplied: Tail,
@@ -105,7 +110,14 @@ impl Frame {
     #[inline]
     pub fn lookup(&self, at: Lsn) -> Lookup {
         match &self.head {
-            Some(head) if self.head_lsn <= at => Lookup::Hit(head.clone()),
+            Some(head) if self.head_lsn <= at => {
+                for offset in (0..PREFETCHED_BYTES).step_by(64) {
+                    aurora_page::prefetch(std::ptr::without_provenance::<u8>(
+                        self.head_address + offset,
+                    ));
+                }
+                Lookup::Hit(head.clone())
+            }
             _ => self.lookup_older(at),
         }
     }
@@ -143,6 +155,7 @@ impl Frame {
     }
 
     fn put_head(&mut self, page: Arc<Page>) {
+        self.head_address = page.bytes().as_ptr().addr();
         (self.head_lsn, self.head) = (page.lsn(), Some(page));
         self.unapplied = Tail::default();
     }
