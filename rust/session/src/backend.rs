@@ -1,5 +1,6 @@
 //! What a session runs on: a cluster in this process, or a member of one that another process may own.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -82,6 +83,15 @@ impl Backend {
     #[inline]
     pub fn engine(&self) -> Arc<Instance> {
         either!(self, it => it.engine())
+    }
+
+    /// As [`Backend::engine`], for a caller that need not keep it. A member has the same one for life.
+    #[inline]
+    pub fn borrow_engine(&self) -> Cow<'_, Arc<Instance>> {
+        match self {
+            Backend::Local(cluster, _) => Cow::Owned(cluster.engine()),
+            Backend::Member(member) => Cow::Borrowed(member.instance()),
+        }
     }
 
     pub fn remote_options(&self) -> Option<&RemoteOptions> {

@@ -1,6 +1,7 @@
 //! An open cluster as sessions share it: runs steps outside of transactions, and rejoins a shared one in a fork.
 
 use std::any::Any;
+use std::borrow::Cow;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -251,10 +252,16 @@ impl Database {
         step: impl FnOnce(&Engine) -> Result<T, H>,
     ) -> Result<Result<T, Wait>> {
         let cluster = self.cluster()?;
-        let instance = pinned.map_or_else(|| cluster.engine(), Arc::clone);
+        let instance = pinned.map_or_else(|| cluster.borrow_engine(), Cow::Borrowed);
         match step(&instance) {
             Ok(done) => Ok(Ok(done)),
-            Err(halt) => Wait::of(halt.into(), cluster, instance, pinned.is_some()).map(Err),
+            Err(halt) => Wait::of(
+                halt.into(),
+                cluster,
+                instance.into_owned(),
+                pinned.is_some(),
+            )
+            .map(Err),
         }
     }
 

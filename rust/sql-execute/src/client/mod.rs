@@ -55,7 +55,7 @@ const NOTICE_BYTES: usize = 256;
 pub fn is_standby(cluster: &Backend) -> bool {
     match cluster {
         Backend::Local(cluster, _) => cluster.read_only().is_some(),
-        Backend::Member(_) => !cluster.engine().is_writer(),
+        Backend::Member(member) => !member.instance().is_writer(),
     }
 }
 

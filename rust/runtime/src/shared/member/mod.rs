@@ -328,6 +328,12 @@ impl Member {
         self.core.instance.clone()
     }
 
+    /// The same without a write to the reference count, which all threads share.
+    #[inline]
+    pub fn instance(&self) -> &Arc<Instance> {
+        &self.core.instance
+    }
+
     /// Returns the owner's cluster, if the owner is this process.
     pub fn own_cluster(&self) -> Option<Cluster> {
         self.core.own_cluster()
