@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState};
+use aurora_memory::Overhead;
 use aurora_session::{Actor, Awaited, Waiting};
 use aurora_sql::{Activity, Host, Signal};
 
@@ -18,6 +19,11 @@ pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const SEND_BYTES: usize = 32 << 10;
 /// What an idle connection keeps of their buffer.
 const IDLE_BYTES: usize = 4 << 10;
+/// What a thread takes unseen by the allocator: its stack, and the free parts of its own heap pages. Any connection may
+/// need one at any time.
+const THREAD_BYTES: usize = 128 << 10;
+/// The same once it has run a long statement. The thread keeps the pages that it has touched.
+const BUSY_THREAD_BYTES: usize = 384 << 10;
 /// A statement that has run for so long lets the other connections go on.
 const SHORT_STATEMENT: Duration = Duration::from_millis(1);
 
@@ -37,6 +43,7 @@ pub(crate) struct Peer<O> {
     pub incoming: RefCell<Incoming>,
     outgoing: RefCell<O>,
     pub max_message_bytes: usize,
+    thread: Cell<Overhead>,
     /// When the running statement began, until it is logged as slow.
     pub began: Cell<Option<Instant>>,
     /// Set from the first wait for a request until that arrives.
@@ -59,6 +66,7 @@ impl<O: Default + AsMut<Vec<u8>>> Peer<O> {
             incoming: RefCell::default(),
             outgoing: RefCell::default(),
             max_message_bytes,
+            thread: Cell::new(Overhead::new(THREAD_BYTES)),
             began: Cell::new(None),
             is_idle: Cell::new(false),
             has_answer: Cell::new(false),
@@ -204,7 +212,7 @@ impl<O> Peer<O> {
         }
         if elapsed >= CHECK_INTERVAL {
             self.checked.set(Instant::now());
-            workers::note_long_statement();
+            self.thread.set(Overhead::new(BUSY_THREAD_BYTES));
             self.has_hung_up.set(self.socket.borrow().has_hung_up());
         }
         self.activity.signal().is_some() || self.has_hung_up.get()
@@ -231,7 +239,20 @@ impl<O> Host for Peer<O> {
         call: &mut (dyn FnMut(&dyn Fn() -> bool) -> Result<(), aurora_runtime::Error> + Send + '_),
     ) -> aurora_session::Result<()> {
         leave_request_seat();
-        Ok(call(&|| self.is_interrupted())?)
+        let is_needed = Cell::new(false);
+        let waited = call(&|| {
+            let awaits_lock = self.activity.waits.awaited() == Some(Awaited::Lock);
+            is_needed.set(is_needed.get() || awaits_lock && workers::must_return());
+            is_needed.get() || self.is_interrupted()
+        });
+        waited.map_err(|error| match is_needed.get() {
+            true => {
+                let message =
+                    "the server has no thread left to wait for a lock; raise its limit on threads";
+                aurora_session::Error::Caller(Box::new(Error::new(SqlState("53000"), message)))
+            }
+            false => error.into(),
+        })
     }
 
     fn check_interrupt(&self) -> aurora_session::Result<()> {

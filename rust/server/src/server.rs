@@ -45,10 +45,18 @@ pub struct Server {
 impl Server {
     /// A server without sockets.
     pub fn new(database: Arc<SqlDatabase>, config: Config) -> io::Result<Server> {
+        let shared = Arc::new(Shared::new(database, config).map_err(io::Error::other)?);
+        let log = Arc::downgrade(&shared);
+        let report = move |error: &io::Error| {
+            if let Some(shared) = log.upgrade() {
+                let line = format!("cannot start a thread, so requests may wait: {error}");
+                shared.tell(Event::Log(Level::Error, line));
+            }
+        };
         Ok(Server {
-            shared: Arc::new(Shared::new(database, config).map_err(io::Error::other)?),
+            shared,
             stopped: Arc::new(eventfd(0, EventfdFlags::CLOEXEC)?),
-            workers: Workers::start()?,
+            workers: Workers::start(report)?,
             acceptors: Mutex::default(),
             process: std::process::id(),
         })

@@ -18,32 +18,31 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `stack` | a worker's large stack |
+//! | `gathering` | the size of a group commit |
 //! | `schedule` | the queues and the seats, without threads or I/O |
 
+mod gathering;
 mod schedule;
+mod stack;
 
 use std::cell::{Cell, OnceCell};
 use std::io;
 use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, OwnedFd};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use aurora_memory::Overhead;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use rustix::event::epoll::{self, EventData, EventFlags};
 use rustix::event::{EventfdFlags, eventfd};
 
 pub(crate) use schedule::{Duty, Pause, Task};
 use schedule::{Help, Next, Schedule, Token, Turn, WorkerId};
+use stack::Stack;
 
-/// The parser would otherwise map a stack of this size for each statement. Only the pages that are touched take memory.
-const STACK_BYTES: usize = 232 << 20;
-/// What a thread takes unseen by the allocator: its stack, and the free parts of its own heap pages.
-const THREAD_BYTES: usize = 128 << 10;
-/// The same once it has run a long statement. The thread keeps the pages that it has touched.
-const BUSY_THREAD_BYTES: usize = 384 << 10;
 /// How often the watchdog looks at the seats while there are requests.
 const TICK: Duration = Duration::from_millis(2);
 /// How long a thread without a seat waits for one before it ends.
@@ -59,17 +58,16 @@ pub(crate) fn knob(name: &str, default: u64) -> u64 {
         .unwrap_or(default)
 }
 static BATCH: std::sync::LazyLock<u64> = std::sync::LazyLock::new(|| knob("X_BATCH", 0));
-static GATHER: std::sync::LazyLock<u64> = std::sync::LazyLock::new(|| knob("X_GATHER", 0));
 pub(crate) static DEFER: std::sync::LazyLock<u64> = std::sync::LazyLock::new(|| knob("X_DEFER", 1));
 
 /// What the running task may know of its thread.
 struct Worker {
     workers: Arc<Workers>,
     id: WorkerId,
+    stack: Stack,
     /// `None` once it has left its seat. The watchdog may have taken the seat without its knowing.
     duty: Cell<Option<Duty>>,
     has_backlog: Cell<bool>,
-    memory: Cell<Overhead>,
 }
 
 thread_local!(static WORKER: OnceCell<Worker> = const { OnceCell::new() });
@@ -102,9 +100,11 @@ pub(crate) fn leave_seat() {
     });
 }
 
-/// Counts the memory that this thread keeps after a long statement.
-pub(crate) fn note_long_statement() {
-    with_worker(|worker| worker.memory.set(Overhead::new(BUSY_THREAD_BYTES)));
+/// Whether this thread must end its wait for a lock, because no other is left to serve the lock's holder.
+pub(crate) fn must_return() -> bool {
+    with_worker(|Worker { workers, .. }| {
+        workers.needs_thread.swap(false, Ordering::Relaxed) && workers.schedule.lock().is_deserted()
+    }) == Some(true)
 }
 
 /// The workers of a server. Its threads end after [`Workers::stop`].
@@ -114,10 +114,16 @@ pub(crate) struct Workers {
     /// A write to it wakes a worker that waits for input.
     bell: OwnedFd,
     watchdog: Condvar,
+    /// Set while the system refuses new threads.
+    lacks_threads: AtomicBool,
+    /// Set if, for that reason, nobody serves requests.
+    needs_thread: AtomicBool,
+    report: Box<dyn Fn(&io::Error) + Send + Sync>,
 }
 
 impl Workers {
-    pub fn start() -> io::Result<Arc<Workers>> {
+    /// `report` is called when the system begins to refuse threads.
+    pub fn start(report: impl Fn(&io::Error) + Send + Sync + 'static) -> io::Result<Arc<Workers>> {
         let cores = thread::available_parallelism().map_or(1, usize::from);
         let cores = knob("X_SEATS", cores as u64) as usize;
         let workers = Arc::new(Workers {
@@ -125,6 +131,9 @@ impl Workers {
             epoll: epoll::create(epoll::CreateFlags::CLOEXEC)?,
             bell: eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?,
             watchdog: Condvar::new(),
+            lacks_threads: AtomicBool::new(false),
+            needs_thread: AtomicBool::new(false),
+            report: Box::new(report),
         });
         workers.watch(&workers.bell, BELL)?;
         let watched = workers.clone();
@@ -172,31 +181,38 @@ impl Workers {
             None => {}
             Some(Help::Poller) => self.ring(),
             Some(Help::Spare(thread)) => thread.unpark(),
-            Some(Help::New(id)) => {
-                if self.spawn(id, None).is_err() {
-                    // The watchdog tries again at its next tick.
-                    self.schedule.lock().vacate(id);
-                    self.watchdog.notify_one();
-                }
-            }
+            Some(Help::New(id)) => match self.spawn(id, None) {
+                Ok(()) => self.lacks_threads.store(false, Ordering::Relaxed),
+                Err(error) => self.do_without(id, &error),
+            },
+        }
+    }
+
+    /// Frees the seat of a thread that could not start. The watchdog tries again at its next tick.
+    #[cold]
+    fn do_without(&self, id: WorkerId, error: &io::Error) {
+        let mut schedule = self.schedule.lock();
+        schedule.vacate(id);
+        (self.needs_thread).store(schedule.is_deserted(), Ordering::Relaxed);
+        drop(schedule);
+        self.watchdog.notify_one();
+        if !self.lacks_threads.swap(true, Ordering::Relaxed) {
+            (self.report)(error);
         }
     }
 
     fn spawn(self: &Arc<Self>, id: WorkerId, first: Option<Turn>) -> io::Result<()> {
-        let mut thread = thread::Builder::new().name("aurora-client".into());
-        // A few such stacks would use up a limited address space.
-        if aurora_memory::address_space::limit().is_none() {
-            thread = thread.stack_size(STACK_BYTES);
-        }
+        let (thread, stack) =
+            Stack::for_thread(thread::Builder::new().name("aurora-client".into()));
         let workers = self.clone();
         let work = move || {
             WORKER.with(|worker| {
                 let worker = worker.get_or_init(|| Worker {
                     workers,
                     id,
+                    stack,
                     duty: Cell::new(None),
                     has_backlog: Cell::new(false),
-                    memory: Cell::new(Overhead::new(THREAD_BYTES)),
                 });
                 aurora_memory::with_recycling(|| worker.run(first));
             });
@@ -225,7 +241,7 @@ impl Workers {
 impl Worker {
     fn run(&self, first: Option<Turn>) {
         let workers = &self.workers;
-        let mut paused = first.map(|turn| take_turn(turn, Duty::Requests));
+        let mut paused = first.map(|turn| self.take_turn(turn, Duty::Requests));
         // A burst of logins must not leave a thread for each.
         let mut may_rest = paused.is_none();
         let mut events = [MaybeUninit::uninit(); EVENTS_MAX];
@@ -245,15 +261,10 @@ impl Worker {
                 Next::Run(turn, duty, help) => {
                     self.has_backlog
                         .set(duty == Duty::Requests && schedule.has_ready());
-                    let gathers = duty == Duty::Commits && *GATHER > 0 && schedule.begins_round();
                     drop(schedule);
                     workers.call(help);
-                    if gathers {
-                        thread::sleep(Duration::from_micros(*GATHER));
-                        workers.schedule.lock().note_round();
-                    }
                     self.duty.set(Some(duty));
-                    paused = Some(take_turn(turn, duty));
+                    paused = Some(self.take_turn(turn, duty));
                     schedule = workers.schedule.lock();
                 }
                 Next::Poll => {
@@ -296,12 +307,17 @@ impl Worker {
             }
         }
     }
-}
 
-/// Returns the token of a connection that has ended. Its task is dropped here, outside of the schedule's lock.
-fn take_turn(mut turn: Turn, duty: Duty) -> Result<(Turn, Pause), Token> {
-    match turn.task.advance(duty, std::mem::take(&mut turn.has_input)) {
-        Some(pause) => Ok((turn, pause)),
-        None => Err(turn.token),
+    /// Returns the token of a connection that has ended. Its task is dropped here, outside of the schedule's lock.
+    #[inline(never)]
+    fn take_turn(&self, mut turn: Turn, duty: Duty) -> Result<(Turn, Pause), Token> {
+        let began = Instant::now();
+        let pause = turn.task.advance(duty, std::mem::take(&mut turn.has_input));
+        // A shorter turn cannot have touched many new pages.
+        if duty == Duty::Requests && began.elapsed() >= TICK {
+            self.stack.release_unused();
+        }
+        let token = turn.token;
+        pause.map(|pause| (turn, pause)).ok_or(token)
     }
 }

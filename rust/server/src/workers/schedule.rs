@@ -9,6 +9,8 @@ use std::time::Instant;
 
 use rustc_hash::FxHashMap;
 
+use super::gathering::Gathering;
+
 /// Identifies a connection. None is used twice, so a late event does no harm.
 pub(super) type Token = u64;
 pub(super) type WorkerId = u64;
@@ -17,7 +19,7 @@ pub(super) type WorkerId = u64;
 const COMMIT_SEAT: usize = 0;
 /// A request keeps its seat for so many ticks of the watchdog.
 const REQUEST_TICKS_MAX: u32 = 1;
-/// The same for a commit. The commits behind it then get their own thread, and so can be canceled.
+/// The same for a commit. The commits behind it then get a thread each, and so can be canceled.
 const COMMIT_TICKS_MAX: u32 = 10;
 /// The watchdog sleeps after so many ticks without a request.
 const QUIET_TICKS_MAX: u32 = 16;
@@ -90,6 +92,8 @@ struct Connection {
     has_input: bool,
     /// No further event follows the end of the input, so it is never parked again.
     has_hung_up: bool,
+    /// See [`Gathering::note_commit`].
+    commit_period: Option<u64>,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -104,6 +108,13 @@ pub(super) struct Schedule {
     connections: FxHashMap<Token, Connection>,
     ready: VecDeque<Turn>,
     commits: VecDeque<Turn>,
+    /// So many of those, from the first on, wait for no further ones.
+    due_commits: usize,
+    /// So many have waited since the last tick.
+    old_commits: usize,
+    /// So many were behind a commit that is stuck.
+    stalled_commits: usize,
+    gathering: Gathering,
     seats: Vec<Seat>,
     /// The last one has slept least, so its memory is the most likely to be cached.
     spares: Vec<(WorkerId, Thread)>,
@@ -116,19 +127,9 @@ pub(super) struct Schedule {
     has_alarm: bool,
     last_number: u64,
     is_stopping: bool,
-    round_left: usize,
 }
 
 impl Schedule {
-    pub fn begins_round(&mut self) -> bool {
-        let begins = self.round_left == 0;
-        self.round_left = self.round_left.saturating_sub(1);
-        begins
-    }
-    pub fn note_round(&mut self) {
-        self.round_left = self.commits.len();
-    }
-
     pub fn new(request_seats: usize) -> Schedule {
         Schedule {
             seats: vec![Seat::default(); 1 + request_seats],
@@ -155,17 +156,22 @@ impl Schedule {
 
     /// Takes a connection back after its turn.
     pub fn pause(&mut self, turn: Turn, pause: Pause) {
-        let parked = (self.connections.get_mut(&turn.token))
-            .filter(|connection| !connection.has_input && !connection.has_hung_up);
-        match (pause, parked) {
-            (Pause::Committing, _) => self.commits.push_back(turn),
-            (Pause::Idle(deadline), Some(connection)) => {
+        match (pause, self.connections.get_mut(&turn.token)) {
+            (Pause::Committing, Some(connection)) => {
+                self.gathering.note_commit(&mut connection.commit_period);
+                // A turn that has lost its seat may outlast the ticks.
+                self.has_alarm |= !self.needs_ticks();
+                self.commits.push_back(turn);
+            }
+            (Pause::Idle(deadline), Some(connection))
+                if !connection.has_input && !connection.has_hung_up =>
+            {
                 (connection.task, connection.deadline) = (Some(turn.task), deadline);
                 if deadline.is_some_and(|at| self.next_deadline.is_none_or(|next| at < next)) {
                     (self.next_deadline, self.has_alarm) = (deadline, true);
                 }
             }
-            (Pause::Idle(_) | Pause::Ready, _) => self.ready.push_back(turn),
+            _ => self.ready.push_back(turn),
         }
     }
 
@@ -192,14 +198,25 @@ impl Schedule {
             return Next::Stop;
         }
         let mut seat = self.seat_of(id);
+        if self.commits.len() - self.due_commits >= self.gathering.size {
+            self.due_commits = self.commits.len();
+        }
         // The requests that are ready go first, so that their commits join the group.
         if self.lacks_committer() && (self.ready.is_empty() || seat.is_none()) {
             self.vacate(id);
             seat = Some(COMMIT_SEAT);
         }
         if seat == Some(COMMIT_SEAT) {
-            if let Some(turn) = self.commits.pop_front() {
+            if self.due_commits > 0
+                && let Some(turn) = self.commits.pop_front()
+            {
+                self.due_commits -= 1;
+                self.old_commits = self.old_commits.saturating_sub(1);
                 self.begin_turn(COMMIT_SEAT, id);
+                if self.stalled_commits > 0 {
+                    self.stalled_commits -= 1;
+                    self.vacate(id);
+                }
                 return Next::Run(turn, Duty::Commits, self.find_help());
             }
             self.vacate(id);
@@ -220,6 +237,7 @@ impl Schedule {
             turn.has_input = std::mem::take(&mut connection.has_input) || connection.has_hung_up;
         }
         self.begin_turn(seat, id);
+        self.gathering.note_turn(!self.ready.is_empty());
         let help = self.has_ready().then(|| self.fill_seat()).flatten();
         Next::Run(turn, Duty::Requests, help)
     }
@@ -246,7 +264,7 @@ impl Schedule {
     }
 
     fn lacks_committer(&self) -> bool {
-        !self.commits.is_empty() && self.seats[COMMIT_SEAT].holder.is_none()
+        self.due_commits > 0 && self.seats[COMMIT_SEAT].holder.is_none()
     }
 
     /// Frees a worker's seat, if it has one.
@@ -268,11 +286,14 @@ impl Schedule {
         if self.pollers > 0 {
             return has_work.then_some(Help::Poller);
         }
-        let seats = self.request_seats();
-        let is_deserted = seats.iter().all(|seat| seat.holder.is_none());
-        (is_deserted || has_work && self.is_all_busy())
+        (self.is_deserted() || has_work && self.is_all_busy())
             .then(|| self.fill_seat())
             .flatten()
+    }
+
+    /// Whether nobody will serve requests.
+    pub fn is_deserted(&self) -> bool {
+        (self.request_seats().iter()).all(|seat| seat.holder.is_none())
     }
 
     /// Whether no worker for requests is between two turns.
@@ -314,13 +335,24 @@ impl Schedule {
             };
             match &mut seat.ticks {
                 Some(ticks) if *ticks < ticks_max => *ticks += 1,
-                Some(_) => *seat = Seat::default(),
+                Some(_) => {
+                    *seat = Seat::default();
+                    if index == COMMIT_SEAT {
+                        self.due_commits = self.commits.len();
+                        self.stalled_commits = self.commits.len();
+                    }
+                }
                 None => {}
             }
         }
         if self.next_deadline.is_some_and(|deadline| deadline <= now) {
             self.wake_overdue(now);
         }
+        self.gathering.tick(now);
+        if self.old_commits > self.due_commits {
+            self.due_commits = self.commits.len();
+        }
+        self.old_commits = self.commits.len();
         self.quiet_ticks = self.quiet_ticks.saturating_add(1);
         match self.is_all_busy() && !self.connections.is_empty() {
             true => {
@@ -349,7 +381,7 @@ impl Schedule {
 
     /// Whether a turn may be running. Otherwise the watchdog sleeps until an alarm or the next deadline.
     pub fn needs_ticks(&self) -> bool {
-        self.quiet_ticks < QUIET_TICKS_MAX
+        self.quiet_ticks < QUIET_TICKS_MAX || !self.commits.is_empty()
     }
 
     pub fn next_deadline(&self) -> Option<Instant> {

@@ -97,7 +97,7 @@ pub struct Activity {
     pub is_relayed: bool,
     pub connected_us: i64,
     pub progress: Mutex<Progress>,
-    /// What its thread waits for.
+    /// What its statement waits for.
     pub waits: Arc<WaitSlot>,
     /// Set at the login.
     pub transport: OnceLock<Transport>,

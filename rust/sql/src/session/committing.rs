@@ -1,6 +1,7 @@
 //! Commits in two steps, so that a server needs no thread for a client whose `COMMIT` waits for the disk.
 //!
-//! The first step runs the statement, and ends when the commit has its LSN. The block stays open until the second.
+//! The first step runs the statement, and ends when the commit needs no more work from this thread. The block stays
+//! open until the second.
 
 use std::sync::Arc;
 
@@ -57,21 +58,24 @@ impl Session {
         self.end_commit(committed.map(|()| true), host).map(drop)
     }
 
-    /// Takes the first step, and the second too if that is no mere wait. Returns false, and does nothing, if the block
-    /// needs more at its end than a commit.
+    /// Takes the first step, and the second too if that is no mere wait. Returns false if the block needs more at its
+    /// end than a commit, and is left to [`Session::commit`].
     pub(super) fn submit_commit(&mut self, host: &dyn Host) -> Result<bool> {
         let block = (self.block.as_ref()).filter(|block| !block.is_failed && !block.is_implicit);
         let Some(txn) = block.and_then(|block| block.txn.clone()) else {
             return Ok(false);
         };
+        // The rest of a held cursor runs here, and may notify or set off a trigger.
+        if let Err(error) = self.prepare_commit(host) {
+            return self.end_commit(Err(error), host);
+        }
         if self.temporary.is_some()
             || txn.has_stage(CommitStage::Triggers)
             || self.state.outbox.lock().position() > 0
         {
             return Ok(false);
         }
-        let prepared = self.prepare_commit(host);
-        match prepared.and_then(|()| submit(&txn, host, &self.settings)) {
+        match submit(&txn, host, &self.settings) {
             Ok(submitted) => {
                 let is_deferred = txn.only_awaits_durability(&submitted);
                 self.committing.pending = Some((txn, submitted));

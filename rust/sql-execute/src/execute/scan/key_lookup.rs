@@ -37,7 +37,7 @@ impl<'p> KeyLookup<'p> {
             )
         };
         (scan.gate.is_none()
-            && points.len() == scan.table.table().schema.key().len()
+            && scan.access.is_key_lookup(&scan.table)
             && points.iter().all(is_given))
         .then(|| KeyLookup {
             scan,

@@ -1,0 +1,64 @@
+//! Decides how many commits wait for each other before a group commit begins.
+//!
+//! A write of the WAL takes as much CPU time as several statements, whatever its size. While requests queue for the
+//! workers, larger groups therefore raise the rate, and a commit that waits leaves no core idle. Otherwise a commit
+//! starts at once.
+//!
+//! For example, 16 clients commit 3,000 times a second. Then 6 commits arrive in 2 ms, and a group waits for 6.
+
+use std::time::{Duration, Instant};
+
+/// The counts of one such period decide the size of the groups in the next.
+const PERIOD: Duration = Duration::from_millis(20);
+/// A group waits for the commits that are expected within this time.
+static HORIZON: std::sync::LazyLock<Duration> =
+    std::sync::LazyLock::new(|| Duration::from_micros(super::knob("X_GATHER", 2000)));
+/// The workers are short of time if one turn in so many leaves other requests waiting.
+const BACKLOG_PART: usize = 4;
+
+#[derive(Default)]
+pub(super) struct Gathering {
+    /// The number of commits that make a group.
+    pub size: usize,
+    /// The number of the present period, and its start.
+    period: u64,
+    began: Option<Instant>,
+    counts: Counts,
+}
+
+#[derive(Default)]
+struct Counts {
+    turns: usize,
+    turns_with_backlog: usize,
+    commits: usize,
+    /// The connections that have committed.
+    writers: usize,
+}
+
+impl Gathering {
+    pub fn note_turn(&mut self, has_backlog: bool) {
+        self.counts.turns += 1;
+        self.counts.turns_with_backlog += usize::from(has_backlog);
+    }
+
+    /// `last_period` is that of the connection's last commit.
+    pub fn note_commit(&mut self, last_period: &mut Option<u64>) {
+        self.counts.commits += 1;
+        self.counts.writers += usize::from(last_period.replace(self.period) != Some(self.period));
+    }
+
+    pub fn tick(&mut self, now: Instant) {
+        let elapsed = now - *self.began.get_or_insert(now);
+        if elapsed < PERIOD {
+            return;
+        }
+        let counts = std::mem::take(&mut self.counts);
+        let expected = counts.commits as f64 * HORIZON.div_duration_f64(elapsed);
+        self.size = match counts.turns_with_backlog * BACKLOG_PART >= counts.turns {
+            // The other half of the writers keeps the cores busy during the write.
+            true => (expected as usize).min(counts.writers / 2),
+            false => 0,
+        };
+        (self.period, self.began) = (self.period + 1, Some(now));
+    }
+}
