@@ -9,13 +9,14 @@ use std::sync::Arc;
 
 use arrow_array::{RecordBatch, RecordBatchOptions, make_array};
 use arrow_schema::{ArrowError, SchemaRef};
-use aurora_page::{Columns, DataType, LeafRef, OverflowRef, Schema, SealedRef, ValueRef};
+use aurora_page::{
+    Columns, DataType, LeafRef, OverflowRef, Schema, SealedColumn, SealedRef, ValueRef,
+};
 use thiserror::Error;
 
 use crate::arrow::column_builder::{ColumnBuilder, SizeLimit};
 use crate::arrow::schema::to_arrow_field;
 use crate::cpu::prefetch::prefetch_all;
-use crate::view::run::LeafRun;
 
 /// The maximum bytes of variable-length data in one column of a batch. Any single value is far smaller.
 const VAR_BYTES_MAX: usize = 1 << 30;
@@ -232,28 +233,28 @@ impl BatchBuilder {
         })
     }
 
-    /// Appends a range of rows of a run, which must have the table's schema. Returns the number appended.
-    pub(crate) fn append_run<E>(
+    /// Appends a range of rows of a column run, given its columns by their index in the table. Returns the number appended.
+    pub(crate) fn append_run<'r, E>(
         &mut self,
-        run: &LeafRun,
+        run: impl Fn(usize) -> SealedColumn<'r>,
         ranks: Range<usize>,
         overflow: ReadOverflow<'_, E>,
     ) -> Result<usize, AppendError<E>> {
         self.append(ranks.len(), |column, taken, limit| {
             let ranks = ranks.start..ranks.start + taken;
-            column.append_packed(&run.column(column.index), ranks, limit, overflow)
+            column.append_packed(&run(column.index), ranks, limit, overflow)
         })
     }
 
     /// As [`Self::append_run`], for scattered rows.
-    pub(crate) fn append_from_run<E>(
+    pub(crate) fn append_from_run<'r, E>(
         &mut self,
-        run: &LeafRun,
+        run: impl Fn(usize) -> SealedColumn<'r>,
         ranks: &[u16],
         overflow: ReadOverflow<'_, E>,
     ) -> Result<usize, AppendError<E>> {
         self.append(ranks.len(), |column, taken, limit| {
-            column.append_scattered(&run.column(column.index), &ranks[..taken], limit, overflow)
+            column.append_scattered(&run(column.index), &ranks[..taken], limit, overflow)
         })
     }
 

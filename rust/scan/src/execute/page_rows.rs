@@ -248,7 +248,9 @@ impl PageReader {
                 PageView::Sealed(leaf) => {
                     builder.append_scattered(leaf, &rows.scattered, &mut *fetch)?
                 }
-                PageView::Run(run) => builder.append_from_run(run, &rows.scattered, &mut *fetch)?,
+                PageView::Run(run) => {
+                    builder.append_from_run(|at| run.column(at), &rows.scattered, &mut *fetch)?
+                }
                 PageView::Leaf(_) => unreachable!("the rows of a plain leaf are ranges"),
             };
             if taken == 0 {
@@ -262,7 +264,7 @@ impl PageReader {
                     builder.append_sealed(leaf, run.clone(), &mut *fetch)?
                 }
                 (true, PageView::Run(columns)) => {
-                    builder.append_run(columns, run.clone(), &mut *fetch)?
+                    builder.append_run(|at| columns.column(at), run.clone(), &mut *fetch)?
                 }
                 (true, PageView::Leaf(leaf)) => match rows.positions_if_scattered(page) {
                     Some(slots) => builder.append_slots(leaf, &slots, &mut *fetch)?,
