@@ -62,6 +62,14 @@ impl<'p> BatchCall<'p> {
         }
     }
 
+    /// The size of its table for DISTINCT, which [`BatchCall::bytes`] leaves out.
+    pub fn distinct_bytes(&self) -> usize {
+        match self {
+            BatchCall::Rows(_, Some(seen)) => seen.reserved.bytes(),
+            _ => 0,
+        }
+    }
+
     /// Starts the groups that it does not have yet.
     pub fn resize(&mut self, groups: usize) -> Result<()> {
         match self {
@@ -74,8 +82,14 @@ impl<'p> BatchCall<'p> {
         Ok(())
     }
 
-    /// Takes the group of each row, and its own vectors: see [`super::layout`].
-    pub fn add(&mut self, env: &mut Env<'_, 'p>, groups: &[u32], vectors: &[Vector]) -> Result<()> {
+    /// Takes the group of each row, and its own vectors: see [`super::layout`]. The aggregate has `held` bytes.
+    pub fn add(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        groups: &[u32],
+        vectors: &[Vector],
+        held: usize,
+    ) -> Result<()> {
         match (self, vectors) {
             (BatchCall::Count(counts), _) => {
                 let nulls = Vector::any_nulls(vectors);
@@ -89,7 +103,7 @@ impl<'p> BatchCall<'p> {
             (BatchCall::Sum(_), []) => Ok(()),
             (BatchCall::Rows(state, None), _) => add_rows(env, state, groups, vectors),
             (BatchCall::Rows(state, Some(seen)), _) => {
-                let rows = Arc::new(seen.new_rows(env.run, state, groups, vectors)?);
+                let rows = Arc::new(seen.new_rows((env.run, held), state, groups, vectors)?);
                 let groups: Vec<_> = rows.iter().map(|row| groups[*row as usize]).collect();
                 let vectors: Vec<_> = vectors.iter().map(|vector| vector.take(&rows)).collect();
                 add_rows(env, state, &groups, &vectors)
@@ -138,7 +152,7 @@ impl<'p> Seen<'p> {
     /// The rows that the call must get.
     fn new_rows(
         &mut self,
-        run: &Run,
+        (run, held): (&Run, usize),
         state: &mut CallState<'p>,
         groups: &[u32],
         vectors: &[Vector],
@@ -146,7 +160,7 @@ impl<'p> Seen<'p> {
         let numbers = groups.iter().map(|group| i64::from(*group)).collect();
         let mut keys = vec![Column::of_numbers(Kind::Int, numbers, Vec::new()).into()];
         keys.extend_from_slice(vectors);
-        if !self.is_full && !self.keys.has_room(run, self.reserved.bytes(), &keys, 0) {
+        if !self.is_full && !self.keys.has_room(run, held, &keys, 0) {
             self.is_full = true;
             state.start_sorting();
         }

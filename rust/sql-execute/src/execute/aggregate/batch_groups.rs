@@ -7,14 +7,14 @@ use aurora_datum::{Datum, Result};
 use super::batch_call::BatchCall;
 use super::groups::{Postponed, overflow_files};
 use super::layout::{Layout, call_width};
-use crate::execute::batch::{ABSENT, Batch, KeyTable, Vector, drain, hash_rows};
+use crate::execute::batch::{ABSENT, Batch, KeyTable, LocalGroups, drain, hash_rows};
 use crate::execute::env::{Env, Run};
 use crate::execute::operator::Node;
 use crate::execute::rows::{Reservation, hash_of};
 use crate::execute::spill::Partitions;
 
-/// Helper threads hash the keys of only so many sets, because a cube can have thousands.
-const HASHED_SETS_MAX: usize = 8;
+/// Each grouping set has its own table, and may need files of its own. More sets share one table of rows.
+pub(super) const SETS_MAX: usize = 16;
 
 pub(super) struct BatchGroups<'p> {
     layout: Layout<'p>,
@@ -22,39 +22,45 @@ pub(super) struct BatchGroups<'p> {
     keys: KeyTable,
     calls: Vec<BatchCall<'p>>,
     reserved: Reservation<'p>,
-    overflow: Option<Partitions<'p>>,
+    is_full: bool,
     next: usize,
 }
 
 impl<'p> BatchGroups<'p> {
-    /// Reads all rows of an open input into a table for each grouping set.
+    /// Reads all rows of an open input into a table for each grouping set. Also returns the rows of the groups that
+    /// those had no room for.
     pub fn read(
         env: &mut Env<'_, 'p>,
         layout: Layout<'p>,
         input: &mut Node<'p>,
-    ) -> Result<Vec<BatchGroups<'p>>> {
+    ) -> Result<(Vec<BatchGroups<'p>>, Vec<Postponed<'p>>)> {
         let sets = &layout.plan.sets;
         let tables = (0..sets.len()).map(|set| BatchGroups::new(env.run, layout, set));
-        let mut tables = tables.collect::<Result<Vec<_>>>()?;
+        let (mut tables, mut overflow) = (tables.collect::<Result<Vec<_>>>()?, None);
         let prepare = |batch: Batch| {
-            let of_set =
-                |set: &Vec<usize>| hash_rows(set.iter().map(|at| &batch.vectors[*at]), batch.len);
-            let hashes: Vec<_> = sets.iter().take(HASHED_SETS_MAX).map(of_set).collect();
-            (batch, hashes)
+            let keys_of = |set: &[usize]| set.iter().map(|at| batch.vectors[*at].clone()).collect();
+            let groups = sets
+                .iter()
+                .map(|set| LocalGroups::new(keys_of(set), batch.len));
+            let groups: Vec<_> = groups.collect();
+            (batch, groups)
         };
         drain(
             env,
             input,
             layout.outputs(),
             prepare,
-            |env, (batch, hashes)| {
-                let mut hashes = hashes.into_iter();
-                tables
-                    .iter_mut()
-                    .try_for_each(|table| table.add(env, &batch, hashes.next()))
+            |env, (batch, groups)| {
+                for (set, groups) in groups.into_iter().enumerate() {
+                    let held = tables.iter().map(BatchGroups::bytes).sum();
+                    tables[set].add(env, (&batch, groups), held, &mut overflow)?;
+                }
+                Ok(())
             },
         )?;
-        Ok(tables)
+        let mut calls = tables.iter_mut().flat_map(|table| &mut table.calls);
+        calls.try_for_each(|call| call.finish(env))?;
+        Ok((tables, Postponed::all_of(overflow, 0)?))
     }
 
     fn new(run: &'p Run, layout: Layout<'p>, set: usize) -> Result<BatchGroups<'p>> {
@@ -67,7 +73,7 @@ impl<'p> BatchGroups<'p> {
                 .map(|call| BatchCall::new(run, call))
                 .collect::<Result<_>>()?,
             reserved: Reservation::new(&run.memory),
-            overflow: None,
+            is_full: false,
             next: 0,
         };
         // An empty set gives a row even without input.
@@ -81,56 +87,56 @@ impl<'p> BatchGroups<'p> {
         Ok(groups)
     }
 
+    fn bytes(&self) -> usize {
+        self.reserved.bytes()
+            + self
+                .calls
+                .iter()
+                .map(BatchCall::distinct_bytes)
+                .sum::<usize>()
+    }
+
+    /// `held` is the size of all tables. Together they must leave room for the postponed groups.
     fn add(
         &mut self,
         env: &mut Env<'_, 'p>,
-        batch: &Batch,
-        hashes: Option<Vec<u64>>,
+        (batch, local): (&Batch, LocalGroups),
+        held: usize,
+        overflow: &mut Option<Partitions<'p>>,
     ) -> Result<()> {
-        let (run, plan) = (env.run, self.layout.plan);
-        let keys: Vec<Vector> = plan.sets[self.set]
-            .iter()
-            .map(|at| batch.vectors[*at].clone())
-            .collect();
-        let hashes = match hashes {
-            Some(hashes) => hashes,
-            None => env
-                .check_interrupt()
-                .map(|()| hash_rows(&keys, batch.len))?,
-        };
+        let (run, plan, keys) = (env.run, self.layout.plan, &local.keys);
         let group_bytes = self.calls.iter().map(BatchCall::group_bytes).sum();
-        if self.overflow.is_none()
-            && !keys.is_empty()
-            && !self
-                .keys
-                .has_room(run, self.reserved.bytes(), &keys, group_bytes)
-        {
-            self.overflow = Some(overflow_files(run, self.layout, 0)?);
+        self.is_full =
+            self.is_full || !keys.is_empty() && !self.keys.has_room(run, held, keys, group_bytes);
+        let numbers = self.keys.number(keys, &local.hashes, !self.is_full);
+        let (mut groups, mut known) = (local.spread(numbers), None);
+        if self.is_full {
+            let files = match overflow {
+                Some(files) => files,
+                None => overflow.insert(overflow_files(run, self.layout, 0)?),
+            };
+            known = Some(self.postpone(env, batch, &mut groups, files)?);
         }
-        let mut groups = self.keys.number(&keys, &hashes, self.overflow.is_none());
-        let known = self.postpone(env, batch, &mut groups)?;
         let mut rest = &known.as_ref().unwrap_or(batch).vectors[plan.keys.len()..];
         let mut bytes = self.keys.bytes();
         for (state, call) in self.calls.iter_mut().zip(&plan.calls) {
             let own;
             (own, rest) = rest.split_at(call_width(call));
             state.resize(self.keys.len())?;
-            state.add(env, &groups, own)?;
+            state.add(env, &groups, own, held)?;
             bytes += state.bytes(self.keys.len());
         }
         self.reserved.grow_to(bytes)
     }
 
-    /// If the table is full, writes the rows without a group to the files, and returns the others.
+    /// Writes the rows without a group to the files, and returns the others.
     fn postpone(
-        &mut self,
+        &self,
         env: &mut Env<'_, 'p>,
         batch: &Batch,
         groups: &mut Vec<u32>,
-    ) -> Result<Option<Batch>> {
-        let Some(overflow) = &mut self.overflow else {
-            return Ok(None);
-        };
+        overflow: &mut Partitions<'p>,
+    ) -> Result<Batch> {
         let (mut values, mut row, mut known) = (Vec::<Datum>::new(), Vec::new(), Vec::new());
         for (index, group) in groups.iter().enumerate() {
             if *group != ABSENT {
@@ -146,15 +152,7 @@ impl<'p> BatchGroups<'p> {
             overflow.push(hash, &row)?;
         }
         groups.retain(|group| *group != ABSENT);
-        Ok(Some(batch.take(known)))
-    }
-
-    /// Ends the input. Returns the rows of the groups that it had no room for.
-    pub fn finish(&mut self, env: &Env<'_, 'p>) -> Result<Vec<Postponed<'p>>> {
-        self.calls
-            .iter_mut()
-            .try_for_each(|call| call.finish(env))?;
-        Postponed::all_of(self.overflow.take(), 0)
+        Ok(batch.take(known))
     }
 
     /// Writes the next group to the slots.

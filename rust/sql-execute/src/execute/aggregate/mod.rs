@@ -27,7 +27,7 @@ use super::parallel_query::key_filter::KeyFilter;
 use super::parallel_query::pushed::PushedGroups;
 use super::rows::hash_of;
 use crate::plan::{Aggregate, Expr};
-use batch_groups::BatchGroups;
+use batch_groups::{BatchGroups, SETS_MAX};
 use groups::{Groups, Postponed};
 use layout::Layout;
 
@@ -105,12 +105,9 @@ impl<'p> HashAggregate<'p> {
         // The list is made only if the input is large.
         let exprs = std::iter::once(())
             .flat_map(|()| Vec::from_iter(layout.outputs().iter().flat_map(Output::exprs)));
-        if self.input.is_batched(env.run, exprs) {
-            self.batch_tables = BatchGroups::read(env, layout, &mut self.input)?;
+        if layout.plan.sets.len() <= SETS_MAX && self.input.is_batched(env.run, exprs) {
+            (self.batch_tables, self.postponed) = BatchGroups::read(env, layout, &mut self.input)?;
             self.batch_tables.reverse();
-            for table in &mut self.batch_tables {
-                self.postponed.extend(table.finish(env)?);
-            }
             return Ok(());
         }
         let (mut table, sets) = (Groups::new(env.run, layout, 0), &layout.plan.sets);

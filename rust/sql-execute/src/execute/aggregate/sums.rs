@@ -105,8 +105,14 @@ impl Sums {
         };
         let nulls = values.nulls();
         for (index, (group, digits)) in groups.iter().zip(&*numbers).enumerate() {
-            if nulls.get(index) != Some(&true) {
-                self.add_digits(context, *group, *digits, scale)?;
+            let total = &mut self.totals[*group as usize];
+            match nulls.get(index) {
+                Some(true) => {}
+                _ if total.scale == scale => {
+                    total.digits += i128::from(*digits);
+                    total.count += 1;
+                }
+                _ => self.add_digits(context, *group, *digits, scale)?,
             }
         }
         Ok(())

@@ -3,6 +3,8 @@
 //! A column takes its form from the values that it gets. Values that do not fit that form turn it into a list of
 //! [`Datum`]s, so every column can hold every value exactly.
 
+use std::sync::{Arc, OnceLock};
+
 use aurora_datum::{Datum, Numeric};
 
 /// Longer texts stay [`Datum`]s, whose copies share their bytes. A join can repeat a value thousands of times in a batch.
@@ -173,6 +175,8 @@ pub(crate) struct Column {
     pub data: Data,
     /// Whether each value is null. It may be empty if none is.
     pub(super) nulls: Vec<bool>,
+    /// Set if many batches share it. Once they are grouped by it: a number for each distinct value, and their count.
+    pub(super) codes: Option<OnceLock<(Vec<u32>, usize)>>,
 }
 
 impl Default for Column {
@@ -182,9 +186,20 @@ impl Default for Column {
 }
 
 impl Column {
+    pub(super) fn new(data: Data, nulls: Vec<bool>) -> Column {
+        let codes = None;
+        Column { data, nulls, codes }
+    }
+
+    /// Makes it a column that many batches read.
+    pub fn shared(self) -> Arc<Column> {
+        let codes = Some(OnceLock::new());
+        Arc::new(Column { codes, ..self })
+    }
+
     pub fn of_numbers(kind: Kind, numbers: Vec<i64>, nulls: Vec<bool>) -> Column {
         let data = Data::Numbers(kind, numbers);
-        Column { data, nulls }
+        Column::new(data, nulls)
     }
 
     /// An empty column in the form of this one.
@@ -195,7 +210,7 @@ impl Column {
             Data::Values(..) => Data::Values(Vec::new(), 0),
         };
         let nulls = Vec::new();
-        Column { data, nulls }
+        Column::new(data, nulls)
     }
 
     #[inline]

@@ -17,7 +17,8 @@ pub(crate) const ABSENT: u32 = u32::MAX;
 
 const SEED: u64 = 0x243F_6A88_85A3_08D3;
 const MULTIPLIER: u64 = 0x9E37_79B9_7F4A_7C15;
-const NULL_WORD: u64 = 1 << 63;
+/// An arbitrary number, which a column is unlikely to have.
+const NULL_WORD: u64 = 2_685_821_657_736_338_717;
 /// A search asks for the bucket of a later row, which then has time to arrive in the CPU cache.
 pub(super) const PREFETCH_ROWS: usize = 16;
 

@@ -46,7 +46,7 @@ fn import(column: &SqlColumn, array: &ArrayRef) -> Result<Column> {
     let nulls = valid.map_or_else(Vec::new, |valid| {
         valid.iter().map(|is_valid| !is_valid).collect()
     });
-    Ok(Column { data, nulls })
+    Ok(Column::new(data, nulls))
 }
 
 /// `None` if the values must be converted one by one.

@@ -60,6 +60,26 @@ impl Ranks {
         Some(Ranks { low, words, len })
     }
 
+    fn ranks(&self, keys: &[i64]) -> Vec<u32> {
+        // Without gaps, as in most dimensions, no bits have to be counted.
+        let last = self.low.wrapping_add(self.len as i64 - 1);
+        if self.rank(last) as usize + 1 != self.len {
+            return keys.iter().map(|key| self.rank(*key)).collect();
+        }
+        let offsets = keys
+            .iter()
+            .map(|key| key.wrapping_sub(self.low).cast_unsigned());
+        offsets
+            .map(|at| {
+                if at < self.len as u64 {
+                    at as u32
+                } else {
+                    ABSENT
+                }
+            })
+            .collect()
+    }
+
     #[inline]
     fn rank(&self, key: i64) -> u32 {
         let at = key.wrapping_sub(self.low).cast_unsigned();
@@ -113,16 +133,27 @@ fn part_of(hash: u64, parts: usize) -> usize {
 }
 
 impl JoinIndex {
-    /// The keys have no nulls.
-    pub fn new(env: &Env<'_, '_>, keys: &[&Column]) -> Result<JoinIndex> {
+    /// The keys have no nulls. If `first_decides`, it may list only the first row with each key.
+    pub fn new(env: &Env<'_, '_>, keys: &[&Column], first_decides: bool) -> Result<JoinIndex> {
         if let [key] = keys
             && let Data::Numbers(kind, keys) = &key.data
             && kind.is_canonical()
             && let Some(ranks) = Ranks::new(keys, env.run.batch_rows())
         {
             let is_identity = ranks.len == keys.len() && keys.is_sorted();
-            let numbered = if is_identity { &[] } else { &keys[..] };
-            let numbers: Vec<_> = numbered.iter().map(|key| ranks.rank(*key)).collect();
+            let numbers = ranks.ranks(if is_identity { &[] } else { keys });
+            if first_decides && !is_identity {
+                let mut rows = vec![0; ranks.len];
+                for (row, number) in numbers.iter().enumerate().rev() {
+                    rows[*number as usize] = row as u32;
+                }
+                let (numbering, starts) = (Numbering::Ranks(*kind, ranks), Vec::new());
+                return Ok(JoinIndex {
+                    numbering,
+                    starts,
+                    rows,
+                });
+            }
             let count = ranks.len.min(numbers.len());
             return Ok(JoinIndex::listing(
                 Numbering::Ranks(*kind, ranks),
@@ -232,9 +263,7 @@ impl JoinIndex {
     pub(super) fn numbers(&self, keys: &[Vector], len: usize) -> Vec<u32> {
         let mut numbers: Vec<u32> = match &self.numbering {
             Numbering::Ranks(kind, ranks) => match keys[0].numbers() {
-                Some((own, keys)) if own == *kind => {
-                    keys.iter().map(|key| ranks.rank(*key)).collect()
-                }
+                Some((own, keys)) if own == *kind => ranks.ranks(&keys),
                 _ => keys[0].datums().map(|key| self.number(&[key])).collect(),
             },
             Numbering::Hashes(parts) => {

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use super::column::Column;
+use super::column::{Column, Data, Kind};
 use super::compare::keep_equal;
 use super::hash::{ABSENT, HashIndex, PREFETCH_ROWS};
 use super::vector::{Vector, rows_where};
@@ -13,18 +13,71 @@ use crate::execute::env::Run;
 
 /// About the most that the index takes for a key.
 const BYTES_PER_KEY: usize = 40;
+/// An array of integer keys has at most so many entries for each.
+const ENTRIES_PER_KEY_MAX: u64 = 4;
+/// Fewer keys stay in the CPU cache without it.
+const ARRAY_KEYS_MIN: usize = 512;
 /// Numbers have 32 bits.
 const KEYS_MAX: usize = 1 << 31;
 
 pub(crate) struct KeyTable {
     index: HashIndex,
     pub columns: Vec<Column>,
+    dense: Dense,
+}
+
+/// If the key is one integer from a narrow range, an array of its numbers. That misses the CPU cache once, where the
+/// hash table does three times. It may lack any key.
+#[derive(Default)]
+struct Dense {
+    low: i64,
+    numbers: Vec<u32>,
+    /// The number of keys when its range was chosen.
+    keys: usize,
+}
+
+impl Dense {
+    fn new(column: &Column) -> Dense {
+        let mut dense = Dense {
+            keys: column.len(),
+            ..Dense::default()
+        };
+        let Data::Numbers(Kind::Int, keys) = &column.data else {
+            return dense;
+        };
+        let present = keys
+            .iter()
+            .zip(0..)
+            .filter(|(_, number)| !column.is_null(*number as usize));
+        let bounds =
+            |(low, high): (i64, i64), (key, _): (&i64, u32)| (low.min(*key), high.max(*key));
+        let (low, high) = present.clone().fold((i64::MAX, i64::MIN), bounds);
+        // Keys that ascend do not come back.
+        if high.abs_diff(low) < keys.len() as u64 * ENTRIES_PER_KEY_MAX && !keys.is_sorted() {
+            (dense.low, dense.numbers) = (low, vec![ABSENT; high.abs_diff(low) as usize + 1]);
+            present.for_each(|(key, number)| dense.set(*key, number));
+        }
+        dense
+    }
+
+    #[inline]
+    fn get(&self, key: i64) -> u32 {
+        let entry = self.numbers.get(key.wrapping_sub(self.low) as usize);
+        entry.copied().unwrap_or(ABSENT)
+    }
+
+    fn set(&mut self, key: i64, number: u32) {
+        if let Some(entry) = self.numbers.get_mut(key.wrapping_sub(self.low) as usize) {
+            *entry = number;
+        }
+    }
 }
 
 impl KeyTable {
     pub fn new(width: usize) -> KeyTable {
         KeyTable {
             index: HashIndex::new(0),
+            dense: Dense::default(),
             columns: (0..width).map(|_| Column::default()).collect(),
         }
     }
@@ -34,22 +87,49 @@ impl KeyTable {
     }
 
     pub fn bytes(&self) -> usize {
-        self.index.bytes() + self.columns.iter().map(Column::bytes).sum::<usize>()
+        self.index.bytes()
+            + size_of_val(&self.dense.numbers[..])
+            + self.columns.iter().map(Column::bytes).sum::<usize>()
     }
 
     /// Whether all these keys could be added. The owner has `held` bytes, and needs `own_bytes` more for each key.
     pub fn has_room(&self, run: &Run, held: usize, keys: &[Vector], own_bytes: usize) -> bool {
         let count = keys.first().map_or(0, Vector::len);
-        let more =
-            keys.iter().map(Vector::bytes).sum::<usize>() + count * (BYTES_PER_KEY + own_bytes);
+        let pairs = keys.iter().zip(&self.columns);
+        let more = pairs
+            .map(|(key, column)| key.bytes_for(column))
+            .sum::<usize>()
+            + count * (BYTES_PER_KEY + own_bytes);
         self.len() + count < KEYS_MAX && !run.memory.is_crowded_by(held + more)
     }
 
     /// The number of each row's key. A new key is added if the table `may_grow`, and is otherwise [`ABSENT`].
     pub fn number(&mut self, keys: &[Vector], hashes: &[u64], may_grow: bool) -> Vec<u32> {
-        if keys.is_empty() && self.len() == 1 {
-            return vec![0; hashes.len()];
+        let [key] = keys else {
+            return match keys.is_empty() && self.len() == 1 {
+                true => vec![0; hashes.len()],
+                false => self.number_by_hash(keys, hashes, may_grow),
+            };
+        };
+        if may_grow && self.len() >= ARRAY_KEYS_MIN.max(self.dense.keys * 2) {
+            self.dense = Dense::new(&self.columns[0]);
         }
+        let may_be_dense = !self.dense.numbers.is_empty() && !key.nulls().contains(&true);
+        let Some((Kind::Int, integers)) = may_be_dense.then(|| key.numbers()).flatten() else {
+            return self.number_by_hash(keys, hashes, may_grow);
+        };
+        let mut numbers: Vec<_> = integers.iter().map(|key| self.dense.get(*key)).collect();
+        let missing = Arc::new(rows_where(&numbers, |number| number == ABSENT));
+        let hashes: Vec<_> = missing.iter().map(|row| hashes[*row as usize]).collect();
+        let found = self.number_by_hash(&[key.take(&missing)], &hashes, may_grow);
+        for (row, number) in missing.iter().zip(found) {
+            numbers[*row as usize] = number;
+            self.dense.set(integers[*row as usize], number);
+        }
+        numbers
+    }
+
+    fn number_by_hash(&mut self, keys: &[Vector], hashes: &[u64], may_grow: bool) -> Vec<u32> {
         let (mut numbers, mut new_rows) = (vec![ABSENT; hashes.len()], Vec::new());
         for (row, (number, hash)) in numbers.iter_mut().zip(hashes).enumerate() {
             if let Some(later) = hashes.get(row + PREFETCH_ROWS) {

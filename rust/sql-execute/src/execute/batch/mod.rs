@@ -18,6 +18,7 @@
 //! | `import` | columns from Arrow arrays |
 //! | `arithmetic`, `compare`, `by_rows`, `evaluate` | the values of expressions |
 //! | `hash`, `key_table` | the hashes of keys, and a table that numbers them |
+//! | `local_groups` | the equal keys within one batch |
 //! | `join_index`, `probe` | the right rows of a join, and the search in them |
 //! | `morsel` | rows with the stages that they still have to pass |
 //! | `supply` | which operators give morsels, and the conversions to and from rows |
@@ -33,6 +34,7 @@ mod hash;
 mod import;
 mod join_index;
 mod key_table;
+mod local_groups;
 mod morsel;
 mod probe;
 mod supply;
@@ -45,6 +47,7 @@ pub(super) use hash::{ABSENT, hash_rows};
 pub(super) use import::Imported;
 pub(super) use join_index::{INDEX_BYTES_PER_ROW, JoinIndex, distinct_integers};
 pub(super) use key_table::KeyTable;
+pub(super) use local_groups::LocalGroups;
 pub(super) use morsel::{Morsel, Output, Stage};
 pub(super) use probe::ColumnTable;
 pub(super) use supply::{BatchRows, Packer, Supply, is_worth_packing};

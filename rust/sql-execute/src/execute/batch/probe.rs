@@ -190,6 +190,15 @@ impl<'p> Probe<'p> {
     fn first_matches(&self, env: &mut Env<'_, 'p>, removed: &mut u64) -> Result<Vec<u32>> {
         let (index, conditions) = (&self.table.index, &self.table.join.conditions);
         let may_look_ahead = Supply::of(conditions) == Supply::Streamed;
+        if index.is_exact() && conditions.is_empty() {
+            let first = |number: &u32| {
+                index
+                    .positions(*number)
+                    .next()
+                    .map_or(ABSENT, |at| index.row(at))
+            };
+            return Ok(self.numbers.iter().map(first).collect());
+        }
         let open = rows_where(&self.numbers, |number| number != ABSENT).into_iter();
         let mut open: Vec<_> = open
             .map(|row| (row, index.positions(self.numbers[row as usize])))

@@ -156,8 +156,31 @@ impl Vector {
         }
     }
 
+    /// The most that [`Vector::append_to`] adds to the size of a column. Another form can turn all values into `Datum`s.
+    pub fn bytes_for(&self, target: &Column) -> usize {
+        let as_datums = |column: &Column, count: usize| match &column.data {
+            Data::Numbers(..) => count * size_of::<Datum>(),
+            Data::Texts(texts) => count * (2 * size_of::<Datum>() + texts.padding.unwrap_or(0)),
+            Data::Values(..) => 0,
+        };
+        let is_same_form = match (&self.column.data, &target.data) {
+            (Data::Numbers(own, _), Data::Numbers(kind, _)) => own == kind,
+            (Data::Texts(own), Data::Texts(texts)) => own.padding == texts.padding,
+            _ => false,
+        };
+        match is_same_form || target.len() == 0 {
+            true => self.bytes(),
+            false => {
+                self.bytes()
+                    + as_datums(&self.column, self.len())
+                    + as_datums(target, target.len())
+                    + target.len()
+            }
+        }
+    }
+
     /// The size of a copy of its values.
-    pub fn bytes(&self) -> usize {
+    fn bytes(&self) -> usize {
         let rows = (0..self.len()).map(|index| self.row(index));
         let (each, more): (usize, usize) = match &self.column.data {
             Data::Numbers(..) => (size_of::<i64>(), 0),

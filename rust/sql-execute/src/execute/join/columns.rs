@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use aurora_datum::{Datum, Result};
 
-use super::probe::Candidates;
+use super::probe::{Candidates, first_match_decides};
 use super::spilled::RightPartitions;
 use super::table::{JoinTable, join_hash};
 use crate::execute::batch::{
-    Batch, Column, ColumnTable, INDEX_BYTES_PER_ROW, JoinIndex, Output, Vector, drain,
+    Batch, Column, ColumnTable, INDEX_BYTES_PER_ROW, JoinIndex, Output, drain,
 };
 use crate::execute::env::{Env, Run};
 use crate::execute::operator::Node;
@@ -37,10 +37,11 @@ impl<'p> Collected<'p> {
 
     /// Adds the rows if they fit, together with their part of an index. Returns whether they do.
     pub fn append(&mut self, run: &Run, batch: &Batch) -> Result<bool> {
-        let (len, more) = (
+        let (len, pairs) = (
             self.len + batch.len,
-            batch.vectors.iter().map(Vector::bytes).sum::<usize>(),
+            batch.vectors.iter().zip(&self.columns),
         );
+        let more: usize = pairs.map(|(vector, column)| vector.bytes_for(column)).sum();
         let size = |columns: &[Column]| {
             columns.iter().map(Column::bytes).sum::<usize>() + len * INDEX_BYTES_PER_ROW
         };
@@ -96,13 +97,17 @@ impl<'p> RightLayout<'p> {
     fn table(&self, env: &Env<'_, 'p>, mut rows: Collected<'p>) -> Result<ColumnTable<'p>> {
         let (join, len) = (self.join, rows.len);
         let keys: Vec<_> = self.keys.iter().map(|at| &rows.columns[*at]).collect();
-        let index = JoinIndex::new(env, &keys)?;
+        let index = JoinIndex::new(
+            env,
+            &keys,
+            first_match_decides(join.kind) && join.conditions.is_empty(),
+        )?;
         if join.kind == JoinKind::Left {
             rows.columns
                 .iter_mut()
                 .for_each(|column| column.push(&Datum::Null));
         }
-        let mut kept: Vec<_> = rows.columns.into_iter().map(Arc::new).collect();
+        let mut kept: Vec<_> = rows.columns.into_iter().map(Column::shared).collect();
         let keys = self.keys.iter().map(|at| kept[*at].clone()).collect();
         kept.truncate(join.keep.len());
         Ok(ColumnTable {

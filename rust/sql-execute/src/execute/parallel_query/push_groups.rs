@@ -13,6 +13,10 @@ use crate::execute::env::Env;
 use crate::execute::parallel_query::push_down::{Lowering, column_of};
 use crate::execute::scan::scan_method::starts_pushed;
 use crate::plan::{Aggregate, AggregateCall, Expr, ExprKind, Plan, Range, Scan, Slot};
+use crate::settings::BatchMode;
+
+const MANY_GROUPS_MIN: f64 = 50_000.0;
+const SMALL_GROUP_ROWS_MAX: f64 = 16.0;
 
 type Part = (AggregateFunction, Option<Lowered>);
 
@@ -40,12 +44,21 @@ pub(crate) fn grouped_table<'p>(
     let is_plain = matches!(&plan.sets[..], [set] if set.len() == plan.keys.len())
         && plan.groupings.is_empty()
         && plan.presorted.is_empty();
+    let may_batch = env.run.settings.batch_mode != BatchMode::Off;
     match &plan.input {
+        Plan::Scan(scan) if may_batch && has_small_groups(plan, scan) => Ok(None),
         Plan::Scan(scan) if is_plain && scan.gate.is_none() && starts_pushed(env, scan)? => {
             Ok(Some(scan))
         }
         _ => Ok(None),
     }
+}
+
+/// Whether the groups are many and small, and their key is not one integer. The storage nodes build such a key for each
+/// row, and would return nearly as much as the rows themselves.
+fn has_small_groups(plan: &Aggregate, scan: &Scan) -> bool {
+    let is_integer = matches!(&plan.keys[..], [(_, key)] if key.ty.is_integer());
+    !is_integer && plan.rows >= MANY_GROUPS_MIN.max(scan.rows / SMALL_GROUP_ROWS_MAX)
 }
 
 impl<'p> Lowering<'_, '_, 'p> {
