@@ -171,6 +171,7 @@ nav:
           - design/inverted-indexes.md
           - design/vectors.md
           - design/sql-execution.md
+          - design/batches.md
           - design/sql-catalog.md
           - design/calls-and-policies.md
           - design/sql-sessions.md

@@ -50,6 +50,16 @@ def model():
     return {key: (amount, kind) for key, amount, kind, _ in frame().rows()}
 
 
+def selected(db, **at):
+    with db.view(**at) as view:
+        scan = view.scan(db.table("t")).filter(col("amount") >= 30).select("id", "amount", "kind")
+        return [tuple(row.values()) for row in scan.to_arrow().to_pylist()]
+
+
+def expected_selection(rows):
+    return [(key, amount, kind) for key, (amount, kind) in sorted(rows.items()) if amount >= 30]
+
+
 def cached_bytes(db):
     return db.parallel_query_counters()["Aurora_pq_scan_cache_bytes"]
 
@@ -60,6 +70,12 @@ def test_a_query_caches_only_its_columns(loaded):
         assert cached_bytes(db) < 8 * ROWS
         assert db.scan(db.table("t")).filter(col("note").str.contains("x")).count() == 0
         assert cached_bytes(db) > 100 * ROWS
+
+
+def test_rows_in_key_order_cache_only_their_columns(loaded):
+    with au.open(loaded, parallel_query="force") as db:
+        assert selected(db) == expected_selection(model())
+        assert 0 < cached_bytes(db) < 16 * ROWS
 
 
 @pytest.mark.parametrize("scan_cache_bytes", [None, 50_000])
@@ -82,14 +98,16 @@ def test_changes_between_queries_reach_the_cached_columns(loaded, scan_cache_byt
                     elif key in rows:
                         tx.update(table, key, amount=values[0], kind=values[1])
                         rows[key] = values
-            past.append((tx.committed, expected(rows)))
+            past.append((tx.committed, expected(rows), expected_selection(rows)))
             if step % 4 == 1:
                 assert db.scan(table).select("id").to_arrow()["id"].to_pylist() == sorted(rows)
             assert totals(db) == past[-1][1]
+            assert selected(db) == past[-1][2]
         # A column that was not cached while the rows changed.
         assert db.scan(table).agg(total=col("id").sum()).to_dicts() == [{"total": sum(rows)}]
-        for commit, answer in past:
+        for commit, answer, selection in past:
             assert totals(db, at=commit) == answer
+            assert selected(db, at=commit) == selection
     assert au.verify(loaded).ok
 
 

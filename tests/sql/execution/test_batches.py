@@ -1,0 +1,307 @@
+"""The batch pipeline gives the rows of the row operators, on any number of threads and within any memory limit."""
+
+import random
+import re
+from collections.abc import Iterator
+
+import pytest
+
+import aurora_engine as au
+from tests.support import size
+
+FACTS = size(quick=700, full=9000)
+SEEDS = size(quick=4, full=40)
+COLUMNS = """id int PRIMARY KEY, k int, wide bigint, price numeric(12, 2), any_scale numeric, huge numeric(38, 4),
+    ratio float8, name text, code char(4), folded text COLLATE folded, day date, stamp timestamp, flag boolean"""
+# Some names are too long to be kept in a column's own buffer.
+VALUES = """n, nullif(n * 7 % 60, 5), CASE n % 23 WHEN 0 THEN NULL WHEN 1 THEN -9223372036854775807 - 1
+        ELSE (n % 90)::bigint * 100000000000000003 END,
+    nullif(n * 13 % 400 - 100, 17) / 4.0, CASE WHEN n % 97 = 0 THEN 'NaN' ELSE round(n % 50 / 2.0, n % 4) END,
+    n % 40 * CASE WHEN n % 300 = 0 THEN 1e30 ELSE 1 END, CASE n % 31 WHEN 0 THEN NULL WHEN 1 THEN '-0'::float8
+        ELSE n % 70 / 7::float8 END,
+    CASE WHEN n % 211 = 0 THEN repeat('é', 600) WHEN n % 19 > 0 THEN 'name ' || n % 45 END, nullif(n % 55, 9)::text,
+    CASE n % 2 WHEN 0 THEN 'key' ELSE 'KEY' END || n % 35, date '2020-01-01' + nullif(n * 11 % 80, 3) * 9,
+    timestamp '2020-01-01' + n % 65 * interval '7 hours', nullif(n % 3, 2) = 0"""
+# The columns of one group can be compared with each other.
+KEY_GROUPS = [
+    ["id", "k", "wide", "price", "any_scale", "huge"],
+    ["id", "k"],
+    ["k", "ratio"],
+    ["name"],
+    ["code"],
+    ["folded"],
+    ["day", "stamp"],
+]
+NUMBERS = [
+    "{a}.id",
+    "{a}.k",
+    "{a}.wide",
+    "{a}.price",
+    "{a}.any_scale",
+    "{a}.huge",
+    "{a}.k * {b}.id - 3",
+    "{a}.id / 7",
+    "{a}.price * (1 - {b}.price)",
+    "{a}.price / 3",
+    "{a}.wide * {b}.price + {a}.any_scale",
+    "{a}.huge * {b}.huge",
+    "coalesce({a}.price, {b}.k, 0)",
+    "CASE WHEN {a}.k <> 0 THEN {b}.id / {a}.k END",
+    "CASE WHEN {a}.flag THEN {b}.price WHEN {a}.k > 30 THEN 1 ELSE 0.125 END",
+    "extract(month FROM {a}.day)",
+    "length({a}.name || {b}.code)",
+]
+OTHERS = ["{a}.name", "{a}.code", "{a}.day", "{a}.stamp", "upper({a}.name)", "{a}.ratio * {b}.k", "{a}.ratio"]
+CONDITIONS = [
+    "{a}.id < {b}.id",
+    "{a}.k <> {b}.k",
+    "{a}.price >= {b}.any_scale",
+    "{a}.huge < {b}.price",
+    "{a}.ratio <= {b}.ratio",
+    "{a}.name > {b}.name",
+    "{a}.code <= {b}.code",
+    "({a}.day < {b}.day OR {a}.code = '7')",
+    "({a}.flag OR NOT {b}.flag AND {a}.k IS NULL)",
+    "({a}.k IN (1, 2, 3, 14, 21) OR {b}.name LIKE '%1_')",
+    "({a}.k = 0 OR {b}.id / {a}.k > 2)",
+    "({a}.k NOT IN (SELECT k FROM small WHERE id < 9 AND k > 0) OR {b}.flag)",
+    "{a}.price + {b}.price > (SELECT avg(price) FROM small)",
+]
+RIGHT_SIDES = [
+    "small",
+    "medium",
+    "medium",
+    "(SELECT * FROM medium WHERE id % 3 = 0)",
+    "(SELECT * FROM small WHERE id < 0)",
+    "(SELECT * FROM small UNION ALL SELECT * FROM medium WHERE k > 40)",
+    "shared",
+]
+CALLS = ["count(*)", "count({n})", "sum({n})", "avg({n})", "min({n})", "max({v})", "count(DISTINCT {v})"]
+CALLS += ["sum(DISTINCT {n}::int8)"]
+# The results of these depend on the order of the rows.
+ORDERED_CALLS = ["sum({a}.ratio)", "md5(string_agg({a}.code, ''))"]
+
+
+class Generator:
+    """Writes one query over a chain of joins."""
+
+    def __init__(self, rng: random.Random, *, may_rely_on_order: bool) -> None:
+        self.rng, self.may_rely_on_order, self.tables = rng, may_rely_on_order, ["t0"]
+
+    def pick(self, texts: list[str]) -> str:
+        return self.rng.choice(texts).format(a=self.rng.choice(self.tables), b=self.rng.choice(self.tables))
+
+    def value(self) -> str:
+        values = NUMBERS + OTHERS
+        # Which of two equal values stands for a group depends on the order.
+        return self.pick(values if self.may_rely_on_order else [of for of in values if is_canonical(of)])
+
+    def join_condition(self, right: str) -> str:
+        rng, left = self.rng, self.rng.choice(self.tables)
+        groups = rng.sample(KEY_GROUPS, rng.choice([1, 1, 2]))
+        parts = [f"{left}.{rng.choice(group)} = {right}.{rng.choice(group)}" for group in groups]
+        parts += [of.format(a=left, b=right) for of in rng.sample(CONDITIONS, rng.choice([0, 0, 1, 2]))]
+        return " AND ".join(parts)
+
+    def source(self) -> str:
+        joins, conditions = "facts t0", ["true"]
+        for number in range(1, self.rng.choice([2, 2, 3])):
+            kind, side = self.rng.choice(["JOIN", "LEFT JOIN", "EXISTS", "NOT EXISTS"]), self.rng.choice(RIGHT_SIDES)
+            condition = self.join_condition(f"t{number}")
+            if kind.endswith("JOIN"):
+                joins += f" {kind} {side} t{number} ON {condition}"
+                self.tables.append(f"t{number}")
+            else:
+                conditions.append(f"{kind} (SELECT FROM {side} t{number} WHERE {condition})")
+        conditions += [self.pick(CONDITIONS) for _ in range(self.rng.choice([0, 0, 1]))]
+        return f"{joins} WHERE {' AND '.join(conditions)}"
+
+    def call(self) -> str:
+        if self.may_rely_on_order and self.rng.random() < 0.2:
+            return self.pick(ORDERED_CALLS)
+        numbers = NUMBERS if self.may_rely_on_order else [of for of in NUMBERS if is_canonical(of)]
+        call = self.rng.choice(CALLS).format(n=f"({self.pick(numbers)})", v=self.value())
+        return f"{call} FILTER (WHERE {self.pick(CONDITIONS)})" if self.rng.random() < 0.2 else call
+
+    def query(self) -> str:
+        source = self.source()
+        first, second, calls = self.value(), self.value(), ", ".join(self.call() for _ in range(3))
+        select = self.rng.choice(
+            [
+                f"SELECT {first}, {second} FROM {source}",
+                f"SELECT DISTINCT {first} FROM {source}",
+                f"SELECT {first}, {second} FROM {source} ORDER BY 1 DESC, 2 LIMIT 70",
+                f"SELECT {first}, rank() OVER (ORDER BY {second}) FROM {source}",
+                f"SELECT {calls} FROM {source}",
+                f"SELECT {first}, {calls} FROM {source} GROUP BY 1",
+                f"SELECT {first}, {second}, {calls} FROM {source} GROUP BY 1, 2",
+                f"SELECT t0.k, t0.name, grouping(t0.k), {calls} FROM {source} GROUP BY CUBE (t0.k, t0.name)",
+            ]
+        )
+        return f"WITH shared AS MATERIALIZED (SELECT * FROM medium WHERE k < 50) {select}"
+
+
+def is_canonical(value: str) -> bool:
+    return not re.search(r"any_scale|ratio|coalesce|0\.125", value)
+
+
+@pytest.fixture(scope="module")
+def db() -> Iterator[au.Cluster]:
+    with au.open(memory=True) as db:
+        db.sql("CREATE COLLATION folded (provider = icu, locale = 'und-u-ks-level2', deterministic = false)")
+        for table, rows in {"facts": FACTS, "medium": 220, "small": 25}.items():
+            db.sql(f"CREATE TABLE {table} ({COLUMNS})")
+            db.sql(f"INSERT INTO {table} SELECT {VALUES} FROM generate_series(1, {rows}) n")
+        yield db
+
+
+def session_of(db: au.Cluster, **settings: object):
+    session = db.sql_session()
+    for name, value in ({"parallel_query": "force"} | settings).items():
+        session.sql(f"SET aurora_{name} = '{value}'")
+    return session
+
+
+def answer(db: au.Cluster, query: str, **settings: object) -> list[str] | None:
+    """The rows in their order, or None after an error in the data."""
+    with session_of(db, **settings) as session:
+        try:
+            return [row for (row,) in session.sql(f"SELECT q::text FROM ({query}) q")]
+        except au.SqlError as error:
+            if not error.sqlstate.startswith(("22", "0A")):
+                raise
+            return None
+
+
+def plan_of(db: au.Cluster, query: str, **settings: object) -> str:
+    with session_of(db, **settings) as session:
+        return "\n".join(line for (line,) in session.sql(f"EXPLAIN (ANALYZE, TIMING OFF, SUMMARY OFF) {query}"))
+
+
+@pytest.mark.parametrize("seed", range(SEEDS))
+def test_generated_queries_give_the_same_rows_in_the_same_order(db, seed):
+    rng, answered = random.Random(seed), 0
+    for _ in range(8):
+        query = Generator(rng, may_rely_on_order=True).query()
+        scans = {"parallel_query": rng.choice(["force", "force", "off"])}
+        expected = answer(db, query, batch_execution="off", **scans)
+        serial = answer(db, query, batch_execution="force", query_threads=1, **scans)
+        assert answer(db, query, batch_execution="force", query_threads=rng.choice([2, 5]), **scans) == serial, query
+        if "CUBE" in query and expected and serial:
+            expected, serial = sorted(expected), sorted(serial)
+        assert serial == expected, query
+        answered += bool(expected)
+    assert answered
+
+
+@pytest.mark.parametrize("seed", range(SEEDS))
+def test_generated_queries_give_the_same_rows_in_little_memory(db, seed):
+    rng, answered = random.Random(-1 - seed), 0
+    for _ in range(5):
+        query = Generator(rng, may_rely_on_order=False).query()
+        if (expected := answer(db, query, batch_execution="off")) is not None:
+            memory, threads = rng.choice(["96kB", "256kB"]), rng.choice([1, 3])
+            rows = answer(db, query, batch_execution="force", query_memory=memory, query_threads=threads)
+            assert sorted(rows) == sorted(expected), query
+            answered += bool(expected)
+    assert answered
+
+
+# A small memory limit makes small batches, and so enough of them for several threads.
+MANY_BATCHES = {"query_memory": "512kB", "query_threads": 3}
+STAR = "SELECT m.name, sum(f.price) FROM facts f JOIN medium m ON m.k = f.k AND m.id <> f.id GROUP BY 1"
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        STAR,
+        "SELECT count(*) FROM facts f LEFT JOIN small s ON s.k = f.k AND s.id < f.id WHERE s.flag OR f.flag",
+        "SELECT count(*) FROM facts f WHERE NOT EXISTS (SELECT FROM medium m WHERE m.k = f.k AND m.id > f.id)",
+    ],
+)
+def test_explain_counts_the_same_rows_on_both_paths(db, query):
+    by_rows, in_batches = (plan_of(db, query, batch_execution=mode, **MANY_BATCHES) for mode in ("off", "on"))
+    assert "Threads: 3" in in_batches
+    assert "Threads" not in by_rows
+    counts = r"actual rows=\d+ loops=\d+|Rows Removed.*"
+    assert re.findall(counts, in_batches) == re.findall(counts, by_rows)
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        # Only the first candidate of each row is tried, and only the first row is computed.
+        "SELECT count(*) FROM facts f WHERE EXISTS (SELECT FROM medium m WHERE m.k = f.k AND f.id / (60 / m.id) >= 0)",
+        "SELECT f.id FROM facts f LEFT JOIN medium m ON m.k = f.k AND m.id / (f.id - 2) < 0 LIMIT 1",
+        "SELECT sum(m.id / f.k) FILTER (WHERE f.k > 0) FROM facts f JOIN medium m USING (name)",
+    ],
+)
+def test_rows_that_are_not_needed_raise_no_error(db, query):
+    assert answer(db, query, batch_execution="force") == answer(db, query, batch_execution="off") is not None
+
+
+@pytest.mark.parametrize("value", ["f.id * 2000000000", "f.wide + m.wide", "f.id / m.k", "f.ratio * 1e308::float8"])
+def test_arithmetic_in_batches_fails_where_sql_does(db, value):
+    assert answer(db, f"SELECT max({value}) FROM facts f JOIN medium m USING (id)", batch_execution="force") is None
+
+
+def test_keys_with_one_hash_stay_apart(db):
+    # This number has the hash of null.
+    key = "CASE id % 3 WHEN 0 THEN 2685821657736338717 WHEN 1 THEN 1 END"
+    groups = answer(
+        db, f"SELECT {key}, count(*) FROM small GROUP BY 1 ORDER BY 1", batch_execution="force", parallel_query="off"
+    )
+    assert groups == ["(1,9)", "(2685821657736338717,8)", "(,8)"]
+    side = f"(SELECT {key} AS k, id % 2 AS odd FROM small WHERE id < 7)"
+    assert answer(db, f"SELECT count(*) FROM {side} a JOIN {side} b USING (k, odd)", batch_execution="force") == ["(4)"]
+
+
+def test_large_computed_values_shrink_the_batches(db):
+    query = "SELECT length(max(repeat(f.id::text || m.id, 2000))) FROM facts f JOIN medium m USING (id)"
+    assert answer(db, query, **MANY_BATCHES) == answer(db, query, batch_execution="off") is not None
+
+
+@pytest.mark.parametrize("call", ["sum(price)", "count(DISTINCT k)"])
+def test_the_tables_of_all_grouping_sets_share_the_memory_limit(db, call):
+    query = f"SELECT id, name, day, k, {call} FROM facts WHERE id < 400 GROUP BY CUBE (id, name, day, k)"
+    rows = answer(db, query, batch_execution="force", query_memory="128kB")
+    assert sorted(rows) == sorted(answer(db, query, batch_execution="off"))
+
+
+def test_a_late_long_value_makes_a_join_spill(db):
+    values = ", ".join(f"CASE WHEN id = 600 THEN repeat('x', 1100) ELSE '{name}' END AS {name}" for name in "abcdef")
+    right = f"(SELECT id, {values} FROM facts WHERE id <= 600 OFFSET 0)"
+    query = f"SELECT sum(length(a || b || c || d || e || f)) FROM facts LEFT JOIN {right} r USING (id)"
+    assert answer(db, query, batch_execution="force", query_memory="176kB") == [f"({6 * (599 + 1100)})"]
+
+
+def test_integer_keys_that_come_back_keep_their_groups():
+    rows = "(SELECT n, nullif(n * 37 % 1500, 7) + n / 5000 * 2000 AS k FROM generate_series(1, 6000) n OFFSET 0) r"
+    query = f"SELECT k, count(*), sum(n) FROM {rows} GROUP BY k"
+    with au.open(memory=True) as db:
+        assert answer(db, query, batch_execution="force", query_memory="1MB") == answer(
+            db, query, batch_execution="off"
+        )
+
+
+def test_a_transaction_joins_its_own_changes(db):
+    with session_of(db, batch_execution="force") as session:
+        session.sql("BEGIN")
+        before = session.sql(STAR).to_list()
+        session.sql("UPDATE facts SET price = price + 1 WHERE id % 3 = 0")
+        session.sql("DELETE FROM medium WHERE id % 5 = 0")
+        in_batches = session.sql(STAR).to_list()
+        session.sql("SET aurora_batch_execution = off")
+        assert before != in_batches == session.sql(STAR).to_list()
+        session.sql("ROLLBACK")
+
+
+def test_a_large_table_of_text_keys_is_built_in_parts():
+    keys = "(SELECT n, 'key ' || n % 50000 AS name FROM generate_series(1, 70000) n)"
+    query = (
+        f"SELECT f.n, k.n FROM (VALUES (7), (19999), (20001), (-1)) f (n) LEFT JOIN {keys} k ON name = 'key ' || f.n"
+    )
+    with au.open(memory=True) as db:
+        rows = answer(db, query, batch_execution="force", query_threads=2)
+    assert rows == ["(7,7)", "(7,50007)", "(19999,19999)", "(19999,69999)", "(20001,20001)", "(-1,)"]
