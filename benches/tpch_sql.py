@@ -150,5 +150,5 @@ def same_rows(ours: list[tuple[object, ...]], theirs: list[tuple[object, ...]]) 
 def mean_row(group: str, what: str, ours: dict[int, float], name: str, theirs: dict[int, float], **fields: Any) -> Row:
     """Return the row for the geometric means of the seconds that each query has taken us and a peer."""
     mean, peer = (geometric_mean(times.values()) * 1e3 for times in (ours, theirs))
-    note = ", ".join(f"Q{number} {ours[number] / theirs[number]:.2g} x" for number in QUERIES)
+    note = ", ".join(f"Q{number} {ours[number] / theirs[number]:.2g} x" for number in ours)
     return Row(group, what, mean, "ms", name, peer, mean / peer, note=note, **fields)

@@ -9,6 +9,8 @@ MODULES = {path.stem: f"{__name__}.{path.parent.name}.{path.stem}" for path in P
 """The module of each group, in the folder of its subject."""
 SERVED = (
     "serve_tpch",
+    "serve_large_tpch",
+    "serve_star",
     "serve_tpcc",
     "serve_sustained",
     "serve_shapes",

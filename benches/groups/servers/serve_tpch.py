@@ -1,4 +1,4 @@
-"""TPC-H through `aurora-engine serve`: COPY and the 22 queries beside PostgreSQL, and two beside an embedded open."""
+"""TPC-H through `aurora-engine serve`: the 22 queries beside DuckDB and PostgreSQL, COPY, and two queries embedded."""
 
 from __future__ import annotations
 
@@ -9,24 +9,21 @@ import duckdb
 import psycopg
 
 import aurora_engine as au
-from benches import report
-from benches.measure import median
 from benches.peers.servers import Single, our_server
 from benches.queries import timed, timed_pairs
 from benches.report import Budget, Row
+from benches.reporting import ask, check_answers, duckdb_rows, time_alone, time_beside_duckdb
 from benches.tpch import generate_files
 from benches.tpch_sql import KEYS, QUERIES, mean_row, same_rows
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Iterator
     from pathlib import Path
 
     from benches.groups import Context
 
 GROUP = "serve_tpch"
 CHUNK_BYTES = 1 << 16
-ENOUGH_S = 0.5
-"""A query is not repeated once its timed runs have taken this long."""
 POSTGRES_SETTINGS = (
     "shared_buffers=2GB",
     "work_mem=256MB",
@@ -68,29 +65,14 @@ def _copy(connection: Any, table: str, columns: str, parquet: Path) -> float:
         return cursor.rowcount / seconds
 
 
-def _ask(connection: Any, number: int) -> Any:
-    return connection.execute(QUERIES[number], prepare=False).fetchall()
-
-
-def _all_queries(name: str, connection: Any, rounds: int) -> tuple[dict[int, Any], dict[int, float]]:
-    """Return the answer to each query, and its median seconds after that first run."""
-    answers, medians = {}, {}
-    for number in QUERIES:
-        answers[number], times = _ask(connection, number), list[float]()
-        while len(times) < rounds and sum(times) < ENOUGH_S:
-            times.append(timed(partial(_ask, connection, number)))
-        medians[number] = median(times)
-        report.progress(f"Q{number}: {name} {medians[number]:.3f} s")
-    return answers, medians
-
-
 def _against_embedded(context: Context, lineitem: Path, writer: Any) -> Iterator[Row]:
     with au.open(context.folder / "embedded") as db:
         db.load("lineitem", lineitem, key=KEYS["lineitem"], show_progress=False)
 
-        def rows(where: str, ask: Callable[[int], Any], floor: float) -> Iterator[Row]:
+        def rows(where: str, connection: Any, floor: float) -> Iterator[Row]:
             for number in (6, 1):
-                pair = partial(ask, number), lambda number=number: db.sql(QUERIES[number]).to_list()
+                query = QUERIES[number]
+                pair = partial(ask, connection, query), lambda query=query: db.sql(query).to_list()
                 if not same_rows(pair[0](), pair[1]()):
                     raise AssertionError(f"the answer to Q{number}{where} differs from the embedded one")
                 ours, theirs, ratio = timed_pairs(*pair, 3 * context.rounds)
@@ -98,10 +80,10 @@ def _against_embedded(context: Context, lineitem: Path, writer: Any) -> Iterator
                 compared = "embedded", theirs * 1e3, ratio, Budget("<=", floor)
                 yield Row(GROUP, what, ours * 1e3, "ms", *compared)
 
-        yield from rows("", partial(_ask, writer), 1.3)
+        yield from rows("", writer, 1.3)
         with our_server(context.folder / "ours", "--role=replica") as (url, _), psycopg.connect(url) as replica:
             replica.autocommit = True
-            yield from rows(", on a replica", partial(_ask, replica), 2)
+            yield from rows(", on a replica", replica, 2)
 
 
 def run(context: Context) -> Iterator[Row]:
@@ -116,7 +98,10 @@ def run(context: Context) -> Iterator[Row]:
     with our_server(context.folder / "ours") as (url, _), psycopg.connect(url, autocommit=True) as connection:
         our_rate = load(connection)
         yield from _against_embedded(context, files["lineitem"], connection)
-        answers, ours = _all_queries("aurora-engine", connection, context.rounds)
+        answers = {number: ask(connection, query) for number, query in QUERIES.items()}
+        ours, duck = time_beside_duckdb(connection, context.folder / "duck.db", files, QUERIES, context.rounds)
+    what = f"22 TPC-H queries at scale {context.scale:g}"
+    yield from duckdb_rows(GROUP, what, (ours, duck), floors=(1.2, 3))
     with (
         Single(context.folder, *POSTGRES_SETTINGS) as server,
         psycopg.connect(server.url, autocommit=True) as connection,
@@ -124,9 +109,7 @@ def run(context: Context) -> Iterator[Row]:
         rate = load(connection)
         for statement in (*(f"create index on {index}" for index in POSTGRES_INDEXES), "vacuum analyze", "checkpoint"):
             connection.execute(statement)
-        expected, theirs = _all_queries("PostgreSQL", connection, context.rounds)
-    if wrong := [f"Q{number}" for number in QUERIES if not same_rows(answers[number], expected[number])]:
-        raise AssertionError(f"these answers differ from PostgreSQL's: {', '.join(wrong)}")
-    what = f"22 TPC-H queries at scale {context.scale:g}, geometric mean"
-    yield mean_row(GROUP, what, ours, "PostgreSQL", theirs, budget=Budget("<=", 0.25))
+        expected, theirs = time_alone("PostgreSQL", connection, QUERIES, context.rounds)
+    check_answers(answers, "PostgreSQL", expected)
+    yield mean_row(GROUP, f"{what}, geometric mean", ours, "PostgreSQL", theirs, budget=Budget("<=", 0.25))
     yield Row(GROUP, "COPY of lineitem", our_rate, "rows/s", "PostgreSQL", rate, our_rate / rate, Budget(">=", 1))
