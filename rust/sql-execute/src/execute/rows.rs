@@ -97,6 +97,13 @@ impl<'p> Reservation<'p> {
         self.grow(bytes.saturating_sub(self.bytes))
     }
 
+    /// Gives back some of its bytes.
+    pub fn shrink(&mut self, bytes: usize) {
+        let bytes = bytes.min(self.bytes);
+        self.memory.used.fetch_sub(bytes, Ordering::Relaxed);
+        (self.bytes, self.taken) = (self.bytes - bytes, self.taken - bytes);
+    }
+
     fn take_more(&mut self) -> Result<()> {
         let more = self.bytes - self.taken + (self.bytes / 16).min(SPARE_BYTES_MAX);
         self.taken += more;

@@ -6,6 +6,7 @@ use aurora_datum::{Datum, Result};
 
 use super::call::CallState;
 use super::groups::ACCUMULATOR_BYTES;
+use super::layout::call_width;
 use super::sums::Sums;
 use crate::execute::batch::{ABSENT, Column, KeyTable, Kind, Vector, hash_rows};
 use crate::execute::env::{Env, Run};
@@ -15,8 +16,45 @@ use crate::plan::AggregateCall;
 pub(super) enum BatchCall<'p> {
     Count(Vec<i64>),
     Sum(Sums),
-    /// Any other call takes its rows one by one. With DISTINCT, it gets only those that a table has not seen.
-    Rows(Box<CallState<'p>>, Option<Box<Seen<'p>>>),
+    /// Any other call takes its rows one by one.
+    Rows(Box<CallState<'p>>, Sieve<'p>),
+}
+
+/// Drops rows that cannot change the result of a call.
+pub(super) enum Sieve<'p> {
+    None,
+    Distinct(Box<Seen<'p>>),
+    Extreme(Records),
+}
+
+/// For `min` or `max`, the best number of each group so far.
+pub(super) struct Records {
+    is_min: bool,
+    /// The kind of the numbers. They start again when a vector has another.
+    kind: Kind,
+    /// For `min` their bits are inverted, so the best is always the greatest.
+    best: Vec<i64>,
+}
+
+impl Records {
+    /// The rows that are as good as all before them in their groups. `None` if the values are not such numbers.
+    fn new_rows(&mut self, groups: &[u32], values: &Vector) -> Option<Vec<u32>> {
+        let (kind, numbers) = values
+            .numbers()
+            .filter(|(kind, numbers)| kind.sorts_like(numbers))?;
+        if std::mem::replace(&mut self.kind, kind) != kind {
+            self.best.fill(i64::MIN);
+        }
+        let (nulls, inversion, mut rows) = (values.nulls(), -i64::from(self.is_min), Vec::new());
+        for (row, (group, number)) in groups.iter().zip(&*numbers).enumerate() {
+            let best = &mut self.best[*group as usize];
+            if (number ^ inversion) >= *best && nulls.get(row) != Some(&true) {
+                *best = number ^ inversion;
+                rows.push(row as u32);
+            }
+        }
+        Some(rows)
+    }
 }
 
 /// The distinct pairs of a group and its arguments.
@@ -38,12 +76,20 @@ impl<'p> BatchCall<'p> {
             }
         }
         let mut state = Box::new(CallState::new(run, call));
-        let seen = state.leave_distinct_to_caller().then(|| Seen {
-            keys: KeyTable::new(1 + super::layout::call_width(call)),
-            reserved: Reservation::new(&run.memory),
-            is_full: false,
-        });
-        Ok(BatchCall::Rows(state, seen.map(Box::new)))
+        let sieve = match call.function.name {
+            _ if state.leave_distinct_to_caller() => Sieve::Distinct(Box::new(Seen {
+                keys: KeyTable::new(1 + call_width(call)),
+                reserved: Reservation::new(&run.memory),
+                is_full: false,
+            })),
+            name @ ("min" | "max") if call.order.is_empty() => Sieve::Extreme(Records {
+                is_min: name == "min",
+                kind: Kind::Int,
+                best: Vec::new(),
+            }),
+            _ => Sieve::None,
+        };
+        Ok(BatchCall::Rows(state, sieve))
     }
 
     /// What one more group adds to its size.
@@ -65,7 +111,7 @@ impl<'p> BatchCall<'p> {
     /// The size of its table for DISTINCT, which [`BatchCall::bytes`] leaves out.
     pub fn distinct_bytes(&self) -> usize {
         match self {
-            BatchCall::Rows(_, Some(seen)) => seen.reserved.bytes(),
+            BatchCall::Rows(_, Sieve::Distinct(seen)) => seen.reserved.bytes(),
             _ => 0,
         }
     }
@@ -75,8 +121,11 @@ impl<'p> BatchCall<'p> {
         match self {
             BatchCall::Count(counts) => counts.resize(groups, 0),
             BatchCall::Sum(sums) => sums.resize(groups),
-            BatchCall::Rows(state, _) => {
-                (state.groups()..groups).try_for_each(|_| state.start_group())?
+            BatchCall::Rows(state, sieve) => {
+                (state.groups()..groups).try_for_each(|_| state.start_group())?;
+                if let Sieve::Extreme(records) = sieve {
+                    records.best.resize(groups, i64::MIN);
+                }
             }
         }
         Ok(())
@@ -101,9 +150,17 @@ impl<'p> BatchCall<'p> {
             // The argument is null in the rows that a FILTER rejects.
             (BatchCall::Sum(sums), [.., values]) => sums.add(&env.run.context, groups, values),
             (BatchCall::Sum(_), []) => Ok(()),
-            (BatchCall::Rows(state, None), _) => add_rows(env, state, groups, vectors),
-            (BatchCall::Rows(state, Some(seen)), _) => {
-                let rows = Arc::new(seen.new_rows((env.run, held), state, groups, vectors)?);
+            (BatchCall::Rows(state, sieve), _) => {
+                let rows = match (sieve, vectors) {
+                    (Sieve::Distinct(seen), _) => {
+                        Some(seen.new_rows((env.run, held), state, groups, vectors)?)
+                    }
+                    (Sieve::Extreme(records), [.., values]) => records.new_rows(groups, values),
+                    _ => None,
+                };
+                let Some(rows) = rows.map(Arc::new) else {
+                    return add_rows(env, state, groups, vectors);
+                };
                 let groups: Vec<_> = rows.iter().map(|row| groups[*row as usize]).collect();
                 let vectors: Vec<_> = vectors.iter().map(|vector| vector.take(&rows)).collect();
                 add_rows(env, state, &groups, &vectors)
@@ -113,10 +170,10 @@ impl<'p> BatchCall<'p> {
 
     /// Ends the input.
     pub fn finish(&mut self, env: &Env<'_, 'p>) -> Result<()> {
-        let BatchCall::Rows(state, seen) = self else {
+        let BatchCall::Rows(state, sieve) = self else {
             return Ok(());
         };
-        *seen = None;
+        *sieve = Sieve::None;
         state.finish(env.waiter)
     }
 

@@ -5,6 +5,7 @@
 
 use std::sync::{Arc, OnceLock};
 
+use aurora_datum::mysql_dates::{is_partial_date, is_partial_datetime};
 use aurora_datum::{Datum, Numeric};
 
 /// Longer texts stay [`Datum`]s, whose copies share their bytes. A join can repeat a value thousands of times in a batch.
@@ -56,6 +57,15 @@ impl Kind {
             Kind::TimestampTz => Datum::TimestampTz(number),
             Kind::Decimal(scale) => Datum::Numeric(Numeric::new(number.into(), scale)),
             Kind::Float => Datum::Float8(f64::from_bits(number.cast_unsigned())),
+        }
+    }
+
+    /// Whether these numbers sort as their values do. MySQL's partial dates do not.
+    pub fn sorts_like(self, numbers: &[i64]) -> bool {
+        match self {
+            Kind::Date => !numbers.iter().any(|days| is_partial_date(*days as i32)),
+            Kind::Timestamp => !numbers.iter().any(|us| is_partial_datetime(*us)),
+            _ => self != Kind::Float,
         }
     }
 

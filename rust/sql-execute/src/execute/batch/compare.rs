@@ -2,8 +2,6 @@
 
 use std::cmp::Ordering;
 
-use aurora_datum::mysql_dates::{is_partial_date, is_partial_datetime};
-
 use super::arithmetic::shifted;
 use super::column::{Column, Data, Kind};
 use super::vector::Vector;
@@ -39,15 +37,12 @@ fn compare_numbers(
     outcome: impl Fn(Ordering) -> Truth,
 ) -> Option<Vec<Truth>> {
     let ((left_kind, mut a), (right_kind, mut b)) = (left.numbers()?, right.numbers()?);
-    let has = |test: fn(i64) -> bool| a.iter().chain(&*b).any(|number| test(*number));
     match (left_kind, right_kind) {
         (Kind::Decimal(a_scale), Kind::Decimal(b_scale)) => {
             let scale = a_scale.max(b_scale);
             (a, b) = (shifted(a, scale - a_scale)?, shifted(b, scale - b_scale)?);
         }
-        (Kind::Date, _) if has(|days| is_partial_date(days as i32)) => return None,
-        (Kind::Timestamp, _) if has(is_partial_datetime) => return None,
-        _ if left_kind == right_kind && left_kind.is_canonical() => {}
+        _ if left_kind == right_kind && left_kind.sorts_like(&a) && left_kind.sorts_like(&b) => {}
         _ => return None,
     }
     Some(a.iter().zip(&*b).map(|(a, b)| outcome(a.cmp(b))).collect())

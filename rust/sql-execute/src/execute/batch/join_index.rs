@@ -193,8 +193,9 @@ impl JoinIndex {
                         .filter(|hash| part_of(**hash, count) == part)
                         .collect();
                     for (at, hash) in own.iter().enumerate() {
-                        own.get(at + PREFETCH_ROWS)
-                            .inspect(|later| index.prefetch(***later));
+                        if let Some(later) = own.get(at + PREFETCH_ROWS) {
+                            index.prefetch(**later);
+                        }
                         let found = index.search(**hash, |_| true);
                         numbers.push(found.unwrap_or_else(|bucket| index.insert(**hash, bucket)));
                     }
@@ -248,6 +249,14 @@ impl JoinIndex {
             starts,
             rows,
         }
+    }
+
+    pub fn bytes(&self) -> usize {
+        let numbering = match &self.numbering {
+            Numbering::Ranks(_, ranks) => size_of_val(&ranks.words[..]),
+            Numbering::Hashes(parts) => parts.iter().map(|(index, _)| index.bytes()).sum(),
+        };
+        numbering + size_of_val(&self.starts[..]) + size_of_val(&self.rows[..])
     }
 
     /// Whether the rows of a number have the key that was looked up. Otherwise they only have its hash.

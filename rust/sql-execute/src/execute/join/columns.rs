@@ -102,6 +102,8 @@ impl<'p> RightLayout<'p> {
             &keys,
             first_match_decides(join.kind) && join.conditions.is_empty(),
         )?;
+        rows.reserved
+            .shrink((len * INDEX_BYTES_PER_ROW).saturating_sub(index.bytes()));
         if join.kind == JoinKind::Left {
             rows.columns
                 .iter_mut()
