@@ -191,6 +191,29 @@ fn a_range_that_was_read_from_excerpts_is_validated() {
     }
 }
 
+/// A batch restarts at each miss. Reading excerpts would leave its pages uncached, and so cause further misses.
+#[test]
+fn a_write_that_has_waited_for_a_page_reads_whole_leaves() {
+    let fixture = Fixture::new();
+    let (db, table) = (&fixture.db, &fixture.table);
+    let (mut txn, mut rows) = (
+        fixture.begin(Isolation::Snapshot),
+        db.engine.new_rows(table),
+    );
+    db.engine.evict_all();
+    rows.push(vec![Value::Int(1), Value::Null, Value::Int(0)])
+        .unwrap();
+    db.run(|engine| engine.insert_many(&mut txn, &mut rows))
+        .unwrap();
+    let key = fixture.key(IDS - 2);
+    assert!(
+        db.run(|engine| engine.get(&txn, table, &key))
+            .unwrap()
+            .is_some()
+    );
+    assert_eq!(fixture.cutter.served.load(Ordering::Relaxed), 0);
+}
+
 #[test]
 fn a_name_finds_the_table_that_it_had_at_each_read_point() {
     let db = Db::new(Geometry::new(1024, 4096));

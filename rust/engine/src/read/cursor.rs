@@ -203,13 +203,13 @@ struct ReadAhead {
 }
 
 impl ReadAhead {
-    fn new(expected: usize, is_prefix: bool) -> ReadAhead {
+    fn new(expected: usize, is_prefix: bool, reads_excerpts: bool) -> ReadAhead {
         ReadAhead {
             expected,
             is_cold: false,
             leaf_rows: 0,
             is_prefix,
-            excerpts_left: EXCERPTS_MAX,
+            excerpts_left: if reads_excerpts { EXCERPTS_MAX } else { 0 },
         }
     }
 
@@ -288,7 +288,7 @@ impl<V: Volume> Engine<V> {
             done,
             own,
             reads: txn.reads.clone(),
-            ahead: ReadAhead::new(left, is_prefix),
+            ahead: ReadAhead::new(left, is_prefix, txn.reads_excerpts()),
         })
     }
 }

@@ -99,7 +99,7 @@ impl<V: Volume> Engine<V> {
         let view = self.view_of(point);
         let mut newest = Lsn::NONE;
         let mut pages = Vec::with_capacity(keys.len());
-        let stopped = leaves_of(&view, table, keys, &mut newest, &mut pages);
+        let stopped = leaves_of((&view, txn), table, keys, &mut newest, &mut pages);
         point.note(newest);
         let mut leaves = Vec::with_capacity(pages.len());
         for page in &pages {
@@ -119,6 +119,9 @@ impl<V: Volume> Engine<V> {
     fn stored(&self, txn: &Txn, table: &Arc<Table>, key: &[u8]) -> Attempt<Option<RowView>> {
         if let Some(reads) = &txn.reads {
             reads.note_key(table, key);
+        }
+        if !txn.reads_excerpts() {
+            return self.look_up_at(&txn.point, table, key);
         }
         let (view, mut newest) = (self.view_of(&txn.point), Lsn::NONE);
         let page = view.leaf_or_excerpt(table, key, &mut newest)?;
@@ -175,7 +178,7 @@ impl<V: Volume> Engine<V> {
 /// Appends the leaf for each of `keys` to `leaves`, or an excerpt of it, stopping at the first cache miss. Looks up the
 /// root only once.
 pub(crate) fn leaves_of(
-    view: &View<'_>,
+    (view, txn): (&View<'_>, &Txn),
     table: &Table,
     keys: &[KeyBuf],
     newest: &mut Lsn,
@@ -198,6 +201,7 @@ pub(crate) fn leaves_of(
         };
         leaves.push(match (leaf, excerpted.take()) {
             (Ok(leaf), _) => leaf,
+            (Err(stop), _) if !txn.reads_excerpts() => return Err(stop),
             // More keys of this leaf are likely to follow, so the whole page is cheaper.
             (Err(stop @ Stop::NeedPage { page, .. }), Some(last)) if page == last => {
                 return Err(stop);

@@ -265,6 +265,13 @@ impl Txn {
         self.unread.load(Ordering::Relaxed)
     }
 
+    /// Whether a lookup may read an excerpt of a missing leaf. A step that has pinned pages is being retried, and only
+    /// whole pages stay cached for its next attempt.
+    #[inline]
+    pub(crate) fn reads_excerpts(&self) -> bool {
+        self.pins.count() == 0
+    }
+
     /// Records the first read, after which acquiring a lock no longer advances the snapshot (except at READ COMMITTED).
     #[inline]
     pub(crate) fn freeze_snapshot(&self) {

@@ -226,7 +226,7 @@ impl<V: Volume> Engine<V> {
                 })
             }
             // An inner page is missing. Going key by key makes progress even if the cache cannot hold them all.
-            Err(_) => leaves_of(&view, tree, &encoded, &mut newest, &mut pages),
+            Err(_) => leaves_of((&view, txn), tree, &encoded, &mut newest, &mut pages),
         };
         txn.point.note(newest);
         if let Err(Stop::NeedPage { page, .. }) = &stopped {
