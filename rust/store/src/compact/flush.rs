@@ -80,7 +80,7 @@ impl Flush<'_> {
         let mut written = 0;
         if let Some(layer) = layer {
             written += layer.bytes;
-            store.note_candidates(&*layer.meta()?);
+            store.note_candidates(layer.meta()?);
             store.map.publish(vec![layer], &[])?;
         }
         // Drop the memory layers only after publishing the file, or a concurrent read could miss their records.

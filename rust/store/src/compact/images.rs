@@ -24,7 +24,7 @@ use crate::node::jobs::{ImageJob, Postponed};
 const IMAGE_LAYER_BYTES: u64 = 64 << 20;
 /// The budget charged for looking at a page.
 const LOOKUP_BYTES: u64 = 64;
-/// A postponed image waits for at most this multiple of the usual records, or for half a page of them if that is more.
+/// A postponed image waits for this multiple of the usual records. A small image, and a page's first one, wait longer.
 const POSTPONED_FACTOR: u64 = 4;
 
 /// What the indexes of the delta layers say about a page's records after its newest image.
@@ -139,10 +139,16 @@ impl NodeStore {
         if !backlog.is_freed && backlog.bytes < due_bytes {
             return Ok(NOT_DUE);
         }
+        // The records that fill a new page are as large as the page, so an image would replace them with little gain.
+        let least_wait = if after.is_none() {
+            2 * page_bytes
+        } else {
+            page_bytes / 2
+        };
         let may_wait = round.load == Load::WriteOnly
             && !backlog.is_freed
             && backlog.first > roots.floor
-            && backlog.newer_bytes < (due_bytes * POSTPONED_FACTOR).max(page_bytes / 2);
+            && backlog.newer_bytes < (due_bytes * POSTPONED_FACTOR).max(least_wait);
         if may_wait {
             postponed.pages.insert(page, backlog.first);
             return Ok(NOT_DUE);
@@ -206,7 +212,7 @@ impl NodeStore {
     pub(super) fn find_candidates(&self) -> Result<(), StoreError> {
         for layer in &self.map.set().deltas {
             let meta = layer.meta().inspect_err(|e| self.record_corruption(e))?;
-            self.note_candidates(&meta);
+            self.note_candidates(meta);
         }
         Ok(())
     }

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use aurora_page::{Lsn, PageId};
 use aurora_redo::{History, Op, Record};
 
-use crate::compact::round::Round;
+use crate::compact::round::{Load, Round};
 use crate::compact::shared::Outcome;
 use crate::error::StoreError;
 use crate::layer::iter::{Images, LayerRecords, Merge, Records, key_of, merged_commits};
@@ -74,7 +74,9 @@ impl NodeStore {
 
     /// Begins the next compaction job. Returns false if there is no work.
     fn begin(&self, background: &mut Background, round: Round<'_>) -> Result<bool, StoreError> {
-        let (set, fan_in) = (self.map.set(), self.config.fan_in);
+        // While nobody reads, more layers cost little, and wider merges rewrite each record fewer times.
+        let widening = if round.load == Load::WriteOnly { 2 } else { 1 };
+        let (set, fan_in) = (self.map.set(), self.config.fan_in * widening);
         let tier = self
             .full_tier(&set.deltas, fan_in)
             .or_else(|| self.full_tier(&set.images, fan_in * IMAGE_FAN_IN_FACTOR));
@@ -456,7 +458,7 @@ impl NodeStore {
         };
         let layer = layer.transpose()?;
         let outcome = match &layer {
-            Some(layer) => Outcome::Written(layer.footer.clone(), layer.meta()?),
+            Some(layer) => Outcome::Written(layer.footer.clone(), layer.meta()?.clone()),
             None => Outcome::Empty,
         };
         self.replace(&inputs, layer)?;
@@ -475,7 +477,7 @@ impl NodeStore {
         }
         if let Some(layer) = &layer {
             let meta = layer.meta()?;
-            self.note_candidates(&meta);
+            self.note_candidates(meta);
             blobs.retain(|blob| !meta.blobs.contains(blob));
         }
         let replaced: Vec<u64> = inputs.iter().map(|l| l.layer).collect();

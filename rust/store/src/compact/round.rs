@@ -12,7 +12,8 @@ pub enum Load {
     /// Many records arrive, and pages are read from storage. Images, merges and garbage collection take turns, so that
     /// none of them starves, and layers with little garbage are examined less and less often.
     Mixed,
-    /// Like `Mixed`, but caches serve the reads. Nobody gains from short record chains, so most images are postponed.
+    /// Like `Mixed`, but caches serve the reads. Nobody gains from short record chains, so most images are postponed,
+    /// and merges wait for more layers.
     WriteOnly,
 }
 

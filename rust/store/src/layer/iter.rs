@@ -43,7 +43,7 @@ impl<B: Default> LayerCursor<B> {
         from: PageId,
         skip: Arc<BTreeSet<u64>>,
     ) -> Result<Self, StoreError> {
-        let meta = layer.meta()?;
+        let meta = layer.meta()?.clone();
         let block = meta.blocks.partition_point(|b| b.last_page < from.0);
         Ok(LayerCursor {
             layer,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use aurora_page::{Lsn, PageId};
 use aurora_redo::{BlobId, Record, RedoError};
@@ -27,7 +27,9 @@ pub(crate) struct Layer {
     pub(crate) footer: Footer,
     pub(crate) bytes: u64,
     file: Arc<dyn DiskFile>,
-    meta: Mutex<Option<Arc<Meta>>>,
+    meta: OnceLock<Arc<Meta>>,
+    /// Held while the index is read, so that several readers do not each read it.
+    loading: Mutex<()>,
     /// The blob references that garbage collection has found in this layer so far.
     pub(crate) references: Mutex<References>,
     /// The offsets at which the scrub's last read met a device error.
@@ -56,7 +58,8 @@ impl Layer {
             footer,
             bytes,
             file,
-            meta: Mutex::new(meta),
+            meta: meta.map_or_else(OnceLock::new, OnceLock::from),
+            loading: Mutex::new(()),
             references: Mutex::default(),
             failed_reads: Mutex::default(),
         }
@@ -64,7 +67,7 @@ impl Layer {
 
     /// The same file under a new layer number, for a clone that combines the layers of several nodes.
     pub(crate) fn renumbered(&self, layer: u64) -> Layer {
-        let (path, file, meta) = (self.path.clone(), self.file(), self.meta.lock().clone());
+        let (path, file, meta) = (self.path.clone(), self.file(), self.meta.get().cloned());
         Layer::new(layer, path, file, self.footer.clone(), self.bytes, meta)
     }
 
@@ -126,19 +129,24 @@ impl Layer {
     }
 
     pub(crate) fn is_indexed(&self) -> bool {
-        self.meta.lock().is_some()
+        self.meta.get().is_some()
     }
 
-    pub(crate) fn meta(&self) -> Result<Arc<Meta>, StoreError> {
-        let mut loaded = self.meta.lock();
-        if let Some(meta) = &*loaded {
-            return Ok(meta.clone());
+    /// The layer's index, which is read on first use. A search for a page asks every layer, so this takes no lock.
+    #[inline]
+    pub(crate) fn meta(&self) -> Result<&Arc<Meta>, StoreError> {
+        self.meta.get().map_or_else(|| self.load_meta(), Ok)
+    }
+
+    #[cold]
+    fn load_meta(&self) -> Result<&Arc<Meta>, StoreError> {
+        let _loading = self.loading.lock();
+        if let Some(meta) = self.meta.get() {
+            return Ok(meta);
         }
         let raw = self.block(self.footer.meta_offset, self.footer.meta_len)?;
         let meta = Meta::decode(&raw).map_err(|e| self.unreadable(self.footer.meta_offset, &e))?;
-        let meta = Arc::new(meta);
-        *loaded = Some(meta.clone());
-        Ok(meta)
+        Ok(self.meta.get_or_init(|| Arc::new(meta)))
     }
 
     /// The error for a block that passes its checksum but cannot be decoded.
@@ -205,7 +213,7 @@ impl Layer {
         let meta = self.meta()?;
         let mut read: Option<u64> = None;
         while let [(page, after), later @ ..] = wanted {
-            for entry in Layer::blocks_of(&meta, *page, *after, upto) {
+            for entry in Layer::blocks_of(meta, *page, *after, upto) {
                 if read < Some(entry.offset) {
                     read = Some(entry.offset);
                     let block = self.cached_block(cache, entry.offset, entry.len)?;
@@ -227,7 +235,7 @@ impl Layer {
         out: &mut Vec<ImageEntry>,
     ) -> Result<(), StoreError> {
         let meta = self.meta()?;
-        for entry in Layer::blocks_of(&meta, page, Lsn::NONE, upto) {
+        for entry in Layer::blocks_of(meta, page, Lsn::NONE, upto) {
             let block = self.cached_block(cache, entry.offset, entry.len)?;
             let found = block.select_images(page, upto, out);
             found.map_err(|e| self.unreadable(entry.offset, &e))?;

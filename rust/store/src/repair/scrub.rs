@@ -234,7 +234,7 @@ impl NodeStore {
             };
             return Some(layer.damage(Some(&nothing)));
         }
-        let page = page_of_image(layer, &meta, offset);
+        let page = page_of_image(layer, meta, offset);
         Some(page.map_or_else(
             || layer.damage(None),
             |page| Damage {

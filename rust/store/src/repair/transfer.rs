@@ -344,7 +344,7 @@ impl NodeStore {
             let records = export.chains.iter().flat_map(|c| &c.records);
             let commits = writer.push_all(records.map(Ok))?;
             let layer = writer.finish(commits.into_iter().map(Ok), self.floor(), &[])?;
-            self.note_candidates(&*layer.meta()?);
+            self.note_candidates(layer.meta()?);
             layers.push(layer);
         }
         let bytes = layers.iter().map(|l| l.bytes).sum();
