@@ -30,11 +30,12 @@ _PWRITE = 1
 class BareWals:
     """Three zero-filled files. A commit writes a stripe to each, durably and directly, with one system call."""
 
-    name = "bare write of three WALs"
+    name = "bare write of three WALs, each synced"
+    flags = os.O_DIRECT | os.O_DSYNC
 
     def __init__(self, folder: Path) -> None:
         folder.mkdir(parents=True, exist_ok=True)
-        self._files = [_zero_filled(folder / f"wal{number}") for number in range(WALS)]
+        self._files = [_zero_filled(folder / f"wal{number}", self.flags) for number in range(WALS)]
         # A mapping is aligned, as direct I/O requires.
         self._stripe = mmap.mmap(-1, STRIPE_BYTES)
         self._syscall = ctypes.CDLL(None, use_errno=True).syscall
@@ -73,9 +74,25 @@ class BareWals:
             os.close(file)
 
 
-def _zero_filled(path: Path) -> int:
+class BareWalsOneFlush(BareWals):
+    """The same writes, made durable by one flush of the disk's cache, as the engine does on ext4 without FUA."""
+
+    name = "bare write of three WALs, one flush"
+    flags = os.O_DIRECT
+
+    def committer(self, thread: int, threads: int) -> Callable[[int], None]:
+        write, first = super().committer(thread, threads), self._files[0]
+
+        def commit(n: int) -> None:
+            write(n)
+            os.fdatasync(first)
+
+        return commit
+
+
+def _zero_filled(path: Path, flags: int) -> int:
     with path.open("wb", buffering=0) as file:
         file.write(bytes(FILE_BYTES))
         os.fsync(file.fileno())
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-    return os.open(path, os.O_WRONLY | os.O_DIRECT | os.O_DSYNC)
+    return os.open(path, os.O_WRONLY | flags)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from benches.measure import interleave, paired_row, rates_of, run_one
 from benches.ours import Ours, SharedWal
-from benches.peers.bare_wals import BareWals
+from benches.peers.bare_wals import BareWals, BareWalsOneFlush
 from benches.peers.probe_peer import ProbePeer
 from benches.peers.sqlite_peer import SqlitePeer
 from benches.report import Budget, Row
@@ -23,6 +23,7 @@ def run(context: Context) -> Iterator[Row]:
     engines = [
         Ours(context.folder / "ours"),
         BareWals(context.folder / "bare"),
+        BareWalsOneFlush(context.folder / "one-flush"),
         ProbePeer(context.folder),
         SqlitePeer(context.folder),
         SharedWal(context.folder / "shared"),
@@ -36,6 +37,7 @@ def run(context: Context) -> Iterator[Row]:
             engine.close()
     for what, field, name, budget in (
         ("median", "p50_us", BareWals.name, Budget("<=", 1.15)),
+        ("median", "p50_us", BareWalsOneFlush.name, Budget("<=", 1.15)),
         ("median", "p50_us", ProbePeer.name, Budget("<=", 1.25)),
         ("p99", "p99_us", ProbePeer.name, Budget("<=", 2.0)),
     ):

@@ -8,7 +8,8 @@
 //!   shared            write a, b, c ──> fdatasync(a)
 //! ```
 //! That is enough only if a write needs no metadata to be found again. So it must be direct, and must overwrite blocks
-//! in place that an earlier durable write has already mapped. Of the common file systems, only ext4 never moves them.
+//! in place that an earlier durable write has already mapped. ext4 never copies on write, so it leaves them there, unless
+//! a tool such as `e4defrag` moves them. That WAL alone could then lose its last seconds in a power cut.
 
 use std::fs::{self, File};
 use std::ops::Range;
