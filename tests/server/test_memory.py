@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import re
+import resource
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -325,3 +327,35 @@ def test_the_default_follows_a_limit_on_the_address_space(tmp_path: Path) -> Non
         with pytest.raises(psycopg.errors.OutOfMemory):
             connections[0].execute("SELECT length(repeat('x', 1000000000))")
         assert at_once(40, lambda n: connections[n].execute(f"VALUES ({n})").fetchone()[0]) == list(range(40))
+
+
+def test_a_worker_returns_the_stack_of_a_deep_recursion(tmp_path: Path) -> None:
+    with serving(tmp_path / "db", *FLAGS) as served, connect(served.url) as connection:
+        connection.execute("CREATE FUNCTION deep() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN deep() + 1; END'")
+        with pytest.raises(psycopg.errors.StatementTooComplex):
+            connection.execute("SELECT deep()")
+
+        def largest_stack_bytes() -> int:
+            mappings = Path(f"/proc/{served.process.pid}/smaps").read_text()
+            sizes = re.findall(r"^Size: +(\d+) kB$.*?^Rss: +(\d+) kB$", mappings, re.MULTILINE | re.DOTALL)
+            return max(int(resident) << 10 for size, resident in sizes if 230 << 10 < int(size) < 234 << 10)
+
+        assert eventually(lambda: largest_stack_bytes() < MIB)
+
+
+def test_lock_waits_cannot_take_the_last_thread(tmp_path: Path) -> None:
+    with serving(tmp_path / "db", *FLAGS) as served, contextlib.ExitStack() as stack:
+        crowd = len(os.sched_getaffinity(0)) + 8
+        holder, *others = (stack.enter_context(connect(served.url)) for _ in range(1 + crowd))
+        holder.execute("CREATE TABLE t (a int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)")
+        holder.execute("BEGIN; UPDATE t SET n = 1")
+        # No further stack fits.
+        room = status_bytes(served, "VmSize") + 200 * MIB
+        resource.prlimit(served.process.pid, resource.RLIMIT_AS, (room, resource.RLIM_INFINITY))
+        with ThreadPoolExecutor(crowd) as pool:
+            updates = [pool.submit(other.execute, "UPDATE t SET n = n + 1") for other in others]
+            assert eventually(lambda: any(update.done() for update in updates))
+            holder.execute("COMMIT")
+        failures = [error.sqlstate for update in updates if (error := update.exception())]
+        assert set(failures) == {"53000"}
+        assert holder.execute("SELECT n FROM t").fetchone() == (1 + crowd - len(failures),)

@@ -57,5 +57,5 @@ pub use syntax::mysql::{AccountName, BinlogStatement, Outline};
 pub use syntax::mysql::{
     decode as decode_mysql, first_statement as first_mysql_statement, in_default_syntax,
 };
-pub use syntax::{Dialect, check_syntax, split, statements};
+pub use syntax::{Dialect, check_syntax, remaining_stack, split, statements};
 pub use system::mysql::LoggedProgram;

@@ -20,8 +20,9 @@ const BACKLOG_PART: usize = 4;
 pub(super) struct Gathering {
     /// The number of commits that make a group.
     pub size: usize,
-    /// The number of the present period, and its start.
+    /// The number of the present period.
     period: u64,
+    /// When that began.
     began: Option<Instant>,
     counts: Counts,
 }

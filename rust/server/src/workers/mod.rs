@@ -41,7 +41,6 @@ use rustix::event::{EventfdFlags, eventfd};
 
 pub(crate) use schedule::{Duty, Pause, Task};
 use schedule::{Help, Next, Schedule, Token, Turn, WorkerId};
-use stack::Stack;
 
 /// How often the watchdog looks at the seats while there are requests.
 const TICK: Duration = Duration::from_millis(2);
@@ -64,7 +63,6 @@ pub(crate) static DEFER: std::sync::LazyLock<u64> = std::sync::LazyLock::new(|| 
 struct Worker {
     workers: Arc<Workers>,
     id: WorkerId,
-    stack: Stack,
     /// `None` once it has left its seat. The watchdog may have taken the seat without its knowing.
     duty: Cell<Option<Duty>>,
     has_backlog: Cell<bool>,
@@ -202,15 +200,13 @@ impl Workers {
     }
 
     fn spawn(self: &Arc<Self>, id: WorkerId, first: Option<Turn>) -> io::Result<()> {
-        let (thread, stack) =
-            Stack::for_thread(thread::Builder::new().name("aurora-client".into()));
+        let thread = stack::with_large_stack(thread::Builder::new().name("aurora-client".into()));
         let workers = self.clone();
         let work = move || {
             WORKER.with(|worker| {
                 let worker = worker.get_or_init(|| Worker {
                     workers,
                     id,
-                    stack,
                     duty: Cell::new(None),
                     has_backlog: Cell::new(false),
                 });
@@ -241,7 +237,7 @@ impl Workers {
 impl Worker {
     fn run(&self, first: Option<Turn>) {
         let workers = &self.workers;
-        let mut paused = first.map(|turn| self.take_turn(turn, Duty::Requests));
+        let mut paused = first.map(|turn| take_turn(turn, Duty::Requests));
         // A burst of logins must not leave a thread for each.
         let mut may_rest = paused.is_none();
         let mut events = [MaybeUninit::uninit(); EVENTS_MAX];
@@ -264,7 +260,7 @@ impl Worker {
                     drop(schedule);
                     workers.call(help);
                     self.duty.set(Some(duty));
-                    paused = Some(self.take_turn(turn, duty));
+                    paused = Some(take_turn(turn, duty));
                     schedule = workers.schedule.lock();
                 }
                 Next::Poll => {
@@ -307,17 +303,16 @@ impl Worker {
             }
         }
     }
+}
 
-    /// Returns the token of a connection that has ended. Its task is dropped here, outside of the schedule's lock.
-    #[inline(never)]
-    fn take_turn(&self, mut turn: Turn, duty: Duty) -> Result<(Turn, Pause), Token> {
-        let began = Instant::now();
-        let pause = turn.task.advance(duty, std::mem::take(&mut turn.has_input));
-        // A shorter turn cannot have touched many new pages.
-        if duty == Duty::Requests && began.elapsed() >= TICK {
-            self.stack.release_unused();
-        }
-        let token = turn.token;
-        pause.map(|pause| (turn, pause)).ok_or(token)
+/// Returns the token of a connection that has ended. Its task is dropped here, outside of the schedule's lock.
+fn take_turn(mut turn: Turn, duty: Duty) -> Result<(Turn, Pause), Token> {
+    let began = Instant::now();
+    let pause = turn.task.advance(duty, std::mem::take(&mut turn.has_input));
+    // A shorter turn cannot have touched many new pages.
+    if duty == Duty::Requests && began.elapsed() >= TICK {
+        stack::release_unused();
     }
+    let token = turn.token;
+    pause.map(|pause| (turn, pause)).ok_or(token)
 }

@@ -108,11 +108,11 @@ pub(super) struct Schedule {
     connections: FxHashMap<Token, Connection>,
     ready: VecDeque<Turn>,
     commits: VecDeque<Turn>,
-    /// So many of those, from the first on, wait for no further ones.
+    /// The number of commits at the front of that queue whose group is complete.
     due_commits: usize,
-    /// So many have waited since the last tick.
+    /// The number that were in the queue at the last tick.
     old_commits: usize,
-    /// So many were behind a commit that is stuck.
+    /// The number that are behind a stuck commit.
     stalled_commits: usize,
     gathering: Gathering,
     seats: Vec<Seat>,

@@ -31,6 +31,11 @@ pub fn with_large_stack<T>(call: impl FnOnce() -> T) -> T {
     })
 }
 
+/// The bytes of this thread's stack below the caller, if the system reports them.
+pub fn remaining_stack() -> Option<usize> {
+    stacker::remaining_stack()
+}
+
 /// Asks the memory budget for the tokens, the tree and the plan of a long statement.
 pub(super) fn reserve_memory(text: &str, count_tokens: impl FnOnce(&str) -> usize) -> Result<()> {
     const SHORT_BYTES_MAX: usize = 1 << 10;

@@ -9,6 +9,7 @@ const LITERALS_MAX: usize = 32;
 const FIRST_WORDS: [&str; 5] = ["select", "insert", "update", "delete", "call"];
 /// After these words a number may name a column, or an expression must be repeated literally.
 const LITERAL_WORDS: [&str; 6] = ["order", "group", "distinct", "over", "conflict", "case"];
+const LITERAL_WORD_BYTES_MIN: usize = 4;
 
 /// The statement with parameters, and their values. Each has the type that its literal had. `None` if that could change
 /// the statement's meaning.
@@ -19,8 +20,8 @@ pub fn lift_literals(text: &str) -> Option<(String, Vec<(Datum, Type)>)> {
         word.as_bytes()
             .eq_ignore_ascii_case(&first.as_bytes()[..word.len()])
     })? == "insert";
-    let (mut shape, mut values) = (String::with_capacity(text.len()), Vec::new());
-    let (mut rest, mut depth, mut before) = (text, 0_usize, b' ');
+    let (mut shape, mut values) = (String::with_capacity(text.len() + 16), Vec::new());
+    let (mut rest, mut copied, mut depth, mut before) = (text, 0, 0_usize, b' ');
     while let Some(&first) = rest.as_bytes().first() {
         let length = match first {
             b'0'..=b'9' => rest
@@ -45,22 +46,26 @@ pub fn lift_literals(text: &str) -> Option<(String, Vec<(Datum, Type)>)> {
                 (is_value || is_operand)
                     .then(|| (Datum::text(&token[1..length - 1]), Type::Unknown))
             }
-            _ if LITERAL_WORDS
-                .iter()
-                .any(|word| word.eq_ignore_ascii_case(token)) =>
+            _ if length >= LITERAL_WORD_BYTES_MIN
+                && LITERAL_WORDS
+                    .iter()
+                    .any(|word| word.eq_ignore_ascii_case(token)) =>
             {
                 return None;
             }
             _ => None,
         };
-        match value {
-            Some(value) => {
-                values.push(value);
-                shape.push('$');
-                shape.push_str(&values.len().to_string());
-                shape.push(' ');
+        if let Some(value) = value {
+            values.push(value);
+            let (number, end) = (values.len(), text.len() - rest.len());
+            if number > LITERALS_MAX {
+                return None;
             }
-            None => shape.push_str(token),
+            shape.extend([&text[copied..end - length], "$"]);
+            let digits = [number / 10, number % 10].map(|digit| char::from(b'0' + digit as u8));
+            shape.extend(&digits[usize::from(number < 10)..]);
+            shape.push(' ');
+            copied = end;
         }
         depth = (depth + usize::from(first == b'(')).saturating_sub(usize::from(first == b')'));
         before = if first.is_ascii_whitespace() {
@@ -69,7 +74,8 @@ pub fn lift_literals(text: &str) -> Option<(String, Vec<(Datum, Type)>)> {
             first
         };
     }
-    ((1..=LITERALS_MAX).contains(&values.len()) && !text.contains('\0')).then_some((shape, values))
+    shape.push_str(&text[copied..]);
+    (!values.is_empty() && !text.contains('\0')).then_some((shape, values))
 }
 
 fn integer(digits: &str) -> Option<(Datum, Type)> {

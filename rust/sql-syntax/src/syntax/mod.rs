@@ -54,7 +54,7 @@ pub use keys::{
     CollationSource, conflict_elements, names_collation, shown_condition, with_collations,
 };
 pub use labels::with_literals;
-pub use limits::with_large_stack;
+pub use limits::{remaining_stack, with_large_stack};
 pub use literals::lift_literals;
 pub use names::{RESERVED, is_reserved, name_of, name_parts, split_names};
 pub use normalize::{Layout, normalized, query_id};

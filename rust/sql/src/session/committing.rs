@@ -58,7 +58,7 @@ impl Session {
         self.end_commit(committed.map(|()| true), host).map(drop)
     }
 
-    /// Takes the first step, and the second too if that is no mere wait. Returns false if the block needs more at its
+    /// Takes the first step, and also the second unless that only waits. Returns false if the block needs more at its
     /// end than a commit, and is left to [`Session::commit`].
     pub(super) fn submit_commit(&mut self, host: &dyn Host) -> Result<bool> {
         let block = (self.block.as_ref()).filter(|block| !block.is_failed && !block.is_implicit);

@@ -1,0 +1,42 @@
+"""A COMMIT is answered by another thread, and only once its outcome is known."""
+
+import datetime as dt
+import select
+
+import pytest
+
+import aurora_engine as au
+from tests.mysql.servers import serving
+from tests.mysql.wire import Wire, error_in, execute, prepare, query
+from tests.support import eventually
+
+AUTOCOMMIT = 2
+
+
+@pytest.fixture(params=["text", "prepared"])
+def committing(request, tmp_path):
+    """A cluster, a client whose transaction has inserted a row, and the packet that commits it."""
+    with au.open(tmp_path) as db, serving(db) as served, Wire(served.port) as wire:
+        wire.ask(query("create table t (a int primary key)"), query("insert into t values (0)"))
+        wire.ask(prepare("commit"), query("begin"), query("insert into t values (1)"))
+        yield db, wire, query("commit") if request.param == "text" else execute(1)
+
+
+def test_a_commit_is_answered_when_it_is_durable(committing):
+    db, wire, commit = committing
+    with db.faults.pause(interval=dt.timedelta(hours=1)):
+        wire.send(commit)
+        waiting = "select count(*) from pg_stat_activity where query = 'commit' and wait_event is not null"
+        assert eventually(lambda: db.sql(waiting).to_list() == [(1,)])
+        assert not select.select([wire.socket], [], [], 0)[0]
+    assert wire.receive() == bytes([0, 0, 0, AUTOCOMMIT, 0, 0, 0])
+    assert db.sql("select count(*) from t").to_list() == [(2,)]
+
+
+def test_a_commit_that_is_lost_fails_and_ends_its_transaction(committing):
+    db, wire, commit = committing
+    db.faults.crash_writer(during_commit="lost")
+    failure, pong = wire.ask(commit, query("do 1"))
+    assert error_in(failure) is not None
+    assert pong[3] == AUTOCOMMIT
+    assert db.sql("select count(*) from t").to_list() == [(1,)]
