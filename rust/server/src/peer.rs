@@ -147,15 +147,21 @@ impl<O> Peer<O> {
         if self.has_answer.get() {
             return Ok(Arrival::Pause(Pause::Ready));
         }
-        if !self.incoming.borrow().is_empty() {
+        let has_begun = !self.incoming.borrow().is_empty();
+        if has_begun && !self.is_idle.get() {
             return read().map(Arrival::Request);
         }
         if !self.is_idle.replace(true) {
             self.socket.borrow_mut().set_timeout(limit);
         }
-        let request = match keeps_thread {
+        let request = match has_begun || keeps_thread {
             true => read().map(Some),
-            false => (self.try_fill()).and_then(|has_input| has_input.then(read).transpose()),
+            false => match self.try_fill() {
+                Ok(true) if *workers::BATCH == 2 && workers::has_backlog() => {
+                    return Ok(Arrival::Pause(Pause::Ready));
+                }
+                filled => filled.and_then(|has_input| has_input.then(read).transpose()),
+            },
         };
         let mut socket = self.socket.borrow_mut();
         if !matches!(request, Ok(Some(_))) && socket.is_overdue() {

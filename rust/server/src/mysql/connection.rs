@@ -552,9 +552,7 @@ impl Connection<'_> {
         timed(place, peer, &prepared.text, || {
             let start =
                 |session: &mut Session| session.start_prepared(&prepared, &parameters, peer);
-            let outcome = self
-                .session
-                .deferring_commit(*crate::workers::DEFER != 0, start);
+            let outcome = self.session.deferring_commit(true, start);
             self.send_call_results(true)?;
             let mut outcome = outcome?;
             // Many small cursors would exceed the budget. So rows get none while memory is short, as the protocol allows.

@@ -270,10 +270,9 @@ impl Connection<'_> {
                 self.session.begin_implicit()?;
             }
             let tag = self.timed(statement, |session, peer| {
-                let tag = session
-                    .deferring_commit(!has_several && *crate::workers::DEFER != 0, |session| {
-                        session.query(statement, peer, peer)
-                    })?;
+                let tag = session.deferring_commit(!has_several, |session| {
+                    session.query(statement, peer, peer)
+                })?;
                 // A client must not see the last statement succeed before its commit has.
                 if is_last {
                     session.end_implicit(peer)?;

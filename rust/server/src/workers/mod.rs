@@ -56,8 +56,7 @@ pub(crate) fn knob(name: &str, default: u64) -> u64 {
         .and_then(|text| text.parse().ok())
         .unwrap_or(default)
 }
-static BATCH: std::sync::LazyLock<u64> = std::sync::LazyLock::new(|| knob("X_BATCH", 0));
-pub(crate) static DEFER: std::sync::LazyLock<u64> = std::sync::LazyLock::new(|| knob("X_DEFER", 1));
+pub(crate) static BATCH: std::sync::LazyLock<u64> = std::sync::LazyLock::new(|| knob("X_BATCH", 1));
 
 /// What the running task may know of its thread.
 struct Worker {
