@@ -8,6 +8,8 @@ import os
 import signal
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 
@@ -23,7 +25,7 @@ from tests.distributed.deployment import (
     keys,
     wait_for_event,
 )
-from tests.support import eventually
+from tests.support import PATIENCE_S, eventually
 
 OWNER = """
 import os, sys, time, aurora_engine as au
@@ -164,6 +166,47 @@ def test_a_replaced_owner_gives_its_members_no_old_rows(cluster: Deployment) -> 
     owner.faults.network(loss_percent=100)
     insert(cluster.open(takeover=True), range(3, 6))
     assert keys(reader) == list(range(6))
+
+
+def test_the_owner_commits_without_a_thread_for_replies(cluster: Deployment) -> None:
+    def reply_threads() -> set[str]:
+        found = set()
+        for task in Path("/proc/self/task").iterdir():
+            with contextlib.suppress(OSError):
+                if (task / "comm").read_text() == "aurora-reply\n":
+                    found.add(task.name)
+        return found
+
+    owner = cluster.open(shared=True)
+    insert(owner, range(1))
+    before = reply_threads()
+    # Another transaction's lock would make the socket's thread pass each reply to a second thread.
+    with owner.transaction() as other:
+        other.sql("UPDATE t SET text = text WHERE id = 0")
+        with owner.transaction() as tx:
+            tx.sql("INSERT INTO t VALUES (1, 'row 1')")
+        assert reply_threads() <= before
+    assert keys(owner) == [0, 1]
+
+
+def test_a_commit_stops_waiting_for_a_quorum_when_its_owner_is_replaced(cluster: Deployment) -> None:
+    owner = cluster.open(shared=True)
+    insert(owner, range(3))
+
+    def commit() -> None:
+        with owner.transaction() as tx:
+            tx.sql("INSERT INTO t VALUES (3, 'row 3')")
+            owner.faults.network(loss_percent=100)
+
+    before = owner.status().points.allocated
+    with ThreadPoolExecutor(1) as pool:
+        committed = pool.submit(commit)
+        assert eventually(lambda: owner.status().points.allocated > before)
+        successor = cluster.open(takeover=True)
+        # An exclusive writer admits no member that could ask for the outcome.
+        with pytest.raises(ex.CommitUnknown, match="its successor refuses"):
+            committed.result(PATIENCE_S)
+    assert keys(successor) == list(range(3))
 
 
 def test_an_owner_that_is_cut_off_stops_reading(cluster: Deployment, own_etcd: Etcd) -> None:
