@@ -689,7 +689,7 @@ fn has_late_bound(access: &Access) -> bool {
     index.filter().is_none() && ranges.iter().flat_map(|range| &range.bounds).any(is_late)
 }
 
-fn batch_cost(rows: f64) -> f64 {
+pub(super) fn batch_cost(rows: f64) -> f64 {
     rows.min(SMALL_TABLE_ROWS) + rows.min(EARLY_ROWS) * EARLY_ROW_COST + rows * BATCH_ROW_COST
 }
 

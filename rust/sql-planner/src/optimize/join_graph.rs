@@ -6,7 +6,7 @@ use aurora_datum::Result;
 
 use crate::execute::SMALL_TABLE_ROWS;
 use crate::optimize::Optimizer;
-use crate::optimize::access::indexed_by;
+use crate::optimize::access::{batch_cost, indexed_by};
 use crate::optimize::conditions::equality;
 use crate::optimize::cost::{Estimate, Planned, subquery_cost};
 use crate::optimize::frequencies::{Frequencies, values_in_part};
@@ -28,6 +28,8 @@ pub(super) struct Input<'j> {
     pub on: &'j [Expr],
     pub needs: Inputs,
     pub rows: f64,
+    /// The part of its cost that its scans have, which no filter reduces.
+    pub scanning: f64,
     /// What it multiplies the rows of a join by.
     factor: f64,
     /// The inputs that it shares a condition with.
@@ -266,6 +268,7 @@ impl Optimizer<'_> {
                 on,
                 needs,
                 rows,
+                scanning: self.scanning_cost(&side.planned)?,
                 factor: rows,
                 neighbors: 0,
             });
@@ -291,6 +294,23 @@ impl Optimizer<'_> {
         }
         graph.postpone_subqueries();
         Ok(Some(graph))
+    }
+
+    fn scanning_cost(&mut self, Planned { plan, estimate }: &Planned) -> Result<f64> {
+        if let Plan::Scan(_) = plan {
+            return Ok(estimate.total);
+        }
+        let (mut scans, mut cost) = (Vec::new(), 0.0_f64);
+        plan.walk(&mut |part| {
+            if let Plan::Scan(scan) = part {
+                scans.push(&**scan);
+            }
+        });
+        for scan in scans {
+            let rows = self.table_size(scan)?;
+            cost += self.avoidable(batch_cost(rows));
+        }
+        Ok(cost.min(estimate.total))
     }
 
     /// Adds the tests to a graph, and returns the groups of equal keys.

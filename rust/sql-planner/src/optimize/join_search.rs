@@ -20,7 +20,7 @@ use crate::optimize::join::Joins;
 use crate::optimize::join_graph::{Graph, Inputs, has, only};
 use crate::optimize::join_method::{Chosen, Method, Side};
 use crate::optimize::sample::KEPT_ROWS;
-use crate::plan::{Comparison, Expr, ExprKind, JoinKind, Plan};
+use crate::plan::{Comparison, Expr, ExprKind, JoinKind};
 
 /// More inputs keep their greedy order.
 const INPUTS_MAX: usize = 12;
@@ -40,8 +40,6 @@ const FILTER_KEYS_MAX: f64 = 1e6;
 /// A filter may be missing when the plan runs, as when its keys exceed the memory limit. So this share of what it saves in
 /// earlier joins does not count, and the joins that remove the most rows come first.
 const DOUBT: f64 = 0.2;
-/// The share of a subquery's cost that its scans have, which no filter reduces.
-const SCANNING_SHARE: f64 = 0.3;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Step {
@@ -102,11 +100,7 @@ fn members(set: Inputs) -> Vec<usize> {
 impl Search<'_, '_> {
     fn leaf(&self, input: usize) -> Tree {
         let (own, rows) = (&self.graph.inputs[input], self.graph.inputs[input].rows);
-        let Planned { plan, estimate } = &own.side.planned;
-        let fixed = match plan {
-            Plan::Scan(_) => estimate.total,
-            _ => estimate.total * SCANNING_SHARE,
-        };
+        let (estimate, fixed) = (own.side.planned.estimate, own.scanning);
         let tree = Tree {
             last: None,
             rows,
