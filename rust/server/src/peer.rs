@@ -50,6 +50,8 @@ pub(crate) struct Peer<O> {
     is_idle: Cell<bool>,
     /// Set while a whole answer waits for the connection's next turn.
     has_answer: Cell<bool>,
+    /// False in a turn that has sent such an answer. A client could otherwise stay ready for ever, and starve others.
+    may_hold_answer: Cell<bool>,
     checked: Cell<Instant>,
     has_hung_up: Cell<bool>,
     /// Set when the start of the next message is unknown.
@@ -70,6 +72,7 @@ impl<O: Default + AsMut<Vec<u8>>> Peer<O> {
             began: Cell::new(None),
             is_idle: Cell::new(false),
             has_answer: Cell::new(false),
+            may_hold_answer: Cell::new(false),
             checked: Cell::new(Instant::now()),
             has_hung_up: Cell::new(false),
             is_out_of_step: Cell::new(false),
@@ -104,7 +107,7 @@ impl<O: Default + AsMut<Vec<u8>>> Peer<O> {
     /// then sends their answers together.
     pub fn end_answer(&self) -> Result<()> {
         self.activity.resume();
-        if workers::has_backlog() && self.incoming.borrow().is_empty() {
+        if self.may_hold_answer.get() && workers::has_backlog() && !self.may_have_input() {
             self.has_answer.set(true);
             return Ok(());
         }
@@ -124,6 +127,7 @@ impl<O: Default + AsMut<Vec<u8>>> Peer<O> {
         if has_input {
             self.socket.borrow_mut().expect_input();
         }
+        self.may_hold_answer.set(!self.has_answer.get());
         match self.has_answer.take() {
             true => self.send_answer(),
             false => Ok(()),
@@ -147,21 +151,15 @@ impl<O> Peer<O> {
         if self.has_answer.get() {
             return Ok(Arrival::Pause(Pause::Ready));
         }
-        let has_begun = !self.incoming.borrow().is_empty();
-        if has_begun && !self.is_idle.get() {
+        if !self.incoming.borrow().is_empty() {
             return read().map(Arrival::Request);
         }
         if !self.is_idle.replace(true) {
             self.socket.borrow_mut().set_timeout(limit);
         }
-        let request = match has_begun || keeps_thread {
+        let request = match keeps_thread {
             true => read().map(Some),
-            false => match self.try_fill() {
-                Ok(true) if *workers::BATCH == 2 && workers::has_backlog() => {
-                    return Ok(Arrival::Pause(Pause::Ready));
-                }
-                filled => filled.and_then(|has_input| has_input.then(read).transpose()),
-            },
+            false => (self.try_fill()).and_then(|has_input| has_input.then(read).transpose()),
         };
         let mut socket = self.socket.borrow_mut();
         if !matches!(request, Ok(Some(_))) && socket.is_overdue() {

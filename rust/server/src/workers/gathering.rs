@@ -11,8 +11,7 @@ use std::time::{Duration, Instant};
 /// The counts of one such period decide the size of the groups in the next.
 const PERIOD: Duration = Duration::from_millis(20);
 /// A group waits for the commits that are expected within this time.
-static HORIZON: std::sync::LazyLock<Duration> =
-    std::sync::LazyLock::new(|| Duration::from_micros(super::knob("X_GATHER", 2000)));
+const HORIZON: Duration = Duration::from_millis(2);
 /// The workers are short of time if one turn in so many leaves other requests waiting.
 const BACKLOG_PART: usize = 4;
 

@@ -50,14 +50,6 @@ const EVENTS_MAX: usize = 64;
 /// The token of [`Workers::bell`]. No connection has it.
 const BELL: Token = Token::MAX;
 
-pub(crate) fn knob(name: &str, default: u64) -> u64 {
-    std::env::var(name)
-        .ok()
-        .and_then(|text| text.parse().ok())
-        .unwrap_or(default)
-}
-pub(crate) static BATCH: std::sync::LazyLock<u64> = std::sync::LazyLock::new(|| knob("X_BATCH", 1));
-
 /// What the running task may know of its thread.
 struct Worker {
     workers: Arc<Workers>,
@@ -82,9 +74,7 @@ pub(crate) fn duty() -> Option<Duty> {
 /// Whether other requests were ready when this thread took its present one.
 #[inline]
 pub(crate) fn has_backlog() -> bool {
-    *BATCH != 0
-        && with_worker(|worker| worker.has_backlog.get() && worker.duty.get().is_some())
-            == Some(true)
+    with_worker(|worker| worker.has_backlog.get() && worker.duty.get().is_some()) == Some(true)
 }
 
 /// Lets another thread serve the other connections, for the rest of this request.
@@ -122,7 +112,6 @@ impl Workers {
     /// `report` is called when the system begins to refuse threads.
     pub fn start(report: impl Fn(&io::Error) + Send + Sync + 'static) -> io::Result<Arc<Workers>> {
         let cores = thread::available_parallelism().map_or(1, usize::from);
-        let cores = knob("X_SEATS", cores as u64) as usize;
         let workers = Arc::new(Workers {
             schedule: Mutex::new(Schedule::new(cores)),
             epoll: epoll::create(epoll::CreateFlags::CLOEXEC)?,
