@@ -115,11 +115,12 @@ impl Connection<'_> {
             // The rest of a COPY that has failed.
             b'd' | b'c' | b'f' => return Ok(()),
             b'S' => self.progress.skips_to_sync = false,
-            b'Q' | b'P' | b'B' | b'D' | b'E' | b'C' | b'H' | b'F' => {
-                if self.progress.skips_to_sync {
-                    return Ok(());
-                }
+            b'Q' | b'P' | b'B' | b'D' | b'E' | b'C' | b'H' | b'F'
+                if self.progress.skips_to_sync =>
+            {
+                return Ok(());
             }
+            b'Q' | b'P' | b'B' | b'D' | b'E' | b'C' | b'H' | b'F' => {}
             _ => {
                 return Err(violation(format!(
                     "unknown message type {:?}",

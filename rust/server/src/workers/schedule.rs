@@ -37,7 +37,8 @@ pub(crate) enum Duty {
 pub(crate) enum Pause {
     /// It waits for input, or for this time.
     Idle(Option<Instant>),
-    /// It has more to do, after the others that are ready. Nobody polls while any is, so it must not do this repeatedly.
+    /// It has more to do, after the others that are ready. Nobody polls while any is, so it must not do this
+    /// repeatedly.
     Ready,
     /// Its commit waits for the disk.
     Committing,
