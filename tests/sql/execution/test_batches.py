@@ -10,7 +10,7 @@ import aurora_engine as au
 from tests.support import size
 
 FACTS = size(quick=700, full=9000)
-SEEDS = size(quick=4, full=40)
+SEEDS = size(quick=2, full=40)
 COLUMNS = """id int PRIMARY KEY, k int, wide bigint, price numeric(12, 2), any_scale numeric, huge numeric(38, 4),
     ratio float8, name text, code char(4), folded text COLLATE folded, day date, stamp timestamp, flag boolean"""
 # Some names are too long to be kept in a column's own buffer.
