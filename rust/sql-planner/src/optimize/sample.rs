@@ -1,4 +1,4 @@
-//! What some leaves of a table, evenly far apart, say about all of it.
+//! What some leaves of a table, from all of its parts, say about all of it.
 
 use std::hash::BuildHasher;
 use std::ops::Bound;
@@ -45,7 +45,7 @@ impl Sample {
         let pages = leaves(&view, waiter, table.table())?;
         let count = pages.len().min(LEAVES);
         let blocks = (0..count).map(|index| {
-            let page = pages[(2 * index + 1) * pages.len() / (2 * count)];
+            let page = pages[sampled_leaf(index, count, pages.len())];
             rows_of(&view, waiter, table.table(), page)
         });
         let blocks = blocks.collect::<Result<Vec<_>>>()?;
@@ -86,6 +86,15 @@ impl Sample {
             .map(|value| size_of::<Datum>() + value.heap_bytes())
             .sum()
     }
+}
+
+/// The leaf that stands for one of `parts` equal parts of a table.
+///
+/// Its place in the part moves on by the golden ratio. Leaves at equal distances would keep finding the same values in a
+/// column that repeats itself.
+fn sampled_leaf(part: usize, parts: usize, leaves: usize) -> usize {
+    let [start, end] = [part, part + 1].map(|part| part * leaves / parts);
+    start + (end - start) * ((500 + part * 618) % 1000) / 1000
 }
 
 /// The leaves in key order. Only the inner pages are read.
