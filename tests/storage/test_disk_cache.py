@@ -12,6 +12,7 @@ import aurora_engine as au
 
 ROWS = 12_000
 SMALL = 4 << 20
+THREAD_IO = Path("/proc/thread-self/io")
 
 
 class Item(au.Row, key="id"):
@@ -109,7 +110,7 @@ class Tagged(au.Row, key="id", indexes=[au.index("by_tag", "tag")]):
 
 def bytes_read():
     """The bytes that this thread has read from files."""
-    return int(Path("/proc/thread-self/io").read_text().split()[1])
+    return int(THREAD_IO.read_text().split()[1])
 
 
 def reads_without_waiting(folder):
@@ -138,8 +139,8 @@ def test_lookups_read_a_small_part_of_the_current_leaf(cluster_dir, shared):
     with au.open(cluster_dir, cache_bytes=SMALL, shared=shared) as db:
         table, keys = db.create_table("tagged", Tagged), range(0, 2 * ROWS, 2)
         db.load(table, ((key, -key, 0, os.urandom(900)) for key in keys))
-        if not reads_without_waiting(cluster_dir):
-            pytest.skip("the file system cannot read without waiting")
+        if not (THREAD_IO.exists() and reads_without_waiting(cluster_dir)):
+            pytest.skip("the system cannot count a thread's reads, or cannot read without waiting")
         sample = random.Random(5).sample(keys, 4_000)
         assert all(db.get(table, key).id == key for key in sample)
         before = bytes_read()
