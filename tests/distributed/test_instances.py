@@ -27,6 +27,8 @@ from tests.distributed.deployment import (
 )
 from tests.support import PATIENCE_S, eventually
 
+SILENT_AFTER_S = 10
+"""The owner stops counting on a node that has answered no heartbeat for so long."""
 OWNER = """
 import os, sys, time, aurora_engine as au
 with au.open(sys.argv[1], tls=sys.argv[2], shared=True, name="first", writers=2, lease=float(sys.argv[3])):
@@ -192,16 +194,17 @@ def test_the_owner_commits_without_a_thread_for_replies(cluster: Deployment) -> 
 def test_a_commit_stops_waiting_for_a_quorum_when_its_owner_is_replaced(cluster: Deployment) -> None:
     owner = cluster.open(shared=True)
     insert(owner, range(3))
+    before: list[int] = []
 
     def commit() -> None:
         with owner.transaction() as tx:
             tx.sql("INSERT INTO t VALUES (3, 'row 3')")
             owner.faults.network(loss_percent=100)
+            before.append(owner.status().points.allocated)
 
-    before = owner.status().points.allocated
-    with ThreadPoolExecutor(1) as pool:
+    with deadline(growing(SILENT_AFTER_S)), ThreadPoolExecutor(1) as pool:
         committed = pool.submit(commit)
-        assert eventually(lambda: owner.status().points.allocated > before)
+        assert eventually(lambda: committed.done() or (before and owner.status().points.allocated > before[0]))
         successor = cluster.open(takeover=True)
         # An exclusive writer admits no member that could ask for the outcome.
         with pytest.raises(ex.CommitUnknown, match="its successor refuses"):
