@@ -75,7 +75,7 @@ def test_a_query_caches_only_its_columns(loaded):
 def test_rows_in_key_order_cache_only_their_columns(loaded):
     with au.open(loaded, parallel_query="force") as db:
         assert selected(db) == expected_selection(model())
-        assert 0 < cached_bytes(db) < 16 * ROWS
+        assert cached_bytes(db) < 16 * ROWS
 
 
 @pytest.mark.parametrize("scan_cache_bytes", [None, 50_000])

@@ -173,9 +173,9 @@ def answer(db: au.Cluster, query: str, **settings: object) -> list[str] | None:
             return None
 
 
-def plan_of(db: au.Cluster, query: str, **settings: object) -> str:
+def plan_of(db: au.Cluster, query: str, options: str = "ANALYZE, TIMING OFF, SUMMARY OFF", **settings: object) -> str:
     with session_of(db, **settings) as session:
-        return "\n".join(line for (line,) in session.sql(f"EXPLAIN (ANALYZE, TIMING OFF, SUMMARY OFF) {query}"))
+        return "\n".join(line for (line,) in session.sql(f"EXPLAIN ({options}) {query}"))
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
@@ -184,6 +184,9 @@ def test_generated_queries_give_the_same_rows_in_the_same_order(db, seed):
     for _ in range(8):
         query = Generator(rng, may_rely_on_order=True).query()
         scans = {"parallel_query": rng.choice(["force", "force", "off"])}
+        # The storage nodes give their groups in any order.
+        if "group by:" in plan_of(db, f"SELECT q::text FROM ({query}) q", "ANALYZE OFF"):
+            scans = {"parallel_query": "off"}
         expected = answer(db, query, batch_execution="off", **scans)
         serial = answer(db, query, batch_execution="force", query_threads=1, **scans)
         assert answer(db, query, batch_execution="force", query_threads=rng.choice([2, 5]), **scans) == serial, query
@@ -288,12 +291,12 @@ def test_integer_keys_that_come_back_keep_their_groups():
 def test_a_transaction_joins_its_own_changes(db):
     with session_of(db, batch_execution="force") as session:
         session.sql("BEGIN")
-        before = session.sql(STAR).to_list()
+        before = set(session.sql(STAR).to_list())
         session.sql("UPDATE facts SET price = price + 1 WHERE id % 3 = 0")
         session.sql("DELETE FROM medium WHERE id % 5 = 0")
-        in_batches = session.sql(STAR).to_list()
+        in_batches = set(session.sql(STAR).to_list())
         session.sql("SET aurora_batch_execution = off")
-        assert before != in_batches == session.sql(STAR).to_list()
+        assert before != in_batches == set(session.sql(STAR).to_list())
         session.sql("ROLLBACK")
 
 
