@@ -1,13 +1,13 @@
 """A COMMIT is answered by another thread, and only once its outcome is known."""
 
 import datetime as dt
-import select
 
 import pytest
 
 import aurora_engine as au
 from tests.mysql.servers import serving
 from tests.mysql.wire import Wire, error_in, execute, prepare, query
+from tests.server.wire import has_input
 from tests.support import eventually
 
 AUTOCOMMIT = 2
@@ -28,7 +28,7 @@ def test_a_commit_is_answered_when_it_is_durable(committing):
         wire.send(commit)
         waiting = "select count(*) from pg_stat_activity where query = 'commit' and wait_event is not null"
         assert eventually(lambda: db.sql(waiting).to_list() == [(1,)])
-        assert not select.select([wire.socket], [], [], 0)[0]
+        assert not has_input(wire.socket)
     assert wire.receive() == bytes([0, 0, 0, AUTOCOMMIT, 0, 0, 0])
     assert db.sql("select count(*) from t").to_list() == [(2,)]
 

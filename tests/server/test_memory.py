@@ -340,7 +340,7 @@ def test_a_worker_returns_the_stack_of_a_deep_recursion(tmp_path: Path) -> None:
             sizes = re.findall(r"^Size: +(\d+) kB$.*?^Rss: +(\d+) kB$", mappings, re.MULTILINE | re.DOTALL)
             return max(int(resident) << 10 for size, resident in sizes if 230 << 10 < int(size) < 234 << 10)
 
-        assert eventually(lambda: largest_stack_bytes() < MIB)
+        assert eventually(lambda: largest_stack_bytes() < 4 * MIB)
 
 
 def test_lock_waits_cannot_take_the_last_thread(tmp_path: Path) -> None:

@@ -1,6 +1,7 @@
 """A client that writes the protocol's bytes itself, for what drivers never send."""
 
 import contextlib
+import select
 import socket
 import struct
 
@@ -39,6 +40,12 @@ def bind(*values: bytes, statement: str = "", portal: str = "", binary: int = 0)
 
 def execute(portal: str = "", rows: int = 0) -> bytes:
     return message("E", portal, struct.pack("!I", rows))
+
+
+def has_input(connection: socket.socket) -> bool:
+    events = select.poll()
+    events.register(connection, select.POLLIN)
+    return bool(events.poll(0))
 
 
 class Wire:
