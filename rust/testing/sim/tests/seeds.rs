@@ -497,8 +497,10 @@ fn an_empty_group_keeps_no_zone_out() {
 /// object.
 #[test]
 fn what_a_backup_promised_can_be_restored() {
-    cover(
-        runs(Scenario::Backup, 0..24),
+    // About one seed in 25 restores from a lost object, and code changes shift which ones. The first is known to.
+    cover_with_spares(
+        runs(Scenario::Backup, 46..47).chain(runs(Scenario::Backup, 0..24)),
+        runs(Scenario::Backup, 47..240),
         &[
             ("restores", &|report| report.restored, 400),
             ("deleted objects", &|report| report.objects_deleted, 1_000),
@@ -548,6 +550,10 @@ fn one_seed_is_one_history() {
     for kind in Scenario::all() {
         let mut config = Config::of(3, kind);
         config.end_us /= divisor();
+        if config.kind != kind {
+            // With a larger write buffer, a short run may never spill, and so equal the scenario that it is based on.
+            config.spill_bytes = Some(1);
+        }
         let [a, b] = [config.clone(), config].map(Simulation::run);
         assert_eq!(
             (a.hash, a.events, a.numbered),
