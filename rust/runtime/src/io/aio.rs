@@ -247,7 +247,8 @@ mod tests {
         let files = (paths.each_ref()).map(|path| OsDisk.open(path, OpenMode::Create).unwrap());
         // The files are all holes, as in a sparse copy.
         files.iter().for_each(|it| it.set_len(1 << 20).unwrap());
-        let may_share = flushed_device(&fs::File::open(&paths[0]).unwrap()).is_some();
+        let may_share = flushed_device(&fs::File::open(&paths[0]).unwrap()).is_some()
+            && Context::take().is_some();
         let shares = |fill: u8, offset: u64| {
             let bytes = &[fill; 8192];
             let files = files.each_ref().map(|file| &**file);
