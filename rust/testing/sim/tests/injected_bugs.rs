@@ -49,7 +49,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::SpilledKeysNotNoted),
         Scenario::Database(Workload::Bulk),
-        0,
+        11,
         "bulk: ",
     ),
     known(
@@ -61,7 +61,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::RowStreamNotRestarted),
         Scenario::SpilledShared,
-        0,
+        1,
         "shared: [10] lost",
     ),
     known(
@@ -103,7 +103,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::UnknownSlotReused),
         Scenario::Shared,
-        34,
+        11,
         "shared: [10] lost",
     ),
     known(
@@ -199,7 +199,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::InstallAssumed),
         Scenario::Database(Workload::Bank),
-        0,
+        3,
         "page # at # of n#: expected",
     ),
     known(
@@ -451,7 +451,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::ReadAnywhere,
         Scenario::Database(Workload::Append),
-        3,
+        2,
         "append: refused: table \"aurora.tables\" does not exist at",
     ),
     known(
@@ -469,7 +469,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::GossipWithoutBlob),
         Scenario::Database(Workload::Load),
-        0,
+        1,
         "n# is complete to #, beyond the reference",
     ),
     known(
@@ -529,7 +529,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::SplitInTwoParts,
         Scenario::Database(Workload::Indexes),
-        7,
+        39,
         "indexes: at # by_",
     ),
     known(
@@ -541,7 +541,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::ReadOnlyAboveVdl),
         Scenario::Database(Workload::Append),
-        2,
+        13,
         "append: [15] G1a, a read of what",
     ),
     known(
@@ -559,7 +559,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::ConflictFloorIgnored),
         Scenario::Database(Workload::Bank),
-        39,
+        319,
         "bank: at # the sum of #",
     ),
     known(
@@ -571,7 +571,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::ReadsNotChecked),
         Scenario::Database(Workload::Append),
-        1,
+        3,
         "append: G2: T# did not see what",
     ),
     known(
@@ -619,7 +619,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::ClockTrusted),
         Scenario::Database(Workload::Register),
-        0,
+        3,
         "a commit at # follows one at",
     ),
     known(
@@ -631,7 +631,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::BuildingIndexNotMaintained),
         Scenario::Database(Workload::Indexes),
-        0,
+        1,
         "indexes: at # by_owner has # rows and",
     ),
     known(
@@ -643,14 +643,14 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::SweepTakesLoads),
         Scenario::Database(Workload::Load),
-        7,
+        22,
         "the engine of i# reads: page # is corrupt",
     ),
     known(
         InjectedBug::In(Bug::LoadsForgotten),
         Scenario::Database(Workload::Followed),
-        10,
-        "followed: refused: table",
+        106,
+        "ddl: t#_#: refused: table",
     ),
     known(
         InjectedBug::In(Bug::LoadLosesConcurrentCommits),
@@ -661,7 +661,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::RejoinKeepsPages),
         Scenario::Database(Workload::Replicas),
-        47,
+        13,
         "[5] record # of page # follows #,",
     ),
     known(
@@ -673,7 +673,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::RetiredWrites),
         Scenario::Database(Workload::Replicas),
-        7,
+        4,
         "a failover of i#: member-# at #",
     ),
     known(
@@ -709,7 +709,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::CrcIgnored),
         Scenario::Database(Workload::Ddl),
-        50,
+        57,
         "n# cannot read page # at",
     ),
     known(
@@ -769,7 +769,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::DeletedAtOnce),
         Scenario::Backup,
-        21,
+        61,
         "[backup] restore of manifest # to Latest: base/",
     ),
     known(
@@ -893,7 +893,7 @@ fn bugs_are_caught_in_managed_runs() {
         known(
             InjectedBug::In(Bug::GossipWithoutBlob),
             Scenario::Loading,
-            3,
+            1,
             "n# cannot read page # at #: page #: blob",
         ),
         known(
