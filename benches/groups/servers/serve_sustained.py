@@ -42,10 +42,6 @@ class Reading:
         """Return the new orders per minute."""
         return (self.orders - earlier.orders) / (self.minutes - earlier.minutes)
 
-    def growth_since(self, earlier: Reading) -> float:
-        """Return the KB by which the directory has grown for each new order."""
-        return 1e3 * (self.disk_mb - earlier.disk_mb) / (self.orders - earlier.orders)
-
 
 def _disk_mb(folder: Path) -> float:
     """Return the space of the files. One with several hard links counts once."""
@@ -93,14 +89,13 @@ def run(context: Context) -> Iterator[Row]:
     readings = _readings(context, stage_s)
     start, first, half = readings[0], readings[1], readings[STAGES // 2]
     before_last, last = readings[STAGES - 1 : STAGES + 1]
-    stage, whole = f"{stage_s / 60:g}", f"{STAGES * stage_s / 60:g}"
+    stage, whole = f"{stage_s / 60:.3g}", f"{STAGES * stage_s / 60:.3g}"
 
     what = f"TPC-C new orders in the last {stage} of {whole} minutes"
     peer = f"the first {stage}", first.rate_since(start)
     yield _row(what, "/min", last.rate_since(before_last), peer, Budget(">=", 0.85))
     peer = "after half that time", half.memory_mb
     yield _row(f"memory after {whole} minutes", "MB", last.memory_mb, peer, Budget("<=", 1.25))
-    # The tables grow with each order, so the space cannot stop growing altogether.
-    what = "disk space for each new order, once old versions leave the backtrack window"
-    peer = "while the window keeps them all", last.growth_since(start)
-    yield _row(what, "KB", readings[-1].growth_since(readings[-2]), peer, Budget("<=", 0.5))
+    # The tables grow with each order, so the space levels off only if old versions go at least as fast.
+    what = f"disk space after {SHORT_WINDOW_STAGES * stage_s / 60:.3g} more minutes with a short backtrack window"
+    yield _row(what, "MB", readings[-1].disk_mb, ("before them", last.disk_mb), Budget("<=", 1))
