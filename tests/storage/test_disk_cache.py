@@ -139,13 +139,13 @@ def test_lookups_read_a_small_part_of_the_current_leaf(cluster_dir, shared):
     with au.open(cluster_dir, cache_bytes=SMALL, shared=shared) as db:
         table, keys = db.create_table("tagged", Tagged), range(0, 2 * ROWS, 2)
         db.load(table, ((key, -key, 0, os.urandom(900)) for key in keys))
-        if not (THREAD_IO.exists() and reads_without_waiting(cluster_dir)):
-            pytest.skip("the system cannot count a thread's reads, or cannot read without waiting")
         sample = random.Random(5).sample(keys, 4_000)
         assert all(db.get(table, key).id == key for key in sample)
-        before = bytes_read()
-        assert all(db.get(table, key).id == key for key in sample)
-        assert bytes_read() - before < len(sample) * 8_192
+        # Only the count of bytes depends on the system. The rows must be right everywhere.
+        if THREAD_IO.exists() and reads_without_waiting(cluster_dir):
+            before = bytes_read()
+            assert all(db.get(table, key).id == key for key in sample)
+            assert bytes_read() - before < len(sample) * 8_192
         with db.transaction() as tx:
             tx.update(table, 0, tag=0)
         first = tx.committed
