@@ -1,4 +1,4 @@
-"""A COMMIT is answered by another thread, and only once its outcome is known."""
+"""A commit is answered by another thread, and only once its outcome is known."""
 
 import datetime as dt
 
@@ -40,3 +40,20 @@ def test_a_commit_that_is_lost_fails_and_ends_its_transaction(committing):
     assert error_in(failure) is not None
     assert pong[3] == AUTOCOMMIT
     assert db.sql("select count(*) from t").to_list() == [(1,)]
+
+
+@pytest.mark.parametrize("is_prepared", [False, True], ids=["text", "prepared"])
+def test_a_change_outside_a_transaction_reports_its_rows_and_its_id_once_it_is_durable(tmp_path, is_prepared):
+    text = "insert into t (a) values (7), (8)"
+    insert = execute(1) if is_prepared else query(text)
+    with au.open(tmp_path) as db, serving(db) as served, Wire(served.port) as wire:
+        wire.ask(query("create table t (id int primary key auto_increment, a int)"), prepare(text), insert)
+        with db.faults.pause(interval=dt.timedelta(hours=1)):
+            wire.send(insert)
+            waiting = "select count(*) from pg_stat_activity where state = 'active' and wait_event is not null"
+            assert eventually(lambda: db.sql(waiting).to_list() == [(1,)])
+            assert not has_input(wire.socket)
+        assert wire.receive().startswith(bytes([0, 2, 3, AUTOCOMMIT]))
+        db.faults.crash_writer(during_commit="lost")
+        assert error_in(wire.ask(insert)[0]) is not None
+        assert db.sql("select count(*) from t").to_list() == [(4,)]

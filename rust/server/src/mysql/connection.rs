@@ -59,6 +59,13 @@ pub(crate) struct State {
     login: Login,
     session: Session,
     prepared: Prepared,
+    held: Option<HeldAnswer>,
+}
+
+/// The result of a statement whose commit is not durable yet.
+struct HeldAnswer {
+    outcome: Outcome,
+    is_binary: bool,
 }
 
 #[derive(Default)]
@@ -75,6 +82,7 @@ impl State {
             login: &mut self.login,
             session: &mut self.session,
             prepared: &mut self.prepared,
+            held: &mut self.held,
             peer,
             place,
         }
@@ -89,6 +97,7 @@ impl Dialogue for State {
             login,
             session,
             prepared: Prepared::default(),
+            held: None,
         }))
     }
 
@@ -112,12 +121,16 @@ impl Dialogue for State {
 
     fn finish_commit(&mut self, place: &Place, peer: &Peer) -> Result<()> {
         let _statement = aurora_memory::Statement::begin();
-        let committed = self.session.finish_commit(peer);
+        let Some(mut held) = self.held.take() else {
+            unreachable!("a statement that leaves a commit has an outcome");
+        };
+        let committed = self.session.finish_commit(&mut held.outcome, peer);
         log_if_slow(place, peer);
         let mut connection = self.on(place, peer);
-        match committed {
-            Ok(()) => connection.answer(Outcome::command(""), false, false)?,
-            Err(error) => connection.fail(error, None)?,
+        let answered =
+            committed.and_then(|()| connection.answer(held.outcome, held.is_binary, false));
+        if let Err(error) = answered {
+            connection.fail(error, None)?;
         }
         connection.end_answer()
     }
@@ -147,6 +160,7 @@ struct Connection<'a> {
     login: &'a mut Login,
     session: &'a mut Session,
     prepared: &'a mut Prepared,
+    held: &'a mut Option<HeldAnswer>,
     peer: &'a Peer,
     place: &'a Place,
 }
@@ -392,6 +406,7 @@ impl Connection<'_> {
     /// Sends the rows as they come, and the end of the statement.
     fn answer(&mut self, mut outcome: Outcome, is_binary: bool, has_more: bool) -> Result<()> {
         if self.session.is_committing() {
+            *self.held = Some(HeldAnswer { outcome, is_binary });
             return Ok(());
         }
         let peer = self.peer;
@@ -552,7 +567,7 @@ impl Connection<'_> {
         timed(place, peer, &prepared.text, || {
             let start =
                 |session: &mut Session| session.start_prepared(&prepared, &parameters, peer);
-            let outcome = self.session.deferring_commit(true, start);
+            let outcome = self.session.deferring_commit(!wants_cursor, start);
             self.send_call_results(true)?;
             let mut outcome = outcome?;
             // Many small cursors would exceed the budget. So rows get none while memory is short, as the protocol allows.

@@ -68,10 +68,12 @@ impl Dialogue for State {
 
     fn finish_commit(&mut self, place: &Place, peer: &Peer) -> Result<()> {
         let _statement = aurora_memory::Statement::begin();
-        let committed = self.session.finish_commit(peer);
+        let tag = self.session.answer_after_commit(peer, peer);
         conversation::log_if_slow(place, peer);
         let mut connection = self.on(place, peer);
-        connection.conclude(committed.map(|()| peer.out().complete("COMMIT")))?;
+        connection.send_notices();
+        let answered = tag.map(|tag| connection.complete(tag.as_deref()));
+        connection.conclude(answered)?;
         if !connection.progress.is_last {
             // `execute` has seen that this is a Sync.
             connection.dispatch(b'S', peer.frame())?;
@@ -275,13 +277,13 @@ impl Connection<'_> {
                     session.query(statement, peer, peer)
                 })?;
                 // A client must not see the last statement succeed before its commit has.
-                if is_last {
+                if is_last && !session.is_committing() {
                     session.end_implicit(peer)?;
                 }
                 Ok(tag)
             });
             let tag = tag.inspect_err(|_| self.progress.offset = offset_of(statement, text))?;
-            self.complete(&tag);
+            self.complete(Some(&tag));
             self.peer.flush_if_full()?;
         }
         Ok(())
@@ -322,19 +324,19 @@ impl Connection<'_> {
             .ok()
             .filter(|limit| *limit > 0);
         let is_last = self.peer.incoming.borrow().has_sync();
-        match self.timed(&statement.text, |session, peer| {
+        let tag = self.timed(&statement.text, |session, peer| {
             session.deferring_commit(is_last, |session| session.execute(name, limit, peer, peer))
-        })? {
-            Some(tag) => self.complete(&tag),
-            None => self.peer.out().bare(Bare::PortalSuspended),
-        }
+        })?;
+        self.complete(tag.as_deref());
         Ok(())
     }
 
-    /// A commit gets its tag only when it is durable.
-    fn complete(&self, tag: &str) {
-        if !self.session.is_committing() {
-            self.peer.out().complete(tag);
+    /// A portal with further rows has no tag. A statement that commits gets its tag only when that is durable.
+    fn complete(&self, tag: Option<&str>) {
+        match tag {
+            _ if self.session.is_committing() => {}
+            Some(tag) => self.peer.out().complete(tag),
+            None => self.peer.out().bare(Bare::PortalSuspended),
         }
     }
 

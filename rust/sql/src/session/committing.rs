@@ -1,7 +1,7 @@
-//! Commits in two steps, so that a server needs no thread for a client whose `COMMIT` waits for the disk.
+//! Commits in two steps, so that a server needs no thread for a client whose commit waits for the disk.
 //!
-//! The first step runs the statement, and ends when the commit needs no more work from this thread. The block stays
-//! open until the second.
+//! The first step runs the statement, and ends when the commit needs no more work from this thread. The statement is
+//! either a `COMMIT`, whose block stays open until the second step, or a data change outside a block.
 
 use std::sync::Arc;
 
@@ -10,13 +10,59 @@ use aurora_session::{CommitStage, Submitted, Transaction};
 
 use super::connection::Session;
 use super::database::{await_commit, submit};
+use super::outcome::Outcome;
+use super::portals::HeldAnswer;
+use super::prepared::Prepared;
+use super::request::{Parameter, Request};
+use super::retry::is_transient;
 use crate::execute::Host;
+use crate::settings::Settings;
+
+/// A commit that has its LSN, and only waits to be durable.
+pub(super) struct Submission {
+    txn: Arc<Transaction>,
+    submitted: Submitted,
+}
+
+impl Submission {
+    /// Starts a commit. One that needs more than a wait for durability is completed here, and gives `None`.
+    pub fn start(
+        txn: Arc<Transaction>,
+        settings: &Settings,
+        host: &dyn Host,
+    ) -> Result<Option<Submission>> {
+        let submitted = submit(&txn, host, settings)?;
+        match txn.only_awaits_durability(&submitted) {
+            true => Ok(Some(Submission { txn, submitted })),
+            false => await_commit(&txn, submitted, host, settings).map(|()| None),
+        }
+    }
+}
+
+/// Whether the end of a transaction has no work for temporary tables, triggers, notifications or settings.
+pub(super) fn only_commit_remains(txn: &Transaction, settings: &Settings) -> bool {
+    settings.path.temporary.is_none()
+        && !txn.has_stage(CommitStage::Triggers)
+        && settings.session.as_ref().is_some_and(|state| {
+            state.outbox.lock().position() == 0 && state.assignments.lock().is_empty()
+        })
+}
+
+/// A statement outside a block. It runs again if its commit is lost, as in a failover.
+struct LoneStatement {
+    text: String,
+    parameters: Vec<Parameter>,
+    is_described: bool,
+    prepared: Arc<Prepared>,
+    settings: Arc<Settings>,
+}
 
 /// A session's part in a commit of two steps.
 #[derive(Default)]
 pub(super) struct Committing {
     is_allowed: bool,
-    pending: Option<(Arc<Transaction>, Submitted)>,
+    pending: Option<(Submission, Option<LoneStatement>)>,
+    pub answer: Option<Box<HeldAnswer>>,
 }
 
 impl Committing {
@@ -28,7 +74,7 @@ impl Committing {
 }
 
 impl Session {
-    /// Starts a statement. If it `is_allowed` and a `COMMIT`, that may return before it is durable: see
+    /// Starts a statement. If it `is_allowed`, it may return before its commit is durable: see
     /// [`Session::is_committing`].
     #[inline]
     pub fn deferring_commit<T>(
@@ -42,24 +88,67 @@ impl Session {
         started
     }
 
-    /// Whether the last statement is a `COMMIT` whose outcome is not known yet. The caller must then tell its client
-    /// nothing, and call [`Session::finish_commit`] next.
+    /// Whether the last statement has a commit whose outcome is not known yet. The caller must then tell its client
+    /// nothing, and call [`Session::finish_commit`] or [`Session::answer_after_commit`] next.
     #[inline]
     pub fn is_committing(&self) -> bool {
         self.committing.pending.is_some()
     }
 
-    /// Waits until the commit is durable, and ends the block.
-    pub fn finish_commit(&mut self, host: &dyn Host) -> Result<()> {
-        let Some((txn, submitted)) = self.committing.pending.take() else {
+    /// Waits until the commit is durable, and ends its block. Replaces the statement's outcome if it has to run again.
+    pub fn finish_commit(&mut self, outcome: &mut Outcome, host: &dyn Host) -> Result<()> {
+        let Some((Submission { txn, submitted }, alone)) = self.committing.pending.take() else {
             return Ok(());
         };
         let committed = await_commit(&txn, submitted, host, &self.settings);
-        self.end_commit(committed.map(|()| true), host).map(drop)
+        let Some(alone) = alone else {
+            return self.end_commit(committed.map(|()| true), host).map(drop);
+        };
+        self.settings.count_transaction(committed.is_ok());
+        let ended = committed.or_else(|error| {
+            if !is_transient(&error, alone.settings.modes.isolation) {
+                return Err(error);
+            }
+            let request = Request {
+                described: outcome.columns().filter(|_| alone.is_described),
+                ..Request::new(&alone.text, &alone.parameters, host)
+            };
+            let source = self.source();
+            let run = || source.autocommit(request, &alone.prepared, &alone.settings, false);
+            *outcome = self.timed(request).watch(run)?;
+            Ok(())
+        });
+        match self.settings.is_mysql() {
+            true => ended,
+            false => self.end_statement(ended, host),
+        }
     }
 
-    /// Takes the first step, and also the second unless that only waits. Returns false if the block needs more at its
-    /// end than a commit, and is left to [`Session::commit`].
+    /// Runs a statement in a transaction of its own. If it `may_defer`, it can leave the commit unfinished.
+    #[inline]
+    pub(super) fn run_and_commit(
+        &mut self,
+        request: Request<'_>,
+        prepared: Arc<Prepared>,
+        settings: Arc<Settings>,
+        may_defer: bool,
+    ) -> Result<Outcome> {
+        let mut outcome = (self.source()).autocommit(request, &prepared, &settings, may_defer);
+        if let Some(submission) = outcome.as_mut().ok().and_then(|of| of.submission.take()) {
+            let alone = LoneStatement {
+                text: request.text.to_owned(),
+                parameters: request.parameters.to_vec(),
+                is_described: request.described.is_some(),
+                prepared,
+                settings,
+            };
+            self.committing.pending = Some((*submission, Some(alone)));
+        }
+        outcome
+    }
+
+    /// Takes the first step of a `COMMIT`, and also the second unless that only waits. Returns false if the block needs
+    /// more at its end than a commit, and is left to [`Session::commit`].
     pub(super) fn submit_commit(&mut self, host: &dyn Host) -> Result<bool> {
         let block = (self.block.as_ref()).filter(|block| !block.is_failed && !block.is_implicit);
         let Some(txn) = block.and_then(|block| block.txn.clone()) else {
@@ -69,22 +158,15 @@ impl Session {
         if let Err(error) = self.prepare_commit(host) {
             return self.end_commit(Err(error), host);
         }
-        if self.temporary.is_some()
-            || txn.has_stage(CommitStage::Triggers)
-            || self.state.outbox.lock().position() > 0
-        {
+        if self.temporary.is_some() || !only_commit_remains(&txn, &self.settings) {
             return Ok(false);
         }
-        match submit(&txn, host, &self.settings) {
-            Ok(submitted) => {
-                let is_deferred = txn.only_awaits_durability(&submitted);
-                self.committing.pending = Some((txn, submitted));
-                if !is_deferred {
-                    self.finish_commit(host)?;
-                }
+        match Submission::start(txn, &self.settings, host) {
+            Ok(Some(submission)) => {
+                self.committing.pending = Some((submission, None));
                 Ok(true)
             }
-            Err(error) => self.end_commit(Err(error), host),
+            ended => self.end_commit(ended.map(|_| true), host),
         }
     }
 }

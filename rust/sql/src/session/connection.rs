@@ -228,10 +228,19 @@ impl Session {
         if self.settings.is_mysql() {
             return self.run_mysql(request);
         }
-        let outcome = self
-            .dispatch(request)
-            .and_then(|outcome| self.apply_assignments(request.host).map(|()| outcome))
-            .map_err(|error| self.report(error, request.host));
+        let outcome = self.dispatch(request);
+        match self.is_committing() {
+            true => outcome,
+            false => self.end_statement(outcome, request.host),
+        }
+    }
+
+    /// Ends a statement of PostgreSQL's dialect.
+    #[inline]
+    pub(super) fn end_statement<T>(&mut self, outcome: Result<T>, host: &dyn Host) -> Result<T> {
+        let outcome = outcome
+            .and_then(|outcome| self.apply_assignments(host).map(|()| outcome))
+            .map_err(|error| self.report(error, host));
         if outcome.is_err() {
             self.fail();
         } else if self.block.is_none() {
@@ -451,18 +460,16 @@ impl Session {
                     .autocommit_schema(request, &tree, &self.settings)
             }
             Command::Data(data) if data.is_call() => self.call(request, data),
-            Command::Data(data) if self.block.is_none() => self.run_alone(request, data),
+            Command::Data(data) if self.block.is_none() => self.run_alone(request, data, may_defer),
             command => self.run_in_transaction(request, command),
         }
     }
 
     /// Runs a query or a data change outside a block.
-    fn run_alone(&mut self, request: Request<'_>, data: Data) -> Result<Outcome> {
+    fn run_alone(&mut self, request: Request<'_>, data: Data, may_defer: bool) -> Result<Outcome> {
         let prepared = self.source().plan_alone(request, data, &self.settings)?;
         if !prepared.statement.calls_volatile_routine() {
-            return self
-                .source()
-                .autocommit(request, Data::Planned(prepared), &self.settings);
+            return self.run_and_commit(request, prepared, self.settings.clone(), may_defer);
         }
         // Only a block can end the cursors, settings and temporary tables of its routines.
         let request = Request {

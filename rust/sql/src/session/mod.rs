@@ -14,9 +14,9 @@
 //! | `cache` | the plans of a database |
 //! | `database` | what sessions share, and how a transaction begins and commits |
 //! | `planning` | the kind of a statement, and its plan |
-//! | `running`, `schema_change` | runs single statements |
+//! | `running`, `autocommit`, `schema_change` | runs single statements |
 //! | `connection` | transaction blocks |
-//! | `committing` | a `COMMIT` whose wait is left to the server |
+//! | `committing` | a commit whose wait is left to the server |
 //! | `control`, `variables` | `BEGIN`, `SET` and their relatives |
 //! | `statements`, `cursor`, `portals`, `locked_rows` | prepared statements and cursors |
 //! | `routines` | `CALL`, `DO`, and the sessions in which functions run |
@@ -29,6 +29,7 @@
 //! | `redact`, `violation` | keeps unreadable values out of errors, and names their constraints |
 
 mod auditing;
+mod autocommit;
 mod cache;
 mod client;
 mod committing;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState};
 
+use super::committing::Submission;
 use super::locked_rows::LockedRows;
 use super::measuring::{Planning, RunningCall};
 use super::request::{Reading, Request};
@@ -71,6 +72,8 @@ pub struct Outcome {
     pub(super) spilled_bytes: u64,
     /// Set while the fetches count towards the statistics of a statement.
     pub(super) call: Option<Box<RunningCall>>,
+    /// The statement's own commit, if that is not durable yet. The session takes it at once.
+    pub(super) submission: Option<Box<Submission>>,
 }
 
 impl Outcome {
@@ -93,6 +96,7 @@ impl Outcome {
             executed: None,
             spilled_bytes: 0,
             call: None,
+            submission: None,
         }
     }
 
@@ -226,6 +230,12 @@ impl Outcome {
     /// Whether the last row has been fetched.
     pub fn is_complete(&self) -> bool {
         matches!(self.rest, Rest::None)
+    }
+
+    /// Whether it is that of a data change, and has all its rows.
+    pub(super) fn is_finished_change(&self) -> bool {
+        let is_change = |of: &Statement| matches!(of.action, Action::Change(_));
+        self.is_complete() && matches!(&self.source, Source::Plan(of) if is_change(of))
     }
 
     /// The number of rows fetched so far.

@@ -30,7 +30,7 @@ pub struct Portal {
     /// The memory that its statement had when it gave its first rows.
     cursor_bytes: usize,
     /// `None` until it starts.
-    cursor: Option<Cursor>,
+    cursor: Option<Box<Cursor>>,
     /// Whether it outlives the commit of its transaction.
     is_held: bool,
     /// Whether a loop of a routine reads it.
@@ -38,6 +38,21 @@ pub struct Portal {
     /// `pg_cursors` lists a declared cursor for as long as this lives.
     _listed: Option<Arc<ListedCursor>>,
     number: u64,
+}
+
+/// The result of a statement whose commit is not durable yet.
+#[expect(clippy::large_enum_variant, reason = "it is always in a box")]
+pub(super) enum HeldAnswer {
+    Query(Outcome),
+    /// With the most rows to send.
+    Portal(Started, Option<usize>),
+}
+
+/// A portal that is being read. Meanwhile it is not among those of its session.
+pub(super) struct Started {
+    name: String,
+    portal: Portal,
+    cursor: Box<Cursor>,
 }
 
 /// The portals of a session. The protocol's unnamed one has the empty name.
@@ -194,6 +209,44 @@ impl Session {
         // Both attempts at a plan count towards one timeout.
         let timed = self.timed(Request::new(text, &[], host));
         let outcome = timed.watch(|| self.start_query(text, host, client))?;
+        match self.is_committing() {
+            true => Ok(self.hold(HeldAnswer::Query(outcome))),
+            false => self.send_result(outcome, host, client),
+        }
+    }
+
+    /// Keeps an answer for [`Session::answer_after_commit`], and returns an empty tag in its place.
+    fn hold(&mut self, answer: HeldAnswer) -> String {
+        self.committing.answer = Some(Box::new(answer));
+        String::new()
+    }
+
+    /// Waits for the commit that [`Session::query`] or [`Session::execute`] has left, and then answers as they do.
+    pub fn answer_after_commit(
+        &mut self,
+        host: &dyn Host,
+        client: &dyn Client,
+    ) -> Result<Option<String>> {
+        match self.committing.answer.take().map(|answer| *answer) {
+            Some(HeldAnswer::Query(mut outcome)) => {
+                self.finish_commit(&mut outcome, host)?;
+                let tag = self.send_result(outcome, host, client)?;
+                self.end_implicit(host).map(|()| Some(tag))
+            }
+            Some(HeldAnswer::Portal(mut started, limit)) => {
+                self.finish_commit(&mut started.cursor.outcome, host)?;
+                self.send_part(started, limit, host, client)
+            }
+            None => unreachable!("the caller has found a commit"),
+        }
+    }
+
+    fn send_result(
+        &mut self,
+        outcome: Outcome,
+        host: &dyn Host,
+        client: &dyn Client,
+    ) -> Result<String> {
         let mut cursor = Cursor::new(outcome);
         let mut binary = Vec::new();
         if let Some(columns) = cursor.outcome.columns() {
@@ -305,7 +358,22 @@ impl Session {
             reading,
             ..Request::new("", &[], host)
         };
-        let tag = self.with_cursor(name, request, |cursor, binary| {
+        let started = self.start_portal(name, request)?;
+        match self.is_committing() {
+            true => Ok(Some(self.hold(HeldAnswer::Portal(started, limit)))),
+            false => self.send_part(started, limit, host, client),
+        }
+    }
+
+    #[inline]
+    fn send_part(
+        &mut self,
+        started: Started,
+        limit: Option<usize>,
+        host: &dyn Host,
+        client: &dyn Client,
+    ) -> Result<Option<String>> {
+        let tag = self.read_portal(started, |cursor, binary| {
             let sent = send_rows(cursor, limit.unwrap_or(usize::MAX), binary, host, client)?;
             let tag = cursor.outcome.tag();
             let is_query = cursor.outcome.columns().is_some() && tag.starts_with("SELECT");
@@ -320,19 +388,15 @@ impl Session {
         self.apply_assignments(host).map(|()| tag)
     }
 
-    /// Starts a portal if need be, and reads from it. A portal that fails is closed.
-    fn with_cursor<T>(
-        &mut self,
-        name: &str,
-        request: Request<'_>,
-        read: impl FnOnce(&mut Cursor, &[bool]) -> Result<T>,
-    ) -> Result<T> {
+    /// Takes a portal out of the session, and starts it if need be.
+    #[inline]
+    fn start_portal(&mut self, name: &str, request: Request<'_>) -> Result<Started> {
         let (name, mut portal) = self
             .portals
             .by_name
             .remove_entry(name)
             .ok_or_else(|| unknown(name))?;
-        let cursor = match &mut portal.cursor {
+        let cursor = match portal.cursor.take() {
             Some(cursor) => cursor,
             None => {
                 let (statement, parameters) =
@@ -346,11 +410,30 @@ impl Session {
                 let outcome = self.run(request)?;
                 request.check_columns(outcome.columns())?;
                 portal.cursor_bytes = aurora_memory::held();
-                portal.cursor.insert(Cursor::new(outcome))
+                Box::new(Cursor::new(outcome))
             }
         };
-        let result = read(cursor, &portal.binary)?;
+        Ok(Started {
+            name,
+            portal,
+            cursor,
+        })
+    }
+
+    /// Reads from a portal, and puts it back. A portal that fails is closed.
+    #[inline]
+    fn read_portal<T>(
+        &mut self,
+        Started {
+            name,
+            mut portal,
+            mut cursor,
+        }: Started,
+        read: impl FnOnce(&mut Cursor, &[bool]) -> Result<T>,
+    ) -> Result<T> {
+        let result = read(&mut cursor, &portal.binary)?;
         cursor.publish_position();
+        portal.cursor = Some(cursor);
         self.portals.by_name.entry(name).or_insert(portal);
         Ok(result)
     }
@@ -469,7 +552,7 @@ impl Session {
             parameters: Vec::new(),
             parameter_bytes: bytes_of(query.parameters),
             cursor_bytes: aurora_memory::held(),
-            cursor: Some(cursor),
+            cursor: Some(Box::new(cursor)),
             is_held,
             is_pinned: false,
             _listed: Some(listed),
@@ -498,7 +581,8 @@ impl Session {
         };
         // A portal may itself be a FETCH.
         crate::recurse(|| {
-            self.with_cursor(name, request, |cursor, _| {
+            let started = self.start_portal(name, request)?;
+            self.read_portal(started, |cursor, _| {
                 let mut values: Vec<Datum> = Vec::new();
                 let count = cursor.fetch(direction, (!is_move).then_some(&mut values), host)?;
                 let mut outcome = match is_move {

@@ -39,7 +39,7 @@ pub(super) fn retrying<T>(
 }
 
 /// Whether an error came from a concurrent schema change, a failover or a backtrack. Nothing was committed then.
-fn is_transient(error: &Error, isolation: Isolation) -> bool {
+pub(super) fn is_transient(error: &Error, isolation: Isolation) -> bool {
     use EngineError as E;
     match cluster_cause(error) {
         Some(ClusterError::WriterCrashed) => true,

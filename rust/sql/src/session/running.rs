@@ -10,12 +10,12 @@ use aurora_session::{Options, Transaction};
 use super::connection::Session;
 use super::database::{SqlDatabase, read_only};
 use super::locked_rows::{self, LockedRows};
-use super::notifications::{notify, take_requests, with_own_outbox};
+use super::notifications::{notify, with_own_outbox};
 use super::outcome::{Outcome, Reliance};
 use super::planning::{Command, Data};
 use super::prepared::Prepared;
 use super::request::{Reading, Request};
-use super::retry::{RETRIES_MAX, retrying};
+use super::retry::RETRIES_MAX;
 use super::routines::not_volatile;
 use super::schema_change::change_schema;
 use super::triggers::fire_deferred;
@@ -54,7 +54,7 @@ impl SqlDatabase {
                     {
                         self.run_in_new_session(request)
                     }
-                    plan => self.autocommit(request, Data::Planned(plan), defaults),
+                    plan => self.autocommit(request, &plan, defaults, false),
                 },
             }
         })
@@ -239,7 +239,7 @@ impl SqlDatabase {
     /// As [`SqlDatabase::begin_statement`], but a change that reads other tables first locks its own. If it waits, it
     /// then sees what the holder did to those tables. Other changes save a request by locking the table with a row.
     #[inline]
-    fn begin_locked(
+    pub(super) fn begin_locked(
         &self,
         request: Request<'_>,
         data: Data,
@@ -300,96 +300,9 @@ impl SqlDatabase {
             .transpose()
     }
 
-    /// Runs a statement in a transaction of its own, and again if it fails through no fault of the caller.
-    pub(super) fn autocommit(
-        &self,
-        request: Request<'_>,
-        data: Data,
-        settings: &Arc<Settings>,
-    ) -> Result<Outcome> {
-        let prepared = self.plan_alone(request, data, settings)?;
-        retrying(request.host, settings.modes.isolation, || {
-            let outcome = self.attempt(request, prepared.clone(), settings);
-            settings.count_transaction(outcome.is_ok());
-            outcome
-        })
-    }
-
-    /// A plan for a statement whose transaction has not begun. It may be out of date.
-    #[inline]
-    pub(super) fn plan_alone(
-        &self,
-        request: Request<'_>,
-        data: Data,
-        settings: &Settings,
-    ) -> Result<Arc<Prepared>> {
-        let prepared = match data {
-            Data::Planned(prepared) => prepared,
-            // The present may lack its tables.
-            parsed @ Data::Parsed(_) if self.past.is_some() => {
-                let (txn, context) = (
-                    self.begin(request.host, settings, true)?,
-                    self.context(settings, None)?,
-                );
-                self.begin_statement(request, parsed, &txn, &context, &settings.path)?
-                    .0
-            }
-            parsed @ Data::Parsed(_) => self.plan(
-                request,
-                parsed,
-                None,
-                &settings.path,
-                &self.context(settings, None)?,
-            )?,
-        };
-        Ok(prepared)
-    }
-
-    fn attempt(
-        &self,
-        request: Request<'_>,
-        prepared: Arc<Prepared>,
-        settings: &Arc<Settings>,
-    ) -> Result<Outcome> {
-        let context = self.context(settings, None)?;
-        let mut writes = prepared.may_write();
-        let txn = match self.begin(request.host, settings, !writes) {
-            // A replica runs a volatile function until that writes.
-            Err(error)
-                if error.state() == SqlState::READ_ONLY_SQL_TRANSACTION && !prepared.writes() =>
-            {
-                writes = false;
-                self.begin(request.host, settings, true)?
-            }
-            begun => begun?,
-        };
-        let was_reading = !prepared.may_write();
-        let (prepared, _) =
-            self.begin_locked(request, Data::Planned(prepared), &txn, &context, settings)?;
-        if was_reading && prepared.may_write() {
-            // One of its functions has become volatile.
-            return self.attempt(request, prepared, settings);
-        }
-        if !writes {
-            let mut outcome = self.start(request, &prepared, &txn, settings, context)?;
-            if request.reading == Reading::Whenever {
-                outcome.fill_first_batch(request.host)?;
-            }
-            return Ok(outcome);
-        }
-        txn.note_single_statement();
-        let outcome = self
-            .run_whole(request, &prepared, &txn, settings, context)
-            .and_then(|mut outcome| outcome.fetch_unless_spilled(request.host).map(|()| outcome));
-        // A failed attempt must leave none of its notifications to the next.
-        let (requests, outcome) = (take_requests(settings), outcome?);
-        self.commit_with(&requests, &txn, settings, request.host)?;
-        Ok(outcome)
-    }
-
     /// Runs a statement to its end, so that later changes of the transaction cannot affect its rows. A caller that
     /// takes care of that reads the rows of a query as they come.
-    fn run_whole(
+    pub(super) fn run_whole(
         &self,
         request: Request<'_>,
         prepared: &Prepared,
@@ -417,7 +330,7 @@ impl SqlDatabase {
         }
     }
 
-    fn start(
+    pub(super) fn start(
         &self,
         request: Request<'_>,
         prepared: &Prepared,

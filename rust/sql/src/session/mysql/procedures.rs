@@ -99,6 +99,7 @@ impl Session {
                 ..request
             },
             prepared,
+            false,
         )?;
         let arguments = computed.row(0)?.unwrap_or_default().to_vec();
         let procedure = match computed.into_origin() {

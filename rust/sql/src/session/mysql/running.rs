@@ -258,7 +258,7 @@ impl Session {
                     return self.call_mysql(request, prepared);
                 }
                 self.extending_columns(request, |session| {
-                    session.run_plan(request, prepared.clone())
+                    session.run_plan(request, prepared.clone(), may_defer)
                 })
             }
         }
@@ -287,6 +287,7 @@ impl Session {
         &mut self,
         request: Request<'_>,
         prepared: Arc<Prepared>,
+        may_defer: bool,
     ) -> Result<Outcome> {
         let (statement, waiter) = (&prepared.statement, Via(request.host));
         match self.inner {
@@ -331,11 +332,12 @@ impl Session {
                 // This is the transaction that SET TRANSACTION was meant for.
                 self.restore(settings.clone());
             }
-            return self.lending_if(calls_routine, |session| {
-                session
-                    .source()
-                    .autocommit(request, Data::Planned(prepared), &settings)
-            });
+            return match calls_routine {
+                true => {
+                    self.lending(|of| of.source().autocommit(request, &prepared, &settings, false))
+                }
+                false => self.run_and_commit(request, prepared, settings, may_defer),
+            };
         }
         let (txn, began_us) = self.transaction(request.host)?;
         let mut context = self.database.context(&settings, Some(began_us))?;
