@@ -1,5 +1,6 @@
 """A change outside a block is answered by another thread, and only once its outcome is known."""
 
+import contextlib
 import datetime as dt
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -45,6 +46,36 @@ def test_a_change_in_doubt_gives_no_rows_and_is_not_repeated(tmp_path, kind, fat
         answers = wire.ask(*REQUESTS[kind][0])
         assert [answer for answer in answers if not answer.isdigit()] == ["ERROR 08007", "Z I"]
         assert f"D {count}" in wire.ask(query("select count(*) from t"))
+
+
+def test_a_change_that_has_read_a_lost_commit_runs_again_and_counts_once(tmp_path):
+    def waiting():
+        return db.sql("select count(*) from pg_stat_activity where wait_event = 'XactSync'").to_list()[0][0]
+
+    with (
+        au.open(tmp_path, shared=True) as db,
+        serving(db) as served,
+        Wire(served.port) as first,
+        Wire(served.port) as second,
+    ):
+        first.ask(query("create extension pg_stat_statements; create table t (a int primary key, n int)"))
+        first.ask(query("insert into t values (1, 0)"))
+        assert waiting() == 0
+        with contextlib.ExitStack() as pauses:
+            for node in ("az1/node1", "az2/node3", "az3/node5"):
+                pauses.enter_context(db.faults.pause(node, interval=dt.timedelta(hours=1)))
+            first.send(query("update t set n = 1 where a = 1"))
+            assert eventually(lambda: waiting() == 1)
+            second.send(query("update t set n = 100 where a = 1 and n = 0 returning n"))
+            assert eventually(lambda: waiting() == 2)
+            db.faults.crash_writer()
+        assert first.ask() == ["ERROR 08007", "Z I"]
+        answers = second.ask()
+        # The first commit is in doubt, so recovery may also keep it.
+        is_lost = db.sql("select n from t").to_list() == [(100,)]
+        assert answers == (["T", "D 100", "C UPDATE 1", "Z I"] if is_lost else ["T", "C UPDATE 0", "Z I"])
+        counted = "select calls, rows from pg_stat_statements where query like 'update%'"
+        assert db.sql(counted).to_list() == [(1, int(is_lost))]
 
 
 def test_a_change_applies_its_settings_and_frees_its_advisory_locks(tmp_path):

@@ -105,7 +105,7 @@ impl SqlDatabase {
         let (requests, mut outcome) = (take_requests(settings), outcome?);
         if may_defer
             && requests.is_empty()
-            && outcome.is_finished_change()
+            && outcome.is_of_small_change()
             && only_commit_remains(&txn, settings)
         {
             outcome.submission = Submission::start(txn, settings, request.host)?.map(Box::new);

@@ -4,8 +4,9 @@
 //! either a `COMMIT`, whose block stays open until the second step, or a data change outside a block.
 
 use std::sync::Arc;
+use std::time::Instant;
 
-use aurora_datum::Result;
+use aurora_datum::{Error, Result};
 use aurora_session::{CommitStage, Submitted, Transaction};
 
 use super::connection::Session;
@@ -15,13 +16,14 @@ use super::portals::HeldAnswer;
 use super::prepared::Prepared;
 use super::request::{Parameter, Request};
 use super::retry::is_transient;
-use crate::execute::Host;
+use crate::execute::{Cost, Host};
 use crate::settings::Settings;
 
 /// A commit that has its LSN, and only waits to be durable.
 pub(super) struct Submission {
     txn: Arc<Transaction>,
     submitted: Submitted,
+    since: Instant,
 }
 
 impl Submission {
@@ -33,7 +35,11 @@ impl Submission {
     ) -> Result<Option<Submission>> {
         let submitted = submit(&txn, host, settings)?;
         match txn.only_awaits_durability(&submitted) {
-            true => Ok(Some(Submission { txn, submitted })),
+            true => Ok(Some(Submission {
+                txn,
+                submitted,
+                since: Instant::now(),
+            })),
             false => await_commit(&txn, submitted, host, settings).map(|()| None),
         }
     }
@@ -97,31 +103,71 @@ impl Session {
 
     /// Waits until the commit is durable, and ends its block. Replaces the statement's outcome if it has to run again.
     pub fn finish_commit(&mut self, outcome: &mut Outcome, host: &dyn Host) -> Result<()> {
-        let Some((Submission { txn, submitted }, alone)) = self.committing.pending.take() else {
+        let Some((submission, alone)) = self.committing.pending.take() else {
             return Ok(());
         };
-        let committed = await_commit(&txn, submitted, host, &self.settings);
-        let Some(alone) = alone else {
-            return self.end_commit(committed.map(|()| true), host).map(drop);
+        let call = outcome.call.take();
+        let committed = await_commit(&submission.txn, submission.submitted, host, &self.settings);
+        let ended = match alone {
+            Some(alone) => self.end_alone(&alone, committed, outcome, host),
+            None => self.end_commit(committed.map(|()| true), host).map(drop),
         };
-        self.settings.count_transaction(committed.is_ok());
-        let ended = committed.or_else(|error| {
-            if !is_transient(&error, alone.settings.modes.isolation) {
-                return Err(error);
-            }
-            let request = Request {
-                described: outcome.columns().filter(|_| alone.is_described),
-                ..Request::new(&alone.text, &alone.parameters, host)
+        if let Some(mut call) = call {
+            let cost = Cost {
+                time: submission.since.elapsed(),
+                ..Cost::default()
             };
-            let source = self.source();
-            let run = || source.autocommit(request, &alone.prepared, &alone.settings, false);
-            *outcome = self.timed(request).watch(run)?;
-            Ok(())
-        });
+            match ended {
+                Ok(()) => call.add(cost, outcome.counted_rows(), outcome.spilled_bytes),
+                Err(_) => call.discard(),
+            }
+        }
+        ended
+    }
+
+    fn end_alone(
+        &mut self,
+        alone: &LoneStatement,
+        committed: Result<()>,
+        outcome: &mut Outcome,
+        host: &dyn Host,
+    ) -> Result<()> {
+        self.settings.count_transaction(committed.is_ok());
+        let ended = match committed {
+            Err(error) if is_transient(&error, alone.settings.modes.isolation) => self
+                .run_again(alone, outcome, host)
+                .map(|again| *outcome = again),
+            committed => committed,
+        };
         match self.settings.is_mysql() {
             true => ended,
             false => self.end_statement(ended, host),
         }
+    }
+
+    #[cold]
+    fn run_again(
+        &mut self,
+        alone: &LoneStatement,
+        first: &Outcome,
+        host: &dyn Host,
+    ) -> Result<Outcome> {
+        let request = Request {
+            described: first.columns().filter(|_| alone.is_described),
+            ..Request::new(&alone.text, &alone.parameters, host)
+        };
+        let run = |of: &mut Session| {
+            of.source()
+                .autocommit(request, &alone.prepared, &alone.settings, false)
+        };
+        let outcome = self
+            .timed(request)
+            .watch(|| match self.settings.is_mysql() {
+                true => self.extending_columns(request, run),
+                false => run(self),
+            });
+        // The text may have parameters where the client's has literals.
+        outcome.map_err(Error::without_position)
     }
 
     /// Runs a statement in a transaction of its own. If it `may_defer`, it can leave the commit unfinished.

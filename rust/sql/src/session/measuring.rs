@@ -20,7 +20,7 @@ pub(super) struct Planning {
     pub time: Duration,
 }
 
-/// A call whose rows are still being read. It is counted when it is dropped.
+/// A call whose rows are still being read, or whose commit is not durable yet. It is counted when it is dropped.
 pub(super) struct RunningCall {
     entry: Option<Arc<Entry>>,
     sample: Sample,
@@ -70,8 +70,14 @@ impl Measurement {
             })
     }
 
-    /// Counts the statement now, or when its last row has been read. `shape` is the text that has a plan.
-    pub fn finish(self, settings: &Settings, [text, shape]: [&str; 2], outcome: &mut Outcome) {
+    /// Counts the statement now, or after its last row and its commit. `shape` is the text that has a plan.
+    pub fn finish(
+        self,
+        settings: &Settings,
+        [text, shape]: [&str; 2],
+        outcome: &mut Outcome,
+        is_committing: bool,
+    ) {
         let began = self.meter.began();
         let mut cost = self.meter.stop();
         let planning = outcome.planning.take();
@@ -98,7 +104,7 @@ impl Measurement {
             },
         };
         call.add(cost, outcome.counted_rows(), outcome.spilled_bytes);
-        if !outcome.is_complete() {
+        if is_committing || !outcome.is_complete() {
             outcome.call = Some(Box::new(call));
         }
     }
@@ -115,7 +121,7 @@ impl Session {
         let measurement = Measurement::start(&self.settings);
         let mut outcome = run(self);
         if let (Some(measurement), Ok(outcome)) = (measurement, &mut outcome) {
-            measurement.finish(&self.settings, texts, outcome);
+            measurement.finish(&self.settings, texts, outcome, self.is_committing());
         }
         outcome
     }
@@ -135,7 +141,7 @@ impl SqlDatabase {
         match (measurement, &mut outcome) {
             (_, Err(error)) => settings.audit_refusal(&self.db, error, request.text),
             (Some(measurement), Ok(outcome)) => {
-                measurement.finish(settings, [request.text; 2], outcome)
+                measurement.finish(settings, [request.text; 2], outcome, false)
             }
             (None, Ok(_)) => {}
         }

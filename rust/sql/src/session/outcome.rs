@@ -16,6 +16,8 @@ use crate::plan::{Action, ChangeKind, OutputColumn, ProcedureCall, Statement};
 
 /// The most rows that are fetched at a time.
 const BATCH_ROWS: usize = 1000;
+/// The most that the thread for all clients' commits formats and sends for one of them.
+const SMALL_BYTES_MAX: usize = 16 << 10;
 const INVALID_CURSOR_STATE: SqlState = SqlState("24000");
 
 enum Source {
@@ -232,10 +234,12 @@ impl Outcome {
         matches!(self.rest, Rest::None)
     }
 
-    /// Whether it is that of a data change, and has all its rows.
-    pub(super) fn is_finished_change(&self) -> bool {
+    /// Whether it is that of a data change, and has all its rows, which are quick to send.
+    pub(super) fn is_of_small_change(&self) -> bool {
         let is_change = |of: &Statement| matches!(of.action, Action::Change(_));
-        self.is_complete() && matches!(&self.source, Source::Plan(of) if is_change(of))
+        self.is_complete()
+            && bytes_of(&self.values) <= SMALL_BYTES_MAX
+            && matches!(&self.source, Source::Plan(of) if is_change(of))
     }
 
     /// The number of rows fetched so far.

@@ -24,7 +24,7 @@ fn extension(error: Error) -> Result<SchemaChange> {
 
 impl Session {
     /// Runs a statement, and runs it again after each column that it needs has been extended.
-    pub(super) fn extending_columns(
+    pub(in crate::session) fn extending_columns(
         &mut self,
         request: Request<'_>,
         mut run: impl FnMut(&mut Session) -> Result<Outcome>,
