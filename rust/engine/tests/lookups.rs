@@ -282,3 +282,18 @@ fn a_row_is_looked_up_again_at_a_new_snapshot() {
         assert_eq!(locked(&mut txn), Some(9));
     }
 }
+
+/// The catalog splits several times, so the names fall within its leaves and at their ends.
+#[test]
+fn a_table_that_was_absent_is_found_from_its_creation_on() {
+    let db = Db::new(Geometry::new(8192, 4096));
+    let exists = |name: &str, at| db.run(|engine| engine.table(name, at)).unwrap().is_some();
+    for number in (0..120).step_by(2).chain((1..120).step_by(2)) {
+        let (name, before) = (format!("table_{number:090}"), db.engine.published());
+        assert!(!exists(&name, before));
+        db.create_table(&name, people());
+        assert!(!exists(&name, before));
+        assert!(exists(&name, db.engine.published()));
+        assert!(!exists(&name, before));
+    }
+}

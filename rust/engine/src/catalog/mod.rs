@@ -351,12 +351,13 @@ impl<V: Volume> Engine<V> {
     fn look_up_table(&self, name: &str, at: Lsn, newest: &mut Lsn) -> Attempt<Option<Arc<Table>>> {
         let (tables, view) = (&self.system.tables, self.view(at));
         let (known, table) = self.names.read().row_of(name).unzip();
-        if let Some((row, table)) = known.zip(table.flatten())
+        if let Some((row, table)) = known.zip(table)
+            && row.definition.is_some() == table.is_some()
             && row.lsn <= at
             && view.page(row.leaf).is_ok_and(|leaf| leaf.lsn() == row.lsn)
         {
             *newest = (*newest).max(row.lsn);
-            return Ok(Some(table));
+            return Ok(table);
         }
         if !can_exist(name) {
             return Ok(None);
@@ -364,20 +365,30 @@ impl<V: Volume> Engine<V> {
         let key = name_key(tables, name)?;
         let page = descend(&view, tables, &key, newest)?;
         let leaf = LeafRef::new(&page)?;
-        let Ok(rank) = leaf.search(&key) else {
-            return Ok(None);
+        let (table, definition) = match leaf.search(&key) {
+            Ok(rank) => {
+                let entry = Entry::of_row(&leaf, rank);
+                (
+                    Some(self.table_of_row(&view, &leaf, rank)?),
+                    Some((entry.id, entry.version)),
+                )
+            }
+            // Every statement asks for internal tables that most volumes lack.
+            Err(rank) if page.id() == tables.root || (1..leaf.len()).contains(&rank) => {
+                (None, None)
+            }
+            // A name beyond the leaf's rows could go to a new sibling, and leave this leaf unchanged.
+            Err(_) => return Ok(None),
         };
-        let table = self.table_of_row(&view, &leaf, rank)?;
         if known.is_none_or(|row| row.lsn < page.lsn()) {
-            let entry = Entry::of_row(&leaf, rank);
             let row = CatalogRow {
                 leaf: page.id(),
                 lsn: page.lsn(),
-                definition: (entry.id, entry.version),
+                definition,
             };
             self.names.write().note_row(name, row);
         }
-        Ok(Some(table))
+        Ok(table)
     }
 
     fn tables_named(&self, at: Lsn, is_wanted: fn(&str) -> bool) -> Attempt<Vec<Arc<Table>>> {

@@ -20,8 +20,8 @@ const ROWS_MAX: usize = 4096;
 pub(crate) struct CatalogRow {
     pub leaf: PageId,
     pub lsn: Lsn,
-    /// The table's id and the definition's version.
-    pub definition: (ObjectId, u64),
+    /// The table's id and the definition's version. `None` if the row is absent, and could only be in this leaf.
+    pub definition: Option<(ObjectId, u64)>,
 }
 
 /// The cached table definitions, their change history, and the loads and builds in progress.
@@ -102,7 +102,8 @@ impl DefinitionCache {
     #[inline]
     pub fn row_of(&self, name: &str) -> Option<(CatalogRow, Option<Arc<Table>>)> {
         let row = *self.rows.get(name)?;
-        Some((row, self.known.get(&row.definition).cloned()))
+        let table = row.definition.and_then(|of| self.known.get(&of));
+        Some((row, table.cloned()))
     }
 
     /// Remembers where a table's row was found.
