@@ -121,7 +121,7 @@ impl ConstraintBuild {
         match result {
             Err(Stop::Failed(source)) => {
                 let key = table.key_of(&row.values()?)?;
-                Err(row_violation(table, &key, source).into())
+                Err(row_violation(table, &key, *source).into())
             }
             other => other,
         }

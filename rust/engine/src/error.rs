@@ -81,7 +81,29 @@ pub enum Stop {
     /// until `Engine::cancel_lock_wait`.
     WaitLock(LockWait),
     /// The step failed. An unchanged retry fails again.
-    Failed(EngineError),
+    ///
+    /// Nearly every function returns an [`Attempt`]. Without the box, each would pass 144 bytes to its caller.
+    Failed(Box<EngineError>),
+}
+
+const _: () = assert!(size_of::<Stop>() <= 32);
+
+impl Stop {
+    /// Its error, if the step has failed.
+    pub fn error(&self) -> Option<&EngineError> {
+        match self {
+            Stop::Failed(error) => Some(error),
+            _ => None,
+        }
+    }
+
+    /// Whether the volume takes no further records until earlier ones are durable.
+    pub fn is_back_pressure(&self) -> bool {
+        matches!(
+            self.error(),
+            Some(EngineError::Volume(Refused::BackPressure { .. }))
+        )
+    }
 }
 
 /// What the caller does next about an error.
@@ -933,20 +955,26 @@ fn in_index(index: &Option<String>) -> String {
 }
 
 impl From<EngineError> for Stop {
+    #[cold]
+    #[inline(never)]
     fn from(error: EngineError) -> Stop {
-        Stop::Failed(error)
+        Stop::Failed(Box::new(error))
     }
 }
 
 impl From<PageError> for Stop {
+    #[cold]
+    #[inline(never)]
     fn from(error: PageError) -> Stop {
-        Stop::Failed(EngineError::Page(error))
+        EngineError::Page(error).into()
     }
 }
 
 impl From<RedoError> for Stop {
+    #[cold]
+    #[inline(never)]
     fn from(error: RedoError) -> Stop {
-        Stop::Failed(EngineError::Redo(error))
+        EngineError::Redo(error).into()
     }
 }
 

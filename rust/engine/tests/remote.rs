@@ -315,7 +315,9 @@ fn the_first_committer_wins_and_is_named() {
     let mut late = b.begin(Isolation::Snapshot);
     b.read(&db, &late, 1);
     a.put(&db, 1, 10);
-    let Err(Stop::Failed(EngineError::WriteConflict { writer, .. })) = b.set(&db, &mut late, 1, 20)
+    let updated = b.set(&db, &mut late, 1, 20);
+    let Err(Some(EngineError::WriteConflict { writer, .. })) =
+        updated.as_ref().map_err(Stop::error)
     else {
         panic!("the update was accepted");
     };

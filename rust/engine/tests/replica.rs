@@ -96,7 +96,7 @@ impl Fixture {
                     let version = self.db.volume.page_at(page, at);
                     self.replica.install(page, version, at)?;
                 }
-                Err(Stop::Failed(error)) => return Err(error),
+                Err(Stop::Failed(error)) => return Err(*error),
                 Err(other) => panic!("{other:?}"),
             }
         }

@@ -165,8 +165,8 @@ fn a_call_that_waits_for_a_lock_has_changed_nothing_and_goes_on() {
             assert_eq!(fixture.now()[2], person(3, 1));
         } else {
             assert!(matches!(
-                done,
-                Err(Stop::Failed(EngineError::DuplicateKey { .. }))
+                done.as_ref().map_err(Stop::error),
+                Err(Some(EngineError::DuplicateKey { .. }))
             ));
             assert_eq!(second.changes(), 0);
             assert_eq!(fixture.now(), [person(3, 30)]);

@@ -25,6 +25,9 @@ const CODE_MASK: u8 = 0x3F;
 const OVERFLOW_FLAG: u8 = 0x40;
 const NULL_FLAG: u8 = 0x80;
 
+/// A new row reserves this much for each column, which saves most reallocations.
+const COLUMN_BYTES: usize = 12;
+
 /// The column types of a schema or a leaf.
 pub trait Columns {
     /// The number of columns.
@@ -68,7 +71,10 @@ pub fn encode_row(schema: &Schema, values: &[Value]) -> Vec<u8> {
         schema.columns().len(),
         "a row has one value per column"
     );
-    encode_row_from(schema, values.iter().map(Value::as_ref))
+    let long_bytes: usize = values.iter().map(Value::heap_bytes).sum();
+    let mut row = Vec::with_capacity(values.len() * COLUMN_BYTES + long_bytes);
+    encode_row_into(&mut row, schema, values.iter().map(Value::as_ref));
+    row
 }
 
 /// Encodes a row from one borrowed value per column.
@@ -79,8 +85,7 @@ pub fn encode_row_from<'v>(
     columns: &impl Columns,
     values: impl IntoIterator<Item = ValueRef<'v>>,
 ) -> Vec<u8> {
-    // Reserve enough for most rows, to avoid repeated reallocation.
-    let mut row = Vec::with_capacity(columns.column_count() * 12);
+    let mut row = Vec::with_capacity(columns.column_count() * COLUMN_BYTES);
     encode_row_into(&mut row, columns, values);
     row
 }

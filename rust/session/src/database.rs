@@ -288,7 +288,7 @@ impl Database {
             Wait::Failure(held) => cluster.settle(
                 &cluster.engine(),
                 false,
-                Stop::Failed(*held.error),
+                Stop::Failed(held.error),
                 interrupt,
             ),
             Wait::Storage {

@@ -183,18 +183,17 @@ impl Wait {
         let stop = match halt {
             Halt::Failed(error) => return Err(error),
             Halt::Stop(Stop::WaitLock(wait)) => return Ok(Wait::Lock(wait)),
-            Halt::Stop(Stop::Failed(error)) => match error {
+            Halt::Stop(Stop::Failed(error)) => match *error {
                 _ if !cluster.is_durable_in_timeline(error.depends_on_lsn()) => {
                     let lsn = error
                         .depends_on_lsn()
                         .min(instance.volume().last_assigned_lsn());
-                    let error = Box::new(error);
                     return Ok(Wait::Failure(HeldError { error, lsn }));
                 }
                 // The runtime knows whether these pass.
                 EngineError::Volume(_) | EngineError::WriterMoved { .. } => Stop::Failed(error),
                 EngineError::ReadOnlyInstance { .. } if !pinned => Stop::Failed(error),
-                _ => return Err(error.into()),
+                _ => return Err((*error).into()),
             },
             Halt::Stop(stop) => stop,
         };

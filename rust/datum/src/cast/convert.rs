@@ -36,6 +36,10 @@ pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Dat
     let converted = match (&value, to) {
         (Datum::Null, _) | (Datum::Text(_), Type::Text | Type::Varchar) => return Ok(value),
         (Datum::Text(text) | Datum::Char(text), Type::Char) => Some(Datum::Char(text.clone())),
+        (Datum::Char(text), Type::Text | Type::Varchar) => Some(match chunked::unpadded(text) {
+            whole if whole.len() == text.len() => Datum::Text(text.clone()),
+            unpadded => Datum::long_text(unpadded)?,
+        }),
         (_, Type::Text | Type::Varchar) => Some(Datum::long_text(value.cast_to_text(context)?)?),
         (Datum::Int(code), Type::Letter) if from == Type::Int4 => {
             let code = i8::try_from(*code)

@@ -101,6 +101,26 @@ impl Datum {
         Datum::Text(text.into())
     }
 
+    /// A `character` value of at least `length` characters.
+    pub fn padded(text: &str, length: usize) -> Datum {
+        const SHORT_BYTES: usize = 256;
+        let characters = if text.is_ascii() {
+            text.len()
+        } else {
+            text.chars().count()
+        };
+        let (missing, mut short) = (length.saturating_sub(characters), [b' '; SHORT_BYTES]);
+        Datum::Char(match short.get_mut(..text.len() + missing) {
+            _ if missing == 0 => text.into(),
+            Some(padded) => {
+                padded[..text.len()].copy_from_slice(text.as_bytes());
+                // SAFETY: the bytes are a whole `str` and then spaces.
+                unsafe { str::from_utf8_unchecked(padded) }.into()
+            }
+            None => [text, &" ".repeat(missing)].concat().into(),
+        })
+    }
+
     /// A `text` value that may be so long that a timeout must stop the copy.
     pub(crate) fn long_text(text: impl AsRef<str>) -> Result<Datum> {
         chunked::shared(text.as_ref()).map(Datum::Text)

@@ -30,9 +30,14 @@ impl<V: Volume> Engine<V> {
     ) -> Attempt<Arc<Table>> {
         self.latest_table_for_txn(txn, name)
             .map_err(|stop| match stop {
-                Stop::Failed(
-                    EngineError::UnknownTable { .. } | EngineError::TableDropped { .. },
-                ) => schema_changed(table, self.published()).into(),
+                Stop::Failed(error)
+                    if matches!(
+                        *error,
+                        EngineError::UnknownTable { .. } | EngineError::TableDropped { .. }
+                    ) =>
+                {
+                    schema_changed(table, self.published()).into()
+                }
                 stop => stop,
             })
     }

@@ -42,7 +42,9 @@ impl<V: Volume> Engine<V> {
             LockMode::Exclusive,
             LockWaitPolicy::NoWait,
         ) {
-            Err(Stop::Failed(EngineError::LockNotAvailable { .. })) => return Ok(None),
+            Err(Stop::Failed(error)) if matches!(*error, EngineError::LockNotAvailable { .. }) => {
+                return Ok(None);
+            }
             locked => locked?,
         }
         let view = self.view(txn.snapshot());

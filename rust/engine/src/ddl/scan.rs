@@ -270,7 +270,7 @@ impl RowScan {
                 let key = table.key_of(&row.values()?)?;
                 match source.is_caused_by_row() && is_excused(&key) {
                     true => Ok(()),
-                    false => Err(row_violation(&table, &key, source).into()),
+                    false => Err(row_violation(&table, &key, *source).into()),
                 }
             }
             other => other,

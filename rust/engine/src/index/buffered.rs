@@ -104,7 +104,9 @@ impl<V: Volume> Engine<V> {
         // An update includes the row's earlier changes, so it applies to `before` as it does to the stored row.
         let after = merged(table, before.clone(), write)?;
         if let Some(row) = &after {
-            self.evaluate_checks(txn, table, row)?;
+            if table.checks.iter().any(|check| write.may_violate(check)) {
+                self.evaluate_checks(txn, table, row)?;
+            }
             if parents {
                 self.check_parents(txn, table, key, before.as_ref(), row)?;
             }

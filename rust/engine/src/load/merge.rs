@@ -218,9 +218,14 @@ impl<V: Volume> Engine<V> {
         match derived.apply(edit, at, &mut ChangedKeys::default(), &heads) {
             // Report a load conflict, so that the driver retries. The retry merges the current rows and reports the
             // actual violation.
-            Err(Stop::Failed(
-                EngineError::DuplicateKey { .. } | EngineError::WriteConflict { .. },
-            )) => Err(conflict().into()),
+            Err(Stop::Failed(error))
+                if matches!(
+                    *error,
+                    EngineError::DuplicateKey { .. } | EngineError::WriteConflict { .. }
+                ) =>
+            {
+                Err(conflict().into())
+            }
             applied => applied,
         }
     }

@@ -212,7 +212,9 @@ impl<V: Volume> Engine<V> {
         for name in children {
             let child = match self.latest_table_named(name) {
                 // The child was dropped after `head` was read, and its foreign keys with it.
-                Err(Stop::Failed(EngineError::UnknownTable { .. })) => continue,
+                Err(Stop::Failed(error)) if matches!(*error, EngineError::UnknownTable { .. }) => {
+                    continue;
+                }
                 child => child?,
             };
             if child

@@ -168,7 +168,7 @@ impl Load {
             index
                 .entries(table, self.page_bytes, &mut value)
                 .map_err(|stop| match stop {
-                    Stop::Failed(error) => error,
+                    Stop::Failed(error) => *error,
                     // Unreachable: without overflow references, no page is needed.
                     stop => EngineError::corrupt(
                         table.root,

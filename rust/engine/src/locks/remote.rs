@@ -230,7 +230,7 @@ impl RemoteLocks {
                 Outcome::Granted(_) => Ok(Some(Acquisition::Acquired)),
                 Outcome::Skipped => Ok(Some(Acquisition::Skipped)),
                 Outcome::AskAgain => Ok(None),
-                Outcome::Failed(error) => Err(Stop::Failed(*error)),
+                Outcome::Failed(error) => Err(Stop::Failed(error)),
             };
         }
         let held = locks.granted.modes(spec.lock_id);

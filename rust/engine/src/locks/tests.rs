@@ -199,7 +199,8 @@ fn a_deadlock_of_three_names_each_edge() {
         (lock(0, 2), lock(1, 3)),
         (Err(Stop::WaitLock(_)), Err(Stop::WaitLock(_)))
     ));
-    let Err(Stop::Failed(EngineError::Deadlock { cycle })) = lock(2, 1) else {
+    let stop = lock(2, 1).unwrap_err();
+    let Some(EngineError::Deadlock { cycle }) = stop.error() else {
         panic!("expected a deadlock");
     };
     let text: Vec<String> = cycle.iter().map(ToString::to_string).collect();

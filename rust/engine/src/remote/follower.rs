@@ -137,7 +137,7 @@ impl<V: Volume> Engine<V> {
     /// Validates a transaction against the feed so far, and returns what the sequencer needs to commit it.
     pub fn write_set(&self, txn: &Txn) -> Result<WriteSet, EngineError> {
         self.validate(txn).map_err(|stop| match stop {
-            Stop::Failed(error) => error,
+            Stop::Failed(error) => *error,
             // Unreachable, because validation reads no page and takes no lock.
             stop => EngineError::Corrupt {
                 page: PageId(0),

@@ -107,7 +107,8 @@ pub struct Forwarder<C: CommitChannel> {
     session: u64,
     /// The sequencer's id for the current timeline; `None` while disconnected.
     branch: Option<u64>,
-    in_flight: BTreeMap<u32, InFlight<C>>,
+    /// A transaction is large, and the map would otherwise move several for each commit.
+    in_flight: BTreeMap<u32, Box<InFlight<C>>>,
     /// The slots whose commits wait for the commit gate.
     at_gate: Vec<u32>,
     /// The free slots, each with the time of its last commit. A slot whose commit has an unknown outcome is never
@@ -165,7 +166,7 @@ impl<C: CommitChannel> Forwarder<C> {
             cancellation: None,
             caller,
         };
-        self.request(channel, commit)
+        self.request(channel, Box::new(commit))
     }
 
     /// The number of commits whose outcome is pending.
@@ -270,13 +271,13 @@ impl<C: CommitChannel> Forwarder<C> {
     }
 
     fn commits_at_gate(&self) -> impl Iterator<Item = &InFlight<C>> {
-        (self.at_gate.iter()).filter_map(|slot| self.in_flight.get(slot))
+        (self.at_gate.iter()).filter_map(|slot| self.in_flight.get(slot).map(Box::as_ref))
     }
 
-    fn pass_gate(&mut self, channel: &C, mut commit: InFlight<C>) {
+    fn pass_gate(&mut self, channel: &C, mut commit: Box<InFlight<C>>) {
         match commit.txn.pass_commit_gate(LockWaitPolicy::Wait) {
             Ok(()) => self.send(channel, commit),
-            Err(Stop::Failed(error)) => self.finish(channel, commit, Err(error.into())),
+            Err(Stop::Failed(error)) => self.finish(channel, commit, Err((*error).into())),
             Err(_) => {
                 self.at_gate.push(commit.id.slot);
                 self.in_flight.insert(commit.id.slot, commit);
@@ -331,7 +332,7 @@ impl<C: CommitChannel> Forwarder<C> {
         (self.in_flight.values()).any(|commit| commit.token.as_deref() == Some(token))
     }
 
-    fn send(&mut self, channel: &C, commit: InFlight<C>) {
+    fn send(&mut self, channel: &C, commit: Box<InFlight<C>>) {
         if let Some(request) = self.request(channel, commit) {
             channel.send(request);
         }
@@ -339,7 +340,7 @@ impl<C: CommitChannel> Forwarder<C> {
 
     /// Validates a commit, marks it as sent and returns its request. Returns `None` if validation fails or there is no
     /// connection.
-    fn request(&mut self, channel: &C, mut commit: InFlight<C>) -> Option<CommitRequest> {
+    fn request(&mut self, channel: &C, mut commit: Box<InFlight<C>>) -> Option<CommitRequest> {
         if let Some(error) = commit.cancellation.take() {
             self.finish(channel, commit, Err(error));
             return None;
@@ -368,7 +369,7 @@ impl<C: CommitChannel> Forwarder<C> {
         request
     }
 
-    fn finish(&mut self, channel: &C, commit: InFlight<C>, outcome: Result<Commit, C::Error>) {
+    fn finish(&mut self, channel: &C, commit: Box<InFlight<C>>, outcome: Result<Commit, C::Error>) {
         // Release the locks first, before the caller can begin its next transaction.
         drop(commit.txn);
         let is_known = !commit.is_in_doubt;

@@ -140,7 +140,7 @@ impl Guest {
             None => Outcome::AskAgain,
             Some(Ok(Acquisition::Skipped)) => Outcome::Skipped,
             Some(Ok(_)) => Outcome::Granted(held.try_acquire_past_gate(&take.ahead)),
-            Some(Err(Stop::Failed(error))) => Outcome::Failed(Box::new(error)),
+            Some(Err(Stop::Failed(error))) => Outcome::Failed(error),
             Some(Err(_)) => {
                 self.queued.lock().insert(txn, (number, take.spec));
                 return self.granted(txn);

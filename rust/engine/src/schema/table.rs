@@ -353,7 +353,7 @@ impl Table {
     /// The error for an index that cannot be used at `at`. `got` says why.
     pub(crate) fn unknown_index(&self, index: &str, at: Lsn, got: &'static str) -> Stop {
         let (table, index) = (self.name.clone(), index.to_owned());
-        Stop::Failed(EngineError::UnknownIndex {
+        Stop::from(EngineError::UnknownIndex {
             table,
             index,
             at,

@@ -560,6 +560,6 @@ fn rejection_error<V: Volume + ?Sized>(refused: Refused, volume: &V, records: u6
             let (what, limit, got) = ("redo records", lal.0 - vdl.0, records);
             EngineError::TransactionTooLarge { what, limit, got }.into()
         }
-        refused => Stop::Failed(EngineError::Volume(refused)),
+        refused => Stop::from(EngineError::Volume(refused)),
     }
 }

@@ -10,6 +10,7 @@ use aurora_scan::infinity::is_infinite;
 use rustc_hash::FxHashMap;
 
 use crate::error::EngineError;
+use crate::schema::constraints::Check;
 use crate::schema::index::Index;
 use crate::schema::table::Table;
 use crate::spill::Merges;
@@ -228,6 +229,20 @@ impl Write {
         };
         let is_read = |(column, _): &(u16, Value)| index.reads(usize::from(*column));
         !index.is_ready() || changes.iter().any(is_read)
+    }
+
+    /// False if the write is known to pass `check` without a look at the rest of its row. Only the limits of a column's
+    /// type hold for every stored row: another check may be `NOT VALID`, or depend on the time.
+    pub(crate) fn may_violate(&self, check: &Check) -> bool {
+        match self {
+            Write::Update { changes, .. } if check.is_implied => {
+                changes.iter().any(|(column, value)| {
+                    check.condition.columns().contains(&usize::from(*column))
+                        && !check.passes_fast_path(|_| value.as_ref())
+                })
+            }
+            _ => true,
+        }
     }
 
     pub(crate) fn weight(&self) -> usize {

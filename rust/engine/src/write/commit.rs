@@ -99,8 +99,10 @@ impl<V: Volume> Engine<V> {
                 self.supply_number(txn, now_us)?;
                 self.commit(txn, now_us, token)
             }
-            Err(Stop::Failed(EngineError::TransactionTooLarge { .. }))
-                if !txn.commits_in_batches() && self.spill_store.get().is_some() =>
+            Err(Stop::Failed(error))
+                if matches!(*error, EngineError::TransactionTooLarge { .. })
+                    && !txn.commits_in_batches()
+                    && self.spill_store.get().is_some() =>
             {
                 (txn.has_oversized_commit, txn.commit_fetch) = (true, None);
                 txn.pins.release();
@@ -395,7 +397,7 @@ impl<V: Volume> Engine<V> {
                 Verdict::Unchanged => {}
                 Verdict::Unknown(_) => undecided.borrow_mut().push(read()),
                 Verdict::Changed(by) => {
-                    return Err(Stop::Failed(read().serialization_failure(snapshot, by)));
+                    return Err(Stop::from(read().serialization_failure(snapshot, by)));
                 }
             }
             Ok(())

@@ -150,7 +150,9 @@ impl<V: Volume> Engine<V> {
         unchanged: Option<&RowView>,
     ) -> Attempt<EntryWrites> {
         // Each foreign key has an index, so this covers them too.
-        if table.checks.is_empty() && !table.indexes.iter().any(|index| write.may_change(index)) {
+        if !table.indexes.iter().any(|index| write.may_change(index))
+            && !table.checks.iter().any(|check| write.may_violate(check))
+        {
             return Ok(EntryWrites::default());
         }
         let may_change = |reference: &Reference| write.may_change(&table.indexes[reference.index]);
@@ -185,7 +187,10 @@ impl<V: Volume> Engine<V> {
         let derive =
             |txn: &Txn| self.derive_entry_writes_with(txn, table, key, write, !has_parents, None);
         let derived = derive(txn);
-        let is_duplicate = matches!(derived, Err(Stop::Failed(EngineError::DuplicateKey { .. })));
+        let is_duplicate = matches!(
+            derived.as_ref().map_err(Stop::error),
+            Err(Some(EngineError::DuplicateKey { .. }))
+        );
         if !is_duplicate && (derived.is_err() || txn.reads_newest()) {
             return derived;
         }
@@ -274,7 +279,9 @@ impl<V: Volume> Engine<V> {
         entry: &Entry,
     ) -> Attempt<()> {
         let check = |txn: &Txn| match self.recheck_collisions(txn, table, index, entry) {
-            Err(Stop::Failed(duplicate @ EngineError::DuplicateKey { .. })) => Ok(Some(duplicate)),
+            Err(Stop::Failed(error)) if matches!(*error, EngineError::DuplicateKey { .. }) => {
+                Ok(Some(*error))
+            }
             checked => checked.map(|()| None),
         };
         match (check(txn)?, self.check_at_newest(txn, check)?) {

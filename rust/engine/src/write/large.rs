@@ -8,11 +8,11 @@
 use std::sync::Arc;
 
 use aurora_page::Lsn;
-use aurora_proto::{Refused, Volume};
+use aurora_proto::Volume;
 
 use crate::engine::Engine;
 use crate::engine::claims::MtrConcurrency;
-use crate::error::{Attempt, EngineError, Stop};
+use crate::error::{Attempt, Stop};
 use crate::storage::combine::CombinePermission;
 use crate::storage::edit::Edit;
 use crate::storage::effects::Effects;
@@ -33,11 +33,8 @@ const STAGINGS_MAX: u8 = 2;
 fn waits_for_storage(stop: &Stop) -> bool {
     matches!(
         stop,
-        Stop::WaitLsn(_)
-            | Stop::NeedFeatureLevel
-            | Stop::NeedPage { .. }
-            | Stop::Failed(EngineError::Volume(Refused::BackPressure { .. }))
-    )
+        Stop::WaitLsn(_) | Stop::NeedFeatureLevel | Stop::NeedPage { .. }
+    ) || stop.is_back_pressure()
 }
 
 impl<V: Volume> Engine<V> {

@@ -29,7 +29,7 @@ use crate::error::{Attempt, EngineError};
 use crate::index::maintain::long_value;
 use crate::locks::LockWaitPolicy;
 use crate::read::row_values;
-use crate::schema::constraints::{check_values, constraint_fault};
+use crate::schema::constraints::{Check, check_values, constraint_fault};
 use crate::schema::table::{Table, same_definition};
 use crate::storage::overflow::{VALUE_BYTES_MAX, spill, var_bytes};
 use crate::storage::row::RowView;
@@ -504,7 +504,14 @@ fn duplicate_at(seen: Lsn, table: &Table, key: &[u8]) -> EngineError {
 impl<V: Volume> Engine<V> {
     /// Evaluates the table's check constraints on a row.
     pub(crate) fn evaluate_checks(&self, txn: &Txn, table: &Table, row: &RowView) -> Attempt<()> {
-        if table.checks.is_empty() {
+        let passes = |check: &Check| {
+            let value = check
+                .text_limit
+                .and_then(|limit| row.value(limit.position).ok());
+            value.is_some_and(|value| check.passes_fast_path(|_| value))
+        };
+        // Most tables have no other checks than these, which need no copy of the row.
+        if table.checks.iter().all(passes) {
             return Ok(());
         }
         let view = self.view_of(&txn.point);

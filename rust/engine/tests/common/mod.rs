@@ -375,7 +375,7 @@ impl Db {
                 }
                 self.engine.cancel_lock_wait(&wait, 0).map_or(Ok(()), Err)
             }
-            Stop::Failed(error) => Err(error),
+            Stop::Failed(error) => Err(*error),
         }
     }
 

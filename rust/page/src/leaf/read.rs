@@ -8,7 +8,7 @@ use crate::cell::{Cell, code, fixed_value};
 use crate::error::{PageError, RowError};
 use crate::key::{KeyBuf, encode_part};
 use crate::page::Page;
-use crate::row::{Changes, Columns, encode_row_from, read_changes, row_heap_bytes};
+use crate::row::{Changes, Columns, encode_row_into, read_changes, row_heap_bytes};
 use crate::types::DataType;
 use crate::value::{OverflowRef, Value, ValueRef};
 
@@ -256,7 +256,12 @@ impl<'a> LeafRef<'a> {
 
     /// Encodes the row at a rank, in the format of [`crate::encode_row`].
     pub fn row_bytes(&self, rank: usize) -> Vec<u8> {
-        encode_row_from(self, self.row_values(rank))
+        // Room for a row of this leaf's average size saves most reallocations.
+        let mut row = Vec::with_capacity(
+            self.row_fixed_bytes() + self.heap_live().min(self.bytes.len()) / self.len().max(1),
+        );
+        encode_row_into(&mut row, self, self.row_values(rank));
+        row
     }
 
     /// Bytes of the heap that live values use.

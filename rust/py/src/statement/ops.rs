@@ -177,7 +177,7 @@ impl<S: Statement> Write<S> {
     fn write(&mut self, py: Python<'_>, engine: &Engine, txn: &mut Txn) -> Tried<S::Output> {
         let table = self.table.get();
         if table.table.has_triggers || table.table.is_partitioned {
-            return Err(Stop::Failed(EngineError::NeedsTriggers {
+            return Err(Stop::from(EngineError::NeedsTriggers {
                 table: table.table.name.clone(),
             })
             .into());

@@ -26,8 +26,8 @@ pub fn needs_triggers(error: &Error) -> bool {
 /// Other errors of the engine are held back until what they have read is durable. The user never sees this one.
 pub fn at_once(halt: Halt) -> Halt {
     match halt {
-        Halt::Stop(Stop::Failed(error @ EngineError::NeedsTriggers { .. })) => {
-            Halt::Failed(error.into())
+        Halt::Stop(Stop::Failed(error)) if matches!(*error, EngineError::NeedsTriggers { .. }) => {
+            Halt::Failed((*error).into())
         }
         other => other,
     }

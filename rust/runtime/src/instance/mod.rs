@@ -59,10 +59,11 @@ impl LagSamples {
     }
 
     fn percentile(&self, percent: usize) -> u32 {
-        let mut sorted = self.us.clone();
-        sorted.sort_unstable();
-        let at = (sorted.len() * percent / 100).min(sorted.len().saturating_sub(1));
-        sorted.get(at).copied().unwrap_or(0)
+        let Some(last) = self.us.len().checked_sub(1) else {
+            return 0;
+        };
+        let at = (self.us.len() * percent / 100).min(last);
+        *self.us.clone().select_nth_unstable(at).1
     }
 }
 

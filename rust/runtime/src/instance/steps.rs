@@ -133,12 +133,13 @@ impl Instances {
                 instance.wait_until_visible(lsn, None, interrupt)
             }
             Stop::WaitLock(wait) => self.wait_lock(&wait, Some(LOCK_TIMEOUT_DEFAULT), interrupt),
-            Stop::Failed(error @ EngineError::WriterMoved { .. })
-                if !(instance.is_writer() && instance.id == self.writer().id) =>
+            Stop::Failed(error)
+                if matches!(*error, EngineError::WriterMoved { .. })
+                    && !(instance.is_writer() && instance.id == self.writer().id) =>
             {
-                self.wait_writer(error, interrupt)
+                self.wait_writer(*error, interrupt)
             }
-            Stop::Failed(error) => self.failed(error, interrupt),
+            Stop::Failed(error) => self.failed(*error, interrupt),
         }
     }
 
@@ -253,13 +254,11 @@ impl Instances {
 
 /// For a step meant for the writer, turns a read-only error into `WriterMoved`: the instance was demoted meanwhile.
 pub(crate) fn at_writer(stop: Stop) -> Stop {
-    match stop {
-        Stop::Failed(EngineError::ReadOnlyInstance { writer }) => {
-            Stop::Failed(EngineError::WriterMoved {
-                what: "has handed over",
-                writer: Some(writer),
-            })
-        }
-        other => other,
+    match stop.error() {
+        Some(EngineError::ReadOnlyInstance { writer }) => Stop::from(EngineError::WriterMoved {
+            what: "has handed over",
+            writer: Some(writer.clone()),
+        }),
+        _ => stop,
     }
 }

@@ -160,8 +160,8 @@ fn a_crashed_writer_is_found_and_replaced_by_the_lowest_tier() {
     let refused = cluster.run(&never, |_| old.begin(Mode::ReadWrite));
     assert!(refused.is_err() || !old.is_writer());
     assert!(matches!(
-        old.begin(Mode::ReadWrite),
-        Err(aurora_engine::Stop::Failed(EngineError::WriterMoved { writer: Some(by), .. })) if by == "first"
+        old.begin(Mode::ReadWrite).as_ref().map_err(aurora_engine::Stop::error),
+        Err(Some(EngineError::WriterMoved { writer: Some(by), .. })) if by == "first"
     ));
     cluster.set_writer_chooser(Some(Arc::new(|_| Some("big".into()))));
     // On a busy machine, even a fast policy can miss its time limit.

@@ -206,7 +206,11 @@ impl<'t, W: Waiter> Appender<'t, W> {
                     LockMode::Exclusive,
                     LockWaitPolicy::NoWait,
                 ) {
-                    Err(Stop::Failed(EngineError::LockNotAvailable { .. })) => Ok(false),
+                    Err(Stop::Failed(error))
+                        if matches!(*error, EngineError::LockNotAvailable { .. }) =>
+                    {
+                        Ok(false)
+                    }
                     locked => locked.map(|()| true),
                 }
             })

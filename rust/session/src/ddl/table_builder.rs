@@ -86,14 +86,20 @@ impl<W: Waiter> SchemaEditor<'_, W> {
                     engine
                         .insert(txn, table, row.clone())
                         .map_err(|stop| match stop {
-                            Stop::Failed(
-                                error @ (EngineError::DuplicateKey { .. }
-                                | EngineError::ExclusionViolation { .. }
-                                | EngineError::CheckViolation { .. }),
-                            ) if blames => Stop::Failed(EngineError::LoadRow {
-                                row: position,
-                                source: Box::new(error),
-                            }),
+                            Stop::Failed(error)
+                                if blames
+                                    && matches!(
+                                        *error,
+                                        EngineError::DuplicateKey { .. }
+                                            | EngineError::ExclusionViolation { .. }
+                                            | EngineError::CheckViolation { .. }
+                                    ) =>
+                            {
+                                Stop::from(EngineError::LoadRow {
+                                    row: position,
+                                    source: error,
+                                })
+                            }
                             other => other,
                         })
                 })?;
@@ -224,7 +230,7 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
             .map_err(|error| error.with_table_name(&self.name))?;
         if let Some(table) = &self.tested_by {
             if let Err(Stop::Failed(error)) = table.test_checks(&row) {
-                let (row, source) = (self.tested_rows, Box::new(error));
+                let (row, source) = (self.tested_rows, error);
                 return Err(EngineError::LoadRow { row, source }.into());
             }
             self.tested_rows += 1;

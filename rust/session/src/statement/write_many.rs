@@ -108,18 +108,18 @@ impl Statement for WriteMany {
             txn.postpone_unique_checks();
         }
         while !self.incomplete.has_filled(&self.rows)
-            && let Some((values, kept)) = self.incomplete.front().map_err(Stop::Failed)?
+            && let Some((values, kept)) = self.incomplete.front().map_err(Stop::from)?
         {
             let row = (self.written + self.rows.len()) as u64;
             let at_row = |error| {
                 let source = Box::new(error);
-                Stop::Failed(EngineError::LoadRow { row, source })
+                Stop::from(EngineError::LoadRow { row, source })
             };
             let number = auto_increment(db, engine, &self.table, values)?;
             if let Some(row_ids) = &mut self.row_ids {
                 match row_ids.assign(engine, txn, &self.table, values, number.is_some()) {
                     Err(Stop::Failed(error)) if !row_ids.is_searching() => {
-                        return Err(at_row(error).into());
+                        return Err(at_row(*error).into());
                     }
                     assigned => assigned?,
                 }
@@ -131,7 +131,7 @@ impl Statement for WriteMany {
             let (values, _) = self
                 .incomplete
                 .pop_front()
-                .map_err(Stop::Failed)?
+                .map_err(Stop::from)?
                 .unwrap_or_default();
             self.rows.push(values).map_err(at_row)?;
         }
@@ -142,11 +142,11 @@ impl Statement for WriteMany {
         };
         written.map_err(|stop| match stop {
             Stop::Failed(error) => {
-                let mut error = self.rows.with_row(error);
+                let mut error = self.rows.with_row(*error);
                 if let EngineError::LoadRow { row, .. } = &mut error {
                     *row += self.written as u64;
                 }
-                Stop::Failed(error)
+                error.into()
             }
             stop => stop,
         })?;
@@ -165,7 +165,7 @@ impl RowChanges for WriteMany {
     fn changes(&mut self, _: &Engine, _: &mut Txn) -> Tried<ChangeList> {
         // An attempt has encoded the rows before an action of theirs reached a trigger.
         if self.written + self.rows.len() > 0 {
-            return Err(Stop::Failed(EngineError::NeedsTriggers {
+            return Err(Stop::from(EngineError::NeedsTriggers {
                 table: self.table.name.clone(),
             })
             .into());

@@ -250,16 +250,7 @@ impl SqlColumn {
             return Ok(Datum::Label(label.clone()));
         }
         match (self.ty, self.modifier) {
-            (Type::Char, Modifier::Length(length)) => {
-                let missing = (length as usize).saturating_sub(text.chars().count());
-                if missing == 0 {
-                    return Ok(Datum::Char(text.into()));
-                }
-                let mut padded = String::with_capacity(text.len() + missing);
-                padded.push_str(text);
-                padded.extend(std::iter::repeat_n(' ', missing));
-                Ok(Datum::Char(padded.into()))
-            }
+            (Type::Char, Modifier::Length(length)) => Ok(Datum::padded(text, length as usize)),
             (Type::Json, _) => Ok(Datum::Json(text.into())),
             (ty, _) if ty == TSVECTOR.ty() => stored_vector(text),
             (ty, _) if self.names_objects() => {

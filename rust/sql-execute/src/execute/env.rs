@@ -236,7 +236,16 @@ impl<'a, 'p> Env<'a, 'p> {
     }
 
     /// Runs a step of the transaction to its end.
-    pub fn step<T>(&self, step: impl FnMut(&Engine, &mut Txn) -> Attempt<T>) -> Result<T> {
+    #[inline]
+    pub fn step<T>(&self, mut step: impl FnMut(&Engine, &mut Txn) -> Attempt<T>) -> Result<T> {
+        let mut done = None;
+        self.complete(&mut |engine, txn| step(engine, txn).map(|value| done = Some(value)))?;
+        Ok(done.unwrap_or_else(|| unreachable!("the step has ended")))
+    }
+
+    /// All steps share this code. A short statement takes about six, and a copy for each would miss the CPU's cache.
+    #[inline(never)]
+    fn complete(&self, step: &mut dyn FnMut(&Engine, &mut Txn) -> Attempt<()>) -> Result<()> {
         self.waiter
             .finish(self.run.transaction()?.later_step(self.waiter, step))
     }

@@ -78,7 +78,7 @@ fn too_wide(table: &Table, page_bytes: usize) -> Stop {
 }
 
 pub(crate) fn corrupt_row(source: aurora_page::RowError) -> Stop {
-    Stop::Failed(EngineError::Page(PageError::Row {
+    Stop::from(EngineError::Page(PageError::Row {
         page: Default::default(),
         source,
     }))

@@ -25,7 +25,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use aurora_page::{Lsn, ObjectId, skip_if_bug};
-use aurora_proto::{Refused, Volume};
+use aurora_proto::Volume;
 use checks::{CheckList, PendingChecks};
 use entries::PendingEntries;
 use pages::PrivatePages;
@@ -114,12 +114,11 @@ impl<V: Volume> Engine<V> {
                 txn.pins.release();
                 Stop::Yield
             }
-            Err(Stop::Failed(error)) => self.explain(&mut commit, Step { txn, now_us }, error),
+            Err(Stop::Failed(error)) => self.explain(&mut commit, Step { txn, now_us }, *error),
             Err(stop) => stop,
         };
         let is_resumable = match &stop {
-            Stop::Failed(EngineError::Volume(Refused::BackPressure { .. })) => true,
-            Stop::Failed(_) => false,
+            Stop::Failed(_) => stop.is_back_pressure(),
             // Only the younger of two commits keeps its claims while it waits, so they cannot deadlock.
             Stop::WaitSpilledCommit(other) if *other > commit.building.pages.claims => false,
             _ => !matches!(commit.phase, Phase::Abandoned),

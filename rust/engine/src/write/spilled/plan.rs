@@ -138,7 +138,8 @@ impl<V: Volume> Engine<V> {
                 match self.committed_table(edit, &published, name) {
                     Ok(table) => drop(related.insert(name.clone(), table)),
                     // A missing table is an error only if a check needs it.
-                    Err(Stop::Failed(EngineError::UnknownTable { .. })) => {}
+                    Err(Stop::Failed(error))
+                        if matches!(*error, EngineError::UnknownTable { .. }) => {}
                     Err(stop) => return Err(stop),
                 }
             }

@@ -419,7 +419,7 @@ impl Member {
             | Stop::StoreBlobs(_) => Err(Error::corrupt("a member's engine acted as the owner")),
             Stop::Failed(error) => {
                 self.wait_durable(error.depends_on_lsn(), interrupt)?;
-                Err(error.into())
+                Err((*error).into())
             }
         }
     }

@@ -61,7 +61,7 @@ impl MemberHead {
             match step() {
                 Ok(done) => return Ok(done),
                 Err(Stop::NeedPage { page, at }) => self.core.fetch(page, at, is_cancelled)?,
-                Err(Stop::Failed(error)) => return Err(error.into()),
+                Err(Stop::Failed(error)) => return Err((*error).into()),
                 Err(other) => return Err(Error::corrupt(format!("a read stopped for {other:?}"))),
             }
         }

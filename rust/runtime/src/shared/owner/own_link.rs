@@ -11,9 +11,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
-use aurora_engine::{CommitRequest, DirectRequest, EngineError, LockRequest, Stop, WriteSet};
+use aurora_engine::{CommitRequest, DirectRequest, LockRequest, Stop, WriteSet};
 use aurora_page::Lsn;
-use aurora_proto::Refused;
 use parking_lot::RwLock;
 
 use crate::error::{Error, Result};
@@ -272,12 +271,8 @@ impl OwnLink {
 /// Whether a commit that has no LSN yet must wait for storage.
 fn waits_for_storage(stop: &Stop, set: &WriteSet) -> bool {
     is_long_wait(stop, set)
-        || matches!(
-            stop,
-            Stop::WaitLsn(_)
-                | Stop::NeedSegment
-                | Stop::Failed(EngineError::Volume(Refused::BackPressure { .. }))
-        )
+        || matches!(stop, Stop::WaitLsn(_) | Stop::NeedSegment)
+        || stop.is_back_pressure()
 }
 
 /// The same in a distributed cluster, where a page read may hang too.

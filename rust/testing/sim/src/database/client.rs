@@ -233,7 +233,7 @@ impl Client {
                     self.lock(wait).await?;
                     continue;
                 }
-                Stop::Failed(error) => return Err(self.failed(error).await),
+                Stop::Failed(error) => return Err(self.failed(*error).await),
             };
             self.ask(request).await.into_result()?;
         }

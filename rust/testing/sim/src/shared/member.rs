@@ -394,7 +394,7 @@ impl Member {
                 Err(Stop::WaitLsn(lsn)) => self.durable(lsn).await?,
                 Err(Stop::WaitLock(wait)) => self.wait_lock(&wait).await,
                 Err(Stop::Failed(error)) => {
-                    return self.durable(error.depends_on_lsn()).await.and(Err(error));
+                    return self.durable(error.depends_on_lsn()).await.and(Err(*error));
                 }
                 Err(stop) => unreachable!("a follower stopped for {stop:?}"),
             }

@@ -72,7 +72,7 @@ impl ModelVolume {
                 }
                 Err(Stop::NeedSegment) => self.log.lock().segments += 1,
                 Err(Stop::WaitLsn(_)) => self.sync(usize::MAX),
-                Err(Stop::Failed(error)) => return Err(error),
+                Err(Stop::Failed(error)) => return Err(*error),
                 Err(stop) => unreachable!("the sequencer stopped for {stop:?}"),
             }
         }
