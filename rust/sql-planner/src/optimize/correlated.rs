@@ -7,7 +7,7 @@ use crate::catalog::AccessPaths;
 use crate::optimize::access::indexed_by;
 use crate::optimize::conditions::equality;
 use crate::optimize::cost::{Estimate, Goal, Planned};
-use crate::optimize::join_method::Side;
+use crate::optimize::joins::method::Side;
 use crate::optimize::risk::Risk;
 use crate::optimize::system_lookup::reads_only_catalog;
 use crate::optimize::unnest::{LaterJoin, decorrelated};

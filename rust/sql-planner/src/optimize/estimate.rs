@@ -11,7 +11,7 @@ use crate::optimize::Optimizer;
 use crate::optimize::assumptions::{Assumption, has_parameter, is_immutable};
 use crate::optimize::columns::DISTINCT_DEFAULT;
 use crate::optimize::frequencies::Frequencies;
-use crate::optimize::join_method::Side;
+use crate::optimize::joins::method::Side;
 use crate::optimize::sample::Sample;
 use crate::plan::{Comparison, Expr, ExprKind, Plan, Scan, Search, SetCall, Slot, substitute};
 

@@ -12,7 +12,7 @@
 //! | `nearest` | scans in the order of a distance between vectors |
 //! | `partitions` | the partitions that a scan reads |
 //! | `unnest`, `correlated` | subqueries as joins |
-//! | `join`, `join_graph`, `join_search`, `join_method` | the order of joins and the method of each |
+//! | `joins` | the order of joins and the method of each |
 //! | `order`, `groups`, `stages`, `union` | sorts and limits; aggregates and DISTINCT; set operations |
 //! | `cost`, `estimate`, `columns`, `statistics`, `sample`, `frequencies` | the numbers on which the choices rest |
 //! | `risk` | the errors that a rewrite could add or hide |
@@ -36,10 +36,7 @@ mod hoist;
 mod implied;
 mod intersection;
 mod inverted;
-mod join;
-mod join_graph;
-mod join_method;
-mod join_search;
+mod joins;
 mod nearest;
 mod order;
 mod partial;
@@ -104,7 +101,7 @@ struct Optimizer<'a> {
     memo: Memo,
     shared: Vec<SharedQuery>,
     second_plans_left: usize,
-    /// See [`join_search::SPLITS_MAX`].
+    /// See [`joins::search::SPLITS_MAX`].
     splits_left: usize,
     record: Option<&'a mut Record>,
 }
@@ -148,7 +145,7 @@ pub fn optimize(
         columns: FxHashMap::default(),
         memo: Memo::default(),
         shared: Vec::new(),
-        splits_left: join_search::SPLITS_MAX,
+        splits_left: joins::search::SPLITS_MAX,
         record,
         second_plans_left: SECOND_PLANS_MAX * usize::from(access_paths != AccessPaths::Off),
     };

@@ -10,7 +10,7 @@ use crate::optimize::Optimizer;
 use crate::optimize::conditions::{implied_lists, split, split_all, take_independent};
 use crate::optimize::cost::{Estimate, Goal, Planned, ROW_COST};
 use crate::optimize::estimate::{LIST_LENGTH, written_length};
-use crate::optimize::join_method::Side;
+use crate::optimize::joins::method::Side;
 use crate::plan::{
     Comparison, Expr, ExprKind, Join, JoinKind, Lookup, LookupTest, Plan, Quantifier, SetCall,
     SetKind, Slot, SlotSet, rejects_nulls,

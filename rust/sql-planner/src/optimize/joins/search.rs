@@ -16,16 +16,16 @@ use crate::optimize::Optimizer;
 use crate::optimize::cost::{
     BUILD_COST, COSTLY, Estimate, PROBE_COST, Planned, ROW_COST, SEEK_COST, subquery_cost,
 };
-use crate::optimize::join::Joins;
-use crate::optimize::join_graph::{Graph, Inputs, has, only};
-use crate::optimize::join_method::{Chosen, Method, Side};
+use crate::optimize::joins::Joins;
+use crate::optimize::joins::graph::{Graph, Inputs, has, only};
+use crate::optimize::joins::method::{Chosen, Method, Side};
 use crate::optimize::sample::KEPT_ROWS;
 use crate::plan::{Comparison, Expr, ExprKind, JoinKind};
 
 /// More inputs keep their greedy order.
 const INPUTS_MAX: usize = 12;
 /// The joins of two sets that one statement may rate. It bounds the time of planning, which has no other limit.
-pub(super) const SPLITS_MAX: usize = 100_000;
+pub(in crate::optimize) const SPLITS_MAX: usize = 100_000;
 /// A search rates one join for so much of the first plan's cost, and then takes about half as long as that plan would.
 const SPLIT_COST: f64 = 30.0;
 /// Passing over so many pairs of sets that cannot be joined takes as long as rating one.

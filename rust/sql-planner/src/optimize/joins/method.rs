@@ -17,11 +17,11 @@ const BUILD_ROW_COST: f64 = 2.0;
 const MISS_SHARE: f64 = 1.0 / 4000.0;
 const MISS_COST_MAX: f64 = 300.0;
 /// The keys of a join filter a scan if they are at most this share of its column's values.
-pub(super) const FILTER_SHARE_MAX: f64 = 0.5;
+pub(in crate::optimize) const FILTER_SHARE_MAX: f64 = 0.5;
 
 /// One input of a join, or several that are already joined.
 #[derive(Clone)]
-pub(super) struct Side {
+pub(in crate::optimize) struct Side {
     pub planned: Planned,
     pub slots: SlotSet,
     /// The slots of other inputs that it reads, through LATERAL.
@@ -42,7 +42,7 @@ impl Side {
     }
 }
 
-pub(super) enum Method {
+pub(in crate::optimize) enum Method {
     /// The right side with the join's conditions in it, which runs for each left row.
     Lookup(Box<Plan>),
     /// A hash join, if there are keys.
@@ -52,14 +52,14 @@ pub(super) enum Method {
 }
 
 /// The cheapest way to run a join.
-pub(super) struct Chosen {
+pub(in crate::optimize) struct Chosen {
     pub method: Method,
     pub estimate: Estimate,
 }
 
 impl Optimizer<'_> {
     /// Plans an input of a join for all its rows. `others` has the slots of the other inputs.
-    pub(super) fn side(
+    pub(in crate::optimize) fn side(
         &mut self,
         plan: Plan,
         conditions: Vec<Expr>,
@@ -75,7 +75,12 @@ impl Optimizer<'_> {
     }
 
     /// The expected number of pairs of rows that meet the conditions.
-    pub(super) fn matches(&self, left: &Side, right: &Side, conditions: &[&Expr]) -> f64 {
+    pub(in crate::optimize) fn matches(
+        &self,
+        left: &Side,
+        right: &Side,
+        conditions: &[&Expr],
+    ) -> f64 {
         let rows = (left.planned.estimate.rows, right.planned.estimate.rows);
         let keys: Vec<_> = conditions
             .iter()
@@ -91,7 +96,7 @@ impl Optimizer<'_> {
     }
 
     /// The share of the combinations of some sides' rows that meet a condition.
-    pub(super) fn share_between<'s>(
+    pub(in crate::optimize) fn share_between<'s>(
         &self,
         condition: &Expr,
         sides: impl IntoIterator<Item = &'s Side>,
@@ -118,7 +123,7 @@ impl Optimizer<'_> {
     }
 
     /// The cheapest method for a reader who takes a `share` of the rows.
-    pub(super) fn choose_method(
+    pub(in crate::optimize) fn choose_method(
         &mut self,
         kind: JoinKind,
         (left, right): (&Side, &Side),
@@ -189,7 +194,7 @@ impl Optimizer<'_> {
     }
 
     /// The plan that finds the matches of one left row, and its cost. `None` unless that is less than the whole side's.
-    pub(super) fn lookup(
+    pub(in crate::optimize) fn lookup(
         &mut self,
         kind: JoinKind,
         right: &Side,
@@ -215,7 +220,7 @@ impl Optimizer<'_> {
             }))
     }
 
-    pub(super) fn join(
+    pub(in crate::optimize) fn join(
         &mut self,
         kind: JoinKind,
         (left, right): (Side, Side),
@@ -226,7 +231,7 @@ impl Optimizer<'_> {
         Ok(self.join_by(chosen, kind, (left, right), conditions))
     }
 
-    pub(super) fn join_by(
+    pub(in crate::optimize) fn join_by(
         &self,
         Chosen { method, estimate }: Chosen,
         kind: JoinKind,

@@ -1,8 +1,12 @@
 //! Join order.
 //!
-//! The first plan joins the two sides with the fewest matches, again and again. If it is costly, `join_search` replaces
+//! The first plan joins the two sides with the fewest matches, again and again. If it is costly, `search` replaces
 //! it. Then a chain is tried from each promising input, in which the others are joined one by one. A chain keeps the order
 //! of its first input, and can end after a few rows.
+
+mod graph;
+pub(super) mod method;
+pub(super) mod search;
 
 use aurora_datum::{Error, Result, SqlState};
 
@@ -10,7 +14,7 @@ use crate::optimize::Optimizer;
 use crate::optimize::conditions::{implied_for, split_all, take_independent, varies_by_row};
 use crate::optimize::cost::{Estimate, Goal, Planned, SEEK_COST};
 use crate::optimize::equivalence::{Equivalences, spread_values};
-use crate::optimize::join_method::Side;
+use crate::optimize::joins::method::Side;
 use crate::plan::{Expr, Join, JoinKind, Plan, SlotSet, rejects_nulls};
 use crate::recurse;
 

@@ -10,8 +10,8 @@ use crate::optimize::access::{batch_cost, indexed_by};
 use crate::optimize::conditions::equality;
 use crate::optimize::cost::{Estimate, Planned, subquery_cost};
 use crate::optimize::frequencies::{Frequencies, values_in_part};
-use crate::optimize::join::Joins;
-use crate::optimize::join_method::{FILTER_SHARE_MAX, Side};
+use crate::optimize::joins::Joins;
+use crate::optimize::joins::method::{FILTER_SHARE_MAX, Side};
 use crate::plan::{Comparison, Expr, ExprKind, JoinKind, Plan, Slot, SlotSet};
 use crate::recurse;
 
