@@ -124,21 +124,41 @@ pub(super) fn whole_key<'v>(
     table: &Table,
     values: impl Iterator<Item = &'v Datum>,
 ) -> Option<KeyBuf> {
-    let (schema, mut key) = (&table.schema, KeyBuf::new());
-    for (part, value) in schema.key().iter().zip(values) {
-        let column = schema.key_column(*part);
-        let value = key_value(column.data_type, value)?;
-        column.check(value.as_ref()).ok()?;
-        let (value, descending) = (value.as_ref(), part.descending);
-        encode_part(
-            &mut key,
-            column.data_type,
-            value,
-            column.nullable,
-            descending,
-        );
+    let mut key = KeyBuf::new();
+    for (place, value) in values.enumerate() {
+        push_equal(table, place, value, &mut key)?;
     }
     (key.len() <= KEY_BYTES_MAX).then_some(key)
+}
+
+/// Appends the part at a place of a tree's key.
+#[inline]
+fn push_part(tree: &Table, place: usize, value: ValueRef<'_>, key: &mut KeyBuf) {
+    let part = tree.schema.key()[place];
+    let column = tree.schema.key_column(part);
+    encode_part(
+        key,
+        column.data_type,
+        value,
+        column.nullable,
+        part.descending,
+    );
+}
+
+/// As [`push_part`], but `None` if no key can have the value in that part.
+#[inline]
+fn push_checked(tree: &Table, place: usize, value: &Value, key: &mut KeyBuf) -> Option<()> {
+    let column = tree.schema.key_column(tree.schema.key()[place]);
+    column.check(value.as_ref()).ok()?;
+    push_part(tree, place, value.as_ref(), key);
+    Some(())
+}
+
+/// As [`push_checked`], for the stored value that equals a SQL value.
+#[inline]
+fn push_equal(tree: &Table, place: usize, value: &Datum, key: &mut KeyBuf) -> Option<()> {
+    let column = tree.schema.key_column(tree.schema.key()[place]);
+    push_checked(tree, place, &key_value(column.data_type, value)?, key)
 }
 
 /// The keys that have the same values as an entry in all parts before a reordered one.
@@ -147,9 +167,9 @@ pub(crate) fn group_of(
     (search, part): (&Search, Reordered),
     entry: &RowView,
 ) -> Attempt<Interval> {
-    let (tree, mut prefix) = (Tree::of(table, search), KeyBuf::new());
-    for (place, key) in tree.tree.schema.key()[..part.place].iter().enumerate() {
-        tree.encode(place, entry.value(key.column.into())?, &mut prefix);
+    let (tree, mut prefix) = (search.tree(table), KeyBuf::new());
+    for (place, key) in tree.schema.key()[..part.place].iter().enumerate() {
+        push_part(tree, place, entry.value(key.column.into())?, &mut prefix);
     }
     Ok(Interval::with_expected_rows(prefix))
 }
@@ -220,31 +240,15 @@ impl<'t> Tree<'t> {
         TextPart::of(self.search.index.as_ref()?.parts().nth(place)?.0)
     }
 
-    fn encode(&self, place: usize, value: ValueRef<'_>, key: &mut KeyBuf) {
-        let part = self.tree.schema.key()[place];
-        let column = self.tree.schema.key_column(part);
-        encode_part(
-            key,
-            column.data_type,
-            value,
-            column.nullable,
-            part.descending,
-        );
-    }
-
     /// `None` if no key can have the value in that part.
     fn encoded(&self, place: usize, value: &Value) -> Option<KeyBuf> {
-        let (schema, mut key) = (&self.tree.schema, KeyBuf::new());
-        schema
-            .key_column(schema.key()[place])
-            .check(value.as_ref())
-            .ok()?;
-        self.encode(place, value.as_ref(), &mut key);
-        Some(key)
+        let mut key = KeyBuf::new();
+        push_checked(self.tree, place, value, &mut key).map(|()| key)
     }
 
     fn equal_to(&self, place: usize, value: &Datum) -> Option<KeyBuf> {
-        self.encoded(place, &key_value(self.data_type(place), value)?)
+        let mut key = KeyBuf::new();
+        push_equal(self.tree, place, value, &mut key).map(|()| key)
     }
 
     fn add<'e>(
