@@ -76,12 +76,28 @@ enum Keys {
     Encoded(FxHashSet<Encoded>),
 }
 
+impl Keys {
+    fn len(&self) -> usize {
+        match self {
+            Keys::Numbers { small, wide } => small.len() + wide.len(),
+            Keys::Encoded(keys) => keys.len(),
+        }
+    }
+}
+
+/// Where a [`KeySet`] looks up a key.
+#[derive(Clone, PartialEq, Debug)]
+enum Lookup {
+    /// In [`KeySet::numbers`], which has all keys.
+    Numbers,
+    Hashed(Keys),
+}
+
 /// The distinct keys of a join's build side.
 #[derive(Clone, PartialEq, Debug)]
 pub struct KeySet {
     kinds: Vec<Kind>,
-    /// Its sets of numbers are empty unless there is a Bloom filter, because `numbers` then has them all.
-    keys: Keys,
+    lookup: Lookup,
     /// The numeric keys, in a form that can filter a whole page at once. If there is a Bloom filter, this holds only
     /// the smallest and largest key, for comparison with zone maps.
     numbers: NumberSet,
@@ -170,12 +186,12 @@ impl KeySetBuilder {
     pub fn finish(self, pushed_max: usize) -> KeySet {
         let mut set = KeySet {
             kinds: self.parts.iter().map(|(_, to)| *to).collect(),
-            keys: self.keys,
+            lookup: Lookup::Numbers,
             numbers: NumberSet::new(Vec::new()),
             bloom: None,
             bytes: self.bytes,
         };
-        if let Keys::Numbers { small, wide } = &set.keys {
+        if let Keys::Numbers { small, wide } = &self.keys {
             let all = small
                 .iter()
                 .map(|number| i128::from(*number))
@@ -189,8 +205,8 @@ impl KeySetBuilder {
             });
         }
         if self.bytes > pushed_max {
-            let mut bloom = Bloom::new(set.len());
-            match &set.keys {
+            let mut bloom = Bloom::new(self.keys.len());
+            match &self.keys {
                 Keys::Numbers { small, wide } => {
                     small
                         .iter()
@@ -201,8 +217,9 @@ impl KeySetBuilder {
                 Keys::Encoded(keys) => keys.iter().for_each(|key| bloom.add(hash_bytes(key))),
             }
             set.bloom = Some(bloom);
-        } else if let Keys::Numbers { small, wide } = &mut set.keys {
-            (*small, *wide) = Default::default();
+        }
+        if set.bloom.is_some() || matches!(self.keys, Keys::Encoded(_)) {
+            set.lookup = Lookup::Hashed(self.keys);
         }
         set
     }
@@ -211,8 +228,8 @@ impl KeySetBuilder {
 /// The Bloom filter is not serialised, because a remote node needs the keys themselves.
 impl Serialize for KeySet {
     fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        if self.bloom.is_some() || matches!(self.keys, Keys::Encoded(_)) {
-            return (&self.kinds, &self.keys, self.bytes).serialize(to);
+        if let Lookup::Hashed(keys) = &self.lookup {
+            return (&self.kinds, keys, self.bytes).serialize(to);
         }
         let all = self.numbers.as_slice().iter().copied();
         let keys = Keys::Numbers {
@@ -260,13 +277,15 @@ impl KeySet {
 
     /// Returns the number of distinct keys.
     pub fn len(&self) -> usize {
-        match &self.keys {
-            Keys::Numbers { small, wide } if small.is_empty() && wide.is_empty() => {
-                self.numbers.as_slice().len()
-            }
-            Keys::Numbers { small, wide } => small.len() + wide.len(),
-            Keys::Encoded(keys) => keys.len(),
+        match &self.lookup {
+            Lookup::Numbers => self.numbers.as_slice().len(),
+            Lookup::Hashed(keys) => keys.len(),
         }
+    }
+
+    /// Whether a key is one column that is stored as an integer.
+    fn is_numeric(&self) -> bool {
+        !matches!(self.lookup, Lookup::Hashed(Keys::Encoded(_)))
     }
 
     /// Whether the set has no keys.
@@ -295,18 +314,18 @@ impl KeySet {
 
     #[inline]
     fn has_number(&self, number: i128) -> bool {
-        let Some(bloom) = &self.bloom else {
-            return self.numbers.contains(number);
-        };
-        if !bloom.may_have(hash_number(number)) {
-            return false;
-        }
-        match &self.keys {
-            Keys::Numbers { small, wide } => match i64::try_from(number) {
-                Ok(number) => small.contains(&number),
-                Err(_) => wide.contains(&number),
-            },
-            Keys::Encoded(_) => false,
+        let may_have = |bloom: &Bloom| bloom.may_have(hash_number(number));
+        match &self.lookup {
+            Lookup::Numbers => self.numbers.contains(number),
+            Lookup::Hashed(Keys::Numbers { small, wide })
+                if self.bloom.as_ref().is_none_or(may_have) =>
+            {
+                match i64::try_from(number) {
+                    Ok(number) => small.contains(&number),
+                    Err(_) => wide.contains(&number),
+                }
+            }
+            Lookup::Hashed(_) => false,
         }
     }
 
@@ -315,7 +334,7 @@ impl KeySet {
         if key.iter().any(Datum::is_null) {
             return false;
         }
-        let Keys::Encoded(keys) = &self.keys else {
+        let Lookup::Hashed(Keys::Encoded(keys)) = &self.lookup else {
             return key
                 .first()
                 .and_then(number_of)
@@ -393,7 +412,7 @@ impl BoundSemi {
 
     /// Whether the join can probe a page's packed integers directly.
     pub(crate) fn can_probe_packed(&self) -> bool {
-        matches!(self.keys.keys, Keys::Numbers { .. }) && self.only_column().is_some()
+        self.keys.is_numeric() && self.only_column().is_some()
     }
 
     /// Returns false if the column's zone (its minimum and maximum) proves that no row matches.
@@ -401,8 +420,8 @@ impl BoundSemi {
         if column.zone.0 > column.zone.1 || self.keys.is_empty() {
             return false;
         }
-        match (&self.keys.keys, crate::view::number_zone(column)) {
-            (Keys::Numbers { .. }, Some((min, max))) => self.keys.may_overlap(min, max),
+        match crate::view::number_zone(column) {
+            Some((min, max)) if self.keys.is_numeric() => self.keys.may_overlap(min, max),
             _ => true,
         }
     }
@@ -416,7 +435,7 @@ impl BoundSemi {
         fetch: OverflowFetcher<'_>,
     ) -> Result<(), ScanError> {
         if let Some(column) = self.only_column()
-            && matches!(self.keys.keys, Keys::Numbers { .. })
+            && self.keys.is_numeric()
         {
             match column_map[column].map(|page_column| page.column(page_column)) {
                 // The page lacks the column, so every value is null.
