@@ -8,7 +8,7 @@
 //!   ... JOIN stores, whose keys keep 10% of sales:   150,000 | 15,000 {sales, stores} | 18,000 {sales, stores} | 400 {days}
 //! ```
 
-use aurora_datum::Result;
+use aurora_datum::{Result, interrupt};
 use rustc_hash::FxHashMap;
 
 use crate::catalog::AccessPaths;
@@ -24,12 +24,14 @@ use crate::plan::{Comparison, Expr, ExprKind, JoinKind};
 
 /// More inputs keep their greedy order.
 const INPUTS_MAX: usize = 12;
-/// The joins of two sets that one statement may rate. It bounds the time of planning, which has no other limit.
+/// The joins of two sets that one statement may rate. It bounds the time of planning.
 pub(in crate::optimize) const SPLITS_MAX: usize = 100_000;
 /// A search rates one join for so much of the first plan's cost, and then takes about half as long as that plan would.
 const SPLIT_COST: f64 = 30.0;
 /// Passing over so many pairs of sets that cannot be joined takes as long as rating one.
 const SKIPS_PER_SPLIT: usize = 100;
+/// The work of rating one join, in the units of [`interrupt::spend`].
+const SPLIT_UNITS: usize = 1000;
 
 // The costs of a row in a batch.
 const OUTPUT_COST: f64 = 0.05;
@@ -315,6 +317,7 @@ impl Optimizer<'_> {
             if search.sides(set ^ right, right).is_some() {
                 let rows = *rows.get_or_insert_with(|| search.graph.rows(set));
                 self.splits_left = self.splits_left.saturating_sub(1);
+                interrupt::spend(SPLIT_UNITS)?;
                 search.offer(
                     set,
                     search.hashed((set ^ right, right), rows, Step::RightFirst),
