@@ -22,6 +22,7 @@ use super::host::Timed;
 use super::large_values::reserve_copies;
 use super::operator::Spool;
 use super::rows::{KeySet, Memory, Reservation, Rows};
+use super::threads::Helpers;
 use super::work::{Counts, Usage};
 use super::xmin::RowVersions;
 use crate::catalog::{Objects, Sequence, SqlColumn, SqlTable};
@@ -41,6 +42,7 @@ pub(super) struct Run {
     inputs: Inputs,
     pub memory: Memory,
     pub usage: Usage,
+    pub helpers: Helpers,
     pub read_locks: Option<ReadLocks>,
     pub versions: Mutex<RowVersions>,
 }
@@ -55,6 +57,7 @@ impl Run {
         Run {
             memory: Memory::new(inputs.settings.memory_bytes),
             usage: Usage::default(),
+            helpers: Helpers::default(),
             read_locks: ReadLocks::of(&inputs),
             versions: Mutex::default(),
             inputs,

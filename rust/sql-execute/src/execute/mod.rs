@@ -455,6 +455,7 @@ impl<'p> State<'p> {
             let result = recurse(|| work(&mut env, &mut self.output));
             interrupt::confirm().and(result)
         });
+        self.run.helpers.dismiss();
         self.time_left =
             deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
         result

@@ -1,7 +1,7 @@
 //! Runs the morsels of an input on all cores, and hands their batches to a reader in order.
 //!
 //! The statement's own thread fetches the morsels and runs the reader, because both may need the transaction. It runs
-//! morsels when it has nothing else to do. The helpers only run morsels. They start once there is enough work for them,
+//! morsels when it has nothing else to do. The helpers only run morsels. They join once there is enough work for them,
 //! and stay until the input ends.
 
 use std::collections::VecDeque;
@@ -22,7 +22,7 @@ use crate::execute::threads::beside_helpers;
 /// The first tasks that may run, for each thread. That bounds the batches that wait for the reader.
 const TASKS_PER_THREAD: usize = 4;
 const RESULTS_PER_TASK: usize = 2;
-/// Fewer tasks are not worth starting threads for.
+/// Fewer tasks are not worth waking helpers for.
 const PARALLEL_TASKS_MIN: usize = 3;
 /// How often the statement's thread checks for an interrupt while it waits for helpers.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);

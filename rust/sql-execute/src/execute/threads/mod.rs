@@ -1,6 +1,9 @@
 //! Spreads the work of one statement over the cores.
 //!
-//! The threads end before the call returns. So a statement that waits to be fetched has none, and a fork inherits none.
+//! The threads end when the statement returns to its caller. So one that waits to be fetched has none, and a fork
+//! inherits none.
+
+mod helpers;
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{LazyLock, OnceLock};
@@ -8,9 +11,10 @@ use std::sync::{LazyLock, OnceLock};
 use aurora_datum::{Error, Result, interrupt};
 use aurora_memory::{Statement, can_be_refused, held};
 use aurora_runtime::Error::Interrupted;
-use aurora_runtime::with_helpers;
 use aurora_session::Waiter;
 use parking_lot::Mutex;
+
+pub(super) use helpers::Helpers;
 
 use super::env::Run;
 use super::host::Timed;
@@ -92,6 +96,7 @@ pub(super) fn beside_helpers(
     let can_be_refused = can_be_refused();
     let help = || {
         let _part = can_be_refused.then(|| Statement::holding(held_before));
+        let held_at_start = held();
         run.settings.apply_memory_limit();
         let waiter = Timed {
             host: &Helper(&has_failed),
@@ -102,7 +107,7 @@ pub(super) fn beside_helpers(
             let done = help(waiter);
             interrupt::confirm().and(done)
         }));
-        held_by_helpers.fetch_add(held().saturating_sub(held_before), Ordering::Relaxed);
+        held_by_helpers.fetch_add(held().saturating_sub(held_at_start), Ordering::Relaxed);
     };
     let own = || {
         note(waiter.watch(|| {
@@ -111,7 +116,7 @@ pub(super) fn beside_helpers(
         }));
     };
     let poll = || note(waiter.check());
-    with_helpers("aurora-sql", count - 1, help, own, poll);
+    run.helpers.share(count - 1, &help, own, poll);
     Statement::adopt(held_by_helpers.load(Ordering::Relaxed));
     failure.into_inner().map_or(Ok(()), Err)
 }
