@@ -1,6 +1,7 @@
 //! ORDER BY, of all rows or of the first ones only.
 
 mod packed;
+mod places;
 pub(super) mod sorter;
 
 use aurora_datum::{Datum, Result};

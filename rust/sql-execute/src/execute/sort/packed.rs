@@ -8,13 +8,13 @@
 //!
 //! The first key that does not fit, or that has no exact number, gives its highest bits. The rows then decide the ties.
 
+use std::borrow::Borrow;
 use std::mem::discriminant;
 
 use aurora_datum::Datum;
 use aurora_datum::mysql_dates::{date_floor, datetime_floor};
 
 use super::sorter::Direction;
-use crate::execute::rows::Rows;
 
 /// Numbers with more decimals, or larger ones, are slow to scale and would not fit.
 const SCALE_MAX: u16 = 30;
@@ -67,15 +67,15 @@ struct Range {
 
 impl Range {
     /// `None` if a value has no number.
-    fn of(rows: &Rows<'_>, column: usize) -> Option<Range> {
-        let values = || rows.iter().map(|row| &row[column]);
-        let first = values().find(|value| !value.is_null());
-        let scale_of = |value: &Datum| match value {
+    fn of<V: Borrow<Datum>>(values: impl Iterator<Item = V> + Clone) -> Option<Range> {
+        let first = values.clone().find(|value| !V::borrow(value).is_null());
+        let first = first.as_ref().map(V::borrow);
+        let scale_of = |value: V| match value.borrow() {
             Datum::Numeric(number) => number.scale(),
             _ => 0,
         };
         let scale = match first {
-            Some(Datum::Numeric(_)) => values().map(scale_of).max()?,
+            Some(Datum::Numeric(_)) => values.clone().map(scale_of).max()?,
             _ => 0,
         };
         let (start, _) = first.map_or(Some((0, true)), |value| number_of(value, scale))?;
@@ -86,7 +86,8 @@ impl Range {
             has_null: false,
             is_exact: true,
         };
-        for value in values() {
+        for value in values {
+            let value: &Datum = value.borrow();
             if value.is_null() {
                 range.has_null = true;
                 continue;
@@ -105,8 +106,8 @@ impl Range {
     }
 
     #[inline]
-    fn code(&self, value: &Datum, direction: Direction) -> u128 {
-        let Some((number, _)) = number_of(value, self.scale) else {
+    fn code(&self, number: Option<i128>, direction: Direction) -> u128 {
+        let Some(number) = number else {
             return if direction.nulls_first {
                 0
             } else {
@@ -125,24 +126,53 @@ impl Range {
 /// The packed keys of a row, and the row's number.
 pub(super) type Place = (u64, usize);
 
-/// The place of each row, and whether rows with the same packed keys are equal in all keys.
-pub(super) fn places(rows: &Rows<'_>, order: &[Direction]) -> (Vec<Place>, bool) {
-    let mut places: Vec<Place> = (0..rows.len()).map(|row| (0, row)).collect();
-    let mut free = u64::BITS;
-    for (column, direction) in order.iter().enumerate() {
-        let Some(range) = (free > 0).then(|| Range::of(rows, column)).flatten() else {
-            return (places, false);
-        };
-        let needed = u128::BITS - range.code_max().leading_zeros();
-        let bits = needed.min(free);
-        for ((packed, _), row) in places.iter_mut().zip(rows.iter()) {
-            let code = range.code(&row[column], *direction) >> (needed - bits);
-            *packed = packed.checked_shl(bits).unwrap_or(0) | code as u64;
-        }
-        free -= bits;
-        if bits < needed || !range.is_exact {
-            return (places, false);
+/// The places of all rows, to which the keys are added from first to last.
+pub(super) struct PackedKeys {
+    pub places: Vec<Place>,
+    /// Whether rows with the same packed keys are equal in all keys so far. If not, later keys are ignored.
+    pub is_exact: bool,
+    free_bits: u32,
+}
+
+impl PackedKeys {
+    pub fn new(rows: usize) -> PackedKeys {
+        PackedKeys {
+            places: (0..rows).map(|row| (0, row)).collect(),
+            is_exact: true,
+            free_bits: u64::BITS,
         }
     }
-    (places, true)
+
+    /// Adds a key, of which `value` gives the value in a row.
+    pub fn add_values<V: Borrow<Datum>>(
+        &mut self,
+        value: impl Fn(usize) -> V,
+        direction: Direction,
+    ) {
+        if self.has_room()
+            && let Some(range) = Range::of((0..self.places.len()).map(&value))
+        {
+            self.add(&range, direction, |row| {
+                Some(number_of(value(row).borrow(), range.scale)?.0)
+            });
+        } else {
+            self.is_exact = false;
+        }
+    }
+
+    /// Whether another key can get any bits.
+    pub fn has_room(&self) -> bool {
+        self.is_exact && self.free_bits > 0
+    }
+
+    fn add(&mut self, range: &Range, direction: Direction, number: impl Fn(usize) -> Option<i128>) {
+        let needed = u128::BITS - range.code_max().leading_zeros();
+        let bits = needed.min(self.free_bits);
+        for (packed, row) in &mut self.places {
+            let code = range.code(number(*row), direction) >> (needed - bits);
+            *packed = packed.checked_shl(bits).unwrap_or(0) | code as u64;
+        }
+        self.free_bits -= bits;
+        self.is_exact = bits == needed && range.is_exact;
+    }
 }

@@ -8,16 +8,14 @@ use aurora_engine::{MERGED_RUNS_MAX, RunMerge, SortedRun};
 use aurora_memory::Spilling;
 use aurora_page::prefetch;
 
-use super::packed::{Place, places};
+use super::packed::{PackedKeys, Place};
+use super::places::sort_places;
 use crate::execute::env::Run;
 use crate::execute::host::Timed;
 use crate::execute::rows::{KeySet, Rows};
 use crate::execute::spill::{RowReader, SpillFile, SpilledRows};
-use crate::execute::threads::in_parallel;
 use crate::plan::SortKey;
 
-/// Rows that one thread sorts between two checks for an interrupt.
-const PIECE_ROWS: usize = 1 << 14;
 /// Rows that are written between two checks for an interrupt.
 const CHECK_ROWS: usize = 1024;
 /// Sorted rows lie anywhere in memory, so each is fetched this many rows before it is read.
@@ -157,33 +155,13 @@ impl<'p> Sorter<'p> {
 
     fn sort(&self, waiter: Timed<'_>) -> Result<Vec<Place>> {
         let (order, rows) = (&self.order, &self.rows);
-        let (mut places, is_exact) = places(rows, order);
-        let compare = |a: &Place, b: &Place| match is_exact || a.0 != b.0 {
-            true => a.0.cmp(&b.0),
-            false => compare_rows(order, rows.row(a.1), rows.row(b.1)),
-        };
-        let pieces = places.chunks_mut(PIECE_ROWS).collect();
-        in_parallel(self.run, waiter, pieces, |piece: &mut [Place], waiter| {
-            match is_exact {
-                true => piece.sort_by_key(|(packed, _)| *packed),
-                false => piece.sort_by(compare),
-            }
-            match piece.len() {
-                PIECE_ROWS => waiter.check(),
-                _ => Ok(()),
-            }
-        })?;
-        let mut sorted_rows = PIECE_ROWS;
-        while sorted_rows < places.len() {
-            let pairs = places
-                .chunks_mut(2 * sorted_rows)
-                .filter(|pair| pair.len() > sorted_rows);
-            in_parallel(self.run, waiter, pairs.collect(), |pair, waiter| {
-                merge_pair(waiter, pair, sorted_rows, compare)
-            })?;
-            sorted_rows *= 2;
+        let mut keys = PackedKeys::new(rows.len());
+        for (column, direction) in order.iter().enumerate() {
+            keys.add_values(|row| &rows.row(row)[column], *direction);
         }
-        Ok(places)
+        sort_places(self.run, waiter, keys, |a, b| {
+            compare_rows(order, rows.row(a), rows.row(b))
+        })
     }
 
     fn new_run(&mut self) -> Result<SpilledRows<'p>> {
@@ -230,35 +208,6 @@ impl<'p> Sorter<'p> {
         }
         Ok(())
     }
-}
-
-/// Merges the sorted places before `split` with those after it. Unlike the standard sort, it can be interrupted.
-fn merge_pair(
-    waiter: Timed<'_>,
-    places: &mut [Place],
-    split: usize,
-    compare: impl Fn(&Place, &Place) -> Ordering,
-) -> Result<()> {
-    let first = places[..split].to_vec();
-    let (mut left, mut right) = (0, split);
-    // What remains of the second part at the end is in its place.
-    while let Some(place) = first.get(left) {
-        let target = left + right - split;
-        if target.is_multiple_of(PIECE_ROWS) {
-            waiter.check()?;
-        }
-        if places
-            .get(right)
-            .is_some_and(|other| compare(other, place).is_lt())
-        {
-            places[target] = places[right];
-            right += 1;
-        } else {
-            places[target] = *place;
-            left += 1;
-        }
-    }
-    Ok(())
 }
 
 /// Rows in their order.
