@@ -71,7 +71,7 @@ impl<'p> BatchCall<'p> {
             if call.function.name == "count" {
                 return Ok(BatchCall::Count(Vec::new()));
             }
-            if let Some(sums) = Sums::of(call)? {
+            if let Some(sums) = Sums::of(call.function, &call.arguments)? {
                 return Ok(BatchCall::Sum(sums));
             }
         }

@@ -18,6 +18,7 @@ use aurora_datum::Result;
 
 pub(super) use call::{accumulator, skips};
 pub(super) use running::Running;
+pub(super) use sums::{Sums, Total};
 
 use super::batch::Output;
 use super::chunks::{Chunk, Shape, read_chunks};

@@ -1,11 +1,11 @@
 //! The sums and averages of integers and decimals in all groups of a table, added a vector at a time.
 
-use aurora_datum::{Body, Context, Datum, Numeric, Result, Type, cast, resolve_operator};
+use aurora_datum::{Body, Context, Datum, Function, Numeric, Result, Type, cast, resolve_operator};
 use rustc_hash::FxHashMap;
 
 use crate::execute::batch::{Kind, Vector};
 use crate::execute::env::internal;
-use crate::plan::AggregateCall;
+use crate::plan::Expr;
 
 /// A sum below this cannot overflow by adding 64-bit numbers.
 const SUM_MAX: u128 = 1 << 126;
@@ -14,10 +14,10 @@ const OTHER_BYTES: usize = 160;
 
 /// `digits / 10^scale`. As in SQL, its scale is the largest among the values.
 #[derive(Clone, Copy, Default)]
-struct Total {
-    digits: i128,
-    count: i64,
-    scale: u16,
+pub(in crate::execute) struct Total {
+    pub digits: i128,
+    pub count: i64,
+    pub scale: u16,
 }
 
 impl Total {
@@ -55,7 +55,7 @@ fn operator(name: &str) -> Result<Operator> {
     }
 }
 
-pub(super) struct Sums {
+pub(in crate::execute) struct Sums {
     totals: Vec<Total>,
     /// By group, the sum of the values that do not fit in its total, such as NaN.
     others: FxHashMap<u32, Datum>,
@@ -69,8 +69,8 @@ impl Sums {
     pub const GROUP_BYTES: usize = size_of::<Total>();
 
     /// `None` for any other aggregate.
-    pub fn of(call: &AggregateCall) -> Result<Option<Sums>> {
-        let (name @ ("sum" | "avg"), [argument]) = (call.function.name, &call.arguments[..]) else {
+    pub fn of(function: &Function, arguments: &[Expr]) -> Result<Option<Sums>> {
+        let (name @ ("sum" | "avg"), [argument]) = (function.name, arguments) else {
             return Ok(None);
         };
         if !argument.ty.is_integer() && argument.ty != Type::Numeric {
@@ -153,16 +153,31 @@ impl Sums {
     }
 
     pub fn result(&self, context: &Context, group: usize) -> Result<Datum> {
+        self.result_of(
+            context,
+            self.totals[group],
+            self.others.get(&(group as u32)),
+        )
+    }
+
+    /// The sum or the average of a total, and of the sum of the values that did not fit in it.
+    #[inline]
+    pub fn result_of(
+        &self,
+        context: &Context,
+        total: Total,
+        other: Option<&Datum>,
+    ) -> Result<Datum> {
         let Total {
             digits,
             count,
             scale,
-        } = self.totals[group];
+        } = total;
         if count == 0 {
             return Ok(Datum::Null);
         }
         let mut sum = Datum::Numeric(Numeric::new(digits, scale));
-        if let Some(other) = self.others.get(&(group as u32)) {
+        if let Some(other) = other {
             sum = (self.add)(context, &[sum, other.clone()])?;
         }
         match self.divide {

@@ -111,7 +111,7 @@ fn take_memo(env: &mut Env<'_, '_>, expr: &Expr, rows: usize) -> Option<Memo> {
 }
 
 /// Whether it runs a subquery, or reads the session or the database.
-pub(super) fn needs_statement(expr: &Expr) -> bool {
+pub(crate) fn needs_statement(expr: &Expr) -> bool {
     expr.contains(&|part| match &part.kind {
         ExprKind::Subquery(_) | ExprKind::Setting(_) => true,
         ExprKind::Call(function, _) => !matches!(function.body, Body::Scalar(_)),

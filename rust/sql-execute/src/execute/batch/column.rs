@@ -241,6 +241,10 @@ impl Column {
             }
     }
 
+    pub fn has_nulls(&self) -> bool {
+        self.nulls.contains(&true)
+    }
+
     #[inline]
     pub fn is_null(&self, row: usize) -> bool {
         self.nulls.get(row) == Some(&true)

@@ -48,8 +48,22 @@ fn compare_numbers(
     Some(a.iter().zip(&*b).map(|(a, b)| outcome(a.cmp(b))).collect())
 }
 
+/// Compares two rows of one column.
+#[inline]
+pub(crate) fn compare_within(column: &Column, a: usize, b: usize) -> Ordering {
+    match &column.data {
+        _ if column.is_null(a) || column.is_null(b) => column.is_null(a).cmp(&column.is_null(b)),
+        Data::Numbers(kind, numbers) if kind.sorts_like(&[numbers[a], numbers[b]]) => {
+            numbers[a].cmp(&numbers[b])
+        }
+        Data::Numbers(..) => column.datum(a).cmp(&column.datum(b)),
+        Data::Texts(texts) => texts.bytes(a).cmp(texts.bytes(b)),
+        Data::Values(values, _) => values[a].cmp(&values[b]),
+    }
+}
+
 /// Clears `same[i]` unless value `i` of `key` equals row `rows[i]` of `stored`. Null equals null.
-pub(super) fn keep_equal(key: &Vector, stored: &Column, rows: &[u32], same: &mut [bool]) {
+pub(crate) fn keep_equal(key: &Vector, stored: &Column, rows: &[u32], same: &mut [bool]) {
     let (own, rows) = (&*key.column, rows.iter().map(|row| *row as usize));
     let has_nulls = !own.nulls.is_empty() || !stored.nulls.is_empty();
     macro_rules! keep {

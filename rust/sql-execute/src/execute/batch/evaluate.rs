@@ -72,12 +72,12 @@ pub(super) fn evaluate_within<'p>(
 }
 
 /// The values of an expression that [`is_small`].
-fn evaluate<'p>(env: &mut Env<'_, 'p>, expr: &'p Expr, batch: &Batch) -> Result<Vector> {
+pub(crate) fn evaluate<'p>(env: &mut Env<'_, 'p>, expr: &'p Expr, batch: &Batch) -> Result<Vector> {
     evaluate_within(env, expr, batch, usize::MAX)
 }
 
 /// The rows for which all conditions are true, as a batch and by their numbers.
-pub(super) fn select<'p>(
+pub(crate) fn select<'p>(
     env: &mut Env<'_, 'p>,
     conditions: impl IntoIterator<Item = &'p Expr>,
     batch: Batch,
@@ -115,7 +115,7 @@ fn is_arithmetic(function: &Function, operands: &[Expr], ty: Type) -> bool {
 }
 
 /// Whether its values for a whole batch take little memory.
-fn is_small(expr: &Expr) -> bool {
+pub(crate) fn is_small(expr: &Expr) -> bool {
     match &expr.kind {
         ExprKind::Slot(_) | ExprKind::Constant(_) | ExprKind::Parameter(_) | ExprKind::Once(_) => {
             true
@@ -257,7 +257,7 @@ fn coalesce<'p>(env: &mut Env<'_, 'p>, operands: &'p [Expr], batch: &Batch) -> R
 }
 
 /// A vector of `len` values that has the given ones in some rows, and nulls in the others.
-pub(super) fn spread(values: &Vector, rows: &[u32], len: usize) -> Vector {
+pub(crate) fn spread(values: &Vector, rows: &[u32], len: usize) -> Vector {
     let mut merged = Merged::new(len);
     merged.add(rows, values);
     merged.finish()
@@ -285,26 +285,26 @@ impl Rest {
 }
 
 /// A vector that is put together from parts. A row has the value of the last part that lists it, or else null.
-struct Merged {
+pub(crate) struct Merged {
     /// The values of all parts.
     values: Column,
     places: Vec<u32>,
 }
 
 impl Merged {
-    fn new(len: usize) -> Merged {
+    pub fn new(len: usize) -> Merged {
         let (values, places) = (Column::default(), vec![ABSENT; len]);
         Merged { values, places }
     }
 
-    fn add(&mut self, rows: &[u32], values: &Vector) {
+    pub fn add(&mut self, rows: &[u32], values: &Vector) {
         for (row, place) in rows.iter().zip(self.values.len() as u32..) {
             self.places[*row as usize] = place;
         }
         values.append_to(&mut self.values);
     }
 
-    fn finish(mut self) -> Vector {
+    pub fn finish(mut self) -> Vector {
         if self.places.contains(&ABSENT) {
             let null = self.values.len() as u32;
             self.values.push(&Datum::Null);

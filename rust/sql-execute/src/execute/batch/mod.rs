@@ -15,6 +15,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `column`, `vector` | the values of a column, a choice of its rows, and a batch of such choices |
+//! | `collected` | all rows of an input, by column |
 //! | `import` | columns from Arrow arrays |
 //! | `arithmetic`, `compare`, `by_rows`, `evaluate` | the values of expressions |
 //! | `hash`, `key_table` | the hashes of keys, and a table that numbers them |
@@ -26,6 +27,7 @@
 
 mod arithmetic;
 mod by_rows;
+mod collected;
 mod column;
 mod compare;
 mod drain;
@@ -40,15 +42,18 @@ mod probe;
 mod supply;
 mod vector;
 
-pub(super) use by_rows::Memo;
+pub(super) use by_rows::{Memo, needs_statement};
+pub(super) use collected::{Collected, KeyedLayout};
 pub(super) use column::{Column, Data, Kind};
+pub(super) use compare::{compare_within, keep_equal};
 pub(super) use drain::{drain, drain_while};
+pub(super) use evaluate::{Merged, evaluate, is_small, select, spread};
 pub(super) use hash::{ABSENT, hash_rows};
 pub(super) use import::Imported;
 pub(super) use join_index::{INDEX_BYTES_PER_ROW, JoinIndex, distinct_integers};
 pub(super) use key_table::KeyTable;
 pub(super) use local_groups::LocalGroups;
-pub(super) use morsel::{Morsel, Output, Stage};
+pub(super) use morsel::{Morsel, Output, Source, Stage};
 pub(super) use probe::ColumnTable;
 pub(super) use supply::{BatchRows, Packer, Supply, is_worth_packing};
-pub(super) use vector::{Batch, Vector};
+pub(super) use vector::{Batch, Vector, rows_where};

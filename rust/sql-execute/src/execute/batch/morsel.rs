@@ -70,7 +70,16 @@ impl<'p> Stage<'p> {
     }
 }
 
+/// Rows that the thread which runs their morsel computes or reads.
+pub(crate) trait Source<'p>: Send {
+    /// The next rows: at most those of one batch, and perhaps none.
+    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<Batch>;
+
+    fn is_done(&self) -> bool;
+}
+
 enum Waiting<'p> {
+    Source(Box<dyn Source<'p> + 'p>),
     Arrow(RecordBatch, Imported),
     Batch(Batch),
     Probe(Box<Probe<'p>>),
@@ -110,6 +119,10 @@ impl<'p> Morsel<'p> {
 
     pub fn of_batch(batch: Batch) -> Morsel<'p> {
         Morsel::new(Waiting::Batch(batch))
+    }
+
+    pub fn of_source(source: impl Source<'p> + 'p) -> Morsel<'p> {
+        Morsel::new(Waiting::Source(Box::new(source)))
     }
 
     fn new(rows: Waiting<'p>) -> Morsel<'p> {
@@ -168,6 +181,13 @@ impl<'p> Morsel<'p> {
         let mut batch = match rows {
             Waiting::Arrow(rows, imported) => imported.batch(&rows)?,
             Waiting::Batch(batch) => batch,
+            Waiting::Source(mut source) => {
+                let batch = source.next(env)?;
+                if !source.is_done() {
+                    waiting.push((first, Waiting::Source(source)));
+                }
+                batch
+            }
             Waiting::Probe(probe) => go_on(env, (first, probe), waiting, &mut removed)?,
         };
         for (position, stage) in self.stages.iter().enumerate().skip(first) {

@@ -1,5 +1,7 @@
 //! Which operators give morsels, and the conversions between rows and batches where the two paths meet.
 
+use std::ops::Range;
+
 use aurora_datum::{Datum, Result, Type};
 
 use super::column::Column;
@@ -27,6 +29,16 @@ impl Run {
     /// The usual number of rows in a batch.
     pub(in crate::execute) fn batch_rows(&self) -> usize {
         (self.memory.for_buffers() / BUFFER_BYTES_PER_ROW).clamp(BATCH_ROWS_MIN, BATCH_ROWS_MAX)
+    }
+
+    /// Cuts rows into batches.
+    pub(in crate::execute) fn batch_ranges(
+        &self,
+        rows: Range<usize>,
+    ) -> impl Iterator<Item = Range<usize>> {
+        let (step, end) = (self.batch_rows(), rows.end);
+        rows.step_by(step)
+            .map(move |start| start..end.min(start + step))
     }
 
     /// The size at which a batch of large values ends early.

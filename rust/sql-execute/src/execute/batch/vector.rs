@@ -156,6 +156,13 @@ impl Vector {
         }
     }
 
+    pub fn slice(&self, rows: Range<usize>) -> Vector {
+        Vector {
+            column: self.column.clone(),
+            picks: self.picks.slice(rows),
+        }
+    }
+
     /// The most that [`Vector::append_to`] adds to the size of a column. Another form can turn all values into `Datum`s.
     pub fn bytes_for(&self, target: &Column) -> usize {
         let as_datums = |column: &Column, count: usize| match &column.data {
@@ -317,7 +324,7 @@ impl Batch {
 
 /// The positions of the entries that pass a test.
 #[inline]
-pub(super) fn rows_where<T: Copy>(entries: &[T], test: impl Fn(T) -> bool) -> Vec<u32> {
+pub(crate) fn rows_where<T: Copy>(entries: &[T], test: impl Fn(T) -> bool) -> Vec<u32> {
     // Writing every position and counting only those that pass needs no branch, which the CPU could not predict.
     let (mut rows, mut count) = (vec![0; entries.len()], 0);
     for (row, entry) in entries.iter().enumerate() {

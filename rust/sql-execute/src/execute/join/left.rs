@@ -4,8 +4,9 @@ use std::collections::VecDeque;
 
 use aurora_datum::Result;
 
-use super::columns::Collected;
-use crate::execute::batch::{BatchRows, Morsel, Output, Supply, drain_while};
+use crate::execute::batch::{
+    BatchRows, Collected, INDEX_BYTES_PER_ROW, Morsel, Output, Supply, drain_while,
+};
 use crate::execute::env::Env;
 use crate::execute::operator::{Node, output_slots};
 use crate::execute::parallel_query::key_filter::{INTEGER_KEYS_MAX, KEYS_MAX, KeyFilter};
@@ -81,7 +82,10 @@ impl<'p> LeftSide<'p> {
         let (run, slots) = (env.run, output_slots(&join.left));
         let keys = join.keys.iter().map(|(left, _)| Output::Value(left));
         let outputs: Vec<_> = keys.chain(slots.iter().map(Output::kept)).collect();
-        let (mut rows, mut refused) = (Collected::new(run, outputs.len()), None);
+        let (mut rows, mut refused) = (
+            Collected::new(run, outputs.len(), INDEX_BYTES_PER_ROW),
+            None,
+        );
         let rest = drain_while(env, &mut self.input, outputs, |_, batch| {
             let fits = rows.len < INTEGER_KEYS_MAX && rows.append(run, &batch)?;
             refused = (!fits).then(|| Morsel::of_batch(batch));

@@ -296,8 +296,9 @@ impl<'p> NearestScan<'p> {
             Direction::of(&SortKey::ascending(nearest.distance.clone())),
         );
         let rows = Node::unordered(self.scan);
-        self.sorted =
-            SortedRuns::new(rows, std::iter::once(key), 0, &nearest.slots).open(env, usize::MAX)?;
+        let mut runs = SortedRuns::new(rows, std::iter::once(key), 0, &nearest.slots);
+        runs.open(env)?;
+        self.sorted = runs.next(env, usize::MAX)?;
         self.next_round = Round::Ended;
         Ok(())
     }

@@ -1,5 +1,6 @@
 //! ORDER BY, of all rows or of the first ones only.
 
+pub(super) mod columns;
 mod packed;
 mod places;
 pub(super) mod sorter;
@@ -23,7 +24,7 @@ const RUN_ROWS_MIN: usize = 32;
 /// Sorts an input whose first keys may be in order already. It then sorts one run at a time, and a run ends where one of
 /// those keys changes. Its rows have the values of the keys and then the kept slots.
 pub(super) struct SortedRuns<'p> {
-    input: Node<'p>,
+    pub input: Node<'p>,
     shape: ValuesAndSlots<'p, 'p>,
     order: Vec<Direction>,
     presorted: usize,
@@ -101,11 +102,16 @@ impl<'p> SortedRuns<'p> {
         }
     }
 
-    /// Runs the input from its start, and returns the first run.
-    pub fn open(&mut self, env: &mut Env<'_, 'p>, first: usize) -> Result<Option<Sorted<'p>>> {
+    /// Runs the input from its start.
+    pub fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
         (self.ahead, self.has_ended) = (None, false);
-        self.input.open(env)?;
-        self.next(env, first)
+        self.input.open(env)
+    }
+
+    /// Leaves the open input to the caller. There are no more runs.
+    pub fn bypass(&mut self) -> &mut Node<'p> {
+        self.has_ended = true;
+        &mut self.input
     }
 
     /// The next run. Only its `first` rows are certain to be there.
@@ -209,7 +215,8 @@ impl<'p> Operator<'p> for Sort<'p> {
             .and_then(|first| usize::try_from(first).ok())
             .unwrap_or(usize::MAX);
         self.rows = None;
-        self.rows = self.runs.open(env, self.wanted)?;
+        self.runs.open(env)?;
+        self.rows = self.runs.next(env, self.wanted)?;
         Ok(())
     }
 

@@ -160,6 +160,25 @@ impl PackedKeys {
         }
     }
 
+    /// Adds a key that sorts as these numbers do, where `None` is null. There must be room for it.
+    pub fn add_numbers(&mut self, number: impl Fn(usize) -> Option<i64>, direction: Direction) {
+        let (mut least, mut greatest, mut has_null) = (i64::MAX, i64::MIN, false);
+        for row in 0..self.places.len() {
+            match number(row) {
+                Some(number) => (least, greatest) = (least.min(number), greatest.max(number)),
+                None => has_null = true,
+            }
+        }
+        let range = Range {
+            scale: 0,
+            least: least.min(greatest).into(),
+            greatest: greatest.into(),
+            has_null,
+            is_exact: true,
+        };
+        self.add(&range, direction, |row| number(row).map(i128::from));
+    }
+
     /// Whether another key can get any bits.
     pub fn has_room(&self) -> bool {
         self.is_exact && self.free_bits > 0

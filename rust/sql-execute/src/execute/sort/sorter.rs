@@ -38,12 +38,22 @@ impl Direction {
 
     #[inline]
     pub fn compare(self, a: &Datum, b: &Datum) -> Ordering {
-        let is_reversed = if a.is_null() || b.is_null() {
+        self.apply(a.cmp(b), a.is_null() || b.is_null())
+    }
+
+    /// Converts the ordering of two values from that of [`Datum`].
+    #[inline]
+    pub(super) fn apply(self, ordering: Ordering, has_null: bool) -> Ordering {
+        let is_reversed = if has_null {
             self.nulls_first
         } else {
             self.descending
         };
-        if is_reversed { b.cmp(a) } else { a.cmp(b) }
+        if is_reversed {
+            ordering.reverse()
+        } else {
+            ordering
+        }
     }
 }
 

@@ -26,9 +26,30 @@ pub(super) struct Partition<'p> {
 }
 
 #[derive(Clone, Copy, PartialEq)]
-enum Side {
+pub(super) enum Side {
     Start,
     End,
+}
+
+impl Side {
+    /// This bound of a frame, at a [`distance`] from one of `count` rows or peer groups.
+    #[inline]
+    pub fn moved(self, from: usize, distance: i64, count: usize) -> usize {
+        let from = (from + usize::from(self == Side::End)) as i64;
+        from.saturating_add(distance).clamp(0, count as i64) as usize
+    }
+}
+
+/// How many rows or peer groups a bound is ahead of the current one.
+pub(super) fn distance(bound: &FrameBound, offset: &Datum, side: Side) -> i64 {
+    match bound {
+        FrameBound::Unbounded if side == Side::Start => i64::MIN,
+        FrameBound::Unbounded => i64::MAX,
+        FrameBound::CurrentRow => 0,
+        FrameBound::Offset { preceding, .. } => {
+            integer_of(offset).unwrap_or(0) * if *preceding { -1 } else { 1 }
+        }
+    }
 }
 
 /// The offsets of a frame's start and end; null for a bound that has none.
@@ -205,7 +226,6 @@ impl<'p> Partition<'p> {
     ) -> Result<usize> {
         let distance = match bound {
             FrameBound::Unbounded => return Ok(if side == Side::Start { 0 } else { self.len() }),
-            FrameBound::CurrentRow => 0,
             FrameBound::Offset {
                 edge: Some(edge),
                 preceding,
@@ -213,18 +233,12 @@ impl<'p> Partition<'p> {
             } if unit == FrameUnit::Range => {
                 return self.bound_by_value(env, (edge, *preceding, side), row);
             }
-            FrameBound::Offset { preceding, .. } => {
-                integer_of(offset).unwrap_or(0) * if *preceding { -1 } else { 1 }
-            }
-        };
-        let moved = |from: usize, limit: usize| {
-            let from = (from + usize::from(side == Side::End)) as i64;
-            from.saturating_add(distance).clamp(0, limit as i64) as usize
+            _ => distance(bound, offset, side),
         };
         Ok(match unit {
-            FrameUnit::Rows => moved(row, self.len()),
+            FrameUnit::Rows => side.moved(row, distance, self.len()),
             FrameUnit::Range | FrameUnit::Groups => {
-                let group = moved(self.group(row)?, self.group_starts.len());
+                let group = side.moved(self.group(row)?, distance, self.group_starts.len());
                 self.group_start(group)?
             }
         })

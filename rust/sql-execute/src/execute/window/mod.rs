@@ -1,32 +1,59 @@
 //! Window functions.
+//!
+//! | module | contents |
+//! |---|---|
+//! | `frame`, `positions` | one partition by rows, which can spill, and its frames |
+//! | `calculation` | any call on such a partition |
+//! | `batches` | a large input by column, and the common calls in loops on all cores |
 
+mod batches;
+mod calculation;
 mod frame;
 mod positions;
 
-use std::array::IntoIter;
-use std::iter::Flatten;
-use std::ops::Range;
+use std::sync::Arc;
 
-use aurora_datum::{Datum, Error, Function, Result, SqlState};
+use aurora_datum::{Datum, Result};
 
-use super::aggregate::{Running, accumulator, skips};
-use super::env::{Env, Run};
-use super::expression::integer_of;
+use super::batch::{BatchRows, Morsel, Supply};
+use super::env::{Env, Run, internal};
 use super::operator::{Node, Operator};
 use super::rows::restore;
 use super::sort::SortedRuns;
 use super::sort::sorter::{Direction, Sorted};
 use super::spill::RowQueue;
-use super::window::frame::{Offsets, Partition, offsets};
-use super::window::positions::Positions;
-use crate::plan::{Window, WindowCall, WindowFunction};
+use crate::plan::{Expr, Plan, Window};
+use batches::{Loop, Morsels, SortedColumns, SortedInput};
+use calculation::Calculation;
+use frame::{Offsets, Partition, offsets};
 
-/// It computes one partition at a time. The sort, the partition and the results can all spill.
+/// The partition keys, then the sort keys.
+fn sort_keys(plan: &Window) -> impl Iterator<Item = (&Expr, Direction)> {
+    let partition = plan.partition.iter().map(|key| (key, Direction::default()));
+    partition.chain(
+        plan.order
+            .iter()
+            .map(|key| (&key.value, Direction::of(key))),
+    )
+}
+
+/// The sorted rows after the current partition.
+enum Unread<'p> {
+    Nothing,
+    /// The rest of one run. A row has the keys, then the kept slots.
+    Run(Sorted<'p>),
+    /// With the next position, and a buffer for its row.
+    Columns(Arc<SortedColumns<'p>>, usize, Vec<Datum>),
+    /// All calls have loops. The second part is for a reader of rows.
+    Morsels(Morsels<'p>, Box<BatchRows<'p>>),
+}
+
+/// Unless it gives morsels, it computes one partition at a time. The sort, the partition and the results can then spill.
 pub(super) struct WindowScan<'p> {
     plan: &'p Window,
     runs: SortedRuns<'p>,
-    /// The rows of the run after the current partition: the partition keys, the sort keys, then the kept slots.
-    sorted: Option<Sorted<'p>>,
+    unread: Unread<'p>,
+    supply: Supply,
     offsets: Vec<Offsets>,
     partition: Partition<'p>,
     /// The results of each call on the partition. If there are fewer results than rows, the last one repeats.
@@ -36,16 +63,12 @@ pub(super) struct WindowScan<'p> {
 
 impl<'p> WindowScan<'p> {
     pub fn new(run: &'p Run, plan: &'p Window) -> WindowScan<'p> {
-        let partition = plan.partition.iter().map(|key| (key, Direction::default()));
-        let order = plan
-            .order
-            .iter()
-            .map(|key| (&key.value, Direction::of(key)));
-        let (input, keys) = (Node::new(run, &plan.input), partition.chain(order));
+        let (input, keys) = (Node::new(run, &plan.input), sort_keys(plan));
         WindowScan {
             plan,
             runs: SortedRuns::new(input, keys, plan.presorted, &plan.keep),
-            sorted: None,
+            unread: Unread::Nothing,
+            supply: Supply::Rows,
             offsets: Vec::new(),
             partition: Partition::new(run, plan),
             results: Vec::new(),
@@ -59,23 +82,77 @@ impl<'p> WindowScan<'p> {
         self.next = 0;
     }
 
-    fn next_partition(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
-        self.discard_partition();
-        while let Some(sorted) = &mut self.sorted {
-            match sorted.peek() {
-                Some(row) => {
-                    env.tick()?;
-                    if !self.partition.add(env, row)? {
-                        break;
-                    }
-                    sorted.advance()?;
-                }
-                None => {
-                    self.sorted = None;
-                    self.sorted = self.runs.next(env, usize::MAX)?;
+    fn takes_batches(&mut self, run: &Run) -> bool {
+        let plan = self.plan;
+        // Partitions that arrive in order are streamed, so that a limit can end the input early.
+        let reads_all = plan.presorted == 0
+            || plan.partition.is_empty()
+            || matches!(plan.input, Plan::Window(_))
+                && self.runs.input.supply(run) == Supply::Streamed;
+        reads_all
+            && self
+                .runs
+                .input
+                .is_batched(run, sort_keys(plan).map(|(key, _)| key))
+    }
+
+    fn read_batches(&mut self, env: &mut Env<'_, 'p>) -> Result<Unread<'p>> {
+        let columns = match SortedInput::read(env, self.plan, self.runs.bypass())? {
+            SortedInput::Columns(columns) => columns,
+            SortedInput::Rows(rows) => return Ok(Unread::Run(rows)),
+        };
+        let calls = self.plan.calls.iter().zip(&self.offsets);
+        let loops: Option<Vec<_>> = calls
+            .map(|(call, offsets)| Loop::of(env, call, offsets))
+            .collect();
+        let Some(loops) = loops else {
+            return Ok(Unread::Columns(columns, 0, Vec::new()));
+        };
+        self.supply = loops
+            .iter()
+            .map(|call| call.supply)
+            .fold(Supply::Streamed, Supply::min);
+        Ok(Unread::Morsels(
+            Morsels::new(columns, loops),
+            Box::default(),
+        ))
+    }
+
+    fn next_run(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        self.unread = Unread::Nothing;
+        self.unread = self
+            .runs
+            .next(env, usize::MAX)?
+            .map_or(Unread::Nothing, Unread::Run);
+        Ok(())
+    }
+
+    fn fill_partition(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
+        loop {
+            env.tick()?;
+            match &mut self.unread {
+                Unread::Nothing => return Ok(()),
+                Unread::Run(sorted) => match sorted.peek() {
+                    Some(row) if self.partition.add(env, row)? => sorted.advance()?,
+                    Some(_) => return Ok(()),
+                    None => self.next_run(env)?,
+                },
+                Unread::Columns(columns, position, row) => match columns.read_row(*position, row) {
+                    true if self.partition.add(env, row)? => *position += 1,
+                    true => return Ok(()),
+                    false => self.unread = Unread::Nothing,
+                },
+                // The loops could raise an error in a partition that the reader does not reach.
+                Unread::Morsels(morsels, _) => {
+                    self.unread = Unread::Columns(morsels.input.clone(), 0, Vec::new())
                 }
             }
         }
+    }
+
+    fn next_partition(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        self.discard_partition();
+        self.fill_partition(env)?;
         if self.partition.len() == 0 {
             return Ok(false);
         }
@@ -100,12 +177,24 @@ impl<'p> Operator<'p> for WindowScan<'p> {
             .map(|call| offsets(env, &call.frame))
             .collect::<Result<_>>()?;
         self.discard_partition();
-        self.sorted = None;
-        self.sorted = self.runs.open(env, usize::MAX)?;
+        (self.unread, self.supply) = (Unread::Nothing, Supply::Rows);
+        self.runs.open(env)?;
+        if !self.takes_batches(env.run) {
+            return self.next_run(env);
+        }
+        self.unread = self.read_batches(env)?;
         Ok(())
     }
 
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        if let (Unread::Morsels(morsels, rows), Supply::Streamed) = (&mut self.unread, self.supply)
+        {
+            let has_row = rows.next(env, |env| Ok(morsels.next(env.run)))?;
+            if !has_row {
+                self.unread = Unread::Nothing;
+            }
+            return Ok(has_row);
+        }
         if self.next == self.partition.len() && !self.next_partition(env)? {
             return Ok(false);
         }
@@ -117,206 +206,19 @@ impl<'p> Operator<'p> for WindowScan<'p> {
         self.next += 1;
         Ok(true)
     }
-}
 
-/// One call on one partition.
-struct Calculation<'w, 'p> {
-    call: &'p WindowCall,
-    offsets: &'w Offsets,
-    partition: &'w mut Partition<'p>,
-}
-
-impl<'p> Calculation<'_, 'p> {
-    fn results(&mut self, env: &mut Env<'_, 'p>) -> Result<RowQueue<'p>> {
-        if let WindowFunction::Aggregate(function) = self.call.function {
-            return self.aggregate(env, function);
-        }
-        let mut results = RowQueue::new(env.run, 1);
-        for row in 0..self.partition.len() {
-            env.tick()?;
-            let result = self.result(env, row)?;
-            results.hold(env, [result])?;
-        }
-        Ok(results)
+    fn supply(&mut self, _: &Run) -> Supply {
+        self.supply
     }
 
-    fn result(&mut self, env: &mut Env<'_, 'p>, row: usize) -> Result<Datum> {
-        let count = self.partition.len();
-        let target = match self.call.function {
-            WindowFunction::RowNumber => return Ok(Datum::Int(row as i64 + 1)),
-            WindowFunction::Rank => {
-                return Ok(Datum::Int(self.partition.peers(row)?.start as i64 + 1));
-            }
-            WindowFunction::DenseRank => {
-                return Ok(Datum::Int(self.partition.group(row)? as i64 + 1));
-            }
-            WindowFunction::PercentRank => {
-                return Ok(Datum::Float8(
-                    self.partition.peers(row)?.start as f64 / (count - 1).max(1) as f64,
-                ));
-            }
-            WindowFunction::CumeDist => {
-                return Ok(Datum::Float8(
-                    self.partition.peers(row)?.end as f64 / count as f64,
-                ));
-            }
-            WindowFunction::Ntile => {
-                let buckets = self.positive(
-                    env,
-                    0,
-                    0,
-                    ("ntile", SqlState::INVALID_ARGUMENT_FOR_NTILE_FUNCTION),
-                )?;
-                return Ok(buckets.map_or(Datum::Null, |buckets| {
-                    Datum::Int(bucket_of(row, count, buckets) as i64)
-                }));
-            }
-            WindowFunction::Lag => return self.neighbour(env, row, -1),
-            WindowFunction::Lead => return self.neighbour(env, row, 1),
-            WindowFunction::FirstValue => self.frame_rows(env, row)?.next(),
-            WindowFunction::LastValue => self.frame_rows(env, row)?.next_back(),
-            WindowFunction::NthValue => {
-                let place = self.positive(
-                    env,
-                    1,
-                    row,
-                    (
-                        "nth_value",
-                        SqlState::INVALID_ARGUMENT_FOR_NTH_VALUE_FUNCTION,
-                    ),
-                )?;
-                let mut frame = self.frame_rows(env, row)?;
-                place.and_then(|place| frame.nth(place - 1))
-            }
-            WindowFunction::Aggregate(_) => None,
+    fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
+        let Unread::Morsels(morsels, _) = &mut self.unread else {
+            return Err(internal("a window of rows is read in batches"));
         };
-        target.map_or(Ok(Datum::Null), |target| self.argument(env, 0, target))
-    }
-
-    fn frame(&mut self, env: &mut Env<'_, 'p>, row: usize) -> Result<[Range<usize>; 3]> {
-        let (partition, frame) = (&mut *self.partition, &self.call.frame);
-        let bounded = partition.frame(env, frame, self.offsets, row)?;
-        partition.without(frame.exclusion, bounded, row)
-    }
-
-    fn frame_rows(
-        &mut self,
-        env: &mut Env<'_, 'p>,
-        row: usize,
-    ) -> Result<Flatten<IntoIter<Range<usize>, 3>>> {
-        Ok(self.frame(env, row)?.into_iter().flatten())
-    }
-
-    fn argument(&mut self, env: &mut Env<'_, 'p>, position: usize, row: usize) -> Result<Datum> {
-        self.partition.restore(env, row)?;
-        self.call
-            .arguments
-            .get(position)
-            .map_or(Ok(Datum::Null), |argument| env.value(argument))
-    }
-
-    fn positive(
-        &mut self,
-        env: &mut Env<'_, 'p>,
-        position: usize,
-        row: usize,
-        (name, state): (&str, SqlState),
-    ) -> Result<Option<usize>> {
-        match integer_of(&self.argument(env, position, row)?) {
-            Some(..=0) => Err(Error::new(
-                state,
-                format!("argument of {name} must be greater than zero"),
-            )),
-            value => Ok(value.map(|value| value as usize)),
+        let morsel = morsels.next(env.run);
+        if morsel.is_none() {
+            self.unread = Unread::Nothing;
         }
-    }
-
-    fn neighbour(&mut self, env: &mut Env<'_, 'p>, row: usize, direction: i64) -> Result<Datum> {
-        let Some(distance) = integer_of(&self.argument(env, 1, row)?) else {
-            return Ok(Datum::Null);
-        };
-        match usize::try_from(
-            distance
-                .saturating_mul(direction)
-                .saturating_add(row as i64),
-        ) {
-            Ok(target) if target < self.partition.len() => self.argument(env, 0, target),
-            _ => self.argument(env, 2, row),
-        }
-    }
-
-    /// The accumulator is carried over from row to row while the frame only grows at its end.
-    fn aggregate(&mut self, env: &mut Env<'_, 'p>, function: &Function) -> Result<RowQueue<'p>> {
-        let (mut arguments, mut counted) = self.aggregate_inputs(env, function)?;
-        let (call, mut results) = (self.call, RowQueue::new(env.run, 1));
-        let start =
-            |env: &mut Env<'_, 'p>| Running::new(env, accumulator(function)?, &call.arguments);
-        let (mut state, mut added, mut result) = (start(env)?, 0..0, Datum::Null);
-        let mut has_gap = false;
-        for row in 0..self.partition.len() {
-            env.tick()?;
-            let [frame, own, after] = self.frame(env, row)?;
-            let had_gap = std::mem::replace(&mut has_gap, !(own.is_empty() && after.is_empty()));
-            let mut has_changed = row == 0;
-            if had_gap || frame.start != added.start || frame.end < added.end {
-                (state, added, has_changed) = (start(env)?, frame.start..frame.start, true);
-            }
-            for part in [added.end..frame.end, own, after] {
-                if part.is_empty() {
-                    continue;
-                }
-                for number in counted.get(part.start)?..counted.get(part.end)? {
-                    env.tick()?;
-                    state.add(env, arguments.row(number)?)?;
-                    has_changed = true;
-                }
-            }
-            added = frame;
-            if has_changed {
-                // Repeats are stored only now, so an aggregate of the whole partition is stored once.
-                while results.len() < row {
-                    env.tick()?;
-                    results.hold(env, [result.clone()])?;
-                }
-                result = state.result(env)?;
-                results.hold(env, [result.clone()])?;
-            }
-        }
-        Ok(results)
-    }
-
-    /// The arguments of the rows that the aggregate takes, and how many of those come before each row and the end.
-    fn aggregate_inputs(
-        &mut self,
-        env: &mut Env<'_, 'p>,
-        function: &Function,
-    ) -> Result<(RowQueue<'p>, Positions)> {
-        let mut arguments = RowQueue::new(env.run, self.call.arguments.len());
-        let (mut counted, mut values) = (Positions::default(), Vec::new());
-        if self.partition.is_spilled() {
-            counted.spill(env.run);
-        }
-        counted.push(0)?;
-        for row in 0..self.partition.len() {
-            env.tick()?;
-            self.partition.restore(env, row)?;
-            if env.passes(&self.call.filter)? {
-                env.values(&self.call.arguments, &mut values)?;
-                if !skips(function, &values) {
-                    arguments.hold(env, values.drain(..))?;
-                }
-            }
-            counted.push(arguments.len())?;
-        }
-        Ok((arguments, counted))
-    }
-}
-
-/// Counted from 1. The first `count % buckets` buckets have one row more than the others.
-fn bucket_of(row: usize, count: usize, buckets: usize) -> usize {
-    let (size, large) = (count / buckets, count % buckets);
-    match row.checked_sub(large * (size + 1)) {
-        None => row / (size + 1) + 1,
-        Some(rest) => large + rest / size + 1,
+        Ok(morsel)
     }
 }

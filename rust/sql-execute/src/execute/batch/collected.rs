@@ -1,0 +1,110 @@
+//! Collects the batches of an input in one column for each value, within the memory limit.
+
+use std::sync::Arc;
+
+use aurora_datum::Result;
+
+use super::column::Column;
+use super::morsel::Output;
+use super::vector::Batch;
+use crate::execute::env::Run;
+use crate::execute::rows::Reservation;
+use crate::plan::{Expr, Slot};
+
+/// Row numbers have 32 bits.
+const ROWS_MAX: usize = 1 << 31;
+
+/// Rows in memory.
+pub(crate) struct Collected<'p> {
+    pub columns: Vec<Column>,
+    pub len: usize,
+    pub reserved: Reservation<'p>,
+    /// What the owner needs for each row besides its values, such as its part of an index.
+    row_bytes: usize,
+}
+
+impl<'p> Collected<'p> {
+    pub fn new(run: &'p Run, width: usize, row_bytes: usize) -> Collected<'p> {
+        Collected {
+            columns: (0..width).map(|_| Column::default()).collect(),
+            len: 0,
+            reserved: Reservation::new(&run.memory),
+            row_bytes,
+        }
+    }
+
+    /// Adds the rows if they fit. Returns whether they do.
+    pub fn append(&mut self, run: &Run, batch: &Batch) -> Result<bool> {
+        let (len, pairs) = (
+            self.len + batch.len,
+            batch.vectors.iter().zip(&self.columns),
+        );
+        let more: usize = pairs.map(|(vector, column)| vector.bytes_for(column)).sum();
+        let size = |columns: &[Column]| {
+            columns.iter().map(Column::bytes).sum::<usize>() + len * self.row_bytes
+        };
+        if len >= ROWS_MAX || run.memory.is_crowded_by(size(&self.columns) + more) {
+            return Ok(false);
+        }
+        for (vector, column) in batch.vectors.iter().zip(&mut self.columns) {
+            vector.append_to(column);
+        }
+        self.len = len;
+        self.reserved.grow_to(size(&self.columns)).map(|()| true)
+    }
+
+    /// The rows as a batch without slots, and their memory.
+    pub fn into_batch(self) -> (Batch, Reservation<'p>) {
+        let mut batch = Batch::new(self.len);
+        for column in self.columns {
+            batch.push(None, column.into());
+        }
+        (batch, self.reserved)
+    }
+}
+
+/// The columns of rows with a key: the kept slots, then the keys that are not among those.
+pub(crate) struct KeyedLayout<'p> {
+    pub outputs: Vec<Output<'p>>,
+    /// The column of each key.
+    pub keys: Vec<usize>,
+    kept: usize,
+}
+
+impl<'p> KeyedLayout<'p> {
+    pub fn new(keys: impl Iterator<Item = &'p Expr>, keep: &[Slot]) -> KeyedLayout<'p> {
+        let mut layout = KeyedLayout {
+            outputs: keep.iter().map(Output::kept).collect(),
+            keys: Vec::new(),
+            kept: keep.len(),
+        };
+        for key in keys {
+            let kept = keep.iter().position(|slot| key.as_slot() == Some(*slot));
+            layout.keys.push(kept.unwrap_or(layout.outputs.len()));
+            layout
+                .outputs
+                .extend(kept.is_none().then_some(Output::Value(key)));
+        }
+        layout
+    }
+
+    /// The column of each value in the rows of the row operators, which have all keys and then the kept slots.
+    pub fn row_columns(&self) -> Vec<usize> {
+        self.keys.iter().copied().chain(0..self.kept).collect()
+    }
+
+    /// Where each column is in such a row.
+    pub fn row_positions(&self) -> Vec<usize> {
+        let count = self.keys.len();
+        (count..count + self.kept)
+            .chain((0..count).filter(|key| self.keys[*key] >= self.kept))
+            .collect()
+    }
+
+    pub fn keys_and_kept(&self, columns: Vec<Column>) -> (Vec<Arc<Column>>, Vec<Arc<Column>>) {
+        let mut kept: Vec<_> = columns.into_iter().map(Column::shared).collect();
+        let keys = self.keys.iter().map(|at| kept[*at].clone()).collect();
+        kept.truncate(self.kept);
+        (keys, kept)
+    }
+}

@@ -1,0 +1,194 @@
+//! The input of a window by column. The values stay where they arrive, and only the row numbers are sorted.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use aurora_datum::{Datum, Result};
+
+use crate::execute::batch::{Batch, Collected, Column, KeyedLayout, Vector, drain, keep_equal};
+use crate::execute::env::Env;
+use crate::execute::operator::Node;
+use crate::execute::rows::Reservation;
+use crate::execute::sort::columns::{SORT_BYTES_PER_ROW, sort_columns};
+use crate::execute::sort::sorter::{Sorted, Sorter};
+use crate::execute::threads::in_parallel;
+use crate::execute::window::sort_keys;
+use crate::plan::Window;
+
+/// About the most that the result of a call takes. Its arguments reuse the memory of the sort.
+const RESULT_BYTES: usize = size_of::<Datum>() + size_of::<u32>();
+/// The rows whose keys one thread compares at a time.
+const PIECE_ROWS: usize = 1 << 14;
+
+pub(crate) enum SortedInput<'p> {
+    Columns(Arc<SortedColumns<'p>>),
+    /// It did not fit in memory. A row has the keys, then the kept slots.
+    Rows(Sorted<'p>),
+}
+
+impl<'p> SortedInput<'p> {
+    /// Reads an open input in batches.
+    pub fn read(
+        env: &mut Env<'_, 'p>,
+        plan: &'p Window,
+        input: &mut Node<'p>,
+    ) -> Result<SortedInput<'p>> {
+        let (run, layout) = (
+            env.run,
+            KeyedLayout::new(sort_keys(plan).map(|(key, _)| key), &plan.keep),
+        );
+        let row_bytes = SORT_BYTES_PER_ROW + plan.calls.len() * RESULT_BYTES;
+        let mut collected = Some(Collected::new(run, layout.outputs.len(), row_bytes));
+        let (order, row) = (
+            sort_keys(plan).map(|(_, direction)| direction),
+            layout.row_columns(),
+        );
+        let mut sorter = Sorter::new(run, order.collect(), row.len());
+        let mut sort_by_rows = |env: &mut Env<'_, 'p>, batch: &Batch| {
+            (0..batch.len).try_for_each(|index| {
+                env.tick()?;
+                sorter.push(
+                    env.waiter,
+                    row.iter().map(|at| batch.vectors[*at].datum(index)),
+                )
+            })
+        };
+        drain(
+            env,
+            input,
+            layout.outputs.clone(),
+            Batch::compact,
+            |env, batch| {
+                if let Some(rows) = &mut collected
+                    && rows.append(run, &batch)?
+                {
+                    return Ok(());
+                }
+                if let Some((held, _reserved)) = collected.take().map(Collected::into_batch) {
+                    let _spilling = aurora_memory::Spilling::begin();
+                    sort_by_rows(env, &held)?;
+                }
+                sort_by_rows(env, &batch)
+            },
+        )?;
+        Ok(match collected {
+            Some(rows) => {
+                SortedInput::Columns(Arc::new(SortedColumns::new(env, plan, &layout, rows)?))
+            }
+            None => SortedInput::Rows(sorter.finish(env.waiter)?),
+        })
+    }
+}
+
+/// Its methods take the positions of rows in the sorted order.
+pub(crate) struct SortedColumns<'p> {
+    plan: &'p Window,
+    /// The partition keys, then the sort keys.
+    keys: Vec<Arc<Column>>,
+    kept: Vec<Arc<Column>>,
+    /// The row of the columns at each position.
+    order: Vec<u32>,
+    /// Whether each position is in the partition of the one before it.
+    pub(super) same_partition: Vec<bool>,
+    _reserved: Reservation<'p>,
+}
+
+impl<'p> SortedColumns<'p> {
+    fn new(
+        env: &Env<'_, 'p>,
+        plan: &'p Window,
+        layout: &KeyedLayout<'p>,
+        rows: Collected<'p>,
+    ) -> Result<SortedColumns<'p>> {
+        let (keys, kept) = layout.keys_and_kept(rows.columns);
+        let directions = sort_keys(plan).map(|(_, direction)| direction);
+        let order = sort_columns(
+            env,
+            &Vec::from_iter(keys.iter().cloned().zip(directions)),
+            rows.len,
+        )?;
+        let mut same_partition = vec![true; rows.len];
+        if let [first, others @ ..] = &mut same_partition[..] {
+            *first = false;
+            let pieces = others.chunks_mut(PIECE_ROWS).enumerate().collect();
+            in_parallel(env.run, env.waiter, pieces, |(piece, same), waiter| {
+                keep_repeats(
+                    &keys[..plan.partition.len()],
+                    &order[piece * PIECE_ROWS..],
+                    same,
+                );
+                waiter.check()
+            })?;
+        }
+        Ok(SortedColumns {
+            plan,
+            keys,
+            kept,
+            order,
+            same_partition,
+            _reserved: rows.reserved,
+        })
+    }
+
+    /// Replaces `values` with the keys and the kept slots at a position. Returns false beyond the last.
+    pub fn read_row(&self, position: usize, values: &mut Vec<Datum>) -> bool {
+        let Some(row) = self.order.get(position) else {
+            return false;
+        };
+        values.clear();
+        values.extend(
+            self.keys
+                .iter()
+                .chain(&self.kept)
+                .map(|column| column.datum(*row as usize)),
+        );
+        true
+    }
+
+    /// The kept slots at some positions.
+    pub(super) fn batch(&self, positions: impl Iterator<Item = usize>) -> Batch {
+        let rows = Arc::new(Vec::from_iter(positions.map(|at| self.order[at])));
+        let mut batch = Batch::new(rows.len());
+        for (slot, column) in self.plan.keep.iter().zip(&self.kept) {
+            batch.push(Some(*slot), Vector::listed(column.clone(), rows.clone()));
+        }
+        batch
+    }
+
+    /// As many whole partitions as fit in `rows_max`, and at least one. `None` at the end.
+    pub(super) fn partitions_from(&self, start: usize, rows_max: usize) -> Option<Range<usize>> {
+        let len = self.order.len();
+        let limit = len.min(start + rows_max);
+        let mut ends = (start + 1..=limit).rev().chain(limit + 1..=len);
+        Some(start..ends.find(|end| self.same_partition.get(*end) != Some(&true))?)
+    }
+
+    /// Whether each position of some whole partitions is a peer of the one before it.
+    pub(super) fn same_peers(
+        &self,
+        env: &Env<'_, 'p>,
+        positions: Range<usize>,
+    ) -> Result<Vec<bool>> {
+        let (mut same, order) = (
+            self.same_partition[positions.clone()].to_vec(),
+            &self.order[positions],
+        );
+        for (piece, same) in same[1..].chunks_mut(PIECE_ROWS).enumerate() {
+            env.check_interrupt()?;
+            keep_repeats(
+                &self.keys[self.plan.partition.len()..],
+                &order[piece * PIECE_ROWS..],
+                same,
+            );
+        }
+        Ok(same)
+    }
+}
+
+/// Clears `same[i]` unless `rows[i]` and `rows[i + 1]` have equal keys.
+fn keep_repeats(keys: &[Arc<Column>], rows: &[u32], same: &mut [bool]) {
+    let later = Arc::new(rows[1..=same.len()].to_vec());
+    for key in keys {
+        keep_equal(&Vector::listed(key.clone(), later.clone()), key, rows, same);
+    }
+}
