@@ -55,7 +55,8 @@ pub(crate) fn drain_while<'p>(
             .map(Morsel::of_batch)
             .chain(task.morsel)
     });
-    Ok(rest.collect())
+    // The last morsel of the input may have been a barrier.
+    Ok(rest.chain([Morsel::barrier()]).collect())
 }
 
 type Take<'t, 'p, T> = &'t mut dyn FnMut(&mut Env<'_, 'p>, T) -> Result<bool>;
@@ -83,6 +84,7 @@ fn run<'p, T: Send>(
         outputs: outputs.into(),
         take,
         has_all: false,
+        is_at_barrier: false,
     };
     if reader.read(env, &board, threads > 1)? == Progress::NeedsHelpers {
         let (outer_slots, counts) = (env.slots.to_vec(), Mutex::new(Vec::new()));
@@ -202,6 +204,7 @@ struct Reader<'r, 't, 'p, T> {
     outputs: Arc<[Output<'p>]>,
     take: Take<'t, 'p, T>,
     has_all: bool,
+    is_at_barrier: bool,
 }
 
 impl<'p, T> Reader<'_, '_, 'p, T> {
@@ -219,7 +222,12 @@ impl<'p, T> Reader<'_, '_, 'p, T> {
             if may_get_helpers && shared.nth(PARALLEL_TASKS_MIN - 1).is_some() {
                 return Ok(Progress::NeedsHelpers);
             }
-            if !self.has_all && queue.tasks.len() < board.window / 2 {
+            let tasks_min = if self.is_at_barrier {
+                1
+            } else {
+                board.window / 2
+            };
+            if !self.has_all && queue.tasks.len() < tasks_min {
                 let tasks = MutexGuard::unlocked(&mut queue, || self.fetch(env))?;
                 queue.tasks.extend(tasks);
                 board.changed.notify_all();
@@ -257,8 +265,9 @@ impl<'p, T> Reader<'_, '_, 'p, T> {
 
     /// The next morsel of the input, as a task for each batch.
     fn fetch(&mut self, env: &mut Env<'_, 'p>) -> Result<Vec<Task<'p, T>>> {
-        let fetched = self.input.next_morsel(env)?;
+        let mut fetched = self.input.next_morsel(env)?;
         self.has_all = fetched.is_none();
+        self.is_at_barrier = fetched.take_if(|morsel| morsel.is_done()).is_some();
         let (mut tasks, mut rest) = (
             Vec::new(),
             fetched.map(|morsel| morsel.then(Stage::Project(self.outputs.clone()))),

@@ -133,11 +133,12 @@ fn part_of(hash: u64, parts: usize) -> usize {
 }
 
 impl JoinIndex {
-    /// The keys have no nulls. If `first_decides`, it may list only the first row with each key.
+    /// A key with a null is listed, but never found. If `first_decides`, it may list only the first row with each key.
     pub fn new(env: &Env<'_, '_>, keys: &[&Column], first_decides: bool) -> Result<JoinIndex> {
         if let [key] = keys
             && let Data::Numbers(kind, keys) = &key.data
             && kind.is_canonical()
+            && !key.has_nulls()
             && let Some(ranks) = Ranks::new(keys, env.run.batch_rows())
         {
             let is_identity = ranks.len == keys.len() && keys.is_sorted();
@@ -299,6 +300,7 @@ impl JoinIndex {
                 Some((own, key)) if own == *kind => ranks.rank(key),
                 _ => ABSENT,
             },
+            Numbering::Hashes(_) if key.iter().any(Datum::is_null) => ABSENT,
             Numbering::Hashes(parts) => find(parts, hash_key(key)),
         }
     }

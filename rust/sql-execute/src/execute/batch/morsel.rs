@@ -125,6 +125,15 @@ impl<'p> Morsel<'p> {
         Morsel::new(Waiting::Source(Box::new(source)))
     }
 
+    /// A morsel without rows. Its reader must finish all earlier morsels before it asks for the next.
+    pub fn barrier() -> Morsel<'p> {
+        Morsel {
+            stages: Vec::new(),
+            waiting: Vec::new(),
+            is_serial: false,
+        }
+    }
+
     fn new(rows: Waiting<'p>) -> Morsel<'p> {
         Morsel {
             stages: Vec::new(),
@@ -139,6 +148,7 @@ impl<'p> Morsel<'p> {
         self
     }
 
+    /// Only a barrier is done before it has run.
     pub(super) fn is_done(&self) -> bool {
         self.waiting.is_empty()
     }

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use aurora_datum::{Datum, Result};
 
@@ -13,18 +14,53 @@ use super::join_index::JoinIndex;
 use super::supply::Supply;
 use super::vector::{Batch, Vector, rows_where};
 use crate::execute::env::Env;
+use crate::execute::operator::output_slots;
 use crate::execute::rows::Reservation;
 use crate::plan::{Join, JoinKind};
 
-/// The right rows of a join that is not a full one.
+/// The right rows of a join.
 pub(crate) struct ColumnTable<'p> {
     pub join: &'p Join,
     pub index: JoinIndex,
     pub keys: Vec<Arc<Column>>,
-    /// For each kept slot. In a left join, a row of nulls follows the others.
+    /// For each kept slot. In a left or full join, a row of nulls follows the others.
     pub kept: Vec<Arc<Column>>,
     pub len: usize,
+    /// In a full join, whether each row has had a match. Otherwise empty.
+    pub matched: Vec<AtomicBool>,
     pub _reserved: Reservation<'p>,
+}
+
+impl ColumnTable<'_> {
+    #[inline]
+    pub fn mark_matched(&self, row: u32) {
+        // Storing only once keeps the threads from taking the cache line from each other.
+        if let Some(mark) = self.matched.get(row as usize)
+            && !mark.load(Ordering::Relaxed)
+        {
+            mark.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Those of some rows that have had no match in a full join, with nulls for the left side.
+    pub fn unmatched(&self, rows: Range<usize>) -> Batch {
+        let rows = rows.filter(|row| !self.matched[*row].load(Ordering::Relaxed));
+        let rows: Vec<_> = rows.map(|row| row as u32).collect();
+        let mut left = Batch::new(rows.len());
+        for slot in output_slots(&self.join.left) {
+            left.push(Some(slot), Vector::repeated(&Datum::Null, left.len));
+        }
+        self.attach(left, rows)
+    }
+
+    /// Adds one of its rows to each left row.
+    fn attach(&self, mut left: Batch, rows: Vec<u32>) -> Batch {
+        let rows = Arc::new(rows);
+        for (slot, column) in self.join.keep.iter().zip(&self.kept) {
+            left.push(Some(*slot), Vector::listed(column.clone(), rows.clone()));
+        }
+        left
+    }
 }
 
 /// Row numbers in the left batch, and those of their partners in the table.
@@ -100,18 +136,20 @@ impl<'p> Probe<'p> {
         let first = self.row;
         let mut pairs = self.candidates(env.run.batch_rows());
         *removed += self.keep_matches(env, &mut pairs)?;
-        if kind == JoinKind::Left {
+        if kind == JoinKind::Full {
+            pairs
+                .right
+                .iter()
+                .for_each(|row| self.table.mark_matched(*row));
+        }
+        if kind != JoinKind::Inner {
             pairs = self.with_unmatched(&pairs, first);
         }
         Ok(self.joined(pairs))
     }
 
     fn joined(&self, Pairs { left, right }: Pairs) -> Batch {
-        let (mut batch, right) = (self.batch.take(left), Arc::new(right));
-        for (slot, column) in self.table.join.keep.iter().zip(&self.table.kept) {
-            batch.push(Some(*slot), Vector::listed(column.clone(), right.clone()));
-        }
-        batch
+        self.table.attach(self.batch.take(left), right)
     }
 
     /// The next pairs whose keys have one number.

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use aurora_datum::{Datum, Result};
 
@@ -9,9 +10,10 @@ use super::probe::{Candidates, first_match_decides};
 use super::spilled::RightPartitions;
 use super::table::{JoinTable, join_hash};
 use crate::execute::batch::{
-    Batch, Collected, Column, ColumnTable, INDEX_BYTES_PER_ROW, JoinIndex, KeyedLayout, drain,
+    Batch, Collected, Column, ColumnTable, INDEX_BYTES_PER_ROW, JoinIndex, KeyedLayout, Morsel,
+    Stage, drain,
 };
-use crate::execute::env::Env;
+use crate::execute::env::{Env, Run};
 use crate::execute::operator::Node;
 use crate::plan::{Join, JoinKind};
 
@@ -32,9 +34,10 @@ pub(super) fn column_table<'p>(
         &keys,
         first_match_decides(join.kind) && join.conditions.is_empty(),
     )?;
+    let marks = if join.kind == JoinKind::Full { len } else { 0 };
     rows.reserved
-        .shrink((len * INDEX_BYTES_PER_ROW).saturating_sub(index.bytes()));
-    if join.kind == JoinKind::Left {
+        .shrink((len * INDEX_BYTES_PER_ROW).saturating_sub(index.bytes() + marks));
+    if matches!(join.kind, JoinKind::Left | JoinKind::Full) {
         rows.columns
             .iter_mut()
             .for_each(|column| column.push(&Datum::Null));
@@ -46,6 +49,7 @@ pub(super) fn column_table<'p>(
         keys,
         kept,
         len,
+        matched: (0..marks).map(|_| AtomicBool::new(false)).collect(),
         _reserved: rows.reserved,
     })
 }
@@ -83,7 +87,10 @@ pub(super) fn read_right<'p>(
         Collected::new(run, layout.outputs.len(), INDEX_BYTES_PER_ROW),
         None,
     );
-    let prepare = |batch: Batch| batch.without_nulls(&layout.keys).compact();
+    let prepare = |batch: Batch| match join.kind {
+        JoinKind::Full => batch.compact(),
+        _ => batch.without_nulls(&layout.keys).compact(),
+    };
     drain(env, right, layout.outputs.clone(), prepare, |env, batch| {
         if spilled.is_none() && !rows.append(run, &batch)? {
             let _spilling = aurora_memory::Spilling::begin();
@@ -127,11 +134,13 @@ pub(super) fn by_column<'p>(
     column_table(env, join, rows).map(Some)
 }
 
-/// The rows of a [`ColumnTable`] whose keys equal those of the current left row.
+/// The rows of a [`ColumnTable`] that match the current left row, or those of a morsel.
 pub(super) struct ColumnMatches<'p> {
     pub table: Arc<ColumnTable<'p>>,
     key: Vec<Datum>,
     positions: Range<u32>,
+    /// Once the left side of a full join has ended, the next row that may have had no match.
+    unmatched: Option<usize>,
 }
 
 impl<'p> ColumnMatches<'p> {
@@ -140,7 +149,34 @@ impl<'p> ColumnMatches<'p> {
             table: Arc::new(table),
             key: Vec::new(),
             positions: 0..0,
+            unmatched: None,
         }
+    }
+
+    /// Forgets the matches of the last run.
+    pub fn restart(&mut self) {
+        self.table
+            .matched
+            .iter()
+            .for_each(|mark| mark.store(false, Ordering::Relaxed));
+        self.unmatched = None;
+    }
+
+    /// The join of the next left morsel. After the last one, the right rows that a full join adds.
+    pub fn next_morsel(&mut self, run: &Run, left: Option<Morsel<'p>>) -> Option<Morsel<'p>> {
+        if let Some(left) = left {
+            return Some(left.then(Stage::Join(self.table.clone())));
+        }
+        let rows = run
+            .batch_ranges(self.unmatched.unwrap_or(0)..self.table.matched.len())
+            .next()?;
+        let Some(next) = &mut self.unmatched else {
+            // Morsels that still run can find more matches.
+            self.unmatched = Some(0);
+            return Some(Morsel::barrier());
+        };
+        *next = rows.end;
+        Some(Morsel::of_batch(self.table.unmatched(rows)))
     }
 }
 
@@ -170,5 +206,10 @@ impl<'p> Candidates<'p> for ColumnMatches<'p> {
             }
         }
         Ok(false)
+    }
+
+    fn mark_matched(&mut self) {
+        self.table
+            .mark_matched(self.table.index.row(self.positions.start - 1));
     }
 }

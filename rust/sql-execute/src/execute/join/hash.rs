@@ -12,7 +12,7 @@ use super::left::LeftSide;
 use super::probe::{Probe, needs_match};
 use super::spilled::{RightPartitions, SpilledJoin};
 use super::table::{JoinTable, Matches, join_hash};
-use crate::execute::batch::{BatchRows, Morsel, Stage, Supply};
+use crate::execute::batch::{BatchRows, Morsel, Supply};
 use crate::execute::chunks::{ValuesAndSlots, read_chunks};
 use crate::execute::env::{Env, Run, internal};
 use crate::execute::operator::{Node, Operator, is_constant};
@@ -90,7 +90,7 @@ impl<'p> HashJoin<'p> {
         let join = self.join;
         self.right.open_filtered(env, filters)?;
         let keys = join.keys.iter().map(|(_, right)| right);
-        if join.kind == JoinKind::Full || !self.right.is_batched(env.run, keys) {
+        if join.keys.is_empty() || !self.right.is_batched(env.run, keys) {
             return self.build_from_rows(env);
         }
         let table = match read_right(env, join, &mut self.right)? {
@@ -142,7 +142,7 @@ impl<'p> HashJoin<'p> {
     /// Decides whether this run probes with batches, once both sides are open.
     fn choose_supply(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
         let join = self.join;
-        if join.kind == JoinKind::Full || self.has_no_rows() {
+        if join.keys.is_empty() || self.has_no_rows() {
             return Ok(());
         }
         let exprs = join
@@ -210,7 +210,7 @@ impl<'p> Operator<'p> for HashJoin<'p> {
         let mut spilled = None;
         match &mut self.state {
             State::Rows(matches) if self.is_reusable == Some(true) => matches.restart(),
-            State::Columns(_) if self.is_reusable == Some(true) => {}
+            State::Columns(matches) if self.is_reusable == Some(true) => matches.restart(),
             _ => {
                 (self.state, self.filters) = (State::Empty, Vec::new());
                 spilled = self.build(env, &right_filters)?;
@@ -244,11 +244,18 @@ impl<'p> Operator<'p> for HashJoin<'p> {
             }
             State::Columns(matches) if self.supply == Supply::Streamed => {
                 self.stream.get_or_insert_default().next(env, |env| {
-                    let morsel = self.left.next_morsel(env)?;
-                    Ok(morsel.map(|morsel| morsel.then(Stage::Join(matches.table.clone()))))
+                    let left = self.left.next_morsel(env)?;
+                    Ok(matches.next_morsel(env.run, left))
                 })?
             }
-            State::Columns(matches) => self.probe.next(env, |env| self.left.next(env), matches)?,
+            State::Columns(matches) => {
+                self.probe.next(env, |env| self.left.next(env), matches)?
+                    || self.join.kind == JoinKind::Full
+                        && self
+                            .stream
+                            .get_or_insert_default()
+                            .next(env, |env| Ok(matches.next_morsel(env.run, None)))?
+            }
             State::Spilled(join) => join.next(env)?,
         };
         if !has_row {
@@ -262,11 +269,11 @@ impl<'p> Operator<'p> for HashJoin<'p> {
     }
 
     fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
-        let State::Columns(matches) = &self.state else {
+        let State::Columns(matches) = &mut self.state else {
             return Err(internal("a join of rows is read in batches"));
         };
-        let morsel = self.left.next_morsel(env)?;
-        let morsel = morsel.map(|morsel| morsel.then(Stage::Join(matches.table.clone())));
+        let left = self.left.next_morsel(env)?;
+        let morsel = matches.next_morsel(env.run, left);
         if morsel.is_none() {
             self.end_run();
         }
