@@ -172,7 +172,7 @@ impl<'p> Node<'p> {
             let mut packer = self
                 .packer
                 .take()
-                .unwrap_or_else(|| Box::new(Packer::new(plan)));
+                .unwrap_or_else(|| Box::new(Packer::new(output_slots(plan))));
             let morsel = packer.next_morsel(env, |env| self.next(env));
             self.packer = Some(packer);
             return morsel;

@@ -55,11 +55,7 @@ impl<'p> Collected<'p> {
 
     /// The rows as a batch without slots, and their memory.
     pub fn into_batch(self) -> (Batch, Reservation<'p>) {
-        let mut batch = Batch::new(self.len);
-        for column in self.columns {
-            batch.push(None, column.into());
-        }
-        (batch, self.reserved)
+        (Batch::of_columns(self.len, self.columns), self.reserved)
     }
 }
 

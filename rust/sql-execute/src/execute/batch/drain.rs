@@ -27,10 +27,22 @@ const PARALLEL_TASKS_MIN: usize = 3;
 /// How often the statement's thread checks for an interrupt while it waits for helpers.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
+/// An open input that gives morsels.
+pub(crate) trait Input<'p> {
+    /// At the end it stays `None`.
+    fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>>;
+}
+
+impl<'p> Input<'p> for Node<'p> {
+    fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
+        Node::next_morsel(self, env)
+    }
+}
+
 /// Hands all remaining rows of an open input to `take`, as the values of `outputs`. Any thread may `prepare` them.
 pub(crate) fn drain<'p, T: Send>(
     env: &mut Env<'_, 'p>,
-    input: &mut Node<'p>,
+    input: &mut dyn Input<'p>,
     outputs: Vec<Output<'p>>,
     prepare: impl Fn(Batch) -> T + Sync,
     mut take: impl FnMut(&mut Env<'_, 'p>, T) -> Result<()>,
@@ -44,7 +56,7 @@ pub(crate) fn drain<'p, T: Send>(
 /// As [`drain`], until `take` returns false. Returns the rows that were taken from the input and not handed over.
 pub(crate) fn drain_while<'p>(
     env: &mut Env<'_, 'p>,
-    input: &mut Node<'p>,
+    input: &mut dyn Input<'p>,
     outputs: Vec<Output<'p>>,
     mut take: impl FnMut(&mut Env<'_, 'p>, Batch) -> Result<bool>,
 ) -> Result<Vec<Morsel<'p>>> {
@@ -63,7 +75,7 @@ type Take<'t, 'p, T> = &'t mut dyn FnMut(&mut Env<'_, 'p>, T) -> Result<bool>;
 
 fn run<'p, T: Send>(
     env: &mut Env<'_, 'p>,
-    input: &mut Node<'p>,
+    input: &mut dyn Input<'p>,
     outputs: Vec<Output<'p>>,
     prepare: &(dyn Fn(Batch) -> T + Sync),
     take: Take<'_, 'p, T>,
@@ -200,7 +212,7 @@ enum Progress {
 
 /// What only the statement's own thread has.
 struct Reader<'r, 't, 'p, T> {
-    input: &'r mut Node<'p>,
+    input: &'r mut dyn Input<'p>,
     outputs: Arc<[Output<'p>]>,
     take: Take<'t, 'p, T>,
     has_all: bool,

@@ -46,7 +46,7 @@ pub(super) use by_rows::{Memo, needs_statement};
 pub(super) use collected::{Collected, KeyedLayout};
 pub(super) use column::{Column, Data, Kind};
 pub(super) use compare::{compare_within, keep_equal};
-pub(super) use drain::{drain, drain_while};
+pub(super) use drain::{Input, drain, drain_while};
 pub(super) use evaluate::{Merged, evaluate, is_small, select, spread};
 pub(super) use hash::{ABSENT, hash_rows};
 pub(super) use import::Imported;

@@ -72,9 +72,10 @@ impl<'p> Stage<'p> {
 
 /// Rows that the thread which runs their morsel computes or reads.
 pub(crate) trait Source<'p>: Send {
-    /// The next rows: at most those of one batch, and perhaps none.
+    /// The next rows, which are about as many as a batch has.
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<Batch>;
 
+    /// Whether the rows that it has just given were the last.
     fn is_done(&self) -> bool;
 }
 

@@ -9,7 +9,6 @@ use super::evaluate::keeps_values;
 use super::morsel::Morsel;
 use super::vector::Batch;
 use crate::execute::env::{Env, Run};
-use crate::execute::operator::output_slots;
 use crate::execute::rows::{gather, restore};
 use crate::plan::{Expr, ExprKind, Plan, Slot};
 use crate::recurse;
@@ -148,8 +147,7 @@ pub(crate) struct Packer {
 }
 
 impl Packer {
-    pub fn new(plan: &Plan) -> Packer {
-        let mut slots = output_slots(plan);
+    pub fn new(mut slots: Vec<Slot>) -> Packer {
         slots.sort_unstable();
         slots.dedup();
         let last = Vec::new();

@@ -255,6 +255,15 @@ impl Batch {
         }
     }
 
+    /// Whole columns, without slots.
+    pub fn of_columns(len: usize, columns: Vec<Column>) -> Batch {
+        Batch {
+            len,
+            slots: vec![None; columns.len()],
+            vectors: columns.into_iter().map(Into::into).collect(),
+        }
+    }
+
     /// Adds a vector, or replaces the one of its slot.
     pub fn push(&mut self, slot: Option<Slot>, vector: Vector) {
         if let Some(at) = self

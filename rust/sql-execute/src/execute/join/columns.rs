@@ -6,9 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use aurora_datum::{Datum, Result};
 
+use super::files::Splitter;
 use super::probe::{Candidates, first_match_decides};
 use super::spilled::RightPartitions;
-use super::table::{JoinTable, join_hash};
+use super::table::JoinTable;
 use crate::execute::batch::{
     Batch, Collected, Column, ColumnTable, INDEX_BYTES_PER_ROW, JoinIndex, KeyedLayout, Morsel,
     Stage, drain,
@@ -54,22 +55,6 @@ pub(super) fn column_table<'p>(
     })
 }
 
-fn spill<'p>(
-    layout: &KeyedLayout<'p>,
-    env: &mut Env<'_, 'p>,
-    batch: &Batch,
-    files: &mut RightPartitions<'p>,
-) -> Result<()> {
-    let (mut row, columns) = (Vec::new(), layout.row_columns());
-    for index in 0..batch.len {
-        env.tick()?;
-        row.clear();
-        row.extend(columns.iter().map(|at| batch.vectors[*at].datum(index)));
-        files.push(&row, join_hash(&row[..layout.keys.len()]))?;
-    }
-    Ok(())
-}
-
 pub(super) enum RightSide<'p> {
     Table(ColumnTable<'p>),
     /// It did not fit in memory.
@@ -87,23 +72,35 @@ pub(super) fn read_right<'p>(
         Collected::new(run, layout.outputs.len(), INDEX_BYTES_PER_ROW),
         None,
     );
-    let prepare = |batch: Batch| match join.kind {
-        JoinKind::Full => batch.compact(),
-        _ => batch.without_nulls(&layout.keys).compact(),
+    let splitter = Splitter {
+        keys: &layout.keys,
+        values: layout.row_columns(),
     };
-    drain(env, right, layout.outputs.clone(), prepare, |env, batch| {
+    let is_spilled = AtomicBool::new(false);
+    let prepare = |mut batch: Batch| {
+        if join.kind != JoinKind::Full {
+            batch = batch.without_nulls(&layout.keys);
+        }
+        match is_spilled.load(Ordering::Relaxed) {
+            true => (Some(splitter.encode(run, &batch, 0)), batch),
+            false => (None, batch.compact()),
+        }
+    };
+    let take = |env: &mut Env<'_, 'p>, (encoded, batch)| {
         if spilled.is_none() && !rows.append(run, &batch)? {
             let _spilling = aurora_memory::Spilling::begin();
+            is_spilled.store(true, Ordering::Relaxed);
             let (held, _reserved) =
                 std::mem::replace(&mut rows, Collected::new(run, 0, 0)).into_batch();
             let files =
                 spilled.insert(RightPartitions::new(env, join, &JoinTable::new(run, join))?);
-            spill(&layout, env, &held, files)?;
+            splitter.write(env, &held, None, &mut files.rows)?;
         }
-        spilled
-            .as_mut()
-            .map_or(Ok(()), |files| spill(&layout, env, &batch, files))
-    })?;
+        spilled.as_mut().map_or(Ok(()), |files| {
+            splitter.write(env, &batch, encoded, &mut files.rows)
+        })
+    };
+    drain(env, right, layout.outputs.clone(), prepare, take)?;
     match spilled {
         Some(files) => Ok(RightSide::Files(files)),
         None => column_table(env, join, rows).map(RightSide::Table),

@@ -12,7 +12,7 @@ use super::left::LeftSide;
 use super::probe::{Probe, needs_match};
 use super::spilled::{RightPartitions, SpilledJoin};
 use super::table::{JoinTable, Matches, join_hash};
-use crate::execute::batch::{BatchRows, Morsel, Supply};
+use crate::execute::batch::{BatchRows, Input, Morsel, Supply};
 use crate::execute::chunks::{ValuesAndSlots, read_chunks};
 use crate::execute::env::{Env, Run, internal};
 use crate::execute::operator::{Node, Operator, is_constant};
@@ -42,6 +42,20 @@ enum State<'p> {
     Rows(Matches<'p>),
     Columns(ColumnMatches<'p>),
     Spilled(Box<SpilledJoin<'p>>),
+}
+
+impl<'p> State<'p> {
+    fn next_morsel(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        left: &mut LeftSide<'p>,
+    ) -> Result<Option<Morsel<'p>>> {
+        match self {
+            State::Columns(matches) => Ok(matches.next_morsel(env.run, left.next_morsel(env)?)),
+            State::Spilled(join) => join.next_morsel(env),
+            State::Empty | State::Rows(_) => Err(internal("a join of rows is read in batches")),
+        }
+    }
 }
 
 impl<'p> HashJoin<'p> {
@@ -226,7 +240,8 @@ impl<'p> Operator<'p> for HashJoin<'p> {
         let Some(right) = spilled else {
             return self.choose_supply(env);
         };
-        let join = SpilledJoin::new(env, right, |env| self.left.next(env))?;
+        let join = SpilledJoin::new(env, right, &mut self.left)?;
+        self.supply = join.supply(env);
         self.left.discard_ahead();
         self.state = State::Spilled(Box::new(join));
         Ok(())
@@ -238,15 +253,13 @@ impl<'p> Operator<'p> for HashJoin<'p> {
         }
         let has_row = match &mut self.state {
             State::Empty => false,
+            state if self.supply == Supply::Streamed => self
+                .stream
+                .get_or_insert_default()
+                .next(env, |env| state.next_morsel(env, &mut self.left))?,
             State::Rows(matches) => {
                 self.probe.next(env, |env| self.left.next(env), matches)?
                     || matches.next_unmatched(env)
-            }
-            State::Columns(matches) if self.supply == Supply::Streamed => {
-                self.stream.get_or_insert_default().next(env, |env| {
-                    let left = self.left.next_morsel(env)?;
-                    Ok(matches.next_morsel(env.run, left))
-                })?
             }
             State::Columns(matches) => {
                 self.probe.next(env, |env| self.left.next(env), matches)?
@@ -269,11 +282,7 @@ impl<'p> Operator<'p> for HashJoin<'p> {
     }
 
     fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
-        let State::Columns(matches) = &mut self.state else {
-            return Err(internal("a join of rows is read in batches"));
-        };
-        let left = self.left.next_morsel(env)?;
-        let morsel = matches.next_morsel(env.run, left);
+        let morsel = self.state.next_morsel(env, &mut self.left)?;
         if morsel.is_none() {
             self.end_run();
         }

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use aurora_datum::Result;
 
 use crate::execute::batch::{
-    BatchRows, Collected, INDEX_BYTES_PER_ROW, Morsel, Output, Supply, drain_while,
+    BatchRows, Collected, INDEX_BYTES_PER_ROW, Input, Morsel, Output, Supply, drain_while,
 };
 use crate::execute::env::Env;
 use crate::execute::operator::{Node, output_slots};
@@ -120,15 +120,6 @@ impl<'p> LeftSide<'p> {
         }
     }
 
-    pub fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
-        match &mut self.ahead {
-            Ahead::Morsels(morsels) if !morsels.waiting.is_empty() => {
-                Ok(morsels.waiting.pop_front())
-            }
-            _ => self.input.next_morsel(env),
-        }
-    }
-
     /// The input may rely on its slots, which have its last row again once the rows ahead are written.
     #[inline]
     pub fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
@@ -152,6 +143,17 @@ impl<'p> LeftSide<'p> {
                     first => Ok(first),
                 })
             }
+        }
+    }
+}
+
+impl<'p> Input<'p> for LeftSide<'p> {
+    fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
+        match &mut self.ahead {
+            Ahead::Morsels(morsels) if !morsels.waiting.is_empty() => {
+                Ok(morsels.waiting.pop_front())
+            }
+            _ => self.input.next_morsel(env),
         }
     }
 }

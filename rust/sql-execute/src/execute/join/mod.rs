@@ -6,12 +6,15 @@
 //! | `nested_loop` | runs the right side for each left row |
 //! | `table`, `columns` | the right side in a hash table, by row or by column |
 //! | `left`, `hash` | the hash join, and its left rows that are read ahead |
-//! | `spilled` | a hash join whose right side does not fit in memory |
+//! | `spilled`, `pass` | a hash join whose right side does not fit in memory |
+//! | `files` | batches to and from the partitions of such a join |
 
 mod columns;
+mod files;
 mod hash;
 mod left;
 mod nested_loop;
+mod pass;
 mod probe;
 mod spilled;
 mod table;

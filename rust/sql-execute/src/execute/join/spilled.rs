@@ -7,22 +7,26 @@ use std::sync::Arc;
 
 use aurora_datum::{Datum, Result};
 
-use super::probe::{Candidates, Probe, first_match_decides, needs_match};
-use super::table::{JoinTable, Matches, join_hash};
+use super::columns::ColumnMatches;
+use super::files::{PARTITIONS, Splitter, left_morsel, read_table};
+use super::left::LeftSide;
+use super::pass::Pass;
+use super::probe::{Probe, needs_match};
+use super::table::{JoinTable, join_hash};
+use crate::execute::batch::{KeyedLayout, Morsel, Packer, Supply, drain};
 use crate::execute::env::Env;
 use crate::execute::operator::output_slots;
 use crate::execute::rows::restore;
 use crate::execute::sort::sorter::{Direction, Sorted, Sorter};
-use crate::execute::spill::{Partitions, RowReader, SpillFile};
+use crate::execute::spill::{Block, Partitions, RowReader, SpillFile};
 use crate::plan::{Join, JoinKind, Plan, Slot};
-
-const PARTITIONS: usize = 64;
+use crate::settings::BatchMode;
 
 /// The right side while it is written.
 pub(super) struct RightPartitions<'p> {
     join: &'p Join,
     file: Arc<SpillFile<'p>>,
-    rows: Partitions<'p>,
+    pub rows: Partitions<'p>,
 }
 
 impl<'p> RightPartitions<'p> {
@@ -44,61 +48,90 @@ impl<'p> RightPartitions<'p> {
 
 pub(super) struct SpilledJoin<'p> {
     join: &'p Join,
-    left_slots: Vec<Slot>,
-    /// The left and the right rows of each partition. The last is being joined. A left row has its number, then its slots.
+    left_slots: Arc<[Slot]>,
+    /// The left and the right rows of each partition. The last is being joined.
+    /// A left row has its slots, after its number if the result must be ordered.
     partitions: Vec<(RowReader<'p>, RowReader<'p>)>,
     probe: Probe<'p>,
     pass: Option<Pass<'p>>,
     left_row: Vec<Datum>,
     /// The whole result, if it must be in the order of the left rows: as those, followed by the kept slots.
     ordered: Option<Sorted<'p>>,
+    /// How a reader of morsels gets the current partition.
+    current: Option<Current<'p>>,
+    is_partition_done: bool,
+    needs_barrier: bool,
 }
 
-/// One table of a partition's right rows, and one read of its left rows.
-struct Pass<'p> {
-    matches: Matches<'p>,
-    is_last: bool,
-    /// A bit for each left row that has had a match, in this pass or an earlier one.
-    matched: Vec<u64>,
-    /// The number of left rows that were read.
-    count: usize,
-    is_decided: bool,
+enum Current<'p> {
+    /// The table of the right rows, and the left rows that no morsel has yet.
+    Columns(ColumnMatches<'p>, std::vec::IntoIter<Block<'p>>),
+    /// The right rows need several passes.
+    Rows(Packer),
+}
+
+/// Splits the rest of the left side as the right one was.
+fn write_left<'p>(
+    env: &mut Env<'_, 'p>,
+    join: &'p Join,
+    left: &mut LeftSide<'p>,
+    file: &Arc<SpillFile<'p>>,
+) -> Result<Vec<RowReader<'p>>> {
+    let (run, slots, is_numbered) = (env.run, output_slots(&join.left), keeps_order(join));
+    let mut files = Partitions::new(file, usize::from(is_numbered) + slots.len(), PARTITIONS, 0);
+    let keys = || join.keys.iter().map(|(left, _)| left);
+    if !is_numbered && left.supply(env).through(keys()) != Supply::Rows {
+        let layout = KeyedLayout::new(keys(), &slots);
+        let splitter = Splitter {
+            keys: &layout.keys,
+            values: (0..slots.len()).collect(),
+        };
+        let encode = |batch| (splitter.encode(run, &batch, 0), batch);
+        drain(env, left, layout.outputs, encode, |env, (first, batch)| {
+            splitter.write(env, &batch, Some(first), &mut files)
+        })?;
+        return files.finish();
+    }
+    let (mut key, mut count) = (Vec::new(), 0);
+    while left.next(env)? {
+        env.values(keys(), &mut key)?;
+        count += 1;
+        let number = is_numbered.then_some(Datum::Int(count));
+        let values = slots.iter().map(|slot| &env.slots[*slot]);
+        files.push(join_hash(&key), number.iter().chain(values))?;
+    }
+    files.finish()
 }
 
 impl<'p> SpilledJoin<'p> {
-    /// Reads the left side, of which `next_left` writes the next row.
+    /// Reads the left side.
     pub fn new(
         env: &mut Env<'_, 'p>,
         RightPartitions { join, file, rows }: RightPartitions<'p>,
-        mut next_left: impl FnMut(&mut Env<'_, 'p>) -> Result<bool>,
+        left: &mut LeftSide<'p>,
     ) -> Result<SpilledJoin<'p>> {
-        let (right, left_slots) = (rows.finish()?, output_slots(&join.left));
-        let mut left = Partitions::new(&file, 1 + left_slots.len(), PARTITIONS, 0);
-        let (mut key, mut number) = (Vec::new(), 0);
-        while next_left(env)? {
-            env.values(join.keys.iter().map(|(left, _)| left), &mut key)?;
-            number += 1;
-            let values = left_slots.iter().map(|slot| &env.slots[*slot]);
-            left.push(
-                join_hash(&key),
-                [&Datum::Int(number)].into_iter().chain(values),
-            )?;
-        }
-        let mut partitions: Vec<_> = left.finish()?.into_iter().zip(right).collect();
+        let right = rows.finish()?;
+        let mut partitions: Vec<_> = write_left(env, join, left, &file)?
+            .into_iter()
+            .zip(right)
+            .collect();
         partitions.retain(|(left, right)| {
             let keeps_left = !right.is_empty() || !needs_match(join.kind);
             join.kind == JoinKind::Full || keeps_left && !left.is_empty()
         });
         let mut spilled = SpilledJoin {
             join,
-            left_slots,
+            left_slots: output_slots(&join.left).into(),
             partitions,
             probe: Probe::new(join),
             pass: None,
             left_row: Vec::new(),
             ordered: None,
+            current: None,
+            is_partition_done: false,
+            needs_barrier: false,
         };
-        if join.kind != JoinKind::Full && is_ordered(&join.left) {
+        if keeps_order(join) {
             spilled.ordered = Some(spilled.sort(env)?);
         }
         Ok(spilled)
@@ -125,6 +158,72 @@ impl<'p> SpilledJoin<'p> {
             restore(env.slots, &join.keep, &row[1 + slots.len()..]);
             return rows.advance().map(|()| true);
         }
+        while !self.partitions.is_empty() {
+            if self.next_in_partition(env)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    pub fn supply(&self, env: &Env<'_, 'p>) -> Supply {
+        let Join {
+            keys, conditions, ..
+        } = self.join;
+        match env.run.settings.batch_mode == BatchMode::Off
+            || self.ordered.is_some()
+            || keys.is_empty()
+        {
+            true => Supply::Rows,
+            false => Supply::of(keys.iter().map(|(left, _)| left).chain(conditions)),
+        }
+    }
+
+    /// A table is built or freed only after a barrier. The free memory decides the size of a pass, and so the order of
+    /// the rows, which must not depend on how far the threads read ahead.
+    pub fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
+        if std::mem::take(&mut self.needs_barrier) {
+            return Ok(Some(Morsel::barrier()));
+        }
+        self.current.take_if(|_| self.is_partition_done);
+        let mut current = match (self.current.take(), self.partitions.last()) {
+            (Some(current), _) => current,
+            (None, None) => return Ok(None),
+            (None, Some((left, right))) => match read_table(env, self.join, right)? {
+                Some(table) => {
+                    Current::Columns(ColumnMatches::new(table), left.blocks().into_iter())
+                }
+                None => Current::Rows(Packer::new(
+                    [&self.left_slots[..], &self.join.keep].concat(),
+                )),
+            },
+        };
+        let mut has_more = true;
+        let morsel = match &mut current {
+            Current::Columns(matches, blocks) => {
+                let left = blocks
+                    .next()
+                    .map(|block| left_morsel(block, self.left_slots.clone()));
+                let morsel = matches.next_morsel(env.run, left);
+                if morsel.is_none() {
+                    self.partitions.pop();
+                    has_more = false;
+                }
+                morsel
+            }
+            Current::Rows(packer) => packer.next_morsel(env, |env| {
+                has_more = self.next_in_partition(env)?;
+                Ok(has_more)
+            })?,
+        };
+        self.needs_barrier = matches!(current, Current::Rows(_));
+        (self.current, self.is_partition_done) = (Some(current), !has_more);
+        Ok(Some(morsel.unwrap_or_else(Morsel::barrier)))
+    }
+
+    /// Writes the next row of the last partition, or else removes that partition.
+    fn next_in_partition(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        let (join, slots) = (self.join, &self.left_slots);
         while let Some((left, right)) = self.partitions.last_mut() {
             let pass = match &mut self.pass {
                 Some(pass) => pass,
@@ -134,7 +233,11 @@ impl<'p> SpilledJoin<'p> {
                 env.tick()?;
                 let has_row = left.read(&mut self.left_row)?;
                 if has_row {
-                    restore(env.slots, slots, &self.left_row[1..]);
+                    restore(
+                        env.slots,
+                        slots,
+                        &self.left_row[self.left_row.len() - slots.len()..],
+                    );
                 }
                 Ok(has_row)
             };
@@ -147,78 +250,23 @@ impl<'p> SpilledJoin<'p> {
                     left.rewind();
                     self.pass = Some(Pass::new(env, join, right, matched)?);
                 }
-                None => drop(self.partitions.pop()),
+                None => {
+                    self.partitions.pop();
+                    break;
+                }
             }
         }
         Ok(false)
     }
 }
 
-/// Whether the operators above may rely on the order of these rows.
-fn is_ordered(plan: &Plan) -> bool {
+/// Whether the operators above may rely on the order of the left rows.
+fn keeps_order(join: &Join) -> bool {
     let mut found = false;
-    plan.walk(&mut |plan| {
+    join.left.walk(&mut |plan| {
         found |= matches!(plan, Plan::Sort { .. })
             || matches!(plan, Plan::Set { order, .. } if !order.is_empty())
             || matches!(plan, Plan::Scan(scan) if scan.access.ordered || scan.access.nearest.is_some());
     });
-    found
-}
-
-impl<'p> Pass<'p> {
-    fn new(
-        env: &mut Env<'_, 'p>,
-        join: &'p Join,
-        right: &mut RowReader<'p>,
-        matched: Vec<u64>,
-    ) -> Result<Pass<'p>> {
-        let (mut table, mut row) = (JoinTable::new(env.run, join), Vec::new());
-        let mut is_last = true;
-        while is_last && right.read(&mut row)? {
-            env.tick()?;
-            let hash = join_hash(&row[..join.keys.len()]);
-            table.push(&mut row, hash)?;
-            is_last = !table.is_full();
-        }
-        Ok(Pass {
-            matches: Matches::new(table),
-            is_last,
-            matched,
-            count: 0,
-            is_decided: false,
-        })
-    }
-
-    /// Where the bit of the current left row is.
-    fn bit(&self) -> (usize, u64) {
-        (self.count / 64, 1 << (self.count % 64))
-    }
-
-    fn has_matched(&self) -> bool {
-        let (word, bit) = self.bit();
-        self.matched.get(word).is_some_and(|word| word & bit != 0)
-    }
-}
-
-impl<'p> Candidates<'p> for Pass<'p> {
-    fn begin(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
-        self.count += 1;
-        self.is_decided = first_match_decides(self.matches.table.join.kind) && self.has_matched();
-        self.matches.begin(env)
-    }
-
-    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
-        Ok(!self.is_decided && self.matches.next(env)?)
-    }
-
-    fn mark_matched(&mut self) {
-        let (word, bit) = self.bit();
-        self.matched.resize(self.matched.len().max(word + 1), 0);
-        self.matched[word] |= bit;
-        self.matches.mark_matched();
-    }
-
-    fn are_all(&self) -> bool {
-        self.is_last && !self.has_matched()
-    }
+    found && join.kind != JoinKind::Full
 }

@@ -1,5 +1,6 @@
 //! Rows that do not fit in `aurora_query_memory`, in temporary files.
 
+mod blocks;
 mod codec;
 mod key_file;
 mod queue;
@@ -14,6 +15,7 @@ use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_runtime::{TempBlock, TempFile, TempFileError, TempLocation};
 use aurora_session::{Database, Transaction};
 
+pub(super) use blocks::{Block, EncodedRows};
 pub(super) use key_file::KeyFile;
 pub(super) use queue::RowQueue;
 pub use row_file::RowFile;
@@ -53,6 +55,12 @@ impl<'p> SpillFile<'p> {
         Ok(Arc::new(SpillFile { run, temp }))
     }
 
+    fn read(&self, block: TempBlock, bytes: &mut Vec<u8>) -> Result<()> {
+        // A merge decodes a block of each run, and a block has at least one row, however large.
+        aurora_memory::reserve(block.bytes)?;
+        self.temp.read(block, bytes).map_err(failed)
+    }
+
     fn append(&self, bytes: &[u8]) -> Result<TempBlock> {
         let spilled = &self.run.usage.spilled_bytes;
         spilled.fetch_add(bytes.len() as u64, Ordering::Relaxed);
@@ -86,7 +94,13 @@ impl<'p> SpilledRows<'p> {
         for value in row {
             codec::encode(value, &mut self.buffer);
         }
-        self.buffered_rows += 1;
+        self.end_rows(1)
+    }
+
+    /// Counts the rows that were added to the buffer.
+    #[inline]
+    fn end_rows(&mut self, count: usize) -> Result<()> {
+        self.buffered_rows += count;
         if self.buffer.len() >= block_bytes(self.file.run) {
             self.write_block()?;
         }
@@ -130,10 +144,7 @@ impl RowReader<'_> {
             let Some(&(block, count)) = rows.blocks.get(self.next_block) else {
                 return Ok(false);
             };
-            // A merge decodes a block of each run, and a block has at least one row, however large.
-            aurora_memory::reserve(block.bytes)?;
-            let read = rows.file.temp.read(block, &mut rows.buffer);
-            read.map_err(failed)?;
+            rows.file.read(block, &mut rows.buffer)?;
             (rows.buffered_rows, self.position) = (count, 0);
             self.next_block += 1;
         }
@@ -199,16 +210,21 @@ impl<'p> Partitions<'p> {
     }
 
     pub fn push<'v>(&mut self, hash: u32, row: impl IntoIterator<Item = &'v Datum>) -> Result<()> {
-        let mixed = (0..=self.level).fold(hash, |hash, _| {
-            (hash ^ hash >> 15).wrapping_mul(0x9E37_79B1)
-        });
-        let part = share_of(mixed, self.parts.len());
+        let part = partition_of(hash, self.level, self.parts.len());
         self.parts[part].push(row)
     }
 
     pub fn finish(self) -> Result<Vec<RowReader<'p>>> {
         self.parts.into_iter().map(SpilledRows::finish).collect()
     }
+}
+
+#[inline]
+fn partition_of(hash: u32, level: u32, count: usize) -> usize {
+    let mixed = (0..=level).fold(hash, |hash, _| {
+        (hash ^ hash >> 15).wrapping_mul(0x9E37_79B1)
+    });
+    share_of(mixed, count)
 }
 
 /// Which of `count` equal ranges a hash is in. Hash tables use its low bits, so they are unaffected.
