@@ -3,6 +3,7 @@
 import random
 import re
 from collections.abc import Iterator
+from itertools import pairwise
 
 import pytest
 
@@ -67,6 +68,7 @@ CONDITIONS = [
     "({a}.k NOT IN (SELECT k FROM small WHERE id < 9 AND k > 0) OR {b}.flag)",
     "{a}.price + {b}.price > (SELECT avg(price) FROM small)",
 ]
+JOINS = ["JOIN", "LEFT JOIN", "FULL JOIN", "EXISTS", "NOT EXISTS"]
 RIGHT_SIDES = [
     "small",
     "medium",
@@ -80,6 +82,23 @@ CALLS = ["count(*)", "count({n})", "sum({n})", "avg({n})", "min({n})", "max({v})
 CALLS += ["sum(DISTINCT {n}::int8)"]
 # The results of these depend on the order of the rows.
 ORDERED_CALLS = ["sum({a}.ratio)", "md5(string_agg({a}.code, ''))"]
+WINDOW_CALLS = [
+    *("row_number()", "rank()", "dense_rank()", "percent_rank()", "cume_dist()", "ntile(4)", "lag(name)"),
+    *("lead(price, 2, any_scale)", "lag(code, -3, 'none')", "first_value(day)", "last_value(id)", "nth_value(huge, 2)"),
+    *("count(*)", "count(name) FILTER (WHERE flag)", "sum(k)", "sum(wide)", "avg(price) FILTER (WHERE k > 9)"),
+    *("sum(any_scale)", "min(day)", "max(ratio)", "bool_or(flag)"),
+]
+FRAMES = [
+    "",
+    "ROWS 2 PRECEDING",
+    "ROWS BETWEEN 1 FOLLOWING AND 3 FOLLOWING",
+    "ROWS BETWEEN 1 PRECEDING AND 3 PRECEDING",
+    "ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING",
+    "RANGE BETWEEN UNBOUNDED PRECEDING AND UNBOUNDED FOLLOWING",
+    "RANGE CURRENT ROW",
+    "GROUPS BETWEEN 2 PRECEDING AND 1 FOLLOWING",
+    "ROWS 2 PRECEDING EXCLUDE TIES",
+]
 
 
 class Generator:
@@ -106,7 +125,7 @@ class Generator:
     def source(self) -> str:
         joins, conditions = "facts t0", ["true"]
         for number in range(1, self.rng.choice([2, 2, 3])):
-            kind, side = self.rng.choice(["JOIN", "LEFT JOIN", "EXISTS", "NOT EXISTS"]), self.rng.choice(RIGHT_SIDES)
+            kind, side = self.rng.choice(JOINS), self.rng.choice(RIGHT_SIDES)
             condition = self.join_condition(f"t{number}")
             if kind.endswith("JOIN"):
                 joins += f" {kind} {side} t{number} ON {condition}"
@@ -210,6 +229,75 @@ def test_generated_queries_give_the_same_rows_in_little_memory(db, seed):
     assert answered
 
 
+def listed(query: str) -> str:
+    """The same rows in the same order, through an operator that takes morsels."""
+    return f"SELECT r::text FROM ({query}) r ORDER BY r::text IS NULL"
+
+
+@pytest.mark.parametrize("seed", range(SEEDS))
+def test_generated_windows_give_the_same_rows_in_the_same_order(db, seed):
+    rng, columns = random.Random(seed), sorted({"flag", "id % 3"}.union(*KEY_GROUPS))
+    for frame in FRAMES:
+        partition = ", ".join(rng.sample(columns, rng.choice([0, 1, 1, 2])))
+        directions = ["", "", "DESC", "NULLS FIRST", "DESC NULLS LAST"]
+        order = ", ".join(f"{key} {rng.choice(directions)}" for key in rng.sample(columns, rng.choice([1, 2])))
+        # The first two of the others can fail, and the last two have no loop.
+        other = rng.choice(["avg(ratio)", "lag(id * 2)", "count(k)", "avg(k)", "max(name)", "lag(id, k)"])
+        calls = ", ".join(f"{call} OVER w" for call in [*rng.sample(WINDOW_CALLS, 5), other])
+        window = f"{partition and 'PARTITION BY'} {partition} ORDER BY {order} {frame}"
+        query = f"SELECT id, {calls} FROM facts WHERE id % 1000 < 350 WINDOW w AS ({window})"
+        expected = answer(db, query, batch_execution="off")
+        assert answer(db, query, batch_execution="force") == expected is not None, query
+        memory = rng.choice(["128kB", f"{FACTS}kB", f"{FACTS}kB"])
+        rows = answer(db, listed(query), query_memory=memory, query_threads=rng.choice([1, 3]))
+        assert rows == answer(db, listed(query), batch_execution="off"), query
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT row_number() OVER (), count(*) OVER () FROM facts",
+        "SELECT sum(k) OVER (ORDER BY name) FROM facts WHERE k < 0",
+        "SELECT rank() OVER (PARTITION BY k ORDER BY day), lag(id) OVER (PARTITION BY k ORDER BY name) FROM facts",
+        "SELECT (SELECT lag(k, 1, s.id) OVER (ORDER BY id % s.id, k) FROM medium OFFSET s.id % 2 LIMIT 1) FROM small s",
+        "SELECT lead(id, NULL) OVER w, ntile(NULL) OVER w FROM small WINDOW w AS (ORDER BY k)",
+        "SELECT sum(k) OVER (ORDER BY day ROWS BETWEEN 1 FOLLOWING AND 9223372036854775807 FOLLOWING) FROM small",
+        # The table of this join is built once, and has other matches in each run.
+        """SELECT (SELECT count(*) FROM (SELECT k FROM medium WHERE k > s.k) m FULL JOIN small USING (k))
+            FROM small s""",
+    ],
+)
+def test_unusual_windows_and_full_joins(db, query):
+    assert answer(db, query, batch_execution="force") == answer(db, query, batch_execution="off") is not None
+
+
+@pytest.mark.parametrize("key", ["n * 7919 % 5000", "CASE n WHEN 9 THEN 1000000000 ELSE n * 7 % 900 END"])
+def test_a_large_window_is_sorted_in_buckets(db, key):
+    rows = f"(SELECT n, {key} AS k FROM generate_series(1, 17000) n) r"
+    with session_of(db, batch_execution="force", query_threads=3) as session:
+        found = session.sql(f"SELECT k, n, lag(n) OVER (PARTITION BY k) FROM {rows}").to_list()
+    assert len(found) == 17000
+    assert found == sorted(found)
+    assert all(lag == (n if k == next_k else None) for (k, n, _), (next_k, _, lag) in pairwise(found))
+
+
+@pytest.mark.parametrize("kind", JOINS)
+def test_a_spilled_join_gives_one_order_on_any_number_of_threads(db, kind):
+    # The partition of the key 7 is still too large.
+    right = """(SELECT n, CASE WHEN n % 2 = 0 THEN 7 ELSE nullif(n, 9) END AS k, md5(n::text) AS name
+        FROM generate_series(1, 1600) n OFFSET 0) r"""
+    condition = "r.k = nullif(f.id, 11) AND (r.name > f.code OR r.n > f.k)"
+    query = f"SELECT f.*, r.n FROM facts f {kind} {right} ON {condition}"
+    if kind.endswith("EXISTS"):
+        query = f"SELECT * FROM facts f WHERE {kind} (SELECT FROM {right} WHERE {condition})"
+    small = {"batch_execution": "force", "query_memory": "96kB"}
+    assert "Temporary files" in plan_of(db, query, **small)
+    assert sorted(answer(db, query, **small)) == sorted(answer(db, query, batch_execution="off"))
+    serial = answer(db, listed(query), query_threads=1, **small)
+    assert answer(db, listed(query), query_threads=4, **small) == serial
+    assert sorted(serial) == sorted(answer(db, listed(query), batch_execution="off"))
+
+
 # A small memory limit makes small batches, and so enough of them for several threads.
 MANY_BATCHES = {"query_memory": "512kB", "query_threads": 3}
 STAR = "SELECT m.name, sum(f.price) FROM facts f JOIN medium m ON m.k = f.k AND m.id <> f.id GROUP BY 1"
@@ -219,6 +307,11 @@ STAR = "SELECT m.name, sum(f.price) FROM facts f JOIN medium m ON m.k = f.k AND 
     "query",
     [
         STAR,
+        "SELECT count(*) FROM facts f FULL JOIN medium m ON m.k = f.k AND m.id > f.id + 100",
+        "SELECT sum(n) FROM (SELECT rank() OVER (PARTITION BY k ORDER BY day) n FROM facts) r WHERE n % 2 = 0",
+        "SELECT sum(f.id * s.id) FROM facts f JOIN small s USING (k) GROUP BY ROLLUP (s.name, f.flag)",
+        "SELECT DISTINCT ON (k) id FROM facts ORDER BY k, day",
+        f"SELECT ARRAY(SELECT sum FROM ({STAR}) s)",
         "SELECT count(*) FROM facts f LEFT JOIN small s ON s.k = f.k AND s.id < f.id WHERE s.flag OR f.flag",
         "SELECT count(*) FROM facts f WHERE NOT EXISTS (SELECT FROM medium m WHERE m.k = f.k AND m.id > f.id)",
     ],
@@ -238,6 +331,8 @@ def test_explain_counts_the_same_rows_on_both_paths(db, query):
         "SELECT count(*) FROM facts f WHERE EXISTS (SELECT FROM medium m WHERE m.k = f.k AND f.id / (60 / m.id) >= 0)",
         "SELECT f.id FROM facts f LEFT JOIN medium m ON m.k = f.k AND m.id / (f.id - 2) < 0 LIMIT 1",
         "SELECT sum(m.id / f.k) FILTER (WHERE f.k > 0) FROM facts f JOIN medium m USING (name)",
+        "SELECT sum(1 / (k - 1)) OVER (PARTITION BY k) FROM facts LIMIT 1",
+        "SELECT sum(n) FROM (SELECT lag(9 / (id - 1), 1, 9 / (id - 2)) OVER (ORDER BY -id) n FROM facts) r",
     ],
 )
 def test_rows_that_are_not_needed_raise_no_error(db, query):
