@@ -262,6 +262,8 @@ def test_generated_windows_give_the_same_rows_in_the_same_order(db, seed):
         "SELECT (SELECT lag(k, 1, s.id) OVER (ORDER BY id % s.id, k) FROM medium OFFSET s.id % 2 LIMIT 1) FROM small s",
         "SELECT lead(id, NULL) OVER w, ntile(NULL) OVER w FROM small WINDOW w AS (ORDER BY k)",
         "SELECT sum(k) OVER (ORDER BY day ROWS BETWEEN 1 FOLLOWING AND 9223372036854775807 FOLLOWING) FROM small",
+        """SELECT min(id) FILTER (WHERE id % 500 = 0) OVER (PARTITION BY flag ORDER BY id
+            ROWS BETWEEN CURRENT ROW AND UNBOUNDED FOLLOWING) FROM facts""",
         # The table of this join is built once, and has other matches in each run.
         """SELECT (SELECT count(*) FROM (SELECT k FROM medium WHERE k > s.k) m FULL JOIN small USING (k))
             FROM small s""",
@@ -279,6 +281,13 @@ def test_a_large_window_is_sorted_in_buckets(db, key):
     assert len(found) == 17000
     assert found == sorted(found)
     assert all(lag == (n if k == next_k else None) for (k, n, _), (next_k, _, lag) in pairwise(found))
+
+
+def test_groups_above_a_window_spill_alike_on_any_number_of_threads(db):
+    query = """SELECT n, sum(r), max(r::text)
+        FROM (SELECT n, row_number() OVER (PARTITION BY n / 10) r FROM generate_series(1, 3000) n) w GROUP BY n"""
+    small = {"batch_execution": "force", "query_memory": "800kB"}
+    assert answer(db, query, query_threads=8, **small) == answer(db, query, query_threads=1, **small) is not None
 
 
 @pytest.mark.parametrize("kind", JOINS)
@@ -331,6 +340,10 @@ def test_explain_counts_the_same_rows_on_both_paths(db, query):
         "SELECT count(*) FROM facts f WHERE EXISTS (SELECT FROM medium m WHERE m.k = f.k AND f.id / (60 / m.id) >= 0)",
         "SELECT f.id FROM facts f LEFT JOIN medium m ON m.k = f.k AND m.id / (f.id - 2) < 0 LIMIT 1",
         "SELECT sum(m.id / f.k) FILTER (WHERE f.k > 0) FROM facts f JOIN medium m USING (name)",
+        """SELECT m, count(*) OVER (PARTITION BY k ORDER BY 1 / (k - 4))
+            FROM (SELECT k, rank() OVER (PARTITION BY k ORDER BY id) m FROM facts) r LIMIT 1""",
+        """SELECT sum(x) OVER (PARTITION BY k) FROM (SELECT n / 3 AS k, CASE WHEN n > 2 THEN 9e131071 ELSE 1 END x
+            FROM generate_series(1, 4) n OFFSET 0) r LIMIT 1""",
         "SELECT sum(1 / (k - 1)) OVER (PARTITION BY k) FROM facts LIMIT 1",
         "SELECT sum(n) FROM (SELECT lag(9 / (id - 1), 1, 9 / (id - 2)) OVER (ORDER BY -id) n FROM facts) r",
     ],

@@ -32,6 +32,8 @@ pub(in crate::execute) struct HashJoin<'p> {
     /// What the right keys say about the left side.
     filters: Vec<KeyFilter>,
     has_run: bool,
+    /// Set after the barrier behind its last morsel. Its memory thus goes at the same row for any number of threads.
+    is_ending: bool,
     /// Whether the table has the right rows of every run.
     is_reusable: Option<bool>,
 }
@@ -70,6 +72,7 @@ impl<'p> HashJoin<'p> {
             stream: None,
             filters: Vec::new(),
             has_run: false,
+            is_ending: false,
             is_reusable: None,
         }
     }
@@ -201,6 +204,7 @@ impl<'p> Operator<'p> for HashJoin<'p> {
     }
 
     fn open_filtered(&mut self, env: &mut Env<'_, 'p>, filters: &[KeyFilter]) -> Result<()> {
+        self.is_ending = false;
         let join = self.join;
         let filters = if join.kind == JoinKind::Full {
             &[]
@@ -282,10 +286,12 @@ impl<'p> Operator<'p> for HashJoin<'p> {
     }
 
     fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
-        let morsel = self.state.next_morsel(env, &mut self.left)?;
-        if morsel.is_none() {
+        if std::mem::take(&mut self.is_ending) {
             self.end_run();
+            return Ok(None);
         }
-        Ok(morsel)
+        let morsel = self.state.next_morsel(env, &mut self.left)?;
+        self.is_ending = morsel.is_none();
+        Ok(Some(morsel.unwrap_or_else(Morsel::barrier)))
     }
 }

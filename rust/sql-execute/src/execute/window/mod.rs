@@ -88,7 +88,12 @@ impl<'p> WindowScan<'p> {
         let reads_all = plan.presorted == 0
             || plan.partition.is_empty()
             || matches!(plan.input, Plan::Window(_))
-                && self.runs.input.supply(run) == Supply::Streamed;
+                && self
+                    .runs
+                    .input
+                    .supply(run)
+                    .through(sort_keys(plan).map(|(key, _)| key))
+                    == Supply::Streamed;
         reads_all
             && self
                 .runs
@@ -105,7 +110,9 @@ impl<'p> WindowScan<'p> {
         let loops: Option<Vec<_>> = calls
             .map(|(call, offsets)| Loop::of(env, call, offsets))
             .collect();
-        let Some(loops) = loops else {
+        let mut arguments = self.plan.calls.iter().flat_map(|call| &call.arguments);
+        let Some(loops) = loops.filter(|_| !arguments.any(|of| columns.has_long_numbers(of)))
+        else {
             return Ok(Unread::Columns(columns, 0, Vec::new()));
         };
         self.supply = loops

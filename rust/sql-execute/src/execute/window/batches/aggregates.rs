@@ -67,17 +67,23 @@ pub(super) fn aggregate<'p>(
         }
         _ => {
             let mut aggregate = FrameAggregate::new(function, &call.arguments);
+            // A frame that moves starts again, so it must not visit the nulls of a sparse column each time.
+            let taken =
+                Vec::from_iter((0..span.len() as u32).filter(|row| !values.is_null(*row as usize)));
+            let (mut start, mut end) = (0, 0);
             each_frame(env, span, frame, |env, rows| {
-                aggregate.advance(env, [rows, 0..0, 0..0], |env, state, rows| {
-                    let mut has_added = false;
-                    for row in rows {
+                for (count, bound) in [(&mut start, rows.start), (&mut end, rows.end)] {
+                    *count += taken[*count..]
+                        .iter()
+                        .take_while(|row| (**row as usize) < bound)
+                        .count();
+                }
+                aggregate.advance(env, [start..end, 0..0, 0..0], |env, state, places| {
+                    for row in &taken[places.clone()] {
                         env.tick()?;
-                        if !values.is_null(row) {
-                            state.add(env, &[values.datum(row)])?;
-                            has_added = true;
-                        }
+                        state.add(env, &[values.datum(*row as usize)])?;
                     }
-                    Ok(has_added)
+                    Ok(!places.is_empty())
                 })
             })
         }

@@ -28,7 +28,8 @@ use span::Span;
 pub(super) struct Morsels<'p> {
     pub input: Arc<SortedColumns<'p>>,
     loops: Arc<[Loop<'p>]>,
-    next: usize,
+    /// The first position of the next morsel; `None` after the last.
+    next: Option<usize>,
 }
 
 impl<'p> Morsels<'p> {
@@ -36,13 +37,19 @@ impl<'p> Morsels<'p> {
         Morsels {
             input,
             loops: loops.into(),
-            next: 0,
+            next: Some(0),
         }
     }
 
     pub fn next(&mut self, run: &Run) -> Option<Morsel<'p>> {
-        let rows = self.input.partitions_from(self.next, run.batch_rows())?;
-        self.next = rows.end;
+        let Some(rows) = self
+            .input
+            .partitions_from(self.next.take()?, run.batch_rows())
+        else {
+            // The reader's spills depend on the free memory, so the input must go at the same row for any number of threads.
+            return Some(Morsel::barrier());
+        };
+        self.next = Some(rows.end);
         Some(Morsel::of_source(Partitions {
             unread: 0..rows.len(),
             span: Span::new(self.input.clone(), rows),

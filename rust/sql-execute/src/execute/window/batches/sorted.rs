@@ -3,9 +3,11 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use aurora_datum::{Datum, Result};
+use aurora_datum::{Datum, Result, Type};
 
-use crate::execute::batch::{Batch, Collected, Column, KeyedLayout, Vector, drain, keep_equal};
+use crate::execute::batch::{
+    Batch, Collected, Column, Data, KeyedLayout, Vector, drain, keep_equal,
+};
 use crate::execute::env::Env;
 use crate::execute::operator::Node;
 use crate::execute::rows::Reservation;
@@ -13,7 +15,7 @@ use crate::execute::sort::columns::{SORT_BYTES_PER_ROW, sort_columns};
 use crate::execute::sort::sorter::{Sorted, Sorter};
 use crate::execute::threads::in_parallel;
 use crate::execute::window::sort_keys;
-use crate::plan::Window;
+use crate::plan::{Expr, Window};
 
 /// About the most that the result of a call takes. Its arguments reuse the memory of the sort.
 const RESULT_BYTES: usize = size_of::<Datum>() + size_of::<u32>();
@@ -143,6 +145,18 @@ impl<'p> SortedColumns<'p> {
                 .map(|column| column.datum(*row as usize)),
         );
         true
+    }
+
+    /// Whether a number is computed from one with very many digits. Each of its sums would be as large, and could overflow.
+    pub fn has_long_numbers(&self, value: &Expr) -> bool {
+        let is_long = |value: Datum| matches!(value, Datum::Numeric(_)) && value.heap_bytes() > 0;
+        let slots = value.slots();
+        value.ty == Type::Numeric
+            && self.plan.keep.iter().zip(&self.kept).any(|(slot, column)| {
+                slots.contains(slot)
+                    && !matches!(column.data, Data::Numbers(..))
+                    && (0..self.order.len()).any(|row| is_long(column.datum(row)))
+            })
     }
 
     /// The kept slots at some positions.
