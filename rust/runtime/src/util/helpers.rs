@@ -18,7 +18,7 @@ pub(crate) fn spawn_named(
 /// must take their tasks from a common list.
 ///
 /// Only the calling thread can detect an interrupt, so it calls `poll` regularly while it waits for the helpers.
-pub fn with_helpers(
+pub(crate) fn with_helpers(
     name: &str,
     count: usize,
     help: impl Fn() + Sync,
