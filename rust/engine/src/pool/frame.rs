@@ -6,7 +6,7 @@ use aurora_page::{Lsn, Page, PageId, PageKind};
 use aurora_redo::Record;
 use smallvec::SmallVec;
 
-use super::older::{Base, Horizon, OlderVersions, is_cold};
+use super::older::{Base, Horizon, OlderVersions};
 use super::replay;
 use super::tail::Tail;
 use crate::sync::atomic::{AtomicBool, Ordering};
@@ -230,9 +230,9 @@ impl Frame {
         self.older.take(self.head_lsn, horizon)
     }
 
-    /// Drops the older versions of a page that has not changed for long. Returns whether there were any.
-    pub fn drop_older_if_cold(&mut self, vdl: Lsn) -> bool {
-        let drops = !self.older.is_empty() && is_cold(self.head_lsn, vdl);
+    /// Drops the older versions of a page that has not changed for `lsns` durable LSNs. Returns whether there were any.
+    pub fn drop_older_after(&mut self, lsns: u64, vdl: Lsn) -> bool {
+        let drops = !self.older.is_empty() && vdl.0.saturating_sub(self.head_lsn.0) >= lsns;
         if drops {
             self.older = OlderVersions::default();
         }

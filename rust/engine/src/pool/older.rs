@@ -39,7 +39,11 @@ pub(super) const TAIL_BYTES_MAX: usize = 32 << 10;
 /// A page is *cold* once this many LSNs have become durable since its last change.
 pub(super) const COLD_LSNS: u64 = 1 << 14;
 
-pub(super) fn is_cold(head: Lsn, vdl: Lsn) -> bool {
+/// After this many, its older versions go even from a pool that has room. A page that changes more often would pay for
+/// that with a copy each time.
+pub(super) const SETTLED_LSNS: u64 = 1 << 19;
+
+fn is_cold(head: Lsn, vdl: Lsn) -> bool {
     vdl.0.saturating_sub(head.0) >= COLD_LSNS
 }
 

@@ -9,7 +9,7 @@ use rustc_hash::FxHashMap;
 
 use super::CacheStats;
 use super::frame::{Frame, Lookup};
-use super::older::{Base, Horizon};
+use super::older::{Base, COLD_LSNS, Horizon, SETTLED_LSNS};
 use crate::error::EngineError;
 
 /// The number of evictable frames to keep when unevictable ones fill the whole budget.
@@ -17,6 +17,8 @@ const KEEP_MIN: usize = 12;
 /// An over-budget shard with more frames than this is swept again only after growing by 1/[`SLACK_DIVISOR`].
 const SLACK_FRAMES_MIN: usize = 96;
 const SLACK_DIVISOR: usize = 16;
+/// The frames that [`Shard::trim`] looks at in one call.
+const TRIM_FRAMES: usize = 16;
 
 /// The state in which incoming redo finds a page.
 pub(super) enum RedoTarget {
@@ -35,6 +37,8 @@ pub(super) struct Shard {
     /// Pin counts, including those of pages that are not cached yet.
     pins: FxHashMap<PageId, u32>,
     hand: usize,
+    /// The frame at which [`Shard::trim`] has stopped, and the bytes that it has left.
+    trimmed: (usize, usize),
     bytes: usize,
     bytes_max: usize,
     /// Whether the last eviction sweep ended over budget.
@@ -205,8 +209,26 @@ impl Shard {
         records: Vec<Record>,
         vdl: Lsn,
     ) {
+        let page_bytes = new.bytes().len();
         self.change(new.id(), |frame| frame.publish(old, new, records, vdl));
+        if self.bytes.abs_diff(self.trimmed.1) >= page_bytes {
+            self.trim(vdl);
+        }
         self.sweep(vdl);
+    }
+
+    /// Drops the older versions of a few pages that no longer change. Otherwise every page that was ever written would
+    /// take twice its size until the pool is full.
+    fn trim(&mut self, vdl: Lsn) {
+        let mut at = self.trimmed.0;
+        for _ in 0..TRIM_FRAMES.min(self.frames.len()) {
+            at = (at + 1) % self.frames.len();
+            let frame = &mut self.frames[at];
+            if frame.drop_older_after(SETTLED_LSNS, vdl) {
+                self.bytes = self.bytes + frame.weight() - frame.recharge();
+            }
+        }
+        self.trimmed = (at, self.bytes);
     }
 
     /// Follows an MTR that ends at `last`, and has made `result` the page's head in the source pool. Returns whether
@@ -365,7 +387,7 @@ impl Shard {
             self.hand %= self.frames.len();
             let frame = &mut self.frames[self.hand];
             if frame.unmark() || spare == 0 {
-                if frame.drop_older_if_cold(vdl) {
+                if frame.drop_older_after(COLD_LSNS, vdl) {
                     self.bytes = self.bytes + frame.weight() - frame.recharge();
                 }
                 self.hand += 1;

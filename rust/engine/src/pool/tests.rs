@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aurora_page::{Lsn, Page, PageId, VolumeId};
 use aurora_redo::{Op, Record, apply};
 
-use super::older::{COLD_LSNS, TAIL_BYTES_MAX, TAIL_TRIM_RECORDS};
+use super::older::{COLD_LSNS, SETTLED_LSNS, TAIL_BYTES_MAX, TAIL_TRIM_RECORDS};
 use super::{Offered, PAGES_MIN, Pool};
 use crate::error::Stop;
 
@@ -415,4 +415,19 @@ fn a_page_that_has_cooled_keeps_one_older_version() {
     assert_eq!(page.pages_held(), 3);
     page.change(page.head() + COLD_LSNS);
     assert_eq!(page.pages_held(), 2);
+}
+
+#[test]
+fn a_pool_with_room_drops_the_older_versions_of_settled_pages_as_it_grows() {
+    let pool = pool();
+    let change = |page, vdl| {
+        pool.install(page, version(page, 10), Lsn(10), Lsn(10), 0)
+            .unwrap();
+        commit(&pool, page, 20, vdl);
+    };
+    change(ID, 10);
+    change(PageId(1), 19 + SETTLED_LSNS);
+    assert!(pool.has(ID, Lsn(10)));
+    change(PageId(2), 20 + SETTLED_LSNS);
+    assert!(!pool.has(ID, Lsn(10)) && pool.has(ID, Lsn(20)));
 }
