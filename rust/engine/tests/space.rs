@@ -1,4 +1,4 @@
-//! Reuse of the space of deleted rows in partly used extents.
+//! How full inserts leave their pages, and the reuse of the space of deleted rows.
 
 use crate::common;
 
@@ -54,4 +54,25 @@ fn pages_of_deleted_rows_are_used_again_wherever_they_lie() {
         let after = extents(&db, &table);
         assert!(after <= before, "{before} extents became {after}");
     }
+}
+
+#[test]
+fn interleaved_runs_of_ascending_keys_fill_their_leaves() {
+    const ROWS: i64 = 80_000;
+    const STEP: i64 = 50;
+    let extents_with = |runs: i64| {
+        let db = Db::new(Geometry::new(2048, 8192));
+        let table = db.create_table("people", people());
+        for step in 0..ROWS / STEP {
+            let from = step % runs * ROWS + step / runs * STEP;
+            insert(&db, &table, from..from + STEP);
+        }
+        check::everything(&db);
+        extents(&db, &table)
+    };
+    let (one, eight) = (extents_with(1), extents_with(8));
+    assert!(
+        one >= 8 && 4 * eight <= 5 * one,
+        "{eight} extents for {one}"
+    );
 }

@@ -28,13 +28,13 @@ impl Edit<'_> {
         // Try the previous search's leaf first. A commit changes keys in ascending order, so this often saves a
         // descent.
         if let Some(last) = last.as_ref().filter(|last| last.tree == tree) {
-            let (found, rows) = self.find_in(last.path.clone(), last.leaf, key)?;
+            let (found, rows) = self.find_in(Path::from_slice(&last.path), last.leaf, key)?;
             if found.rank.err().is_none_or(|rank| 0 < rank && rank < rows) {
                 return Ok(found);
             }
         }
         let (path, leaf) = path_to(self, table, key, 0)?;
-        let (found, _) = self.find_in(path.clone(), leaf, key)?;
+        let (found, _) = self.find_in(Path::from_slice(&path), leaf, key)?;
         *last = Some(LastLeaf { tree, path, leaf });
         Ok(found)
     }

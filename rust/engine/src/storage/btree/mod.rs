@@ -12,7 +12,8 @@
 //! - Readers traverse a tree as of one read point. All pages that they see are versions at that LSN, so they need no
 //!   latches and never see half a split.
 //! - Writers change the latest versions, one MTR at a time, in a [`crate::storage::mtr::MtrBuilder`].
-//! - A full leaf is split into halves by bytes. For ascending inserts, the old leaf stays full instead.
+//! - A full leaf is split into halves by bytes. For ascending inserts, the old leaf stays full instead, or nearly
+//!   full if they are not at the end of the tree.
 //! - A leaf that is less than a quarter full is merged with a sibling under the same parent, if the result leaves a
 //!   quarter free. An empty leaf is freed.
 //! - A full root is copied into two new pages and becomes their parent. A root with one child takes over its content.

@@ -20,6 +20,25 @@ use crate::schema::table::Table;
 use crate::storage::btree::Pages;
 use crate::storage::edit::Edit;
 
+/// So many inserts in key order count as a run that will continue.
+const RUN_ROWS: usize = 32;
+/// The leaf of such a run gives at least one row in so many to its new sibling. If it gave none, descending keys just
+/// behind it would each get a leaf of their own.
+const MOVED_PART: usize = 16;
+
+/// Where to split a leaf if the row at `rank` continues a run of ascending inserts, as the orders of each shop do under
+/// the key `(shop, number)`. Halves would stay half empty for ever.
+///
+/// A new row takes the lowest free slot, so a run has consecutive slots, and the row behind it does not continue them.
+fn split_behind_run(leaf: &LeafRef<'_>, rank: usize) -> Option<usize> {
+    let follows =
+        |rank: usize| rank < leaf.len() && leaf.slot(rank) == leaf.slot(rank - 1).wrapping_add(1);
+    let is_run = rank > RUN_ROWS.max(leaf.len() / 2)
+        && !follows(rank)
+        && (rank - RUN_ROWS..rank).all(follows);
+    is_run.then(|| (rank + 1).min(leaf.len() - leaf.len() / MOVED_PART))
+}
+
 /// Rows for one leaf, with the layout it needs.
 pub(super) struct Group {
     pub range: Range<usize>,
@@ -99,11 +118,11 @@ impl Edit<'_> {
             }
         }
         let rows = self.rows_with(table, found.leaf, rank, row)?;
-        let groups = self.groups(
-            table,
-            &rows,
-            (appends || ends_run).then_some(rank + usize::from(!is_last)),
-        )?;
+        let split_at = match appends || ends_run {
+            true => Some(rank + usize::from(!is_last)),
+            false => split_behind_run(&LeafRef::new(&*self.page(found.leaf)?)?, rank),
+        };
+        let groups = self.groups(table, &rows, split_at)?;
         let bounds = {
             let page = self.page(found.leaf)?;
             let leaf = LeafRef::new(&page)?;
