@@ -369,6 +369,7 @@ impl<C: CommitChannel> Forwarder<C> {
         request
     }
 
+    #[expect(clippy::boxed_local, reason = "the callers have it in a box")]
     fn finish(&mut self, channel: &C, commit: Box<InFlight<C>>, outcome: Result<Commit, C::Error>) {
         // Release the locks first, before the caller can begin its next transaction.
         drop(commit.txn);

@@ -41,7 +41,6 @@ pub struct Portal {
 }
 
 /// The result of a statement whose commit is not durable yet.
-#[expect(clippy::large_enum_variant, reason = "it is always in a box")]
 pub(super) enum HeldAnswer {
     Query(Outcome),
     /// With the most rows to send.
