@@ -16,7 +16,7 @@ def db():
 
 @pytest.mark.parametrize("others", [{}, {"n": 5}, {"k": 5}])
 def test_the_row_api_keeps_to_the_length_of_a_column(db, others):
-    with pytest.raises(au.CheckViolation):
+    with pytest.raises(au.exceptions.CheckViolation):
         db.run(lambda tx: tx.update("t", 1, short="abcd", **others))
     db.run(lambda tx: tx.update("t", 1, short="äöü", **others))
     assert db.sql("SELECT short FROM t").to_list() == [("äöü",)]
@@ -24,7 +24,7 @@ def test_the_row_api_keeps_to_the_length_of_a_column(db, others):
 
 def test_a_check_that_is_not_valid_applies_to_an_update_of_another_column(db):
     db.sql("ALTER TABLE t ADD CHECK (n > 0) NOT VALID")
-    with pytest.raises(au.CheckViolation):
+    with pytest.raises(au.exceptions.CheckViolation):
         db.run(lambda tx: tx.update("t", 1, short="x"))
 
 
