@@ -61,7 +61,8 @@ fn interleaved_runs_of_ascending_keys_fill_their_leaves() {
     const ROWS: i64 = 80_000;
     const STEP: i64 = 50;
     let extents_with = |runs: i64| {
-        let db = Db::new(Geometry::new(2048, 8192));
+        // Half a leaf must hold enough rows to be recognised as a run.
+        let db = Db::new(Geometry::new(4096, 8192));
         let table = db.create_table("people", people());
         for step in 0..ROWS / STEP {
             let from = step % runs * ROWS + step / runs * STEP;
