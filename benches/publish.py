@@ -1,6 +1,6 @@
 """Writes a run into the benchmark page, and derives the page's summary, its chart and the README's figures from it.
 
-The page's detailed tables have two parts, each from a run of its own: the `serve` groups, and all others.
+A run replaces the sections of the page in which it has a group, so each section names its own machine and command.
 `python -m benches.publish [REPORT]` publishes a saved `bench-report.json`, without measuring again.
 """
 
@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from benches import report, summary
-from benches.groups import GROUPS, HEADLINE_GROUPS, SECTIONS, SERVED
+from benches.groups import GROUPS, HEADLINE_GROUPS, SECTIONS
 from benches.report import HEADER, ROOT, Row
 
 PAGE = Path("docs/reference/benchmarks.md")
@@ -28,13 +28,14 @@ class Part:
 
     name: str
     groups: tuple[str, ...]
+    title: str = ""
 
     @property
     def marks(self) -> tuple[str, str]:
         return f"<!-- {self.name} -->\n", f"<!-- /{self.name} -->"
 
 
-PARTS = (Part("bench-serve", SERVED), Part("bench-table", tuple(group for group in GROUPS if group not in SERVED)))
+PARTS = tuple(Part(f"bench-{groups[0]}", groups, title) for title, groups in SECTIONS.items())
 SUMMARY = Part("bench-summary", GROUPS)
 
 
@@ -74,19 +75,16 @@ def _machine(env: dict[str, Any]) -> str:
 
 
 def results(part: Part, rows: list[Row], env: dict[str, Any], command: str) -> str:
-    """Return a generated part of the benchmark page."""
+    """Return a section of the benchmark page."""
     names = {"kernel": "Linux", "python": "Python", "sqlite": "SQLite", "duckdb": "DuckDB"}
     versions = ", ".join(f"{name} {env[key]}" for key, name in names.items() if env.get(key))
-    parts = [f"The following figures were measured on {_machine(env)}{f' ({versions})' if versions else ''}:"]
-    parts.append(f"```console\n$ {command}\n```")
     measured = {row.group for row in rows}
+    included = ", ".join(f"`{group}`" for group in part.groups if group in measured)
+    paragraphs = [f"### {part.title}", f"Groups: {included}."]
     if absent := [f"`{group}`" for group in part.groups if group not in measured]:
-        parts.append(f"The run did not include these groups, so they have no figures here: {', '.join(absent)}.")
-    for title, groups in SECTIONS.items():
-        if section := [row for row in rows if row.group in groups]:
-            included = ", ".join(f"`{group}`" for group in groups if group in measured)
-            parts += [f"### {title}", f"Groups: {included}.", _page_table(_lines(section))]
-    return "\n\n".join(parts)
+        paragraphs.append(f"The run did not include {', '.join(absent)}.")
+    paragraphs.append(f"Measured on {_machine(env)}{f' ({versions})' if versions else ''}, by `{command}`.")
+    return "\n\n".join([*paragraphs, _page_table(_lines(rows))])
 
 
 def put_into(document: str, part: Part, text: str) -> str:

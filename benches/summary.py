@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass
-from itertools import groupby
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -31,6 +30,7 @@ class Choice:
 CHOICES = (
     Choice("serve_tpcc", "(TPC-C new orders, .*)", "PostgreSQL", r"\1", in_readme=True),
     Choice("serve_tpch", "(22 TPC-H queries .*)", "PostgreSQL", r"\1", in_readme=True),
+    Choice("serve_tpch", "(22 TPC-H queries .*)", "DuckDB", r"\1", in_readme=True),
     Choice("serve_shapes", r"(\d+ statements of web .*)", "PostgreSQL", r"\1", in_readme=True),
     Choice("serve_shapes", "the worst of .*", "PostgreSQL", "The worst of those that take over 1 ms", in_readme=True),
     Choice("serve_loads", "pg_restore of a shop .*", "PostgreSQL", "pg_restore with many indexes and foreign keys"),
@@ -88,7 +88,7 @@ def comparisons(results: str) -> Iterator[Comparison]:
     groups: tuple[str, ...] = ()
     for line in results.splitlines():
         cells = line.split("|")[1:-1]
-        if found := re.search("measured on (.* file system)", line):
+        if found := re.search("Measured on (.* file system)", line):
             machine = found[1]
         elif line.startswith("Groups: "):
             groups = tuple(re.findall(r"`(\w+)`", line))
@@ -121,9 +121,9 @@ def highlights(results: str) -> list[Highlight]:
 def tables(rows: list[Highlight]) -> str:
     """Format the rows as one Markdown table for each machine."""
     parts = []
-    for machine, measured in groupby(rows, lambda row: row.comparison.machine):
+    for machine in dict.fromkeys(row.comparison.machine for row in rows):
         lines = ["| Measurement | aurora-engine | Compared with | Result |", "|---|---|---|---|"]
-        for row in measured:
+        for row in (row for row in rows if row.comparison.machine == machine):
             it = row.comparison
             lines.append(f"| {row.label} | {it.ours} | {it.peer_name}: {it.peer} | {it.result} |")
         parts += [f"On {machine}:", "\n".join(lines)]

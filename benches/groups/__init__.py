@@ -7,28 +7,13 @@ from pathlib import Path
 
 MODULES = {path.stem: f"{__name__}.{path.parent.name}.{path.stem}" for path in Path(__file__).parent.glob("*/[!_]*.py")}
 """The module of each group, in the folder of its subject."""
-SERVED = (
-    "serve_tpch",
-    "serve_large_tpch",
-    "serve_star",
-    "serve_tpcc",
-    "serve_sustained",
-    "serve_shapes",
-    "serve_changes",
-    "serve_large_update",
-    "serve_routines",
-    "serve_wordpress",
-    "serve_search",
-    "serve_vectors",
-    "serve_loads",
-    "serve_catalog",
-    "serve_sharing",
-    "serve_encryption",
-    "serve_console",
-)
-"""The groups that measure `aurora-engine serve DIR` with its defaults. They can be published without the others."""
 SECTIONS = {
-    "SQL through `aurora-engine serve`": SERVED,
+    "Reporting queries through `serve`": ("serve_tpch", "serve_large_tpch", "serve_star"),
+    "TPC-C through `serve`": ("serve_tpcc", "serve_sustained"),
+    "Web applications through `serve`": ("serve_shapes", "serve_routines", "serve_wordpress", "serve_catalog"),
+    "Large changes through `serve`": ("serve_changes", "serve_large_update", "serve_loads"),
+    "Search through `serve`": ("serve_search", "serve_vectors"),
+    "The cost of features of `serve`": ("serve_sharing", "serve_encryption", "serve_console"),
     "Commits": ("commit1", "commit16", "hot_row", "commit_async", "busy"),
     "Reads": ("reads", "random_keys"),
     "Loads": ("load", "insert_many"),
@@ -45,7 +30,7 @@ SECTIONS = {
     "Lost nodes": ("az_lost", "reprotect"),
     "Backtrack, clones and backups": ("backtrack", "clone", "backup", "restore"),
 }
-"""The sections of the benchmark page, and the groups in each."""
+"""The sections of the benchmark page, and the groups in each. A section can be published without the others."""
 GROUPS = tuple(group for groups in SECTIONS.values() for group in groups)
 HEADLINE_GROUPS = ("serve_tpch", "serve_tpcc", "serve_shapes", "commit1", "commit16", "tpch", "shared")
 """The groups whose figures the README must have."""

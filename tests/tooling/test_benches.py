@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from benches import measure, mode, publish, report, run, summary
-from benches.groups import GROUPS, HEADLINE_GROUPS, SERVED, SHAREABLE, select
+from benches.groups import GROUPS, HEADLINE_GROUPS, SHAREABLE, select
 from benches.peers import ROWS, own_row
 from benches.report import ROOT, Budget, Row
 
@@ -92,7 +92,7 @@ def test_only_a_full_run_publishes_by_default():
     assert not run.arguments(["--only", "commit,random,tpch,shared"]).publish
     assert run.arguments(["--only", "commit,random,tpch,shared", "--readme"]).publish
     with pytest.raises(SystemExit):
-        run.arguments(["--only", "commit,reads", "--publish"])
+        run.arguments(["--only", "commit16,reads", "--publish"])
 
 
 @pytest.fixture
@@ -123,25 +123,23 @@ def test_a_published_run_replaces_every_figure_and_names_the_groups_it_lacks(che
     assert "did not include" not in page
 
     page, readme = publish_run(checkout, monkeypatch, "--only", "commit,random,tpch,shared", "--volume-gb", "0.5")
-    assert '$ make bench ONLY=commit,random,tpch,shared BENCH_ARGS="--volume-gb 0.5"' in page
-    assert "clone row" not in page
-    assert "`clone`" in next(line for line in page.splitlines() if "did not include" in line)
+    assert '`make bench ONLY=commit,random,tpch,shared BENCH_ARGS="--volume-gb 0.5"`' in page
+    assert "busy row" not in page
+    assert "`busy`" in next(line for line in page.splitlines() if "did not include" in line)
     assert all(page.count(part.marks[0]) == 1 for part in (*publish.PARTS, publish.SUMMARY))
     assert readme.count(publish.SUMMARY.marks[0]) == 1
 
 
-def test_the_serve_groups_are_published_alone_and_each_part_names_its_own_run(checkout, monkeypatch):
-    before = publish_run(checkout, monkeypatch, "--rounds", "2")
-    after = publish_run(checkout, monkeypatch, "--only", "serve")
-    served, others = publish.PARTS
-    assert after[0].partition(others.marks[0])[2] == before[0].partition(others.marks[0])[2]
-    assert after[1] == before[1]
-    part = after[0].partition(served.marks[0])[2].partition(served.marks[1])[0]
-    assert [name for name in GROUPS if f"|{name} row|" in part] == list(SERVED)
-    assert "$ make bench ONLY=serve\n" in part
-    assert "did not include" not in after[0]
-    with pytest.raises(ValueError, match="needs figures from serve_shapes"):
-        publish_run(checkout, monkeypatch, "--only", "serve_tpc")
+def test_a_section_is_published_alone_and_names_its_own_run(checkout, monkeypatch):
+    def section(page, part):
+        return page.partition(part.marks[0])[2].partition(part.marks[1])[0]
+
+    before, _ = publish_run(checkout, monkeypatch, "--rounds", "2")
+    after, _ = publish_run(checkout, monkeypatch, "--only", "sql")
+    [changed] = [section(after, part) for part in publish.PARTS if section(after, part) != section(before, part)]
+    assert [name for name in GROUPS if f"|{name} row|" in changed] == ["sql_lookups", "sql_tpch"]
+    assert "`make bench ONLY=sql`" in changed
+    assert "did not include" not in after
 
 
 def test_the_published_summary_chart_and_readme_agree_with_the_detailed_tables():
@@ -154,7 +152,7 @@ def test_the_published_summary_chart_and_readme_agree_with_the_detailed_tables()
 
 
 def test_a_partial_run_refreshes_its_own_rows_of_the_summary_and_keeps_the_others(checkout):
-    kept = [it for it in publish.highlights((ROOT / publish.PAGE).read_text()) if it.choice.group not in SERVED]
+    kept = [it for it in publish.highlights((ROOT / publish.PAGE).read_text()) if "serve" not in it.choice.group]
     rows = [
         Row("serve_tpcc", "TPC-C new orders, 8 clients", 7_700, "/min", "PostgreSQL", 100),
         Row("serve_tpch", "22 TPC-H queries at scale 1", 1, "ms", "PostgreSQL, untuned", 99),
@@ -206,7 +204,8 @@ def test_a_table_of_the_page_names_its_usual_peer_once_and_marks_unmet_targets()
         row(group="reads", what="c", ratio=0.7, budget=Budget("<=", 0.6)),
         row(group="reads", what="d", ours=None, peer=None),
     ]
-    page = publish.results(publish.PARTS[1], rows, {"cores": 2, "cpu": "x", "filesystem": "ext4"}, "make bench")
+    [part] = publish.parts_of({"reads"})
+    page = publish.results(part, rows, {"cores": 2, "cpu": "x", "filesystem": "ext4"}, "make bench")
     assert page.splitlines()[-7:] == [
         "|Measurement|aurora-engine|p, or as named|Ratio|Target|",
         "|---|---|---|---|---|",
@@ -220,7 +219,7 @@ def test_a_table_of_the_page_names_its_usual_peer_once_and_marks_unmet_targets()
 
 def test_a_run_without_the_headline_figures_changes_no_document(checkout, monkeypatch):
     with pytest.raises(ValueError, match="needs figures from tpch"):
-        publish_run(checkout, monkeypatch, "--only", "commit,shared")
+        publish_run(checkout, monkeypatch, "--only", "commit,scan")
     assert all((checkout / path).read_text() == (ROOT / path).read_text() for path in (publish.PAGE, publish.README))
 
 
