@@ -57,3 +57,24 @@ def test_a_change_outside_a_transaction_reports_its_rows_and_its_id_once_it_is_d
         db.faults.crash_writer(during_commit="lost")
         assert error_in(wire.ask(insert)[0]) is not None
         assert db.sql("select count(*) from t").to_list() == [(4,)]
+
+
+def test_an_insert_that_runs_again_reports_the_id_and_the_variables_of_its_last_attempt(tmp_path):
+    with au.open(tmp_path) as db, serving(db) as served, Wire(served.port) as wire, Wire(served.port) as holder:
+        wire.ask(query("create table t (id int primary key auto_increment, a int unique, n int)"), query("set @n = 0"))
+        holder.ask(query("begin"), query("insert into t (a) values (2)"))
+        wire.send(query("insert into t (a, n) values (1, @n := @n + 1), (2, @n := @n + 1)"))
+        waiting = "select count(*) from pg_stat_activity where wait_event_type = 'Lock'"
+        assert eventually(lambda: db.sql(waiting).to_list() == [(1,)])
+        db.faults.crash_writer()
+        holder.ask(query("rollback"))
+        assert error_in(wire.receive()) is None
+        wire.ask(query("update t set a = -a where id = last_insert_id()"))
+        assert db.sql("select a, n from t order by id").to_list() == [(-1, 1), (2, 2)]
+
+
+def test_an_insert_that_runs_again_for_a_partial_date_sets_the_insert_id_once(tmp_path):
+    with au.open(tmp_path) as db, serving(db) as served, Wire(served.port) as wire:
+        wire.ask(query("set sql_mode = ''"), query("create table t (a int primary key, d date)"))
+        wire.ask(query("insert into t values (last_insert_id(last_insert_id() + 1), '2020-00-00')"))
+        assert db.sql("select a from t").to_list() == [(1,)]

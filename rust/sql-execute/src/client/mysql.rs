@@ -125,11 +125,13 @@ pub struct MySqlState {
     pub user_variables: UserVariables,
 }
 
-/// What a read can change in a [`MySqlState`], so that a repeated read does so only once.
+/// What a statement can change in a [`MySqlState`], so that a repeated one does so only once.
 pub struct Checkpoint {
     user_variables: UserVariables,
     warning_count: u64,
     last_insert_id: u64,
+    generated_id: Option<u64>,
+    given_id: Option<u64>,
 }
 
 impl MySqlState {
@@ -172,6 +174,8 @@ impl MySqlState {
             user_variables: self.user_variables.clone(),
             warning_count: self.current.warning_count,
             last_insert_id: self.last_insert_id,
+            generated_id: self.current.generated_id,
+            given_id: self.current.given_id,
         }
     }
 
@@ -179,5 +183,6 @@ impl MySqlState {
         self.user_variables = to.user_variables.clone();
         self.current.warnings.truncate(to.warning_count as usize);
         (self.current.warning_count, self.last_insert_id) = (to.warning_count, to.last_insert_id);
+        (self.current.generated_id, self.current.given_id) = (to.generated_id, to.given_id);
     }
 }

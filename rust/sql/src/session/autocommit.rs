@@ -11,7 +11,7 @@ use super::outcome::Outcome;
 use super::planning::Data;
 use super::prepared::Prepared;
 use super::request::{Reading, Request};
-use super::retry::retrying;
+use super::retry::retrying_statement;
 use crate::settings::Settings;
 
 impl SqlDatabase {
@@ -25,7 +25,7 @@ impl SqlDatabase {
         settings: &Arc<Settings>,
         may_defer: bool,
     ) -> Result<Outcome> {
-        retrying(request.host, settings.modes.isolation, || {
+        retrying_statement(request.host, settings, || {
             let outcome = self.attempt(request, prepared.clone(), settings, may_defer);
             if !outcome.as_ref().is_ok_and(|of| of.submission.is_some()) {
                 settings.count_transaction(outcome.is_ok());

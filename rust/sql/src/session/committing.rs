@@ -16,6 +16,7 @@ use super::portals::HeldAnswer;
 use super::prepared::Prepared;
 use super::request::{Parameter, Request};
 use super::retry::is_transient;
+use crate::client::Checkpoint;
 use crate::execute::{Cost, Host};
 use crate::settings::Settings;
 
@@ -61,6 +62,7 @@ struct LoneStatement {
     is_described: bool,
     prepared: Arc<Prepared>,
     settings: Arc<Settings>,
+    checkpoint: Option<Checkpoint>,
 }
 
 /// A session's part in a commit of two steps.
@@ -152,6 +154,7 @@ impl Session {
         first: &Outcome,
         host: &dyn Host,
     ) -> Result<Outcome> {
+        alone.settings.return_to(alone.checkpoint.as_ref());
         let request = Request {
             described: first.columns().filter(|_| alone.is_described),
             ..Request::new(&alone.text, &alone.parameters, host)
@@ -179,6 +182,7 @@ impl Session {
         settings: Arc<Settings>,
         may_defer: bool,
     ) -> Result<Outcome> {
+        let checkpoint = settings.checkpoint();
         let mut outcome = (self.source()).autocommit(request, &prepared, &settings, may_defer);
         if let Some(submission) = outcome.as_mut().ok().and_then(|of| of.submission.take()) {
             let alone = LoneStatement {
@@ -187,6 +191,7 @@ impl Session {
                 is_described: request.described.is_some(),
                 prepared,
                 settings,
+                checkpoint,
             };
             self.committing.pending = Some((*submission, Some(alone)));
         }

@@ -21,7 +21,7 @@ use super::outcome::Outcome;
 use super::planning::{Command, Data};
 use super::portals::Portals;
 use super::request::{Reading, Request};
-use super::retry::retrying;
+use super::retry::retrying_statement;
 use super::routines::{Inner, Shared, check_embedded};
 use super::statements::Statements;
 use super::temporary::Temporary;
@@ -476,7 +476,7 @@ impl Session {
             reading: Reading::Whenever,
             ..request
         };
-        retrying(request.host, self.settings.modes.isolation, || {
+        retrying_statement(request.host, &self.settings.clone(), || {
             let command = Command::Data(Data::Planned(prepared.clone()));
             self.in_own_block(request.host, |session| {
                 session.run_in_transaction(request, command)

@@ -7,6 +7,7 @@ use aurora_session::{Failure, Next, Retry, Waiter};
 
 use crate::error::{OrSql, cluster_cause};
 use crate::execute::{Host, Via};
+use crate::settings::Settings;
 
 /// How often a statement is run again.
 pub(super) const RETRIES_MAX: u64 = 12;
@@ -36,6 +37,21 @@ pub(super) fn retrying<T>(
         };
         Via(host).block(sleep).or_sql()?;
     }
+}
+
+/// Like [`retrying`], for a statement that may change the state of a MySQL session. Each attempt starts from the same.
+pub(super) fn retrying_statement<T>(
+    host: &dyn Host,
+    settings: &Settings,
+    mut attempt: impl FnMut() -> Result<T>,
+) -> Result<T> {
+    let (checkpoint, mut is_repeated) = (settings.checkpoint(), false);
+    retrying(host, settings.modes.isolation, || {
+        if std::mem::replace(&mut is_repeated, true) {
+            settings.return_to(checkpoint.as_ref());
+        }
+        attempt()
+    })
 }
 
 /// Whether an error came from a concurrent schema change, a failover or a backtrack. Nothing was committed then.

@@ -213,6 +213,7 @@ impl SqlDatabase {
                     .then(|| txn.savepoint(Via(request.host), None))
                     .transpose()
                     .or_sql()?;
+            let checkpoint = settings.checkpoint();
             let outcome = self.run_whole(request, &prepared, txn, settings, context.clone());
             if let Some(savepoint) = savepoint {
                 txn.leave_savepoint(Via(request.host), savepoint, outcome.is_err())
@@ -232,6 +233,7 @@ impl SqlDatabase {
             {
                 return Err(error);
             }
+            settings.return_to(checkpoint.as_ref());
             (data, replans) = (Data::Planned(prepared), replans - 1);
         }
     }

@@ -14,7 +14,7 @@ use super::explain;
 use super::notifications::take_requests;
 use super::outcome::Outcome;
 use super::request::{Request, Tree, command_name};
-use super::retry::retrying;
+use super::retry::retrying_statement;
 use crate::error::fail;
 use crate::execute::{Timed, Via, writing_in};
 use crate::schema::{self, Arguments, Ddl};
@@ -113,7 +113,7 @@ impl SqlDatabase {
         // A client sends the rows of a COPY only once.
         match request.client.is_some() && tree.is_copy() {
             true => attempt(),
-            false => retrying(request.host, own.modes.isolation, attempt),
+            false => retrying_statement(request.host, &own, attempt),
         }
     }
 }

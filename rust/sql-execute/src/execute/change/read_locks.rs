@@ -158,9 +158,7 @@ impl Pass {
         if let Some(savepoint) = self.writes {
             env.step(|_, txn| Ok(txn.rollback_to(savepoint)?))?;
         }
-        if let (Some(session), Some(checkpoint)) = (&env.run.settings.session, &self.session) {
-            session.mysql.lock().restore(checkpoint);
-        }
+        env.run.settings.return_to(self.session.as_ref());
         self.snapshot = env.step(|_, txn| Ok(txn.hold_snapshot()))?;
         self.rereads += 1;
         Ok(())

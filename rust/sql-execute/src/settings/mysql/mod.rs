@@ -15,7 +15,7 @@ pub use variables::{SystemVariable, unsigned};
 use super::{Modes, Settings};
 use crate::catalog::mysql::{Charset, Collation};
 use crate::catalog::{PUBLIC, SearchPath};
-use crate::client::Tally;
+use crate::client::{Checkpoint, Tally};
 use crate::syntax::Dialect;
 
 /// The version that the server announces.
@@ -146,6 +146,20 @@ impl Settings {
     fn diagnose(&self, level: &'static str, number: u16, message: String) {
         if let Some(session) = &self.session {
             session.mysql.lock().current.add(level, number, message);
+        }
+    }
+
+    /// Saves the user variables, warnings and insert ids before work that may run again. No rollback restores them.
+    #[inline]
+    pub fn checkpoint(&self) -> Option<Checkpoint> {
+        let session = self.session.as_ref().filter(|_| self.is_mysql())?;
+        Some(session.mysql.lock().checkpoint())
+    }
+
+    /// Returns to a [`Settings::checkpoint`].
+    pub fn return_to(&self, checkpoint: Option<&Checkpoint>) {
+        if let (Some(session), Some(checkpoint)) = (&self.session, checkpoint) {
+            session.mysql.lock().restore(checkpoint);
         }
     }
 

@@ -30,7 +30,7 @@ impl Session {
         mut run: impl FnMut(&mut Session) -> Result<Outcome>,
     ) -> Result<Outcome> {
         let mut extended = Vec::new();
-        let variables = self.state.mysql.lock().user_variables.clone();
+        let checkpoint = self.settings.checkpoint();
         loop {
             let error = match run(self) {
                 Err(error) => error,
@@ -57,8 +57,7 @@ impl Session {
             } else {
                 self.change_mysql_schema(request, &extension(error)?)?;
             }
-            let mut state = self.state.mysql.lock();
-            (state.current, state.user_variables) = (Default::default(), variables.clone());
+            self.settings.return_to(checkpoint.as_ref());
         }
     }
 
