@@ -65,7 +65,7 @@ fn fit_string(value: Datum, length: u32, coercion: Coercion) -> Result<Datum> {
             return Err(SqlState::STRING_DATA_RIGHT_TRUNCATION
                 .error(format!("value too long for type {name}")));
         }
-        None if is_padded && missing > 0 => [text, &" ".repeat(missing)].concat().into(),
+        None if is_padded && missing > 0 => return Ok(Datum::padded(text, length as usize)),
         None => return Ok(value),
     };
     Ok(if is_padded {

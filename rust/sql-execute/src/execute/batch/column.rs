@@ -129,14 +129,10 @@ impl Texts {
 
     fn datum(&self, row: usize) -> Datum {
         let text = self.get(row);
-        let Some(length) = self.padding else {
-            return Datum::text(text);
-        };
-        let missing = length.saturating_sub(text.chars().count());
-        let mut padded = String::with_capacity(text.len() + missing);
-        padded.push_str(text);
-        padded.extend(std::iter::repeat_n(' ', missing));
-        Datum::Char(padded.into())
+        match self.padding {
+            Some(length) => Datum::padded(text, length),
+            None => Datum::text(text),
+        }
     }
 }
 
