@@ -40,6 +40,13 @@ pub trait Accumulator: Send {
     /// Takes the arguments of one row.
     fn add(&mut self, context: &Context, arguments: &[Datum]) -> Result<()>;
 
+    /// Takes back its oldest row, which had these arguments, when that leaves a window's frame.
+    ///
+    /// Returns false if it cannot do so exactly. The caller must then start a new accumulator.
+    fn remove_oldest(&mut self, _arguments: &[Datum]) -> bool {
+        false
+    }
+
     /// The aggregate of the rows so far. More rows may be added afterwards.
     fn result(&self, context: &Context) -> Result<Datum>;
 }

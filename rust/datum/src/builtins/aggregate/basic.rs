@@ -20,8 +20,10 @@ pub(in crate::builtins) const FUNCTIONS: &[Declaration] = &[
     aggregate("avg(T) numeric for int2 int4 int8", || {
         integer_sum(|sum, count| mean(&Datum::Numeric(Numeric::new(sum, 0)), count))
     }),
-    aggregate("sum(T) T for float4 float8 numeric interval", || fold(add)),
-    aggregate("avg(T) T for numeric interval", || fold_then(add, mean)),
+    aggregate("sum(T) T for float4 float8 numeric interval", || {
+        sum(|sum, _| Ok(sum.clone()))
+    }),
+    aggregate("avg(T) T for numeric interval", || sum(mean)),
     aggregate(
         "min(T) T for int2 int4 int8 float4 float8 numeric text bpchar date time timestamp timestamptz interval oid anyarray anyenum",
         least,
@@ -55,6 +57,11 @@ impl Accumulator for Count {
         Ok(())
     }
 
+    fn remove_oldest(&mut self, _: &[Datum]) -> bool {
+        self.0 -= 1;
+        true
+    }
+
     fn result(&self, _: &Context) -> Result<Datum> {
         Ok(Datum::Int(self.0))
     }
@@ -81,6 +88,12 @@ impl Accumulator for IntegerSum {
         Ok(())
     }
 
+    fn remove_oldest(&mut self, arguments: &[Datum]) -> bool {
+        self.sum -= i128::from(arguments[0].int());
+        self.count -= 1;
+        true
+    }
+
     fn result(&self, _: &Context) -> Result<Datum> {
         if self.count == 0 {
             Ok(Datum::Null)
@@ -90,64 +103,86 @@ impl Accumulator for IntegerSum {
     }
 }
 
-/// Starts with the first value, and combines each later one with it.
-struct Fold {
-    value: Datum,
-    count: i64,
-    step: Step,
+/// Counts an accumulator's rows, and those that it can take back.
+///
+/// A row is *decisive* if the state without it is unknown: it has the maximum, or it gives a sum its scale. For
+/// example, the maximum of 3, 9, 4 outlasts the removal of 3, but not that of 9.
+#[derive(Default)]
+pub(super) struct Rows {
+    pub count: i64,
+    /// The number before the newest decisive row.
+    removable: i64,
+}
+
+impl Rows {
+    #[inline]
+    pub fn add(&mut self, is_decisive: bool) {
+        if is_decisive {
+            self.removable = self.count;
+        }
+        self.count += 1;
+    }
+
+    pub fn remove_oldest(&mut self) -> bool {
+        self.count -= 1;
+        self.removable -= 1;
+        self.removable >= 0
+    }
+}
+
+struct Sum {
+    sum: Datum,
+    rows: Rows,
     finish: fn(&Datum, i64) -> Result<Datum>,
 }
 
-type Step = fn(&mut Datum, &Datum) -> Result<()>;
-
-pub(crate) fn least() -> Box<dyn Accumulator> {
-    fold(keep_least)
-}
-
-pub(crate) fn greatest() -> Box<dyn Accumulator> {
-    fold(keep_greatest)
-}
-
-pub(crate) fn fold(step: Step) -> Box<dyn Accumulator> {
-    fold_then(step, |value, _| Ok(value.clone()))
-}
-
-fn fold_then(step: Step, finish: fn(&Datum, i64) -> Result<Datum>) -> Box<dyn Accumulator> {
-    Box::new(Fold {
-        value: Datum::Null,
-        count: 0,
-        step,
+fn sum(finish: fn(&Datum, i64) -> Result<Datum>) -> Box<dyn Accumulator> {
+    Box::new(Sum {
+        sum: Datum::Null,
+        rows: Rows::default(),
         finish,
     })
 }
 
-impl Accumulator for Fold {
+impl Accumulator for Sum {
     fn add(&mut self, _: &Context, arguments: &[Datum]) -> Result<()> {
-        self.count += 1;
-        if self.count > 1 {
-            return (self.step)(&mut self.value, &arguments[0]);
+        let (value, mut has_full_scale) = (&arguments[0], true);
+        match &mut self.sum {
+            Datum::Null => self.sum = value.clone(),
+            Datum::Numeric(sum) => {
+                has_full_scale = value.numeric().scale() >= sum.scale();
+                *sum = sum.add(value.numeric())?;
+            }
+            Datum::Float8(sum) => *sum = float::add(*sum, value.float())?,
+            Datum::Float4(sum) => *sum = float::narrow(f64::from(*sum) + value.float())?,
+            sum => *sum = Datum::Interval(sum.interval().add(value.interval())?),
         }
-        self.value = arguments[0].clone();
+        self.rows.add(has_full_scale);
         Ok(())
     }
 
+    fn remove_oldest(&mut self, arguments: &[Datum]) -> bool {
+        let rest = match (&self.sum, &arguments[0]) {
+            (Datum::Numeric(sum), Datum::Numeric(value)) if value.is_finite() => {
+                sum.subtract(value).map(Datum::Numeric)
+            }
+            (Datum::Interval(sum), value) => sum.subtract(value.interval()).map(Datum::Interval),
+            // Subtracting a float would not undo the rounding.
+            _ => return false,
+        };
+        let Ok(rest) = rest else {
+            return false;
+        };
+        self.sum = rest;
+        self.rows.remove_oldest()
+    }
+
     fn result(&self, _: &Context) -> Result<Datum> {
-        if self.count == 0 {
-            Ok(Datum::Null)
-        } else {
-            (self.finish)(&self.value, self.count)
+        match self.rows.count {
+            0 => Ok(Datum::Null),
+            count => (self.finish)(&self.sum, count),
         }
     }
-}
-
-fn add(sum: &mut Datum, value: &Datum) -> Result<()> {
-    match sum {
-        Datum::Numeric(sum) => *sum = sum.add(value.numeric())?,
-        Datum::Float8(sum) => *sum = float::add(*sum, value.float())?,
-        Datum::Float4(sum) => *sum = float::narrow(f64::from(*sum) + value.float())?,
-        _ => *sum = Datum::Interval(sum.interval().add(value.interval())?),
-    }
-    Ok(())
 }
 
 fn mean(sum: &Datum, count: i64) -> Result<Datum> {
@@ -157,19 +192,72 @@ fn mean(sum: &Datum, count: i64) -> Result<Datum> {
     }
 }
 
-// Of equal values, such as 1.0 and 1.00, PostgreSQL keeps the last.
-fn keep_least(least: &mut Datum, value: &Datum) -> Result<()> {
-    if *value <= *least {
-        *least = value.clone();
-    }
-    Ok(())
+struct Extreme {
+    value: Datum,
+    rows: Rows,
+    /// Of equal values, such as 1.0 and 1.00, PostgreSQL keeps the last.
+    replaces: fn(&Datum, &Datum) -> bool,
 }
 
-fn keep_greatest(greatest: &mut Datum, value: &Datum) -> Result<()> {
-    if *value >= *greatest {
-        *greatest = value.clone();
+pub(crate) fn least() -> Box<dyn Accumulator> {
+    extreme(|new, old| new <= old)
+}
+
+pub(crate) fn greatest() -> Box<dyn Accumulator> {
+    extreme(|new, old| new >= old)
+}
+
+fn extreme(replaces: fn(&Datum, &Datum) -> bool) -> Box<dyn Accumulator> {
+    Box::new(Extreme {
+        value: Datum::Null,
+        rows: Rows::default(),
+        replaces,
+    })
+}
+
+impl Accumulator for Extreme {
+    fn add(&mut self, _: &Context, arguments: &[Datum]) -> Result<()> {
+        let replaces = self.rows.count == 0 || (self.replaces)(&arguments[0], &self.value);
+        if replaces {
+            self.value = arguments[0].clone();
+        }
+        self.rows.add(replaces);
+        Ok(())
     }
-    Ok(())
+
+    fn remove_oldest(&mut self, _: &[Datum]) -> bool {
+        self.rows.remove_oldest()
+    }
+
+    fn result(&self, _: &Context) -> Result<Datum> {
+        Ok(self.value.clone())
+    }
+}
+
+/// Starts with the first value, and combines each later one with it.
+struct Fold {
+    value: Option<Datum>,
+    step: Step,
+}
+
+type Step = fn(&mut Datum, &Datum) -> Result<()>;
+
+pub(crate) fn fold(step: Step) -> Box<dyn Accumulator> {
+    Box::new(Fold { value: None, step })
+}
+
+impl Accumulator for Fold {
+    fn add(&mut self, _: &Context, arguments: &[Datum]) -> Result<()> {
+        match &mut self.value {
+            Some(value) => (self.step)(value, &arguments[0])?,
+            None => self.value = Some(arguments[0].clone()),
+        }
+        Ok(())
+    }
+
+    fn result(&self, _: &Context) -> Result<Datum> {
+        Ok(self.value.clone().unwrap_or_default())
+    }
 }
 
 fn set_bits(target: &mut Datum, bits: i64) -> Result<()> {

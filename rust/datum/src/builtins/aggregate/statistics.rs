@@ -1,5 +1,6 @@
 //! Variance, covariance and regression.
 
+use super::basic::Rows;
 use crate::error::Result;
 use crate::float;
 use crate::function::{Accumulator, Declaration, aggregate};
@@ -83,7 +84,7 @@ pub(in crate::builtins) const FUNCTIONS: &[Declaration] = &[
 
 /// The variance of integers or decimals, from exact sums.
 struct Exact {
-    count: i64,
+    rows: Rows,
     sum: Numeric,
     squares: Numeric,
     /// 1 for a sample and 0 for a population.
@@ -93,7 +94,7 @@ struct Exact {
 
 fn exact(correction: i64, takes_root: bool) -> Box<dyn Accumulator> {
     Box::new(Exact {
-        count: 0,
+        rows: Rows::default(),
         sum: Numeric::ZERO,
         squares: Numeric::ZERO,
         correction,
@@ -101,31 +102,45 @@ fn exact(correction: i64, takes_root: bool) -> Box<dyn Accumulator> {
     })
 }
 
+fn as_numeric(value: &Datum) -> Numeric {
+    match value {
+        Datum::Int(value) => Numeric::integer(*value),
+        value => value.numeric().clone(),
+    }
+}
+
 impl Accumulator for Exact {
     fn add(&mut self, _: &Context, arguments: &[Datum]) -> Result<()> {
-        let value = match &arguments[0] {
-            Datum::Int(value) => &Numeric::integer(*value),
-            value => value.numeric(),
-        };
-        self.count += 1;
+        let value = &as_numeric(&arguments[0]);
+        self.rows.add(value.scale() >= self.sum.scale());
         self.sum = self.sum.add(value)?;
         self.squares = self.squares.add_product(value, value)?;
         Ok(())
     }
 
+    fn remove_oldest(&mut self, arguments: &[Datum]) -> bool {
+        let value = &as_numeric(&arguments[0]);
+        let squares = self.squares.add_product(value, &value.negated());
+        let (Ok(sum), Ok(squares)) = (self.sum.subtract(value), squares) else {
+            return false;
+        };
+        (self.sum, self.squares) = (sum, squares);
+        value.is_finite() && self.rows.remove_oldest()
+    }
+
     fn result(&self, _: &Context) -> Result<Datum> {
-        if self.count <= self.correction {
+        if self.rows.count <= self.correction {
             return Ok(Datum::Null);
         }
-        let count = Numeric::integer(self.count);
+        let count = Numeric::integer(self.rows.count);
         let spread = Numeric::ZERO
             .add_product(&count, &self.squares)?
             .add_product(&self.sum, &self.sum.negated())?;
         if spread <= Numeric::ZERO {
             return Ok(Datum::Numeric(Numeric::ZERO));
         }
-        let variance =
-            spread.divide(&count.multiply(&Numeric::integer(self.count - self.correction))?)?;
+        let variance = spread
+            .divide(&count.multiply(&Numeric::integer(self.rows.count - self.correction))?)?;
         Ok(Datum::Numeric(if self.takes_root {
             variance.sqrt_at(variance.scale().into())?
         } else {

@@ -40,6 +40,14 @@ impl<'p> Running<'p> {
         }
     }
 
+    /// See [`Accumulator::remove_oldest`].
+    pub fn remove_oldest(&mut self, arguments: &[Datum]) -> bool {
+        match self {
+            Running::BuiltIn(state) => state.remove_oldest(arguments),
+            Running::Defined(..) => false,
+        }
+    }
+
     pub fn result(&self, env: &mut Env<'_, 'p>) -> Result<Datum> {
         match *self {
             Running::BuiltIn(ref state) => state.result(&env.run.context),

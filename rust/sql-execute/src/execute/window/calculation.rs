@@ -7,12 +7,13 @@ use std::ops::Range;
 use aurora_datum::{Datum, Error, Function, Result, SqlState};
 
 use super::frame::{Offsets, Partition};
+use super::frame_aggregate::FrameAggregate;
 use super::positions::Positions;
-use crate::execute::aggregate::{Running, accumulator, skips};
+use crate::execute::aggregate::skips;
 use crate::execute::env::Env;
 use crate::execute::expression::integer_of;
 use crate::execute::spill::RowQueue;
-use crate::plan::{Expr, WindowCall, WindowFunction};
+use crate::plan::{WindowCall, WindowFunction};
 
 /// One call on one partition.
 pub(super) struct Calculation<'w, 'p> {
@@ -146,16 +147,14 @@ impl<'p> Calculation<'_, 'p> {
         let (mut results, mut result) = (RowQueue::new(env.run, 1), Datum::Null);
         for row in 0..self.partition.len() {
             env.tick()?;
-            let frame = self.frame(env, row)?;
-            let changed = aggregate.advance(env, frame, |env, state, rows| {
-                let numbers = counted.get(rows.start)?..counted.get(rows.end)?;
-                for number in numbers.clone() {
-                    env.tick()?;
-                    state.add(env, arguments.row(number)?)?;
-                }
-                Ok(!numbers.is_empty())
-            })?;
-            if let Some(changed) = changed {
+            let mut frame = self.frame(env, row)?;
+            for part in &mut frame {
+                *part = match part.start < part.end {
+                    true => counted.get(part.start)?..counted.get(part.end)?,
+                    false => 0..0,
+                };
+            }
+            if let Some(changed) = aggregate.advance(env, frame, &mut arguments)? {
                 // Repeats are stored only now, so an aggregate of the whole partition is stored once.
                 while results.len() < row {
                     env.tick()?;
@@ -192,53 +191,6 @@ impl<'p> Calculation<'_, 'p> {
             counted.push(arguments.len())?;
         }
         Ok((arguments, counted))
-    }
-}
-
-/// An aggregate over one frame after another. Its accumulator is carried over while the frame only grows at its end.
-pub(super) struct FrameAggregate<'p> {
-    function: &'p Function,
-    arguments: &'p [Expr],
-    /// The accumulator and the rows that it has, unless those have a gap.
-    last: Option<(Running<'p>, Range<usize>)>,
-}
-
-impl<'p> FrameAggregate<'p> {
-    pub fn new(function: &'p Function, arguments: &'p [Expr]) -> FrameAggregate<'p> {
-        FrameAggregate {
-            function,
-            arguments,
-            last: None,
-        }
-    }
-
-    /// The result for the parts of the next frame, or `None` if the last result still holds.
-    ///
-    /// `add` gives some rows to the accumulator, and returns false if the aggregate skips them all.
-    #[inline]
-    pub fn advance(
-        &mut self,
-        env: &mut Env<'_, 'p>,
-        [frame, own, after]: [Range<usize>; 3],
-        mut add: impl FnMut(&mut Env<'_, 'p>, &mut Running<'p>, Range<usize>) -> Result<bool>,
-    ) -> Result<Option<Datum>> {
-        let (mut state, next, mut has_changed) = match self.last.take() {
-            Some((state, added)) if frame.start == added.start && frame.end >= added.end => {
-                (state, added.end, false)
-            }
-            _ => (
-                Running::new(env, accumulator(self.function)?, self.arguments)?,
-                frame.start,
-                true,
-            ),
-        };
-        let has_gap = !(own.is_empty() && after.is_empty());
-        for part in [next..frame.end, own, after] {
-            has_changed |= !part.is_empty() && add(env, &mut state, part)?;
-        }
-        let result = has_changed.then(|| state.result(env)).transpose();
-        self.last = (!has_gap).then_some((state, frame));
-        result
     }
 }
 

@@ -9,6 +9,7 @@
 mod batches;
 mod calculation;
 mod frame;
+mod frame_aggregate;
 mod positions;
 
 use std::sync::Arc;

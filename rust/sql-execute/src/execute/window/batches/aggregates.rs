@@ -11,7 +11,7 @@ use super::span::{CountedFrame, Span};
 use crate::execute::aggregate::{Sums, Total};
 use crate::execute::batch::{Column, Data, Kind, Supply, Vector, evaluate, select, spread};
 use crate::execute::env::Env;
-use crate::execute::window::calculation::FrameAggregate;
+use crate::execute::window::frame_aggregate::{FrameAggregate, Inputs};
 use crate::plan::{Expr, WindowCall};
 
 /// The results of a loop cannot spill, so only aggregates with small results have one.
@@ -67,9 +67,14 @@ pub(super) fn aggregate<'p>(
         }
         _ => {
             let mut aggregate = FrameAggregate::new(function, &call.arguments);
-            // A frame that moves starts again, so it must not visit the nulls of a sparse column each time.
+            // A frame that moves may start again, so it must not visit the nulls of a sparse column each time.
             let taken =
                 Vec::from_iter((0..span.len() as u32).filter(|row| !values.is_null(*row as usize)));
+            let mut inputs = ColumnInputs {
+                values: &values,
+                rows: &taken,
+                current: [Datum::Null],
+            };
             let (mut start, mut end) = (0, 0);
             each_frame(env, span, frame, |env, rows| {
                 for (count, bound) in [(&mut start, rows.start), (&mut end, rows.end)] {
@@ -78,15 +83,23 @@ pub(super) fn aggregate<'p>(
                         .take_while(|row| (**row as usize) < bound)
                         .count();
                 }
-                aggregate.advance(env, [start..end, 0..0, 0..0], |env, state, places| {
-                    for row in &taken[places.clone()] {
-                        env.tick()?;
-                        state.add(env, &[values.datum(*row as usize)])?;
-                    }
-                    Ok(!places.is_empty())
-                })
+                aggregate.advance(env, [start..end, 0..0, 0..0], &mut inputs)
             })
         }
+    }
+}
+
+/// Some rows of a column.
+struct ColumnInputs<'c> {
+    values: &'c Column,
+    rows: &'c [u32],
+    current: [Datum; 1],
+}
+
+impl Inputs for ColumnInputs<'_> {
+    fn arguments(&mut self, number: usize) -> Result<&[Datum]> {
+        self.current = [self.values.datum(self.rows[number] as usize)];
+        Ok(&self.current)
     }
 }
 
