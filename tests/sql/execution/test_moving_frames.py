@@ -47,7 +47,7 @@ def test_each_frame_has_the_value_and_the_scale_of_its_own_rows(session, frame, 
 
 @pytest.mark.parametrize("memory", ["256kB", "256MB"])
 def test_a_wide_frame_is_not_read_again_for_each_row(session, memory):
-    # Reading each frame anew would take 20 billion steps.
+    # Reading each frame again would take 20 billion steps.
     count = 100_000
     session.sql(f"SET aurora_query_memory = '{memory}'")
     query = f"""
