@@ -78,3 +78,18 @@ def test_an_insert_that_runs_again_for_a_partial_date_sets_the_insert_id_once(tm
         wire.ask(query("set sql_mode = ''"), query("create table t (a int primary key, d date)"))
         wire.ask(query("insert into t values (last_insert_id(last_insert_id() + 1), '2020-00-00')"))
         assert db.sql("select a from t").to_list() == [(1,)]
+
+
+def test_a_new_table_that_is_filled_again_for_a_partial_date_sets_the_insert_id_once(tmp_path):
+    with au.open(tmp_path) as db, serving(db) as served, Wire(served.port) as wire:
+        row = "select last_insert_id(last_insert_id() + 1) as a, '2020-00-00' as d"
+        wire.ask(query("set sql_mode = ''"), query(f"create table t (a int, d date) {row}"))
+        assert db.sql("select a from t").to_list() == [(1,)]
+
+
+def test_set_transaction_covers_an_insert_that_runs_again_and_no_later_one(tmp_path):
+    with au.open(tmp_path) as db, serving(db) as served, Wire(served.port) as wire:
+        wire.ask(query("set sql_mode = ''"), query("create table t (a int primary key, d date)"))
+        wire.ask(query("set session transaction read only"), query("set transaction read write"))
+        wire.ask(query("insert into t values (1, '2020-00-00')"), query("insert into t values (2, null)"))
+        assert db.sql("select a from t").to_list() == [(1,)]

@@ -162,6 +162,7 @@ impl Ddl<'_> {
             execution.fetch(self.waiter.0, usize::MAX, &mut Vec::new())?;
             Ok(execution.changed_rows())
         };
+        let checkpoint = self.settings.checkpoint();
         loop {
             let savepoint = self.txn.savepoint(self.waiter, None).or_sql()?;
             let count: Result<u64> = fill();
@@ -172,6 +173,7 @@ impl Ddl<'_> {
                 Some((table, column)) => self.extend_column(table, column)?,
                 None => return count,
             }
+            self.settings.return_to(checkpoint.as_ref());
         }
     }
 }

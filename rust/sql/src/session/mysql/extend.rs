@@ -30,7 +30,7 @@ impl Session {
         mut run: impl FnMut(&mut Session) -> Result<Outcome>,
     ) -> Result<Outcome> {
         let mut extended = Vec::new();
-        let checkpoint = self.settings.checkpoint();
+        let (checkpoint, modes) = (self.settings.checkpoint(), self.settings.modes);
         loop {
             let error = match run(self) {
                 Err(error) => error,
@@ -55,7 +55,10 @@ impl Session {
                     must be in the transaction's first write; commit, and repeat the statement";
                 return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message));
             } else {
-                self.change_mysql_schema(request, &extension(error)?)?;
+                // The failed attempt has used up the modes of SET TRANSACTION, but the statement has not ended.
+                Arc::make_mut(&mut self.settings).modes = modes;
+                self.change_mysql_schema(request, &extension(error)?)
+                    .inspect_err(|_| self.restore(self.settings.clone()))?;
             }
             self.settings.return_to(checkpoint.as_ref());
         }
