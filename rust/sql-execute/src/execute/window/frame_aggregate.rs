@@ -20,7 +20,7 @@ impl Inputs for RowQueue<'_> {
     }
 }
 
-/// Its accumulator follows the frame, and starts again only if it cannot take back a row that has left.
+/// Its accumulator follows the frame. It starts again if it cannot take back a row, or if more rows leave than stay.
 pub(super) struct FrameAggregate<'p> {
     function: &'p Function,
     arguments: &'p [Expr],
