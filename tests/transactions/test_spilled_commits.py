@@ -130,8 +130,10 @@ def test_a_commit_that_fails_in_its_last_step_leaves_no_blobs(db, cluster_dir):
     assert rows(db, "SELECT DISTINCT note FROM t") == [("",)]
 
 
-def test_the_pages_that_it_replaces_are_collected(cluster_dir):
-    with au.open(cluster_dir, window=NO_WINDOW, tails=False, **SPILLING) as db:
+def test_the_pages_that_it_replaces_are_collected(cluster_dir, opened_as):
+    # The new owner of a shared cluster collects nothing for one lease, which must end well before the wait below does.
+    lease = {} if opened_as == "exclusive" else {"lease": PATIENCE_S / 6}
+    with au.open(cluster_dir, window=NO_WINDOW, tails=False, **lease, **SPILLING) as db:
         table = db.create_table("docs", Doc)
         for version in range(6):
             with db.transaction() as tx:
