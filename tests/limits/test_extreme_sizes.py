@@ -98,7 +98,7 @@ RANGES = {"anyrange": "numrange", "anymultirange": "nummultirange"}
 # MySQL converts every argument, so its functions get these whatever they declare.
 MYSQL_MOMENTS = ["9999-12-31 23:59:59", "838:59:59", TEXTS[4]]
 MYSQL_NUMBERS = ["9" * 65, "1e308", "-0." + "0" * 29 + "1", TEXTS[4]]
-OWN_SYNTAX = {"mysql_json_object", "mysql_timestampdiff"}
+OWN_SYNTAX = {"mysql_get_format", "mysql_json_object", "mysql_timestampdiff"}
 # The syntax that leads to those, and to the functions that only the binder calls.
 MYSQL_FORMS = [
     *(f"? {operator} ?" for operator in ["+", "*", "/", "DIV", "%", "<<", "&", "<", "<=>", "LIKE", "REGEXP"]),
@@ -107,6 +107,7 @@ MYSQL_FORMS = [
     *(f"{name}(?, ?)" for name in ["greatest", "strcmp", "str_to_date", "round", "truncate", "json_objectagg"]),
     *(f"{name}(?)" for name in ["group_concat", "json_arrayagg", "bit_xor"]),
     "regexp_replace(?, ?, ?)",
+    "get_format(DATETIME, ?)",
     "json_object(?, ?)",
     "timestampdiff(MICROSECOND, ?, ?)",
     "? LIKE ? ESCAPE '|'",
