@@ -152,6 +152,19 @@ def remove(tables: dict[str, Table], state: State, table: str, key: Key) -> tupl
     return changes, errors
 
 
+def checked(tables: dict[str, Table], before: State, changes: Changes) -> set[Place]:
+    """The rows that foreign keys may lock for key share: parents of written rows, and children of deleted ones."""
+    found: set[Place] = set()
+    for name, table in tables.items():
+        if table.parent is None:
+            continue
+        column, parent = table.parent[:2]
+        found |= {(parent, (row[column],)) for (of, _), row in changes.items() if of == name and row is not None}
+        deleted = {key for (of, key), row in changes.items() if of == parent and row is None}
+        found |= {(name, key) for key, row in before[name].items() if (row[column],) in deleted}
+    return found
+
+
 def touched(tables: dict[str, Table], before: State, changes: Changes) -> set[Any]:
     """What changes meet beside the rows themselves: values of unique indexes, and rows of parents."""
     found: set[Any] = set()

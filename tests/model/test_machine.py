@@ -52,6 +52,7 @@ class Open:
     changes: Changes = field(default_factory=dict)
     locks: set[Place] = field(default_factory=set)
     maybe_locked: set[Place] = field(default_factory=set)
+    checked: set[Place] = field(default_factory=set)
     touched: set[Any] = field(default_factory=set)
     savepoints: list[tuple[str, Changes]] = field(default_factory=list)
 
@@ -179,9 +180,13 @@ class Machine(RuleBasedStateMachine):
         must, may = errors | (after - already), may | already
         all_places = places | set(changes)
         meets = model.touched(self.tables, before, changes)
+        # The checks of foreign keys read the latest rows, whatever the snapshot has.
+        checked = model.checked(self.tables, before, changes) | model.checked(self.tables, self.state, changes)
         for other in self.open:
             if other is of:
                 continue
+            if checked & (other.locks | other.maybe_locked) or all_places & other.checked:
+                may |= {ex.LockTimeout}
             if all_places & other.locks:
                 must.add(ex.LockTimeout)
             elif all_places & other.maybe_locked or meets & other.touched:
@@ -193,6 +198,7 @@ class Machine(RuleBasedStateMachine):
                 elif meets & done.touched or {("row", *place) for place in all_places} & done.touched:
                     may |= {ex.WriteConflict}
         of.touched |= meets
+        of.checked |= checked
         try:
             got = call()
         except tuple(must | may):
