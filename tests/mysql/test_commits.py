@@ -93,3 +93,13 @@ def test_set_transaction_covers_an_insert_that_runs_again_and_no_later_one(tmp_p
         wire.ask(query("set session transaction read only"), query("set transaction read write"))
         wire.ask(query("insert into t values (1, '2020-00-00')"), query("insert into t values (2, null)"))
         assert db.sql("select a from t").to_list() == [(1,)]
+
+
+def test_set_transaction_outlasts_an_insert_that_runs_again_under_table_locks(tmp_path):
+    with au.open(tmp_path) as db, serving(db) as served, Wire(served.port) as wire:
+        wire.ask(query("set sql_mode = '', autocommit = 0"), query("create table t (a int primary key, d date)"))
+        wire.ask(query("lock tables t write"), query("commit"))
+        wire.ask(query("set session transaction read only"), query("set transaction read write"))
+        wire.ask(query("insert into t values (1, '2020-00-00')"), query("insert into t values (2, null)"))
+        wire.ask(query("commit"), query("insert into t values (3, null)"), query("unlock tables"))
+        assert db.sql("select a from t order by a").to_list() == [(1,), (2,)]

@@ -55,7 +55,8 @@ impl Session {
                     must be in the transaction's first write; commit, and repeat the statement";
                 return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message));
             } else {
-                // The failed attempt has used up the modes of SET TRANSACTION, but the statement has not ended.
+                self.commit(request.host)?;
+                // That commit or the failed attempt has used up the modes of SET TRANSACTION, but the statement goes on.
                 Arc::make_mut(&mut self.settings).modes = modes;
                 self.change_mysql_schema(request, &extension(error)?)
                     .inspect_err(|_| self.restore(self.settings.clone()))?;
