@@ -196,12 +196,12 @@ pub fn bind_filling(
     names: &Namespace<'_>,
     table: FullName,
     variables: Option<&Arc<ParameterNames>>,
+    types: &[Type],
 ) -> Result<Statement> {
-    let mut binder = Binder::of_statement(text, names, &[]);
-    binder
-        .parameters
-        .extend(variables.iter().flat_map(|of| of.base_types()));
-    binder.variables = variables.cloned();
+    let mut binder = Binder::of_statement(text, names, types);
+    if let Some(variables) = variables {
+        binder.name_parameters(variables);
+    }
     binder.filled = Some(table);
     let (action, columns) = binder.statement(tree)?;
     binder.finish(action, columns)

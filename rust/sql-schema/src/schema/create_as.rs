@@ -12,7 +12,7 @@ use sqlparser::ast;
 use super::Ddl;
 use super::create::{check_width, spec_of_columns};
 use super::names::check_new_column;
-use crate::bind::{Namespace, ParameterNames, bind, bind_named};
+use crate::bind::{Namespace, ParameterNames, bind, bind_embedded};
 use crate::catalog::{SqlColumn, internal_name};
 use crate::error::{OrSql, fail, syntax_error};
 use crate::execute::{Execution, Explain, Explained, Inputs, explain};
@@ -26,7 +26,7 @@ use crate::syntax::tables::{CreateTable, TableSource};
 pub struct Arguments<'a> {
     /// Their types, as far as the caller has declared them.
     pub types: &'a [Type],
-    /// Set in place of those if they are the variables of a routine.
+    /// Set if the first ones are the variables of a routine.
     pub names: Option<&'a Arc<ParameterNames>>,
     /// Gives their values, in the types that the query has determined.
     pub values: &'a dyn Fn(&[Type]) -> Result<Vec<Datum>>,
@@ -44,9 +44,14 @@ impl Arguments<'static> {
 }
 
 impl Arguments<'_> {
-    fn bind(&self, text: &str, query: &ast::Statement, names: &Namespace<'_>) -> Result<Statement> {
+    pub(super) fn bind(
+        &self,
+        text: &str,
+        query: &ast::Statement,
+        names: &Namespace<'_>,
+    ) -> Result<Statement> {
         match self.names {
-            Some(variables) => bind_named(text, query, names, variables),
+            Some(variables) => bind_embedded(text, query, names, variables, self.types),
             None => bind(text, query, names, self.types),
         }
     }

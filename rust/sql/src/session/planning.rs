@@ -19,6 +19,7 @@ use crate::execute::{Host, Via};
 use crate::optimize::Statistics;
 use crate::schema;
 use crate::syntax::mysql::SessionStatement;
+use crate::syntax::mysql::variables_in;
 use crate::syntax::{Control, Named, Parsed, with_large_stack};
 
 /// What a text asks for.
@@ -142,6 +143,12 @@ impl SqlDatabase {
             Parsed::Control(control) => Command::Control(control),
             Parsed::Sql(tree) if schema::is_schema_change(&tree) => {
                 Command::SchemaChange(SchemaChange::Tree(Tree::new(tree)))
+            }
+            // A variable outside the query is a syntax error, which the table's definition reports.
+            Parsed::MySql(statement)
+                if statement.runs_query() || !variables_in(request.text).is_empty() =>
+            {
+                return Ok(Command::SchemaChange(SchemaChange::MySql(statement)));
             }
             Parsed::MySql(statement) => Command::SchemaChange(SchemaChange::MySql(statement)),
             Parsed::Table(tree) if tree.query().is_some() => {

@@ -179,7 +179,7 @@ fn apply(
                 let variables = Arguments {
                     names: request.names(),
                     values: &values,
-                    types: &[],
+                    types: &Vec::from_iter(request.types()),
                     explain: None,
                 };
                 with_large_stack(|| ddl.run_mysql(statement, &variables))

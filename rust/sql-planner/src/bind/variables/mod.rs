@@ -189,12 +189,8 @@ pub fn bind_embedded(
     variables: &Arc<ParameterNames>,
     types: &[Type],
 ) -> Result<Statement> {
-    let mut binder = Binder::of_statement(text, names, &[]);
-    binder.parameters = variables.base_types().collect();
-    binder
-        .parameters
-        .extend(types.iter().skip(variables.types.len()));
-    binder.variables = Some(variables.clone());
+    let mut binder = Binder::of_statement(text, names, types);
+    binder.name_parameters(variables);
     if variables.is_mysql_expression {
         return binder.program_expression(tree);
     }
@@ -203,6 +199,13 @@ pub fn bind_embedded(
 }
 
 impl Binder<'_> {
+    /// Makes the first parameters the variables of a routine.
+    pub(super) fn name_parameters(&mut self, variables: &Arc<ParameterNames>) {
+        let further = self.parameters.iter().skip(variables.types.len());
+        self.parameters = variables.base_types().chain(further.copied()).collect();
+        self.variables = Some(variables.clone());
+    }
+
     /// The text of a view or of a domain sees no variables.
     pub(super) fn visible_variables(&self) -> Option<&ParameterNames> {
         self.variables

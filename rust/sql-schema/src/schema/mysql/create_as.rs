@@ -5,7 +5,7 @@ use aurora_datum::{Error, Modifier, Result, SqlState, Type};
 use super::columns::Column;
 use super::design::Design;
 use super::fault;
-use crate::bind::{bind_filling, bind_named, bind_query};
+use crate::bind::{bind_filling, bind_query};
 use crate::catalog::mysql::{Collation, IntSize, LobSize, MySqlType, column_to_extend, mysql_name};
 use crate::catalog::{ColumnDefault, SqlTable, Use, hashed_oid};
 use crate::error::OrSql;
@@ -98,13 +98,10 @@ impl Ddl<'_> {
                 "the source has logged a query instead of its rows; set binlog_format=ROW there";
             return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message));
         }
-        let statement = match variables.names {
-            Some(own) => {
-                let tree = sqlparser::ast::Statement::Query(mysql::parse_query(query)?);
-                self.binding(|names| bind_named(query, &tree, names, own))?
-            }
-            None => self.bind_mysql_query(query)?.0,
-        };
+        let statement = mysql::parse_query_with_variables(query)
+            .map(sqlparser::ast::Statement::Query)
+            .and_then(|tree| self.binding(|names| variables.bind(query, &tree, names)))
+            .map_err(Error::without_position)?;
         refuse(&[(statement.writes, "locking rows in this statement's query")])?;
         let mut names = Vec::new();
         // The columns that only the definition has come first.
@@ -152,7 +149,14 @@ impl Ddl<'_> {
         let fill = || {
             let mut insert = self
                 .binding(|names| {
-                    bind_filling(&text, &tree, names, created.clone(), variables.names)
+                    bind_filling(
+                        &text,
+                        &tree,
+                        names,
+                        created.clone(),
+                        variables.names,
+                        variables.types,
+                    )
                 })
                 .map_err(Error::without_position)?;
             self.optimize(&mut insert)?;

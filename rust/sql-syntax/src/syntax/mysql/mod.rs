@@ -104,6 +104,12 @@ pub fn parse_query(text: &str) -> Result<Box<ast::Query>> {
     parse_all(text, tokens(text)?, |parser| parser.parse_query())
 }
 
+/// Parses the query of `CREATE TABLE ... SELECT`, whose variables become parameters.
+pub fn parse_query_with_variables(text: &str) -> Result<Box<ast::Query>> {
+    let tokens = variables::as_parameters(text, tokens(text)?)?;
+    parse_all(text, tokens, |parser| parser.parse_query())
+}
+
 /// Applies a rule for an expression, a query or a data change to some tokens of a text.
 fn parse_all<T>(
     text: &str,

@@ -1,4 +1,4 @@
-//! Finds `@name` and `@@name` in a query or a data change.
+//! Finds `@name` and `@@name` in a query, a data change or `CREATE TABLE ... SELECT`.
 //!
 //! They become parameters after those of the statement itself, so a cached plan holds neither their values nor their types.
 
@@ -67,7 +67,7 @@ pub(super) fn variable_at(text: &str) -> Option<(Variable, usize)> {
     (length > 0).then(|| (Variable { scope, name }, text.len() - rest.len() + length))
 }
 
-/// The variables of a query or a data change, with their places. Other statements have none.
+/// The variables of a statement that takes them as parameters, with their places.
 #[inline]
 pub fn variables_in(text: &str) -> Vec<(Variable, Range<usize>)> {
     match memchr::memchr(b'@', text.as_bytes()) {
@@ -78,18 +78,26 @@ pub fn variables_in(text: &str) -> Vec<(Variable, Range<usize>)> {
 
 fn find_all(text: &str) -> Vec<(Variable, Range<usize>)> {
     let (mut tokens, mut found) = (Lexer::new(text.as_bytes()), Vec::new());
-    let first = tokens.next().map_or("", |(_, place)| &text[place]);
-    if first == "("
-        || PARSED
-            .split(' ')
-            .any(|word| word.eq_ignore_ascii_case(first))
-    {
+    if takes_parameters(tokens.by_ref().map(|(_, place)| &text[place])) {
         for (_, Range { start, .. }) in tokens {
             let variable = text.get(start..).and_then(variable_at);
             found.extend(variable.map(|(variable, length)| (variable, start..start + length)));
         }
     }
     found
+}
+
+/// Decides by a statement's first words. In other statements, `@` may be part of an account or of a program's body.
+fn takes_parameters<'t>(mut words: impl Iterator<Item = &'t str>) -> bool {
+    match words.next().unwrap_or_default() {
+        "(" => true,
+        first if first.eq_ignore_ascii_case("create") => words
+            .find(|word| !word.eq_ignore_ascii_case("temporary"))
+            .is_some_and(|word| word.eq_ignore_ascii_case("table")),
+        first => PARSED
+            .split(' ')
+            .any(|word| word.eq_ignore_ascii_case(first)),
+    }
 }
 
 /// Whether the text after a variable begins with `:=`.

@@ -248,6 +248,17 @@ pub enum Level {
 }
 
 impl Statement {
+    /// Whether it is `CREATE TABLE ... SELECT`, the only schema change that takes parameters.
+    pub fn runs_query(&self) -> bool {
+        matches!(
+            self,
+            Statement::CreateTable {
+                source: Some(Source::Query(_)),
+                ..
+            }
+        )
+    }
+
     /// Its command tag.
     pub fn tag(&self) -> &'static str {
         match self {
