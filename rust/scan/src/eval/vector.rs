@@ -500,7 +500,12 @@ fn may_be_infinite(kind: Kind, vector: &Vector) -> bool {
         Kind::Date => is_infinite_date(value as i32),
         _ => is_infinite_timestamp(value),
     };
+    let (least, most): (i128, i128) = match kind {
+        Kind::Date => (i32::MIN.into(), i32::MAX.into()),
+        _ => (i64::MIN.into(), i64::MAX.into()),
+    };
     match &vector.values {
+        Values::Small { low, high, .. } if least < *low && *high < most => false,
         Values::Small { values, .. } => values.iter().any(|value| is_infinite(*value)),
         Values::Constant(value) => is_infinite(*value as i64),
         _ => true,
