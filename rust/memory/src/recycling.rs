@@ -48,10 +48,12 @@ fn layout_of(class: usize) -> Layout {
 }
 
 /// The layout that the underlying allocator sees. All blocks of a class have the same one.
+#[inline(always)]
 fn rounded(layout: Layout) -> Layout {
     class_of(layout).map_or(layout, layout_of)
 }
 
+#[inline(always)]
 fn take(layout: Layout) -> Option<*mut u8> {
     let class = class_of(layout)?;
     FREE.with(|free| {
@@ -65,6 +67,7 @@ fn take(layout: Layout) -> Option<*mut u8> {
 ///
 /// # Safety
 /// The block was allocated with `rounded(layout)`, and is no longer used.
+#[inline(always)]
 unsafe fn keep(block: *mut u8, layout: Layout) -> bool {
     let Some(class) = class_of(layout) else {
         return false;
@@ -118,7 +121,7 @@ impl<A> Recycling<A> {
 // SAFETY: `A` allocates and frees every block with its rounded layout, which is at least as large and as aligned as
 // the requested one. A kept block belongs to one thread's list until it is handed out again.
 unsafe impl<A: GlobalAlloc> GlobalAlloc for Recycling<A> {
-    #[inline]
+    #[inline(never)]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         match take(layout) {
             Some(block) => block,
@@ -133,7 +136,7 @@ unsafe impl<A: GlobalAlloc> GlobalAlloc for Recycling<A> {
         unsafe { self.0.alloc_zeroed(rounded(layout)) }
     }
 
-    #[inline]
+    #[inline(never)]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         // SAFETY: the caller gives up a block that `A` allocated with the rounded layout.
         unsafe {

@@ -1,6 +1,7 @@
 //! The memory that the engine works in.
 
-use std::ffi::{c_int, c_long};
+use std::alloc::{GlobalAlloc, Layout};
+use std::ffi::{c_int, c_long, c_void};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use aurora_memory::{Counting, Recycling};
@@ -10,7 +11,47 @@ use mimalloc::MiMalloc;
 /// it again, zeroed, every time.
 #[global_allocator]
 // SAFETY: it is the global allocator.
-static ALLOCATOR: Recycling<Counting<MiMalloc>> = unsafe { Recycling::new(Counting(MiMalloc)) };
+static ALLOCATOR: Recycling<Counting<Unpadded>> = unsafe { Recycling::new(Counting(Unpadded)) };
+
+/// mimalloc, which is asked for an alignment only if an ordinary block may lack it.
+///
+/// [`MiMalloc`] always asks. mimalloc then pads a size that is no power of two: 48 bytes take 64, by a slower path.
+struct Unpadded;
+
+/// `MI_MAX_ALIGN_SIZE` of mimalloc. An ordinary block has each alignment that is at most this and its own size.
+const ORDINARY_ALIGNMENT: usize = 16;
+
+// SAFETY: all blocks are mimalloc's, which frees and resizes them alike. `mi_malloc` gives only those that it aligns.
+unsafe impl GlobalAlloc for Unpadded {
+    #[inline]
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: `mi_malloc` takes any size, and the caller keeps the contract of `MiMalloc`.
+        unsafe {
+            match layout.align() <= ORDINARY_ALIGNMENT.min(layout.size()) {
+                true => mi_malloc(layout.size()).cast(),
+                false => MiMalloc.alloc(layout),
+            }
+        }
+    }
+
+    #[inline]
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: the caller keeps the contract, which is the same for `MiMalloc`.
+        unsafe { MiMalloc.alloc_zeroed(layout) }
+    }
+
+    #[inline]
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        // SAFETY: as in `alloc_zeroed`.
+        unsafe { MiMalloc.dealloc(block, layout) }
+    }
+
+    #[inline]
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        // SAFETY: as in `alloc_zeroed`.
+        unsafe { MiMalloc.realloc(block, layout, size) }
+    }
+}
 
 /// `mi_option_purge_delay` of mimalloc.h: for how many milliseconds memory that is free stays with the process.
 const PURGE_DELAY: c_int = 15;
@@ -28,6 +69,7 @@ const COLLECT_EVERY: c_long = 500;
 
 unsafe extern "C" {
     fn mi_option_set_default(option: c_int, value: c_long);
+    fn mi_malloc(size: usize) -> *mut c_void;
     fn mi_collect(force: bool);
 }
 
