@@ -91,6 +91,7 @@ impl Core {
 
     /// Commits and waits until the commit is durable.
     pub fn commit(&self, py: Python<'_>) -> PyResult<()> {
+        // This keeps the GIL, so that the next thread's snapshot has the commit and does not conflict with it.
         let submitted = self.txn.submit(Gil(py)).or_raise(py)?;
         give_back_soon();
         let commit = self.txn.wait_committed(Gil(py), submitted);
