@@ -200,6 +200,7 @@ pub use timeline::backtrack::{Backtracked, SnapshotInfo, Window};
 pub use timeline::lookup::Target;
 pub use util::clock::{utc, wall_us};
 pub use util::deadline::stretch_deadlines;
+pub use util::helpers::{HelperScope, with_helpers};
 pub use util::text::plural;
 pub use volume::EmbeddedVolume;
 pub use volume::completions::{Completion, CompletionQueue};

@@ -273,6 +273,64 @@ def test_unusual_windows_and_full_joins(db, query):
     assert answer(db, query, batch_execution="force") == answer(db, query, batch_execution="off") is not None
 
 
+def assert_same_on_all_paths(db: au.Cluster, query: str) -> None:
+    expected = answer(db, listed(query), batch_execution="off")
+    assert expected, query
+    for memory, threads in [("96kB", 1), ("512kB", 3), ("64MB", 2)]:
+        rows = answer(db, listed(query), batch_execution="force", query_memory=memory, query_threads=threads)
+        assert rows == expected, (query, memory)
+
+
+@pytest.mark.parametrize("seed", range(SEEDS))
+def test_distinct_on_keeps_the_same_rows_in_the_same_order(db, seed):
+    rng, columns = random.Random(seed), sorted({"flag", "id / 2"}.union(*KEY_GROUPS))
+    for _ in range(6):
+        keys, directions = rng.sample(columns, rng.choice([2, 3])), ["", "DESC", "NULLS FIRST", "DESC NULLS LAST"]
+        order = ", ".join(f"{key} {rng.choice(directions)}" for key in keys)
+        distinct = ", ".join(keys[: rng.choice([1, 2])])
+        query = f"SELECT DISTINCT ON ({distinct}) id, name, any_scale, code FROM facts ORDER BY {order}"
+        assert_same_on_all_paths(db, query)
+        assert answer(db, query, batch_execution="force") == answer(db, query, batch_execution="off"), query
+
+
+@pytest.mark.parametrize("seed", range(SEEDS))
+def test_hashed_subqueries_give_the_same_truth_values(db, seed):
+    rng = random.Random(seed)
+    for group in KEY_GROUPS:
+        groups = [group, *rng.sample(KEY_GROUPS, rng.choice([0, 1]))]
+        outer, inner = (", ".join(f"{table}.{rng.choice(of)}" for of in groups) for table in "mf")
+        rows = rng.choice(["id % 5 = 0", f"id % 5 > 1 AND ({inner}) IS NOT NULL", "id < 9", "id < 0"])
+        member = f"({outer}) IN (SELECT {inner} FROM facts f WHERE {rows})"
+        exists = f"EXISTS (SELECT FROM facts f WHERE {rows} AND ({inner}) = ({outer}))"
+        assert_same_on_all_paths(db, f"SELECT * FROM (SELECT id, {member}, {exists} FROM medium m OFFSET 0) t")
+
+
+@pytest.mark.parametrize(("null_at", "otherwise"), [(0, "2,0"), (1, "0,2"), (2999, "0,2")])
+def test_a_null_counts_in_memory_and_in_the_file_of_a_subquery(db, null_at, otherwise):
+    member = f"x IN (SELECT nullif(n, {null_at}) FROM generate_series(1, 3000) n)"
+    counts = ", ".join(f"count(*) FILTER (WHERE ({member}) IS {truth})" for truth in ["TRUE", "FALSE", "NULL"])
+    query = f"SELECT {counts} FROM unnest(ARRAY[-1, 2, 3000, 3001]) x"
+    small = {"batch_execution": "force", "query_memory": "160kB"}
+    assert "Temporary files" in plan_of(db, query, **small)
+    assert answer(db, query, **small) == [f"(2,{otherwise})"]
+
+
+@pytest.mark.parametrize(
+    "condition",
+    [
+        "n IN (SELECT k FROM small)",
+        "n > (SELECT avg(k) FROM small)",
+        "n + (SELECT min(id) FROM small) NOT IN (SELECT id FROM small)",
+        "EXISTS (SELECT FROM small WHERE k = n)",
+    ],
+)
+def test_helpers_use_the_result_of_a_subquery(db, condition):
+    query = f"SELECT sum(CASE WHEN {condition} THEN n END) FROM generate_series(1, 3000) n"
+    settings = {"batch_execution": "force", "parallel_query": "off", **MANY_BATCHES}
+    assert "Threads: 3" in plan_of(db, query, **settings)
+    assert answer(db, query, **settings) == answer(db, query, batch_execution="off") is not None
+
+
 @pytest.mark.parametrize("key", ["n * 7919 % 5000", "CASE n WHEN 9 THEN 1000000000 ELSE n * 7 % 900 END"])
 def test_a_large_window_is_sorted_in_buckets(db, key):
     rows = f"(SELECT n, {key} AS k FROM generate_series(1, 17000) n) r"
@@ -320,6 +378,7 @@ STAR = "SELECT m.name, sum(f.price) FROM facts f JOIN medium m ON m.k = f.k AND 
         "SELECT sum(n) FROM (SELECT rank() OVER (PARTITION BY k ORDER BY day) n FROM facts) r WHERE n % 2 = 0",
         "SELECT sum(f.id * s.id) FROM facts f JOIN small s USING (k) GROUP BY ROLLUP (s.name, f.flag)",
         "SELECT DISTINCT ON (k) id FROM facts ORDER BY k, day",
+        "SELECT sum(id) FROM (SELECT DISTINCT ON (id / 2) id FROM facts ORDER BY id / 2, day) d WHERE id % 3 = 0",
         f"SELECT ARRAY(SELECT sum FROM ({STAR}) s)",
         "SELECT count(*) FROM facts f LEFT JOIN small s ON s.k = f.k AND s.id < f.id WHERE s.flag OR f.flag",
         "SELECT count(*) FROM facts f WHERE NOT EXISTS (SELECT FROM medium m WHERE m.k = f.k AND m.id > f.id)",
@@ -344,6 +403,8 @@ def test_explain_counts_the_same_rows_on_both_paths(db, query):
             FROM (SELECT k, rank() OVER (PARTITION BY k ORDER BY id) m FROM facts) r LIMIT 1""",
         """SELECT sum(x) OVER (PARTITION BY k) FROM (SELECT n / 3 AS k, CASE WHEN n > 2 THEN 9e131071 ELSE 1 END x
             FROM generate_series(1, 4) n OFFSET 0) r LIMIT 1""",
+        "SELECT count(*) FILTER (WHERE id > 0 OR k IN (SELECT 1 / (id - 1) FROM small)) FROM facts",
+        "SELECT count(*) FILTER (WHERE 1 / (id - 1) IN (SELECT k FROM small WHERE id < 0)) FROM facts",
         "SELECT sum(1 / (k - 1)) OVER (PARTITION BY k) FROM facts LIMIT 1",
         "SELECT sum(n) FROM (SELECT lag(9 / (id - 1), 1, 9 / (id - 2)) OVER (ORDER BY -id) n FROM facts) r",
     ],
@@ -378,6 +439,28 @@ def test_the_tables_of_all_grouping_sets_share_the_memory_limit(db, call):
     query = f"SELECT id, name, day, k, {call} FROM facts WHERE id < 400 GROUP BY CUBE (id, name, day, k)"
     rows = answer(db, query, batch_execution="force", query_memory="128kB")
     assert sorted(rows) == sorted(answer(db, query, batch_execution="off"))
+
+
+def test_all_threads_share_the_set_of_an_array_subquery(db):
+    member = "n = ANY(ARRAY(SELECT generate_series(1, 5000)))"
+    query = f"SELECT count(*) FILTER (WHERE {member}) FROM generate_series(1, 9000) n"
+    assert answer(db, query, batch_execution="force", query_memory="640kB", query_threads=8) == ["(5000)"]
+
+
+def long_texts(count: int) -> str:
+    texts = f"(SELECT n, repeat('x', 3000) || n AS body FROM generate_series(1, {count}) n OFFSET 0) t"
+    return f"facts f LEFT JOIN {texts} ON n = f.id % {count} + 1"
+
+
+def test_a_subquery_that_repeats_a_few_long_values_stays_in_memory(db):
+    query = f"SELECT name IN (SELECT body FROM {long_texts(5)}) FROM small"
+    assert "Temporary files" not in plan_of(db, query, batch_execution="force", query_memory="64kB")
+
+
+def test_distinct_on_long_keys_spills(db):
+    query = f"SELECT DISTINCT ON (body) id FROM {long_texts(130)} WHERE id <= 130 ORDER BY body, id"
+    rows = answer(db, query, batch_execution="force", query_memory="1MB")
+    assert rows == answer(db, query, batch_execution="off") is not None
 
 
 def test_a_late_long_value_makes_a_join_spill(db):

@@ -154,9 +154,9 @@ def test_ctrl_c_stops_all_threads(db):
         return names
 
     has_one_core = len(os.sched_getaffinity(0)) == 1
-    with ctrl_c(lambda: is_running("run") and (has_one_core or "aurora-sql" in threads())):
+    with ctrl_c(lambda: is_running("run") and (has_one_core or "aurora-helper" in threads())):
         run(db, ENDLESS_JOIN)
-    assert eventually(lambda: "aurora-sql" not in threads())
+    assert eventually(lambda: "aurora-helper" not in threads())
 
 
 def test_temporary_files_have_no_name_and_end_with_their_result(db, folder):

@@ -120,7 +120,7 @@ impl Scan<'_> {
         let hand_in = |worker| workers.lock().push(worker);
         let help = || hand_in(self.work(&|| false, &|_, _| ()));
         let own = || hand_in(self.work(interrupt, self.on_progress));
-        with_helpers("aurora-query", threads - 1, help, own, || {
+        with_helpers(threads - 1, help, own, || {
             if !self.stop.load(Ordering::Acquire) && interrupt() {
                 self.fail(Error::Interrupted.into());
             }

@@ -5,7 +5,7 @@
 //!   reader pushes parts ──> | waiting | waiting | busy | done | done | ──> reader pops results in order
 //!                                         └── the reader and the helpers take the oldest waiting part
 //! ```
-//! A helper exits when no part is waiting, and new helpers start on demand, so an idle pipeline has no threads.
+//! A helper leaves when no part is waiting, and helpers join on demand, so an idle pipeline has no threads.
 //! Dropping the pipeline waits for its helpers.
 
 use std::cell::Cell;
@@ -16,8 +16,8 @@ use std::time::Duration;
 
 use crate::error::{Error, Result};
 use crate::sync::atomic::{AtomicBool, Ordering};
-use crate::sync::thread::Builder;
 use crate::sync::{Condvar, Mutex, planted};
+use crate::util::helpers::start_helper;
 
 /// How often a reader polls its interrupt while it waits for a helper.
 const INTERRUPT_EVERY: Duration = Duration::from_millis(50);
@@ -101,8 +101,7 @@ impl<P: Send + 'static, M: Send + 'static> Parts<P, M> {
         let wanted = waiting.saturating_sub(own).min(helpers_max);
         while queue.helpers < wanted {
             let helper = self.0.clone();
-            let name = Builder::new().name("aurora-ordered".into());
-            if name.spawn(move || helper.run()).is_err() {
+            if start_helper(move || helper.run()).is_err() {
                 // Without helpers, the reader processes every part itself.
                 return;
             }

@@ -5,7 +5,7 @@
 
 use aurora_datum::{Datum, Result};
 
-use super::batch::{BatchRows, Stage, Supply};
+use super::batch::{BatchRows, Morsel, Stage, Supply};
 use super::env::{Env, Run};
 use super::operator::{Node, Operator, output_slots};
 use super::parallel_query::key_filter::KeyFilter;
@@ -17,6 +17,8 @@ pub(super) struct Distinct<'p> {
     plan: &'p Plan,
     input: Input<'p>,
     keys: &'p [Slot],
+    /// Whether the sort below has done all the work in this run.
+    passes_all: bool,
     seen: KeySet<'p>,
     key: Vec<Datum>,
     /// The rows that came after the table was full: a number, then these slots.
@@ -53,6 +55,7 @@ impl<'p> Distinct<'p> {
                 batches: None,
             },
             keys,
+            passes_all: false,
             seen: KeySet::new(&run.memory, keys.len()),
             key: Vec::new(),
             rest: None,
@@ -101,11 +104,26 @@ impl<'p> Operator<'p> for Distinct<'p> {
         let is_key = |slot| self.keys.contains(&slot).then_some(slot);
         let input = &mut self.input.node;
         input.open_filtered(env, &KeyFilter::renamed(filters, is_key))?;
+        self.passes_all = input.has_dropped_repeats();
         self.input.batches = (input.supply(env.run) == Supply::Streamed).then(Box::default);
         Ok(())
     }
 
+    fn supply(&mut self, run: &Run) -> Supply {
+        match self.passes_all {
+            true => self.input.node.supply(run),
+            false => Supply::Rows,
+        }
+    }
+
+    fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
+        self.input.node.next_morsel(env)
+    }
+
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        if self.passes_all {
+            return self.input.node.next(env);
+        }
         if self.rest.is_none() && self.seen.keys().is_full() {
             self.rest = Some(self.sort_rest(env)?);
         }

@@ -22,12 +22,11 @@ use super::host::Timed;
 use super::large_values::reserve_copies;
 use super::operator::Spool;
 use super::rows::{KeySet, Memory, Reservation, Rows};
-use super::threads::Helpers;
 use super::work::{Counts, Usage};
 use super::xmin::RowVersions;
 use crate::catalog::{Objects, Sequence, SqlColumn, SqlTable};
 use crate::error::{OrSql, mysql_code};
-use crate::plan::{Scan, Slot};
+use crate::plan::{Expr, Scan, Slot};
 use crate::recurse;
 use crate::syntax::Privileges;
 use crate::system::{Directory, Kept, Locks};
@@ -42,7 +41,6 @@ pub(super) struct Run {
     inputs: Inputs,
     pub memory: Memory,
     pub usage: Usage,
-    pub helpers: Helpers,
     pub read_locks: Option<ReadLocks>,
     pub versions: Mutex<RowVersions>,
 }
@@ -57,7 +55,6 @@ impl Run {
         Run {
             memory: Memory::new(inputs.settings.memory_bytes),
             usage: Usage::default(),
-            helpers: Helpers::default(),
             read_locks: ReadLocks::of(&inputs),
             versions: Mutex::default(),
             inputs,
@@ -107,7 +104,7 @@ pub(super) struct Caches<'p> {
     /// By address.
     pub subqueries: FxHashMap<usize, Box<SubqueryState<'p>>>,
     /// The elements of IN lists, by address; `None` for a list that may differ from row to row.
-    pub lists: FxHashMap<usize, Option<KeySet<'p>>>,
+    pub lists: FxHashMap<usize, Option<Arc<KeySet<'p>>>>,
     /// The values of the expressions that are computed once, by address.
     pub constants: FxHashMap<usize, Datum>,
     /// The results of the expressions that a batch computes row by row, by address.
@@ -133,6 +130,8 @@ pub(super) struct Caches<'p> {
     pub view: Option<Box<View>>,
     /// The memory of [`Run::versions`].
     pub versions: Option<Reservation<'p>>,
+    /// Set on a helper thread, which must not run a subquery.
+    pub is_helper: bool,
     ticks: u32,
 }
 
@@ -159,6 +158,11 @@ pub(super) struct CatalogCaches {
 }
 
 impl Caches<'_> {
+    /// Whether a switch now takes its second way.
+    pub fn has_switched(&self, after: u64, first: &Expr) -> bool {
+        self.switches.get(&address(first)) == Some(&Some(after))
+    }
+
     /// Frees all rows and cursors.
     pub fn release(&mut self) {
         self.subqueries.clear();

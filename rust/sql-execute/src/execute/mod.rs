@@ -56,6 +56,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_datum::{Context, Datum, Result, interrupt};
+use aurora_runtime::HelperScope;
 use aurora_session::{Thread, Transaction};
 
 pub use change::supplied::{InsertRow, insert_rows};
@@ -449,13 +450,13 @@ impl<'p> State<'p> {
             .time_left
             .and_then(|left| Instant::now().checked_add(left));
         self.run.settings.apply_memory_limit();
+        let _helpers = HelperScope::begin();
         let _running = Running::if_calling(&self.run.statement);
         let mut env = Env::new(self.run, &mut self.slots, &mut self.caches, host, deadline);
         let result = env.waiter.watch(|| {
             let result = recurse(|| work(&mut env, &mut self.output));
             interrupt::confirm().and(result)
         });
-        self.run.helpers.dismiss();
         self.time_left =
             deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
         result

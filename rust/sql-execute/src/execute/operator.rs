@@ -50,6 +50,11 @@ pub(super) trait Operator<'p>: Send {
         None
     }
 
+    /// Whether the run that it has just opened has one row for each key of the `DISTINCT ON` above it.
+    fn has_dropped_repeats(&self) -> bool {
+        false
+    }
+
     /// How it can give the rows of the run that it has just opened.
     fn supply(&mut self, _run: &Run) -> Supply {
         Supply::Rows
@@ -144,6 +149,11 @@ impl<'p> Node<'p> {
                 Some(plan) => env.counting(plan, Call::Next, next)?,
             };
         Ok(self.is_open)
+    }
+
+    /// See [`Operator::has_dropped_repeats`].
+    pub fn has_dropped_repeats(&self) -> bool {
+        self.operator.has_dropped_repeats()
     }
 
     /// See [`Operator::supply`].

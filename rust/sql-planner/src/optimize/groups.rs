@@ -22,8 +22,6 @@ const BATCH_GROUPED_ROW_COST: f64 = 0.2;
 const BATCH_GROUP_COST: f64 = 1.0;
 /// Without an order to give, so many keys are tried as the order of the input.
 const TRIED_KEYS: usize = 3;
-/// Hashing rows before they are sorted pays if each key has so many.
-const REPEATS_MIN: f64 = 2.0;
 
 fn limited_to_one(input: Plan) -> Plan {
     input.limited(Expr::constant(Datum::Int(1), Type::Int8))
@@ -353,9 +351,7 @@ impl Optimizer<'_> {
             false => all.estimate.rows,
         };
         self.note_grouped(keys.iter().copied());
-        if self.access_paths != AccessPaths::Off
-            && rows * REPEATS_MIN <= self.avoidable(all.estimate.rows)
-        {
+        if self.access_paths != AccessPaths::Off {
             drop_repeats_in_sort(&mut all.plan, &key_set);
         }
         let first = match again {

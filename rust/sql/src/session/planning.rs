@@ -18,8 +18,7 @@ use crate::error::OrSql;
 use crate::execute::{Host, Via};
 use crate::optimize::Statistics;
 use crate::schema;
-use crate::syntax::mysql::SessionStatement;
-use crate::syntax::mysql::variables_in;
+use crate::syntax::mysql::{SessionStatement, variables_in};
 use crate::syntax::{Control, Named, Parsed, with_large_stack};
 
 /// What a text asks for.

@@ -112,9 +112,14 @@ fn take_memo(env: &mut Env<'_, '_>, expr: &Expr, rows: usize) -> Option<Memo> {
 
 /// Whether it runs a subquery, or reads the session or the database.
 pub(crate) fn needs_statement(expr: &Expr) -> bool {
-    expr.contains(&|part| match &part.kind {
+    expr.contains(&part_needs_statement)
+}
+
+/// As [`needs_statement`], without regard to the operands.
+pub(crate) fn part_needs_statement(part: &Expr) -> bool {
+    match &part.kind {
         ExprKind::Subquery(_) | ExprKind::Setting(_) => true,
         ExprKind::Call(function, _) => !matches!(function.body, Body::Scalar(_)),
         _ => false,
-    })
+    }
 }

@@ -6,7 +6,7 @@ use aurora_datum::Result;
 
 use super::column::Column;
 use super::morsel::Output;
-use super::vector::Batch;
+use super::vector::{Batch, Vector};
 use crate::execute::env::Run;
 use crate::execute::rows::Reservation;
 use crate::plan::{Expr, Slot};
@@ -35,22 +35,37 @@ impl<'p> Collected<'p> {
 
     /// Adds the rows if they fit. Returns whether they do.
     pub fn append(&mut self, run: &Run, batch: &Batch) -> Result<bool> {
-        let (len, pairs) = (
-            self.len + batch.len,
-            batch.vectors.iter().zip(&self.columns),
-        );
-        let more: usize = pairs.map(|(vector, column)| vector.bytes_for(column)).sum();
-        let size = |columns: &[Column]| {
-            columns.iter().map(Column::bytes).sum::<usize>() + len * self.row_bytes
-        };
-        if len >= ROWS_MAX || run.memory.is_crowded_by(size(&self.columns) + more) {
+        let len = self.len + batch.len;
+        if len >= ROWS_MAX || run.memory.is_crowded_by(self.bytes_with(batch)) {
             return Ok(false);
         }
         for (vector, column) in batch.vectors.iter().zip(&mut self.columns) {
             vector.append_to(column);
         }
         self.len = len;
-        self.reserved.grow_to(size(&self.columns)).map(|()| true)
+        self.reserved.grow_to(self.bytes()).map(|()| true)
+    }
+
+    /// Keeps the listed rows, in the order of the list.
+    pub fn retain(&mut self, rows: Vec<u32>) -> Result<()> {
+        let rows = Arc::new(rows);
+        for column in &mut self.columns {
+            Vector::listed(Arc::new(std::mem::take(column)), rows.clone()).append_to(column);
+        }
+        self.len = rows.len();
+        self.reserved.clear();
+        self.reserved.grow(self.bytes())
+    }
+
+    /// The most that it takes once it has these rows too.
+    pub fn bytes_with(&self, batch: &Batch) -> usize {
+        let pairs = batch.vectors.iter().zip(&self.columns);
+        let more: usize = pairs.map(|(vector, column)| vector.bytes_for(column)).sum();
+        self.bytes() + batch.len * self.row_bytes + more
+    }
+
+    fn bytes(&self) -> usize {
+        self.columns.iter().map(Column::bytes).sum::<usize>() + self.len * self.row_bytes
     }
 
     /// The rows as a batch without slots, and their memory.

@@ -256,6 +256,19 @@ impl Column {
         }
     }
 
+    /// Whether a row has this value. Unlike [`Column::datum`], it copies no text.
+    #[inline]
+    pub fn equals(&self, row: usize, value: &Datum) -> bool {
+        match (&self.data, value) {
+            _ if self.is_null(row) => value.is_null(),
+            (Data::Texts(texts), Datum::Text(text)) if texts.padding.is_none() => {
+                texts.bytes(row) == text.as_bytes()
+            }
+            (Data::Values(values, _), _) => values[row] == *value,
+            _ => self.datum(row) == *value,
+        }
+    }
+
     #[inline]
     pub fn push(&mut self, value: &Datum) {
         if !self.data.push(value) {

@@ -102,6 +102,7 @@ fn run<'p, T: Send>(
         let (outer_slots, counts) = (env.slots.to_vec(), Mutex::new(Vec::new()));
         let help = |waiter: Timed<'_>| {
             let (mut slots, mut caches) = (outer_slots.clone(), Caches::default());
+            caches.is_helper = true;
             board.help(&mut Env::new(
                 run,
                 &mut slots,
@@ -163,8 +164,8 @@ impl<'p, T> Board<'_, 'p, T> {
         &self,
         env: &mut Env<'_, 'p>,
         queue: &mut MutexGuard<'_, Queue<'p, T>>,
-        is_helper: bool,
     ) -> Result<bool> {
+        let is_helper = env.caches.is_helper;
         let mut tasks = queue.tasks.iter_mut().take(self.window).enumerate();
         let claimed = tasks.find_map(|(at, task)| {
             let has_room = task.results.len() < RESULTS_PER_TASK;
@@ -177,8 +178,11 @@ impl<'p, T> Board<'_, 'p, T> {
         let Some((at, mut morsel)) = claimed else {
             return Ok(false);
         };
-        let number = queue.first + at;
+        let (number, was_serial) = (queue.first + at, morsel.is_serial);
         let (result, morsel) = MutexGuard::unlocked(queue, || {
+            if is_helper {
+                morsel.known.copy_to(env.caches);
+            }
             let result = morsel.next(env).map(|batch| batch.map(self.prepare));
             (result, (!morsel.is_done()).then_some(morsel))
         });
@@ -186,6 +190,14 @@ impl<'p, T> Board<'_, 'p, T> {
         let task = &mut queue.tasks[at];
         task.results.extend(result);
         (task.morsel, task.is_running) = (morsel, false);
+        if was_serial {
+            // It may have run the subqueries that the others wait for.
+            for morsel in queue.tasks.iter_mut().flat_map(|task| &mut task.morsel) {
+                if !morsel.take_known_results(env.caches) {
+                    break;
+                }
+            }
+        }
         self.changed.notify_all();
         Ok(true)
     }
@@ -196,7 +208,8 @@ impl<'p, T> Board<'_, 'p, T> {
         while !queue.is_closed {
             // Another thread frees the batches, so they must not add up in the account of this one.
             let _part = can_be_refused().then(|| Statement::holding(held_before));
-            if !self.work(env, &mut queue, true)? {
+            env.run.settings.apply_memory_limit();
+            if !self.work(env, &mut queue)? {
                 self.changed.wait(&mut queue);
             }
         }
@@ -267,7 +280,7 @@ impl<'p, T> Reader<'_, '_, 'p, T> {
                 {
                     board.changed.notify_all();
                 }
-            } else if !board.work(env, &mut queue, false)? {
+            } else if !board.work(env, &mut queue)? {
                 board.changed.wait_for(&mut queue, POLL_INTERVAL);
                 MutexGuard::unlocked(&mut queue, || env.check_interrupt())?;
             }
@@ -285,6 +298,7 @@ impl<'p, T> Reader<'_, '_, 'p, T> {
             fetched.map(|morsel| morsel.then(Stage::Project(self.outputs.clone()))),
         );
         while let Some(mut morsel) = rest {
+            morsel.take_known_results(env.caches);
             rest = morsel.split_off(env.run.batch_rows());
             tasks.push(Task {
                 morsel: Some(morsel),

@@ -15,7 +15,7 @@ use super::hash::ABSENT;
 use super::vector::{Batch, Vector, rows_where};
 use crate::execute::env::{Env, internal};
 use crate::execute::expression::Truth;
-use crate::plan::{Expr, ExprKind};
+use crate::plan::{Expr, ExprKind, Subquery};
 
 /// The values of the first rows: of all, unless those would take much more than `bytes_max`.
 pub(super) fn evaluate_within<'p>(
@@ -54,21 +54,34 @@ pub(super) fn evaluate_within<'p>(
         }
         ExprKind::Case(parts) if is_small(expr) => case(env, parts, batch),
         ExprKind::Coalesce(operands) if is_small(expr) => coalesce(env, operands, batch),
-        _ if is_test(expr) => {
-            let truths = test(env, expr, batch)?;
-            let numbers = truths
-                .iter()
-                .map(|truth| i64::from(*truth == Some(true)))
-                .collect();
-            Ok(Column::of_numbers(
-                Kind::Bool,
-                numbers,
-                truths.iter().map(Option::is_none).collect(),
-            )
-            .into())
+        ExprKind::Subquery(subquery) if has_small_keys(subquery) => {
+            match env.test_members(subquery, batch)? {
+                Some(truths) => Ok(booleans(&truths)),
+                None => by_rows(env, expr, batch, bytes_max),
+            }
         }
+        ExprKind::Switch(after, first, second) if env.caches.has_switched(*after, first) => {
+            evaluate_within(env, second, batch, bytes_max).or_else(|error| {
+                env.switch_back(first, error)?;
+                by_rows(env, expr, batch, bytes_max)
+            })
+        }
+        _ if is_test(expr) => Ok(booleans(&test(env, expr, batch)?)),
         _ => by_rows(env, expr, batch, bytes_max),
     })
+}
+
+fn booleans(truths: &[Truth]) -> Vector {
+    let numbers = truths.iter().map(|truth| i64::from(*truth == Some(true)));
+    let nulls = truths.iter().map(Option::is_none);
+    Column::of_numbers(Kind::Bool, numbers.collect(), nulls.collect()).into()
+}
+
+/// Whether it is an uncorrelated IN, and each value that it looks for [`is_small`].
+fn has_small_keys(subquery: &Subquery) -> bool {
+    subquery
+        .equalities()
+        .is_some_and(|pairs| pairs.iter().all(|(outer, _)| is_small(outer)))
 }
 
 /// The values of an expression that [`is_small`].

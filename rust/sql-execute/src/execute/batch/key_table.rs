@@ -5,9 +5,11 @@
 
 use std::sync::Arc;
 
+use aurora_datum::Datum;
+
 use super::column::{Column, Data, Kind};
 use super::compare::keep_equal;
-use super::hash::{ABSENT, HashIndex, PREFETCH_ROWS};
+use super::hash::{ABSENT, HashIndex, PREFETCH_ROWS, hash_key};
 use super::vector::{Vector, rows_where};
 use crate::execute::env::Run;
 
@@ -129,7 +131,33 @@ impl KeyTable {
         numbers
     }
 
+    /// The number of each row's key, or [`ABSENT`].
+    pub fn find(&self, keys: &[Vector], hashes: &[u64]) -> Vec<u32> {
+        let number = |(row, hash): (usize, &u64)| {
+            if let Some(later) = hashes.get(row + PREFETCH_ROWS) {
+                self.index.prefetch(*later);
+            }
+            self.index.find(*hash)
+        };
+        let mut numbers: Vec<_> = hashes.iter().enumerate().map(number).collect();
+        for row in self.mismatches(keys, &numbers, false) {
+            let row = row as usize;
+            numbers[row] = self
+                .search(hashes[row], |column| keys[column].datum(row))
+                .unwrap_or(ABSENT);
+        }
+        numbers
+    }
+
+    pub fn contains(&self, key: &[Datum]) -> bool {
+        self.search(hash_key(key), |column| key[column].clone())
+            .is_ok()
+    }
+
     fn number_by_hash(&mut self, keys: &[Vector], hashes: &[u64], may_grow: bool) -> Vec<u32> {
+        if !may_grow {
+            return self.find(keys, hashes);
+        }
         let (mut numbers, mut new_rows) = (vec![ABSENT; hashes.len()], Vec::new());
         for (row, (number, hash)) in numbers.iter_mut().zip(hashes).enumerate() {
             if let Some(later) = hashes.get(row + PREFETCH_ROWS) {
@@ -137,16 +165,20 @@ impl KeyTable {
             }
             match self.index.search(*hash, |_| true) {
                 Ok(found) => *number = found,
-                Err(bucket) if may_grow => {
+                Err(bucket) => {
                     *number = self.index.insert(*hash, bucket);
                     new_rows.push(row as u32);
                 }
-                Err(_) => {}
             }
         }
         self.add_keys(keys, new_rows);
-        for row in self.mismatches(keys, &numbers, may_grow) {
-            numbers[row as usize] = self.number_slowly(keys, row, hashes[row as usize], may_grow);
+        for row in self.mismatches(keys, &numbers, true) {
+            let hash = hashes[row as usize];
+            let found = self.search(hash, |column| keys[column].datum(row as usize));
+            numbers[row as usize] = found.unwrap_or_else(|bucket| {
+                self.add_keys(keys, vec![row]);
+                self.index.insert(hash, bucket)
+            });
         }
         numbers
     }
@@ -177,19 +209,11 @@ impl KeyTable {
         }
     }
 
-    #[cold]
-    fn number_slowly(&mut self, keys: &[Vector], row: u32, hash: u64, may_grow: bool) -> u32 {
-        let is_equal = |number: u32| {
-            let mut pairs = keys.iter().zip(&self.columns);
-            pairs.all(|(key, column)| key.datum(row as usize) == column.datum(number as usize))
-        };
-        match self.index.search(hash, is_equal) {
-            Ok(number) => number,
-            Err(bucket) if may_grow => {
-                self.add_keys(keys, vec![row]);
-                self.index.insert(hash, bucket)
-            }
-            Err(_) => ABSENT,
-        }
+    /// The number of one key, or the empty bucket where it belongs.
+    fn search(&self, hash: u64, value: impl Fn(usize) -> Datum) -> Result<u32, usize> {
+        self.index.search(hash, |number| {
+            let mut columns = self.columns.iter().enumerate();
+            columns.all(|(at, column)| column.equals(number as usize, &value(at)))
+        })
     }
 }

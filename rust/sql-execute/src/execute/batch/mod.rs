@@ -42,7 +42,7 @@ mod probe;
 mod supply;
 mod vector;
 
-pub(super) use by_rows::{Memo, needs_statement};
+pub(super) use by_rows::{Memo, needs_statement, part_needs_statement};
 pub(super) use collected::{Collected, KeyedLayout};
 pub(super) use column::{Column, Data, Kind};
 pub(super) use compare::{compare_within, keep_equal};

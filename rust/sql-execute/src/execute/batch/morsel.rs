@@ -14,7 +14,8 @@ use super::import::Imported;
 use super::key_table::KeyTable;
 use super::probe::{ColumnTable, Probe};
 use super::vector::{Batch, Vector};
-use crate::execute::env::Env;
+use crate::execute::env::{Caches, Env};
+use crate::execute::expression::known::KnownResults;
 use crate::execute::work::{Cost, Meter};
 use crate::plan::{Expr, Slot};
 
@@ -111,6 +112,8 @@ pub(crate) struct Morsel<'p> {
     waiting: Vec<(usize, Waiting<'p>)>,
     /// Whether only the statement's own thread may run it.
     pub(super) is_serial: bool,
+    /// What a helper needs in place of the subqueries in the stages.
+    pub(super) known: KnownResults<'p>,
 }
 
 impl<'p> Morsel<'p> {
@@ -132,6 +135,7 @@ impl<'p> Morsel<'p> {
             stages: Vec::new(),
             waiting: Vec::new(),
             is_serial: false,
+            known: KnownResults::default(),
         }
     }
 
@@ -140,6 +144,7 @@ impl<'p> Morsel<'p> {
             stages: Vec::new(),
             waiting: vec![(0, rows)],
             is_serial: false,
+            known: KnownResults::default(),
         }
     }
 
@@ -147,6 +152,16 @@ impl<'p> Morsel<'p> {
         self.is_serial |= stage.exprs().into_iter().any(needs_statement);
         self.stages.push(stage);
         self
+    }
+
+    /// Lets helpers run it, if the statement has the results of all its subqueries. Returns whether they may.
+    pub(super) fn take_known_results(&mut self, caches: &Caches<'p>) -> bool {
+        if self.is_serial
+            && let Some(known) = KnownResults::of(caches, self.stages.iter().flat_map(Stage::exprs))
+        {
+            (self.known, self.is_serial) = (known, false);
+        }
+        !self.is_serial
     }
 
     /// Only a barrier is done before it has run.
@@ -163,6 +178,7 @@ impl<'p> Morsel<'p> {
             waiting: vec![(0, rows.split_off(count)?)],
             stages: self.stages.clone(),
             is_serial: self.is_serial,
+            known: self.known.clone(),
         })
     }
 

@@ -206,11 +206,7 @@ impl<'p> BatchRows<'p> {
                 return Ok(false);
             }
         }
-        for (slot, vector) in self.batch.slots.iter().zip(&self.batch.vectors) {
-            if let Some(slot) = slot {
-                env.slots[*slot] = vector.datum(self.next);
-            }
-        }
+        self.batch.write_row(self.next, env.slots);
         self.next += 1;
         Ok(true)
     }

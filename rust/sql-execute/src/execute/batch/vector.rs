@@ -283,6 +283,16 @@ impl Batch {
         Some(&self.vectors[at])
     }
 
+    /// Writes the values of a row to their slots.
+    #[inline]
+    pub fn write_row(&self, index: usize, slots: &mut [Datum]) {
+        for (slot, vector) in self.slots.iter().zip(&self.vectors) {
+            if let Some(slot) = slot {
+                slots[*slot] = vector.datum(index);
+            }
+        }
+    }
+
     /// The listed rows.
     pub fn take(&self, rows: Vec<u32>) -> Batch {
         if rows.len() == self.len && rows.iter().zip(0..).all(|(row, index)| *row == index) {

@@ -2,6 +2,8 @@
 
 pub(super) mod host_calls;
 pub(super) mod invocation;
+pub(super) mod known;
+mod members;
 pub(super) mod nested;
 mod routine;
 pub(super) mod standalone;
@@ -222,15 +224,21 @@ impl<'p> Env<'_, 'p> {
         {
             Some(count) if *count < after => *count += 1,
             Some(_) => match self.value(second) {
-                // The first way keeps no rows.
-                Err(error) if error.state() == SqlState::OUT_OF_MEMORY => {
-                    self.caches.switches.insert(address(first), None);
-                }
+                Err(error) => self.switch_back(first, error)?,
                 value => return value,
             },
             None => {}
         }
         self.value(first)
+    }
+
+    /// Returns a switch to its first way, which keeps no rows, if the second lacks memory. Any other error stands.
+    pub fn switch_back(&mut self, first: &Expr, error: Error) -> Result<()> {
+        if error.state() != SqlState::OUT_OF_MEMORY || self.caches.is_helper {
+            return Err(error);
+        }
+        self.caches.switches.insert(address(first), None);
+        Ok(())
     }
 
     #[inline]
@@ -389,13 +397,13 @@ impl<'p> Env<'_, 'p> {
                     set.insert(std::slice::from_ref(item))?;
                 }
             }
-            self.caches.lists.insert(address(array), set);
+            self.caches.lists.insert(address(array), set.map(Arc::new));
         }
         Ok(self
             .caches
             .lists
             .get(&address(array))
-            .and_then(Option::as_ref))
+            .and_then(Option::as_deref))
     }
 
     fn test_array(

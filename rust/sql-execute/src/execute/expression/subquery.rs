@@ -1,20 +1,21 @@
 //! Subqueries in expressions. An uncorrelated one runs once, and a correlated one remembers its results.
 
+use std::sync::Arc;
+
 use aurora_datum::{Array, Datum, Error, Result, SqlState};
 
-use crate::execute::env::{Env, address};
+use super::members::Members;
+use crate::execute::batch::Batch;
+use crate::execute::env::{Env, address, internal};
 use crate::execute::expression::{Truth, Verdict};
 use crate::execute::lock::may_lock;
 use crate::execute::operator::{Node, Spool};
 use crate::execute::rows::{KeySet, Reservation, Rows, bytes_of, gather, is_identical};
-use crate::execute::spill::{KeyFile, RowQueue};
 use crate::plan::{Expr, ExprKind, Quantifier, Slot, SlotSet, Subquery, SubqueryKind};
 
 /// The size at which a subquery forgets its results. It is also at most this share of the memory limit.
 const MEMO_BYTES_MAX: usize = 16 << 20;
 const MEMO_SHARE: usize = 64;
-/// The values of a subquery go to the storage nodes if their hash table is at most this large.
-const MEMBERS_BYTES_MAX: usize = 1 << 20;
 
 pub(crate) enum SubqueryState<'p> {
     /// It runs for each row, unless the memo has the result.
@@ -22,7 +23,9 @@ pub(crate) enum SubqueryState<'p> {
     /// The rows of an uncorrelated ANY or ALL.
     Kept(Spool<'p>, Quantifier, &'p Expr),
     /// The rows of an uncorrelated IN.
-    Hashed(HashedRows<'p>),
+    Hashed(Members<'p>),
+    /// The result of any other uncorrelated subquery, once it has run, as the only row.
+    Constant(Arc<Rows<'p>>),
 }
 
 pub(crate) struct Memo<'p> {
@@ -34,19 +37,13 @@ pub(crate) struct Memo<'p> {
     key: Vec<Datum>,
 }
 
-pub(crate) struct HashedRows<'p> {
-    probes: Vec<&'p Expr>,
-    set: KeySet<'p>,
-    /// The rows that came after `set` was full.
-    rest: Option<Box<KeyFile>>,
-    /// The rows that have a null.
-    partial: RowQueue<'p>,
-}
-
 impl<'p> Env<'_, 'p> {
     fn take_state(&mut self, subquery: &'p Subquery) -> Result<Box<SubqueryState<'p>>> {
         match self.caches.subqueries.remove(&address(subquery)) {
             Some(state) => Ok(state),
+            None if self.caches.is_helper => {
+                Err(internal("a helper thread lacks the result of a subquery"))
+            }
             None => SubqueryState::new(self, subquery).map(Box::new),
         }
     }
@@ -58,12 +55,7 @@ impl<'p> Env<'_, 'p> {
         }
         let state = self.take_state(subquery)?;
         let members = match &*state {
-            SubqueryState::Hashed(rows)
-                if rows.rest.is_none() && rows.set.bytes() <= MEMBERS_BYTES_MAX =>
-            {
-                let values = rows.set.keys().iter().map(|row| row[0].clone());
-                Some(Array::new(values.collect()).into())
-            }
+            SubqueryState::Hashed(members) => members.as_array(),
             _ => None,
         };
         self.caches.subqueries.insert(address(subquery), state);
@@ -91,12 +83,35 @@ impl<'p> Env<'_, 'p> {
         Ok(true)
     }
 
+    /// The value of an IN for each row of a batch. `None` if it has no hash table.
+    pub fn test_members(
+        &mut self,
+        subquery: &'p Subquery,
+        batch: &Batch,
+    ) -> Result<Option<Vec<Truth>>> {
+        let mut state = self.take_state(subquery)?;
+        let truths = match &mut *state {
+            SubqueryState::Hashed(members) => Some(members.test_batch(self, batch)?),
+            _ => None,
+        };
+        self.caches.subqueries.insert(address(subquery), state);
+        Ok(truths)
+    }
+
     pub fn subquery(&mut self, subquery: &'p Subquery) -> Result<Datum> {
         let mut state = self.take_state(subquery)?;
         let value = match &mut *state {
             SubqueryState::Repeated(root, None) => run(self, subquery, root)?,
+            SubqueryState::Constant(result) => result.row(0)[0].clone(),
+            SubqueryState::Repeated(root, Some(memo)) if memo.inputs.is_empty() => {
+                let value = run(self, subquery, root)?;
+                let mut result = Rows::new(&self.run.memory, 1);
+                result.push([value.clone()])?;
+                *state = SubqueryState::Constant(Arc::new(result));
+                value
+            }
             SubqueryState::Repeated(root, Some(memo)) => memo.get(self, subquery, root)?,
-            SubqueryState::Hashed(rows) => rows.contains(self)?.map_or(Datum::Null, Datum::Bool),
+            SubqueryState::Hashed(rows) => rows.test_row(self)?.map_or(Datum::Null, Datum::Bool),
             SubqueryState::Kept(rows, quantifier, condition) => {
                 let (mut verdict, mut index) = (Verdict::new(*quantifier), 0);
                 while rows.read(self, index, &subquery.query.slots)?
@@ -127,7 +142,7 @@ impl<'p> SubqueryState<'p> {
         if let SubqueryKind::Test(quantifier, condition) = &subquery.kind {
             if !is_correlated {
                 return Ok(match subquery.equalities() {
-                    Some(pairs) => SubqueryState::Hashed(HashedRows::new(env, &mut root, &pairs)?),
+                    Some(pairs) => SubqueryState::Hashed(Members::read(env, &mut root, pairs)?),
                     None => SubqueryState::Kept(
                         Spool::new(env.run, root, &query.slots),
                         *quantifier,
@@ -231,105 +246,4 @@ impl<'p> Memo<'p> {
         self.result_bytes += value.heap_bytes();
         Ok(value)
     }
-}
-
-impl<'p> HashedRows<'p> {
-    fn new(
-        env: &mut Env<'_, 'p>,
-        root: &mut Node<'p>,
-        pairs: &[(&'p Expr, &'p Expr)],
-    ) -> Result<HashedRows<'p>> {
-        let (width, mut key) = (pairs.len(), Vec::new());
-        let mut set = KeySet::new(&env.run.memory, width);
-        let (mut partial, mut rest) = (RowQueue::new(env.run, width), None);
-        let inner = || pairs.iter().map(|(_, inner)| *inner);
-        root.open(env)?;
-        while rest.is_none() && root.next(env)? {
-            env.values(inner(), &mut key)?;
-            if set.insert(&key)?.1 && has_null(&key) {
-                partial.push(key.drain(..))?;
-            }
-            if set.keys().is_full() {
-                let file = KeyFile::new(env, width, |env, key| {
-                    let has_row = root.next(env)?;
-                    if has_row {
-                        env.values(inner(), key)?;
-                    }
-                    Ok(has_row)
-                })?;
-                rest = Some(Box::new(file));
-            }
-        }
-        if let Some(rest) = &mut rest {
-            for index in 0..rest.len() {
-                env.tick()?;
-                let key = rest.key(index)?;
-                if has_null(key) {
-                    partial.push(key.iter().cloned())?;
-                }
-            }
-        }
-        Ok(HashedRows {
-            probes: pairs.iter().map(|(outer, _)| *outer).collect(),
-            set,
-            rest,
-            partial,
-        })
-    }
-
-    /// Whether a row is equal to the key.
-    #[inline]
-    fn has(&mut self, key: &[Datum]) -> Result<bool> {
-        if self.set.find(key).is_some() {
-            return Ok(true);
-        }
-        self.rest
-            .as_mut()
-            .map_or(Ok(false), |rest| rest.contains(key))
-    }
-
-    fn contains(&mut self, env: &mut Env<'_, 'p>) -> Result<Truth> {
-        if self.set.len() == 0 {
-            return Ok(Some(false));
-        }
-        if let [probe] = self.probes[..] {
-            let key = [env.value(probe)?];
-            if has_null(&key) {
-                return Ok(None);
-            }
-            let is_found = self.has(&key)?;
-            return Ok((is_found || self.partial.len() == 0).then_some(is_found));
-        }
-        let key = env.list(self.probes.iter().copied())?;
-        let may_equal = |row: &[Datum]| {
-            row.iter()
-                .zip(&key)
-                .all(|(a, b)| a.is_null() || b.is_null() || a == b)
-        };
-        if !has_null(&key) {
-            if self.has(&key)? {
-                return Ok(Some(true));
-            }
-            for index in 0..self.partial.len() {
-                env.tick()?;
-                if may_equal(self.partial.row(index)?) {
-                    return Ok(None);
-                }
-            }
-        } else if self.set.keys().iter().any(may_equal) {
-            return Ok(None);
-        } else if let Some(rest) = &mut self.rest {
-            for index in 0..rest.len() {
-                env.tick()?;
-                if may_equal(rest.key(index)?) {
-                    return Ok(None);
-                }
-            }
-        }
-        Ok(Some(false))
-    }
-}
-
-fn has_null(row: &[Datum]) -> bool {
-    row.iter().any(Datum::is_null)
 }

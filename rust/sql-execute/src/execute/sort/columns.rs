@@ -7,14 +7,70 @@ use aurora_datum::Result;
 
 use super::packed::PackedKeys;
 use super::places::sort_places;
-use super::sorter::Direction;
-use crate::execute::batch::{Column, Data, KeyTable, Vector, compare_within, hash_rows};
+use super::sorter::{Direction, Sorted, Sorter};
+use crate::execute::batch::{
+    Batch, Collected, Column, Data, KeyTable, KeyedLayout, Vector, compare_within, drain, hash_rows,
+};
 use crate::execute::env::Env;
+use crate::execute::operator::Node;
 
 /// About the most that the sort takes for a row.
 pub(in crate::execute) const SORT_BYTES_PER_ROW: usize = 40;
 /// Texts are replaced by their ranks if each occurs so often on average.
 const REPEATS_MIN: usize = 4;
+
+pub(in crate::execute) enum SortInput<'p, C> {
+    Columns(C),
+    /// It did not fit in memory. A row has the keys, then the kept slots.
+    Rows(Sorted<'p>),
+}
+
+impl<'p, C> SortInput<'p, C> {
+    pub fn and_then<D>(self, sort: impl FnOnce(C) -> Result<D>) -> Result<SortInput<'p, D>> {
+        match self {
+            SortInput::Columns(columns) => sort(columns).map(SortInput::Columns),
+            SortInput::Rows(rows) => Ok(SortInput::Rows(rows)),
+        }
+    }
+}
+
+/// Reads an open input in batches. Once `append` finds no room for one, all rows go to the `sorter`.
+pub(in crate::execute) fn collect_for_sort<'p>(
+    env: &mut Env<'_, 'p>,
+    input: &mut Node<'p>,
+    (layout, row_bytes): (&KeyedLayout<'p>, usize),
+    mut sorter: Sorter<'p>,
+    mut append: impl FnMut(&mut Collected<'p>, &Batch) -> Result<bool>,
+) -> Result<SortInput<'p, Collected<'p>>> {
+    let mut collected = Some(Collected::new(env.run, layout.outputs.len(), row_bytes));
+    let row = layout.row_columns();
+    let mut sort_by_rows = |env: &mut Env<'_, 'p>, batch: &Batch| {
+        (0..batch.len).try_for_each(|index| {
+            env.tick()?;
+            sorter.push(
+                env.waiter,
+                row.iter().map(|at| batch.vectors[*at].datum(index)),
+            )
+        })
+    };
+    let take = |env: &mut Env<'_, 'p>, batch| {
+        if let Some(rows) = &mut collected
+            && append(rows, &batch)?
+        {
+            return Ok(());
+        }
+        if let Some((held, _reserved)) = collected.take().map(Collected::into_batch) {
+            let _spilling = aurora_memory::Spilling::begin();
+            sort_by_rows(env, &held)?;
+        }
+        sort_by_rows(env, &batch)
+    };
+    drain(env, input, layout.outputs.clone(), Batch::compact, take)?;
+    match collected {
+        Some(rows) => Ok(SortInput::Columns(rows)),
+        None => sorter.finish(env.waiter).map(SortInput::Rows),
+    }
+}
 
 /// The numbers of `len` rows, in the order of their keys.
 pub(in crate::execute) fn sort_columns(
@@ -50,17 +106,32 @@ pub(in crate::execute) fn sort_columns(
         }
     }
     let places = sort_places(env.run, env.waiter, packed, |a, b| {
-        let mut orderings = keys.iter().map(|(column, direction)| {
-            direction.apply(
-                compare_within(column, a, b),
-                column.is_null(a) || column.is_null(b),
-            )
-        });
-        orderings
-            .find(|ordering| ordering.is_ne())
-            .unwrap_or(Ordering::Equal)
+        compare_in_columns(
+            keys.iter()
+                .map(|(column, direction)| (&**column, *direction)),
+            a,
+            b,
+        )
     })?;
     Ok(places.iter().map(|(_, row)| *row as u32).collect())
+}
+
+/// Compares two rows by some of their columns.
+#[inline]
+pub(super) fn compare_in_columns<'c>(
+    keys: impl Iterator<Item = (&'c Column, Direction)>,
+    a: usize,
+    b: usize,
+) -> Ordering {
+    let mut orderings = keys.map(|(column, direction)| {
+        direction.apply(
+            compare_within(column, a, b),
+            column.is_null(a) || column.is_null(b),
+        )
+    });
+    orderings
+        .find(|ordering| ordering.is_ne())
+        .unwrap_or(Ordering::Equal)
 }
 
 fn sortable_numbers(column: &Column) -> Option<&[i64]> {

@@ -1,20 +1,23 @@
 //! ORDER BY, of all rows or of the first ones only.
 
 pub(super) mod columns;
+mod distinct_on;
 mod packed;
 mod places;
 pub(super) mod sorter;
 
 use aurora_datum::{Datum, Result};
 
-use super::batch::{Batch, Output, Supply, drain};
+use super::batch::{Batch, Morsel, Output, Supply, drain};
 use super::chunks::{ValuesAndSlots, read_chunks};
-use super::env::Env;
+use super::env::{Env, Run};
 use super::expression::integer_of;
 use super::operator::{Node, Operator};
 use super::rows::restore;
 use super::sort::sorter::{Direction, Sorted, Sorter, compare_rows};
 use crate::plan::{Expr, Slot, SortKey};
+use columns::SortInput;
+use distinct_on::DistinctRows;
 
 /// A sort for the first rows collects at least this many before it discards the others.
 const TOP_ROWS_MIN: usize = 64;
@@ -114,6 +117,23 @@ impl<'p> SortedRuns<'p> {
         &mut self.input
     }
 
+    /// Reads the whole input of a `DISTINCT ON`, if that is large enough for batches.
+    fn distinct_in_batches(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+    ) -> Result<Option<SortInput<'p, DistinctRows<'p>>>> {
+        let keys = &self.shape.values;
+        if self.distinct == 0
+            || self.presorted > 0
+            || !self.input.is_batched(env.run, keys.iter().copied())
+        {
+            return Ok(None);
+        }
+        self.has_ended = true;
+        let order = (&keys[..], &self.order[..], self.distinct);
+        DistinctRows::read(env, &mut self.input, order, self.shape.slots).map(Some)
+    }
+
     /// The next run. Only its `first` rows are certain to be there.
     pub fn next(&mut self, env: &mut Env<'_, 'p>, first: usize) -> Result<Option<Sorted<'p>>> {
         if std::mem::replace(&mut self.has_ended, true) {
@@ -182,6 +202,8 @@ pub(super) struct Sort<'p> {
     /// How many more rows the reader may ask for.
     wanted: usize,
     rows: Option<Sorted<'p>>,
+    /// Set in place of `rows` if a `DISTINCT ON` was computed in batches.
+    distinct_rows: Option<Box<DistinctRows<'p>>>,
 }
 
 impl<'p> Sort<'p> {
@@ -201,6 +223,7 @@ impl<'p> Sort<'p> {
             first,
             wanted: 0,
             rows: None,
+            distinct_rows: None,
         }
     }
 }
@@ -214,13 +237,43 @@ impl<'p> Operator<'p> for Sort<'p> {
         self.wanted = first
             .and_then(|first| usize::try_from(first).ok())
             .unwrap_or(usize::MAX);
-        self.rows = None;
+        (self.rows, self.distinct_rows) = (None, None);
         self.runs.open(env)?;
-        self.rows = self.runs.next(env, self.wanted)?;
+        match self.runs.distinct_in_batches(env)? {
+            Some(SortInput::Columns(rows)) => self.distinct_rows = Some(Box::new(rows)),
+            Some(SortInput::Rows(rows)) => self.rows = Some(rows),
+            None => self.rows = self.runs.next(env, self.wanted)?,
+        }
         Ok(())
     }
 
+    fn has_dropped_repeats(&self) -> bool {
+        self.distinct_rows.is_some()
+    }
+
+    fn supply(&mut self, _: &Run) -> Supply {
+        match self.distinct_rows {
+            Some(_) => Supply::Streamed,
+            None => Supply::Rows,
+        }
+    }
+
+    fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
+        let Some(mut rows) = self.distinct_rows.take() else {
+            return Ok(None);
+        };
+        let morsel = rows.next_morsel(env.run);
+        self.distinct_rows = morsel.is_some().then_some(rows);
+        Ok(morsel)
+    }
+
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        if let Some(rows) = &mut self.distinct_rows {
+            if rows.next(env) {
+                return Ok(true);
+            }
+            self.distinct_rows = None;
+        }
         while let Some(rows) = &mut self.rows {
             if let Some(row) = rows.peek() {
                 restore(env.slots, self.keep, &row[row.len() - self.keep.len()..]);

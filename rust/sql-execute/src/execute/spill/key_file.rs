@@ -3,7 +3,7 @@
 use aurora_datum::{Datum, Result};
 
 use super::RowFile;
-use crate::execute::env::Env;
+use crate::execute::env::{Env, Run};
 use crate::execute::rows::hash_of;
 use crate::execute::sort::sorter::{Direction, Sorter};
 
@@ -18,21 +18,27 @@ pub(in crate::execute) struct KeyFile {
     samples: Vec<u32>,
 }
 
-impl KeyFile {
-    /// `read` replaces its argument with the next key, and returns false at the end.
-    pub fn new<'p>(
-        env: &mut Env<'_, 'p>,
-        width: usize,
-        mut read: impl FnMut(&mut Env<'_, 'p>, &mut Vec<Datum>) -> Result<bool>,
-    ) -> Result<KeyFile> {
-        let order = vec![Direction::default(); 1 + width];
-        let (mut sorter, mut key) = (Sorter::new(env.run, order, 1 + width), Vec::new());
-        while read(env, &mut key)? {
-            let hash = Datum::Int(hash_of(&key).into());
-            sorter.push(env.waiter, [hash].into_iter().chain(key.drain(..)))?;
-        }
-        let mut sorted = sorter.finish(env.waiter)?;
-        let (mut keys, mut samples) = (RowFile::of_statement(env.run, width), Vec::new());
+pub(in crate::execute) struct KeyFileWriter<'p> {
+    /// A row has the hash of a key, and then the key.
+    sorter: Sorter<'p>,
+    width: usize,
+}
+
+impl<'p> KeyFileWriter<'p> {
+    pub fn new(run: &'p Run, width: usize) -> KeyFileWriter<'p> {
+        let sorter = Sorter::new(run, vec![Direction::default(); 1 + width], 1 + width);
+        KeyFileWriter { sorter, width }
+    }
+
+    pub fn push(&mut self, env: &Env<'_, 'p>, key: &[Datum]) -> Result<()> {
+        let hash = Datum::Int(hash_of(key).into());
+        self.sorter
+            .push(env.waiter, [hash].into_iter().chain(key.iter().cloned()))
+    }
+
+    pub fn finish(self, env: &mut Env<'_, 'p>) -> Result<KeyFile> {
+        let (mut sorted, mut key) = (self.sorter.finish(env.waiter)?, Vec::new());
+        let (mut keys, mut samples) = (RowFile::of_statement(env.run, self.width), Vec::new());
         keys.block_bytes = BLOCK_BYTES;
         while let Some([_, next @ ..]) = sorted.peek() {
             env.tick()?;
@@ -47,7 +53,9 @@ impl KeyFile {
         }
         Ok(KeyFile { keys, samples })
     }
+}
 
+impl KeyFile {
     pub fn contains(&mut self, key: &[Datum]) -> Result<bool> {
         let hash = hash_of(key);
         let below = self.samples.partition_point(|sample| *sample < hash);

@@ -16,7 +16,7 @@ use aurora_runtime::{TempBlock, TempFile, TempFileError, TempLocation};
 use aurora_session::{Database, Transaction};
 
 pub(super) use blocks::{Block, EncodedRows};
-pub(super) use key_file::KeyFile;
+pub(super) use key_file::{KeyFile, KeyFileWriter};
 pub(super) use queue::RowQueue;
 pub use row_file::RowFile;
 pub(super) use row_keys::RowKeys;

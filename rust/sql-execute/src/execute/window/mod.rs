@@ -21,10 +21,11 @@ use super::env::{Env, Run, internal};
 use super::operator::{Node, Operator};
 use super::rows::restore;
 use super::sort::SortedRuns;
+use super::sort::columns::SortInput;
 use super::sort::sorter::{Direction, Sorted};
 use super::spill::RowQueue;
 use crate::plan::{Expr, Plan, Window};
-use batches::{Loop, Morsels, SortedColumns, SortedInput};
+use batches::{Loop, Morsels, SortedColumns};
 use calculation::Calculation;
 use frame::{Offsets, Partition, offsets};
 
@@ -103,9 +104,9 @@ impl<'p> WindowScan<'p> {
     }
 
     fn read_batches(&mut self, env: &mut Env<'_, 'p>) -> Result<Unread<'p>> {
-        let columns = match SortedInput::read(env, self.plan, self.runs.bypass())? {
-            SortedInput::Columns(columns) => columns,
-            SortedInput::Rows(rows) => return Ok(Unread::Run(rows)),
+        let columns = match SortedColumns::read(env, self.plan, self.runs.bypass())? {
+            SortInput::Columns(columns) => columns,
+            SortInput::Rows(rows) => return Ok(Unread::Run(rows)),
         };
         let calls = self.plan.calls.iter().zip(&self.offsets);
         let loops: Option<Vec<_>> = calls

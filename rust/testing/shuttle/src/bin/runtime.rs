@@ -23,7 +23,7 @@ mod util {
     pub(crate) mod rng;
     pub(crate) mod waiters;
     pub(crate) mod worker;
-    pub(crate) use crate::stand_ins::{clock, cpu_yield};
+    pub(crate) use crate::stand_ins::{clock, cpu_yield, helpers};
 }
 #[path = "../../../../runtime/src/io"]
 mod io {

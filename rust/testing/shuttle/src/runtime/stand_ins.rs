@@ -135,3 +135,9 @@ pub(crate) mod instance {
         }
     }
 }
+
+pub(crate) mod helpers {
+    pub(crate) fn start_helper(work: impl FnOnce() + Send + 'static) -> std::io::Result<()> {
+        crate::sync::thread::Builder::new().spawn(work).map(drop)
+    }
+}

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use aurora_datum::Result;
 
 pub(super) use calls::Loop;
-pub(super) use sorted::{SortedColumns, SortedInput};
+pub(super) use sorted::SortedColumns;
 
 use crate::execute::batch::{Batch, Morsel, Source};
 use crate::execute::env::{Env, Run};

@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use aurora_datum::{Datum, Result, Type};
 
-use crate::execute::batch::{
-    Batch, Collected, Column, Data, KeyedLayout, Vector, drain, keep_equal,
-};
+use crate::execute::batch::{Batch, Collected, Column, Data, KeyedLayout, Vector, keep_equal};
 use crate::execute::env::Env;
 use crate::execute::operator::Node;
 use crate::execute::rows::Reservation;
-use crate::execute::sort::columns::{SORT_BYTES_PER_ROW, sort_columns};
-use crate::execute::sort::sorter::{Sorted, Sorter};
+use crate::execute::sort::columns::{
+    SORT_BYTES_PER_ROW, SortInput, collect_for_sort, sort_columns,
+};
+use crate::execute::sort::sorter::Sorter;
 use crate::execute::threads::in_parallel;
 use crate::execute::window::sort_keys;
 use crate::plan::{Expr, Window};
@@ -21,66 +21,6 @@ use crate::plan::{Expr, Window};
 const RESULT_BYTES: usize = size_of::<Datum>() + size_of::<u32>();
 /// The rows whose keys one thread compares at a time.
 const PIECE_ROWS: usize = 1 << 14;
-
-pub(crate) enum SortedInput<'p> {
-    Columns(Arc<SortedColumns<'p>>),
-    /// It did not fit in memory. A row has the keys, then the kept slots.
-    Rows(Sorted<'p>),
-}
-
-impl<'p> SortedInput<'p> {
-    /// Reads an open input in batches.
-    pub fn read(
-        env: &mut Env<'_, 'p>,
-        plan: &'p Window,
-        input: &mut Node<'p>,
-    ) -> Result<SortedInput<'p>> {
-        let (run, layout) = (
-            env.run,
-            KeyedLayout::new(sort_keys(plan).map(|(key, _)| key), &plan.keep),
-        );
-        let row_bytes = SORT_BYTES_PER_ROW + plan.calls.len() * RESULT_BYTES;
-        let mut collected = Some(Collected::new(run, layout.outputs.len(), row_bytes));
-        let (order, row) = (
-            sort_keys(plan).map(|(_, direction)| direction),
-            layout.row_columns(),
-        );
-        let mut sorter = Sorter::new(run, order.collect(), row.len());
-        let mut sort_by_rows = |env: &mut Env<'_, 'p>, batch: &Batch| {
-            (0..batch.len).try_for_each(|index| {
-                env.tick()?;
-                sorter.push(
-                    env.waiter,
-                    row.iter().map(|at| batch.vectors[*at].datum(index)),
-                )
-            })
-        };
-        drain(
-            env,
-            input,
-            layout.outputs.clone(),
-            Batch::compact,
-            |env, batch| {
-                if let Some(rows) = &mut collected
-                    && rows.append(run, &batch)?
-                {
-                    return Ok(());
-                }
-                if let Some((held, _reserved)) = collected.take().map(Collected::into_batch) {
-                    let _spilling = aurora_memory::Spilling::begin();
-                    sort_by_rows(env, &held)?;
-                }
-                sort_by_rows(env, &batch)
-            },
-        )?;
-        Ok(match collected {
-            Some(rows) => {
-                SortedInput::Columns(Arc::new(SortedColumns::new(env, plan, &layout, rows)?))
-            }
-            None => SortedInput::Rows(sorter.finish(env.waiter)?),
-        })
-    }
-}
 
 /// Its methods take the positions of rows in the sorted order.
 pub(crate) struct SortedColumns<'p> {
@@ -96,6 +36,21 @@ pub(crate) struct SortedColumns<'p> {
 }
 
 impl<'p> SortedColumns<'p> {
+    /// Reads an open input in batches.
+    pub fn read(
+        env: &mut Env<'_, 'p>,
+        plan: &'p Window,
+        input: &mut Node<'p>,
+    ) -> Result<SortInput<'p, Arc<SortedColumns<'p>>>> {
+        let layout = KeyedLayout::new(sort_keys(plan).map(|(key, _)| key), &plan.keep);
+        let (run, order) = (env.run, sort_keys(plan).map(|(_, direction)| direction));
+        let sorter = Sorter::new(run, order.collect(), layout.keys.len() + plan.keep.len());
+        let row_bytes = SORT_BYTES_PER_ROW + plan.calls.len() * RESULT_BYTES;
+        let append = |rows: &mut Collected<'p>, batch: &Batch| rows.append(run, batch);
+        collect_for_sort(env, input, (&layout, row_bytes), sorter, append)?
+            .and_then(|rows| SortedColumns::new(env, plan, &layout, rows).map(Arc::new))
+    }
+
     fn new(
         env: &Env<'_, 'p>,
         plan: &'p Window,

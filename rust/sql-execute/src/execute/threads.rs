@@ -3,18 +3,15 @@
 //! The threads end when the statement returns to its caller. So one that waits to be fetched has none, and a fork
 //! inherits none.
 
-mod helpers;
-
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{LazyLock, OnceLock};
 
 use aurora_datum::{Error, Result, interrupt};
 use aurora_memory::{Statement, can_be_refused, held};
 use aurora_runtime::Error::Interrupted;
+use aurora_runtime::with_helpers;
 use aurora_session::Waiter;
 use parking_lot::Mutex;
-
-pub(super) use helpers::Helpers;
 
 use super::env::Run;
 use super::host::Timed;
@@ -107,6 +104,8 @@ pub(super) fn beside_helpers(
             let done = help(waiter);
             interrupt::confirm().and(done)
         }));
+        // The next task of this thread may belong to a statement with another limit.
+        aurora_memory::raise_limit(0);
         held_by_helpers.fetch_add(held().saturating_sub(held_at_start), Ordering::Relaxed);
     };
     let own = || {
@@ -116,7 +115,7 @@ pub(super) fn beside_helpers(
         }));
     };
     let poll = || note(waiter.check());
-    run.helpers.share(count - 1, &help, own, poll);
+    with_helpers(count - 1, help, own, poll);
     Statement::adopt(held_by_helpers.load(Ordering::Relaxed));
     failure.into_inner().map_or(Ok(()), Err)
 }
