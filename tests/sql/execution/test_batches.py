@@ -378,7 +378,7 @@ STAR = "SELECT m.name, sum(f.price) FROM facts f JOIN medium m ON m.k = f.k AND 
         "SELECT sum(n) FROM (SELECT rank() OVER (PARTITION BY k ORDER BY day) n FROM facts) r WHERE n % 2 = 0",
         "SELECT sum(f.id * s.id) FROM facts f JOIN small s USING (k) GROUP BY ROLLUP (s.name, f.flag)",
         "SELECT DISTINCT ON (k) id FROM facts ORDER BY k, day",
-        "SELECT sum(id) FROM (SELECT DISTINCT ON (id / 2) id FROM facts ORDER BY id / 2, day) d WHERE id % 3 = 0",
+        "SELECT sum(id) FROM (SELECT DISTINCT ON (id % 500) id FROM facts ORDER BY id % 500, day) d WHERE id % 3 = 0",
         f"SELECT ARRAY(SELECT sum FROM ({STAR}) s)",
         "SELECT count(*) FROM facts f LEFT JOIN small s ON s.k = f.k AND s.id < f.id WHERE s.flag OR f.flag",
         "SELECT count(*) FROM facts f WHERE NOT EXISTS (SELECT FROM medium m WHERE m.k = f.k AND m.id > f.id)",
