@@ -63,6 +63,14 @@ CALL make(2);
 TABLE made;
 : id integer | label text
 | 2 | later
+-- The column of a decimal variable has room for large values.
+SET @total = 123456789012.50;
+= 0
+CREATE TABLE totals (PRIMARY KEY (total)) SELECT @total AS total;
+= 1
+TABLE totals;
+: total decimal
+| 123456789012.500000000000000000000000000000
 -- A fault leaves no table.
 CREATE TABLE failed SELECT @@no_such_variable AS a;
 ! 1193

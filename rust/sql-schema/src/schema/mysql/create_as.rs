@@ -28,9 +28,10 @@ fn computed_type(result: &OutputColumn) -> MySqlType {
         }
         (FieldType::LongLong | FieldType::Bit, _) => int(IntSize::Big),
         (FieldType::Year, _) => MySqlType::Year,
-        // The engine has a native form for 38 digits, and keys need that.
+        // The engine has a native form for 38 digits, and foreign keys need that. A variable's 30 decimals would leave
+        // only 8 of them before the point.
         (FieldType::Decimal, Modifier::None) => MySqlType::Decimal {
-            precision: 38,
+            precision: if field.decimals < 30 { 38 } else { 65 },
             scale: field.decimals.min(30),
             unsigned: false,
         },
