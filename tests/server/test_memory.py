@@ -345,7 +345,7 @@ def test_a_worker_returns_the_stack_of_a_deep_recursion(tmp_path: Path) -> None:
 
 def test_lock_waits_cannot_take_the_last_thread(tmp_path: Path) -> None:
     with serving(tmp_path / "db", *FLAGS) as served, contextlib.ExitStack() as stack:
-        crowd = len(os.sched_getaffinity(0)) + 8
+        crowd = 2 * len(os.sched_getaffinity(0)) + 8
         holder, *others = (stack.enter_context(connect(served.url)) for _ in range(1 + crowd))
         holder.execute("CREATE TABLE t (a int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)")
         holder.execute("BEGIN; UPDATE t SET n = 1")

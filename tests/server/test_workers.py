@@ -13,7 +13,7 @@ from tests.server.running import serving
 from tests.server.wire import SYNC, Wire, bind, execute, has_input, parse, query
 from tests.support import PATIENCE_S, eventually
 
-CROWD = len(os.sched_getaffinity(0)) + 3
+CROWD = 2 * len(os.sched_getaffinity(0)) + 3
 """More connections than there are seats for workers."""
 
 

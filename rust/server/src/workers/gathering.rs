@@ -4,14 +4,15 @@
 //! workers, larger groups therefore raise the rate, and a commit that waits leaves no core idle. Otherwise a commit
 //! starts at once.
 //!
-//! For example, 16 clients commit 3,000 times a second. Then 6 commits arrive in 2 ms, and a group waits for 6.
+//! For example, 16 clients commit 3,000 times a second. Then 12 commits arrive in 4 ms. A group waits for only 8,
+//! because the other clients must keep the cores busy.
 
 use std::time::{Duration, Instant};
 
 /// The counts of one such period decide the size of the groups in the next.
 const PERIOD: Duration = Duration::from_millis(20);
 /// A group waits for the commits that are expected within this time.
-const HORIZON: Duration = Duration::from_millis(2);
+const HORIZON: Duration = Duration::from_millis(4);
 /// The workers are short of time if one turn in so many leaves other requests waiting.
 const BACKLOG_PART: usize = 4;
 
@@ -19,6 +20,8 @@ const BACKLOG_PART: usize = 4;
 pub(super) struct Gathering {
     /// The number of commits that make a group.
     pub size: usize,
+    /// Whether requests have queued for the workers lately.
+    pub is_busy: bool,
     /// The number of the present period.
     period: u64,
     /// When that began.
@@ -54,7 +57,8 @@ impl Gathering {
         }
         let counts = std::mem::take(&mut self.counts);
         let expected = counts.commits as f64 * HORIZON.div_duration_f64(elapsed);
-        self.size = match counts.turns_with_backlog * BACKLOG_PART >= counts.turns {
+        self.is_busy = counts.turns > 0 && counts.turns_with_backlog * BACKLOG_PART >= counts.turns;
+        self.size = match self.is_busy {
             // The other half of the writers keeps the cores busy during the write.
             true => (expected as usize).min(counts.writers / 2),
             false => 0,

@@ -1,7 +1,7 @@
 //! The threads that serve the connections.
 //!
-//! A connection has no thread between its requests. One worker for each core takes the requests as they arrive, so
-//! its stack and its free blocks stay in the CPU's cache, and it goes from one client to the next without sleeping.
+//! A connection has no thread between its requests. A few workers take the requests as they arrive, so their stacks and
+//! their free blocks stay in the CPU's cache, and each goes from one client to the next without sleeping.
 //!
 //! Such a worker holds a *seat*. Statements are ordinary blocking code, so a worker leaves its seat to another thread
 //! when its request must wait or takes long. It then finishes that request as a thread of its own would.
@@ -42,6 +42,8 @@ use rustix::event::{EventfdFlags, eventfd};
 pub(crate) use schedule::{Duty, Pause, Task};
 use schedule::{Help, Next, Schedule, Token, Turn, WorkerId};
 
+/// The kernel often queues two workers on one core. With only one for each core, the other core would then be idle.
+const SEATS_PER_CORE: usize = 2;
 /// How often the watchdog looks at the seats while there are requests.
 const TICK: Duration = Duration::from_millis(2);
 /// How long a thread without a seat waits for one before it ends.
@@ -113,7 +115,7 @@ impl Workers {
     pub fn start(report: impl Fn(&io::Error) + Send + Sync + 'static) -> io::Result<Arc<Workers>> {
         let cores = thread::available_parallelism().map_or(1, usize::from);
         let workers = Arc::new(Workers {
-            schedule: Mutex::new(Schedule::new(cores)),
+            schedule: Mutex::new(Schedule::new(cores * SEATS_PER_CORE)),
             epoll: epoll::create(epoll::CreateFlags::CLOEXEC)?,
             bell: eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?,
             watchdog: Condvar::new(),
@@ -250,6 +252,9 @@ impl Worker {
                     self.duty.set(Some(duty));
                     paused = Some(take_turn(turn, duty));
                     schedule = workers.schedule.lock();
+                }
+                Next::Call(help) => {
+                    MutexGuard::unlocked(&mut schedule, || workers.call(Some(help)));
                 }
                 Next::Poll => {
                     drop(schedule);

@@ -70,6 +70,8 @@ impl Turn {
 /// What a worker does next. It first calls the help.
 pub(super) enum Next {
     Run(Turn, Duty, Option<Help>),
+    /// It calls the help, and then asks again.
+    Call(Help),
     /// It waits for input, and then calls [`Schedule::end_poll`].
     Poll,
     /// No seat is free.
@@ -201,6 +203,15 @@ impl Schedule {
         let mut seat = self.seat_of(id);
         if self.commits.len() - self.due_commits >= self.gathering.size {
             self.due_commits = self.commits.len();
+        }
+        // A busy worker that waited for the disk itself would leave its core idle until another had taken its seat.
+        if self.lacks_committer()
+            && self.gathering.is_busy
+            && seat.is_some()
+            && let Some((spare, thread)) = self.spares.pop()
+        {
+            self.seats[COMMIT_SEAT].holder = Some(spare);
+            return Next::Call(Help::Spare(thread));
         }
         // The requests that are ready go first, so that their commits join the group.
         if self.lacks_committer() && (self.ready.is_empty() || seat.is_none()) {
@@ -402,5 +413,68 @@ impl Schedule {
     pub fn stop(&mut self) -> Vec<Thread> {
         self.is_stopping = true;
         self.spares.drain(..).map(|(_, thread)| thread).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    struct Silent;
+
+    impl Task for Silent {
+        fn advance(&mut self, _: Duty, _: bool) -> Option<Pause> {
+            None
+        }
+    }
+
+    fn run(schedule: &mut Schedule, id: WorkerId) -> (Turn, Duty) {
+        match schedule.next(id) {
+            Next::Run(turn, duty, _) => (turn, duty),
+            _ => panic!("worker {id} has no turn"),
+        }
+    }
+
+    /// A worker has served one request of each client, and the last of them commits. A second thread is spare.
+    fn at_a_commit(clients: usize) -> (Schedule, [WorkerId; 2]) {
+        let (mut schedule, began) = (Schedule::new(1), Instant::now());
+        let [worker, spare] = [(); 2].map(|()| schedule.new_worker());
+        schedule.gathering.tick(began);
+        for _ in 0..clients {
+            let turn = Turn::new(schedule.add(), Box::new(Silent));
+            schedule.pause(turn, Pause::Ready);
+        }
+        for _ in 1..clients {
+            let (turn, _) = run(&mut schedule, worker);
+            schedule.pause(turn, Pause::Idle(None));
+        }
+        let (last, _) = run(&mut schedule, worker);
+        schedule.pause(last, Pause::Committing);
+        schedule.gathering.tick(began + Duration::from_secs(1));
+        schedule.add_spare(spare, std::thread::current());
+        (schedule, [worker, spare])
+    }
+
+    #[test]
+    fn a_lone_commit_stays_on_its_thread() {
+        let (mut schedule, [worker, _]) = at_a_commit(1);
+        assert!(run(&mut schedule, worker).1 == Duty::Commits);
+    }
+
+    #[test]
+    fn a_busy_worker_leaves_the_commits_to_a_spare_thread() {
+        let (mut schedule, [worker, spare]) = at_a_commit(8);
+        assert!(matches!(schedule.next(worker), Next::Call(Help::Spare(_))));
+        assert!(matches!(schedule.next(worker), Next::Poll));
+        assert!(run(&mut schedule, spare).1 == Duty::Commits);
+    }
+
+    #[test]
+    fn without_a_spare_thread_a_busy_worker_commits() {
+        let (mut schedule, [worker, spare]) = at_a_commit(8);
+        schedule.remove_spare(spare);
+        assert!(run(&mut schedule, worker).1 == Duty::Commits);
     }
 }
