@@ -37,6 +37,15 @@ impl RowView {
         RowView(Inner::Stored { page, slot })
     }
 
+    /// Makes it the view of another row of the same leaf. It must be the view of a stored row.
+    #[inline]
+    pub(crate) fn move_to(&mut self, other: u16) {
+        match &mut self.0 {
+            Inner::Stored { slot, .. } | Inner::Mapped { slot, .. } => *slot = other,
+            Inner::Own(_) => unreachable!("a transaction's own row is in no leaf"),
+        }
+    }
+
     /// A row in a leaf. `map` converts the columns if the leaf has an older schema.
     pub(crate) fn mapped(page: Arc<Page>, slot: u16, map: Option<&Arc<ColumnMap>>) -> RowView {
         match map {

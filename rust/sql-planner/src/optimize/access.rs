@@ -235,6 +235,7 @@ impl Optimizer<'_> {
             (true, true) if !needs_distinct => self.table_size(scan)?.max(TABLE_ROWS_MIN),
             _ => self.table_rows(scan)?,
         };
+        let assumed = self.assumptions.list.len();
         let mut candidates = self.candidates(scan, table_rows, (&paths, &facts), goal)?;
         for choice in &facts.choices {
             if let Some(searches) =
@@ -256,6 +257,16 @@ impl Optimizer<'_> {
                 (&candidates, &facts),
                 goal,
             )?);
+        }
+        // A longer range would get the same access path, and the scan itself decides whether it reads batches.
+        if let [only] = &candidates[..]
+            && self.is_simple
+            && !goal.is_limited()
+            && only.access.key_range().is_some()
+            && only.order.reverse.is_none()
+            && only.rows <= FEW_ROWS
+        {
+            self.forget_found_rows(assumed);
         }
         let (rows, skipped) = self.passing_rows(scan, table_rows, &candidates, goal)?;
         let table = Expected {

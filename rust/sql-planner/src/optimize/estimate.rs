@@ -200,6 +200,18 @@ impl Optimizer<'_> {
         Ok(found)
     }
 
+    /// Drops what [`Optimizer::found_rows`] has assumed after the first `kept` assumptions, which spares each execution
+    /// the estimates. A later choice that asks for one of them assumes it again.
+    pub(super) fn forget_found_rows(&mut self, kept: usize) {
+        let is_found = |of: &mut Assumption| matches!(of, Assumption::Found { .. });
+        for forgotten in self.assumptions.list.extract_if(kept.., is_found) {
+            if let Assumption::Found { table, search, .. } = forgotten {
+                let id = table.table().id;
+                (self.memo.searches).retain(|(of, own, _)| *of != id || *own != search);
+            }
+        }
+    }
+
     pub(super) fn sample(&mut self, scan: &Scan) -> Result<Option<Arc<Sample>>> {
         let id = scan.table.table().id;
         if let Some(sample) = self.memo.samples.get(&id) {

@@ -149,9 +149,7 @@ fn push_part(tree: &Table, place: usize, value: ValueRef<'_>, key: &mut KeyBuf) 
 #[inline]
 fn push_checked(tree: &Table, place: usize, value: &Value, key: &mut KeyBuf) -> Option<()> {
     let column = tree.schema.key_column(tree.schema.key()[place]);
-    column.check(value.as_ref()).ok()?;
-    push_part(tree, place, value.as_ref(), key);
-    Some(())
+    (column.accepts(value.as_ref())).then(|| push_part(tree, place, value.as_ref(), key))
 }
 
 /// As [`push_checked`], for the stored value that equals a SQL value.

@@ -7,12 +7,15 @@ pub(super) mod key_search;
 pub(super) mod nearest;
 pub(super) mod probe_scan;
 pub(super) mod scan_method;
+mod settled;
 pub(super) mod tally;
 
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Result, SqlState};
-use aurora_engine::{Attempt, Cursor, IndexCursor, RangeSpec, RowSet, RowView, Table, Txn};
+use aurora_engine::{
+    Attempt, Cursor, IndexCursor, RangeSpec, RowSet, RowView, RowWalk, Table, Txn,
+};
 use aurora_page::{KeyBuf, Lsn};
 use aurora_session::{Engine, ForkSafe};
 use smallvec::SmallVec;
@@ -26,6 +29,7 @@ use super::rows::{KeySet, Reservation};
 use super::scan::intersection::rows_of;
 use super::scan::key_ranges::{Interval, group_of, intervals, pieces_of};
 use super::scan::scan_method::starts_pushed;
+use super::scan::settled::{RowTests, entry_tests, key_tests};
 use super::scan::tally::Tally;
 use crate::error::is_data_exception;
 use crate::plan::{Expr, Reordered, Scan, SlotSet};
@@ -42,8 +46,10 @@ pub(super) struct TableScan<'p> {
     is_tested: Vec<bool>,
     /// The gate of a partition, and the conditions with a subquery that are the same for all rows.
     gates: Vec<&'p Expr>,
-    /// The conditions that an index's entries must pass, if their range has settled the others.
-    entry_tests: Option<Vec<&'p Expr>>,
+    /// Set if the range settles some conditions for an index's entries.
+    entry_tests: Option<RowTests<'p>>,
+    /// Set if a range of the primary key settles some conditions for its rows.
+    key_tests: Option<RowTests<'p>>,
     tally: Tally<'p>,
     /// The rows that have failed the conditions, in all runs.
     rejected: usize,
@@ -57,7 +63,7 @@ struct Reader {
     /// What is still to be read, the last first.
     intervals: SmallVec<[Unread; 1]>,
     cursor: Option<Box<RangeCursor>>,
-    rows: std::vec::IntoIter<RowView>,
+    rows: RowWalk,
     /// Whether it may give the entries of an index in place of their rows.
     may_give_entries: bool,
     gives_entries: bool,
@@ -88,6 +94,7 @@ impl<'p> TableScan<'p> {
         TableScan {
             gates: gates_of(scan),
             entry_tests: entry_tests(scan),
+            key_tests: key_tests(scan),
             tally: Tally::new(scan),
             scan,
             is_pushed: None,
@@ -107,16 +114,29 @@ impl<'p> TableScan<'p> {
             return rows.next(env);
         }
         let (scan, reader) = (self.scan, self.reader.get_mut());
-        while let Some(row) = reader.next(env, scan)? {
+        loop {
+            reader.advance(env, scan)?;
+            let Some(row) = reader.rows.current() else {
+                return Ok(false);
+            };
             self.tally.rows += 1;
-            let is_tested = &self.is_tested;
-            reader.decode(env, scan, &row, |at| is_tested.get(at) != Some(&false))?;
-            let passes = match &self.entry_tests {
-                Some(tests) if reader.gives_entries => env.passes(tests.iter().copied())?,
-                _ => env.passes(&scan.conditions)?,
+            let tests = match reader.gives_entries {
+                true => &self.entry_tests,
+                false => &self.key_tests,
+            };
+            let (is_tested, unread) = (
+                &self.is_tested,
+                tests.as_ref().map_or(&[][..], |of| &of.unread),
+            );
+            reader.decode(env, scan, row, |at| {
+                is_tested.get(at) != Some(&false) && !unread.contains(&scan.columns[at].1)
+            })?;
+            let passes = match tests {
+                Some(tests) => env.passes(tests.conditions.iter().copied())?,
+                None => env.passes(&scan.conditions)?,
             };
             if passes && is_wanted && !is_tested.is_empty() {
-                reader.decode(env, scan, &row, |at| !is_tested[at])?;
+                reader.decode(env, scan, row, |at| !is_tested[at])?;
             } else if !(passes && is_wanted) && is_tested.is_empty() {
                 self.is_tested = tested_columns(scan);
             }
@@ -132,7 +152,7 @@ impl<'p> TableScan<'p> {
                 continue;
             }
             if let Some(given) = &mut self.given {
-                let key = env.step(|_, _| key_of(scan.table.table(), &row))?;
+                let key = env.step(|_, _| key_of(scan.table.table(), row))?;
                 let key = [Datum::Bytes(key[..].into())];
                 if given.find(&key).is_some() {
                     continue;
@@ -142,11 +162,10 @@ impl<'p> TableScan<'p> {
                 }
             }
             if let Some(locks) = env.run.read_locks_of(scan) {
-                env.step(|_, _| locks.note_row(scan, &row))?;
+                env.step(|_, _| locks.note_row(scan, row))?;
             }
             return Ok(true);
         }
-        Ok(false)
     }
 }
 
@@ -158,26 +177,6 @@ fn gates_of(scan: &Scan) -> Vec<&Expr> {
         .take_while(|condition| condition.has_subquery())
         .filter(|condition| condition.slots().is_empty() && !condition.is_volatile());
     scan.gate.iter().chain(gates).collect()
-}
-
-#[inline]
-fn entry_tests(scan: &Scan) -> Option<Vec<&Expr>> {
-    let places = scan
-        .access
-        .entry_columns
-        .as_ref()
-        .filter(|all| all.contains(&None))?;
-    let absent = scan
-        .columns
-        .iter()
-        .zip(places)
-        .filter(|(_, place)| place.is_none());
-    let absent = SlotSet::from_iter(absent.map(|((_, slot), _)| *slot));
-    Some(Vec::from_iter(
-        scan.conditions
-            .iter()
-            .filter(|of| of.slots().is_disjoint(&absent)),
-    ))
 }
 
 fn tested_columns(scan: &Scan) -> Vec<bool> {
@@ -309,19 +308,17 @@ impl Reader {
         Ok(())
     }
 
+    /// Goes to the next row. At the end, `rows` has no current one.
     #[inline]
-    fn next(&mut self, env: &mut Env<'_, '_>, scan: &Scan) -> Result<Option<RowView>> {
-        loop {
+    fn advance(&mut self, env: &mut Env<'_, '_>, scan: &Scan) -> Result<()> {
+        env.tick()?;
+        self.rows.advance();
+        while self.rows.current().is_none() && (self.cursor.is_some() || !self.intervals.is_empty())
+        {
+            self.rows = env.step(|engine, txn| self.fetch(engine, txn, scan))?;
             env.tick()?;
-            let row = match self.rows.next() {
-                None if self.cursor.is_none() && self.intervals.is_empty() => return Ok(None),
-                None => env.step(|engine, txn| self.fetch(engine, txn, scan))?,
-                row => row,
-            };
-            if row.is_some() {
-                return Ok(row);
-            }
         }
+        Ok(())
     }
 
     /// Finds the next group of keys that are equal before a reordered part, and puts its pieces into SQL's order.
@@ -350,8 +347,8 @@ impl Reader {
                 self.intervals.pop();
                 return Ok(());
             };
-            if let Some(entry) = block.rows()?.into_iter().next() {
-                break entry;
+            if let Some(entry) = RowWalk::of_block(&block)?.current() {
+                break entry.clone();
             }
         };
         let group = group_of(&scan.table, (search, part), &entry)?;
@@ -385,8 +382,8 @@ impl Reader {
         Ok(())
     }
 
-    /// Reads one key or one block, and returns its first row if it has one. A halt loses no place.
-    fn fetch(&mut self, engine: &Engine, txn: &Txn, scan: &Scan) -> Attempt<Option<RowView>> {
+    /// Reads one key or one block, which may have no row. A halt loses no place.
+    fn fetch(&mut self, engine: &Engine, txn: &Txn, scan: &Scan) -> Attempt<RowWalk> {
         let table = scan.table.table();
         let cursor = match &mut self.cursor {
             Some(cursor) => cursor,
@@ -397,16 +394,18 @@ impl Reader {
                     cuts,
                 }) = self.intervals.last()
                 else {
-                    return Ok(None);
+                    return Ok(RowWalk::default());
                 };
                 if let Some(part) = scan.access.reordered.get(*cuts) {
-                    return self.cut(engine, txn, scan, *part).map(|()| None);
+                    return self
+                        .cut(engine, txn, scan, *part)
+                        .map(|()| RowWalk::default());
                 }
                 (self.search, self.at) = (*search, txn.snapshot());
                 if interval.is_key {
                     let row = engine.get(txn, table, &interval.low)?;
                     self.intervals.pop();
-                    return Ok(row);
+                    return Ok(row.into());
                 }
                 let range = || interval.range(scan.access.reverse);
                 let index = scan.access.searches[*search].index.as_ref();
@@ -431,19 +430,18 @@ impl Reader {
         let rows = match &mut **cursor {
             RangeCursor::Tree(cursor) => cursor
                 .next_block(engine)?
-                .map(|block| block.rows())
+                .map(|block| RowWalk::of_block(&block))
                 .transpose()?,
             RangeCursor::Index(cursor) => {
                 if let Some(rows) = &self.wanted {
                     cursor.intersect(txn, rows);
                 }
-                cursor.next_rows(engine, txn)?
+                cursor.next_rows(engine, txn)?.map(RowWalk::from)
             }
         };
-        match rows {
-            Some(rows) => self.rows = rows.into_iter(),
-            None => self.cursor = None,
+        if rows.is_none() {
+            self.cursor = None;
         }
-        Ok(self.rows.next())
+        Ok(rows.unwrap_or_default())
     }
 }
