@@ -112,3 +112,29 @@ def test_a_join_looks_a_decimal_up_in_an_auto_increment_key(served):
         for column in ("wide", "exact"):
             assert "Key Lookup on parent" in str(servers.ask(connection, "EXPLAIN " + query.format(column, 1)))
             assert [servers.ask(connection, query.format(column, key)) for key in (1, 2)] == [[(7,)], []]
+
+
+def test_distinct_texts_are_sorted_after_their_duplicates_are_gone(served):
+    query = "SELECT DISTINCT name FROM t ORDER BY name DESC"
+    with served.connect() as connection:
+        connection.query("CREATE TABLE t (id int PRIMARY KEY, name varchar(9))")
+        connection.query("INSERT INTO t VALUES (1, 'b'), (2, 'Á'), (3, 'B'), (4, NULL), (5, 'a'), (6, 'c'), (7, NULL)")
+        assert servers.ask(connection, query) == [("c",), ("b",), ("Á",), (None,)]
+        assert servers.ask(connection, f"{query} LIMIT 1, 2") == [("b",), ("Á",)]
+        plan = str(servers.ask(connection, f"EXPLAIN {query}"))
+        assert plan.index("Sort") < plan.index("Unique")
+        assert plan.count("collation_key") == 1
+        connection.query("CREATE INDEX by_name ON t (name)")
+        connection.query("SET aurora_access_paths = 'force'")
+        assert "Sort" not in str(servers.ask(connection, f"EXPLAIN {query} LIMIT 2"))
+
+
+@pytest.mark.parametrize("direction", ["ASC", "DESC"])
+def test_a_range_of_an_unsigned_key_has_exact_ends(served, direction):
+    numbers = [0, 1, 127, 128, 254, 255]
+    with served.connect() as connection:
+        connection.query(f"CREATE TABLE t (id tinyint unsigned, copy int, PRIMARY KEY (id {direction}))")
+        connection.query("INSERT INTO t VALUES " + ", ".join(f"({n}, {n})" for n in numbers))
+        for low, high in [(-1, 0), (0, 128), (127, 255), (254, 256), (255, 2**40), (-(2**40), 2**40)]:
+            found = servers.ask(connection, f"SELECT copy FROM t WHERE id > {low} AND id <= {high} ORDER BY copy")
+            assert found == [(n,) for n in numbers if low < n <= high]

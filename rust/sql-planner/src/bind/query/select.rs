@@ -1,6 +1,6 @@
 //! One SELECT. Its operators come in this order: FROM, WHERE, groups, HAVING, windows, set-returning functions, output
 //! columns, ORDER BY, DISTINCT, LIMIT. With ORDER BY, the volatile and set-returning functions that no key needs come just
-//! before LIMIT.
+//! before LIMIT. In MySQL's dialect, DISTINCT comes before an ORDER BY of its own columns.
 
 use aurora_datum::{Modifier, Result, SqlState, Type};
 use sqlparser::ast;
@@ -128,6 +128,20 @@ pub(crate) fn with_set_calls(mut plan: Plan, mut calls: Vec<SetCall>, is_sorted:
         calls = later;
     }
     plan
+}
+
+/// Lets a sort read the collation keys that the DISTINCT below it has computed.
+fn reuse_distinct_keys(distinct: &Plan, order: &mut [SortKey]) {
+    if let Plan::Distinct { input, keys } = distinct
+        && let Plan::Compute { columns, .. } = &**input
+    {
+        for SortKey { value, .. } in order {
+            let is_same = |(slot, key): &&(Slot, Expr)| keys.contains(slot) && key == value;
+            if let Some((slot, _)) = columns.iter().find(is_same) {
+                value.kind = ExprKind::Slot(*slot);
+            }
+        }
+    }
 }
 
 impl Binder<'_> {
@@ -629,6 +643,11 @@ impl Binder<'_> {
         let (late, early) =
             (computed.into_iter()).partition(|(slot, _)| late.iter().any(|at| slots[*at] == *slot));
         plan = plan.computing(early);
+        // Fewer rows are sorted once the duplicates are gone. The optimizer moves a DISTINCT below a sort only if
+        // no collation key is computed between them.
+        let is_distinct_first = self.is_mysql()
+            && (arrangement.distinct.as_ref())
+                .is_some_and(|keys| arrangement.order.iter().all(|(at, _)| keys.contains(at)));
         let (mut keys, mut order, mut tied) = (Vec::new(), Vec::new(), Vec::new());
         for (position, key) in arrangement.order {
             let value = Expr::slot(slots[position], key.value.ty).with_shape(key.value.shape);
@@ -642,11 +661,16 @@ impl Binder<'_> {
                 ..key
             });
         }
+        let mut distinct = distinct.map(|keys| {
+            keys.into_iter()
+                .map(|(at, ty, shape)| Expr::slot(slots[at], ty).with_shape(shape))
+        });
+        if let Some(values) = distinct.take_if(|_| is_distinct_first) {
+            plan = self.distinct_by(plan, values)?;
+            reuse_distinct_keys(&plan, &mut keys);
+        }
         plan = plan.sorted(keys).computing(tied);
-        if let Some(keys) = distinct {
-            let values = keys
-                .into_iter()
-                .map(|(at, ty, shape)| Expr::slot(slots[at], ty).with_shape(shape));
+        if let Some(values) = distinct {
             plan = self.distinct_by(plan, values)?;
         }
         if assigns_last {
