@@ -12,6 +12,10 @@ pub const FLUSH_AT_MEMORY_BYTES: u64 = 4 << 20;
 const FLUSH_AT_BYTES: u64 = 40 << 20;
 /// The scrub reads one byte for this many bytes of compaction's budget.
 pub(crate) const SCRUB_SHARE: u64 = 16;
+/// A scrub that is in no hurry reads everything once in this time.
+const UNHURRIED_SCRUB_PASS: Duration = Duration::from_secs(3600);
+/// It is slower than usual by at most this factor.
+const SCRUB_SLOWDOWN_MAX: u64 = 10;
 /// The load is heavy from this many records a second.
 const HEAVY_RECORDS_PER_S: u128 = 2000;
 /// Reads from storage matter if there is one for this many records. The longer chains then cost about as much as the
@@ -39,6 +43,15 @@ pub fn flush_frees_space<'s>(
 /// Divides a budget into slices of at most `slice` bytes. Urgent work, such as a flush, runs between two slices.
 pub fn slices(budget: u64, slice: u64) -> impl Iterator<Item = u64> {
     (0..budget.div_ceil(slice)).map(move |index| (budget - index * slice).min(slice))
+}
+
+/// The scrub's budget for `period` while the CPU time is better saved, because a server is idle or commits need it.
+///
+/// A small volume would otherwise be read again every few minutes. A large one keeps the `usual` budget.
+pub fn unhurried_scrub_budget(usual: u64, stored_bytes: u64, period: Duration) -> u64 {
+    let part = period.div_duration_f64(UNHURRIED_SCRUB_PASS);
+    let needed = (stored_bytes as f64 * part) as u64;
+    (needed.saturating_mul(SCRUB_SHARE)).clamp(usual.div_ceil(SCRUB_SLOWDOWN_MAX), usual)
 }
 
 /// Derives the [`Load`] from the rates of records and of page reads.
@@ -70,6 +83,11 @@ impl LoadMeter {
             self.reads_hold = hold(self.reads_hold, is_read);
             self.start = Some((vdl, reads));
         }
+        self.load()
+    }
+
+    /// The result of the last measurement.
+    pub fn load(&self) -> Load {
         match (self.writes_hold.is_zero(), self.reads_hold.is_zero()) {
             (true, _) => Load::Light,
             (false, false) => Load::Mixed,
@@ -157,6 +175,15 @@ mod tests {
         assert_eq!(busy, [Light, Light, WriteOnly, WriteOnly, Mixed]);
         let calming = [(9000, 0), (9000, 0), (0, 0), (0, 0)].map(&mut second);
         assert_eq!(calming, [Mixed, WriteOnly, WriteOnly, Light]);
+    }
+
+    #[test]
+    fn an_unhurried_scrub_slows_down_only_for_small_volumes() {
+        let read_in_a_second = |stored_bytes| {
+            unhurried_scrub_budget(64_000_000, stored_bytes, Duration::from_secs(1)) / SCRUB_SHARE
+        };
+        let rates = [1_000_000, 3_600_001_000, 1 << 40].map(read_in_a_second);
+        assert_eq!(rates, [400_000, 1_000_000, 4_000_000]);
     }
 
     #[test]

@@ -3,7 +3,9 @@
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use aurora_node::policy::{Compaction, flush_frees_space, is_flush_due, slices};
+use aurora_node::policy::{
+    Compaction, flush_frees_space, is_flush_due, slices, unhurried_scrub_budget,
+};
 use aurora_node::{Caller, HostError, Node, ToNode};
 use aurora_proto::Manifest;
 use aurora_store::{LogError, NodeStore, Shortage, StoreError, is_full};
@@ -16,9 +18,6 @@ const TICK: Duration = Duration::from_millis(100);
 const SLOW_EVERY: u64 = 10;
 /// An idle server runs only the slow rounds.
 const IDLE_TICK: Duration = TICK.saturating_mul(SLOW_EVERY as u32);
-/// An idle round's scrub budget is one part in so many of the node's bytes, up to the usual rate. The scrub reads a
-/// sixteenth of its budget, so a pass then takes an hour.
-const IDLE_SCRUB_SHARE: u64 = 3600 / 16;
 /// The end of the WAL is recorded, and a node that could not be read is tried again, in one of so many rounds.
 const RARE_EVERY: u64 = 100;
 /// The pause after an estimate of the share of history. It reads every layer, and flushes wait for it, so the pause is
@@ -240,8 +239,11 @@ fn scrub_and_compact(
     slice: u64,
 ) -> Result<bool, HostError> {
     let (budget, mut used) = (slice.div_ceil(COMPACT_SHARE), 0);
+    let stored = served.size.lock().bytes;
+    let load = served.load.lock().0.load();
     let scrubbed = match state.backoff.is_idle() {
-        true => (served.size.lock().bytes / IDLE_SCRUB_SHARE).clamp(budget, budget * SLOW_EVERY),
+        true => unhurried_scrub_budget(budget * SLOW_EVERY, stored, IDLE_TICK),
+        false if load.is_heavy() => unhurried_scrub_budget(budget, stored, TICK),
         false => budget,
     };
     let has_scrubbed_all = served.repairs.lock().scrub(store, scrubbed)?.finished;

@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 
 use aurora_control::repair::Budget;
 use aurora_coordinator::TailTrim;
-use aurora_node::policy::{FLUSH_AT_MEMORY_BYTES, LoadMeter};
+use aurora_node::policy::{FLUSH_AT_MEMORY_BYTES, LoadMeter, unhurried_scrub_budget};
 use aurora_node::{HistoryMeter, Idleness};
 use aurora_proto::{NodeId, NodeSet, Volume};
 use parking_lot::Mutex;
@@ -51,6 +51,8 @@ const GC_EVERY_LOW_SPACE: Duration = Duration::from_secs(1);
 const GC_EVERY_MIN: Duration = Duration::from_millis(200);
 /// How often the engine's housekeeping runs.
 const UPKEEP_EVERY: Duration = Duration::from_secs(5);
+/// How often the nodes' bytes are counted for the scrub. That opens every blob.
+const COUNT_EVERY: Duration = Duration::from_secs(300);
 /// The time limit per round for freeing extents, because that competes with transactions for the commit lock.
 const SWEEP_MAX: Duration = Duration::from_millis(10);
 /// How long a commit's idempotency token is retained: one day.
@@ -91,6 +93,8 @@ struct RoundState {
     /// The time from the start of the previous round to the start of this one.
     last_round: Duration,
     scrub_next: usize,
+    /// The size of all nodes, and when it was counted.
+    stored_bytes: Option<(u64, Instant)>,
     repairs: Budget,
     /// The nodes that were unavailable in the previous round.
     unavailable: NodeSet,
@@ -156,6 +160,7 @@ impl Maintenance {
             started: now,
             last_round: Duration::ZERO,
             scrub_next: 0,
+            stored_bytes: None,
             repairs: Budget::default(),
             unavailable: NodeSet::EMPTY,
             short: SpaceShortage::default(),
@@ -302,12 +307,19 @@ impl Maintenance {
         }
     }
 
-    fn scrub(&self, budget: u64, state: &mut RoundState) {
+    fn scrub(&self, mut budget: u64, state: &mut RoundState) {
         let mut nodes = self.storage.live_nodes();
         nodes.retain(|node| !node.reach.is_hung());
         let Some(node) = nodes.get(state.scrub_next % nodes.len().max(1)) else {
             return;
         };
+        if state.load.load().is_heavy() {
+            let count = || nodes.iter().map(|node| node.store.used_bytes()).sum();
+            (state.stored_bytes).take_if(|(_, counted)| counted.elapsed() >= COUNT_EVERY);
+            let (stored, _) =
+                *(state.stored_bytes).get_or_insert_with(|| (count(), Instant::now()));
+            budget = unhurried_scrub_budget(budget, stored, state.last_round);
+        }
         match node.corruption.lock().scrub(&node.store, budget) {
             Ok(report) => {
                 self.scrubbed_bytes

@@ -18,7 +18,8 @@ pub enum Load {
 }
 
 impl Load {
-    pub(crate) fn is_heavy(self) -> bool {
+    /// Whether many records arrive.
+    pub fn is_heavy(self) -> bool {
         self != Load::Light
     }
 }
