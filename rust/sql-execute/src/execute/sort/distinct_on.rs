@@ -8,7 +8,9 @@ use super::columns::{
     SORT_BYTES_PER_ROW, SortInput, collect_for_sort, compare_in_columns, sort_columns,
 };
 use super::sorter::{Direction, Sorter};
-use crate::execute::batch::{Batch, Collected, KeyTable, KeyedLayout, Morsel, Vector, hash_rows};
+use crate::execute::batch::{
+    ABSENT, Batch, Collected, KeyTable, KeyedLayout, Morsel, Vector, hash_rows,
+};
 use crate::execute::env::{Env, Run};
 use crate::execute::operator::Node;
 use crate::execute::rows::Reservation;
@@ -58,7 +60,7 @@ impl<'p> Winners<'p> {
         }
         let numbers = self.keys.number(&keys, &hash_rows(&keys, batch.len), true);
         self.reserved.grow_to(self.keys.bytes())?;
-        self.rows.resize(self.keys.len(), u32::MAX);
+        self.rows.resize(self.keys.len(), ABSENT);
         let others = || {
             order
                 .others
@@ -67,7 +69,7 @@ impl<'p> Winners<'p> {
         };
         for (number, row) in numbers.into_iter().zip(start..) {
             let winner = &mut self.rows[number as usize];
-            if *winner == u32::MAX
+            if *winner == ABSENT
                 || compare_in_columns(others(), row as usize, *winner as usize).is_lt()
             {
                 *winner = row;
