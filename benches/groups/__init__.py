@@ -9,7 +9,8 @@ MODULES = {path.stem: f"{__name__}.{path.parent.name}.{path.stem}" for path in P
 """The module of each group, in the folder of its subject."""
 SECTIONS = {
     "Reporting queries through `serve`": ("serve_tpch", "serve_large_tpch", "serve_star"),
-    "TPC-C through `serve`": ("serve_tpcc", "serve_sustained"),
+    "TPC-C through `serve`": ("serve_tpcc",),
+    "Sustained TPC-C": ("serve_sustained",),
     "Web applications through `serve`": ("serve_shapes", "serve_routines", "serve_wordpress", "serve_catalog"),
     "Large changes through `serve`": ("serve_changes", "serve_large_update", "serve_loads"),
     "Search through `serve`": ("serve_search", "serve_vectors"),
@@ -26,7 +27,9 @@ SECTIONS = {
     "Replicas and failover": ("replica_lag", "replica_scan", "failover", "postgres_replication"),
     "The change log and region replicas": ("change_log",),
     "Several processes": ("shared",),
-    "Distributed clusters": ("distributed", "baseline", "idle"),
+    "Distributed clusters": ("distributed",),
+    "Embedded commits against an earlier version": ("baseline",),
+    "Idle servers": ("idle",),
     "Lost nodes": ("az_lost", "reprotect"),
     "Backtrack, clones and backups": ("backtrack", "clone", "backup", "restore"),
 }
