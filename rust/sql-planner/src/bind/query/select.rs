@@ -405,6 +405,8 @@ impl Binder<'_> {
                     .iter()
                     .position(|output| {
                         output.value == value
+                            // `CAST(an_enum AS CHAR)` has the column's value, but sorts as text.
+                            && output.value.shape.labels.is_some() == value.shape.labels.is_some()
                             && output.value.derivation().collation()
                                 == value.derivation().collation()
                     })
