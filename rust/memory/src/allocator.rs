@@ -8,6 +8,7 @@ use std::alloc::{GlobalAlloc, Layout};
 use std::sync::OnceLock;
 
 use crate::ledger::{self, ACCOUNT};
+use crate::statement::LARGE_BYTES;
 
 /// A prime, so that the marks fall evenly on blocks of any size and alignment.
 const PERIOD: usize = 16_381;
@@ -61,6 +62,21 @@ fn freed(block: *mut u8, size: usize) {
     }
 }
 
+/// Runs `grow`, which resizes a block of `old` bytes to `new`, and counts the growth meanwhile. Copying a large block
+/// takes so long that many other threads could otherwise see the same room as free.
+#[inline(never)]
+fn grow_large(block: *mut u8, old: usize, new: usize, grow: impl FnOnce() -> *mut u8) -> *mut u8 {
+    let promised = ACCOUNT.with(|account| account.promised.get());
+    let growth = (new - old).saturating_sub(promised);
+    ledger::add(growth);
+    let moved = grow();
+    ledger::subtract(growth);
+    if !moved.is_null() && moved != block {
+        ledger::note_outgrown(old);
+    }
+    moved
+}
+
 // SAFETY: each call goes to `A` unchanged. The counting neither allocates nor panics.
 unsafe impl<A: GlobalAlloc> GlobalAlloc for Counting<A> {
     #[inline]
@@ -85,7 +101,11 @@ unsafe impl<A: GlobalAlloc> GlobalAlloc for Counting<A> {
     #[inline]
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
         // SAFETY: as in `alloc`.
-        let moved = unsafe { self.0.realloc(block, layout, size) };
+        let resize = || unsafe { self.0.realloc(block, layout, size) };
+        let moved = match size >= LARGE_BYTES && size > layout.size() {
+            true => grow_large(block, layout.size(), size, resize),
+            false => resize(),
+        };
         if !moved.is_null() {
             freed(block, layout.size());
         }
@@ -104,7 +124,52 @@ pub fn purge_with(purge: fn()) {
 #[inline]
 pub(crate) fn purge_if_due(wanted: usize) {
     let matters = !ledger::is_ample() || wanted > ledger::limit() / 16;
-    if let Some(purge) = PURGE.get().filter(|_| matters && ledger::has_fallen()) {
+    if let Some(purge) = PURGE.get().filter(|_| matters && ledger::has_freed_much()) {
         purge();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::alloc::System;
+    use std::cell::Cell;
+
+    use super::*;
+
+    const MIB: usize = 1 << 20;
+
+    /// Moves each block that it resizes, and records the bytes in use during the copy.
+    struct Moving(Cell<usize>);
+
+    // SAFETY: all blocks are those of `System`, and a copy stays within both blocks.
+    unsafe impl GlobalAlloc for Moving {
+        unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+            self.0.set(ledger::used());
+            // SAFETY: the caller keeps the contract, which is the same for `System`.
+            unsafe { System.alloc(layout) }
+        }
+
+        unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+            // SAFETY: as in `alloc`.
+            unsafe { System.dealloc(block, layout) }
+        }
+    }
+
+    #[test]
+    fn a_growing_block_counts_before_it_is_copied_and_makes_a_purge_due() {
+        let allocator = Counting(Moving(Cell::new(0)));
+        let layout = |size| Layout::from_size_align(size, 1).unwrap();
+        ledger::set_limit(64 * MIB);
+        // SAFETY: the block is resized and freed with the layout that it has then.
+        unsafe {
+            let block = allocator.alloc_zeroed(layout(4 * MIB));
+            assert!(!ledger::has_freed_much());
+            let block = allocator.realloc(block, layout(4 * MIB), 8 * MIB);
+            assert!(allocator.0.0.get().abs_diff(8 * MIB) < PERIOD);
+            assert!(ledger::has_freed_much());
+            assert!(!ledger::has_freed_much());
+            allocator.dealloc(block, layout(8 * MIB));
+        }
+        assert_eq!(ledger::used(), 0);
     }
 }

@@ -22,6 +22,8 @@ static LIMIT: AtomicUsize = AtomicUsize::new(usize::MAX);
 /// The bytes that are allocated or promised.
 static USED: Apart<AtomicUsize> = Apart(AtomicUsize::new(0));
 static PEAK: Apart<AtomicUsize> = Apart(AtomicUsize::new(0));
+/// The size of the large blocks that growing buffers have left behind. They are free, although `USED` has not fallen.
+static OUTGROWN: Apart<AtomicUsize> = Apart(AtomicUsize::new(0));
 /// It is read for each row, and so must be written far less often than `USED`.
 static PRESSURE: Apart<AtomicU8> = Apart(AtomicU8::new(AMPLE));
 
@@ -65,14 +67,21 @@ pub fn used() -> usize {
     USED.0.load(Relaxed)
 }
 
-/// Whether the use has fallen by a good part of the budget since the last true answer.
-pub(crate) fn has_fallen() -> bool {
+/// Whether a good part of the budget was freed since the last true answer.
+pub(crate) fn has_freed_much() -> bool {
     let used = used();
-    let has_fallen = PEAK.0.load(Relaxed).saturating_sub(used) > limit() / 32;
-    if has_fallen {
+    let fallen = PEAK.0.load(Relaxed).saturating_sub(used);
+    let is_much = fallen.saturating_add(OUTGROWN.0.load(Relaxed)) > limit() / 32;
+    if is_much {
         PEAK.0.store(used, Relaxed);
+        OUTGROWN.0.store(0, Relaxed);
     }
-    has_fallen
+    is_much
+}
+
+/// A buffer has moved from a block of so many bytes to a larger one.
+pub(crate) fn note_outgrown(bytes: usize) {
+    OUTGROWN.0.fetch_add(bytes, Relaxed);
 }
 
 /// The budget as this thread's work sees it.
