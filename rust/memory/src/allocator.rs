@@ -160,13 +160,19 @@ mod tests {
         let allocator = Counting(Moving(Cell::new(0)));
         let layout = |size| Layout::from_size_align(size, 1).unwrap();
         ledger::set_limit(64 * MIB);
-        // SAFETY: the block is resized and freed with the layout that it has then.
+        // SAFETY: each block is resized and freed with the layout that it has then.
         unsafe {
             let block = allocator.alloc_zeroed(layout(4 * MIB));
             assert!(!ledger::has_freed_much());
             let block = allocator.realloc(block, layout(4 * MIB), 8 * MIB);
             assert!(allocator.0.0.get().abs_diff(8 * MIB) < PERIOD);
             assert!(ledger::has_freed_much());
+            assert!(!ledger::has_freed_much());
+            for _ in 0..100 {
+                let small = allocator.alloc(layout(MIB / 8));
+                let small = allocator.realloc(small, layout(MIB / 8), MIB / 4);
+                allocator.dealloc(small, layout(MIB / 4));
+            }
             assert!(!ledger::has_freed_much());
             allocator.dealloc(block, layout(8 * MIB));
         }

@@ -81,7 +81,10 @@ pub(crate) fn has_freed_much() -> bool {
 
 /// A buffer has moved from a block of so many bytes to a larger one.
 pub(crate) fn note_outgrown(bytes: usize) {
-    OUTGROWN.0.fetch_add(bytes, Relaxed);
+    // Smaller blocks are soon used again. Their sum would make ordinary queries purge all the time.
+    if bytes >= limit() / 256 {
+        OUTGROWN.0.fetch_add(bytes, Relaxed);
+    }
 }
 
 /// The budget as this thread's work sees it.
