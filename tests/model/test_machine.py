@@ -443,7 +443,9 @@ class Machine(RuleBasedStateMachine):
         for of in list(self.open):
             self.open.remove(of)
             if any(place[0] == name for place in of.changes):
-                with pytest.raises(ex.SchemaChanged):
+                # A commit may have changed what it has read, and then either error is right.
+                is_stale = of.level == "serializable" and bool(self.commits[of.since :])
+                with pytest.raises((ex.SchemaChanged, ex.SerializationFailure) if is_stale else ex.SchemaChanged):
                     of.tx.commit()
             elif not any(place[0] == name for place in of.locks | of.maybe_locked) and of.level != "read committed":
                 rows = self.seen(of)[name]
