@@ -113,6 +113,39 @@ def test_a_related_change_waits_and_then_sees_the_other(first, second, expected,
         assert run(db, f"SELECT {proof}") == [(True,)]
 
 
+@pytest.mark.parametrize(
+    ("make", "undo", "element", "expected"),
+    [
+        ("CREATE FUNCTION g() RETURNS int RETURN 1", "DROP FUNCTION g", "CREATE VIEW w AS SELECT public.g()", "42883"),
+        ("CREATE VIEW x AS SELECT 1", "DROP VIEW x", "CREATE VIEW w AS TABLE public.x", "42P01"),
+        ("CREATE TYPE e AS ENUM ('a')", "DROP TYPE e", "CREATE VIEW w AS SELECT 'a'::public.e", "42704"),
+        ("CREATE ROLE eve", "DROP ROLE eve", "GRANT SELECT ON public.v TO eve", "42704"),
+        ("ALTER VIEW v RENAME TO x", "ALTER VIEW x RENAME TO v", "GRANT SELECT ON public.x TO ann", "42P01"),
+    ],
+)
+def test_a_change_runs_again_if_it_has_used_something_that_came_and_went(members, make, undo, element, expected):
+    def await_the_lock_of(table):
+        waits = f"SELECT 1 FROM pg_locks WHERE NOT granted AND relation = '{table}'::regclass"
+        assert eventually(lambda: changing.done() or run(db, waits))
+        assert not changing.done(), changing.result()
+
+    db = members[1]
+    run(db, *SETUP, "CREATE TABLE u (id int)")
+    with ThreadPoolExecutor() as pool, session_of(db) as first_gate, session_of(db) as second_gate:
+        run(first_gate, "BEGIN", "LOCK t")
+        run(second_gate, "BEGIN", "LOCK u")
+        statement = f"CREATE SCHEMA n CREATE VIEW a AS TABLE public.t {element} CREATE VIEW b AS TABLE public.u"
+        changing = pool.submit(outcome, session_of(members[0]), statement)
+        await_the_lock_of("t")
+        run(db, make)
+        run(first_gate, "COMMIT")
+        await_the_lock_of("u")
+        run(db, undo)
+        run(second_gate, "COMMIT")
+        assert changing.result() == expected
+    assert run(db, "SELECT to_regnamespace('n'), one FROM v") == [(None, 1)]
+
+
 def test_racing_changes_leave_no_view_without_what_it_needs(members):
     forms = [
         "CREATE SCHEMA s{0}",

@@ -97,6 +97,7 @@ impl<'a, W: Waiter> Authority<'a, W> {
                 waiter,
                 at: None,
                 txn: Some(txn),
+                states: None,
             }),
         })
     }

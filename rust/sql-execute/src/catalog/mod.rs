@@ -63,6 +63,7 @@ pub use names::{
     short_name,
 };
 pub use object_edits::{ObjectEdit, ObjectEdits, write_objects};
+pub use object_reads::ObjectStates;
 pub use object_set::count_catalog_work;
 pub use objects::{
     CheckOption, OBJECTS_TABLE, Object, ObjectBody, Objects, PUBLIC_COMMENT, Use, Used, UsedColumn,
@@ -197,6 +198,8 @@ pub struct EngineCatalog<'a, W: Waiter> {
     pub at: Option<Lsn>,
     /// The transaction whose schema changes it includes.
     pub txn: Option<&'a Transaction>,
+    /// Receives each state of the objects that is read.
+    pub states: Option<&'a ObjectStates>,
 }
 
 impl<'a, W: Waiter> EngineCatalog<'a, W> {
@@ -210,6 +213,7 @@ impl<'a, W: Waiter> EngineCatalog<'a, W> {
             waiter,
             at: Some(at),
             txn: Some(txn),
+            states: None,
         })
     }
 
@@ -222,8 +226,18 @@ impl<'a, W: Waiter> EngineCatalog<'a, W> {
                 waiter,
                 at: None,
                 txn: None,
+                states: None,
             }),
         }
+    }
+
+    /// As [`Catalog::objects`], but without the transaction's own changes.
+    pub fn committed_objects(&self) -> Result<(Arc<Objects>, Option<Arc<Table>>)> {
+        let (objects, table) = self.objects_in(OBJECTS_TABLE)?;
+        if let Some(states) = self.states {
+            states.record(&objects);
+        }
+        Ok((objects, table))
     }
 
     fn view(&self) -> Result<Transaction> {
@@ -280,7 +294,7 @@ impl<W: Waiter> Catalog for EngineCatalog<'_, W> {
     }
 
     fn objects(&self) -> Result<(Arc<Objects>, Option<Arc<Table>>)> {
-        let (stored, table) = self.objects_in(OBJECTS_TABLE)?;
+        let (stored, table) = self.committed_objects()?;
         Ok((with_edits(stored, self.txn, self.waiter)?, table))
     }
 

@@ -35,6 +35,23 @@ static DECODED: Mutex<Vec<Decoded>> = Mutex::new(Vec::new());
 const DECODED_MAX: usize = 16;
 const LOCK_WAIT: Duration = Duration::from_millis(5);
 
+/// The committed states of the objects that a statement has read, in order. Each lock may move it to a newer one.
+#[derive(Default)]
+pub struct ObjectStates(Mutex<Vec<Arc<Objects>>>);
+
+impl ObjectStates {
+    pub(super) fn record(&self, state: &Arc<Objects>) {
+        let mut states = self.0.lock();
+        if !states.last().is_some_and(|last| Arc::ptr_eq(last, state)) {
+            states.push(state.clone());
+        }
+    }
+
+    pub fn to_vec(&self) -> Vec<Arc<Objects>> {
+        self.0.lock().clone()
+    }
+}
+
 /// The words of the note, each as a state and the OIDs that led to it.
 fn changes(table: &Table) -> Vec<(&str, &str)> {
     let text = table.definition.annotation(Subject::Table, CHANGES_NOTE);

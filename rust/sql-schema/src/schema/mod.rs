@@ -46,8 +46,8 @@ pub use row_api::{
 
 use crate::bind::{Namespace, bind_on_row};
 use crate::catalog::{
-    Catalog, EngineCatalog, FullName, SearchPath, SqlColumn, SqlTable, column_subject,
-    count_catalog_work, no_relation,
+    Catalog, EngineCatalog, FullName, ObjectStates, SearchPath, SqlColumn, SqlTable,
+    column_subject, count_catalog_work, no_relation,
 };
 use crate::client::Client;
 use crate::error::OrSql;
@@ -90,6 +90,8 @@ pub struct Ddl<'a> {
     pub client: Option<&'a dyn Client>,
     pub context: &'a Context,
     pub settings: &'a Arc<Settings>,
+    /// Set by [`Ddl::isolated`].
+    pub states: Option<&'a ObjectStates>,
 }
 
 impl<'a> Ddl<'a> {
@@ -327,7 +329,10 @@ impl<'a> Ddl<'a> {
     }
 
     fn catalog(&self) -> Result<EngineCatalog<'a, Via<'a>>> {
-        EngineCatalog::of(self.txn, self.waiter)
+        Ok(EngineCatalog {
+            states: self.states,
+            ..EngineCatalog::of(self.txn, self.waiter)?
+        })
     }
 
     /// Locks a name for schema changes, and returns the table that has it.

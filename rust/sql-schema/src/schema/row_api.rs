@@ -76,6 +76,7 @@ pub fn claim_table(txn: &Arc<Transaction>, host: &dyn Host, name: &FullName) -> 
         client: None,
         context: &Context::default(),
         settings: &Arc::new(Settings::in_database(&name.database)),
+        states: None,
     };
     ddl.new_full_name(&[name.schema.clone(), name.name.clone()])?;
     match ddl.try_lock(&name.stored())? {

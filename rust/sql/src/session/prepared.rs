@@ -71,6 +71,7 @@ impl Prepared {
             waiter,
             at: seen_by.map(|(_, at)| at),
             txn: seen_by.map(|(txn, _)| txn),
+            states: None,
         });
         let types: Vec<Type> = request.types().collect();
         let (mut names, host_version) = (Namespace::new(&catalog, path)?, host_functions.version());

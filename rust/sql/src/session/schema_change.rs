@@ -165,13 +165,14 @@ fn apply(
         client: request.client,
         context,
         settings,
+        states: None,
     };
-    let run = || {
+    let run = |ddl: &Ddl<'_>| {
         let tag = match tree {
             SchemaChange::Fault(_) => ddl.permit_fault(),
             SchemaChange::Tree(tree) => tree.with(|tree| ddl.run(tree)),
             SchemaChange::Table(tree) => {
-                return tree.with(|tree| change_table(&ddl, request, tree));
+                return tree.with(|tree| change_table(ddl, request, tree));
             }
             SchemaChange::Object(statement) => with_large_stack(|| ddl.run_object(statement)),
             SchemaChange::MySql(statement) => {
@@ -188,7 +189,7 @@ fn apply(
         tag.map(Outcome::command)
     };
     let outcome = writing_in(context, settings, || match tree.is_copy() {
-        true => run(),
+        true => run(&ddl),
         false => ddl.isolated(run),
     });
     interrupt::confirm()

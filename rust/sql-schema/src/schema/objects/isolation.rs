@@ -11,6 +11,9 @@
 //!
 //! For example, A runs `DROP VIEW v` while B runs `CREATE VIEW w AS TABLE v`. If A locks `v` first, B waits, runs again
 //! after A's commit, and finds no `v`. Otherwise A waits, and then finds that `w` depends on `v`.
+//!
+//! The check for conflicts compares every state that the statement has read with the next. The first and the last would
+//! not be enough: neither has a function that was created, named by the statement, and dropped again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,7 +22,7 @@ use aurora_datum::Result;
 use aurora_engine::{INTERNAL_PREFIX, LockMode, LockWaitPolicy};
 
 use crate::catalog::{
-    Catalog, OBJECTS_TABLE, Object, ObjectBody, ObjectEdit, ObjectEdits, Objects, internal_name,
+    Object, ObjectBody, ObjectEdit, ObjectEdits, ObjectStates, Objects, internal_name,
 };
 use crate::error::OrSql;
 use crate::schema::Ddl;
@@ -63,8 +66,9 @@ impl Locks {
             .any(|(name, theirs)| self.0.get(name).is_some_and(|own| *own || *theirs))
     }
 
-    /// Adds the locks for the change of one object between two states.
-    fn add_change(&mut self, oid: u32, before: &Objects, after: &Objects) {
+    /// Adds the locks for the change of one object between the first and the last of some states.
+    fn add_change(&mut self, oid: u32, states: &[Arc<Objects>]) {
+        let [before, .., after] = states else { return };
         let (old, new) = (before.get(oid), after.get(oid));
         let keeps_name = old.zip(new).is_some_and(|(old, new)| old.name == new.name);
         self.exclude(row_lock(oid));
@@ -81,7 +85,7 @@ impl Locks {
             } else {
                 &new.name.schema
             };
-            for container in [before, after]
+            for container in states
                 .iter()
                 .filter_map(|state| state.schema(&new.name.database, schema))
             {
@@ -103,13 +107,16 @@ impl Locks {
         }
     }
 
-    /// The locks that the commits between two states have needed.
-    fn of_commits(before: &Objects, after: &Objects) -> Locks {
+    /// The locks that the commits between some states have needed.
+    fn of_commits(states: &[Arc<Objects>]) -> Locks {
         let mut locks = Locks::default();
-        for oid in after.differences(before) {
-            // An unchanged object may have been decoded twice.
-            if before.get(oid).map(|of| of.row()) != after.get(oid).map(|of| of.row()) {
-                locks.add_change(oid, before, after);
+        for pair in states.windows(2) {
+            let (before, after) = (&pair[0], &pair[1]);
+            for oid in after.differences(before) {
+                // An unchanged object may have been decoded twice.
+                if before.get(oid).map(|of| of.row()) != after.get(oid).map(|of| of.row()) {
+                    locks.add_change(oid, pair);
+                }
             }
         }
         locks
@@ -118,13 +125,18 @@ impl Locks {
 
 impl Ddl<'_> {
     /// Runs a statement that may change objects, as often as it takes.
-    pub fn isolated<T>(&self, mut statement: impl FnMut() -> Result<T>) -> Result<T> {
+    pub fn isolated<T>(&self, mut statement: impl FnMut(&Ddl<'_>) -> Result<T>) -> Result<T> {
         self.begin(false)?;
         loop {
-            let (committed, edits) = (self.committed_objects()?, self.object_edits()?);
+            let states = &ObjectStates::default();
+            let ddl = Ddl {
+                states: Some(states),
+                ..*self
+            };
+            let (committed, edits) = (ddl.committed_objects()?, ddl.object_edits()?);
             let savepoint = self.txn.savepoint(self.waiter, None).or_sql()?;
-            let done = statement()
-                .and_then(|outcome| Ok((outcome, self.lock_changes(&committed, &edits)?)));
+            let done = statement(&ddl)
+                .and_then(|outcome| Ok((outcome, ddl.lock_changes(committed, &edits, states)?)));
             // The locks outlast this rollback, so the next attempt meets no conflict on them.
             self.txn
                 .leave_savepoint(self.waiter, savepoint, matches!(done, Ok((_, false))))
@@ -136,7 +148,7 @@ impl Ddl<'_> {
     }
 
     fn committed_objects(&self) -> Result<Arc<Objects>> {
-        Ok(self.catalog()?.objects_in(OBJECTS_TABLE)?.0)
+        Ok(self.catalog()?.committed_objects()?.0)
     }
 
     fn object_edits(&self) -> Result<ObjectEdits> {
@@ -144,27 +156,27 @@ impl Ddl<'_> {
     }
 
     /// Locks what the statement has changed since it began in this state. Returns false if it must run again.
-    fn lock_changes(&self, committed: &Arc<Objects>, earlier: &ObjectEdits) -> Result<bool> {
+    fn lock_changes(
+        &self,
+        committed: Arc<Objects>,
+        earlier: &ObjectEdits,
+        states: &ObjectStates,
+    ) -> Result<bool> {
         let edits = self.object_edits()?;
         if edits.stamp() == earlier.stamp() {
             return Ok(true);
         }
-        let (before, after) = (
-            earlier.apply(committed.clone()),
-            edits.apply(self.committed_objects()?),
-        );
+        let mut course = vec![earlier.apply(committed)];
+        course.extend(states.to_vec());
+        course.push(edits.apply(self.committed_objects()?));
         let mut locks = Locks::default();
         for ObjectEdit(oid, _) in edits.since(earlier) {
-            locks.add_change(*oid, &before, &after);
+            locks.add_change(*oid, &course);
         }
-        // A change that is made and reverted during the statement shows only in a state in between.
-        let meanwhile = self.committed_objects()?;
         self.take_locks(&locks)?;
-        let newest = self.committed_objects()?;
-        let has_conflict = [(committed, &meanwhile), (&meanwhile, &newest)]
-            .iter()
-            .any(|(from, to)| locks.conflict_with(&Locks::of_commits(from, to)));
-        Ok(!has_conflict)
+        // This adds the state under the locks.
+        self.committed_objects()?;
+        Ok(!locks.conflict_with(&Locks::of_commits(&states.to_vec())))
     }
 
     fn take_locks(&self, locks: &Locks) -> Result<()> {
