@@ -23,7 +23,6 @@ if TYPE_CHECKING:
 GROUP = "serve_large_update"
 ROWS = 10_000_000
 BUDGET_BYTES = 1 << 30
-ROUNDS_MAX = 2
 COMMIT_PAUSE_S = 0.002
 """The other client rests between its commits, so that it takes little CPU from the update."""
 
@@ -88,7 +87,7 @@ def _other_commits(context: Context, rows: int) -> Row:
 
 
 def run(context: Context) -> Iterator[Row]:
-    """Time each update with its commit, on a new table. Only one server runs at a time."""
+    """Time each update with its commit, on a new table. Each takes minutes, so it runs once, on the only server."""
     context.folder.chmod(0o755)
     rows, tenth = context.scaled(ROWS), context.scaled(ROWS // 10)
     turns = {
@@ -97,7 +96,7 @@ def run(context: Context) -> Iterator[Row]:
         "budget": lambda: _ours(context, rows, f"--memory-bytes={BUDGET_BYTES}"),
         "tenth": lambda: _ours(context, tenth),
     }
-    times = interleave(turns, min(context.rounds, ROUNDS_MAX), warm_up=False)
+    times = interleave(turns, 1, warm_up=False)
     what, ours = f"update of all {rows:,} rows and their index entries", times["ours"]
     yield paired_row(GROUP, what, "s", ours, ("PostgreSQL", times["postgres"], Budget("<=", 1.5)))
     without = "the default budget", ours, Budget("<=", 1.2)
