@@ -5,13 +5,14 @@ from __future__ import annotations
 import os
 import random
 import time
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import polars as pl
 from polars.testing import assert_frame_equal
 
 from aurora_engine import col
-from benches.measure import median
+from benches.measure import interleave, median, paired_ratio
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -38,9 +39,8 @@ def timed_pairs(ours: Callable[[], Any], theirs: Callable[[], Any], rounds: int)
     for _ in range(WARM_UPS):
         ours()
         theirs()
-    times = [(timed(ours), timed(theirs)) for _ in range(rounds)]
-    a, b = [t for t, _ in times], [t for _, t in times]
-    return median(a), median(b), median([x / y for x, y in times])
+    a, b = interleave({"ours": partial(timed, ours), "peer": partial(timed, theirs)}, rounds, warm_up=False).values()
+    return median(a), median(b), paired_ratio(a, b)
 
 
 def change_rows(db: au.Cluster, table: au.Table[Any], keys: pa.Table, share: float) -> None:

@@ -15,7 +15,7 @@ from benches.measure import median
 from benches.peers.servers import our_server
 from benches.queries import timed, timed_pairs
 from benches.report import Budget, Row
-from benches.tpch_sql import mean_row, same_rows
+from benches.tpch_sql import mean_row, same_rows, worst_row
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -88,6 +88,4 @@ def duckdb_rows(
     ours, theirs = times
     mean, most = (Budget("<=", floor) for floor in floors) if floors else (None, None)
     yield mean_row(group, f"{what}, geometric mean", ours, "DuckDB", theirs, budget=mean)
-    worst = max(ours, key=lambda number: ours[number] / theirs[number])
-    own, peer = ours[worst] * 1e3, theirs[worst] * 1e3
-    yield Row(group, f"the worst of the {what}, Q{worst}", own, "ms", "DuckDB", peer, own / peer, most)
+    yield worst_row(group, f"the worst of the {what}", ours, "DuckDB", theirs, budget=most)

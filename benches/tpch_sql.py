@@ -152,3 +152,10 @@ def mean_row(group: str, what: str, ours: dict[int, float], name: str, theirs: d
     mean, peer = (geometric_mean(times.values()) * 1e3 for times in (ours, theirs))
     note = ", ".join(f"Q{number} {ours[number] / theirs[number]:.2g} x" for number in ours)
     return Row(group, what, mean, "ms", name, peer, mean / peer, note=note, **fields)
+
+
+def worst_row(group: str, what: str, ours: dict[int, float], name: str, theirs: dict[int, float], **fields: Any) -> Row:
+    """Return the row for the query with the highest ratio of our seconds to a peer's."""
+    worst = max(ours, key=lambda number: ours[number] / theirs[number])
+    own, peer = ours[worst] * 1e3, theirs[worst] * 1e3
+    return Row(group, f"{what}, Q{worst}", own, "ms", name, peer, own / peer, **fields)

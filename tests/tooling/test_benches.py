@@ -6,10 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from benches import measure, mode, publish, report, run, summary
+from benches import measure, mode, publish, queries, report, run, summary
 from benches.groups import GROUPS, HEADLINE_GROUPS, SHAREABLE, select
 from benches.peers import ROWS, own_row
 from benches.report import ROOT, Budget, Row
+from benches.tpch_sql import worst_row
 
 
 def row(**changes):
@@ -240,6 +241,17 @@ def test_rounds_take_turns_and_the_first_one_warms_up():
     results = measure.interleave(slots, 3)
     assert "".join(order) == "abcbcacababc"
     assert {name: len(values) for name, values in results.items()} == {"a": 3, "b": 3, "c": 3}
+
+
+def test_neither_side_of_a_timed_query_always_runs_first():
+    order = []
+    queries.timed_pairs(lambda: order.append("a"), lambda: order.append("b"), 4)
+    assert "".join(order) == "ab" * queries.WARM_UPS + "baabbaab"
+
+
+def test_the_worst_query_has_the_highest_ratio_and_not_the_longest_time():
+    worst = worst_row("g", "the worst", {1: 9.0, 2: 0.5}, "p", {1: 3.0, 2: 0.125})
+    assert (worst.what, worst.ours, worst.peer, worst.ratio) == ("the worst, Q2", 500, 125, 4)
 
 
 def test_a_ratio_is_the_median_of_those_within_a_round():

@@ -21,7 +21,10 @@ TABLES = 4
 ROWS = 100_000
 THREADS = 16
 TURN_S = 5
-FLOORS = {False: {"oltp_point_select": 0.8, "oltp_read_write": 1.5}, True: {"oltp_write_only": 1.5}}
+FLOORS = {
+    False: {"oltp_point_select": 0.8, "oltp_read_write": 1.5, "oltp_write_only": 1.5},
+    True: {"oltp_write_only": 1.5},
+}
 """The tests and their least ratios, by whether the binary log is on."""
 
 

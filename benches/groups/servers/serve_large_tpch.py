@@ -10,7 +10,7 @@ import duckdb
 from benches.report import Budget
 from benches.reporting import ask, ask_duckdb, check_answers, served, time_alone
 from benches.tpch import generate_files
-from benches.tpch_sql import KEYS, QUERIES, mean_row
+from benches.tpch_sql import KEYS, QUERIES, mean_row, worst_row
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from benches.groups import Context
     from benches.report import Row
 
+GROUP = "serve_large_tpch"
 FACTOR = 10
 
 
@@ -43,5 +44,6 @@ def run(context: Context) -> Iterator[Row]:
     """Measure one size after the other."""
     usual, large = _seconds(context, context.scale), _seconds(context, FACTOR * context.scale)
     per_row = {number: seconds / FACTOR for number, seconds in large.items()}
-    what = f"a tenth of the time of TPC-H at scale {FACTOR * context.scale:g}, geometric mean"
-    yield mean_row("serve_large_tpch", what, per_row, f"scale {context.scale:g}", usual, budget=Budget("<=", 1.5))
+    what, peer = f"a tenth of the time of TPC-H at scale {FACTOR * context.scale:g}", f"scale {context.scale:g}"
+    yield mean_row(GROUP, f"{what}, geometric mean", per_row, peer, usual, budget=Budget("<=", 1.5))
+    yield worst_row(GROUP, f"{what}, the worst query", per_row, peer, usual)

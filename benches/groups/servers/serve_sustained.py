@@ -78,7 +78,7 @@ def _readings(context: Context, stage_s: float) -> list[Reading]:
     return readings
 
 
-def _row(what: str, unit: str, later: float, earlier: tuple[str, float], budget: Budget) -> Row:
+def _row(what: str, unit: str, later: float, earlier: tuple[str, float], budget: Budget | None = None) -> Row:
     name, figure = earlier
     return Row(GROUP, what, later, unit, name, figure, later / figure, budget)
 
@@ -97,5 +97,10 @@ def run(context: Context) -> Iterator[Row]:
     peer = "after half that time", half.memory_mb
     yield _row(f"memory after {whole} minutes", "MB", last.memory_mb, peer, Budget("<=", 1.25))
     # The tables grow with each order, so the space levels off only if old versions go at least as fast.
-    what = f"disk space after {SHORT_WINDOW_STAGES * stage_s / 60:.3g} more minutes with a short backtrack window"
-    yield _row(what, "MB", readings[-1].disk_mb, ("before them", last.disk_mb), Budget("<=", 1))
+    before_end, end = readings[-2:]
+    more = f"{SHORT_WINDOW_STAGES * stage_s / 60:.3g} more minutes with a short backtrack window"
+    yield _row(f"disk space after {more}", "MB", end.disk_mb, ("before them", last.disk_mb), Budget("<=", 1))
+    # Shortening the window frees much space once. Only the last stage shows whether the space then stays level.
+    yield _row(f"disk space after {more}", "MB", end.disk_mb, (f"{stage} minutes earlier", before_end.disk_mb))
+    peer = f"the last {stage} before them", last.rate_since(before_last)
+    yield _row(f"TPC-C new orders in the last {stage} of {more}", "/min", end.rate_since(before_end), peer)
