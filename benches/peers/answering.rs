@@ -1,4 +1,4 @@
-//! A server that only answers pgbench's default script: the bound on what any server could reach.
+//! A server that only answers pgbench's default script: an estimate of what any server could reach.
 //!
 //! It parses nothing and keeps no rows. Each `END` goes through the bare group commit of the probe.
 //! `benches/budget.py` compiles it with rustc. Its arguments are the log's path and the scale, and it prints its port.
@@ -21,7 +21,7 @@ use stripes::Stripes;
 /// About the redo of one transaction: three changed balances and a new row.
 const REDO_BYTES: usize = 200;
 const LOG_BYTES: u64 = 64 << 20;
-/// The blocks of a write: one for each zone's WAL, as in the product.
+/// The blocks of a write, one for each zone. The product writes twice as many, to three files.
 const COPIES: usize = 3;
 const BLOCK_BYTES: usize = 4096;
 const TLS_REQUEST_BYTES: usize = 8;
