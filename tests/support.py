@@ -5,6 +5,7 @@ import itertools
 import os
 import random
 import shutil
+import signal
 import time
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
@@ -33,6 +34,22 @@ def eventually(holds: Callable[[], bool], *, every_s: float = 0.005) -> bool:
             return False
         time.sleep(every_s)
     return True
+
+
+def is_still(pid: int) -> bool:
+    """Whether each thread of a process has stopped or ended."""
+    try:
+        stats = [path.read_text() for path in Path(f"/proc/{pid}/task").glob("*/stat")]
+    except OSError:
+        # A thread has just ended.
+        return False
+    return all(stat.rpartition(")")[2].split()[0] in "TZ" for stat in stats)
+
+
+def suspend(pid: int) -> None:
+    """Sends SIGSTOP, and waits for its effect. The other threads run on until one of them has taken the signal."""
+    os.kill(pid, signal.SIGSTOP)
+    assert eventually(lambda: is_still(pid))
 
 
 def remove(path: Path) -> None:

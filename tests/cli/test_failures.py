@@ -13,7 +13,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine.cli import main
 from tests.cli.serving import PROGRAM, ask, get, has_exited, serving
-from tests.support import PATIENCE_S, eventually, remove
+from tests.support import PATIENCE_S, eventually, remove, suspend
 
 
 @pytest.mark.parametrize("shared", [False, True])
@@ -56,7 +56,7 @@ def test_takeover_replaces_a_stopped_writer(tmp_path, flags):
     with serving(directory, "--trust", *flags) as old:
         ask(old.url, "CREATE TABLE t AS SELECT 7 AS n")
         writer = next(one["pid"] for one in old.announced["instances"] if one["role"] == "writer")
-        os.kill(writer, signal.SIGSTOP)
+        suspend(writer)
         try:
             if flags:
                 old.stop(signal.SIGKILL)

@@ -18,7 +18,7 @@ from aurora_engine.cli import main
 from tests.cli.serving import ask, connect, get, has_exited, serving
 from tests.deadlines import command_with, deadline, growing
 from tests.sql.postgres import NOT_INSTALLED, find_programs
-from tests.support import PATIENCE_S, QUICK, eventually
+from tests.support import PATIENCE_S, QUICK, eventually, suspend
 
 ROLES = ("writer", "replica", "replica")
 IS_REPLICA = "SELECT pg_is_in_recovery()"
@@ -107,7 +107,7 @@ def test_a_writer_that_hangs_is_unhealthy_and_then_replaced(tmp_path):
     program = command_with(supervisor.__name__, _UNANSWERED_PINGS_MAX=pings, HOLD_S=growing(supervisor.HOLD_S))
     with serving(tmp_path / "cluster", "--replicas", "2", "--trust", "--http-port", "0", program=program) as served:
         old = served.instances(*ROLES)[0]
-        os.kill(old["pid"], signal.SIGSTOP)
+        suspend(old["pid"])
         with deadline(pings * supervisor._PING_S):
             assert get(f"{served.http_url}/health")[0] == 503
         with deadline(growing(supervisor.HOLD_S)):
@@ -118,7 +118,7 @@ def test_a_writer_that_hangs_is_unhealthy_and_then_replaced(tmp_path):
 def test_the_reader_endpoint_passes_over_a_replica_that_hangs(served):
     _, hung, other = served.instances(*ROLES)
     logged = len(served.log)
-    os.kill(hung["pid"], signal.SIGSTOP)
+    suspend(hung["pid"])
     try:
         warning = f"{hung['name']} does not answer, and gets no new connections"
         assert eventually(lambda: warning in served.log[logged:], every_s=0.1)

@@ -21,7 +21,7 @@ import pyarrow as pa
 import aurora_engine as au
 from aurora_engine.status.survey import survey
 from tests.distributed.forked import Forked
-from tests.support import PATIENCE_S, eventually, remove
+from tests.support import PATIENCE_S, eventually, is_still, remove
 
 ZONES = ("az1", "az2", "az3")
 NAMES = [f"{zone}-{letter}" for zone in ZONES for letter in "ab"]
@@ -154,6 +154,8 @@ class Deployment:
     def signal(self, number: signal.Signals, *names: str) -> None:
         for name in names:
             self.nodes[name].send_signal(number)
+        if number == signal.SIGSTOP:
+            assert eventually(lambda: all(is_still(self.nodes[name].pid) for name in names))
 
     def wipe(self, *names: str) -> None:
         """Replaces the disks of nodes."""

@@ -30,7 +30,7 @@ from tests.distributed.deployment import (
 )
 from tests.distributed.in_process import Storage
 from tests.s3 import S3
-from tests.support import PATIENCE_S, eventually
+from tests.support import PATIENCE_S, eventually, suspend
 
 LOADED = 30_000
 
@@ -253,7 +253,7 @@ with au.open(sys.argv[1], tls=sys.argv[2], shared=True, lease={PATIENCE_S}):
 """
     heir = cluster.run("heir", sys.executable, "-c", script, cluster.url, str(cluster.tls))
     heir.stdout.readline()
-    heir.send_signal(signal.SIGSTOP)
+    suspend(heir.pid)
     owner.close()
     with pytest.raises(ex.AlreadyOpen, match=r"cannot drop .* it is open"):
         au.drop_cluster(cluster.url, tls=cluster.tls, name=cluster.url.rpartition("/")[2], skip_final_snapshot=True)

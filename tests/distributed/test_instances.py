@@ -25,7 +25,7 @@ from tests.distributed.deployment import (
     keys,
     wait_for_event,
 )
-from tests.support import PATIENCE_S, eventually
+from tests.support import PATIENCE_S, eventually, suspend
 
 SILENT_AFTER_S = 10
 """The owner stops counting on a node that has answered no heartbeat for so long."""
@@ -151,7 +151,7 @@ def test_a_commit_that_a_stopped_owner_holds_goes_to_its_successor(cluster: Depl
         with member.transaction() as tx:
             with deadline(lease / 2):
                 tx.sql("INSERT INTO t VALUES (5, 'row 5')")
-            owner.send_signal(signal.SIGSTOP)
+            suspend(owner.pid)
     except ex.Retryable:
         insert(member, range(5, 6))
     owner.send_signal(signal.SIGCONT)

@@ -20,7 +20,7 @@ from aurora_engine.cli import main
 from aurora_engine.status.survey import survey
 from tests.deadlines import deadline, growing
 from tests.distributed.deployment import Deployment, Etcd, insert, keys
-from tests.support import PATIENCE_S
+from tests.support import PATIENCE_S, suspend
 
 
 def test_members_of_etcd_that_refuse_or_hang_are_passed_over(cluster: Deployment, etcd: Etcd) -> None:
@@ -54,7 +54,7 @@ def test_a_member_of_etcd_that_falls_silent_does_not_end_the_writers_lease(clust
     relay, lease = cluster.run("relay", sys.executable, "-c", RELAY, str(etcd.port)), growing(3)
     url = f"aurora://127.0.0.1:{int(relay.stdout.readline())},127.0.0.1:{etcd.port}/{cluster.name}"
     with au.open(url, tls=cluster.tls, lease=lease):
-        relay.send_signal(signal.SIGSTOP)
+        suspend(relay.pid)
         end = time.monotonic() + lease + 2
         while time.monotonic() < end:
             with deadline(lease / 3):
@@ -65,7 +65,7 @@ def test_a_member_of_etcd_that_falls_silent_does_not_end_the_writers_lease(clust
 def test_the_status_does_not_wait_for_a_change_that_hangs_in_etcd(cluster: Deployment, own_etcd: Etcd) -> None:
     db = cluster.open()
     insert(db, range(3))
-    own_etcd.process.send_signal(signal.SIGSTOP)
+    suspend(own_etcd.process.pid)
     with ThreadPoolExecutor(1) as pool:
         snapshot = pool.submit(db.snapshot, "late")
         # By then the snapshot has locked the manifest.

@@ -17,7 +17,7 @@ from tests.cli.serving import ask, connect
 from tests.compat import test_combined_records
 from tests.deadlines import deadline, growing
 from tests.distributed.deployment import COMMAND, NAMES, Deployment, Etcd, announced, insert, keys
-from tests.support import eventually, remove
+from tests.support import eventually, remove, suspend
 
 pytestmark = pytest.mark.crash
 
@@ -95,7 +95,7 @@ def test_a_replica_replaces_a_stopped_server_which_then_commits_nothing(cluster:
             old.execute("CREATE TABLE t AS SELECT 1 AS n")
             old.execute("BEGIN")
             old.execute("INSERT INTO t VALUES (666)")
-        first.send_signal(signal.SIGSTOP)
+        suspend(first.pid)
         try:
             # The login needs pages, and so a map from an owner: that wait must not keep the replica from taking over.
             assert eventually(lambda: is_writer(urls[1]), every_s=0.1)

@@ -24,7 +24,7 @@ from typing import Any, Self
 
 import aurora_engine as au
 from tests.deadlines import growing
-from tests.support import PATIENCE_S, eventually
+from tests.support import PATIENCE_S, eventually, is_still
 
 SHORT_LEASE_S = 1
 
@@ -188,7 +188,7 @@ class Process:
     def stop(self) -> None:
         """Sends SIGSTOP, and waits until all threads have stopped."""
         self._signal(signal.SIGSTOP)
-        assert eventually(self._is_still)
+        assert eventually(lambda: is_still(self.pid))
 
     def resume(self) -> None:
         self._signal(signal.SIGCONT)
@@ -196,14 +196,6 @@ class Process:
     def _signal(self, number: int) -> None:
         with contextlib.suppress(ProcessLookupError):
             signal.pidfd_send_signal(self._pidfd, number)
-
-    def _is_still(self) -> bool:
-        try:
-            stats = [path.read_text() for path in Path(f"/proc/{self.pid}/task").glob("*/stat")]
-        except OSError:
-            # A thread has just ended.
-            return self.has_ended()
-        return all(stat.rpartition(")")[2].split()[0] in "TZ" for stat in stats)
 
     def release(self) -> None:
         self.kill()

@@ -13,7 +13,7 @@ import pytest
 from aurora_engine.cli import main
 from tests.cli.serving import ask, connect, get
 from tests.distributed.deployment import COMMAND, NAMES, Deployment, announced, free_ports, kill
-from tests.support import eventually
+from tests.support import eventually, suspend
 
 
 def serve(cluster: Deployment, name: str, *flags: str):
@@ -41,7 +41,7 @@ def test_cut_off_instances_are_unhealthy_and_fail_the_check(cluster, capsys):
     listed = json.loads(capsys.readouterr().out)["instances"]
     assert [(one["name"], one["role"]) for one in listed] == [("first", "writer"), ("second", "replica")]
 
-    process.send_signal(signal.SIGSTOP)
+    suspend(process.pid)
     assert eventually(lambda: is_told(replica, 503))
     process.send_signal(signal.SIGCONT)
     assert eventually(lambda: is_told(replica, 200), every_s=0.1)
@@ -70,7 +70,7 @@ def test_a_replica_that_is_cut_off_stops_serving_until_it_has_caught_up(cluster)
     assert ask(lenient["url"], "SELECT 1") == 1
     assert eventually(lambda: not refusal(), every_s=0.1)
     with connect(strict["url"]) as connection:
-        process.send_signal(signal.SIGSTOP)
+        suspend(process.pid)
         assert eventually(lambda: "has not reached the writer" in refusal(), every_s=0.1)
         with pytest.raises(psycopg.OperationalError):
             connection.execute("SELECT 1")
@@ -83,7 +83,7 @@ def test_a_replica_that_is_cut_off_stops_serving_until_it_has_caught_up(cluster)
 def test_an_instance_that_reaches_nothing_answers_at_once(cluster, own_etcd, flags):
     _, served = serve(cluster, "alone", *flags)
     cluster.signal(signal.SIGSTOP, *NAMES)
-    own_etcd.process.send_signal(signal.SIGSTOP)
+    suspend(own_etcd.process.pid)
     for _ in range(3):
         assert eventually(lambda: is_told(served, 503))
     cluster.signal(signal.SIGCONT, *NAMES)

@@ -15,7 +15,7 @@ from benches.groups.replication.idle import Meter
 from tests.cli.serving import ask, serving
 from tests.distributed.deployment import NAMES, Deployment, Etcd, up
 from tests.distributed.test_long_history import Stored
-from tests.support import eventually
+from tests.support import eventually, suspend
 
 
 def wait_until_idle(pid: int, wakeups_per_s: int) -> None:
@@ -47,7 +47,7 @@ def test_up_rests_and_then_survives_a_dead_node_and_a_hung_writer(tmp_path: Path
         os.kill(pids["az1-a"], signal.SIGKILL)
         assert eventually(lambda: "node caught up" in log.read_text(), every_s=0.1)
         wait_until_idle(process.pid, 250)
-        os.kill(pids["writer"], signal.SIGSTOP)
+        suspend(pids["writer"])
         try:
             assert eventually(lambda: "is now the writer" in log.read_text(), every_s=0.1)
         finally:
