@@ -171,3 +171,28 @@ def test_rows_as_they_are_may_be_more_than_the_budget(db: au.Cluster) -> None:
     assert rows == scan.select("id", "name").to_polars().to_dicts()
     assert [row["id"] for row in scan.limit(ROWS // 2).to_dicts()] == list(range(ROWS // 2))
     assert f"{ROWS} returned" in scan.explain(analyze=True)
+
+
+@pytest.fixture(scope="module")
+def skewed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[au.Cluster, pa.Table]]:
+    """Half of the rows share one key, and the others come in pairs that lie far apart."""
+    rows = 480_000
+    keys = [-1 if n % 2 else n % (rows // 2) * 7919 for n in range(rows)]
+    t = pa.table({"id": range(rows), "key": keys})
+    with au.open(tmp_path_factory.mktemp("skewed") / "cluster") as cluster:
+        cluster.sql("CREATE TABLE t (id bigint PRIMARY KEY, key bigint)")
+        cluster.load(cluster.table("t"), t, show_progress=False)
+        yield cluster, t
+
+
+@pytest.mark.parametrize("mode", ["off", "force"])
+@pytest.mark.parametrize("mib", [3, 16])
+def test_one_large_group_among_many_small_ones(skewed: tuple[au.Cluster, pa.Table], mode: Any, mib: int) -> None:
+    """The large group exceeds a thread's share, so its partition is divided. 16 MiB is enough for two threads."""
+    db, t = skewed  # noqa: RUF059 - the query names it
+    scan = db.scan(db.table("t"), parallel_query=mode, memory_bytes=mib << 20)
+    groups = scan.group_by("key").agg(n=col("id").n_unique(), total=col("id").sum())
+    assert "merged through files" in groups.explain(analyze=True)
+    expected = duckdb.sql("select key, count(distinct id), sum(id) from t group by key order by key").fetchall()
+    assert groups.to_polars().sort("key").rows() == expected
+    assert groups.filter(col("n") > 2).to_polars().rows() == expected[:1]

@@ -386,9 +386,9 @@ fn spill_and_reload(job: &Arc<Job>, leaf: &LeafRef<'_>) -> Result<Partial, ScanE
         }
     }
     given.sort();
+    partial.merge_encoded_groups(given.iter().map(|(_, row)| &row[..]))?;
     for (_, row) in &given {
-        partial.merge_encoded_group(row)?;
-        let cut = Partial::new(job.clone()).merge_encoded_group(&row[..row.len() - 1]);
+        let cut = Partial::new(job.clone()).merge_encoded_groups([&row[..row.len() - 1]]);
         assert!(cut.is_err(), "a group that is cut off is none");
     }
     Ok(partial)

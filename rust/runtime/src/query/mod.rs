@@ -2,6 +2,7 @@
 
 pub(crate) mod batch_size;
 pub(crate) mod fold;
+mod group_partitions;
 pub(crate) mod head;
 mod hedge;
 pub(crate) mod leaf_batches;
@@ -14,6 +15,8 @@ pub(crate) mod pushdown;
 pub(crate) mod rows_on_servers;
 pub(crate) mod scan;
 pub(crate) mod spill;
+mod spill_blocks;
+pub(crate) mod spilled_groups;
 pub(crate) mod stats;
 
 use std::sync::Arc;

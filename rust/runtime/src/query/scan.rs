@@ -8,8 +8,8 @@
 //! read, so no row counts twice if a node fails midway. Threads check for cancellation between parts.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use aurora_engine::Table;
@@ -37,7 +37,7 @@ use crate::volume::group_of;
 
 /// The maximum number of threads for one scan.
 const THREADS_MAX: usize = 16;
-/// A thread folds a whole extent before it can spill, so a query needs this much memory per thread.
+/// The least memory that a query needs for each thread, which folds a whole extent before it can spill.
 const THREAD_BYTES: usize = 2 << 20;
 /// A scan counts as cold if more than half of its extents, and more than this many, are not cached.
 const COLD_PARTS_MIN: usize = 64;
@@ -99,7 +99,7 @@ struct Scan<'s> {
     /// Bytes that the partial result of a thread may take.
     share: usize,
     /// Receives the partial results that exceed their memory budget.
-    spill: Mutex<Option<Spill>>,
+    spill: OnceLock<Spill>,
     on_progress: &'s (dyn Fn(u64, u64) + Sync),
 }
 
@@ -111,7 +111,12 @@ fn threads_for(parts: usize, uncached: usize) -> usize {
         1
     };
     // Give each thread at least two extents. With fewer, starting it takes longer than it saves.
-    (cores() * per_core).min(THREADS_MAX).min(parts / 2).max(1)
+    (cores() * per_core).min(parts / 2)
+}
+
+/// Returns how many of the wanted threads may work in so much memory. That is at least one.
+pub(super) fn threads_within(bytes: usize, wanted: usize) -> usize {
+    wanted.min(bytes / THREAD_BYTES).clamp(1, THREADS_MAX)
 }
 
 impl Scan<'_> {
@@ -164,6 +169,13 @@ impl Scan<'_> {
                 self.fail(failed);
             }
         }
+        // After one spill all results must spill, so each thread spills its remainder here, in parallel.
+        if self.spill.get().is_some()
+            && !self.stop.load(Ordering::Acquire)
+            && let Err(error) = self.spill_or_stop(&mut worker)
+        {
+            self.fail(error.into());
+        }
         worker
     }
 
@@ -214,10 +226,8 @@ impl Scan<'_> {
             return Ok(());
         }
         worker.spilled_bytes += worker.partial.bytes() as u64;
-        let mut spill = self.spill.lock();
-        let spill =
-            spill.get_or_insert_with(|| Spill::new(self.query.storage.temp_location(), self.job));
-        spill.take(&mut worker.partial)
+        let create = || Spill::new(self.query.storage.temp_location(), self.job);
+        self.spill.get_or_init(create).take(&mut worker.partial)
     }
 
     /// Reads all pages of a part, before any of it is folded.
@@ -307,7 +317,8 @@ impl Query {
             mut report,
         } = self.fold_parts(parts, (job, WhenFull::Spill), (at, history), caller)?;
         let scanned = match spill {
-            Some(mut spill) => {
+            Some(spill) => {
+                // A thread may have ended before another one spilled.
                 for mut partial in partials {
                     spill.take(&mut partial)?;
                 }
@@ -347,7 +358,7 @@ impl Query {
             failed: Mutex::new(None),
             scan_id: self.instances.begin_scan(),
             share: 0,
-            spill: Mutex::new(None),
+            spill: OnceLock::new(),
             on_progress,
         };
         let mut holders = BTreeMap::new();
@@ -368,8 +379,7 @@ impl Query {
             .scans
             .lacks(scan.parts.iter().map(|part| part.used.extent));
         let share = aurora_memory::Share::join();
-        let fitting = (share.bytes() / THREAD_BYTES).max(1);
-        let threads = threads_for(scan.parts.len(), uncached).min(fitting);
+        let threads = threads_within(share.bytes(), threads_for(scan.parts.len(), uncached));
         scan.share = match when_full {
             WhenFull::Spill => spill_share(job, threads),
             WhenFull::Stop(bytes) => spill_share(job, threads).min(bytes / threads),

@@ -1,28 +1,21 @@
 //! Spills groups and sorted rows to files when a query exceeds its memory budget.
 //!
-//! A partial result that outgrows its share of memory is drained into an external sort, and starts again empty.
+//! A partial result that outgrows its share of memory is drained, and starts again empty.
 //!
-//! - Rows are sorted by their sort keys, so the merge yields the final order.
-//! - Groups are sorted by the hash of their keys, which brings all partial states of a group together. They are then
-//!   combined in one small hash table at a time. A new table starts only between hashes, so no group is split.
-//!
-//! For example, one spill has the counts `a: 2, b: 1` and the next `a: 3`. The sort yields `a: 2, a: 3, b: 1`, which
-//! combine to `a: 5, b: 1`. The result does not depend on when the spills happen.
+//! - Rows go to an external sort by their sort keys, so the merge yields the final order.
+//! - Groups go to partitions by the hash of their keys, which [`SpilledGroups`] combines.
 
 use std::sync::Arc;
 
-use aurora_page::KeyBuf;
-use aurora_scan::{Job, Partial, ScanError};
+use aurora_scan::{Job, Partial};
+use parking_lot::Mutex;
 
 use crate::error::Result;
-use crate::io::external_sort::{Merge, SortedRow, Sorter};
+use crate::io::external_sort::{Merge, Sorter};
 use crate::io::temp_file::TempLocation;
-use crate::util::interrupt::check_interrupt;
-
-/// Rows between two checks of memory use and interrupts.
-const CHECK_ROWS: u32 = 64;
-/// A group of more bytes than this triggers a check at once.
-const LARGE_GROUP_BYTES: usize = 4096;
+use crate::query::group_partitions::{Partition, Partitioner};
+use crate::query::spill_blocks::BlockStore;
+use crate::query::spilled_groups::SpilledGroups;
 
 /// The result of a query.
 pub enum Scanned {
@@ -34,18 +27,15 @@ pub enum Scanned {
     Rows(RowsInOrder),
 }
 
-/// Collects the partial results that outgrow their memory.
+/// Collects the partial results that outgrow their memory. Threads can share it.
 pub struct Spill {
     job: Arc<Job>,
-    sorter: Sorter,
+    sink: Sink,
 }
 
-/// Reads spilled groups in batches that fit in memory.
-pub struct SpilledGroups {
-    job: Arc<Job>,
-    merge: Merge<'static>,
-    /// The first row of the next batch.
-    ahead: Option<SortedRow>,
+enum Sink {
+    Rows(Mutex<Sorter>),
+    Groups(BlockStore, Mutex<Vec<Partition>>),
 }
 
 /// Sorts encoded rows by key, and spills beyond a quarter of the query's memory.
@@ -63,7 +53,7 @@ impl Scanned {
     /// Combines `rest`, the part of a result that is still in memory, with the spilled part, if any.
     pub(crate) fn of(mut rest: Partial, spill: Option<Spill>) -> Result<Scanned> {
         match spill {
-            Some(mut spill) => spill.take(&mut rest).and_then(|()| spill.finish()),
+            Some(spill) => spill.take(&mut rest).and_then(|()| spill.finish()),
             None => Ok(Scanned::Whole(Box::new(rest))),
         }
     }
@@ -72,18 +62,41 @@ impl Scanned {
 impl Spill {
     /// Creates an empty spill. Its temporary file is created only when needed.
     pub fn new(location: TempLocation, job: &Arc<Job>) -> Spill {
+        let sink = match job.plan().is_grouped() {
+            true => Sink::Groups(
+                BlockStore::new(location, job.memory_max() / 4),
+                Mutex::default(),
+            ),
+            false => Sink::Rows(RowSort::new(location, job.memory_max()).0.into()),
+        };
         Spill {
             job: job.clone(),
-            sorter: RowSort::new(location, job.memory_max()).0,
+            sink,
         }
     }
 
-    /// Moves all groups or rows out of a partial result.
+    /// Moves all groups or rows out of a partial result. Several threads can move groups at once.
     ///
     /// # Errors
     /// A temporary file failed.
-    pub fn take(&mut self, partial: &mut Partial) -> Result<()> {
-        partial.drain_encoded(|key, part| self.sorter.push(key, part))
+    pub fn take(&self, partial: &mut Partial) -> Result<()> {
+        match &self.sink {
+            Sink::Rows(sorter) => {
+                let mut sorter = sorter.lock();
+                partial.drain_encoded(|key, row| sorter.push(key, row))
+            }
+            Sink::Groups(store, partitions) => {
+                let mut partitioner = Partitioner::new(store, &self.job, 0);
+                partitioner.take(partial)?;
+                let (written, mut all) = (partitioner.finish()?, partitions.lock());
+                if all.is_empty() {
+                    *all = written;
+                } else {
+                    (all.iter_mut().zip(written)).for_each(|(to, more)| to.append(more));
+                }
+                Ok(())
+            }
+        }
     }
 
     /// Starts to merge everything that was spilled.
@@ -91,58 +104,13 @@ impl Spill {
     /// # Errors
     /// A temporary file failed.
     pub fn finish(self) -> Result<Scanned> {
-        let merge = self.sorter.into_sorted()?;
-        if !self.job.plan().is_grouped() {
-            return Ok(Scanned::Rows(RowsInOrder(merge)));
-        }
-        Ok(Scanned::Groups(Box::new(SpilledGroups {
-            job: self.job,
-            merge,
-            ahead: None,
-        })))
-    }
-}
-
-impl SpilledGroups {
-    /// Returns the next batch of complete groups, or `None` at the end.
-    ///
-    /// # Errors
-    /// The outer error is a failed temporary file or an interrupt. The inner one is an overflowing sum, or a single
-    /// group that exceeds the query's memory.
-    pub fn next_groups(
-        &mut self,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<Result<Option<Partial>, ScanError>> {
-        let limit = self.job.memory_max();
-        let mut partial = Partial::new(self.job.clone());
-        let mut last: Option<KeyBuf> = None;
-        let (mut unchecked, mut is_full) = (0, false);
-        loop {
-            let next = match self.ahead.take() {
-                Some(row) => Some(row),
-                None => self.merge.next()?,
-            };
-            let Some(row) = next else { break };
-            if is_full && last.as_ref() != Some(&row.key) {
-                self.ahead = Some(row);
-                break;
+        Ok(match self.sink {
+            Sink::Rows(sorter) => Scanned::Rows(RowsInOrder(sorter.into_inner().into_sorted()?)),
+            Sink::Groups(store, partitions) => {
+                let groups = SpilledGroups::new(self.job, &store, partitions.into_inner());
+                Scanned::Groups(Box::new(groups))
             }
-            if let Err(error) = partial.merge_encoded_group(&row.row) {
-                return Ok(Err(error));
-            }
-            last = Some(row.key);
-            unchecked += 1;
-            if unchecked >= CHECK_ROWS || row.row.len() > LARGE_GROUP_BYTES {
-                unchecked = 0;
-                check_interrupt(interrupt)?;
-                let got = partial.bytes();
-                is_full = got > limit / 4;
-                if got > limit.saturating_mul(2) {
-                    return Ok(Err(ScanError::Memory { limit, got }));
-                }
-            }
-        }
-        Ok(Ok(last.map(|_| partial)))
+        })
     }
 }
 

@@ -13,8 +13,7 @@ use aurora_page::{Lsn, Value};
 use aurora_runtime::{Cluster, Error, Fault, Gather, OpenOptions, RowSort, ScanReport, Scanned};
 use aurora_scan::expr::{Arithmetic, Expr};
 use aurora_scan::{
-    Aggregate, AggregateFunction, Job, Output, Partial, Plan, RowOrder, ScanError, decode_row,
-    encode_row,
+    Aggregate, AggregateFunction, Job, Output, Plan, RowOrder, ScanError, decode_row, encode_row,
 };
 use common::{TempDir, begin, bulky, never, small};
 
@@ -91,12 +90,8 @@ fn by_remainder(table: &Table) -> Arc<Job> {
 }
 
 /// The rows of a result, in a canonical order.
-fn rows(partials: Vec<Partial>) -> Vec<String> {
-    let mut rows: Vec<String> = partials
-        .into_iter()
-        .flat_map(|partial| partial.finish().unwrap())
-        .map(|row| format!("{row:?}"))
-        .collect();
+fn rows(rows: &[Vec<Value>]) -> Vec<String> {
+    let mut rows: Vec<String> = rows.iter().map(|row| format!("{row:?}")).collect();
     rows.sort();
     rows
 }
@@ -110,18 +105,18 @@ fn scan(
         .scan((table, None), (job, Gather::All), *at, (&never, tell))?
         .unwrap()
         .unwrap();
-    let partials = match scanned {
-        Scanned::Whole(partial) => vec![*partial],
+    let found = match scanned {
+        Scanned::Whole(partial) => partial.finish().unwrap(),
         Scanned::Rows(_) => panic!("groups, or rows in no order"),
         Scanned::Groups(mut groups) => {
-            let mut partials = Vec::new();
-            while let Some(partial) = groups.next_groups(&never)?.unwrap() {
-                partials.push(partial);
+            let mut found = Vec::new();
+            while let Some(batch) = groups.next_rows(&never)?.unwrap() {
+                found.extend(batch);
             }
-            partials
+            found
         }
     };
-    Ok((rows(partials), report))
+    Ok((rows(&found), report))
 }
 
 fn quiet(_: u64, _: u64) {}
@@ -287,6 +282,22 @@ fn groups_beyond_memory_go_through_files_and_come_back_complete() {
 }
 
 #[test]
+fn spilled_groups_can_be_interrupted() {
+    let dir = TempDir::new();
+    let (cluster, table, at) = loaded(&dir);
+    let job = job(&table, Expr::column("id"), 128 << 10);
+    let scanned = cluster.scan((&table, None), (&job, Gather::All), at, (&never, &quiet));
+    let Some((Scanned::Groups(mut groups), _)) = scanned.unwrap().unwrap() else {
+        panic!("6,000 groups in 128 KiB");
+    };
+    assert!(groups.next_rows(&never).unwrap().unwrap().is_some());
+    assert!(matches!(
+        groups.next_rows(&|| true),
+        Err(Error::Interrupted)
+    ));
+}
+
+#[test]
 fn one_group_that_is_larger_than_memory_is_refused() {
     let dir = TempDir::new();
     let (cluster, table, at) = loaded(&dir);
@@ -311,7 +322,7 @@ fn one_group_that_is_larger_than_memory_is_refused() {
     let Some((Scanned::Groups(mut groups), _)) = scanned.unwrap() else {
         panic!("18 MB of values in 1 MiB");
     };
-    let refused = groups.next_groups(&never).unwrap();
+    let refused = groups.next_rows(&never).unwrap();
     assert!(matches!(refused, Err(ScanError::Memory { limit, .. }) if limit == 1 << 20));
 }
 

@@ -129,7 +129,7 @@ impl Groups {
 
     /// Finds or creates the group for a single integer, without encoding it.
     #[inline]
-    fn of_number(&mut self, number: i64) -> u32 {
+    pub(crate) fn of_number(&mut self, number: i64) -> u32 {
         let next = self.keys.len() as u32;
         let group = self.numbers.get_or(number, next);
         if group == next {

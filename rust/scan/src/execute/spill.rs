@@ -17,8 +17,8 @@
 //! ```
 //! Numbers are little-endian. Only the same release reads this encoding, and it is never part of a volume.
 //!
-//! Each item comes with a sort key. A group's sort key is the hash of its grouping key, so sorting brings its partial
-//! states together. A row's sort key is a byte string whose bytewise order matches the query's `ORDER BY`.
+//! Each item comes with a key. A group's key is the big-endian hash of its grouping key, which brings its partial states
+//! together. A row's key is a byte string whose bytewise order matches the query's `ORDER BY`.
 
 use std::hash::Hasher;
 
@@ -29,12 +29,13 @@ use crate::aggregate::decode::Reader;
 use crate::aggregate::float_sum::FloatSum;
 use crate::aggregate::group::value_of;
 use crate::aggregate::sketch::{DistinctSketch, SizeSketch};
-use crate::aggregate::state::{State, StateKind, Sums};
+use crate::aggregate::state::{State, Sums};
 use crate::error::ScanError;
 use crate::execute::partial::Partial;
-use crate::expr::{Datum, Kind, put_tagged};
+use crate::expr::{Datum, put_tagged};
 
-const CORRUPT: &str = "cannot decode a group from a spill file";
+/// Groups are decoded and merged in chunks of this size, which share the allocations of their states.
+const DECODED_GROUPS_MAX: usize = 128;
 
 impl Partial {
     /// Whether this result can spill, and its estimated size exceeds `bytes`.
@@ -42,7 +43,7 @@ impl Partial {
         self.job.can_spill() && self.bytes() > bytes
     }
 
-    /// Drains this result: calls `with` on the sort key and the encoding of each group or row.
+    /// Drains this result: calls `with` on the key and the encoding of each group or row.
     ///
     /// # Errors
     /// The first error that `with` returns.
@@ -121,31 +122,59 @@ impl Partial {
         Ok(())
     }
 
-    /// Merges one encoded group into this result.
+    /// Merges encoded groups into this result.
     ///
     /// # Errors
-    /// The bytes do not encode a group of this plan, or a sum overflows.
-    pub fn merge_encoded_group(&mut self, row: &[u8]) -> Result<(), ScanError> {
+    /// The bytes do not encode groups of this plan, or a sum overflows.
+    pub fn merge_encoded_groups<'b>(
+        &mut self,
+        rows: impl IntoIterator<Item = &'b [u8]>,
+    ) -> Result<(), ScanError> {
         let job = self.job.clone();
-        let (key_types, states) = job.group_shape();
-        let mut from = Reader(row);
-        let corrupt = || ScanError::Long(CORRUPT.into());
-        let mut keys = Vec::with_capacity(key_types.len());
-        for data_type in key_types {
-            keys.push(value_of(from.datum().ok_or_else(corrupt)?, *data_type)?);
-        }
-        let group = self.groups.of(key_types, keys);
-        let len = self.groups.len();
-        for ((kind, of), state) in states.zip(&mut self.states) {
-            let one = State::read(kind, of, &mut from).ok_or_else(corrupt)?;
-            state.grow(len);
-            state.merge(one, &[group])?;
-        }
-        if !from.0.is_empty() {
-            return Err(corrupt());
+        let mut rows = rows.into_iter().peekable();
+        let mut to = Vec::with_capacity(DECODED_GROUPS_MAX);
+        while rows.peek().is_some() {
+            let (key_types, shapes) = job.group_shape();
+            let mut decoded: Vec<State> = shapes.map(|(kind, of)| State::new(kind, of)).collect();
+            for state in &mut decoded {
+                state.grow(DECODED_GROUPS_MAX.min(rows.size_hint().1.unwrap_or(usize::MAX)));
+            }
+            to.clear();
+            for (index, row) in rows.by_ref().take(DECODED_GROUPS_MAX).enumerate() {
+                let mut from = Reader(row);
+                to.push(self.read_group(key_types, &mut from)?);
+                for state in &mut decoded {
+                    state.read(index, &mut from).ok_or_else(corrupt)?;
+                }
+                if !from.0.is_empty() {
+                    return Err(corrupt());
+                }
+            }
+            for (state, more) in self.states.iter_mut().zip(decoded) {
+                state.grow(self.groups.len());
+                state.merge(more, &to)?;
+            }
         }
         Ok(())
     }
+
+    /// Decodes the keys of a group, and finds or creates the group.
+    fn read_group(&mut self, types: &[DataType], from: &mut Reader<'_>) -> Result<u32, ScanError> {
+        let mut read =
+            |data_type: &DataType| value_of(from.datum().ok_or_else(corrupt)?, *data_type);
+        let keys = match types {
+            [data_type] => match read(data_type)? {
+                Value::Int(number) => return Ok(self.groups.of_number(number)),
+                key => vec![key],
+            },
+            _ => types.iter().map(read).collect::<Result<_, _>>()?,
+        };
+        Ok(self.groups.of(types, keys))
+    }
+}
+
+fn corrupt() -> ScanError {
+    ScanError::Long("cannot decode a group from a spill file".into())
 }
 
 /// Encodes a result row for [`decode_row`].
@@ -170,7 +199,7 @@ pub fn decode_row(
         .into_iter()
         .map(|data_type| match from.datum() {
             Some(datum) => value_of(datum, data_type),
-            None => Err(ScanError::Long(CORRUPT.into())),
+            None => Err(corrupt()),
         })
         .collect()
 }
@@ -222,21 +251,19 @@ impl State {
         }
     }
 
-    /// Decodes the state of one group.
-    fn read(kind: StateKind, of: Kind, from: &mut Reader<'_>) -> Option<State> {
-        let mut state = State::new(kind, of);
-        state.grow(1);
-        match &mut state {
-            State::Count(counts) => counts[0] = from.number()?,
+    /// Decodes the state of a group that has none yet.
+    fn read(&mut self, group: usize, from: &mut Reader<'_>) -> Option<()> {
+        match self {
+            State::Count(counts) => counts[group] = from.number()?,
             State::Exact(Sums { sums, counts }) => {
-                sums[0] = i128::from_le_bytes(from.array()?);
-                counts[0] = from.number()?;
+                sums[group] = i128::from_le_bytes(from.array()?);
+                counts[group] = from.number()?;
             }
             State::Float(Sums { sums, counts }) => {
-                sums[0] = FloatSum::read(from)?;
-                counts[0] = from.number()?;
+                sums[group] = FloatSum::read(from)?;
+                counts[group] = from.number()?;
             }
-            State::MinMax { values, .. } => values[0] = from.datum()?.into_owned(),
+            State::MinMax { values, .. } => values[group] = from.datum()?.into_owned(),
             State::Distinct {
                 numbers,
                 sets,
@@ -245,29 +272,29 @@ impl State {
                 let read: Option<FxHashSet<i64>> = (0..from.len()?)
                     .map(|_| from.array().map(i64::from_le_bytes))
                     .collect();
-                numbers[0] = read?;
-                *bytes = numbers[0].len() * 16;
+                numbers[group] = read?;
+                *bytes += numbers[group].len() * 16;
                 for _ in 0..from.len()? {
                     let value = from.bytes()?;
                     *bytes += 48 + if value.len() > 32 { value.len() } else { 0 };
-                    sets[0].insert(KeyBuf::from_slice(value));
+                    sets[group].insert(KeyBuf::from_slice(value));
                 }
             }
             State::Moments(Sums { sums, counts }) => {
-                sums[0] = [FloatSum::read(from)?, FloatSum::read(from)?];
-                counts[0] = from.number()?;
+                sums[group] = [FloatSum::read(from)?, FloatSum::read(from)?];
+                counts[group] = from.number()?;
             }
-            State::Sketch(sketches) => sketches[0] = DistinctSketch::from_bytes(from.bytes()?)?,
+            State::Sketch(sketches) => sketches[group] = DistinctSketch::from_bytes(from.bytes()?)?,
             State::AllValues { values, kept } => {
                 let read: Option<Vec<f64>> = (0..from.len()?)
                     .map(|_| from.number().map(f64::from_bits))
                     .collect();
-                values[0] = read?;
-                *kept = values[0].len();
+                values[group] = read?;
+                *kept += values[group].len();
             }
-            State::Histogram(sketches) => sketches[0] = SizeSketch::from_bytes(from.bytes()?)?,
+            State::Histogram(sketches) => sketches[group] = SizeSketch::from_bytes(from.bytes()?)?,
         }
-        Some(state)
+        Some(())
     }
 }
 

@@ -182,10 +182,11 @@ impl Partial {
         if job.plan().is_grouped() && rows.len() >= DENSE_GROUPS_MIN {
             self.reserve_for_groups(&rows);
         }
-        for row in rows {
-            match job.plan().is_grouped() {
-                true => self.merge_encoded_group(row)?,
-                false => self.buffer_row(&job, decode_row(job.types().iter().copied(), row)?),
+        if job.plan().is_grouped() {
+            self.merge_encoded_groups(rows)?;
+        } else {
+            for row in rows {
+                self.buffer_row(&job, decode_row(job.types().iter().copied(), row)?);
             }
         }
         self.counters.add(&other.counters);

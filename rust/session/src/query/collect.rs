@@ -132,7 +132,7 @@ pub(super) fn collect_here(
     let counters = partial.counters;
     let scanned = match spill {
         None => Scanned::Whole(Box::new(partial)),
-        Some(mut spill) => {
+        Some(spill) => {
             spill.take(&mut partial)?;
             spill.finish()?
         }
@@ -195,10 +195,7 @@ impl Collected {
         }
         let rows = match &mut self.source {
             Source::InMemory(rows) => rows.take(),
-            Source::Groups(groups) => match groups.next_groups(interrupt)?? {
-                Some(partial) => Some(partial.finish_where(&self.prepared.job.plan().having)?),
-                None => None,
-            },
+            Source::Groups(groups) => groups.next_rows(interrupt)??,
             Source::Sorted(sorted) => {
                 if interrupt() {
                     return Err(Interrupted.into());
@@ -266,8 +263,8 @@ fn sort_groups(
 ) -> Result<RowsInOrder> {
     let mut sort = RowSort::new(cluster.temp_location(), prepared.job.memory_max());
     let (mut key, mut bytes) = (KeyBuf::new(), Vec::new());
-    while let Some(partial) = groups.next_groups(interrupt)?? {
-        for row in partial.finish_where(&prepared.job.plan().having)? {
+    while let Some(rows) = groups.next_rows(interrupt)?? {
+        for row in rows {
             sort_key(&row, &order.by, prepared.job.types(), &mut key);
             encode_row(&row, &mut bytes);
             sort.push(&key, &bytes)?;
