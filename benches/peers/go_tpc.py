@@ -75,6 +75,10 @@ class Tpcc:
         """Return the number of committed orders."""
         return int(self._total("sum(d_next_o_id - 1) from district"))
 
+    def table_bytes(self) -> int:
+        """Return the size of one copy of the tables and their indexes."""
+        return int(self._total("pg_database_size(current_database())"))
+
     def check(self) -> None:
         """Raise an error unless the tables agree with each other. No client may be running."""
         for pair in BALANCES:

@@ -37,6 +37,7 @@ class Reading:
     orders: int
     memory_mb: float
     disk_mb: float
+    tables_mb: float
 
     def rate_since(self, earlier: Reading) -> float:
         """Return the new orders per minute."""
@@ -61,7 +62,8 @@ def _readings(context: Context, stage_s: float) -> list[Reading]:
         tpcc.prepare()
 
         def read() -> Reading:
-            return Reading(time.monotonic() / 60, tpcc.orders(), resident_kb(pid) / 1e3, _disk_mb(folder))
+            sizes_mb = resident_kb(pid) / 1e3, _disk_mb(folder), tpcc.table_bytes() / 1e6
+            return Reading(time.monotonic() / 60, tpcc.orders(), *sizes_mb)
 
         readings = [read()]
         stages = STAGES + SHORT_WINDOW_STAGES
@@ -102,5 +104,8 @@ def run(context: Context) -> Iterator[Row]:
     yield _row(f"disk space after {more}", "MB", end.disk_mb, ("before them", last.disk_mb), Budget("<=", 1))
     # Shortening the window frees much space once. Only the last stage shows whether the space then stays level.
     yield _row(f"disk space after {more}", "MB", end.disk_mb, (f"{stage} minutes earlier", before_end.disk_mb))
+    # Old versions have levelled off if the space grows no faster than the tables.
+    peer = f"{stage} minutes earlier", before_end.disk_mb / before_end.tables_mb * 1e3
+    yield _row(f"disk space for each GB of tables after {more}", "MB", end.disk_mb / end.tables_mb * 1e3, peer)
     peer = f"the last {stage} before them", last.rate_since(before_last)
     yield _row(f"TPC-C new orders in the last {stage} of {more}", "/min", end.rate_since(before_end), peer)
