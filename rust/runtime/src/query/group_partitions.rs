@@ -30,7 +30,7 @@ pub(super) struct Partition {
 
 /// Divides groups into partitions, by the bits of their hashes that follow a common prefix.
 pub(super) struct Partitioner<'s> {
-    store: &'s BlockStore,
+    blocks: &'s BlockStore,
     partitions: Vec<(Partition, Vec<u8>)>,
     prefix_bits: u32,
     block_bytes: usize,
@@ -44,7 +44,7 @@ pub(super) struct Entry<'b> {
 
 impl<'s> Partitioner<'s> {
     /// All partitioners of one job and prefix assign a hash to the same position.
-    pub(super) fn new(store: &'s BlockStore, job: &Job, prefix_bits: u32) -> Self {
+    pub(super) fn new(blocks: &'s BlockStore, job: &Job, prefix_bits: u32) -> Self {
         let buffer_bytes = job.memory_max() / BUFFER_FRACTION;
         let fitting = (buffer_bytes / BLOCK_BYTES_MIN).clamp(PARTITIONS_MIN, PARTITIONS_MAX);
         let count = 1 << fitting.ilog2();
@@ -55,7 +55,7 @@ impl<'s> Partitioner<'s> {
             highest_hash: 0,
         };
         Partitioner {
-            store,
+            blocks,
             partitions: (0..count).map(|_| (empty(), Vec::new())).collect(),
             prefix_bits,
             block_bytes: (buffer_bytes / count).clamp(BLOCK_BYTES_MIN, BLOCK_BYTES_MAX),
@@ -81,7 +81,7 @@ impl<'s> Partitioner<'s> {
         block.extend_from_slice(&(group.len() as u32).to_le_bytes());
         block.extend_from_slice(group);
         if block.len() >= self.block_bytes {
-            partition.blocks.push(self.store.put(block)?);
+            partition.blocks.push(self.blocks.put(block)?);
             block.clear();
             // A large group must not leave a large buffer in every partition.
             block.shrink_to(2 * self.block_bytes);
@@ -93,7 +93,7 @@ impl<'s> Partitioner<'s> {
     pub(super) fn finish(self) -> Result<Vec<Partition>> {
         let close = |(mut partition, block): (Partition, Vec<u8>)| {
             if !block.is_empty() {
-                partition.blocks.push(self.store.put(&block)?);
+                partition.blocks.push(self.blocks.put(&block)?);
             }
             Ok(partition)
         };

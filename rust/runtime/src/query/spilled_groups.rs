@@ -31,7 +31,7 @@ type Rows = Vec<Vec<Value>>;
 /// Reads spilled groups in batches that fit in memory.
 pub struct SpilledGroups {
     job: Arc<Job>,
-    store: BlockStore,
+    blocks: BlockStore,
     /// Used as a stack, so that a divided partition is finished soon and few files are open.
     pending: Vec<Partition>,
     /// Partitions of one hash each, which exceed the memory of a thread.
@@ -56,11 +56,11 @@ enum Combined {
 }
 
 impl SpilledGroups {
-    pub(super) fn new(job: Arc<Job>, store: &BlockStore, mut pending: Vec<Partition>) -> Self {
+    pub(super) fn new(job: Arc<Job>, blocks: &BlockStore, mut pending: Vec<Partition>) -> Self {
         pending.retain(|partition| !partition.is_empty());
         SpilledGroups {
             job,
-            store: store.with_new_file(),
+            blocks: blocks.with_new_file(),
             pending,
             large: Vec::new(),
         }
@@ -186,8 +186,8 @@ impl SpilledGroups {
         prefix_bits: u32,
         interrupt: Interrupt<'_>,
     ) -> Result<Vec<Partition>> {
-        let (store, mut buffer) = (self.store.with_new_file(), Vec::new());
-        let mut parts = Partitioner::new(&store, &self.job, prefix_bits);
+        let (blocks, mut buffer) = (self.blocks.with_new_file(), Vec::new());
+        let mut parts = Partitioner::new(&blocks, &self.job, prefix_bits);
         for block in partition.blocks() {
             check_interrupt(interrupt)?;
             for entry in entries_of(block, &mut buffer)? {
