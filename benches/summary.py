@@ -35,6 +35,7 @@ CHOICES = (
     Choice("serve_shapes", "the worst of .*", "PostgreSQL", "The worst of those that take over 1 ms", in_readme=True),
     Choice("serve_loads", "pg_restore of a shop .*", "PostgreSQL", "pg_restore with many indexes and foreign keys"),
     Choice("mysql_sysbench", "(sysbench oltp_read_write.*)", "MariaDB", r"\1"),
+    Choice("mysql_sysbench", r"(sysbench oltp_write_only, \d+ threads)", "MariaDB", r"\1"),
     Choice("distributed", "commits of one row from (.*)", "PostgreSQL", r"Distributed: commits from \1"),
     Choice("commit1", "(durable commits, 1 thread)", "SQLite", r"Embedded: \1", in_readme=True),
     Choice("commit16", "(durable commits, 16 threads)", "SQLite", r"Embedded: \1", in_readme=True),
