@@ -10,6 +10,7 @@ mod changes;
 mod cold_commits;
 mod constraints;
 mod cost;
+mod idle_pages;
 mod in_place;
 mod indexes;
 mod larger_than_cache;

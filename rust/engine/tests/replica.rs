@@ -70,7 +70,11 @@ impl Fixture {
         db.volume.set_instant(false);
         db.volume.advance_all();
         let joined = db.volume.last_assigned_lsn();
-        let replica = db.engine.replica(config(), "first", joined).unwrap();
+        let config = aurora_engine::EngineConfig {
+            idle_page_us: Some(20),
+            ..config()
+        };
+        let replica = db.engine.replica(config, "first", joined).unwrap();
         Fixture {
             log: RedoLog::new(1 << 30, joined),
             history: vec![(joined, Model::new())],

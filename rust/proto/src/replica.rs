@@ -44,6 +44,11 @@ impl Redo {
         }
     }
 
+    /// The MTR, whose records have no LSNs.
+    pub fn mtr(&self) -> &Mtr {
+        &self.mtr
+    }
+
     /// Its commit time in microseconds.
     pub fn time_us(&self) -> i64 {
         self.mtr.time_us

@@ -40,6 +40,9 @@ const MEMORY_DIVISOR: u64 = 4;
 /// Caps the automatically sized buffer pool of a replica or member. A machine may run many of them, and they read
 /// through the writer's pool.
 const REPLICA_CACHE_BYTES_MAX: u64 = 256 << 20;
+/// In an automatically sized buffer pool, a new page may replace one that has been idle for two minutes. Reading a page
+/// again that rarely costs little.
+const IDLE_PAGE_US: i64 = 120_000_000;
 /// A segment of fewer pages has no room for its own extent map and some data.
 pub const SEGMENT_PAGES_MIN: u64 = 32;
 /// The default segment size: 10 GiB, following the Aurora paper (Verbitski et al., SIGMOD 2017).
@@ -312,6 +315,12 @@ impl OpenOptions {
         let share = available_bytes.map_or(REPLICA_CACHE_BYTES_MAX, |bytes| bytes / MEMORY_DIVISOR);
         self.cache_bytes = share.max(CACHE_BYTES_MIN);
         self.cache_fits_machine = true;
+    }
+
+    /// How long a page must be idle before a new page may replace it. A pool whose size the caller chose keeps its pages
+    /// until it is full.
+    pub(crate) fn idle_page_us(&self) -> Option<i64> {
+        self.cache_fits_machine.then_some(IDLE_PAGE_US)
     }
 
     /// The buffer pool size of a replica of the default instance class.

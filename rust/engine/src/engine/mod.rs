@@ -47,6 +47,9 @@ use crate::txn::{Commit, Isolation, Mode, Txn};
 pub struct EngineConfig {
     /// Bytes of page versions in memory.
     pub cache_bytes: u64,
+    /// Pages that commits create replace those that nobody has used for this many microseconds. With `None`, the pool
+    /// evicts only when it is full.
+    pub idle_page_us: Option<i64>,
     /// The most bytes in a transaction that has not spilled, and in one batch of rows. Must be well below the volume's
     /// limit on bytes in flight.
     pub tx_bytes_max: u64,
@@ -80,6 +83,7 @@ impl Default for EngineConfig {
     fn default() -> EngineConfig {
         EngineConfig {
             cache_bytes: 128 * 1024 * 1024,
+            idle_page_us: None,
             tx_bytes_max: 128 * 1024 * 1024,
             tx_records_max: 1_000_000,
             tx_spill_bytes: 32 * 1024 * 1024,
@@ -283,7 +287,8 @@ impl<V: Volume> Engine<V> {
         let geometry = volume.geometry();
         let began = branch.load(Ordering::Acquire);
         let committing = CommitState::new(&config, published, config.last_time_us, began);
-        let pool = Arc::new(Pool::new(config.cache_bytes, geometry.page_bytes, floor));
+        let pool = Pool::new(config.cache_bytes, geometry.page_bytes, floor);
+        let pool = Arc::new(pool.with_idle_limit(config.idle_page_us));
         Ok(Engine {
             pins: Mutex::new(Pins::new(pool.clone())),
             sequences: Sequences::default(),

@@ -61,6 +61,8 @@ pub(super) struct Frame {
     old: SmallVec<[Version; OLD_MAX]>,
     /// The reference bit for clock eviction. Set by readers and cleared by the clock hand.
     used: AtomicBool,
+    /// The last time at which the reference bit may have been set, unless it is set now.
+    used_us: i64,
     /// Bytes that the shard has counted for this frame.
     charged_bytes: usize,
 }
@@ -105,6 +107,18 @@ impl Frame {
     /// Clears the reference bit for the clock hand, and returns whether it was set.
     pub fn unmark(&mut self) -> bool {
         std::mem::take(self.used.get_mut())
+    }
+
+    /// Replaces a set reference bit with the current time.
+    pub fn note_use(&mut self, now_us: i64) {
+        if self.unmark() {
+            self.used_us = now_us;
+        }
+    }
+
+    /// Whether the frame's last use was at or before this time.
+    pub fn is_unused_since(&self, time_us: i64) -> bool {
+        !self.used.load(Ordering::Relaxed) && self.used_us <= time_us
     }
 
     #[inline]

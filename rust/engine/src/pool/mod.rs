@@ -25,6 +25,7 @@ pub(crate) mod excerpts;
 pub(crate) mod read_points;
 
 mod frame;
+mod idle;
 mod older;
 mod pins;
 mod shard;
@@ -36,7 +37,7 @@ use std::cell::Cell;
 use std::sync::{Arc, OnceLock, Weak};
 
 use aurora_page::{Lsn, Page, PageId, prefetch};
-use aurora_redo::{History, Record, RedoError, apply_in_place};
+use aurora_redo::{History, Mtr, Record, RedoError, apply_in_place};
 use excerpts::ExcerptSource;
 use frame::{Frame, Lookup};
 use older::{Base, Horizon};
@@ -115,6 +116,8 @@ pub(crate) struct Pool {
     oldest_reader: AtomicU64,
     excerpts: OnceLock<Arc<dyn ExcerptSource>>,
     page_bytes: usize,
+    /// As in [`crate::EngineConfig::idle_page_us`].
+    idle_page_us: Option<i64>,
 }
 
 /// A shard with its counters on cache lines of their own.
@@ -147,6 +150,25 @@ impl Pool {
             oldest_reader: AtomicU64::new(Lsn::MAX.0),
             excerpts: OnceLock::new(),
             page_bytes,
+            idle_page_us: None,
+        }
+    }
+
+    /// Lets new pages replace those that have been idle for this long, even while the pool has room.
+    pub fn with_idle_limit(self, idle_page_us: Option<i64>) -> Pool {
+        Pool {
+            idle_page_us,
+            ..self
+        }
+    }
+
+    /// Finds idle pages to evict for those that `mtr` creates. Call it before the MTR changes the pool.
+    pub fn prepare_for(&self, mtr: &Mtr) {
+        let Some(idle_us) = self.idle_page_us else {
+            return;
+        };
+        for page in idle::created_pages(mtr) {
+            (self.slot(page).shard.write()).search_idle(page, mtr.time_us, idle_us);
         }
     }
 

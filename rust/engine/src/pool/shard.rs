@@ -9,6 +9,7 @@ use rustc_hash::FxHashMap;
 
 use super::CacheStats;
 use super::frame::{Frame, Lookup};
+use super::idle::IdlePages;
 use super::older::{Base, COLD_LSNS, Horizon, SETTLED_LSNS};
 use crate::error::EngineError;
 
@@ -37,6 +38,7 @@ pub(super) struct Shard {
     /// Pin counts, including those of pages that are not cached yet.
     pins: FxHashMap<PageId, u32>,
     hand: usize,
+    idle: IdlePages,
     /// The frame at which [`Shard::trim`] has stopped, and the bytes that it has left.
     trimmed: (usize, usize),
     bytes: usize,
@@ -190,6 +192,7 @@ impl Shard {
             .map_or(self.floor, |lsn| self.floor.max(*lsn));
         inject_bug!(FetchOverNewer => let floor = at);
         inject_bug!("a fetch goes over what is newer" => let floor = at);
+        let frames = self.frames.len();
         self.change(page, |frame| match frame.head() {
             // The cached head is the fetched version.
             Some(head) if head.lsn() <= at => {}
@@ -199,6 +202,7 @@ impl Shard {
                 frame.catch_up(&version);
             }
         });
+        self.evict_idle_above(frames, vdl);
         self.sweep(vdl);
     }
 
@@ -209,12 +213,35 @@ impl Shard {
         records: Vec<Record>,
         vdl: Lsn,
     ) {
-        let page_bytes = new.bytes().len();
+        let (page_bytes, frames) = (new.bytes().len(), self.frames.len());
         self.change(new.id(), |frame| frame.publish(old, new, records, vdl));
+        self.evict_idle_above(frames, vdl);
         if self.bytes.abs_diff(self.trimmed.1) >= page_bytes {
             self.trim(vdl);
         }
         self.sweep(vdl);
+    }
+
+    /// Looks for idle pages whose place a new page can take. A full shard leaves the reference bits to the clock.
+    pub fn search_idle(&mut self, new: PageId, now_us: i64, idle_us: i64) {
+        if !self.is_full() && !self.index.contains_key(&new) {
+            self.idle.search(&mut self.frames, now_us, idle_us);
+        }
+    }
+
+    /// Evicts the idle pages that were found, while the shard has more than `frames` frames.
+    fn evict_idle_above(&mut self, frames: usize, vdl: Lsn) {
+        while self.frames.len() > frames
+            && let Some(page) = self.idle.next_candidate()
+        {
+            if let Some(&at) = self.index.get(&page)
+                && self.idle.is_idle(&self.frames[at])
+                && self.frames[at].is_durable(vdl)
+                && !self.pins.contains_key(&page)
+            {
+                self.remove(at);
+            }
+        }
     }
 
     /// Drops the older versions of a few pages that no longer change. Otherwise every page that was ever written would

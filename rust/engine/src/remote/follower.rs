@@ -69,6 +69,7 @@ impl<V: Volume> Engine<V> {
         if let Some(writer) = update.writer {
             conflicts.note_writer(update.numbered, writer);
         }
+        self.pool.prepare_for(&update.mtr);
         let changed = self.pool.take_results(&mut update.pages, lsn);
         if (update.mtr.records.iter()).all(|record| update.pages.contains_key(&record.page)) {
             self.advance(lsn);

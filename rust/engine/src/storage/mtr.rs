@@ -472,8 +472,10 @@ impl<'p> MtrBuilder<'p> {
         time_us: i64,
         offers: bool,
     ) -> Attempt<(AssignedLsns, Offered)> {
+        let mtr = self.mtr(time_us)?;
+        self.pool.prepare_for(&mtr);
         let numbered = volume
-            .append(self.mtr(time_us)?)
+            .append(mtr)
             .map_err(|refused| rejection_error(refused, volume, self.records.len() as u64))?;
         Ok((
             numbered,

@@ -140,6 +140,7 @@ impl Cluster {
         let config = EngineConfig {
             cache_bytes: cache_bytes(&first.class, options.cache_bytes)
                 .min(options.cache_bytes_max()),
+            idle_page_us: options.idle_page_us(),
             conflict_bytes: options.conflict_bytes,
             tx_spill_bytes: options.transaction_spill_bytes,
             last_time_us,

@@ -307,6 +307,7 @@ impl Instances {
     fn config(&self, class: &str) -> EngineConfig {
         EngineConfig {
             cache_bytes: cache_bytes(class, self.storage.options.replica_cache_bytes()),
+            idle_page_us: self.storage.options.idle_page_us(),
             tx_spill_bytes: self.storage.options.transaction_spill_bytes,
             replication: true,
             free_memory: aurora_memory::free_for_commit,

@@ -438,4 +438,9 @@ impl Config {
     pub fn has(&self, bug: InjectedBug) -> bool {
         self.bug == Some(bug)
     }
+
+    /// With every third seed, new pages replace those that have been idle for a millisecond.
+    pub fn idle_page_us(&self) -> Option<i64> {
+        (self.seed % 3 == 2).then_some(1_000)
+    }
 }

@@ -215,6 +215,7 @@ impl Member {
         });
         let config = EngineConfig {
             cache_bytes: owner_finder.options.member_cache_bytes(false),
+            idle_page_us: owner_finder.options.idle_page_us(),
             conflict_bytes: owner_finder.options.conflict_bytes,
             tx_spill_bytes: owner_finder.options.transaction_spill_bytes,
             replication: true,

@@ -40,6 +40,7 @@ impl Simulation {
         let combines = self.config.seed / 100 % 2 == 1;
         let config = EngineConfig {
             cache_bytes,
+            idle_page_us: self.config.idle_page_us(),
             conflict_bytes,
             last_time_us,
             // A threshold of 12 changes makes the workloads exercise both the small and the large commit path.

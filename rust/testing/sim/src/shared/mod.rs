@@ -178,6 +178,7 @@ impl Cluster {
     fn engine_config(&self) -> EngineConfig {
         EngineConfig {
             cache_bytes: self.config.cache_bytes,
+            idle_page_us: self.config.idle_page_us(),
             conflict_bytes: self.config.conflict_bytes,
             last_time_us: self.volume.last_time_us(),
             tx_spill_bytes: self

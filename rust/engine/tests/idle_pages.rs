@@ -1,0 +1,129 @@
+//! New pages replace idle ones in a pool that has room, on a writer and on a replica.
+
+use crate::common;
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use aurora_engine::{Engine, EngineConfig, Mode, Table};
+use aurora_page::{DataType, Geometry, Schema, Value};
+use aurora_proto::Volume;
+use common::{Db, MemVolume, column, config, key};
+
+/// The test's clock advances by 10 µs for each commit, so this is 200 commits.
+const IDLE_US: i64 = 2_000;
+
+fn row(id: i64) -> Vec<Value> {
+    vec![Value::Int(id), Value::Text(format!("{id:0100}"))]
+}
+
+struct Fixture {
+    db: Db,
+    table: Arc<Table>,
+}
+
+impl Fixture {
+    /// The pool has room for all the rows of any test.
+    fn new(idle_page_us: Option<i64>) -> Fixture {
+        let config = EngineConfig {
+            cache_bytes: 4 << 20,
+            idle_page_us,
+            ..config()
+        };
+        let db = Db::with(Geometry::new(1024, 4096), config);
+        let columns = vec![
+            column(1, "id", DataType::Int64, false),
+            column(2, "text", DataType::Text, false),
+        ];
+        let table = db.create_table("log", Schema::new(1, columns, key(&[0])).unwrap());
+        Fixture { db, table }
+    }
+
+    /// Commits each row on its own.
+    fn write(&self, ids: Range<i64>) {
+        for id in ids {
+            let mut txn = self.db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
+            let upserted = (self.db).run(|engine| engine.upsert(&mut txn, &self.table, row(id)));
+            upserted.unwrap();
+            let now = self.db.now();
+            let committed = self.db.run(|engine| engine.commit(&mut txn, now, None));
+            committed.unwrap();
+            self.db.volume.advance_all();
+        }
+    }
+
+    /// Checks the rows as `reader` sees them, and returns how many pages it had to fetch.
+    fn read(&self, reader: &Db, ids: Range<i64>) -> u64 {
+        let before = reader.engine.cache_stats().misses;
+        let begin = |engine: &Engine<MemVolume>| engine.begin(Mode::ReadOnly { at: None });
+        let txn = reader.run(begin).unwrap();
+        for id in ids {
+            let key = self.table.key(&[Value::Int(id)]).unwrap();
+            let found = reader.run(|engine| engine.get(&txn, &self.table, &key));
+            assert_eq!(found.unwrap().unwrap().values().unwrap(), row(id));
+        }
+        reader.engine.cache_stats().misses - before
+    }
+
+    fn pages(&self) -> u64 {
+        self.db.engine.cache_stats().pages
+    }
+}
+
+#[test]
+fn rows_that_are_only_written_do_not_fill_the_pool() {
+    let (limited, unlimited) = (Fixture::new(Some(IDLE_US)), Fixture::new(None));
+    let growth = |fixture: &Fixture| {
+        fixture.write(0..4_000);
+        let half = fixture.pages();
+        fixture.write(4_000..8_000);
+        fixture.pages() - half
+    };
+    let (small, large) = (growth(&limited), growth(&unlimited));
+    assert!(large > 400 && small < large / 10, "{small} and {large}");
+    assert!(limited.read(&limited.db, 0..8_000) > 0);
+    assert_eq!(unlimited.read(&unlimited.db, 0..8_000), 0);
+}
+
+#[test]
+fn pages_that_are_read_stay() {
+    let fixture = Fixture::new(Some(IDLE_US));
+    fixture.write(0..100);
+    for start in (100..6_000).step_by(100) {
+        assert_eq!(fixture.read(&fixture.db, 0..100), 0, "at row {start}");
+        fixture.write(start..start + 100);
+    }
+    assert!(fixture.read(&fixture.db, 100..1_000) > 0);
+}
+
+#[test]
+fn reads_and_updates_evict_nothing_while_the_pool_has_room() {
+    let fixture = Fixture::new(Some(IDLE_US));
+    fixture.write(0..4_000);
+    fixture.db.engine.evict_all();
+    assert!(fixture.read(&fixture.db, 0..2_000) > 0);
+    (0..1_000).for_each(|_| fixture.write(0..1));
+    assert!(fixture.read(&fixture.db, 2_000..4_000) > 0);
+    assert_eq!(fixture.read(&fixture.db, 0..4_000), 0);
+}
+
+#[test]
+fn a_replica_that_reads_only_the_latest_rows_levels_off() {
+    let fixture = Fixture::new(Some(IDLE_US));
+    let volume = &fixture.db.volume;
+    volume.advance_all();
+    let replica = Db::open(volume.clone(), fixture.db.config);
+    let follow = |ids: Range<i64>| {
+        for start in ids.step_by(50) {
+            let applied = volume.vdl();
+            fixture.write(start..start + 50);
+            for redo in volume.redo_since(applied) {
+                replica.engine.apply(&redo);
+            }
+            fixture.read(&replica, start..start + 50);
+        }
+        replica.engine.cache_stats().pages
+    };
+    let (half, whole) = (follow(0..4_000), follow(4_000..8_000));
+    assert!(whole < half + 40, "{half} and then {whole}");
+}
