@@ -97,9 +97,10 @@ fn pages_that_are_read_stay() {
 }
 
 #[test]
-fn reads_and_updates_evict_nothing_while_the_pool_has_room() {
+fn reads_and_updates_find_no_pages_to_evict() {
     let fixture = Fixture::new(Some(IDLE_US));
     fixture.write(0..4_000);
+    // The candidates that these writes have left go too.
     fixture.db.engine.evict_all();
     assert!(fixture.read(&fixture.db, 0..2_000) > 0);
     (0..1_000).for_each(|_| fixture.write(0..1));

@@ -4,16 +4,16 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use aurora_engine::{
-    Attempt, Commit, CommitId, DirectRequest, Engine, EngineError, Guest, Isolation, LockChannel,
-    LockMode, LockRequest, LockWaitPolicy, RemoteLocks, Stop, Subscriber, Table, Txn, Update,
-    WriteSet,
+    Attempt, Commit, CommitId, DirectRequest, Engine, EngineConfig, EngineError, Guest, Isolation,
+    LockChannel, LockMode, LockRequest, LockWaitPolicy, RemoteLocks, Stop, Subscriber, Table, Txn,
+    Update, WriteSet,
 };
 use aurora_page::{DataType, Geometry, Lsn, Schema, Value, VolumeId};
 use aurora_proto::{AssignedLsns, Refused, Volume};
 use aurora_redo::Mtr;
 use parking_lot::Mutex;
 
-use crate::common::{Db, MemVolume};
+use crate::common::{Db, MemVolume, config};
 
 /// Messages in flight.
 struct Queue<T>(Mutex<VecDeque<T>>);
@@ -104,7 +104,11 @@ struct Follower {
 
 /// A sequencer with the rows (1, 0) and (2, 0), and two followers.
 fn cluster() -> (Db, [Follower; 2]) {
-    let db = Db::new(Geometry::new(16 << 10, 1 << 12));
+    cluster_with(config())
+}
+
+fn cluster_with(config: EngineConfig) -> (Db, [Follower; 2]) {
+    let db = Db::with(Geometry::new(16 << 10, 1 << 12), config);
     let schema = Schema::not_null(&[("id", DataType::Int64), ("n", DataType::Int64)], 1).unwrap();
     let table = db.create_table("t", schema.clone());
     let mut txn = db.engine.begin_isolated(Isolation::Snapshot, true).unwrap();
@@ -420,4 +424,29 @@ fn a_successor_knows_which_commit_of_a_slot_survived() {
         (time_of(first), time_of(second)),
         (Some(durable.time_us), None)
     );
+}
+
+#[test]
+fn a_follower_that_reads_only_the_latest_rows_evicts_its_idle_pages() {
+    let (db, [follower, _]) = cluster_with(EngineConfig {
+        cache_bytes: 3 << 20,
+        idle_page_us: Some(100),
+        ..config()
+    });
+    let table = db.run(|engine| engine.table("t", engine.published()));
+    let table = table.unwrap().unwrap();
+    for first in (100..60_000).step_by(200) {
+        let mut txn = db.engine.begin_isolated(Isolation::Snapshot, true).unwrap();
+        for id in first..first + 200 {
+            db.run(|engine| engine.insert(&mut txn, &table, vec![Value::Int(id), Value::Int(id)]))
+                .unwrap();
+        }
+        db.run(|engine| engine.commit(&mut txn, db.now(), None))
+            .unwrap();
+        follower.follow();
+        let txn = follower.begin(Isolation::Snapshot);
+        assert_eq!(follower.read(&db, &txn, first), Value::Int(first));
+    }
+    let stats = follower.engine.cache_stats();
+    assert!(stats.misses > 50 && stats.pages < 20, "{stats:?}");
 }

@@ -40,8 +40,8 @@ const MEMORY_DIVISOR: u64 = 4;
 /// Caps the automatically sized buffer pool of a replica or member. A machine may run many of them, and they read
 /// through the writer's pool.
 const REPLICA_CACHE_BYTES_MAX: u64 = 256 << 20;
-/// In an automatically sized buffer pool, a new page may replace one that has been idle for two minutes. Reading a page
-/// again that rarely costs little.
+/// In an automatically sized buffer pool, a new page may replace one that has been idle for two minutes. One miss in
+/// that time is cheap compared with the page's memory.
 const IDLE_PAGE_US: i64 = 120_000_000;
 /// A segment of fewer pages has no room for its own extent map and some data.
 pub const SEGMENT_PAGES_MIN: u64 = 32;
@@ -580,6 +580,14 @@ mod tests {
         assert_eq!(sizes(Some(200 << 20)), (50, 50));
         assert_eq!(sizes(Some(0)), (4, 4));
         assert_eq!(sizes(None), (256, 256));
+    }
+
+    #[test]
+    fn only_a_cache_of_the_default_size_evicts_idle_pages() {
+        let mut options = OpenOptions::memory();
+        assert_eq!(options.idle_page_us(), None);
+        options.fit_cache_to(Some(16 << 30));
+        assert_eq!(options.idle_page_us(), Some(IDLE_PAGE_US));
     }
 
     fn refused(options: OpenOptions) -> &'static str {

@@ -244,7 +244,7 @@ impl<V: Volume> Engine<V> {
     /// Applies one MTR to the cached pages, and then makes it visible to readers. Returns the number of pages changed.
     /// The caller passes each MTR once, in order, and only after storage can serve its pages.
     pub fn apply(&self, redo: &Redo) -> usize {
-        self.pool.prepare_for(redo.mtr());
+        self.pool.prepare_for(&redo.mtr().records, redo.time_us());
         self.apply_except(redo, &Offered::default())
     }
 

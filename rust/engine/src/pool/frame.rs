@@ -61,7 +61,7 @@ pub(super) struct Frame {
     old: SmallVec<[Version; OLD_MAX]>,
     /// The reference bit for clock eviction. Set by readers and cleared by the clock hand.
     used: AtomicBool,
-    /// The last time at which the reference bit may have been set, unless it is set now.
+    /// While `used` is clear, an upper bound on the time of the last use.
     used_us: i64,
     /// Bytes that the shard has counted for this frame.
     charged_bytes: usize,
@@ -106,14 +106,17 @@ impl Frame {
 
     /// Clears the reference bit for the clock hand, and returns whether it was set.
     pub fn unmark(&mut self) -> bool {
-        std::mem::take(self.used.get_mut())
+        let was_used = std::mem::take(self.used.get_mut());
+        if was_used {
+            self.used_us = i64::MAX;
+        }
+        was_used
     }
 
-    /// Replaces a set reference bit with the current time.
+    /// Clears the reference bit, and records the current time for a use that has none yet.
     pub fn note_use(&mut self, now_us: i64) {
-        if self.unmark() {
-            self.used_us = now_us;
-        }
+        self.unmark();
+        self.used_us = self.used_us.min(now_us);
     }
 
     /// Whether the frame's last use was at or before this time.

@@ -37,9 +37,10 @@ use std::cell::Cell;
 use std::sync::{Arc, OnceLock, Weak};
 
 use aurora_page::{Lsn, Page, PageId, prefetch};
-use aurora_redo::{History, Mtr, Record, RedoError, apply_in_place};
+use aurora_redo::{History, MtrRecord, Record, RedoError, apply_in_place};
 use excerpts::ExcerptSource;
 use frame::{Frame, Lookup};
+use idle::Idleness;
 use older::{Base, Horizon};
 pub(crate) use pins::Pins;
 use rustc_hash::FxHashMap;
@@ -47,7 +48,7 @@ use shard::{RedoTarget, Shard};
 
 use crate::error::{Attempt, EngineError, Stop};
 use crate::sync::RwLock;
-use crate::sync::atomic::{AtomicU64, Ordering};
+use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 /// The minimum capacity in pages, whatever the budget. It fits the tree paths and extent maps of several threads.
 const PAGES_MIN: usize = 64;
@@ -112,6 +113,8 @@ pub(crate) struct Pool {
     /// The pool of a sequencer in the same process, if any. This *source* pool keeps the older versions of the pages
     /// that both pools share. Pages that are pinned here are pinned there too.
     source: RwLock<Weak<Pool>>,
+    /// Whether this pool has been the source of another.
+    is_source: AtomicBool,
     /// The oldest read point that was in use lately. It only decides which older versions are worth keeping.
     oldest_reader: AtomicU64,
     excerpts: OnceLock<Arc<dyn ExcerptSource>>,
@@ -147,6 +150,7 @@ impl Pool {
         Pool {
             shards: (0..count).map(|_| slot()).collect(),
             source: RwLock::new(Weak::new()),
+            is_source: AtomicBool::new(false),
             oldest_reader: AtomicU64::new(Lsn::MAX.0),
             excerpts: OnceLock::new(),
             page_bytes,
@@ -162,19 +166,24 @@ impl Pool {
         }
     }
 
-    /// Finds idle pages to evict for those that `mtr` creates. Call it before the MTR changes the pool.
-    pub fn prepare_for(&self, mtr: &Mtr) {
+    /// Finds idle pages to evict for those that an MTR creates. Call it before the MTR changes the pool.
+    pub fn prepare_for(&self, records: &[MtrRecord], time_us: i64) {
         let Some(idle_us) = self.idle_page_us else {
             return;
         };
-        for page in idle::created_pages(mtr) {
-            (self.slot(page).shard.write()).search_idle(page, mtr.time_us, idle_us);
+        for page in idle::created_pages(records) {
+            let idleness = Idleness {
+                cutoff_us: time_us.saturating_sub(idle_us),
+                is_shared: self.is_source.load(Ordering::Relaxed),
+            };
+            (self.slot(page).shard.write()).search_idle(page, time_us, idleness);
         }
     }
 
     /// Sets the upstream pool that this one gets its pages from. [`Pins`] pin their pages there too.
     pub fn set_source(&self, source: &Arc<Pool>) {
         *self.source.write() = Arc::downgrade(source);
+        source.is_source.store(true, Ordering::Relaxed);
     }
 
     /// Disconnects this pool from its source.
@@ -197,7 +206,7 @@ impl Pool {
         Horizon { vdl, oldest_reader }
     }
 
-    /// Whether the pool has about reached its budget, so that pages are being evicted.
+    /// Whether the pool has about reached its budget, so that even pages in use are being evicted.
     pub fn is_full(&self) -> bool {
         self.shards[0].shard.read().is_full()
     }

@@ -9,7 +9,7 @@ use rustc_hash::FxHashMap;
 
 use super::CacheStats;
 use super::frame::{Frame, Lookup};
-use super::idle::IdlePages;
+use super::idle::{IdlePages, Idleness};
 use super::older::{Base, COLD_LSNS, Horizon, SETTLED_LSNS};
 use crate::error::EngineError;
 
@@ -223,9 +223,9 @@ impl Shard {
     }
 
     /// Looks for idle pages whose place a new page can take. A full shard leaves the reference bits to the clock.
-    pub fn search_idle(&mut self, new: PageId, now_us: i64, idle_us: i64) {
+    pub fn search_idle(&mut self, new: PageId, now_us: i64, idleness: Idleness) {
         if !self.is_full() && !self.index.contains_key(&new) {
-            self.idle.search(&mut self.frames, now_us, idle_us);
+            self.idle.search(&mut self.frames, now_us, idleness);
         }
     }
 

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use aurora_page::{Lsn, Page, PageId, VolumeId};
-use aurora_redo::{Op, Record, apply};
+use aurora_redo::{Mtr, Op, Prev, Record, apply};
 
+use super::idle::CANDIDATES_PER_PAGE;
 use super::older::{COLD_LSNS, SETTLED_LSNS, TAIL_BYTES_MAX, TAIL_TRIM_RECORDS};
 use super::{Offered, PAGES_MIN, Pool};
 use crate::error::Stop;
@@ -430,4 +431,64 @@ fn a_pool_with_room_drops_the_older_versions_of_settled_pages_as_it_grows() {
     assert!(pool.has(ID, Lsn(10)));
     change(PageId(2), 20 + SETTLED_LSNS);
     assert!(!pool.has(ID, Lsn(10)) && pool.has(ID, Lsn(20)));
+}
+
+const IDLE_US: i64 = 100;
+
+/// Makes the pool look for idle pages, as for an MTR at this time that creates a page.
+fn search_idle(pool: &Pool, time_us: i64) {
+    let (mut mtr, page) = (Mtr::new(time_us), PageId(1_000));
+    mtr.push(page, Prev::Lsn(Lsn::NONE), history(page).remove(0).op);
+    pool.prepare_for(&mtr.records, time_us);
+}
+
+fn fetch(pool: &Pool, page: u64, vdl: u64) {
+    let page = PageId(page);
+    (pool.install(page, version(page, 10), Lsn(vdl), Lsn(vdl), 0)).unwrap();
+}
+
+#[test]
+fn an_idle_page_is_replaced_unless_it_is_needed() {
+    let is_replaced = |idle_for, meanwhile: &dyn Fn(&Arc<Pool>) -> Option<Pool>| {
+        let pool = Arc::new(pool().with_idle_limit(Some(IDLE_US)));
+        fetch(&pool, ID.0, 10);
+        let _follower = meanwhile(&pool);
+        search_idle(&pool, 1);
+        search_idle(&pool, 1 + idle_for);
+        fetch(&pool, 1, 10);
+        !pool.has_head(ID)
+    };
+    assert!(is_replaced(IDLE_US, &|_| None));
+    assert!(!is_replaced(IDLE_US - 1, &|_| None));
+    let pinned = |pool: &Arc<Pool>| {
+        pool.pin(ID);
+        None
+    };
+    assert!(!is_replaced(IDLE_US, &pinned));
+    let not_durable = |pool: &Arc<Pool>| {
+        commit(pool, ID, 20, 10);
+        None
+    };
+    assert!(!is_replaced(IDLE_US, &not_durable));
+    for is_held in [false, true] {
+        let followed = |source: &Arc<Pool>| {
+            let follower = pool();
+            follower.set_source(source);
+            if is_held {
+                follower.adopt(source.heads(), Lsn(10), Lsn::MAX, 0);
+            }
+            Some(follower)
+        };
+        assert_eq!(is_replaced(IDLE_US, &followed), !is_held);
+    }
+}
+
+#[test]
+fn a_new_page_causes_a_bounded_number_of_evictions() {
+    let pool = pool().with_idle_limit(Some(IDLE_US));
+    (1..=16).for_each(|page| fetch(&pool, page, 10));
+    search_idle(&pool, 1);
+    search_idle(&pool, 1 + IDLE_US);
+    (17..=32).for_each(|page| fetch(&pool, page, 10));
+    assert_eq!(pool.stats().pages as usize, 32 - CANDIDATES_PER_PAGE);
 }

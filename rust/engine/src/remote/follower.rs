@@ -69,7 +69,8 @@ impl<V: Volume> Engine<V> {
         if let Some(writer) = update.writer {
             conflicts.note_writer(update.numbered, writer);
         }
-        self.pool.prepare_for(&update.mtr);
+        self.pool
+            .prepare_for(&update.mtr.records, update.mtr.time_us);
         let changed = self.pool.take_results(&mut update.pages, lsn);
         if (update.mtr.records.iter()).all(|record| update.pages.contains_key(&record.page)) {
             self.advance(lsn);

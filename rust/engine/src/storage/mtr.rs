@@ -472,10 +472,8 @@ impl<'p> MtrBuilder<'p> {
         time_us: i64,
         offers: bool,
     ) -> Attempt<(AssignedLsns, Offered)> {
-        let mtr = self.mtr(time_us)?;
-        self.pool.prepare_for(&mtr);
         let numbered = volume
-            .append(mtr)
+            .append(self.mtr(time_us)?)
             .map_err(|refused| rejection_error(refused, volume, self.records.len() as u64))?;
         Ok((
             numbered,
@@ -484,6 +482,7 @@ impl<'p> MtrBuilder<'p> {
     }
 
     fn publish(&mut self, numbered: AssignedLsns, vdl: Lsn, time_us: i64, offers: bool) -> Offered {
+        self.pool.prepare_for(&self.records, time_us);
         for (index, record) in std::mem::take(&mut self.records).into_iter().enumerate() {
             // A page that now points to a blob, or was freed unread, has no new version in memory. Invalidate its
             // cached one.

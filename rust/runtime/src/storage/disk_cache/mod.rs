@@ -54,8 +54,8 @@ struct Index {
 }
 
 impl Index {
-    /// Assigns a page a slot, or returns `None` on its first miss. The cache thus stays empty if all data fits in the
-    /// buffer pool, where no page misses twice.
+    /// Assigns a page a slot, or returns `None` on its first miss. The cache thus stays empty while the buffer pool
+    /// keeps every page that it has fetched.
     fn admit(&mut self, page: PageId) -> Option<usize> {
         if let Some(entry) = self.entries.get(&page) {
             return Some(entry.slot);
