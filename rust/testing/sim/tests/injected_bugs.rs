@@ -589,13 +589,13 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::ReadPointIgnored),
         Scenario::Database(Workload::Snapshots),
-        7,
+        1,
         "snapshots: # was collected while it was",
     ),
     known(
         InjectedBug::In(Bug::FetchOverNewer),
         Scenario::Database(Workload::Large),
-        7,
+        5,
         "[5] record # of page # follows #, but the page's newest change is",
     ),
     known(
@@ -649,7 +649,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::LoadsForgotten),
         Scenario::Database(Workload::Followed),
-        106,
+        102,
         "ddl: t#_#: refused: table",
     ),
     known(
@@ -893,7 +893,7 @@ fn bugs_are_caught_in_managed_runs() {
         known(
             InjectedBug::In(Bug::GossipWithoutBlob),
             Scenario::Loading,
-            1,
+            5,
             "n# cannot read page # at #: page #: blob",
         ),
         known(
