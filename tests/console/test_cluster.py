@@ -12,6 +12,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine.console import preview, web
+from aurora_engine.console.instances import Instance, Instances
 from aurora_engine.console.recorder import Recorder
 from aurora_engine.console.storage import healthy_copies, node_state
 from aurora_engine.server import Server
@@ -213,6 +214,16 @@ def test_a_single_servers_console_follows_its_demotion(tmp_path: Path) -> None:
 
 
 @pytest.mark.crash
+def test_sql_goes_to_the_promoted_instance_before_the_old_writer_reports_its_new_role() -> None:
+    roles = {"old": "writer", "new": "writer"}
+    instances = Instances(lambda: [Instance(name, role, print) for name, role in roles.items()])
+    instances.await_writer("new")
+    assert instances.pick().name == "new"
+
+    roles["new"] = "replica"
+    assert instances.pick().name == "old"
+
+
 def test_the_console_of_a_supervisor_outlives_its_writers_and_is_audited(tmp_path: Path) -> None:
     log = tmp_path / "audit.jsonl"
     flags = ("--replicas", "1", "--console-port", "0", "--http-port", "0", "--audit-log", str(log))

@@ -101,13 +101,19 @@ class Instances:
 
     def __init__(self, current: Callable[[], list[Instance]]) -> None:
         self.all = current
+        self._promoted: str | None = None
 
     def serving(self) -> list[Instance]:
-        """Returns those that are up, the writers first."""
-        return sorted((one for one in self.all() if one.role != "down"), key=lambda one: one.role != "writer")
+        """Returns those that are up, the writers first.
+
+        The target of the last failover leads the writers, because its predecessor may not have reported its new role.
+        """
+        up = (one for one in self.all() if one.role != "down")
+        return sorted(up, key=lambda one: (one.role != "writer", one.name != self._promoted))
 
     def await_writer(self, name: str) -> None:
         """Waits until a promoted instance of this server has noticed its role, so that SQL goes to a writer."""
+        self._promoted = name
         deadline = time.monotonic() + READ_S
         while time.monotonic() < deadline:
             if all(one.role == "writer" for one in self.serving() if one.name == name):
