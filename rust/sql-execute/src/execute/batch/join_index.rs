@@ -23,13 +23,14 @@ use super::column::{Column, Data, Kind};
 use super::hash::{ABSENT, HashIndex, PREFETCH_ROWS, hash_columns, hash_key, hash_rows};
 use super::vector::Vector;
 use crate::execute::env::Env;
+use crate::execute::host::Timed;
 use crate::execute::threads::in_parallel;
 
 /// About the most that an index takes for a row.
 pub(crate) const INDEX_BYTES_PER_ROW: usize = 40;
 /// A bitmap may have so many bits for each row.
 const BITS_PER_ROW_MAX: u64 = 128;
-/// Fewer rows are hashed on one thread.
+/// Fewer rows are indexed on one thread.
 const PART_ROWS_MIN: usize = 1 << 15;
 
 /// A set of integers that knows their ranks.
@@ -132,6 +133,59 @@ fn part_of(hash: u64, parts: usize) -> usize {
     (((hash >> 32) * parts as u64) >> 32) as usize
 }
 
+/// The number of threads that so many rows are worth.
+fn parts_for(env: &Env<'_, '_>, rows: usize) -> usize {
+    env.run.threads().min(rows / PART_ROWS_MIN).max(1)
+}
+
+/// Computes a value for each of `len` rows, on all threads.
+fn for_all_rows<T: Copy + Default + Send>(
+    env: &Env<'_, '_>,
+    len: usize,
+    compute: impl Fn(Range<usize>) -> Vec<T> + Sync,
+) -> Result<Vec<T>> {
+    let mut values = vec![T::default(); len];
+    let tasks = values
+        .chunks_mut(PART_ROWS_MIN)
+        .zip((0..len).step_by(PART_ROWS_MIN))
+        .collect();
+    in_parallel(
+        env.run,
+        env.waiter,
+        tasks,
+        |(values, start): (&mut [T], usize), waiter| {
+            values.copy_from_slice(&compute(start..start + values.len()));
+            waiter.check()
+        },
+    )?;
+    Ok(values)
+}
+
+/// Visits the rows whose numbers are in `own`, from the last to the first, each with its number's place in that range.
+#[inline]
+fn each_row_in(
+    numbers: &[u32],
+    own: Range<usize>,
+    waiter: Timed<'_>,
+    mut visit: impl FnMut(u32, usize),
+) -> Result<()> {
+    let mut found = vec![0_u32; numbers.len().min(PART_ROWS_MIN)];
+    for (piece, numbers) in numbers.chunks(PART_ROWS_MIN).enumerate().rev() {
+        waiter.check()?;
+        // The CPU could not predict a branch on the range.
+        let mut count = 0;
+        for (at, number) in (0..).zip(numbers) {
+            found[count] = at;
+            count += usize::from((*number as usize).wrapping_sub(own.start) < own.len());
+        }
+        for at in found[..count].iter().rev() {
+            let row = (piece * PART_ROWS_MIN) as u32 + at;
+            visit(row, numbers[*at as usize] as usize - own.start);
+        }
+    }
+    Ok(())
+}
+
 impl JoinIndex {
     /// A key with a null is listed, but never found. If `first_decides`, it may list only the first row with each key.
     pub fn new(env: &Env<'_, '_>, keys: &[&Column], first_decides: bool) -> Result<JoinIndex> {
@@ -141,43 +195,15 @@ impl JoinIndex {
             && !key.has_nulls()
             && let Some(ranks) = Ranks::new(keys, env.run.batch_rows())
         {
-            let is_identity = ranks.len == keys.len() && keys.is_sorted();
-            let numbers = ranks.ranks(if is_identity { &[] } else { keys });
-            if first_decides && !is_identity {
-                let mut rows = vec![0; ranks.len];
-                for (row, number) in numbers.iter().enumerate().rev() {
-                    rows[*number as usize] = row as u32;
-                }
-                let (numbering, starts) = (Numbering::Ranks(*kind, ranks), Vec::new());
-                return Ok(JoinIndex {
-                    numbering,
-                    starts,
-                    rows,
-                });
-            }
-            let count = ranks.len.min(numbers.len());
-            return Ok(JoinIndex::listing(
-                Numbering::Ranks(*kind, ranks),
-                &numbers,
-                count,
-            ));
+            let (count, is_identity) = (ranks.len, ranks.len == keys.len() && keys.is_sorted());
+            let len = if is_identity { 0 } else { keys.len() };
+            let numbers = for_all_rows(env, len, |rows| ranks.ranks(&keys[rows]))?;
+            let numbering = Numbering::Ranks(*kind, ranks);
+            return JoinIndex::listing(env, numbering, (&numbers, count.min(len)), first_decides);
         }
         let len = keys.first().map_or(0, |key| key.len());
-        let mut hashes = vec![0; len];
-        let tasks = hashes
-            .chunks_mut(PART_ROWS_MIN)
-            .zip((0..len).step_by(PART_ROWS_MIN))
-            .collect();
-        in_parallel(
-            env.run,
-            env.waiter,
-            tasks,
-            |(hashes, start): (&mut [u64], usize), waiter| {
-                hashes.copy_from_slice(&hash_columns(keys, start..start + hashes.len()));
-                waiter.check()
-            },
-        )?;
-        let count = env.run.threads().min(hashes.len() / PART_ROWS_MIN).max(1);
+        let hashes = for_all_rows(env, len, |rows| hash_columns(keys, rows))?;
+        let count = parts_for(env, len);
         let mut parts: Vec<_> = (0..count)
             .map(|_| (HashIndex::new(hashes.len() / count), Vec::new()))
             .collect();
@@ -215,41 +241,69 @@ impl JoinIndex {
             .iter()
             .filter_map(|hash| unread[part_of(*hash, count)].next())
             .collect();
-        Ok(JoinIndex::listing(
-            Numbering::Hashes(indexes),
-            &numbers,
-            total,
-        ))
+        // Rows with the same hash may have different keys, so the first of them decides nothing.
+        JoinIndex::listing(env, Numbering::Hashes(indexes), (&numbers, total), false)
     }
 
-    /// Sorts the rows by the numbers of their keys, of which there are `count`.
-    fn listing(numbering: Numbering, numbers: &[u32], count: usize) -> JoinIndex {
-        let mut starts = vec![0_u32; count + 1];
-        numbers
-            .iter()
-            .for_each(|number| starts[*number as usize] += 1);
-        let mut end = 0;
-        for start in &mut starts {
-            (*start, end) = (end, end + *start);
-        }
-        let mut rows = Vec::new();
-        if !numbers.is_sorted() {
-            rows.resize(numbers.len(), 0);
-            let mut free = starts.clone();
-            for (row, number) in numbers.iter().enumerate() {
-                let position = &mut free[*number as usize];
-                rows[*position as usize] = row as u32;
-                *position += 1;
+    /// Sorts the rows by the numbers of their keys, of which there are `count`. Each thread takes a range of the numbers.
+    fn listing(
+        env: &Env<'_, '_>,
+        numbering: Numbering,
+        (numbers, count): (&[u32], usize),
+        lists_only_first: bool,
+    ) -> Result<JoinIndex> {
+        let is_sorted = numbers.is_sorted();
+        let share = count.div_ceil(parts_for(env, numbers.len())).max(1);
+        let (mut starts, mut rows) = (Vec::new(), Vec::new());
+        if count < numbers.len() && !lists_only_first {
+            starts.resize(count + 1, 0);
+            let tasks = starts[..count].chunks_mut(share).enumerate().collect();
+            in_parallel(
+                env.run,
+                env.waiter,
+                tasks,
+                |(part, counts): (usize, &mut [u32]), waiter| {
+                    let own = part * share..part * share + counts.len();
+                    each_row_in(numbers, own, waiter, |_, number| counts[number] += 1)
+                },
+            )?;
+            let mut end = 0;
+            for start in &mut starts {
+                (*start, end) = (end, end + *start);
             }
         }
-        if count == numbers.len() {
-            starts = Vec::new();
+        let start_of = |number: usize| starts.get(number).map_or(number, |start| *start as usize);
+        if !is_sorted || start_of(count) < numbers.len() {
+            rows.resize(start_of(count), 0);
+            let mut rest = &mut rows[..];
+            let tasks = (0..count).step_by(share).filter_map(|first| {
+                let own = first..count.min(first + share);
+                Some((
+                    rest.split_off_mut(..start_of(own.end) - start_of(first))?,
+                    own,
+                ))
+            });
+            in_parallel(
+                env.run,
+                env.waiter,
+                tasks.collect(),
+                |(rows, own): (&mut [u32], Range<usize>), waiter| {
+                    let Some(ends) = starts.get(own.start + 1..=own.end) else {
+                        return each_row_in(numbers, own, waiter, |row, number| rows[number] = row);
+                    };
+                    let mut ends = Vec::from_iter(ends.iter().map(|end| end - starts[own.start]));
+                    each_row_in(numbers, own, waiter, |row, number| {
+                        ends[number] -= 1;
+                        rows[ends[number] as usize] = row;
+                    })
+                },
+            )?;
         }
-        JoinIndex {
+        Ok(JoinIndex {
             numbering,
             starts,
             rows,
-        }
+        })
     }
 
     pub fn bytes(&self) -> usize {
