@@ -305,6 +305,91 @@ def test_hashed_subqueries_give_the_same_truth_values(db, seed):
         assert_same_on_all_paths(db, f"SELECT * FROM (SELECT id, {member}, {exists} FROM medium m OFFSET 0) t")
 
 
+CORRELATED = [
+    "(SELECT f.name FROM {rows} ORDER BY f.day DESC, f.id LIMIT 1)",
+    "(SELECT f.id FROM {rows} ORDER BY f.id DESC LIMIT 1)",
+    "(SELECT count(*) + sum(f.price) FROM {rows} AND f.id < m.id * 3)",
+    "(SELECT string_agg(f.code, '') FROM {rows})",
+    "ARRAY(SELECT f.any_scale FROM {rows} AND f.flag)",
+    "m.code NOT IN (SELECT f.code FROM {rows})",
+    "m.price > ALL (SELECT f.price FROM {rows} AND f.k IN (SELECT k FROM small))",
+    "EXISTS (SELECT FROM {rows} AND f.id > m.id)",
+    "(SELECT max(l.id) FROM small s, LATERAL (SELECT f.id + s.id AS id FROM {rows} LIMIT 2) l WHERE s.id < 3)",
+]
+
+
+@pytest.mark.parametrize("seed", range(SEEDS))
+def test_correlated_subqueries_give_the_same_values_through_a_hash_table(db, seed):
+    rng, hashed = random.Random(seed), 0
+    for subquery in CORRELATED:
+        groups = rng.sample(KEY_GROUPS, rng.choice([1, 1, 2]))
+        keys = " AND ".join(f"f.{rng.choice(group)} = m.{rng.choice(group)}" for group in groups)
+        rows = f"{rng.choice(['facts', 'facts', 'shared'])} f WHERE {keys}{rng.choice(['', ' AND f.id > 40'])}"
+        value = subquery.format(rows=rows)
+        query = f"WITH shared AS MATERIALIZED (SELECT * FROM medium) SELECT id, {value} FROM medium m WHERE id < 60"
+        assert_same_on_all_paths(db, query)
+        hashed += "Rows Hashed" in plan_of(db, query, batch_execution="force", parallel_query="off")
+    assert hashed
+
+
+@pytest.mark.parametrize("scans", ["force", "off"])
+@pytest.mark.parametrize("subquery", CORRELATED)
+def test_a_correlated_subquery_without_an_index_stops_reading_its_table(db, subquery, scans):
+    value = subquery.format(rows="facts f WHERE f.day = m.day")
+    query = f"SELECT {value} FROM medium m"
+    assert "Rows Hashed" in plan_of(db, query, parallel_query=scans)
+    assert answer(db, query, parallel_query=scans) == answer(db, query, batch_execution="off") is not None
+    assert "Rows Hashed" not in plan_of(db, f"SELECT {value} FROM medium m WHERE id = 1", parallel_query=scans)
+
+
+@pytest.mark.parametrize(
+    "value",
+    [
+        # No outer row has the key of the row that would fail.
+        "ARRAY(SELECT f.id FROM facts f WHERE f.k = m.k AND 9 / (f.k - 7) > 0)",
+        "ARRAY(SELECT f.id FROM facts f WHERE f.k < m.k % 7 AND 90 / (f.k - 7) = -m.id)",
+        "ARRAY(SELECT f.id FROM facts f WHERE f.k < m.k % 7 - 9 AND f.k = 9 / (m.id - 20))",
+        "(SELECT id FROM shared s WHERE s.id + 0 = m.id LIMIT 1)",
+    ],
+)
+def test_a_hash_table_for_a_correlated_subquery_adds_no_error(db, value):
+    shared = "shared AS MATERIALIZED (SELECT id + 0 / (id - 200) AS id FROM medium)"
+    query = f"WITH {shared} SELECT {value} FROM medium m WHERE id < 99 AND k <> 7"
+    expected = answer(db, query, batch_execution="off", parallel_query="off")
+    assert answer(db, query, batch_execution="force", parallel_query="off") == expected is not None
+
+
+def test_a_correlated_subquery_goes_on_without_a_hash_table_that_does_not_fit(db):
+    query = "SELECT (SELECT f::text FROM facts f WHERE f.k = m.k ORDER BY f.day, f.id LIMIT 1) FROM medium m"
+    assert "Rows Hashed" in plan_of(db, query, parallel_query="off")
+    assert "Rows Hashed" not in plan_of(db, query, parallel_query="off", query_memory="96kB")
+    assert answer(db, query, query_memory="96kB") == answer(db, query, batch_execution="off") is not None
+
+
+def test_a_hash_table_for_a_correlated_subquery_has_the_rows_from_before_the_statement(db):
+    results = []
+    for mode in ("off", "on"):
+        with session_of(db, batch_execution=mode) as session:
+            session.sql("BEGIN")
+            session.sql("DELETE FROM medium WHERE id % 7 = 0")
+            session.sql("UPDATE medium m SET k = (SELECT count(*) FROM medium f WHERE f.k = m.k AND f.id <> m.id)")
+            results.append(session.sql("SELECT id, k FROM medium ORDER BY id").to_list())
+            session.sql("ROLLBACK")
+    assert results[0] == results[1]
+
+
+@pytest.mark.parametrize("kind", ["JOIN", "EXISTS"])
+@pytest.mark.parametrize("key", ["n * 7919 % 70001", "n * 7919 % 30011", "n / 3", "n % 30011 * 1000003"])
+def test_threads_share_the_index_of_a_large_join(db, key, kind):
+    right = f"(SELECT n, {key} AS k FROM generate_series(1::bigint, 70000) n OFFSET 0) r"
+    left = f"(SELECT {key} AS k FROM generate_series(1::bigint, 150000) n OFFSET 0) l"
+    query = f"SELECT count(*), md5(string_agg(r.n::text, ' ')) FROM {left} LEFT JOIN {right} USING (k)"
+    if kind == "EXISTS":
+        query = f"SELECT count(*), sum(k) FROM {left} WHERE EXISTS (SELECT FROM {right} WHERE r.k = l.k + 7)"
+    expected = answer(db, query, batch_execution="off")
+    assert answer(db, query, batch_execution="force", query_threads=2) == expected is not None
+
+
 @pytest.mark.parametrize(("null_at", "otherwise"), [(0, "2,0"), (1, "0,2"), (2999, "0,2")])
 def test_a_null_counts_in_memory_and_in_the_file_of_a_subquery(db, null_at, otherwise):
     member = f"x IN (SELECT nullif(n, {null_at}) FROM generate_series(1, 3000) n)"

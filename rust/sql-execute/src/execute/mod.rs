@@ -17,6 +17,7 @@
 //! | `scan` | reads of tables and indexes |
 //! | `parallel_query` | reads that run on the storage nodes |
 //! | `sources`, `streaming`, `distinct`, `join`, `aggregate`, `sort`, `window`, `set`, `lock`, `read_ahead` | the other operators |
+//! | `rescan` | a hash table for a correlated scan or filter that runs often |
 //! | `routing` | the partition of a row |
 //! | `xmin` | the transaction that last wrote a row |
 //! | `change` | INSERT, UPDATE, DELETE and MERGE |
@@ -38,6 +39,7 @@ mod lock;
 mod operator;
 mod parallel_query;
 mod read_ahead;
+mod rescan;
 mod routing;
 mod rows;
 mod scan;

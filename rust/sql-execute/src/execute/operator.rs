@@ -11,6 +11,7 @@ use super::join::{HashJoin, NestedLoop};
 use super::lock::LockRows;
 use super::parallel_query::key_filter::KeyFilter;
 use super::read_ahead::{ReadAhead, has_effects};
+use super::rescan::{HashedRuns, Search};
 use super::rows::{Rows, restore};
 use super::scan::TableScan;
 use super::scan::key_lookup::KeyLookup;
@@ -73,6 +74,8 @@ pub(super) struct Node<'p> {
     /// The address of its plan, if its rows are counted.
     counted: Option<usize>,
     is_open: bool,
+    /// How often it has been opened, up to 255.
+    runs: u8,
     /// Set once a reader has asked how this run gives its rows.
     supply: Option<Supply>,
     /// Set once the rows of this run are put into batches.
@@ -91,6 +94,7 @@ impl<'p> Node<'p> {
             plan: None,
             counted: None,
             is_open: false,
+            runs: 0,
             supply: None,
             packer: None,
         }
@@ -103,6 +107,7 @@ impl<'p> Node<'p> {
             plan: Some(plan),
             counted: run.analyze.then(|| address(plan)),
             is_open: false,
+            runs: 0,
             supply: None,
             packer: None,
         }
@@ -114,6 +119,15 @@ impl<'p> Node<'p> {
 
     pub fn open_filtered(&mut self, env: &mut Env<'_, 'p>, filters: &[KeyFilter]) -> Result<()> {
         (self.is_open, self.supply, self.packer) = (true, None, None);
+        self.runs = self.runs.saturating_add(1);
+        // Most operators run once, and need not pay for this search.
+        if self.runs == 2
+            && let Some(plan) = self.plan
+            && let Some(search) = Search::of(env.run, plan)
+        {
+            let plain = recurse(|| build(env.run, plan, &[]));
+            self.operator = Box::new(HashedRuns::new(plain, search));
+        }
         let mut open =
             |env: &mut Env<'_, 'p>| env.deeper(|env| self.operator.open_filtered(env, filters));
         match self.counted {

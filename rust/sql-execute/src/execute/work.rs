@@ -70,6 +70,8 @@ pub(super) struct Counts {
     is_starting: bool,
     /// Whether parallel query computed its groups.
     pub is_pushed: bool,
+    /// The rows of the hash table to which its runs have switched.
+    pub hashed: Option<usize>,
     /// The keys of joins that have filtered a scan.
     pub key_filters: Vec<KeyFilter>,
 }

@@ -434,6 +434,25 @@ impl Subquery {
     }
 }
 
+/// The sides of an equality if one reads only `left` and the other only `right`, apart from outer slots.
+pub fn equality<'e>(
+    condition: &'e Expr,
+    left: &SlotSet,
+    right: &SlotSet,
+) -> Option<(&'e Expr, &'e Expr)> {
+    let ExprKind::Compare(Comparison::Eq, first, second) = &condition.kind else {
+        return None;
+    };
+    let reads_only = |expr: &Expr, own: &SlotSet, other: &SlotSet| {
+        let read = expr.slots();
+        !read.is_disjoint(own) && read.is_disjoint(other)
+    };
+    let mut orders = [(&**first, &**second), (&**second, &**first)].into_iter();
+    orders
+        .find(|(ours, theirs)| reads_only(ours, left, right) && reads_only(theirs, right, left))
+        .filter(|_| !condition.is_volatile())
+}
+
 /// Replaces slots by the expressions that compute them.
 pub fn substitute(expr: &mut Expr, columns: &[(Slot, Expr)]) {
     if let Some((_, value)) = columns

@@ -16,6 +16,7 @@ mod nulls;
 mod operator;
 mod partitions;
 mod probe;
+mod rescan;
 mod routine;
 mod security;
 mod shape;
@@ -35,7 +36,8 @@ pub use change::{
 pub use collated::{CASE_FUNCTIONS, Derivation};
 pub use estimates::Estimates;
 pub use expr::{
-    Comparison, Expr, ExprKind, Quantifier, Subquery, SubqueryKind, XMIN_FUNCTION, substitute,
+    Comparison, Expr, ExprKind, Quantifier, Subquery, SubqueryKind, XMIN_FUNCTION, equality,
+    substitute,
 };
 pub use keys::{KEY_FUNCTIONS, KeyRule};
 pub use nearest::Nearest;
@@ -49,6 +51,7 @@ pub use partitions::{
     Leaf, PARTITION_FUNCTION, Partition, PartitionKeyPart, PartitionTree, Partitioning,
 };
 pub use probe::{OperatorProbe, Probe, Probes};
+pub use rescan::Rescan;
 pub use routine::{Fold, ProcedureCall, RoutineCall};
 pub use security::{CheckedRow, PolicyCheck};
 pub use shape::{FieldType, Firmness, MySqlField, Shape};

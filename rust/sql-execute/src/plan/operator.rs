@@ -6,7 +6,7 @@ use aurora_datum::{Function, Volatility};
 use aurora_engine::{LockMode, LockWaitPolicy};
 
 use crate::catalog::SqlTable;
-use crate::plan::{Access, Expr, Query, Slot, SlotSet};
+use crate::plan::{Access, Expr, Query, Rescan, Slot, SlotSet};
 use crate::recurse;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -125,6 +125,8 @@ pub struct Scan {
     pub reads_first: Option<usize>,
     /// The expected number of rows that pass, in one run.
     pub rows: f64,
+    /// Set if it compares a column with an outer row, and no index serves that.
+    pub rescan: Option<Box<Rescan>>,
 }
 
 impl Scan {

@@ -501,6 +501,7 @@ impl<'a> Binder<'a> {
             access: Access::default(),
             reads_first: None,
             rows: 0.0,
+            rescan: None,
         };
         (Rows::new(Plan::Scan(Box::new(scan)), columns), slots)
     }

@@ -169,6 +169,8 @@ pub struct Assumptions {
     /// The tables whose sizes the plan rests on, each with its rows.
     pub(super) sizes: Vec<(Arc<SqlTable>, f64)>,
     pub(super) list: Vec<Assumption>,
+    /// Whether the plan is expected to run in little more time than it takes to make.
+    pub is_cheap: bool,
 }
 
 fn is_similar(a: f64, b: f64, least: f64) -> bool {

@@ -4,6 +4,7 @@ use aurora_datum::{Datum, Type, Volatility};
 use aurora_page::TIME_US_END;
 
 use crate::optimize::facts::is_indexed;
+pub(super) use crate::plan::equality;
 use crate::plan::{Comparison, Expr, ExprKind, Plan, Slot, SlotSet, substitute};
 use crate::recurse;
 
@@ -209,25 +210,6 @@ pub(super) fn can_fail(expr: &Expr) -> bool {
             ExprKind::Call(..) | ExprKind::Routine(..) | ExprKind::Cast(_) | ExprKind::Modify(..)
         )
     })
-}
-
-/// The sides of an equality if one reads only `left` and the other only `right`, apart from outer slots.
-pub(super) fn equality<'e>(
-    condition: &'e Expr,
-    left: &SlotSet,
-    right: &SlotSet,
-) -> Option<(&'e Expr, &'e Expr)> {
-    let ExprKind::Compare(Comparison::Eq, first, second) = &condition.kind else {
-        return None;
-    };
-    let reads_only = |expr: &Expr, own: &SlotSet, other: &SlotSet| {
-        let read = expr.slots();
-        !read.is_disjoint(own) && read.is_disjoint(other)
-    };
-    let mut orders = [(&**first, &**second), (&**second, &**first)].into_iter();
-    orders
-        .find(|(ours, theirs)| reads_only(ours, left, right) && reads_only(theirs, right, left))
-        .filter(|_| !condition.is_volatile())
 }
 
 /// Removes the conditions that may be tested before the operator that writes `above` has run.

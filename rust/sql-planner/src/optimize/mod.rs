@@ -12,6 +12,7 @@
 //! | `nearest` | scans in the order of a distance between vectors |
 //! | `partitions` | the partitions that a scan reads |
 //! | `unnest`, `correlated` | subqueries as joins |
+//! | `rescan` | the correlated scans that can switch to a hash table |
 //! | `joins` | the order of joins and the method of each |
 //! | `order`, `groups`, `stages`, `union` | sorts and limits; aggregates and DISTINCT; set operations |
 //! | `cost`, `estimate`, `columns`, `statistics`, `sample`, `frequencies` | the numbers on which the choices rest |
@@ -45,6 +46,7 @@ mod paths;
 mod prune;
 mod pushdown;
 mod record;
+mod rescan;
 mod risk;
 mod sample;
 mod settle;
@@ -68,7 +70,7 @@ pub use statistics::{SampleCache, Statistics};
 use crate::catalog::AccessPaths;
 use crate::optimize::assumptions::Assumption;
 use crate::optimize::columns::ColumnEstimate;
-use crate::optimize::cost::{Estimate, Goal, Planned};
+use crate::optimize::cost::{COSTLY, Estimate, Goal, Planned};
 use crate::optimize::estimate::Memo;
 use crate::optimize::shared::SharedQuery;
 use crate::plan::{
@@ -170,6 +172,7 @@ pub fn optimize(
             .then(|| Assumption::Parameters(parameters.to_vec())),
     };
     optimizer.assumptions.list.splice(..0, assumption);
+    optimizer.assumptions.is_cheap = cost + estimate.total <= COSTLY;
     Ok(optimizer.assumptions)
 }
 

@@ -268,6 +268,7 @@ impl Optimizer<'_> {
             }
             Plan::Scan(scan) if scan.access.is_key_lookup(&scan.table) => {}
             Plan::Scan(scan) => {
+                scan.rescan = self.rescan_of(scan, &needed)?;
                 settled = settled_columns(scan, &scan.access);
                 settled.retain(|slot| !needed.contains(slot));
                 if scan.access.nearest.is_none() && scan.access.probes.is_none() {

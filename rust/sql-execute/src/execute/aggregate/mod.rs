@@ -26,6 +26,7 @@ use super::env::{Env, Run};
 use super::operator::{Node, Operator};
 use super::parallel_query::key_filter::KeyFilter;
 use super::parallel_query::pushed::PushedGroups;
+use super::rescan::{PUSHED_RUNS, Search};
 use super::rows::hash_of;
 use crate::plan::{Aggregate, Expr};
 use batch_groups::{BatchGroups, SETS_MAX};
@@ -39,6 +40,10 @@ pub(super) struct HashAggregate<'p> {
     address: usize,
     input: Node<'p>,
     pushed: Option<PushedGroups<'p>>,
+    /// How many runs parallel query has computed.
+    pushed_runs: u32,
+    /// Cleared after many runs, if the scan can switch to a hash table once it runs by itself.
+    may_push: bool,
     /// The tables whose groups are complete, one for each grouping set. The last is being written.
     batch_tables: Vec<BatchGroups<'p>>,
     /// A table whose groups are complete, and which took its input by rows.
@@ -61,6 +66,8 @@ impl<'p> HashAggregate<'p> {
             address,
             input: Node::new(run, &plan.input),
             pushed: None,
+            pushed_runs: 0,
+            may_push: true,
             batch_tables: Vec::new(),
             table: None,
             postponed: Vec::new(),
@@ -142,8 +149,13 @@ impl<'p> Operator<'p> for HashAggregate<'p> {
             let (_, key) = plan.keys.iter().find(|(own, _)| *own == slot)?;
             key.as_slot().filter(|_| self.layout.is_plain)
         });
-        self.pushed = PushedGroups::start(env, plan, self.having, &filters)?;
+        if self.may_push {
+            self.pushed = PushedGroups::start(env, plan, self.having, &filters)?;
+        }
         if self.pushed.is_some() {
+            self.pushed_runs = self.pushed_runs.saturating_add(1);
+            self.may_push =
+                self.pushed_runs != PUSHED_RUNS || Search::of(env.run, &plan.input).is_none();
             env.caches.counts.entry(self.address).or_default().is_pushed = true;
             return Ok(());
         }

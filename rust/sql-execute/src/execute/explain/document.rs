@@ -263,6 +263,9 @@ impl Document {
         if let Some((key, rows)) = actual.removed {
             self.value(key, actual.per_loop(rows));
         }
+        if let Some(rows) = actual.hashed {
+            self.value("Rows Hashed", rows);
+        }
         if let Some(report) = &actual.scanned {
             self.value("Pages Scanned", report.counters.pages);
             self.value("Pages Skipped", report.counters.pages_skipped);

@@ -226,6 +226,7 @@ impl<'p> Tree<'_, '_, 'p> {
             }
             actual.scanned = Some(sum);
         }
+        actual.hashed = counts.hashed;
         actual.removed = label.map(|label| (label, removed));
         actual
     }

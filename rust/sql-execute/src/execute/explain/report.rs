@@ -50,6 +50,8 @@ pub(super) struct Actual {
     pub cost: Cost,
     /// The rows that its conditions have removed, with the label of that number.
     pub removed: Option<(&'static str, u64)>,
+    /// The rows of the hash table that has answered its later runs.
+    pub hashed: Option<usize>,
     /// The sum of the runs of a scan in batches.
     pub scanned: Option<ScanReport>,
 }
@@ -195,6 +197,9 @@ impl Text {
     fn work(&mut self, indent: usize, actual: &Actual) {
         if let Some((label, rows @ 1..)) = actual.removed {
             self.detail(indent, label, &actual.per_loop(rows).to_string());
+        }
+        if let Some(rows) = actual.hashed {
+            self.detail(indent, "Rows Hashed", &rows.to_string());
         }
         if let Some(report) = &actual.scanned {
             let counters = &report.counters;
