@@ -164,6 +164,24 @@ def test_statements_that_differ_in_their_literals_keep_their_own_names_and_value
             )
 
 
+def test_short_statements_with_literals_share_their_plans(served):
+    served.db.sql("CREATE EXTENSION pg_stat_statements")
+    with served.connect() as connection, connection.cursor() as cursor:
+        ask(
+            connection,
+            "create table t (id int primary key, name varchar(9), price decimal(6, 2), x double, key (name))",
+        )
+        for n in range(30):
+            cursor.execute("insert into t values (%s, %s, %s, %s)", (n, f"n{n}", Decimal(f"-{n}.50"), n / 4))
+            cursor.execute("update t set price = price + %s where name = %s", (Decimal(f"{n}.75"), f"N{n}"))
+            cursor.execute("select price, x, 7 from t where id between %s and %s order by 2 desc", (n, n + 1))
+            assert cursor.fetchall() == ((Decimal("0.25"), n / 4, 7),)
+            cursor.execute("select count(*) from t where name in (%s, %s) and x >= %s", ("n0", f"n{n}", n / 4))
+            assert cursor.fetchall() == ((1,),)
+    # A plan is replaced as its table grows.
+    assert max(plans for (plans,) in served.db.sql("SELECT plans FROM pg_stat_statements")) <= 5
+
+
 @needs_mysql
 @pytest.mark.parametrize("compression", ["uncompressed", "zlib"])
 def test_the_shell_runs_a_script(served, compression):

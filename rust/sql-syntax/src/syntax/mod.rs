@@ -55,7 +55,7 @@ pub use keys::{
 };
 pub use labels::with_literals;
 pub use limits::{remaining_stack, with_large_stack};
-pub use literals::lift_literals;
+pub use literals::{Lifted, lift_literals};
 pub use names::{RESERVED, is_reserved, name_of, name_parts, split_names};
 pub use normalize::{Layout, normalized, query_id};
 pub use object_tree::{Creation, ObjectAction, ObjectKind, ObjectStatement, Part, SequenceOptions};

@@ -12,6 +12,7 @@
 //! | `request` | parameters, and what kind of statement a text is |
 //! | `prepared` | a plan, and the check that it is still valid |
 //! | `cache` | the plans of a database |
+//! | `sharing` | one plan for statements that differ only in their literals |
 //! | `database` | what sessions share, and how a transaction begins and commits |
 //! | `planning` | the kind of a statement, and its plan |
 //! | `running`, `autocommit`, `schema_change` | runs single statements |
@@ -54,6 +55,7 @@ mod retry;
 mod routines;
 mod running;
 mod schema_change;
+mod sharing;
 mod statements;
 mod temporary;
 mod triggers;

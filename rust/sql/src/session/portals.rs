@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Datum, Error, Result, SqlState, Type};
+use aurora_datum::{Datum, Error, Result, SqlState};
 use rustc_hash::FxHashMap;
 
 use super::connection::Session;
@@ -13,7 +13,7 @@ use super::statements::PreparedStatement;
 use crate::client::{Client, ListedCursor, ListedStatement};
 use crate::error::fail;
 use crate::execute::Host;
-use crate::syntax::{CursorOptions, Direction, Named, lift_literals};
+use crate::syntax::{CursorOptions, Direction, Named};
 
 const PORTALS_MAX: usize = 1000;
 /// No portal is added while the others have more than this in their parameters.
@@ -257,34 +257,6 @@ impl Session {
         send_rows(&mut cursor, usize::MAX, &binary, host, client)?;
         self.apply_assignments(host)?;
         Ok(cursor.outcome.tag())
-    }
-
-    /// The statement with parameters in place of its literals, if one plan is the best for all their values. Planning costs
-    /// several times as much as a lookup by key.
-    fn with_shared_plan(
-        &mut self,
-        text: &str,
-        host: &dyn Host,
-    ) -> Option<(String, Vec<Parameter>)> {
-        let (shape, values) = lift_literals(text)?;
-        let parameters: Vec<_> = values.into_iter().map(Parameter::from).collect();
-        let request = Request::new(&shape, &parameters, host);
-        let prepared = self
-            .source()
-            .cached_plan(request, &self.settings.path)
-            .or_else(|| {
-                // The statement as it was written reports any error.
-                self.describe(request).ok()?;
-                self.source().cached_plan(request, &self.settings.path)
-            })?;
-        let is_valid = || request.values(&prepared.statement.parameters, &self.context()?);
-        let has_strings = parameters
-            .iter()
-            .any(|parameter| parameter.ty == Type::Unknown);
-        // As a literal, '14' takes its unit from a type such as `interval year to month`. As a parameter it is seconds.
-        let has_interval = prepared.statement.parameters.contains(&Type::Interval);
-        (prepared.fits_all_values && (!has_strings || !has_interval && is_valid().is_ok()))
-            .then_some((shape, parameters))
     }
 
     /// Makes a portal. Each parameter comes with whether its form is binary.

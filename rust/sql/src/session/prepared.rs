@@ -13,6 +13,7 @@ use sqlparser::ast;
 use super::explain;
 use super::measuring::Planning;
 use super::request::{Request, data_statement};
+use super::sharing::is_shareable;
 use super::usable_indexes::{WithUsableIndexes, incomplete_indexes};
 use crate::bind::{Namespace, bind, bind_embedded};
 use crate::catalog::routines::HostFunctions;
@@ -30,8 +31,8 @@ pub(super) struct Prepared {
     pub statement: Arc<Statement>,
     /// With the column of its result.
     pub explain: Option<Box<(Explained, OutputColumn)>>,
-    /// Whether no value of a parameter could have a better plan.
-    pub fits_all_values: bool,
+    /// See [`is_shareable`].
+    pub is_shareable: bool,
     /// Table ids and versions are reused on another branch.
     branch: u64,
     /// Identifies the uncommitted changes of objects that the plan has seen.
@@ -110,7 +111,7 @@ impl Prepared {
                 ended,
                 time: ended - began,
             }),
-            fits_all_values: reads_only_keys(&statement) || statement.procedure.is_some(),
+            is_shareable: is_shareable(&statement, &assumptions, path.dialect),
             explain,
             branch,
             host_version,
@@ -132,7 +133,7 @@ impl Prepared {
             statement,
             explain: None,
             host_version: 0,
-            fits_all_values: false,
+            is_shareable: false,
             branch: cluster.engine().branch(),
             objects_stamp: match txn {
                 Some(txn) => ObjectEdits::of(txn, waiter)?.map_or(0, |edits| edits.stamp()),
@@ -291,23 +292,4 @@ impl Prepared {
         }
         Ok(fits)
     }
-}
-
-/// Whether a statement reads at most one table, and only by its whole primary key. It may insert into another.
-fn reads_only_keys(statement: &Statement) -> bool {
-    let plan = match &statement.action {
-        Action::Query(query) => &query.plan,
-        Action::Change(change) => &change.source.plan,
-    };
-    let mut only_keys = statement.shared.is_empty() && !plan.contains(&|expr| expr.has_subquery());
-    let mut scans = 0;
-    plan.walk(&mut |part| {
-        if let Plan::Scan(scan) = part {
-            scans += 1;
-            only_keys &= scan.access.is_key_lookup(&scan.table);
-        }
-    });
-    let copies =
-        matches!(statement.action, Action::Change(_)) && scans == 1 && statement.tables.len() == 2;
-    only_keys && (statement.tables.len() == 1 || copies)
 }

@@ -11,7 +11,8 @@ use sqlparser::ast;
 use super::connection::Session;
 use super::explain;
 use super::outcome::Outcome;
-use super::planning::Command;
+use super::planning::{Command, Data};
+use super::prepared::Prepared;
 use super::request::{Parameter, Request};
 use super::running::show;
 use super::schema_change::SchemaChange;
@@ -294,25 +295,25 @@ impl Session {
         self.timed(request).watch(|| self.describe_command(request))
     }
 
+    /// A plan for a statement that does not run yet.
+    pub(super) fn plan_ahead(&mut self, request: Request<'_>, data: Data) -> Result<Arc<Prepared>> {
+        let source = self.source().clone();
+        let txn = match self.is_in_block() {
+            true => self.transaction(request.host)?.0,
+            false => source.begin(request.host, &self.settings, true)?,
+        };
+        let (path, keeps_snapshot) = (&self.settings.path, self.portals.read_block());
+        let context = source.context(&self.settings, None)?;
+        Ok(source
+            .valid_plan(request, data, &txn, &context, path, keeps_snapshot)?
+            .0)
+    }
+
     fn describe_command(&mut self, request: Request<'_>) -> Result<PreparedStatement> {
         let mut statement = PreparedStatement::default();
         match self.admit(request)? {
             Command::Data(data) => {
-                let source = self.source().clone();
-                let txn = match self.is_in_block() {
-                    true => self.transaction(request.host)?.0,
-                    false => source.begin(request.host, &self.settings, true)?,
-                };
-                let (path, keeps_snapshot) = (&self.settings.path, self.portals.read_block());
-                let context = source.context(&self.settings, None)?;
-                let (prepared, _) = source.valid_plan(
-                    request.to_describe(),
-                    data,
-                    &txn,
-                    &context,
-                    path,
-                    keeps_snapshot,
-                )?;
+                let prepared = self.plan_ahead(request.to_describe(), data)?;
                 (statement.parameters, statement.columns) =
                     (prepared.statement.parameters.clone(), prepared.columns());
                 statement.writes_on_demand = prepared.writes() && prepared.runs_on_demand();

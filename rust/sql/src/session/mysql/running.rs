@@ -18,7 +18,7 @@ use crate::session::{ClientFiles, Outcome, Parameter, Request, Session};
 use crate::settings::Settings;
 use crate::syntax::Control;
 use crate::syntax::mysql::ddl::Statement;
-use crate::syntax::mysql::{in_default_syntax, is_unlimited_query, lift_literals};
+use crate::syntax::mysql::{in_default_syntax, is_unlimited_query};
 
 /// The error after which the whole transaction is rolled back.
 const DEADLOCK: u16 = 1213;
@@ -173,27 +173,12 @@ impl Session {
         Ok(outcome)
     }
 
-    /// The statement with parameters in place of its literals, if one plan is the best for all their values.
-    fn with_shared_mysql_plan(
-        &self,
-        text: &str,
-        host: &dyn Host,
-    ) -> Option<(String, Vec<Parameter>)> {
-        let (shape, values) = lift_literals(text)?;
-        let parameters: Vec<_> = values.into_iter().map(Parameter::from).collect();
-        let request = Request::new(&shape, &parameters, host);
-        // The statement as it was written reports any error.
-        let Ok(Command::Data(data)) = self.source().command(request, &self.settings.path) else {
-            return None;
-        };
-        self.planned(request, data)
-            .ok()?
-            .fits_all_values
-            .then_some((shape, parameters))
-    }
-
     /// A plan from the cache, which may be out of date, or a new one.
-    pub(super) fn planned(&self, request: Request<'_>, data: Data) -> Result<Arc<Prepared>> {
+    pub(in crate::session) fn planned(
+        &self,
+        request: Request<'_>,
+        data: Data,
+    ) -> Result<Arc<Prepared>> {
         match data {
             Data::Planned(prepared) => Ok(prepared),
             parsed @ Data::Parsed(_) => self.current_plan(request, parsed),

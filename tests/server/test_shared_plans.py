@@ -1,0 +1,94 @@
+"""Statements that differ only in their literals share a plan, and still get their own answers."""
+
+import datetime as dt
+import uuid
+from decimal import Decimal
+
+import psycopg
+import psycopg2
+import pytest
+
+ROWS = 3000
+DAY = dt.date(2024, 1, 1)
+FILL = f"""
+    CREATE EXTENSION pg_stat_statements;
+    CREATE TABLE orders (id int PRIMARY KEY, customer int, email text UNIQUE, day date, total numeric, token uuid);
+    CREATE INDEX ON orders (customer, day);
+    CREATE INDEX ON orders (token);
+    CREATE TABLE customers (id int PRIMARY KEY, name text);
+    INSERT INTO orders
+        SELECT n, n % 500, n || '@example.com', date '{DAY}' + n % 90, n / 4.0, lpad(to_hex(n), 32, '0')::uuid
+        FROM generate_series(1, {ROWS}) n;
+    INSERT INTO customers SELECT n, 'name ' || n FROM generate_series(0, 499) n;
+"""
+STATEMENTS = {
+    "SELECT id FROM orders WHERE email = %s LIMIT 21": lambda n: [f"{n}@example.com"],
+    "SELECT id FROM orders WHERE token = %s::uuid": lambda n: [str(uuid.UUID(int=n))],
+    "SELECT id, 7 FROM orders WHERE customer = %s AND day >= %s ORDER BY 2, 1 DESC": lambda n: [
+        n,
+        DAY + dt.timedelta(n),
+    ],
+    "SELECT id %% 2, count(*) FROM orders WHERE id BETWEEN %s AND %s GROUP BY id %% 2 ORDER BY 1": lambda n: [n, 2 * n],
+    "SELECT DISTINCT customer FROM orders WHERE email IN (%s, %s) ORDER BY 1": lambda n: [f"{n}@example.com", "x"],
+    "SELECT name, total FROM orders o JOIN customers c ON c.id = customer WHERE o.id = %s": lambda n: [n],
+    "SELECT total + %s FROM orders WHERE id = %s AND total > %s": lambda n: [Decimal(n) / 8 + Decimal("0.0"), n, 0.5],
+}
+
+
+@pytest.fixture(scope="module")
+def cursor(served_module):
+    with served_module.connect() as admin:
+        admin.execute(FILL)
+        connection = psycopg2.connect(admin.info.dsn, password=admin.info.password)
+    connection.autocommit = True
+    yield connection.cursor()
+    connection.close()
+
+
+def plans_made(cursor) -> int:
+    cursor.execute("SELECT sum(plans) FROM pg_stat_statements WHERE query LIKE '%orders%'")
+    return cursor.fetchone()[0]
+
+
+@pytest.mark.parametrize("statement", STATEMENTS)
+def test_a_short_query_is_planned_once_for_all_its_literals(served_module, cursor, statement):
+    cursor.execute("SELECT pg_stat_statements_reset()")
+    answers = {}
+    for n in range(1, 31):
+        cursor.execute(statement, STATEMENTS[statement](n))
+        answers[cursor.query.decode()] = cursor.fetchall()
+    assert plans_made(cursor) <= 3
+    assert any(answers.values())
+    for text, rows in answers.items():
+        assert rows == served_module.db.sql(text).to_list(), text
+
+
+def test_a_change_with_decimals_and_dates_is_planned_once(cursor):
+    cursor.execute("SELECT pg_stat_statements_reset(); BEGIN")
+    for n in range(1, 31):
+        values = [Decimal(f"{n}.25"), DAY - dt.timedelta(n), f"{n}@example.com"]
+        cursor.execute("UPDATE orders SET total = total - %s, day = %s WHERE email = %s RETURNING total, day", values)
+        assert cursor.fetchall() == [(Decimal(n) / 4 - values[0], values[1])]
+    cursor.execute("ROLLBACK")
+    assert plans_made(cursor) <= 3
+
+
+def test_a_literal_stays_where_an_index_needs_it(connection):
+    connection.execute("CREATE EXTENSION pg_stat_statements; CREATE TABLE wide (id int PRIMARY KEY, filler text)")
+    connection.execute("INSERT INTO wide SELECT n, repeat('x', 100) FROM generate_series(1, 60000) n")
+    connection.execute("CREATE INDEX by_rest ON wide ((id % 20000))")
+    for rest in (1, 2, 3):
+        found = connection.execute(f"SELECT id FROM wide WHERE id % 20000 = {rest} ORDER BY id").fetchall()
+        assert found == [(rest,), (rest + 20000,), (rest + 40000,)]
+    used = connection.execute("SELECT idx_scan FROM pg_stat_user_indexes WHERE indexrelname = 'by_rest'")
+    assert used.fetchone() == (3,)
+
+
+def test_a_new_statement_with_literals_reports_lost_temporary_tables(served, connection):
+    connection.execute("CREATE TABLE t (id int PRIMARY KEY)")
+    served.db.snapshot("before")
+    connection.execute("CREATE TEMP TABLE t (id int PRIMARY KEY)")
+    served.db.backtrack(to="before")
+    with pytest.raises(psycopg.OperationalError, match="lost its temporary objects"):
+        connection.execute("INSERT INTO t VALUES (1)")
+    assert served.db.sql("TABLE t").to_list() == []
