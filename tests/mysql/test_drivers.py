@@ -182,6 +182,27 @@ def test_short_statements_with_literals_share_their_plans(served):
     assert max(plans for (plans,) in served.db.sql("SELECT plans FROM pg_stat_statements")) <= 5
 
 
+def test_literals_keep_their_meaning_where_a_parameter_would_have_another(served):
+    with served.connect() as connection:
+        ask(
+            connection,
+            "create table t (id int primary key, price decimal(12, 2), day date, words text, fulltext (words))",
+        )
+        ask(connection, "insert into t values (0, 0, '2024-01-01', 'dog'), (1, 0, '2024-01-02', 'dog dog dog')")
+        ask(connection, "insert into t (id, words) values (2, 'cat'), (3, 'cow'), (4, 'hen')")
+        cursor = connection.cursor()
+        cursor.execute("select id from t where match (words) against ('dog') > 0 limit 1")
+        assert cursor.fetchall() == ((1,),)
+
+        cursor.execute("update t set price = (id + 0.5) / 3 * 10000 where id = 0")
+        cursor.execute("select price from t where day < '2024-01-02'")
+        assert cursor.fetchall() == ((Decimal("1666.67"),),)
+
+        assert cursor.execute("delete from t where id = 1 and day < '2024-01-02'") == 0
+        with pytest.raises(pymysql.MySQLError, match="1525"):
+            cursor.execute("delete from t where id = 1 and day < '2024-13-45'")
+
+
 @needs_mysql
 @pytest.mark.parametrize("compression", ["uncompressed", "zlib"])
 def test_the_shell_runs_a_script(served, compression):

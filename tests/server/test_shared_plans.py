@@ -73,15 +73,34 @@ def test_a_change_with_decimals_and_dates_is_planned_once(cursor):
     assert plans_made(cursor) <= 3
 
 
-def test_a_literal_stays_where_an_index_needs_it(connection):
+@pytest.mark.parametrize("end", ["ORDER BY id", "LIMIT 3"])
+def test_a_literal_stays_where_an_index_needs_it(connection, end):
     connection.execute("CREATE EXTENSION pg_stat_statements; CREATE TABLE wide (id int PRIMARY KEY, filler text)")
     connection.execute("INSERT INTO wide SELECT n, repeat('x', 100) FROM generate_series(1, 60000) n")
     connection.execute("CREATE INDEX by_rest ON wide ((id % 20000))")
     for rest in (1, 2, 3):
-        found = connection.execute(f"SELECT id FROM wide WHERE id % 20000 = {rest} ORDER BY id").fetchall()
+        found = connection.execute(f"SELECT id FROM wide WHERE id % 20000 = {rest} {end}").fetchall()
         assert found == [(rest,), (rest + 20000,), (rest + 40000,)]
     used = connection.execute("SELECT idx_scan FROM pg_stat_user_indexes WHERE indexrelname = 'by_rest'")
     assert used.fetchone() == (3,)
+
+
+def test_a_string_is_read_as_each_type_that_it_meets(connection):
+    connection.execute(
+        "CREATE TABLE t AS SELECT true AS open, date '2024-01-01' AS d, timestamp '2024-01-05 06:00' AS ts"
+    )
+    assert connection.execute("SELECT * FROM t WHERE open AND '2024-01-05 12:00' BETWEEN d AND ts").fetchall() == []
+
+
+def test_one_costly_value_does_not_end_the_sharing_of_a_plan(connection):
+    connection.execute("CREATE EXTENSION pg_stat_statements")
+    connection.execute("CREATE TABLE t AS SELECT n, greatest(201 - n, 0) AS k FROM generate_series(1, 70000) n")
+    connection.execute("CREATE INDEX ON t (k)")
+    connection.execute("SELECT sum(n) FROM t WHERE k = 0")
+    for k in range(1, 201):
+        assert connection.execute(f"SELECT sum(n) FROM t WHERE k = {k}").fetchone() == (201 - k,)
+    (plans,) = connection.execute("SELECT plans FROM pg_stat_statements WHERE query LIKE 'SELECT sum%'").fetchone()
+    assert 50 < plans < 100
 
 
 def test_a_new_statement_with_literals_reports_lost_temporary_tables(served, connection):

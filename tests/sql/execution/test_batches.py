@@ -309,6 +309,7 @@ CORRELATED = [
     "(SELECT f.name FROM {rows} ORDER BY f.day DESC, f.id LIMIT 1)",
     "(SELECT f.id FROM {rows} ORDER BY f.id DESC LIMIT 1)",
     "(SELECT count(*) + sum(f.price) FROM {rows} AND f.id < m.id * 3)",
+    "(SELECT f.id FROM {rows} AND f.id < m.id * 3 ORDER BY f.id DESC LIMIT 1)",
     "(SELECT string_agg(f.code, '') FROM {rows})",
     "ARRAY(SELECT f.any_scale FROM {rows} AND f.flag)",
     "m.code NOT IN (SELECT f.code FROM {rows})",
@@ -357,6 +358,21 @@ def test_a_hash_table_for_a_correlated_subquery_adds_no_error(db, value):
     query = f"WITH {shared} SELECT {value} FROM medium m WHERE id < 99 AND k <> 7"
     expected = answer(db, query, batch_execution="off", parallel_query="off")
     assert answer(db, query, batch_execution="force", parallel_query="off") == expected is not None
+
+
+@pytest.mark.parametrize("end", ["", "ORDER BY f.wide", "ORDER BY f.wide DESC LIMIT 2"])
+def test_a_hash_table_keeps_the_order_of_an_index_whose_range_depends_on_the_outer_row(db, end):
+    query = f"SELECT ARRAY(SELECT f.id FROM facts f WHERE f.k = m.k AND f.wide < m.wide {end}) FROM medium m"
+    with session_of(db, access_paths="force") as session:
+        session.sql("BEGIN")
+        session.sql("CREATE INDEX by_wide ON facts (wide)")
+        plan = "\n".join(line for (line,) in session.sql(f"EXPLAIN ANALYZE {query}"))
+        assert "by_wide" in plan
+        assert "Rows Hashed" in plan
+        found = session.sql(query).to_list()
+        session.sql("SET aurora_batch_execution = off")
+        assert found == session.sql(query).to_list()
+        session.sql("ROLLBACK")
 
 
 def test_a_correlated_subquery_goes_on_without_a_hash_table_that_does_not_fit(db):

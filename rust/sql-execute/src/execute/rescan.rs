@@ -19,7 +19,7 @@ use super::operator::{Node, Operator, is_constant, output_slots};
 use super::parallel_query::key_filter::KeyFilter;
 use super::rows::Reservation;
 use crate::error::is_data_exception;
-use crate::plan::{Expr, Plan, Slot};
+use crate::plan::{Expr, Plan, Rescan, Slot};
 use crate::settings::BatchMode;
 
 /// Building the table costs about as much as so many runs by rows.
@@ -38,19 +38,19 @@ pub(super) struct Search<'p> {
     conditions: Vec<&'p Expr>,
     /// Each pair has a value of the outer row, and the key that must equal it.
     keys: Vec<(&'p Expr, &'p Expr)>,
-    /// For a scan, the expected rows of its table.
-    table_rows: Option<f64>,
+    /// `None` for a filter.
+    scan: Option<&'p Rescan>,
 }
 
 impl<'p> Search<'p> {
     /// `None` if a hash table cannot serve the operator.
     pub fn of(run: &Run, plan: &'p Plan) -> Option<Search<'p>> {
-        let (rows, conditions, table_rows): (_, Vec<_>, _) = match plan {
+        let (rows, conditions, scan): (_, Vec<_>, _) = match plan {
             _ if run.settings.batch_mode == BatchMode::Off => return None,
             Plan::Scan(scan) if run.read_locks_of(scan).is_none() => {
-                let rescan = scan.rescan.as_ref()?;
+                let rescan = scan.rescan.as_deref()?;
                 let tested = rescan.tested.iter().map(|at| &scan.conditions[*at]);
-                (&rescan.rows, tested.collect(), Some(rescan.table_rows))
+                (&rescan.rows, tested.collect(), Some(rescan))
             }
             Plan::Filter { input, conditions } if is_repeatable(run, input, conditions) => {
                 (&**input, conditions.iter().collect(), None)
@@ -68,7 +68,7 @@ impl<'p> Search<'p> {
             slots,
             conditions,
             keys,
-            table_rows,
+            scan,
         })
     }
 }
@@ -136,12 +136,13 @@ struct Spent {
     /// In whole runs by rows.
     runs: f64,
     rejected: u64,
-    /// The part of `rejected` from a run that has not reached its end.
+    /// The part of `rejected` from a run that has read only some of the rows.
     unfinished: u64,
+    opened: u64,
 }
 
 enum State<'p> {
-    Counting(Spent),
+    Counting,
     Hashed(Table<'p>),
     /// The table could not be built.
     Plain,
@@ -152,6 +153,7 @@ pub(super) struct HashedRuns<'p> {
     plain: Box<dyn Operator<'p> + 'p>,
     search: Search<'p>,
     state: State<'p>,
+    spent: Spent,
     /// Whether the last plain run was a parallel query.
     is_pushed: bool,
     /// The positions in the table that this run has still to try. `None` in a plain run.
@@ -164,7 +166,8 @@ impl<'p> HashedRuns<'p> {
         HashedRuns {
             plain,
             search,
-            state: State::Counting(Spent::default()),
+            state: State::Counting,
+            spent: Spent::default(),
             is_pushed: false,
             positions: None,
             key: Vec::new(),
@@ -172,12 +175,12 @@ impl<'p> HashedRuns<'p> {
     }
 
     fn build_if_due(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
-        let State::Counting(spent) = &mut self.state else {
+        let (State::Counting, spent) = (&self.state, &mut self.spent) else {
             return Ok(());
         };
         // A filter counts only whole runs. Its input has then raised no error, and a `WITH` query could not raise one twice.
-        if let Some(table_rows) = self.search.table_rows {
-            spent.runs += std::mem::take(&mut spent.unfinished) as f64 / table_rows.max(1.0);
+        if let Some(scan) = self.search.scan {
+            spent.runs += std::mem::take(&mut spent.unfinished) as f64 / scan.table_rows.max(1.0);
         }
         let is_due = match env.run.settings.batch_mode {
             BatchMode::Force => spent.runs > 0.0,
@@ -205,18 +208,26 @@ impl<'p> HashedRuns<'p> {
             computed => computed?,
         }
         let positions = table.index.positions(table.index.number(&self.key));
-        // A parallel query is faster for a key that much of the table has.
-        let cost = positions.len() as f64 * f64::from(PUSHED_RUNS);
-        let is_common = self.is_pushed && self.search.table_rows.is_some_and(|rows| cost > rows);
-        Ok((!is_common).then_some(positions))
+        Ok((positions.len() as f64 <= self.matches_max()).then_some(positions))
+    }
+
+    /// With more rows of its key to try, a plain run is expected to be faster.
+    fn matches_max(&self) -> f64 {
+        match self.search.scan {
+            Some(scan) if self.is_pushed => scan.table_rows / f64::from(PUSHED_RUNS),
+            Some(scan) if !scan.has_fixed_ranges => {
+                self.spent.rejected as f64 / self.spent.opened as f64
+            }
+            _ => f64::INFINITY,
+        }
     }
 
     /// Counts a step of a plain run, which has rejected so many rows.
     fn count(&mut self, rejected: u64, has_ended: bool) {
-        if let (State::Counting(spent), false) = (&mut self.state, self.is_pushed) {
+        if let (State::Counting, false, spent) = (&self.state, self.is_pushed, &mut self.spent) {
             spent.rejected += rejected;
             spent.unfinished += rejected;
-            if has_ended {
+            if has_ended && self.search.scan.is_none_or(|scan| scan.has_fixed_ranges) {
                 (spent.runs, spent.unfinished) = (spent.runs + 1.0, 0);
             }
         }
@@ -235,10 +246,10 @@ impl<'p> Operator<'p> for HashedRuns<'p> {
             return Ok(());
         }
         self.plain.open_filtered(env, filters)?;
-        self.is_pushed =
-            self.search.table_rows.is_some() && self.plain.supply(env.run) != Supply::Rows;
-        if let (State::Counting(spent), true) = (&mut self.state, self.is_pushed) {
-            spent.runs += 1.0 / f64::from(PUSHED_RUNS);
+        self.is_pushed = self.search.scan.is_some() && self.plain.supply(env.run) != Supply::Rows;
+        if let State::Counting = self.state {
+            self.spent.opened += 1;
+            self.spent.runs += f64::from(self.is_pushed) / f64::from(PUSHED_RUNS);
         }
         Ok(())
     }

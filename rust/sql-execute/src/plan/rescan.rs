@@ -11,6 +11,8 @@ pub struct Rescan {
     pub tested: Vec<usize>,
     /// The expected number of rows in the table.
     pub table_rows: f64,
+    /// Whether each run reads all those rows. Otherwise its ranges depend on the outer row, as for `id < outer.id`.
+    pub has_fixed_ranges: bool,
 }
 
 impl Expr {

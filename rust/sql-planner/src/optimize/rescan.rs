@@ -4,17 +4,30 @@ use aurora_datum::Result;
 
 use crate::catalog::AccessPaths;
 use crate::optimize::Optimizer;
-use crate::plan::{Expr, Plan, Rescan, Scan, SlotSet};
+use crate::plan::{Access, Expr, Plan, Range, Rescan, Scan, Search, SlotSet};
 
 /// With fewer distinct keys, a scan in batches is about as fast as taking the matches one by one.
 const KEYS_MIN: f64 = 10.0;
 
-/// Whether every run reads the same part of the table, in the same order.
-fn has_fixed_access(scan: &Scan) -> bool {
-    let mut values = scan.access.exprs().chain(&scan.gate);
-    scan.access.nearest.is_none()
-        && scan.access.probes.is_none()
-        && values.all(|value| value.slots().is_empty() && !value.has_subquery())
+fn is_fixed(value: &Expr) -> bool {
+    value.slots().is_empty() && !value.has_subquery()
+}
+
+/// An access that covers the rows of all runs, in the order in which each run reads its own.
+fn widened(access: &Access) -> Option<Access> {
+    let ([search], []) = (&access.searches[..], &access.reordered[..]) else {
+        return None;
+    };
+    let whole = Search {
+        index: search.index.clone(),
+        ranges: vec![Range::default()],
+    };
+    Some(Access {
+        searches: vec![whole],
+        ordered: access.ordered,
+        reverse: access.reverse,
+        ..Access::default()
+    })
 }
 
 impl Optimizer<'_> {
@@ -24,14 +37,21 @@ impl Optimizer<'_> {
         scan: &Scan,
         needed: &SlotSet,
     ) -> Result<Option<Box<Rescan>>> {
-        if self.is_simple || self.access_paths == AccessPaths::Off || !has_fixed_access(scan) {
+        let access = &scan.access;
+        if self.is_simple
+            || self.access_paths == AccessPaths::Off
+            || access.nearest.is_some()
+            || access.probes.is_some()
+        {
             return Ok(None);
         }
         let own: SlotSet = scan.columns.iter().map(|(_, slot)| *slot).collect();
-        let keys = (scan.conditions.iter()).filter_map(|of| of.as_outer_key(&own));
+        let unserved = (0..scan.conditions.len()).filter(|at| !access.conditions.contains(at));
+        let keys = unserved.filter_map(|at| scan.conditions[at].as_outer_key(&own));
         let distinct = keys.map(|(_, key)| self.distinct(key));
         if distinct.product::<f64>() < KEYS_MIN
             || !scan.conditions.iter().all(Expr::depends_only_on_slots)
+            || !scan.gate.iter().all(is_fixed)
         {
             return Ok(None);
         }
@@ -47,9 +67,18 @@ impl Optimizer<'_> {
             .iter()
             .map(|at| scan.conditions[*at].clone())
             .collect();
-        all.access.conditions = (scan.access.conditions.iter())
-            .filter_map(|at| fixed.binary_search(at).ok())
-            .collect();
+        let has_fixed_ranges = access.exprs().all(is_fixed);
+        if has_fixed_ranges {
+            let positions = access
+                .conditions
+                .iter()
+                .filter_map(|at| fixed.binary_search(at).ok());
+            all.access.conditions = positions.collect();
+        } else if let Some(whole) = widened(access) {
+            all.access = whole;
+        } else {
+            return Ok(None);
+        }
         (all.reads_first, all.rows) = (None, table_rows * self.share(&all.conditions));
         let mut needed = needed.clone();
         for at in &tested {
@@ -59,6 +88,7 @@ impl Optimizer<'_> {
             rows: Plan::Scan(Box::new(all)),
             tested,
             table_rows,
+            has_fixed_ranges,
         });
         self.prune(&mut rescan.rows, needed)?;
         Ok(Some(rescan))

@@ -148,6 +148,14 @@ fn has_one_use((before, rest): (&str, &str), is_in_list: bool) -> bool {
         }
         after = rest.trim_ascii_start();
     }
+    // These compare their left side with several values, whose types may differ.
+    let word = &after[..after.bytes().take_while(u8::is_ascii_alphabetic).count()];
+    if ["between", "in", "not"]
+        .iter()
+        .any(|own| own.eq_ignore_ascii_case(word))
+    {
+        return false;
+    }
     let after = after.bytes().next().unwrap_or(b';');
     let is_operand = ["=", "<", ">", "<=", ">=", "<>", "!=", "between", "and"]
         .iter()
@@ -213,6 +221,11 @@ mod tests {
         check(
             "UPDATE t SET a = a - {1.5} WHERE b ->> 'k' = {'v'} AND c @> 'w' AND d = 'it''s' AND e = 'a' || 'b'",
         );
+    }
+
+    #[test]
+    fn a_string_that_is_compared_twice_stays() {
+        check("SELECT a FROM t WHERE b = {1} AND 'x' BETWEEN c AND d AND 'y' NOT IN (c, d)");
     }
 
     #[test]

@@ -13,7 +13,7 @@ use sqlparser::ast;
 use super::explain;
 use super::measuring::Planning;
 use super::request::{Request, data_statement};
-use super::sharing::is_shareable;
+use super::sharing::Sharing;
 use super::usable_indexes::{WithUsableIndexes, incomplete_indexes};
 use crate::bind::{Namespace, bind, bind_embedded};
 use crate::catalog::routines::HostFunctions;
@@ -31,8 +31,7 @@ pub(super) struct Prepared {
     pub statement: Arc<Statement>,
     /// With the column of its result.
     pub explain: Option<Box<(Explained, OutputColumn)>>,
-    /// See [`is_shareable`].
-    pub is_shareable: bool,
+    pub sharing: Sharing,
     /// Table ids and versions are reused on another branch.
     branch: u64,
     /// Identifies the uncommitted changes of objects that the plan has seen.
@@ -111,7 +110,7 @@ impl Prepared {
                 ended,
                 time: ended - began,
             }),
-            is_shareable: is_shareable(&statement, &assumptions, path.dialect),
+            sharing: Sharing::of(&statement, &assumptions, path.dialect),
             explain,
             branch,
             host_version,
@@ -133,7 +132,7 @@ impl Prepared {
             statement,
             explain: None,
             host_version: 0,
-            is_shareable: false,
+            sharing: Sharing::default(),
             branch: cluster.engine().branch(),
             objects_stamp: match txn {
                 Some(txn) => ObjectEdits::of(txn, waiter)?.map_or(0, |edits| edits.stamp()),

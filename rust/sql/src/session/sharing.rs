@@ -1,6 +1,8 @@
 //! Lets statements that differ only in their literals share a plan, where planning would be much of their cost.
 
-use aurora_datum::Type;
+use std::sync::atomic::{AtomicU8, Ordering};
+
+use aurora_datum::{Context, Datum, Type};
 
 use super::connection::Session;
 use super::planning::{Command, Data};
@@ -9,6 +11,9 @@ use crate::execute::Host;
 use crate::optimize::Assumptions;
 use crate::plan::{Action, Expr, ExprKind, Plan, Statement};
 use crate::syntax::{self, Dialect, Lifted};
+
+/// A plan that cannot be shared is checked again after so many statements, because it may have been made for a rare value.
+const REFUSALS_PER_CHECK: u8 = 64;
 
 /// A statement with parameters in place of its literals.
 pub(super) type Shape = (String, Vec<Parameter>);
@@ -23,10 +28,10 @@ impl Session {
         let (shape, parameters) = shape_of(syntax::lift_literals(text)?);
         let request = Request::new(&shape, &parameters, host);
         let prepared = match self.data_of(request)? {
-            Data::Planned(prepared) => prepared,
-            parsed => {
+            Data::Planned(prepared) if !prepared.sharing.is_due() => prepared,
+            data => {
                 self.check_not_failed().ok()?;
-                self.plan_ahead(request, parsed).ok()?
+                self.plan_ahead(request, data).ok()?
             }
         };
         let is_valid = || request.values(&prepared.statement.parameters, &self.context()?);
@@ -35,16 +40,23 @@ impl Session {
             .any(|parameter| parameter.ty == Type::Unknown);
         // As a literal, '14' takes its unit from a type such as `interval year to month`. As a parameter it is seconds.
         let has_interval = prepared.statement.parameters.contains(&Type::Interval);
-        (prepared.is_shareable && (!has_strings || !has_interval && is_valid().is_ok()))
-            .then_some((shape, parameters))
+        (prepared.sharing.allows(&parameters)
+            && (!has_strings || !has_interval && is_valid().is_ok()))
+        .then_some((shape, parameters))
     }
 
     /// The same in MySQL's dialect.
     pub(super) fn with_shared_mysql_plan(&self, text: &str, host: &dyn Host) -> Option<Shape> {
         let (shape, parameters) = shape_of(syntax::mysql::lift_literals(text)?);
         let request = Request::new(&shape, &parameters, host);
-        let prepared = self.planned(request, self.data_of(request)?).ok()?;
-        prepared.is_shareable.then_some((shape, parameters))
+        let prepared = match self.data_of(request)? {
+            Data::Planned(prepared) if !prepared.sharing.is_due() => prepared,
+            data => self.current_plan(request, data).ok()?,
+        };
+        prepared
+            .sharing
+            .allows(&parameters)
+            .then_some((shape, parameters))
     }
 
     /// The statement as it was written reports any error. So this must not admit it, which reports some errors only once.
@@ -58,33 +70,112 @@ impl Session {
 
 /// Whether a plan with parameters may serve a statement that has literals in their places.
 ///
-/// A costly plan may not. Planning is little of its cost, and the planner can do more with a literal, such as match the
-/// expression of an index.
-pub(super) fn is_shareable(
-    statement: &Statement,
-    assumptions: &Assumptions,
-    dialect: Dialect,
-) -> bool {
-    let plan = match &statement.action {
-        Action::Query(query) => &query.plan,
-        Action::Change(change) => &change.source.plan,
-    };
-    // The estimate leaves out the plans of subqueries.
-    let is_estimated = statement.shared.is_empty() && !plan.contains(&Expr::has_subquery);
-    let is_cheap = assumptions.is_cheap
-        && !statement.tables.is_empty()
-        && (dialect == Dialect::Postgres || !plan.contains(&converts_text));
-    statement.procedure.is_some() || is_estimated && (is_cheap || reads_only_keys(statement, plan))
+/// A costly plan may not. Planning is little of its cost, and the planner can do more with a literal.
+#[derive(Default)]
+pub(super) struct Sharing {
+    is_allowed: bool,
+    /// In MySQL's dialect, the text parameters that conditions read as another type, each with that type.
+    converted: Vec<(usize, Type)>,
+    refusals: AtomicU8,
 }
 
-/// MySQL reads a text as a date or a number by other rules if it is a literal. An invalid date is then an error.
-fn converts_text(expr: &Expr) -> bool {
-    let mut has_text = false;
-    expr.each_operand(&mut |operand| {
-        has_text |= matches!(operand.kind, ExprKind::Parameter(_)) && operand.ty == Type::Text;
+impl Sharing {
+    pub fn of(statement: &Statement, assumptions: &Assumptions, dialect: Dialect) -> Sharing {
+        let plan = match &statement.action {
+            Action::Query(query) => &query.plan,
+            Action::Change(change) => &change.source.plan,
+        };
+        let (mut conditions, mut converted) = (Vec::new(), Vec::new());
+        plan.walk(&mut |part| {
+            if let Plan::Scan(_) | Plan::Filter { .. } | Plan::Join(_) = part {
+                conditions.extend(part.exprs());
+            }
+        });
+        if dialect != Dialect::Postgres {
+            conditions
+                .iter()
+                .for_each(|of| add_converted(of, &mut converted));
+        }
+        // The estimate leaves out the plans of subqueries.
+        let is_estimated = statement.shared.is_empty() && !plan.contains(&Expr::has_subquery);
+        let is_cheap = || {
+            assumptions.is_cheap
+                && !statement.tables.is_empty()
+                && !conditions.iter().any(|of| of.contains(&may_match_index))
+        };
+        Sharing {
+            is_allowed: statement.procedure.is_some()
+                || is_estimated && (reads_only_keys(statement, plan) || is_cheap()),
+            converted,
+            refusals: AtomicU8::new(0),
+        }
+    }
+
+    #[inline]
+    fn is_due(&self) -> bool {
+        !self.is_allowed
+            && self.refusals.fetch_add(1, Ordering::Relaxed) % REFUSALS_PER_CHECK
+                == REFUSALS_PER_CHECK - 1
+    }
+
+    #[inline]
+    fn allows(&self, parameters: &[Parameter]) -> bool {
+        let is_plain =
+            |&(index, ty): &(usize, Type)| match parameters.get(index).map(|of| &of.value) {
+                Some(Datum::Text(text)) => converts_like_literal(text, ty),
+                _ => false,
+            };
+        self.is_allowed && self.converted.iter().all(is_plain)
+    }
+}
+
+/// Whether it is like `substr(code, 1, $1)`, which an index could have if the parameter were a literal. Under a limit, the
+/// plan without that index may still look cheap.
+fn may_match_index(expr: &Expr) -> bool {
+    use ExprKind as E;
+    let is_test = matches!(
+        expr.kind,
+        E::Compare(..) | E::CompareArray(..) | E::Same(..) | E::And(_) | E::Or(_) | E::Not(_)
+    );
+    !is_test
+        && expr.contains(&|part| matches!(part.kind, E::Parameter(_)))
+        && !expr.slots().is_empty()
+}
+
+fn add_converted(expr: &Expr, converted: &mut Vec<(usize, Type)>) {
+    let keeps_text = expr.ty.element().unwrap_or(expr.ty).is_string()
+        || matches!(expr.ty, Type::Bool | Type::Bytea);
+    expr.each_operand(&mut |operand| match operand.kind {
+        ExprKind::Parameter(index) if operand.ty == Type::Text && !keeps_text => {
+            converted.push((index, expr.ty))
+        }
+        _ => crate::recurse(|| add_converted(operand, converted)),
     });
-    let keeps_text = expr.ty.is_string() || expr.ty.element().is_some_and(Type::is_string);
-    has_text && !keeps_text && !matches!(expr.ty, Type::Bool | Type::Bytea)
+}
+
+/// MySQL reads an unusual text by other rules if it is a literal. An invalid date is then an error, for example.
+fn converts_like_literal(text: &str, ty: Type) -> bool {
+    /// A float holds so many digits exactly.
+    const DIGITS_MAX: usize = 15;
+    let fits = |pattern: &str| {
+        let mut pairs = text.bytes().zip(pattern.bytes());
+        text.len() <= pattern.len()
+            && pairs.all(|(own, wanted)| own == wanted || own.is_ascii_digit() && wanted == b'0')
+    };
+    match ty {
+        Type::Date | Type::Timestamp | Type::TimestampTz => {
+            matches!(text.len(), 10 | 19 | 21..)
+                && fits("0000-00-00 00:00:00.000000")
+                && Datum::parse(&Context::default(), text, Type::Timestamp).is_ok()
+        }
+        Type::Int8 | Type::Numeric | Type::Float8 => {
+            text.len() <= DIGITS_MAX
+                && text
+                    .bytes()
+                    .all(|byte| byte.is_ascii_digit() || byte == b'.')
+        }
+        _ => false,
+    }
 }
 
 /// Whether a statement reads at most one table, and only by its whole primary key. It may insert into another.

@@ -12,8 +12,8 @@ const AFTER_OPERAND: [&str; 10] = [
 /// These begin clauses in which a literal may name a column, or decide its type.
 const LITERAL_WORDS: [&str; 4] = ["select", "group", "order", "having"];
 
-/// A literal is replaced only where it is a whole operand of a comparison, an assignment or a sum, or a whole value of an
-/// inserted row or an `IN`.
+/// A literal is replaced only where it is a whole operand of a comparison or an assignment, the last term of one, or a
+/// whole value of an inserted row or an `IN`.
 pub fn lift_literals(text: &str) -> Option<Lifted> {
     if text.len() > TEXT_BYTES_MAX {
         return None;
@@ -26,7 +26,7 @@ pub fn lift_literals(text: &str) -> Option<Lifted> {
         .into_iter()
         .find(|verb| is(before, verb))?;
     let (mut shape, mut values) = (String::with_capacity(text.len()), Vec::new());
-    let (mut copied, mut depth, mut list_depth) = (0, 0_usize, None);
+    let (mut copied, mut depth, mut list_depth, mut earlier) = (0, 0_usize, None, "");
     // The text of an expression in the select list is the name of its column, even within a subquery.
     let (mut is_in_columns, mut may_lift) = (verb == "select", verb != "select");
     while let Some((kind, place)) = tokens.next() {
@@ -35,14 +35,19 @@ pub fn lift_literals(text: &str) -> Option<Lifted> {
             .peek()
             .map_or(Some(";"), |(_, next)| text.get(next.clone()))?;
         let is_alone = || {
+            let has_sign = kind == Kind::Number && matches!(before, "+" | "-");
+            let start = if has_sign { earlier } else { before };
             let is_value =
-                list_depth == Some(depth) && matches!((before, after), ("(" | ",", "," | ")"));
-            let is_operand = is_any(before, &BEFORE_OPERAND)
-                || kind == Kind::Number && matches!(before, "+" | "-");
+                list_depth == Some(depth) && matches!((start, after), ("(" | ",", "," | ")"));
+            // A function or a division would need the scale of a decimal, which a parameter lacks.
+            let ends_sum = has_sign && depth == 0 && !(token.contains('.') && text.contains('/'));
+            let is_operand = is_any(start, &BEFORE_OPERAND) || ends_sum;
             may_lift && (is_value || is_operand && is_any(after, &AFTER_OPERAND))
         };
         let value = match kind {
             Kind::Placeholder => return None,
+            // A comparison with a constant makes a search of it, whose rows come in the order of their relevance.
+            Kind::Word if is(token, "against") => return None,
             Kind::Number if is_alone() => number(token),
             Kind::String if is_alone() => Some((
                 Datum::text(str::from_utf8(&unescaped(token.as_bytes())).ok()?),
@@ -71,7 +76,7 @@ pub fn lift_literals(text: &str) -> Option<Lifted> {
             may_lift =
                 !is_in_columns && is(token, "where") || may_lift && !is_any(token, &LITERAL_WORDS);
         }
-        before = token;
+        (earlier, before) = (before, token);
     }
     shape.push_str(&text[copied..]);
     (1..=LITERALS_MAX)

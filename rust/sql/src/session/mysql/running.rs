@@ -174,11 +174,7 @@ impl Session {
     }
 
     /// A plan from the cache, which may be out of date, or a new one.
-    pub(in crate::session) fn planned(
-        &self,
-        request: Request<'_>,
-        data: Data,
-    ) -> Result<Arc<Prepared>> {
+    pub(super) fn planned(&self, request: Request<'_>, data: Data) -> Result<Arc<Prepared>> {
         match data {
             Data::Planned(prepared) => Ok(prepared),
             parsed @ Data::Parsed(_) => self.current_plan(request, parsed),
@@ -186,7 +182,11 @@ impl Session {
     }
 
     /// A plan for the newest definitions. It leaves the snapshot of an open transaction alone.
-    pub(super) fn current_plan(&self, request: Request<'_>, data: Data) -> Result<Arc<Prepared>> {
+    pub(in crate::session) fn current_plan(
+        &self,
+        request: Request<'_>,
+        data: Data,
+    ) -> Result<Arc<Prepared>> {
         let (source, settings) = (self.source(), &self.settings);
         if let (Some(_), Some(txn)) = (&self.inner, self.begun()) {
             return Ok(source

@@ -1,0 +1,31 @@
+"""maturin's build backend, after it has made rustc's wrapper executable. A source distribution loses that permission."""
+
+import os
+from pathlib import Path
+
+from maturin import (
+    build_editable,
+    build_sdist,
+    build_wheel,
+    get_requires_for_build_editable,
+    get_requires_for_build_sdist,
+    get_requires_for_build_wheel,
+    prepare_metadata_for_build_editable,
+    prepare_metadata_for_build_wheel,
+)
+
+__all__ = [
+    "build_editable",
+    "build_sdist",
+    "build_wheel",
+    "get_requires_for_build_editable",
+    "get_requires_for_build_sdist",
+    "get_requires_for_build_wheel",
+    "prepare_metadata_for_build_editable",
+    "prepare_metadata_for_build_wheel",
+]
+
+_WRAPPER = Path(__file__).with_name("rustc_with_profile.sh")
+if not os.access(_WRAPPER, os.X_OK):
+    _WRAPPER.chmod(0o755)
+os.environ["MATURIN_NO_MISSING_BUILD_BACKEND_WARNING"] = "1"
