@@ -1,12 +1,18 @@
 """Statements that differ only in their literals share a plan, and still get their own answers."""
 
 import datetime as dt
+import functools
 import uuid
 from decimal import Decimal
 
 import psycopg
 import psycopg2
 import pytest
+
+import aurora_engine as au
+from tests.sql import access_generator, case_files, generator, postgres
+from tests.sql.language import test_generated
+from tests.support import count
 
 ROWS = 3000
 DAY = dt.date(2024, 1, 1)
@@ -61,6 +67,22 @@ def test_a_short_query_is_planned_once_for_all_its_literals(served_module, curso
     assert any(answers.values())
     for text, rows in answers.items():
         assert rows == served_module.db.sql(text).to_list(), text
+
+
+@pytest.mark.parametrize("seed", range(int(count(quick=1, full=12))))
+@pytest.mark.parametrize(
+    "script",
+    [generator.script, lambda seed, n: access_generator.PostgresStatements(seed).script(n)],
+    ids=["any", "indexed"],
+)
+def test_generated_statements_get_the_answers_of_the_library_which_keeps_their_literals(connection, script, seed):
+    connection.prepare_threshold = None
+    with au.open(memory=True) as db, db.sql_session() as session:
+        engines = {
+            "library": functools.partial(case_files.ask_engine, session),
+            "server": postgres.Session(connection).ask,
+        }
+        test_generated.compare(engines, script(seed, 100), test_generated.EXPECTED_ERRORS)
 
 
 def test_a_change_with_decimals_and_dates_is_planned_once(cursor):
