@@ -85,6 +85,30 @@ def test_generated_statements_get_the_answers_of_the_library_which_keeps_their_l
         test_generated.compare(engines, script(seed, 100), test_generated.EXPECTED_ERRORS)
 
 
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "SELECT -id, id FROM orders WHERE id < 5 ORDER BY (SELECT 1 WHERE id > 0), 1",
+        "SELECT -id AS where, id FROM orders WHERE id < 5 GROUP BY id ORDER BY count(*) FILTER (WHERE id > 0), 1",
+        "SELECT DISTINCT ON ((SELECT 1 WHERE id > 0), 2) 7, id % 2 FROM orders WHERE id < 5",
+        "SELECT id FROM orders WHERE id IN (SELECT -id + 9 FROM orders WHERE id < 5 ORDER BY 1 LIMIT 1) AND id > 2",
+        "SELECT email FROM orders WHERE id < 9 AND email <> 'it''s' AND email < '3' || '@' ORDER BY 1 OFFSET 1",
+        "SELECT id FROM orders WHERE id = 4 AND to_jsonb(orders) ->> 'id' = '4' AND to_jsonb(orders) @> '{}'",
+        "SELECT total * 1.50, -0.0, 12345678901234567890123456789012.5 FROM orders WHERE id = 3",
+    ],
+)
+def test_literals_that_name_a_column_or_belong_to_an_expression_keep_their_meaning(served_module, cursor, statement):
+    cursor.execute(statement)
+    assert repr(cursor.fetchall()) == repr(served_module.db.sql(statement).to_list()) != "[]"
+
+
+def test_the_condition_of_a_conflict_still_names_its_partial_index(connection):
+    connection.execute("CREATE TABLE t (a int, b int, n int); CREATE UNIQUE INDEX ON t ((a % 2)) WHERE b = 3")
+    for a in (1, 3, 5):
+        connection.execute(f"INSERT INTO t VALUES ({a}, 3, 0) ON CONFLICT ((a % 2)) WHERE b = 3 DO UPDATE SET n = {a}")
+    assert connection.execute("TABLE t").fetchall() == [(1, 3, 5)]
+
+
 def test_a_change_with_decimals_and_dates_is_planned_once(cursor):
     cursor.execute("SELECT pg_stat_statements_reset(); BEGIN")
     for n in range(1, 31):
