@@ -18,6 +18,8 @@ export PYO3_PYTHON := $(CURDIR)/$(PY)
 export PROTOC := $(CURDIR)/$(VENV)/bin/python-grpc-tools-protoc
 # The extension module takes libpython's symbols from the interpreter that loads it.
 export PYO3_BUILD_EXTENSION_MODULE := 1
+# pyproject.toml reaches maturin through tools/build_backend.py.
+export MATURIN_NO_MISSING_BUILD_BACKEND_WARNING := 1
 
 # The first Python on PATH that is new enough; `make PYTHON=/path/to/python setup` names another.
 PYTHON ?= $(shell for p in python3 python3.14 python3.13 python3.12 python3.11; do \
@@ -58,7 +60,7 @@ SEEDS ?= 200
 SEEDS_BEYOND ?= 60
 endif
 
-RUST_SOURCES := $(shell find rust -name '*.rs' -o -name Cargo.toml) Cargo.toml Cargo.lock
+RUST_SOURCES := $(shell find rust -name '*.rs' -o -name Cargo.toml) Cargo.toml Cargo.lock $(wildcard tools/profiles/*)
 EXTENSION := python/aurora_engine/_engine.abi3.so
 # Naming any test makes cargo resolve features as `make build` does, so nothing is compiled a second time.
 AS_IN_TESTS := --workspace --test scale
@@ -234,6 +236,20 @@ fmt: $(VENV)/.dev ## Format Rust and Python
 	$(PY) -m ruff check --fix-only $(PYTHON_PATHS)
 	$(PY) -m ruff format $(PYTHON_PATHS)
 
+PROFILE = tools/profiles/rustc-$(word 2,$(shell rustc --version)).profdata.gz
+LLVM_PROFDATA ?= $(shell rustc --print target-libdir)/../bin/llvm-profdata
+
+.PHONY: profile
+profile: dev-tools ## Record the profile that guides release builds; LLVM_PROFDATA=path if rustup has no llvm-tools
+	@command -v "$(LLVM_PROFDATA)" >/dev/null || rustup component add llvm-tools
+	AURORA_RECORD_PROFILE=1 cargo build --release --locked -p aurora-py --target-dir target/recording
+	install target/recording/release/lib_engine.so $(EXTENSION)
+	@rm -f $(VENV)/.engine
+	@# Cargo notices a changed profile, but not the first one for a version of rustc.
+	test -e $(PROFILE) || cargo clean --release
+	LLVM_PROFILE_FILE=/dev/null $(PY) -m benches.training "$(LLVM_PROFDATA)" $(PROFILE)
+	$(MAKE) setup
+
 .PHONY: record-sql
 record-sql: debug-engine postgres $(if $(FILES),$(findstring pgvector,$(FILES)),pgvector) ## Record PostgreSQL's answers in tests/sql/cases; FILES=path for some files
 	$(PY) -m tests.sql.record $(FILES)
@@ -341,7 +357,8 @@ sdist: $(VENV)/.dist ## Pack the source distribution, from the files that git tr
 .PHONY: wheel
 wheel: $(VENV)/.dist ## Build the wheel into dist/ (release profile, stripped, for glibc 2.28 and newer)
 	rm -f dist/aurora_engine-*.whl
-	$(MATURIN) build --release --zig --compatibility manylinux_2_28 --auditwheel check --out dist
+	@# A wrapper such as sccache would replace the one that applies the stored profile.
+	unset RUSTC_WRAPPER; $(MATURIN) build --release --zig --compatibility manylinux_2_28 --auditwheel check --out dist
 
 .PHONY: check-wheel
 check-wheel: micromamba postgres | $(PY) ## Try the wheel in a clean environment of each Python; PYTHONS="3.11 3.12" for some
