@@ -336,7 +336,8 @@ def test_correlated_subqueries_give_the_same_values_through_a_hash_table(db, see
 @pytest.mark.parametrize("scans", ["force", "off"])
 @pytest.mark.parametrize("subquery", CORRELATED)
 def test_a_correlated_subquery_without_an_index_stops_reading_its_table(db, subquery, scans):
-    value = subquery.format(rows="facts f WHERE f.day = m.day")
+    # Every other outer row has no match, so even a run with a limit reads far.
+    value = subquery.format(rows="facts f WHERE f.day = m.day + m.id % 2")
     query = f"SELECT {value} FROM medium m"
     assert "Rows Hashed" in plan_of(db, query, parallel_query=scans)
     assert answer(db, query, parallel_query=scans) == answer(db, query, batch_execution="off") is not None
