@@ -14,7 +14,7 @@ import psycopg
 import psycopg2
 
 import aurora_engine as au
-from benches.peers.servers import our_command
+from benches.peers.servers import our_server
 from benches.training import rentals
 
 if TYPE_CHECKING:
@@ -110,8 +110,7 @@ def _run(ways: list[Callable[[], Execute]]) -> None:
 
 def through_postgresql(folder: Path) -> None:
     """Send statements with literals, with parameters, and prepared."""
-    with our_command("serve", str(folder), "--log-level=error") as (served, _):
-        url = served["url"]
+    with our_server(folder) as (url, _):
         simple = partial(_simple, url)
         _create(simple(), "bigserial", partial(_copy, url))
         _run([simple, simple, partial(_extended, url, prepare=False), partial(_extended, url, binary=True)])
@@ -119,8 +118,8 @@ def through_postgresql(folder: Path) -> None:
 
 def through_mysql(folder: Path) -> None:
     """Send statements as text, and prepared."""
-    with our_command("serve", str(folder), "--log-level=error", "--mysql-port=0") as (served, _):
-        text, prepared = (partial(_mysql, served["mysql_url"], prepared=choice) for choice in (False, True))
+    with our_server(folder, for_mysql=True) as (url, _):
+        text, prepared = (partial(_mysql, url, prepared=choice) for choice in (False, True))
         execute = text()
         _create(execute, "bigint AUTO_INCREMENT", partial(_insert, execute))
         _run([text, prepared, prepared])
@@ -141,7 +140,7 @@ def _use_rows(db: au.Cluster, seed: int) -> None:
             transaction.insert(waypoints, {"ride": dice.getrandbits(60), "step": 0, "x": 0.5, "y": 1.5})
         rider = dice.randrange(rentals.RIDERS)
         db.get(riders, rider)
-        db.sql("SELECT name, credit FROM riders WHERE email = $1", [f"rider{rider}@example.com"]).to_list()
+        db.sql("SELECT name, credit FROM riders WHERE email = $1", [rentals.email_of(rider)]).to_list()
 
 
 def through_library(folder: Path) -> None:

@@ -68,7 +68,8 @@ def _rider(dice: Random) -> int:
     return dice.randrange(RIDERS)
 
 
-def _email(rider: int) -> str:
+def email_of(rider: int) -> str:
+    """Return the address by which a rider logs in."""
     return f"rider{rider}@example.com"
 
 
@@ -79,7 +80,7 @@ def first_rows() -> Iterator[tuple[str, list[tuple[Any, ...]]]]:
     places = [(city, station, dock) for city in range(CITIES) for station in range(STATIONS) for dock in range(DOCKS)]
     yield "docks", [(*place, n, dice.random(), False, _words(dice, 3)) for n, place in enumerate(places)]
     yield "riders", [
-        (n, _email(n), _words(dice, 2), n % CITIES, dice.randrange(10**5), _money(dice), _time(dice).date(),
+        (n, email_of(n), _words(dice, 2), n % CITIES, dice.randrange(10**5), _money(dice), _time(dice).date(),
          _words(dice, 12), json.dumps({"units": "km", "alerts": [n % 3, n % 7]}))
         for n in range(RIDERS)
     ]  # fmt: skip
@@ -122,7 +123,7 @@ def pay(execute: Execute, dice: Random) -> None:
 def log_in(execute: Execute, dice: Random) -> None:
     """Replace a rider's login, and change indexed and other columns."""
     rider, token = _rider(dice), str(uuid.UUID(int=dice.getrandbits(128)))
-    execute("SELECT id, name, settings, joined FROM riders WHERE email = %s", _email(rider))
+    execute("SELECT id, name, settings, joined FROM riders WHERE email = %s", email_of(rider))
     execute("UPDATE riders SET points = points + 1 WHERE id = %s", rider)
     execute("UPDATE riders SET address = %s WHERE id = %s", _words(dice, 12), rider)
     execute("DELETE FROM logins WHERE rider = %s", rider)
