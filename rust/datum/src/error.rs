@@ -288,6 +288,18 @@ impl Error {
         self.0.cause.take()
     }
 
+    /// A copy that lacks only the cause, which cannot be cloned.
+    #[must_use]
+    pub fn repeated(&self) -> Error {
+        Error(Box::new(Details {
+            message: self.0.message.clone(),
+            fields: self.0.fields.clone(),
+            remedy: self.0.remedy.clone(),
+            cause: None,
+            ..*self.0
+        }))
+    }
+
     pub(crate) fn invalid_input(type_name: impl Display, text: &str) -> Error {
         SqlState::INVALID_TEXT_REPRESENTATION.error(format!(
             "invalid input syntax for type {type_name}: \"{}\"",

@@ -2,37 +2,23 @@
 
 import random
 import re
-from collections.abc import Iterator
 from itertools import pairwise
 
 import pytest
 
 import aurora_engine as au
-from tests.support import size
+from tests.sql.execution.batch_tables import (
+    FACTS,
+    KEY_GROUPS,
+    SEEDS,
+    answer,
+    assert_same_on_all_paths,
+    filled_cluster,
+    listed,
+    plan_of,
+    session_of,
+)
 
-FACTS = size(quick=700, full=9000)
-SEEDS = size(quick=2, full=40)
-COLUMNS = """id int PRIMARY KEY, k int, wide bigint, price numeric(12, 2), any_scale numeric, huge numeric(38, 4),
-    ratio float8, name text, code char(4), folded text COLLATE folded, day date, stamp timestamp, flag boolean"""
-# Some names are too long to be kept in a column's own buffer.
-VALUES = """n, nullif(n * 7 % 60, 5), CASE n % 23 WHEN 0 THEN NULL WHEN 1 THEN -9223372036854775807 - 1
-        ELSE (n % 90)::bigint * 100000000000000003 END,
-    nullif(n * 13 % 400 - 100, 17) / 4.0, CASE WHEN n % 97 = 0 THEN 'NaN' ELSE round(n % 50 / 2.0, n % 4) END,
-    n % 40 * CASE WHEN n % 300 = 0 THEN 1e30 ELSE 1 END, CASE n % 31 WHEN 0 THEN NULL WHEN 1 THEN '-0'::float8
-        ELSE n % 70 / 7::float8 END,
-    CASE WHEN n % 211 = 0 THEN repeat('é', 600) WHEN n % 19 > 0 THEN 'name ' || n % 45 END, nullif(n % 55, 9)::text,
-    CASE n % 2 WHEN 0 THEN 'key' ELSE 'KEY' END || n % 35, date '2020-01-01' + nullif(n * 11 % 80, 3) * 9,
-    timestamp '2020-01-01' + n % 65 * interval '7 hours', nullif(n % 3, 2) = 0"""
-# The columns of one group can be compared with each other.
-KEY_GROUPS = [
-    ["id", "k", "wide", "price", "any_scale", "huge"],
-    ["id", "k"],
-    ["k", "ratio"],
-    ["name"],
-    ["code"],
-    ["folded"],
-    ["day", "stamp"],
-]
 NUMBERS = [
     "{a}.id",
     "{a}.k",
@@ -165,36 +151,9 @@ def is_canonical(value: str) -> bool:
 
 
 @pytest.fixture(scope="module")
-def db() -> Iterator[au.Cluster]:
-    with au.open(memory=True) as db:
-        db.sql("CREATE COLLATION folded (provider = icu, locale = 'und-u-ks-level2', deterministic = false)")
-        for table, rows in {"facts": FACTS, "medium": 220, "small": 25}.items():
-            db.sql(f"CREATE TABLE {table} ({COLUMNS})")
-            db.sql(f"INSERT INTO {table} SELECT {VALUES} FROM generate_series(1, {rows}) n")
+def db():
+    with filled_cluster() as db:
         yield db
-
-
-def session_of(db: au.Cluster, **settings: object):
-    session = db.sql_session()
-    for name, value in ({"parallel_query": "force"} | settings).items():
-        session.sql(f"SET aurora_{name} = '{value}'")
-    return session
-
-
-def answer(db: au.Cluster, query: str, **settings: object) -> list[str] | None:
-    """The rows in their order, or None after an error in the data."""
-    with session_of(db, **settings) as session:
-        try:
-            return [row for (row,) in session.sql(f"SELECT q::text FROM ({query}) q")]
-        except au.SqlError as error:
-            if not error.sqlstate.startswith(("22", "0A")):
-                raise
-            return None
-
-
-def plan_of(db: au.Cluster, query: str, options: str = "ANALYZE, TIMING OFF, SUMMARY OFF", **settings: object) -> str:
-    with session_of(db, **settings) as session:
-        return "\n".join(line for (line,) in session.sql(f"EXPLAIN ({options}) {query}"))
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
@@ -227,11 +186,6 @@ def test_generated_queries_give_the_same_rows_in_little_memory(db, seed):
             assert sorted(rows) == sorted(expected), query
             answered += bool(expected)
     assert answered
-
-
-def listed(query: str) -> str:
-    """The same rows in the same order, through an operator that takes morsels."""
-    return f"SELECT r::text FROM ({query}) r ORDER BY r::text IS NULL"
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
@@ -273,14 +227,6 @@ def test_unusual_windows_and_full_joins(db, query):
     assert answer(db, query, batch_execution="force") == answer(db, query, batch_execution="off") is not None
 
 
-def assert_same_on_all_paths(db: au.Cluster, query: str) -> None:
-    expected = answer(db, listed(query), batch_execution="off")
-    assert expected, query
-    for memory, threads in [("96kB", 1), ("512kB", 3), ("64MB", 2)]:
-        rows = answer(db, listed(query), batch_execution="force", query_memory=memory, query_threads=threads)
-        assert rows == expected, (query, memory)
-
-
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_distinct_on_keeps_the_same_rows_in_the_same_order(db, seed):
     rng, columns = random.Random(seed), sorted({"flag", "id / 2"}.union(*KEY_GROUPS))
@@ -303,96 +249,6 @@ def test_hashed_subqueries_give_the_same_truth_values(db, seed):
         member = f"({outer}) IN (SELECT {inner} FROM facts f WHERE {rows})"
         exists = f"EXISTS (SELECT FROM facts f WHERE {rows} AND ({inner}) = ({outer}))"
         assert_same_on_all_paths(db, f"SELECT * FROM (SELECT id, {member}, {exists} FROM medium m OFFSET 0) t")
-
-
-CORRELATED = [
-    "(SELECT f.name FROM {rows} ORDER BY f.day DESC, f.id LIMIT 1)",
-    "(SELECT f.id FROM {rows} ORDER BY f.id DESC LIMIT 1)",
-    "(SELECT count(*) + sum(f.price) FROM {rows} AND f.id < m.id * 3)",
-    "(SELECT f.id FROM {rows} AND f.id < m.id * 3 ORDER BY f.id DESC LIMIT 1)",
-    "(SELECT string_agg(f.code, '') FROM {rows})",
-    "ARRAY(SELECT f.any_scale FROM {rows} AND f.flag)",
-    "m.code NOT IN (SELECT f.code FROM {rows})",
-    "m.price > ALL (SELECT f.price FROM {rows} AND f.k IN (SELECT k FROM small))",
-    "EXISTS (SELECT FROM {rows} AND f.id > m.id)",
-    "(SELECT max(l.id) FROM small s, LATERAL (SELECT f.id + s.id AS id FROM {rows} LIMIT 2) l WHERE s.id < 3)",
-]
-
-
-@pytest.mark.parametrize("seed", range(SEEDS))
-def test_correlated_subqueries_give_the_same_values_through_a_hash_table(db, seed):
-    rng, hashed = random.Random(seed), 0
-    for subquery in CORRELATED:
-        groups = rng.sample(KEY_GROUPS, rng.choice([1, 1, 2]))
-        keys = " AND ".join(f"f.{rng.choice(group)} = m.{rng.choice(group)}" for group in groups)
-        rows = f"{rng.choice(['facts', 'facts', 'shared'])} f WHERE {keys}{rng.choice(['', ' AND f.id > 40'])}"
-        value = subquery.format(rows=rows)
-        query = f"WITH shared AS MATERIALIZED (SELECT * FROM medium) SELECT id, {value} FROM medium m WHERE id < 60"
-        assert_same_on_all_paths(db, query)
-        hashed += "Rows Hashed" in plan_of(db, query, batch_execution="force", parallel_query="off")
-    assert hashed
-
-
-@pytest.mark.parametrize("scans", ["force", "off"])
-@pytest.mark.parametrize("subquery", CORRELATED)
-def test_a_correlated_subquery_without_an_index_stops_reading_its_table(db, subquery, scans):
-    # Every other outer row has no match, so even a run with a limit reads far.
-    value = subquery.format(rows="facts f WHERE f.day = m.day + m.id % 2")
-    query = f"SELECT {value} FROM medium m"
-    assert "Rows Hashed" in plan_of(db, query, parallel_query=scans)
-    assert answer(db, query, parallel_query=scans) == answer(db, query, batch_execution="off") is not None
-    assert "Rows Hashed" not in plan_of(db, f"SELECT {value} FROM medium m WHERE id = 1", parallel_query=scans)
-
-
-@pytest.mark.parametrize(
-    "value",
-    [
-        # No outer row has the key of the row that would fail.
-        "ARRAY(SELECT f.id FROM facts f WHERE f.k = m.k AND 9 / (f.k - 7) > 0)",
-        "ARRAY(SELECT f.id FROM facts f WHERE f.k < m.k % 7 AND 90 / (f.k - 7) = -m.id)",
-        "ARRAY(SELECT f.id FROM facts f WHERE f.k < m.k % 7 - 9 AND f.k = 9 / (m.id - 20))",
-        "(SELECT id FROM shared s WHERE s.id + 0 = m.id LIMIT 1)",
-    ],
-)
-def test_a_hash_table_for_a_correlated_subquery_adds_no_error(db, value):
-    shared = "shared AS MATERIALIZED (SELECT id + 0 / (id - 200) AS id FROM medium)"
-    query = f"WITH {shared} SELECT {value} FROM medium m WHERE id < 99 AND k <> 7"
-    expected = answer(db, query, batch_execution="off", parallel_query="off")
-    assert answer(db, query, batch_execution="force", parallel_query="off") == expected is not None
-
-
-@pytest.mark.parametrize("end", ["", "ORDER BY f.wide", "ORDER BY f.wide DESC LIMIT 2"])
-def test_a_hash_table_keeps_the_order_of_an_index_whose_range_depends_on_the_outer_row(db, end):
-    query = f"SELECT ARRAY(SELECT f.id FROM facts f WHERE f.k = m.k AND f.wide < m.wide {end}) FROM medium m"
-    with session_of(db, access_paths="force") as session:
-        session.sql("BEGIN")
-        session.sql("CREATE INDEX by_wide ON facts (wide)")
-        plan = "\n".join(line for (line,) in session.sql(f"EXPLAIN ANALYZE {query}"))
-        assert "by_wide" in plan
-        assert "Rows Hashed" in plan
-        found = session.sql(query).to_list()
-        session.sql("SET aurora_batch_execution = off")
-        assert found == session.sql(query).to_list()
-        session.sql("ROLLBACK")
-
-
-def test_a_correlated_subquery_goes_on_without_a_hash_table_that_does_not_fit(db):
-    query = "SELECT (SELECT f::text FROM facts f WHERE f.k = m.k ORDER BY f.day, f.id LIMIT 1) FROM medium m"
-    assert "Rows Hashed" in plan_of(db, query, parallel_query="off")
-    assert "Rows Hashed" not in plan_of(db, query, parallel_query="off", query_memory="96kB")
-    assert answer(db, query, query_memory="96kB") == answer(db, query, batch_execution="off") is not None
-
-
-def test_a_hash_table_for_a_correlated_subquery_has_the_rows_from_before_the_statement(db):
-    results = []
-    for mode in ("off", "on"):
-        with session_of(db, batch_execution=mode) as session:
-            session.sql("BEGIN")
-            session.sql("DELETE FROM medium WHERE id % 7 = 0")
-            session.sql("UPDATE medium m SET k = (SELECT count(*) FROM medium f WHERE f.k = m.k AND f.id <> m.id)")
-            results.append(session.sql("SELECT id, k FROM medium ORDER BY id").to_list())
-            session.sql("ROLLBACK")
-    assert results[0] == results[1]
 
 
 @pytest.mark.parametrize("kind", ["JOIN", "EXISTS"])

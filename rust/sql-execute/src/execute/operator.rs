@@ -1,6 +1,6 @@
 //! The interface of operators, and the tree of them that mirrors a plan.
 
-use aurora_datum::Result;
+use aurora_datum::{Error, Result};
 
 use super::aggregate::HashAggregate;
 use super::batch::{Morsel, Packer, Stage, Supply, is_worth_packing};
@@ -403,6 +403,8 @@ pub(super) struct Spool<'p> {
     slots: &'p [Slot],
     rows: RowQueue<'p>,
     has_begun: bool,
+    /// One reader may ignore an error from rows that it has read in advance. Any other that gets so far must meet it too.
+    failure: Option<Error>,
 }
 
 impl<'p> Spool<'p> {
@@ -412,28 +414,51 @@ impl<'p> Spool<'p> {
             slots,
             rows: RowQueue::new(run, slots.len()),
             has_begun: false,
+            failure: None,
         }
     }
 
     /// Writes a row to `targets`. Each reader asks for the rows in order.
     pub fn read(&mut self, env: &mut Env<'_, 'p>, index: usize, targets: &[Slot]) -> Result<bool> {
         env.tick()?;
-        if !std::mem::replace(&mut self.has_begun, true) {
-            self.input.open(env)?;
-        }
         if index >= self.rows.len() {
-            if !self.input.next(env)? {
+            if let Some(error) = &self.failure {
+                return Err(error.repeated());
+            }
+            let added = self.add_row(env);
+            if !added.inspect_err(|error| self.failure = Some(error.repeated()))? {
                 return Ok(false);
             }
-            self.rows.push_slots(env.slots, self.slots)?;
         }
         restore(env.slots, targets, self.rows.row(index)?);
         Ok(true)
     }
 
+    #[inline]
+    fn add_row(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        if !std::mem::replace(&mut self.has_begun, true) {
+            self.input.open(env)?;
+        }
+        let has_row = self.input.next(env)?;
+        if has_row {
+            self.rows.push_slots(env.slots, self.slots)?;
+        }
+        Ok(has_row)
+    }
+
+    /// The number of rows so far.
+    pub fn len(&self) -> usize {
+        self.rows.len()
+    }
+
+    /// Whether the operator may have more rows.
+    pub fn is_partial(&self) -> bool {
+        self.input.is_open
+    }
+
     /// Starts again unless all rows were read: the input cannot go on once its slots were overwritten.
     pub fn discard_if_partial(&mut self) {
-        if self.input.is_open {
+        if self.is_partial() {
             self.discard();
         }
     }
@@ -441,7 +466,7 @@ impl<'p> Spool<'p> {
     /// Makes the next `read` run the operator again.
     pub fn discard(&mut self) {
         self.rows.clear();
-        self.has_begun = false;
+        (self.has_begun, self.failure) = (false, None);
     }
 
     /// The operator, to run it without keeping its rows. The next `read` starts it again.

@@ -152,10 +152,10 @@ impl<'p> Operator<'p> for SharedScan<'p> {
             let query = &run.statement.shared[self.index];
             Box::new(Spool::new(run, Node::new(run, &query.plan), &query.slots))
         });
-        let found = spool.read(env, self.next, self.slots)?;
+        let found = spool.read(env, self.next, self.slots);
         env.caches.shared.insert(self.index, spool);
         self.next += 1;
-        Ok(found)
+        found
     }
 }
 

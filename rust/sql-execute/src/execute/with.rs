@@ -55,9 +55,9 @@ impl<'p> Operator<'p> for WithScan<'p> {
         let Some(mut spool) = env.caches.with_queries.remove(&self.id) else {
             return Err(internal("a WITH query is read outside of its scope"));
         };
-        let found = spool.read(env, self.next, self.slots)?;
+        let found = spool.read(env, self.next, self.slots);
         env.caches.with_queries.insert(self.id, spool);
         self.next += 1;
-        Ok(found)
+        found
     }
 }

@@ -198,6 +198,19 @@ impl Lowering<'_> {
         exprs.into_iter().map(|expr| self.lower(expr)).collect()
     }
 
+    /// A test such as `7 IN (home, away)`, whose list has columns.
+    fn equals_any(&mut self, value: &plan::Expr, list: &plan::Expr) -> Option<Expr> {
+        let (ExprKind::Array(items), Purpose::Query) = (&list.kind, self.purpose) else {
+            return None;
+        };
+        // The executor computes all items, so a computed one could fail where an OR would skip it.
+        let tests = items.iter().map(|item| {
+            item.as_slot().filter(|_| item.ty.element().is_none())?;
+            self.compare(Comparison::Eq, value, item).map(Lowered::from)
+        });
+        balanced(&tests.collect::<Option<Vec<_>>>()?, either)
+    }
+
     fn operation(&mut self, expr: &plan::Expr) -> Option<Lowered> {
         if self.purpose == Purpose::Query
             && let Some(query) = self.json(expr)
@@ -241,8 +254,10 @@ impl Lowering<'_> {
                 Purpose::Query => balanced(&self.each(operands)?, either)?,
             },
             ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, value, list) => {
-                let list = self.value_of(list)?;
-                self.is_in(value, &list)?
+                match self.value_of(list) {
+                    Some(list) => self.is_in(value, &list)?,
+                    None => self.equals_any(value, list)?,
+                }
             }
             ExprKind::CompareArray(Comparison::Ne, Quantifier::All, value, list) => {
                 let list = self.value_of(list)?;

@@ -51,7 +51,7 @@ pub use partitions::{
     Leaf, PARTITION_FUNCTION, Partition, PartitionKeyPart, PartitionTree, Partitioning,
 };
 pub use probe::{OperatorProbe, Probe, Probes};
-pub use rescan::Rescan;
+pub use rescan::{KeySearch, Rescan, Wanted};
 pub use routine::{Fold, ProcedureCall, RoutineCall};
 pub use security::{CheckedRow, PolicyCheck};
 pub use shape::{FieldType, Firmness, MySqlField, Shape};

@@ -1,6 +1,12 @@
 //! What lets an operator that runs for many outer rows find its rows in a hash table.
 
-use crate::plan::{Expr, Plan, SlotSet, equality};
+use aurora_datum::Type;
+
+use crate::plan::{Comparison, Expr, ExprKind, Plan, Quantifier, SlotSet};
+use crate::recurse;
+
+/// Each search needs an index of all rows.
+const SEARCHES_MAX: usize = 8;
 
 /// The part of a correlated scan that is the same in every run.
 #[derive(Clone, Debug, PartialEq)]
@@ -15,14 +21,122 @@ pub struct Rescan {
     pub has_fixed_ranges: bool,
 }
 
-impl Expr {
-    /// If a hash table of the rows in `own` can answer this condition: the outer row's value, and the key that must
-    /// equal it.
-    pub fn as_outer_key(&self, own: &SlotSet) -> Option<(&Expr, &Expr)> {
-        let is_plain = !self.has_subquery() && !self.has_routine();
-        equality(self, &(&self.slots() - own), own).filter(|_| is_plain)
+/// What a run wants of a key. The expressions read only the outer row.
+#[derive(Clone, Copy)]
+pub enum Wanted<'e> {
+    Equal(&'e Expr),
+    /// As an equality, but null finds null.
+    Same(&'e Expr),
+    /// Any element of this array.
+    Element(&'e Expr),
+    /// The key is a condition, which must hold.
+    True,
+}
+
+/// One search of a hash table.
+///
+/// `g.home = t.id OR g.away = t.id` needs two. So does `a.code = b.code OR a.code IS NULL AND b.code IS NULL`. If `b` is
+/// the outer row, the second of those has the key `a.code IS NULL` and the guard `b.code IS NULL`.
+#[derive(Clone, Default)]
+pub struct KeySearch<'e> {
+    /// At most one of them wants an element. Without keys, it finds all rows.
+    pub keys: Vec<(&'e Expr, Wanted<'e>)>,
+    /// Conditions on the outer row. It finds no row unless they hold.
+    pub guards: Vec<&'e Expr>,
+}
+
+impl<'e> KeySearch<'e> {
+    /// Searches that together find every row which meets the conditions, and perhaps others. `own` has the slots of those
+    /// rows. The result is empty if no condition compares a key with the outer row.
+    pub fn covering(conditions: impl IntoIterator<Item = &'e Expr>, own: &SlotSet) -> Vec<Self> {
+        let each = conditions.into_iter().map(|of| Self::of(of, own));
+        let (single, several): (Vec<_>, Vec<_>) = each
+            .filter(|of| of.iter().any(Self::compares))
+            .partition(|of| of.len() == 1);
+        // One index takes less time and memory than several.
+        let chosen = if single.is_empty() { several } else { single };
+        Self::of_all(chosen.into_iter())
     }
 
+    fn compares(&self) -> bool {
+        (self.keys.iter()).any(|(_, wanted)| !matches!(wanted, Wanted::True))
+    }
+
+    fn wants_element(&self) -> bool {
+        (self.keys.iter()).any(|(_, wanted)| matches!(wanted, Wanted::Element(_)))
+    }
+
+    /// The searches for the rows that meet several conditions. It ignores a condition whose searches do not fit in.
+    fn of_all(conditions: impl Iterator<Item = Vec<Self>>) -> Vec<Self> {
+        conditions.fold(Vec::new(), |all, more| {
+            if all.is_empty() {
+                return more;
+            }
+            let has_element = |searches: &[Self]| searches.iter().any(Self::wants_element);
+            if !(1..=SEARCHES_MAX).contains(&(all.len() * more.len()))
+                || has_element(&all) && has_element(&more)
+            {
+                return all;
+            }
+            let pairs = all.iter().flat_map(|a| more.iter().map(move |b| (a, b)));
+            Vec::from_iter(pairs.map(|(a, b)| KeySearch {
+                keys: [&a.keys[..], &b.keys].concat(),
+                guards: [&a.guards[..], &b.guards].concat(),
+            }))
+        })
+    }
+
+    /// The searches for the rows that meet any of several conditions.
+    fn of_any(conditions: impl Iterator<Item = Vec<Self>>) -> Vec<Self> {
+        let mut all = Vec::new();
+        for more in conditions {
+            if more.is_empty() || all.len() + more.len() > SEARCHES_MAX {
+                return Vec::new();
+            }
+            all.extend(more);
+        }
+        all
+    }
+
+    /// The result is empty if only a test of each row can find those that meet the condition.
+    fn of(condition: &'e Expr, own: &SlotSet) -> Vec<Self> {
+        let is_plain =
+            |expr: &Expr| !expr.has_subquery() && !expr.has_routine() && !expr.is_volatile();
+        let is_outer = |expr: &Expr| expr.slots().is_disjoint(own) && is_plain(expr);
+        let is_own = |expr: &Expr| expr.slots().is_subset(own) && is_plain(expr);
+        let search = |keys, guards| vec![KeySearch { keys, guards }];
+        let keyed = |key: &'e Expr, value: &'e Expr, wanted: fn(&'e Expr) -> Wanted<'e>| {
+            (is_own(key) && is_outer(value)).then(|| search(vec![(key, wanted(value))], Vec::new()))
+        };
+        let either = |a: &'e Expr, b: &'e Expr, wanted: fn(&'e Expr) -> Wanted<'e>| {
+            (keyed(a, b, wanted).or_else(|| keyed(b, a, wanted))).unwrap_or_default()
+        };
+        let of_part = |part: &'e Expr| recurse(|| Self::of(part, own));
+        match &condition.kind {
+            _ if condition.ty != Type::Bool => Vec::new(),
+            _ if is_outer(condition) => search(Vec::new(), vec![condition]),
+            _ if is_own(condition) => search(vec![(condition, Wanted::True)], Vec::new()),
+            ExprKind::And(parts) => Self::of_all(parts.iter().map(of_part)),
+            ExprKind::Or(parts) => Self::of_any(parts.iter().map(of_part)),
+            ExprKind::Compare(Comparison::Eq, a, b) => either(a, b, Wanted::Equal),
+            ExprKind::Same(a, b) => either(a, b, Wanted::Same),
+            ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, value, array) => {
+                match (keyed(value, array, Wanted::Element), &array.kind) {
+                    (Some(search), _) => search,
+                    (None, ExprKind::Array(items))
+                        if items.iter().all(|item| item.ty.element().is_none()) =>
+                    {
+                        Self::of_any(items.iter().map(|item| either(value, item, Wanted::Equal)))
+                    }
+                    (None, _) => Vec::new(),
+                }
+            }
+            _ => Vec::new(),
+        }
+    }
+}
+
+impl Expr {
     /// Whether its value follows from the slots alone, however often and in whatever order it is computed.
     pub fn depends_only_on_slots(&self) -> bool {
         !self.is_volatile()

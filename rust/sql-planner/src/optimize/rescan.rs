@@ -4,10 +4,10 @@ use aurora_datum::Result;
 
 use crate::catalog::AccessPaths;
 use crate::optimize::Optimizer;
-use crate::plan::{Access, Expr, Plan, Range, Rescan, Scan, Search, SlotSet};
+use crate::plan::{Access, Expr, KeySearch, Plan, Range, Rescan, Scan, Search, SlotSet, Wanted};
 
-/// With fewer distinct keys, a scan in batches is about as fast as taking the matches one by one.
-const KEYS_MIN: f64 = 10.0;
+/// If a run finds more of the rows, a scan in batches is about as fast as taking the matches one by one.
+const FOUND_SHARE_MAX: f64 = 0.1;
 
 fn is_fixed(value: &Expr) -> bool {
     value.slots().is_empty() && !value.has_subquery()
@@ -31,6 +31,21 @@ fn widened(access: &Access) -> Option<Access> {
 }
 
 impl Optimizer<'_> {
+    /// The expected share of the rows that one run finds.
+    fn share_found(&self, searches: &[KeySearch<'_>]) -> f64 {
+        let of_key = |&(key, wanted): &(&Expr, Wanted<'_>)| match wanted {
+            Wanted::True => self.share([key]),
+            _ => 1.0 / self.distinct(key),
+        };
+        let of_search = |search: &KeySearch<'_>| {
+            self.share(search.guards.iter().copied())
+                * search.keys.iter().map(of_key).product::<f64>()
+        };
+        // A run for which a search without keys applies does not use the hash table.
+        let keyed = searches.iter().filter(|search| !search.keys.is_empty());
+        keyed.map(of_search).sum()
+    }
+
     /// `needed` has the slots that the operators above the scan read. The scan must not be pruned yet.
     pub(super) fn rescan_of(
         &mut self,
@@ -47,9 +62,9 @@ impl Optimizer<'_> {
         }
         let own: SlotSet = scan.columns.iter().map(|(_, slot)| *slot).collect();
         let unserved = (0..scan.conditions.len()).filter(|at| !access.conditions.contains(at));
-        let keys = unserved.filter_map(|at| scan.conditions[at].as_outer_key(&own));
-        let distinct = keys.map(|(_, key)| self.distinct(key));
-        if distinct.product::<f64>() < KEYS_MIN
+        let searches = KeySearch::covering(unserved.map(|at| &scan.conditions[at]), &own);
+        if searches.is_empty()
+            || self.share_found(&searches) > FOUND_SHARE_MAX
             || !scan.conditions.iter().all(Expr::depends_only_on_slots)
             || !scan.gate.iter().all(is_fixed)
         {

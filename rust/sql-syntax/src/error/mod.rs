@@ -286,3 +286,8 @@ pub fn unless_unreadable<T>(read: Result<T>) -> Result<Option<T>> {
 pub fn is_data_exception(error: &Error) -> bool {
     error.state().0.starts_with("22")
 }
+
+/// Whether a statement might avoid an error from a value that was computed in advance, because no row may need that value.
+pub fn is_avoidable(error: &Error) -> bool {
+    is_data_exception(error) || error.state() == SqlState::CARDINALITY_VIOLATION
+}

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use aurora_datum::Result;
 
 use super::column::Column;
+use super::join_index::{INDEX_BYTES_PER_ROW, JoinIndex};
 use super::morsel::Output;
 use super::vector::{Batch, Vector};
-use crate::execute::env::Run;
+use crate::execute::env::{Env, Run};
 use crate::execute::rows::Reservation;
 use crate::plan::{Expr, Slot};
 
@@ -55,6 +56,22 @@ impl<'p> Collected<'p> {
         self.len = rows.len();
         self.reserved.clear();
         self.reserved.grow(self.bytes())
+    }
+
+    /// Indexes the rows by the columns at `keys`; see [`JoinIndex::new`]. Of the [`INDEX_BYTES_PER_ROW`] that were
+    /// reserved for this, it frees what neither the index nor `other_bytes` need.
+    pub fn index(
+        &mut self,
+        env: &Env<'_, '_>,
+        keys: &[usize],
+        first_decides: bool,
+        other_bytes: usize,
+    ) -> Result<JoinIndex> {
+        let keys = Vec::from_iter(keys.iter().map(|at| &self.columns[*at]));
+        let index = JoinIndex::new(env, &keys, first_decides)?;
+        let unused = (self.len * INDEX_BYTES_PER_ROW).saturating_sub(index.bytes() + other_bytes);
+        self.reserved.shrink(unused);
+        Ok(index)
     }
 
     /// The most that it takes once it has these rows too.

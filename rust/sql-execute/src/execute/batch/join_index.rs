@@ -187,7 +187,7 @@ fn each_row_in(
 }
 
 impl JoinIndex {
-    /// A key with a null is listed, but never found. If `first_decides`, it may list only the first row with each key.
+    /// A key with a null is listed too. If `first_decides`, it may list only the first row with each key.
     pub fn new(env: &Env<'_, '_>, keys: &[&Column], first_decides: bool) -> Result<JoinIndex> {
         if let [key] = keys
             && let Data::Numbers(kind, keys) = &key.data
@@ -349,12 +349,19 @@ impl JoinIndex {
 
     /// As [`JoinIndex::numbers`], for one row.
     pub fn number(&self, key: &[Datum]) -> u32 {
+        match key.iter().any(Datum::is_null) {
+            true => ABSENT,
+            false => self.number_with_nulls(key),
+        }
+    }
+
+    /// The same, but a null finds a null.
+    pub fn number_with_nulls(&self, key: &[Datum]) -> u32 {
         match &self.numbering {
             Numbering::Ranks(kind, ranks) => match Kind::of(&key[0]) {
                 Some((own, key)) if own == *kind => ranks.rank(key),
                 _ => ABSENT,
             },
-            Numbering::Hashes(_) if key.iter().any(Datum::is_null) => ABSENT,
             Numbering::Hashes(parts) => find(parts, hash_key(key)),
         }
     }

@@ -11,8 +11,7 @@ use super::probe::{Candidates, first_match_decides};
 use super::spilled::RightPartitions;
 use super::table::JoinTable;
 use crate::execute::batch::{
-    Batch, Collected, Column, ColumnTable, INDEX_BYTES_PER_ROW, JoinIndex, KeyedLayout, Morsel,
-    Stage, drain,
+    Batch, Collected, Column, ColumnTable, INDEX_BYTES_PER_ROW, KeyedLayout, Morsel, Stage, drain,
 };
 use crate::execute::env::{Env, Run};
 use crate::execute::operator::Node;
@@ -29,15 +28,9 @@ pub(super) fn column_table<'p>(
     mut rows: Collected<'p>,
 ) -> Result<ColumnTable<'p>> {
     let (layout, len) = (right_layout(join), rows.len);
-    let keys: Vec<_> = layout.keys.iter().map(|at| &rows.columns[*at]).collect();
-    let index = JoinIndex::new(
-        env,
-        &keys,
-        first_match_decides(join.kind) && join.conditions.is_empty(),
-    )?;
+    let first_decides = first_match_decides(join.kind) && join.conditions.is_empty();
     let marks = if join.kind == JoinKind::Full { len } else { 0 };
-    rows.reserved
-        .shrink((len * INDEX_BYTES_PER_ROW).saturating_sub(index.bytes() + marks));
+    let index = rows.index(env, &layout.keys, first_decides, marks)?;
     if matches!(join.kind, JoinKind::Left | JoinKind::Full) {
         rows.columns
             .iter_mut()

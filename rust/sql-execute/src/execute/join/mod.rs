@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `probe` | the left side, and the rules of each kind of join |
 //! | `nested_loop` | runs the right side for each left row |
+//! | `kept_index` | a hash table of the right rows that a nested loop keeps |
 //! | `table`, `columns` | the right side in a hash table, by row or by column |
 //! | `left`, `hash` | the hash join, and its left rows that are read ahead |
 //! | `spilled`, `pass` | a hash join whose right side does not fit in memory |
@@ -12,6 +13,7 @@
 mod columns;
 mod files;
 mod hash;
+mod kept_index;
 mod left;
 mod nested_loop;
 mod pass;

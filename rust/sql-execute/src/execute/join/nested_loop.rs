@@ -2,6 +2,7 @@
 
 use aurora_datum::Result;
 
+use super::kept_index::KeptIndex;
 use super::probe::{Candidates, Probe};
 use crate::execute::env::{Env, Run};
 use crate::execute::operator::{Node, Operator, Spool, is_constant};
@@ -23,6 +24,8 @@ struct LoopSide<'p> {
     /// Whether the kept rows depend on a row outside of the join.
     is_correlated: bool,
     next: usize,
+    /// Set if a hash table can find the matches among the kept rows.
+    index: Option<Box<KeptIndex<'p>>>,
 }
 
 impl<'p> NestedLoop<'p> {
@@ -38,6 +41,7 @@ impl<'p> NestedLoop<'p> {
                 is_kept: false,
                 is_correlated: false,
                 next: 0,
+                index: None,
             },
         }
     }
@@ -64,8 +68,13 @@ impl<'p> Candidates<'p> for LoopSide<'p> {
                 self.is_kept = must_run_once(self.join);
                 self.is_correlated = self.is_kept && !self.join.right.outer_slots().is_empty();
             }
-            2 => self.is_kept = self.is_kept || is_constant(&self.join.right),
+            2 if self.is_kept || is_constant(&self.join.right) => {
+                (self.is_kept, self.index) = (true, KeptIndex::new(env.run, self.join));
+            }
             _ => {}
+        }
+        if let Some(index) = &mut self.index {
+            index.begin(env, &mut self.spool)?;
         }
         if self.is_kept {
             Ok(())
@@ -77,6 +86,9 @@ impl<'p> Candidates<'p> for LoopSide<'p> {
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
         if !self.is_kept {
             return self.spool.bypass().next(env);
+        }
+        if let Some(table) = self.index.as_mut().and_then(|index| index.table()) {
+            return table.next(env, &self.join.keep);
         }
         self.next += 1;
         self.spool.read(env, self.next - 1, &self.join.keep)

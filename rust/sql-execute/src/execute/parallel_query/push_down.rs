@@ -8,7 +8,7 @@ use aurora_scan::expr::Expr as Lowered;
 use aurora_session::{Named, Order};
 
 use crate::catalog::SqlColumn;
-use crate::error::is_data_exception;
+use crate::error::is_avoidable;
 use crate::execute::env::{Env, address};
 use crate::execute::parallel_query::key_filter::KeyFilter;
 use crate::execute::scan::scan_method::fixed_range;
@@ -88,9 +88,7 @@ impl<'e, 'a, 'p> Lowering<'e, 'a, 'p> {
                 Err(error)
                     if (!matches!(need, Need::Value(_))
                         || !part.has_operator(&|plan| matches!(plan, Plan::Lock { .. })))
-                        && (is_data_exception(&error)
-                            || [SqlState::CARDINALITY_VIOLATION, SqlState::OUT_OF_MEMORY]
-                                .contains(&error.state())) => {}
+                        && (is_avoidable(&error) || error.state() == SqlState::OUT_OF_MEMORY) => {}
                 // Any other error is raised again, if a row needs this part.
                 Err(error) if part.has_subquery() => failure = Some(error),
                 Err(_) => {}

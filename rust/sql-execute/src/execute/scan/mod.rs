@@ -12,7 +12,7 @@ pub(super) mod tally;
 
 use std::sync::Arc;
 
-use aurora_datum::{Datum, Result, SqlState};
+use aurora_datum::{Datum, Result};
 use aurora_engine::{
     Attempt, Cursor, IndexCursor, RangeSpec, RowSet, RowView, RowWalk, Table, Txn,
 };
@@ -31,7 +31,7 @@ use super::scan::key_ranges::{Interval, group_of, intervals, pieces_of};
 use super::scan::scan_method::starts_pushed;
 use super::scan::settled::{RowTests, entry_tests, key_tests};
 use super::scan::tally::Tally;
-use crate::error::is_data_exception;
+use crate::error::is_avoidable;
 use crate::plan::{Expr, Reordered, Scan, SlotSet};
 
 pub(super) struct TableScan<'p> {
@@ -196,9 +196,7 @@ fn is_shut<'p>(env: &mut Env<'_, 'p>, gates: &[&'p Expr]) -> Result<bool> {
         match env.passes([*condition]) {
             Ok(false) => return Ok(true),
             // Another condition may keep every row from reaching this fault.
-            Err(error)
-                if is_data_exception(&error)
-                    || error.state() == SqlState::CARDINALITY_VIOLATION => {}
+            Err(error) if is_avoidable(&error) => {}
             Err(error) => return Err(error),
             Ok(true) => {}
         }

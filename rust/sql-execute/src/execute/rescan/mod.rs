@@ -6,20 +6,17 @@
 //!
 //! The same holds for a filter whose input is the same in every run, such as a `WITH` query.
 
-use std::ops::Range;
-use std::sync::Arc;
+mod table;
 
-use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_datum::Result;
 
-use super::batch::{
-    Collected, Column, INDEX_BYTES_PER_ROW, JoinIndex, KeyedLayout, Morsel, Supply, drain_while,
-};
-use super::env::{Env, Run, address};
+pub(super) use table::{Loader, Table, unless_avoidable};
+
+use super::batch::{Morsel, Supply, drain_while};
+use super::env::{Env, Run};
 use super::operator::{Node, Operator, is_constant, output_slots};
 use super::parallel_query::key_filter::KeyFilter;
-use super::rows::Reservation;
-use crate::error::is_data_exception;
-use crate::plan::{Expr, Plan, Rescan, Slot};
+use crate::plan::{Expr, KeySearch, Plan, Rescan, Slot};
 use crate::settings::BatchMode;
 
 /// Building the table costs about as much as so many runs by rows.
@@ -36,8 +33,7 @@ pub(super) struct Search<'p> {
     slots: Vec<Slot>,
     /// They include the equalities of the keys, because two keys can have the same hash.
     conditions: Vec<&'p Expr>,
-    /// Each pair has a value of the outer row, and the key that must equal it.
-    keys: Vec<(&'p Expr, &'p Expr)>,
+    keys: Vec<KeySearch<'p>>,
     /// `None` for a filter.
     scan: Option<&'p Rescan>,
 }
@@ -61,7 +57,7 @@ impl<'p> Search<'p> {
         if let Plan::Scan(scan) = rows {
             slots.retain(|slot| !scan.tested_only.contains(slot));
         }
-        let keys = Vec::from_iter(conditions.iter().filter_map(|of| of.as_outer_key(&own)));
+        let keys = KeySearch::covering(conditions.iter().copied(), &own);
         (!keys.is_empty()).then_some(Search {
             plan,
             rows,
@@ -70,6 +66,20 @@ impl<'p> Search<'p> {
             keys,
             scan,
         })
+    }
+
+    /// `None` if the rows do not fit in memory.
+    fn build(&self, env: &mut Env<'_, 'p>) -> Result<Option<Table<'p>>> {
+        let run = env.run;
+        let mut loader = Loader::new(run, &self.keys, &self.slots);
+        let (mut input, mut fits) = (Node::new(run, self.rows), true);
+        input.open(env)?;
+        drain_while(env, &mut input, loader.outputs().to_vec(), |_, batch| {
+            fits = loader.append(run, batch)?;
+            Ok(fits)
+        })?;
+        fits.then(|| loader.finish(env, &self.keys, self.plan))
+            .transpose()
     }
 }
 
@@ -85,49 +95,6 @@ fn is_repeatable(run: &Run, input: &Plan, conditions: &[Expr]) -> bool {
         && !input.contains(&Expr::is_xmin)
         && !input.has_operator(&takes_locks)
         && conditions.iter().all(Expr::depends_only_on_slots)
-}
-
-/// Whether the plain runs might avoid this error, because they compute values only for the rows that reach them.
-fn is_avoidable(error: &Error) -> bool {
-    is_data_exception(error)
-        || [SqlState::CARDINALITY_VIOLATION, SqlState::OUT_OF_MEMORY].contains(&error.state())
-}
-
-struct Table<'p> {
-    index: JoinIndex,
-    /// For each slot of the search.
-    columns: Vec<Arc<Column>>,
-    _reserved: Reservation<'p>,
-}
-
-impl<'p> Table<'p> {
-    /// `None` if the rows do not fit in memory.
-    fn build(env: &mut Env<'_, 'p>, search: &Search<'p>) -> Result<Option<Table<'p>>> {
-        let run = env.run;
-        let layout = KeyedLayout::new(search.keys.iter().map(|(_, key)| *key), &search.slots);
-        let mut rows = Collected::new(run, layout.outputs.len(), INDEX_BYTES_PER_ROW);
-        let (mut input, mut fits) = (Node::new(run, search.rows), true);
-        input.open(env)?;
-        drain_while(env, &mut input, layout.outputs.clone(), |_, batch| {
-            fits = rows.append(run, &batch.without_nulls(&layout.keys))?;
-            Ok(fits)
-        })?;
-        if !fits {
-            return Ok(None);
-        }
-        let keys: Vec<_> = layout.keys.iter().map(|at| &rows.columns[*at]).collect();
-        let index = JoinIndex::new(env, &keys, false)?;
-        (rows.reserved).shrink((rows.len * INDEX_BYTES_PER_ROW).saturating_sub(index.bytes()));
-        if run.analyze {
-            let counts = env.caches.counts.entry(address(search.plan)).or_default();
-            counts.hashed = Some(rows.len);
-        }
-        Ok(Some(Table {
-            index,
-            columns: layout.keys_and_kept(rows.columns).1,
-            _reserved: rows.reserved,
-        }))
-    }
 }
 
 /// The work of the plain runs so far.
@@ -156,9 +123,8 @@ pub(super) struct HashedRuns<'p> {
     spent: Spent,
     /// Whether the last plain run was a parallel query.
     is_pushed: bool,
-    /// The positions in the table that this run has still to try. `None` in a plain run.
-    positions: Option<Range<u32>>,
-    key: Vec<Datum>,
+    /// Whether this run reads the table.
+    is_hashed: bool,
 }
 
 impl<'p> HashedRuns<'p> {
@@ -169,8 +135,7 @@ impl<'p> HashedRuns<'p> {
             state: State::Counting,
             spent: Spent::default(),
             is_pushed: false,
-            positions: None,
-            key: Vec::new(),
+            is_hashed: false,
         }
     }
 
@@ -178,7 +143,7 @@ impl<'p> HashedRuns<'p> {
         let (State::Counting, spent) = (&self.state, &mut self.spent) else {
             return Ok(());
         };
-        // A filter counts only whole runs. Its input has then raised no error, and a `WITH` query could not raise one twice.
+        // A filter counts only whole runs, because the size of its input is unknown.
         if let Some(scan) = self.search.scan {
             spent.runs += std::mem::take(&mut spent.unfinished) as f64 / scan.table_rows.max(1.0);
         }
@@ -189,29 +154,22 @@ impl<'p> HashedRuns<'p> {
             }
         };
         if is_due {
-            self.state = match Table::build(env, &self.search) {
-                Err(error) if is_avoidable(&error) => State::Plain,
-                built => built?.map_or(State::Plain, State::Hashed),
-            };
+            let table = unless_avoidable(self.search.build(env))?;
+            self.state = table.map_or(State::Plain, State::Hashed);
         }
         Ok(())
     }
 
-    /// The positions of the outer row's matches, unless the run has to be a plain one.
-    fn find(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Range<u32>>> {
-        let State::Hashed(table) = &self.state else {
-            return Ok(None);
+    /// Searches the table for the outer row's matches. Returns false if the run has to be a plain one.
+    fn find(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
+        let State::Hashed(table) = &mut self.state else {
+            return Ok(false);
         };
-        let values = self.search.keys.iter().map(|(value, _)| *value);
-        match env.values(values, &mut self.key) {
-            Err(error) if is_avoidable(&error) => return Ok(None),
-            computed => computed?,
-        }
-        let positions = table.index.positions(table.index.number(&self.key));
-        Ok((positions.len() as f64 <= self.matches_max()).then_some(positions))
+        let count = unless_avoidable(table.find(env, &self.search.keys))?;
+        Ok(count.is_some_and(|count| count as f64 <= self.matches_max()))
     }
 
-    /// With more rows of its key to try, a plain run is expected to be faster.
+    /// With more rows to try, a plain run is expected to be faster.
     fn matches_max(&self) -> f64 {
         match self.search.scan {
             Some(scan) if self.is_pushed => scan.table_rows / f64::from(PUSHED_RUNS),
@@ -241,8 +199,8 @@ impl<'p> Operator<'p> for HashedRuns<'p> {
 
     fn open_filtered(&mut self, env: &mut Env<'_, 'p>, filters: &[KeyFilter]) -> Result<()> {
         self.build_if_due(env)?;
-        self.positions = self.find(env)?;
-        if self.positions.is_some() {
+        self.is_hashed = self.find(env)?;
+        if self.is_hashed {
             return Ok(());
         }
         self.plain.open_filtered(env, filters)?;
@@ -255,18 +213,13 @@ impl<'p> Operator<'p> for HashedRuns<'p> {
     }
 
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
-        let (Some(positions), State::Hashed(table)) = (&mut self.positions, &self.state) else {
+        let (true, State::Hashed(table)) = (self.is_hashed, &mut self.state) else {
             let removed_before = env.caches.removed;
             let has_row = self.plain.next(env)?;
             self.count(env.caches.removed - removed_before, !has_row);
             return Ok(has_row);
         };
-        for position in positions {
-            env.tick()?;
-            let row = table.index.row(position) as usize;
-            for (slot, column) in self.search.slots.iter().zip(&table.columns) {
-                env.slots[*slot] = column.datum(row);
-            }
+        while table.next(env, &self.search.slots)? {
             if env.passes(self.search.conditions.iter().copied())? {
                 return Ok(true);
             }
@@ -275,9 +228,9 @@ impl<'p> Operator<'p> for HashedRuns<'p> {
     }
 
     fn supply(&mut self, run: &Run) -> Supply {
-        match self.positions {
-            Some(_) => Supply::Rows,
-            None => self.plain.supply(run),
+        match self.is_hashed {
+            true => Supply::Rows,
+            false => self.plain.supply(run),
         }
     }
 

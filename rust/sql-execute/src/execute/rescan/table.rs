@@ -1,0 +1,205 @@
+//! Rows that are the same in every run, with an index for each search of their keys.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::sync::Arc;
+
+use aurora_datum::{Datum, Result, SqlState};
+
+use crate::error::is_avoidable;
+use crate::execute::batch::{
+    Batch, Collected, Column, INDEX_BYTES_PER_ROW, JoinIndex, KeyedLayout, Output,
+};
+use crate::execute::env::{Env, Run, address};
+use crate::execute::rows::Reservation;
+use crate::plan::{KeySearch, Plan, Slot, Wanted};
+
+/// Turns an error that plain runs might avoid into `None`. They compute a key only for the rows that reach it.
+pub(in crate::execute) fn unless_avoidable<T>(result: Result<Option<T>>) -> Result<Option<T>> {
+    /// Functions also raise errors of these classes for an argument, as `current_setting` does for an unknown name.
+    const CLASSES: [&str; 5] = ["0A", "3F", "42", "54", "55"];
+    result.or_else(|error| {
+        let state = error.state();
+        let is_avoidable = is_avoidable(&error)
+            || state == SqlState::OUT_OF_MEMORY
+            || CLASSES.iter().any(|class| state.0.starts_with(class));
+        if is_avoidable { Ok(None) } else { Err(error) }
+    })
+}
+
+/// Collects the rows of a [`Table`].
+pub(in crate::execute) struct Loader<'p> {
+    layout: KeyedLayout<'p>,
+    /// No search finds a row that has a null in one of these columns.
+    not_null: Vec<usize>,
+    rows: Collected<'p>,
+}
+
+impl<'p> Loader<'p> {
+    pub fn new(run: &'p Run, searches: &[KeySearch<'p>], keep: &[Slot]) -> Loader<'p> {
+        let keys = || searches.iter().flat_map(|of| &of.keys);
+        let layout = KeyedLayout::new(keys().map(|(key, _)| *key), keep);
+        let not_null = (keys().zip(&layout.keys))
+            .filter(|((_, wanted), _)| searches.len() == 1 && !matches!(wanted, Wanted::Same(_)));
+        let row_bytes = INDEX_BYTES_PER_ROW * searches.len();
+        Loader {
+            not_null: not_null.map(|(_, column)| *column).collect(),
+            rows: Collected::new(run, layout.outputs.len(), row_bytes),
+            layout,
+        }
+    }
+
+    /// The columns that each batch must have.
+    pub fn outputs(&self) -> &[Output<'p>] {
+        &self.layout.outputs
+    }
+
+    /// Adds the rows if they fit in memory. Returns whether they do.
+    pub fn append(&mut self, run: &Run, batch: Batch) -> Result<bool> {
+        self.rows.append(run, &batch.without_nulls(&self.not_null))
+    }
+
+    /// EXPLAIN shows the number of rows under `plan`.
+    pub fn finish(
+        mut self,
+        env: &mut Env<'_, 'p>,
+        searches: &[KeySearch<'p>],
+        plan: &Plan,
+    ) -> Result<Table<'p>> {
+        let (mut indexes, mut columns) = (Vec::new(), &self.layout.keys[..]);
+        for search in searches {
+            let (own, later) = columns.split_at(search.keys.len());
+            indexes.push(self.rows.index(env, own, false, 0)?);
+            columns = later;
+        }
+        if env.run.analyze {
+            env.caches.counts.entry(address(plan)).or_default().hashed = Some(self.rows.len);
+        }
+        Ok(Table {
+            indexes,
+            columns: self.layout.keys_and_kept(self.rows.columns).1,
+            cursors: BinaryHeap::new(),
+            last_row: None,
+            key: Vec::new(),
+            _reserved: self.rows.reserved,
+        })
+    }
+}
+
+/// The rows of one key that a run has still to try.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Cursor {
+    /// The row at `position`. It comes first, because it decides the order.
+    row: u32,
+    index: usize,
+    position: u32,
+    end: u32,
+}
+
+pub(in crate::execute) struct Table<'p> {
+    /// For each search of the keys.
+    indexes: Vec<JoinIndex>,
+    /// For each kept slot.
+    columns: Vec<Arc<Column>>,
+    /// Merging the cursors gives the rows in their former order.
+    cursors: BinaryHeap<Reverse<Cursor>>,
+    /// Several cursors can have the same row.
+    last_row: Option<u32>,
+    key: Vec<Datum>,
+    _reserved: Reservation<'p>,
+}
+
+impl<'p> Table<'p> {
+    /// Begins a run. Returns how many rows it has to try, or `None` if the outer row rules out none of them.
+    pub fn find(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        searches: &[KeySearch<'p>],
+    ) -> Result<Option<usize>> {
+        self.cursors.clear();
+        self.last_row = None;
+        'searches: for (index, of) in searches.iter().enumerate() {
+            for guard in &of.guards {
+                if env.test(guard)? != Some(true) {
+                    continue 'searches;
+                }
+            }
+            if of.keys.is_empty() {
+                return Ok(None);
+            }
+            self.add_matches(env, index, of)?;
+        }
+        let lengths = self.cursors.iter().map(|Reverse(of)| of.end - of.position);
+        Ok(Some(lengths.map(|len| len as usize).sum()))
+    }
+
+    fn add_matches(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        index: usize,
+        search: &KeySearch<'p>,
+    ) -> Result<()> {
+        self.key.clear();
+        let mut elements = None;
+        for (at, (_, wanted)) in search.keys.iter().enumerate() {
+            let value = match *wanted {
+                Wanted::True => Datum::Bool(true),
+                Wanted::Equal(value) | Wanted::Same(value) | Wanted::Element(value) => {
+                    env.value(value)?
+                }
+            };
+            match (wanted, &value) {
+                (Wanted::Element(_), Datum::Array(array)) => elements = Some((at, array.clone())),
+                (Wanted::Equal(_) | Wanted::Element(_), Datum::Null) => return Ok(()),
+                _ => {}
+            }
+            self.key.push(value);
+        }
+        let Some((at, array)) = elements else {
+            self.add_cursor(index, self.indexes[index].number_with_nulls(&self.key));
+            return Ok(());
+        };
+        let mut numbers = Vec::new();
+        for item in array.items().iter().filter(|item| !item.is_null()) {
+            env.tick()?;
+            self.key[at] = item.clone();
+            numbers.push(self.indexes[index].number_with_nulls(&self.key));
+        }
+        numbers.sort_unstable();
+        numbers.dedup();
+        (numbers.into_iter()).for_each(|number| self.add_cursor(index, number));
+        Ok(())
+    }
+
+    /// For the rows whose key has this number.
+    fn add_cursor(&mut self, index: usize, number: u32) {
+        let positions = self.indexes[index].positions(number);
+        self.push(index, positions.start, positions.end);
+    }
+
+    fn push(&mut self, index: usize, position: u32, end: u32) {
+        if position < end {
+            self.cursors.push(Reverse(Cursor {
+                row: self.indexes[index].row(position),
+                index,
+                position,
+                end,
+            }));
+        }
+    }
+
+    /// Writes the run's next row to the slots. It may only have the hash of a wanted key.
+    pub fn next(&mut self, env: &mut Env<'_, 'p>, keep: &[Slot]) -> Result<bool> {
+        while let Some(Reverse(cursor)) = self.cursors.pop() {
+            env.tick()?;
+            self.push(cursor.index, cursor.position + 1, cursor.end);
+            if self.last_row.replace(cursor.row) != Some(cursor.row) {
+                for (slot, column) in keep.iter().zip(&self.columns) {
+                    env.slots[*slot] = column.datum(cursor.row as usize);
+                }
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}
