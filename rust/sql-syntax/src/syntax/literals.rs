@@ -9,6 +9,8 @@ pub(super) const TEXT_BYTES_MAX: usize = 8192;
 pub(super) const LITERALS_MAX: usize = 99;
 /// A longer string that has to stay, such as a vector, is unlikely to come again.
 const KEPT_STRING_BYTES_MAX: usize = 128;
+pub(super) const BEFORE_OPERAND: [&str; 9] =
+    ["=", "<", ">", "<=", ">=", "<>", "!=", "between", "and"];
 const FIRST_WORDS: [&str; 5] = ["select", "insert", "update", "delete", "call"];
 /// After these words a number may name a column, or an expression must be repeated literally.
 const LITERAL_WORDS: [&str; 5] = ["order", "group", "distinct", "over", "conflict"];
@@ -157,7 +159,7 @@ fn has_one_use((before, rest): (&str, &str), is_in_list: bool) -> bool {
         return false;
     }
     let after = after.bytes().next().unwrap_or(b';');
-    let is_operand = ["=", "<", ">", "<=", ">=", "<>", "!=", "between", "and"]
+    let is_operand = BEFORE_OPERAND
         .iter()
         .any(|word| word.eq_ignore_ascii_case(before));
     match is_operand {

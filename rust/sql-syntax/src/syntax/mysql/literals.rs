@@ -3,9 +3,8 @@
 use aurora_datum::{Datum, Type};
 
 use super::lexer::{Kind, Lexer, unescaped};
-use crate::syntax::literals::{LITERALS_MAX, Lifted, TEXT_BYTES_MAX, decimal};
+use crate::syntax::literals::{BEFORE_OPERAND, LITERALS_MAX, Lifted, TEXT_BYTES_MAX, decimal};
 
-const BEFORE_OPERAND: [&str; 9] = ["=", "<", ">", "<=", ">=", "<>", "!=", "between", "and"];
 const AFTER_OPERAND: [&str; 10] = [
     "and", "or", "where", "group", "order", "limit", "for", ";", ",", ")",
 ];
