@@ -3,7 +3,7 @@
 use aurora_datum::{Datum, Type, Volatility};
 use aurora_page::TIME_US_END;
 
-use crate::optimize::facts::is_indexed;
+use crate::optimize::scans::facts::is_indexed;
 pub(super) use crate::plan::equality;
 use crate::plan::{Comparison, Expr, ExprKind, Plan, Slot, SlotSet, substitute};
 use crate::recurse;

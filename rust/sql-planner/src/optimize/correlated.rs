@@ -4,11 +4,11 @@
 use aurora_datum::{Datum, Result, Type};
 
 use crate::catalog::AccessPaths;
-use crate::optimize::access::indexed_by;
 use crate::optimize::conditions::equality;
 use crate::optimize::cost::{Estimate, Goal, Planned};
 use crate::optimize::joins::method::Side;
 use crate::optimize::risk::Risk;
+use crate::optimize::scans::access::indexed_by;
 use crate::optimize::system_lookup::reads_only_catalog;
 use crate::optimize::unnest::{LaterJoin, decorrelated};
 use crate::optimize::{Optimizer, take};

@@ -4,9 +4,9 @@ use aurora_datum::{Datum, Result, Type};
 
 use crate::catalog::AccessPaths;
 use crate::execute::SMALL_TABLE_ROWS;
-use crate::optimize::bounds::has_fixed_offset;
 use crate::optimize::conditions::{take_independent, take_on_collation_keys, take_through};
 use crate::optimize::cost::{COSTLY, Estimate, Goal, Planned, ROW_COST, batched_cost};
+use crate::optimize::scans::bounds::has_fixed_offset;
 use crate::optimize::stages::may_have_stages;
 use crate::optimize::{Optimizer, Source, take};
 use crate::plan::{

@@ -8,51 +8,39 @@
 //! | module | contents |
 //! |---|---|
 //! | `conditions`, `equivalence`, `settle`, `hoist` | rewrites of conditions |
-//! | `facts`, `implied`, `bounds`, `paths`, `partial`, `access`, `intersection`, `inverted` | what a scan reads |
-//! | `nearest` | scans in the order of a distance between vectors |
+//! | `scans`, `inverted` | what a scan reads |
 //! | `partitions` | the partitions that a scan reads |
 //! | `unnest`, `correlated` | subqueries as joins |
 //! | `rescan` | the correlated scans that can switch to a hash table |
 //! | `joins` | the order of joins and the method of each |
 //! | `order`, `groups`, `stages`, `union` | sorts and limits; aggregates and DISTINCT; set operations |
-//! | `cost`, `estimate`, `columns`, `statistics`, `sample`, `frequencies` | the numbers on which the choices rest |
+//! | `cost`, `estimates` | the numbers on which the choices rest |
 //! | `risk` | the errors that a rewrite could add or hide |
 //! | `system_lookup` | joins and lookups where only the catalog is read |
 //! | `record` | the estimates that EXPLAIN shows |
 //! | `assumptions` | when a cached plan is replaced |
 
-mod access;
 mod assumptions;
-mod bounds;
-mod columns;
 mod conditions;
 mod correlated;
 mod cost;
 mod equivalence;
-mod estimate;
-mod facts;
-mod frequencies;
+mod estimates;
 mod groups;
 mod hoist;
-mod implied;
-mod intersection;
 mod inverted;
 mod joins;
-mod nearest;
 mod order;
-mod partial;
 mod partitions;
-mod paths;
 mod prune;
 mod pushdown;
 mod record;
 mod rescan;
 mod risk;
-mod sample;
+mod scans;
 mod settle;
 mod shared;
 mod stages;
-mod statistics;
 mod subplans;
 mod system_lookup;
 mod union;
@@ -64,14 +52,14 @@ use aurora_datum::Result;
 use rustc_hash::FxHashMap;
 
 pub use assumptions::{Assumptions, Values};
+pub use estimates::statistics::{SampleCache, Statistics};
 pub use record::Record;
-pub use statistics::{SampleCache, Statistics};
 
 use crate::catalog::AccessPaths;
 use crate::optimize::assumptions::Assumption;
-use crate::optimize::columns::ColumnEstimate;
 use crate::optimize::cost::{COSTLY, Estimate, Goal, Planned};
-use crate::optimize::estimate::Memo;
+use crate::optimize::estimates::columns::ColumnEstimate;
+use crate::optimize::estimates::estimate::Memo;
 use crate::optimize::shared::SharedQuery;
 use crate::plan::{
     Action, Change, Expr, ExprKind, PartitionTree, Plan, Query, Slot, SlotSet, Statement,

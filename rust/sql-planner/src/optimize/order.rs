@@ -5,7 +5,7 @@ use aurora_datum::{Datum, Result, Type, resolve_operator};
 use crate::catalog::AccessPaths;
 use crate::optimize::Optimizer;
 use crate::optimize::cost::{Estimate, Goal, ROW_COST};
-use crate::optimize::estimate::LIST_LENGTH;
+use crate::optimize::estimates::estimate::LIST_LENGTH;
 use crate::optimize::take;
 use crate::plan::{
     Comparison, Expr, ExprKind, FrameBound, FrameUnit, Plan, SlotSet, SortKey, Window, WindowCall,

@@ -5,10 +5,10 @@ use aurora_engine::Timing;
 
 use crate::catalog::AccessPaths;
 use crate::catalog::partitions::parent_id;
-use crate::optimize::access::{entry_columns, only_index};
 use crate::optimize::conditions::can_fail;
-use crate::optimize::facts::{collated_equality, settled_columns};
-use crate::optimize::paths::key_columns;
+use crate::optimize::scans::access::{entry_columns, only_index};
+use crate::optimize::scans::facts::{collated_equality, settled_columns};
+use crate::optimize::scans::paths::key_columns;
 use crate::optimize::{Optimizer, take};
 use crate::plan::{
     Action, Aggregate, Comparison, Expr, ExprKind, Join, JoinKind, Plan, Quantifier, Scan, SetKind,

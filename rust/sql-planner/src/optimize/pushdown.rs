@@ -6,9 +6,9 @@ use crate::optimize::conditions::{
     split_all, take_independent, take_on_collation_keys, take_through, varies_by_row,
 };
 use crate::optimize::cost::{Estimate, Goal, Planned, ROW_COST, SEEK_COST, subquery_cost};
-use crate::optimize::estimate::LIST_LENGTH;
-use crate::optimize::nearest::constant_columns;
+use crate::optimize::estimates::estimate::LIST_LENGTH;
 use crate::optimize::order::compute_after_sort;
+use crate::optimize::scans::nearest::constant_columns;
 use crate::optimize::system_lookup::reads_only_catalog;
 use crate::optimize::{Optimizer, take};
 use crate::plan::{Expr, PartitionTree, Plan, SlotSet, substitute};

@@ -7,7 +7,7 @@ use aurora_datum::{Result, Type};
 
 use crate::optimize::assumptions::Values;
 use crate::optimize::conditions::{implied_for, split_all};
-use crate::optimize::estimate::LIST_LENGTH;
+use crate::optimize::estimates::estimate::LIST_LENGTH;
 use crate::optimize::risk::Risk;
 use crate::optimize::{Optimizer, take};
 use crate::plan::{

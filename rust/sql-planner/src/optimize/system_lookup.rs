@@ -9,7 +9,7 @@ use aurora_datum::{Error, Result, SqlState, Type};
 use crate::optimize::Optimizer;
 use crate::optimize::conditions::{implied_lists, split, split_all, take_independent};
 use crate::optimize::cost::{Estimate, Goal, Planned, ROW_COST};
-use crate::optimize::estimate::{LIST_LENGTH, written_length};
+use crate::optimize::estimates::estimate::{LIST_LENGTH, written_length};
 use crate::optimize::joins::method::Side;
 use crate::plan::{
     Comparison, Expr, ExprKind, Join, JoinKind, Lookup, LookupTest, Plan, Quantifier, SetCall,

@@ -3,9 +3,9 @@
 use aurora_datum::{Datum, Result};
 
 use crate::optimize::Optimizer;
-use crate::optimize::access::indexed_by;
 use crate::optimize::conditions::{equality, split, split_all, take_independent};
 use crate::optimize::cost::{Goal, SEEK_COST};
+use crate::optimize::scans::access::indexed_by;
 use crate::plan::{
     Expr, ExprKind, JoinKind, Plan, Quantifier, Scan, Slot, SlotSet, Subquery, SubqueryKind,
     substitute,

@@ -6,8 +6,8 @@ use aurora_datum::Type;
 use aurora_datum::index::OperatorClass;
 use aurora_engine::{Index, IndexSource};
 
-use crate::optimize::facts::{Facts, Subject, is_known, restated, subject_of};
-use crate::optimize::paths::{Path, keyed_value};
+use crate::optimize::scans::facts::{Facts, Subject, is_known, restated, subject_of};
+use crate::optimize::scans::paths::{Path, keyed_value};
 use crate::plan::{Expr, ExprKind, OperatorProbe, Probe, Quantifier, Scan, Search};
 use crate::stored::KeyForm;
 

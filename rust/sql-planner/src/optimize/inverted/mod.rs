@@ -7,12 +7,12 @@ use aurora_datum::Result;
 use aurora_engine::{SORTED_ENTRIES_MAX, SORTED_ENTRIES_PER_ROW};
 
 use crate::optimize::Optimizer;
-use crate::optimize::access::Candidate;
 use crate::optimize::assumptions::{Assumption, is_immutable};
 use crate::optimize::cost::{Goal, SEEK_COST};
-use crate::optimize::estimate::{TABLE_ROWS_MIN, UNKNOWN_SHARE};
-use crate::optimize::facts::Facts;
-use crate::optimize::paths::{Order, Path};
+use crate::optimize::estimates::estimate::{TABLE_ROWS_MIN, UNKNOWN_SHARE};
+use crate::optimize::scans::access::Candidate;
+use crate::optimize::scans::facts::Facts;
+use crate::optimize::scans::paths::{Order, Path};
 use crate::plan::{Access, Expr, Plan, Probe, Probes, Scan};
 use matching::Matcher;
 pub(super) use size::SearchSize;

@@ -7,7 +7,7 @@ use crate::catalog::SqlTable;
 use crate::execute::Cover;
 use crate::optimize::Statistics;
 use crate::optimize::assumptions::Values;
-use crate::optimize::estimate::SEARCH_SHARE;
+use crate::optimize::estimates::estimate::SEARCH_SHARE;
 use crate::plan::Probe;
 
 /// The most sets of a union or an intersection that are estimated. The others are assumed to be like them.

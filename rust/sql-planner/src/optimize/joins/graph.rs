@@ -6,12 +6,12 @@ use aurora_datum::Result;
 
 use crate::execute::SMALL_TABLE_ROWS;
 use crate::optimize::Optimizer;
-use crate::optimize::access::{batch_cost, indexed_by};
 use crate::optimize::conditions::equality;
 use crate::optimize::cost::{Estimate, Planned, subquery_cost};
-use crate::optimize::frequencies::{Frequencies, values_in_part};
+use crate::optimize::estimates::frequencies::{Frequencies, values_in_part};
 use crate::optimize::joins::Joins;
 use crate::optimize::joins::method::{FILTER_SHARE_MAX, Side};
+use crate::optimize::scans::access::{batch_cost, indexed_by};
 use crate::plan::{Comparison, Expr, ExprKind, JoinKind, Plan, Slot, SlotSet};
 use crate::recurse;
 

@@ -16,10 +16,10 @@ use crate::optimize::Optimizer;
 use crate::optimize::cost::{
     BUILD_COST, COSTLY, Estimate, PROBE_COST, Planned, ROW_COST, SEEK_COST, subquery_cost,
 };
+use crate::optimize::estimates::sample::KEPT_ROWS;
 use crate::optimize::joins::Joins;
 use crate::optimize::joins::graph::{Graph, Inputs, has, only};
 use crate::optimize::joins::method::{Chosen, Method, Side};
-use crate::optimize::sample::KEPT_ROWS;
 use crate::plan::{Comparison, Expr, ExprKind, JoinKind};
 
 /// More inputs keep their greedy order.

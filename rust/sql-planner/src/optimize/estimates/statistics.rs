@@ -11,10 +11,10 @@ use parking_lot::{Mutex, MutexGuard};
 use quick_cache::Weighter;
 use quick_cache::unsync::Cache;
 
-use super::sample::Sample;
 use crate::catalog::SqlTable;
 use crate::error::{OrSql, unless_unreadable};
 use crate::execute::Via;
+use crate::optimize::estimates::sample::Sample;
 
 const CACHE_BYTES: u64 = 32 << 20;
 const CACHE_TABLES: usize = 256;
@@ -93,7 +93,7 @@ impl<'a> Statistics<'a> {
     }
 
     /// The rows of a table or an index between two keys; `None` if only the caller's transaction can read the tree.
-    pub(super) fn rows_between(
+    pub(in crate::optimize) fn rows_between(
         &self,
         tree: &Table,
         low: &[u8],
@@ -106,7 +106,7 @@ impl<'a> Statistics<'a> {
     }
 
     /// `None` if the table cannot be read outside of the caller's transaction, as when that has created it.
-    pub(super) fn sample(&self, table: &SqlTable) -> Result<Option<Arc<Sample>>> {
+    pub(in crate::optimize) fn sample(&self, table: &SqlTable) -> Result<Option<Arc<Sample>>> {
         let (stored, rows, began) = (table.table(), self.rows(table)?, Instant::now());
         let ids = stored.schema.columns().iter().map(|column| column.id);
         let columns: Vec<_> = ids

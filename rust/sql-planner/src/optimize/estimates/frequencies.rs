@@ -6,7 +6,7 @@ use aurora_datum::Datum;
 
 /// The most common values of a column. All other values are assumed to be equally frequent.
 #[derive(Clone)]
-pub(super) struct Frequencies {
+pub(in crate::optimize) struct Frequencies {
     /// In ascending order, each with its share of the rows.
     pub common: Arc<[(Datum, f64)]>,
     /// The share of the rows that have another value, and not null.
@@ -99,7 +99,7 @@ impl Frequencies {
 }
 
 /// The distinct values among `taken` of some `rows` that are spread evenly over `values`.
-pub(super) fn values_in_part(values: f64, rows: f64, taken: f64) -> f64 {
+pub(in crate::optimize) fn values_in_part(values: f64, rows: f64, taken: f64) -> f64 {
     let found = match taken < rows {
         true => values * (1.0 - (1.0 - taken / rows).powf(rows / values)),
         false => values,

@@ -8,13 +8,13 @@ use aurora_scan::collation::Order;
 
 use crate::catalog::SqlColumn;
 use crate::catalog::mysql::MySqlType;
-use crate::optimize::bounds::{decimal_bound, label_with_key, text_of_bytes};
+use crate::optimize::scans::bounds::{decimal_bound, label_with_key, text_of_bytes};
 use crate::plan::Comparison::{Eq, Ge, Gt, Le, Lt};
 use crate::plan::Restriction::{Any, Compare, NotNull, Same, StartsWith};
 use crate::plan::{Expr, ExprKind, Restriction, Scan};
 
 /// The column that an expression is, if its stored values compare as SQL's do.
-pub(super) fn native_column<'s>(scan: &'s Scan, expr: &Expr) -> Option<&'s SqlColumn> {
+pub(in crate::optimize) fn native_column<'s>(scan: &'s Scan, expr: &Expr) -> Option<&'s SqlColumn> {
     let slot = match &expr.kind {
         ExprKind::Cast(text) if expr.ty == Type::Text && is_text(text) => text.as_slot(),
         _ => expr.as_slot(),
@@ -45,7 +45,7 @@ fn labels_of(scan: &Scan, column: &Expr) -> Option<Vec<String>> {
 }
 
 /// The column of MySQL's `ENUM` that a sort key orders by the positions of its labels.
-pub(super) fn ordered_enum<'e>(scan: &Scan, key: &'e Expr) -> Option<&'e Expr> {
+pub(in crate::optimize) fn ordered_enum<'e>(scan: &Scan, key: &'e Expr) -> Option<&'e Expr> {
     let (ExprKind::Cast(column), Type::Enum(of)) = (&key.kind, key.ty) else {
         return None;
     };
@@ -53,7 +53,7 @@ pub(super) fn ordered_enum<'e>(scan: &Scan, key: &'e Expr) -> Option<&'e Expr> {
 }
 
 /// The restrictions on other expressions that hold wherever this one does.
-pub(super) fn implied(
+pub(in crate::optimize) fn implied(
     scan: &Scan,
     expr: &Expr,
     restriction: &Restriction,

@@ -10,18 +10,18 @@ use crate::execute::SMALL_TABLE_ROWS;
 use crate::lower::can_push_down;
 use crate::optimize::Optimizer;
 use crate::optimize::cost::{Estimate, Goal, ROW_COST, SEEK_COST, subquery_cost};
-use crate::optimize::estimate::{TABLE_ROWS_MIN, UNKNOWN_SHARE};
-use crate::optimize::facts::{Choice, Fact, Facts, is_own, settled_columns};
+use crate::optimize::estimates::estimate::{TABLE_ROWS_MIN, UNKNOWN_SHARE};
 use crate::optimize::inverted::{PUSHED_RECHECK_COST, RECHECK_COST, SearchSize};
-use crate::optimize::nearest::wanted_distance;
-use crate::optimize::partial::{PROVEN_BRANCHES_MAX, implied_by};
-use crate::optimize::paths::{Found, Order, Path, key_columns};
+use crate::optimize::scans::facts::{Choice, Fact, Facts, is_own, settled_columns};
+use crate::optimize::scans::nearest::wanted_distance;
+use crate::optimize::scans::partial::{PROVEN_BRANCHES_MAX, implied_by};
+use crate::optimize::scans::paths::{Found, Order, Path, key_columns};
 use crate::plan::{
     Access, Comparison, Expr, ExprKind, Plan, Restriction, Scan, Search, SetKind, Slot, SortKey,
 };
 
 /// Reading the row of an index's entry. The pages of a small table are in the CPU's cache.
-pub(super) const INDEX_ROW_COST: f64 = 10.0;
+pub(in crate::optimize) const INDEX_ROW_COST: f64 = 10.0;
 const SMALL_INDEX_ROW_COST: f64 = 1.5;
 /// A long range of the primary key is read in batches, and filtered where it is stored.
 const BATCH_ROW_COST: f64 = 0.05;
@@ -39,7 +39,7 @@ const MANY_TIES: f64 = 16.0;
 const NARROW_SHARE: f64 = 0.01;
 
 /// Ranges that cover the rows of a scan.
-pub(super) struct Candidate {
+pub(in crate::optimize) struct Candidate {
     pub access: Access,
     /// The rows in the ranges.
     pub rows: f64,
@@ -76,7 +76,7 @@ fn comparisons(condition: &Expr) -> usize {
 
 /// The position in an index's entries of each of some columns, if it has them all.
 /// A column of `None` is not needed.
-pub(super) fn entry_columns(
+pub(in crate::optimize) fn entry_columns(
     table: &SqlTable,
     index: &Index,
     columns: impl Iterator<Item = Option<usize>>,
@@ -98,7 +98,7 @@ pub(super) fn entry_columns(
 }
 
 /// The index, if the access is one search of one.
-pub(super) fn only_index(access: &Access) -> Option<&Index> {
+pub(in crate::optimize) fn only_index(access: &Access) -> Option<&Index> {
     match &access.searches[..] {
         [only] => only.index.as_deref().filter(|index| index.is_ordered()),
         _ => None,
@@ -107,7 +107,7 @@ pub(super) fn only_index(access: &Access) -> Option<&Index> {
 
 /// The scan in a plan that reads the column of a slot, if its primary key or an index begins with that column.
 /// Each input of a union must have such a scan.
-pub(super) fn indexed_by(plan: &Plan, slot: Slot) -> Option<&Scan> {
+pub(in crate::optimize) fn indexed_by(plan: &Plan, slot: Slot) -> Option<&Scan> {
     let mut found = None;
     plan.walk(&mut |plan| {
         if let Plan::Set {
@@ -152,7 +152,7 @@ fn is_false(condition: &Expr) -> bool {
 }
 
 impl Optimizer<'_> {
-    pub(super) fn scan(
+    pub(in crate::optimize) fn scan(
         &mut self,
         scan: &mut Scan,
         mut conditions: Vec<Expr>,
@@ -201,7 +201,11 @@ impl Optimizer<'_> {
         ))
     }
 
-    pub(super) fn choose_access(&mut self, scan: &mut Scan, goal: &Goal) -> Result<Estimate> {
+    pub(in crate::optimize) fn choose_access(
+        &mut self,
+        scan: &mut Scan,
+        goal: &Goal,
+    ) -> Result<Estimate> {
         let (table, facts) = (scan.table.clone(), Facts::of(scan));
         let certain = Vec::from_iter(&facts.certain);
         let (mut paths, mut partial) = (Vec::new(), Vec::new());
@@ -662,7 +666,7 @@ impl Optimizer<'_> {
     }
 
     /// Whether an index is likely to have all columns that the statement reads. `prune` has the last word.
-    pub(super) fn has_read_columns(&self, scan: &Scan, access: &Access) -> bool {
+    pub(in crate::optimize) fn has_read_columns(&self, scan: &Scan, access: &Access) -> bool {
         let Some(index) = only_index(access) else {
             return false;
         };
@@ -700,7 +704,7 @@ fn has_late_bound(access: &Access) -> bool {
     index.filter().is_none() && ranges.iter().flat_map(|range| &range.bounds).any(is_late)
 }
 
-pub(super) fn batch_cost(rows: f64) -> f64 {
+pub(in crate::optimize) fn batch_cost(rows: f64) -> f64 {
     rows.min(SMALL_TABLE_ROWS) + rows.min(EARLY_ROWS) * EARLY_ROW_COST + rows * BATCH_ROW_COST
 }
 

@@ -2,8 +2,8 @@
 
 use crate::catalog::AccessPaths;
 use crate::optimize::Optimizer;
-use crate::optimize::access::{Candidate, INDEX_ROW_COST};
 use crate::optimize::cost::SEEK_COST;
+use crate::optimize::scans::access::{Candidate, INDEX_ROW_COST};
 use crate::plan::{Expr, Intersection, Scan, Search};
 
 /// Reading an entry, and putting its row into a hash set.
@@ -21,7 +21,7 @@ fn only_index(candidate: &Candidate) -> Option<&Search> {
 
 impl Optimizer<'_> {
     /// The best of `others` for a scan that reads a share of the `chosen` ranges, if one saves twice its cost.
-    pub(super) fn intersection(
+    pub(in crate::optimize) fn intersection(
         &self,
         scan: &Scan,
         table_rows: f64,

@@ -4,17 +4,17 @@ use aurora_datum::Result;
 use aurora_page::ObjectId;
 
 use crate::optimize::Optimizer;
-use crate::optimize::estimate::{LIST_LENGTH, TABLE_ROWS_MIN};
-use crate::optimize::frequencies::Frequencies;
+use crate::optimize::estimates::estimate::{LIST_LENGTH, TABLE_ROWS_MIN};
+use crate::optimize::estimates::frequencies::Frequencies;
 use crate::plan::{Expr, ExprKind, Plan, Scan, Slot};
 
 /// The assumed number of distinct values of a column without statistics.
-pub(super) const DISTINCT_DEFAULT: f64 = 50.0;
+pub(in crate::optimize) const DISTINCT_DEFAULT: f64 = 50.0;
 /// The counts of ANALYZE are used until the table has grown or shrunk by this factor.
 const ANALYZED_FACTOR_MAX: f64 = 1.5;
 
 #[derive(Clone)]
-pub(super) struct ColumnEstimate {
+pub(in crate::optimize) struct ColumnEstimate {
     /// The table that it is about. Partitions share their slots.
     table: Option<ObjectId>,
     /// The first slot of its scan, which tells two scans of one table apart.
@@ -28,7 +28,7 @@ pub(super) struct ColumnEstimate {
 
 impl Optimizer<'_> {
     /// Notes what is known about the columns of a union of partitions.
-    pub(super) fn note_partitions(&mut self, union: &Plan) -> Result<()> {
+    pub(in crate::optimize) fn note_partitions(&mut self, union: &Plan) -> Result<()> {
         /// A column with more distinct values than this share of a partition's rows is assumed to have others in each partition.
         const OWN_VALUES_SHARE: f64 = 0.5;
         let (mut scans, mut rows, mut largest) = (Vec::new(), 0.0, None::<(f64, &Scan)>);
@@ -68,7 +68,7 @@ impl Optimizer<'_> {
     }
 
     /// Notes what is known about the columns of a scan. Returns the rows of its table.
-    pub(super) fn table_rows(&mut self, scan: &Scan) -> Result<f64> {
+    pub(in crate::optimize) fn table_rows(&mut self, scan: &Scan) -> Result<f64> {
         if let Some(known) = scan
             .columns
             .first()
@@ -119,7 +119,11 @@ impl Optimizer<'_> {
     }
 
     /// The number of groups that rows form by some keys.
-    pub(super) fn groups<'e>(&self, rows: f64, keys: impl IntoIterator<Item = &'e Expr>) -> f64 {
+    pub(in crate::optimize) fn groups<'e>(
+        &self,
+        rows: f64,
+        keys: impl IntoIterator<Item = &'e Expr>,
+    ) -> f64 {
         // The columns of one table have no more combinations than it has rows.
         let (mut groups, mut tables) = (1.0, Vec::<(Slot, f64)>::new());
         for key in keys {
@@ -140,7 +144,7 @@ impl Optimizer<'_> {
     }
 
     /// Notes that slots are copies of the columns that they are computed from, where that is so.
-    pub(super) fn note_copies(&mut self, columns: &[(Slot, Expr)]) {
+    pub(in crate::optimize) fn note_copies(&mut self, columns: &[(Slot, Expr)]) {
         for (slot, value) in columns {
             if let Some(column) = self.column(value).cloned() {
                 self.columns.insert(*slot, column);
@@ -149,7 +153,7 @@ impl Optimizer<'_> {
     }
 
     /// Notes that rows are grouped by some slots, whose common values are then no longer common.
-    pub(super) fn note_grouped(&mut self, slots: impl IntoIterator<Item = Slot>) {
+    pub(in crate::optimize) fn note_grouped(&mut self, slots: impl IntoIterator<Item = Slot>) {
         for slot in slots {
             if let Some(column) = self.columns.get_mut(&slot) {
                 column.frequencies = None;
@@ -158,17 +162,17 @@ impl Optimizer<'_> {
     }
 
     /// The distinct values of an expression that is a stored column.
-    pub(super) fn column_distinct(&self, expr: &Expr) -> Option<f64> {
+    pub(in crate::optimize) fn column_distinct(&self, expr: &Expr) -> Option<f64> {
         self.column(expr).map(|_| self.distinct(expr))
     }
 
     /// The rows of the table and the distinct values of an expression that is a stored column.
-    pub(super) fn column_size(&self, expr: &Expr) -> Option<(f64, f64)> {
+    pub(in crate::optimize) fn column_size(&self, expr: &Expr) -> Option<(f64, f64)> {
         Some((self.column(expr)?.table_rows, self.distinct(expr)))
     }
 
     /// The frequencies of an expression that is a sampled column.
-    pub(super) fn frequencies(&self, expr: &Expr) -> Option<Frequencies> {
+    pub(in crate::optimize) fn frequencies(&self, expr: &Expr) -> Option<Frequencies> {
         let column = self.columns.get(&expr.as_slot()?)?;
         Some(Frequencies {
             values: column.distinct?,
@@ -187,7 +191,7 @@ impl Optimizer<'_> {
         self.columns.get(&slot?)
     }
 
-    pub(super) fn distinct(&self, expr: &Expr) -> f64 {
+    pub(in crate::optimize) fn distinct(&self, expr: &Expr) -> f64 {
         let column = match &expr.kind {
             ExprKind::Call(function, text)
                 if matches!(function.name, "lower" | "upper" | "collation_key") =>
@@ -211,7 +215,11 @@ impl Optimizer<'_> {
     }
 
     /// The number of distinct values that the keys of a join have, of which each pair of rows matches one.
-    pub(super) fn join_values(&self, keys: &[(&Expr, &Expr)], rows: (f64, f64)) -> f64 {
+    pub(in crate::optimize) fn join_values(
+        &self,
+        keys: &[(&Expr, &Expr)],
+        rows: (f64, f64),
+    ) -> f64 {
         let (mut values, mut most) = (1.0, 1.0_f64);
         for (position, (left, right)) in keys.iter().enumerate() {
             // Two keys with a common side are, as a rule, one key that is stated twice.

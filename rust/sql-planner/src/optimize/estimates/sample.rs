@@ -12,11 +12,11 @@ use rustc_hash::{FxBuildHasher, FxHashMap};
 
 use crate::catalog::{SqlColumn, SqlTable};
 use crate::execute::Via;
-use crate::optimize::frequencies::Frequencies;
+use crate::optimize::estimates::frequencies::Frequencies;
 
 const LEAVES: usize = 48;
 /// Rows on which conditions are tried.
-pub(super) const KEPT_ROWS: usize = 1536;
+pub(in crate::optimize) const KEPT_ROWS: usize = 1536;
 /// The values of a column are not kept if one is larger.
 const VALUE_BYTES_MAX: usize = 512;
 /// The most common values that are kept of a column.
@@ -24,7 +24,7 @@ const COMMON_MAX: usize = 64;
 /// A value in fewer of the sampled leaves may only have its rows close together.
 const COMMON_LEAVES_MIN: usize = 3;
 
-pub(super) struct Sample {
+pub(in crate::optimize) struct Sample {
     /// The estimated rows of the table.
     pub rows: f64,
     /// The number of values in each column's `values`.
@@ -32,7 +32,7 @@ pub(super) struct Sample {
     pub columns: Vec<ColumnSample>,
 }
 
-pub(super) struct ColumnSample {
+pub(in crate::optimize) struct ColumnSample {
     pub frequencies: Frequencies,
     /// `None` if they are too large.
     pub values: Option<Vec<Datum>>,

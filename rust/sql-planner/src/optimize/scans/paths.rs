@@ -8,8 +8,8 @@ use aurora_page::DataType;
 use aurora_scan::expr::{ColumnName, Expr as Stored, Function};
 
 use crate::catalog::{SqlTable, TextPart};
-use crate::optimize::facts::{Fact, Subject, is_own, subject_of};
-use crate::optimize::implied::ordered_enum;
+use crate::optimize::scans::facts::{Fact, Subject, is_own, subject_of};
+use crate::optimize::scans::implied::ordered_enum;
 use crate::plan::{Comparison, Expr, ExprKind, Range, Reordered, Restriction, Scan, SortKey};
 use crate::stored::KeyForm;
 
@@ -28,7 +28,7 @@ struct Part {
 }
 
 /// The primary key or an index.
-pub(super) struct Path {
+pub(in crate::optimize) struct Path {
     pub index: Option<Arc<Index>>,
     /// The first parts of its key, as far as they can be searched. The primary key follows the parts of an index.
     parts: Vec<Part>,
@@ -39,14 +39,14 @@ pub(super) struct Path {
 }
 
 /// A range, and the facts that it comes from: one for each point, then one for each bound.
-pub(super) struct Found<'f> {
+pub(in crate::optimize) struct Found<'f> {
     pub range: Range,
     pub facts: Vec<&'f Fact>,
 }
 
 /// How a path gives the order of some keys.
 #[derive(Clone, Default)]
-pub(super) struct Order {
+pub(in crate::optimize) struct Order {
     /// The number of keys that it gives.
     pub sorted: usize,
     /// `None` if they are constant, and else whether the tree must be read backwards.
@@ -55,7 +55,10 @@ pub(super) struct Order {
 }
 
 /// For each part of a tree's key, the position of the table's column that it holds as it is, if it does.
-pub(super) fn key_columns(table: &SqlTable, index: Option<&Index>) -> Vec<Option<usize>> {
+pub(in crate::optimize) fn key_columns(
+    table: &SqlTable,
+    index: Option<&Index>,
+) -> Vec<Option<usize>> {
     let own = index
         .into_iter()
         .flat_map(Index::parts)
@@ -336,7 +339,10 @@ impl Path {
     }
 }
 
-pub(super) fn keyed_value(table: &SqlTable, part: &Subject) -> Option<(Subject, KeyForm)> {
+pub(in crate::optimize) fn keyed_value(
+    table: &SqlTable,
+    part: &Subject,
+) -> Option<(Subject, KeyForm)> {
     let Subject::Computed(part) = part else {
         return None;
     };

@@ -8,10 +8,10 @@ use aurora_scan::expr::{ColumnName, Expr as Stored};
 use crate::bind::stored_form;
 use crate::catalog::SqlTable;
 use crate::collation::{like_function, spelling_function};
-use crate::optimize::bounds::{
+use crate::optimize::scans::bounds::{
     array_bound, network_bounds, start_of_like, start_of_regex, time_bound,
 };
-use crate::optimize::implied::{implied, native_column};
+use crate::optimize::scans::implied::{implied, native_column};
 use crate::plan::{
     Access, Comparison, Expr, ExprKind, Plan, Quantifier, Restriction, Scan, Search, Slot,
 };
@@ -19,13 +19,13 @@ use crate::recurse;
 
 /// What a part of a key can hold.
 #[derive(Clone, PartialEq)]
-pub(super) enum Subject {
+pub(in crate::optimize) enum Subject {
     Column(usize),
     Computed(Stored),
 }
 
 #[derive(Clone)]
-pub(super) struct Fact {
+pub(in crate::optimize) struct Fact {
     pub subject: Subject,
     /// The subject as the condition has it.
     pub expr: Expr,
@@ -35,12 +35,12 @@ pub(super) struct Fact {
 }
 
 /// A condition that is true only if all facts of one of its branches are.
-pub(super) struct Choice {
+pub(in crate::optimize) struct Choice {
     pub branches: Vec<Vec<Fact>>,
 }
 
 #[derive(Default)]
-pub(super) struct Facts {
+pub(in crate::optimize) struct Facts {
     /// These hold for every row.
     pub certain: Vec<Fact>,
     pub choices: Vec<Choice>,
@@ -75,14 +75,14 @@ impl Facts {
 }
 
 /// Whether an expression reads the scan's columns and nothing else.
-pub(super) fn is_own(scan: &Scan, expr: &Expr) -> bool {
+pub(in crate::optimize) fn is_own(scan: &Scan, expr: &Expr) -> bool {
     let slots = expr.slots();
     !slots.is_empty() && slots.iter().all(|slot| scan.position_of(*slot).is_some())
 }
 
 /// Whether a value is known before the scan starts. It is computed for the range and again for the condition, so it
 /// must be repeatable and cheap.
-pub(super) fn is_known(scan: &Scan, value: &Expr) -> bool {
+pub(in crate::optimize) fn is_known(scan: &Scan, value: &Expr) -> bool {
     let is_column = |part: &Expr| {
         part.as_slot()
             .is_some_and(|slot| scan.position_of(slot).is_some())
@@ -90,7 +90,7 @@ pub(super) fn is_known(scan: &Scan, value: &Expr) -> bool {
     !value.contains(&is_column) && !value.is_volatile() && !value.has_subquery()
 }
 
-pub(super) fn subject_of(scan: &Scan, expr: &Expr) -> Option<Subject> {
+pub(in crate::optimize) fn subject_of(scan: &Scan, expr: &Expr) -> Option<Subject> {
     if let Some(slot) = expr.as_slot() {
         return scan.position_of(slot).map(Subject::Column);
     }
@@ -106,7 +106,7 @@ pub(super) fn subject_of(scan: &Scan, expr: &Expr) -> Option<Subject> {
 }
 
 /// Whether a scan in a plan has an index that holds the values of an expression for all rows.
-pub(super) fn is_indexed(plan: &Plan, expr: &Expr) -> bool {
+pub(in crate::optimize) fn is_indexed(plan: &Plan, expr: &Expr) -> bool {
     let mut found = false;
     plan.walk(&mut |plan| {
         if let Plan::Scan(scan) = plan
@@ -383,7 +383,7 @@ impl Reader<'_> {
 }
 
 /// A condition without its outermost NOT or `= true`, if it can be written so.
-pub(super) fn restated(condition: &Expr) -> Option<Expr> {
+pub(in crate::optimize) fn restated(condition: &Expr) -> Option<Expr> {
     let negated = |parts: &[Expr]| parts.iter().cloned().map(Expr::negated).collect();
     match &condition.kind {
         ExprKind::Compare(Comparison::Eq, test, truth) | ExprKind::Same(test, truth)
@@ -442,7 +442,7 @@ fn is_given(value: &Expr) -> bool {
 }
 
 /// For `collation_key(column) = constant`, the column's slot and both sides.
-pub(super) fn collated_equality(condition: &Expr) -> Option<(Slot, &Expr, &Expr)> {
+pub(in crate::optimize) fn collated_equality(condition: &Expr) -> Option<(Slot, &Expr, &Expr)> {
     let ExprKind::Compare(Comparison::Eq, key, value) = &condition.kind else {
         return None;
     };
@@ -452,7 +452,7 @@ pub(super) fn collated_equality(condition: &Expr) -> Option<(Slot, &Expr, &Expr)
 /// The columns whose conditions hold for every entry that a search finds, although its index has only their collation keys.
 ///
 /// With an index on `(status, day)`, `SELECT day ... WHERE status = 'open'` therefore needs no row of the table.
-pub(super) fn settled_columns(scan: &Scan, access: &Access) -> Vec<Slot> {
+pub(in crate::optimize) fn settled_columns(scan: &Scan, access: &Access) -> Vec<Slot> {
     let [
         Search {
             index: Some(index),

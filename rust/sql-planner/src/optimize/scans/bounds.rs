@@ -46,22 +46,22 @@ fn call(name: &str, arguments: Vec<Expr>, ty: Type) -> Expr {
 }
 
 /// The text with which every match of a pattern of LIKE begins.
-pub(super) fn start_of_like(pattern: &Expr) -> Expr {
+pub(in crate::optimize) fn start_of_like(pattern: &Expr) -> Expr {
     call("like_start", vec![pattern.clone()], Type::Text)
 }
 
 /// The text with which every match of a regular expression begins.
-pub(super) fn start_of_regex(pattern: &Expr) -> Expr {
+pub(in crate::optimize) fn start_of_regex(pattern: &Expr) -> Expr {
     call("regex_start", vec![pattern.clone()], Type::Text)
 }
 
 /// The whole characters with which some bytes begin. The bytes may be a text with one character for each.
-pub(super) fn text_of_bytes(bytes: &Expr) -> Expr {
+pub(in crate::optimize) fn text_of_bytes(bytes: &Expr) -> Expr {
     call("utf8_start", vec![bytes.clone()], Type::Text)
 }
 
 /// A lower or an upper bound of the decimals that a cast turns into `float`.
-pub(super) fn decimal_bound(float: &Expr, is_greatest: bool) -> Expr {
+pub(in crate::optimize) fn decimal_bound(float: &Expr, is_greatest: bool) -> Expr {
     call(
         "decimal_bound",
         vec![float.clone(), Expr::boolean(is_greatest)],
@@ -70,7 +70,7 @@ pub(super) fn decimal_bound(float: &Expr, is_greatest: bool) -> Expr {
 }
 
 /// The least or the greatest element of an array. It is null if all are.
-pub(super) fn array_bound(array: &Expr, is_greatest: bool) -> Option<Expr> {
+pub(in crate::optimize) fn array_bound(array: &Expr, is_greatest: bool) -> Option<Expr> {
     Some(call(
         "extreme_item",
         vec![array.clone(), Expr::boolean(is_greatest)],
@@ -79,7 +79,11 @@ pub(super) fn array_bound(array: &Expr, is_greatest: bool) -> Option<Expr> {
 }
 
 /// The label that has a collation key, or the labels for an array of keys. `None` if two labels share a key.
-pub(super) fn label_with_key(key: &Expr, labels: &[String], order: Order) -> Option<Expr> {
+pub(in crate::optimize) fn label_with_key(
+    key: &Expr,
+    labels: &[String],
+    order: Order,
+) -> Option<Expr> {
     let with_key = |label: &String| {
         (
             Datum::Bytes(order.key(label).into()),
@@ -105,7 +109,7 @@ pub(super) fn label_with_key(key: &Expr, labels: &[String], order: Order) -> Opt
 }
 
 /// The least and the greatest address within a network.
-pub(super) fn network_bounds(network: &Expr) -> Option<[Expr; 2]> {
+pub(in crate::optimize) fn network_bounds(network: &Expr) -> Option<[Expr; 2]> {
     let builtin = |name, arguments: Vec<Expr>| {
         let found =
             resolve_function(name, &Vec::from_iter(arguments.iter().map(|of| of.ty))).ok()?;
@@ -121,12 +125,12 @@ pub(super) fn network_bounds(network: &Expr) -> Option<[Expr; 2]> {
 }
 
 /// A condition that is true only if the clocks of the session's time zone never change.
-pub(super) fn has_fixed_offset() -> Expr {
+pub(in crate::optimize) fn has_fixed_offset() -> Expr {
     call("has_fixed_offset", Vec::new(), Type::Bool)
 }
 
 /// The least or the greatest value of a date or timestamp column that its cast may turn into `moment`.
-pub(super) fn time_bound(moment: &Expr, is_greatest: bool, ty: Type) -> Expr {
+pub(in crate::optimize) fn time_bound(moment: &Expr, is_greatest: bool, ty: Type) -> Expr {
     let mut bound = moment.clone();
     if moment.ty == Type::TimestampTz {
         bound = call(

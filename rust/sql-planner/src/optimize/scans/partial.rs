@@ -6,15 +6,20 @@ use aurora_scan::expr::Expr as Stored;
 use crate::bind::{conjuncts, stored_form, unproven_parts};
 use crate::optimize::Optimizer;
 use crate::optimize::assumptions::{Assumption, FilterTest, is_immutable};
-use crate::optimize::facts::{Fact, Facts, Subject};
+use crate::optimize::scans::facts::{Fact, Facts, Subject};
 use crate::plan::{Comparison, Restriction, Scan};
 
 /// Partial indexes are tried for each branch of an OR with at most so many.
-pub(super) const PROVEN_BRANCHES_MAX: usize = 16;
+pub(in crate::optimize) const PROVEN_BRANCHES_MAX: usize = 16;
 
 impl Optimizer<'_> {
     /// Whether an index has the rows of a scan, by what is certain or by each branch of one choice.
-    pub(super) fn covers(&mut self, scan: &Scan, facts: &Facts, index: &Index) -> bool {
+    pub(in crate::optimize) fn covers(
+        &mut self,
+        scan: &Scan,
+        facts: &Facts,
+        index: &Index,
+    ) -> bool {
         let mut has_rows_of = |branch: &[Fact]| {
             self.has_all_rows(
                 scan,
@@ -30,7 +35,12 @@ impl Optimizer<'_> {
             })
     }
 
-    pub(super) fn has_all_rows(&mut self, scan: &Scan, facts: &[&Fact], index: &Index) -> bool {
+    pub(in crate::optimize) fn has_all_rows(
+        &mut self,
+        scan: &Scan,
+        facts: &[&Fact],
+        index: &Index,
+    ) -> bool {
         let column = |slot| scan.position_of(slot);
         let unproven = unproven_parts(&scan.table, index, &scan.conditions, &column);
         unproven
@@ -99,7 +109,7 @@ impl Optimizer<'_> {
 }
 
 /// The positions of the conditions that every row of an index meets.
-pub(super) fn implied_by(scan: &Scan, index: &Index) -> Vec<usize> {
+pub(in crate::optimize) fn implied_by(scan: &Scan, index: &Index) -> Vec<usize> {
     let Some(filter) = index.filter() else {
         return Vec::new();
     };

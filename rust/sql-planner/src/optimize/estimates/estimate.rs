@@ -9,20 +9,20 @@ use rustc_hash::FxHashMap;
 use crate::execute::evaluating;
 use crate::optimize::Optimizer;
 use crate::optimize::assumptions::{Assumption, has_parameter, is_immutable};
-use crate::optimize::columns::DISTINCT_DEFAULT;
-use crate::optimize::frequencies::Frequencies;
+use crate::optimize::estimates::columns::DISTINCT_DEFAULT;
+use crate::optimize::estimates::frequencies::Frequencies;
+use crate::optimize::estimates::sample::Sample;
 use crate::optimize::joins::method::Side;
-use crate::optimize::sample::Sample;
 use crate::plan::{Comparison, Expr, ExprKind, Plan, Scan, Search, SetCall, Slot, substitute};
 
 /// A small table is planned as if it had this many rows, because a cached plan outlives its first inserts.
-pub(super) const TABLE_ROWS_MIN: f64 = 100.0;
+pub(in crate::optimize) const TABLE_ROWS_MIN: f64 = 100.0;
 /// The assumed share of rows that pass a condition about which nothing is known.
-pub(super) const UNKNOWN_SHARE: f64 = 0.25;
+pub(in crate::optimize) const UNKNOWN_SHARE: f64 = 0.25;
 /// The same for a search by containment, overlap, words or similarity.
-pub(super) const SEARCH_SHARE: f64 = 0.005;
+pub(in crate::optimize) const SEARCH_SHARE: f64 = 0.005;
 /// The assumed length of an array that is not a constant, and of a function's result.
-pub(super) const LIST_LENGTH: f64 = 10.0;
+pub(in crate::optimize) const LIST_LENGTH: f64 = 10.0;
 /// With fewer matches in a sample, the share is only known to be small.
 const MATCHES_MIN: usize = 3;
 /// The functions that are tried on a sample. They are quick on any arguments, and planning has no time limit.
@@ -51,7 +51,7 @@ const QUICK_FUNCTIONS: [&str; 20] = [
 
 /// What is expected of some conditions on a table.
 #[derive(Clone, Copy)]
-pub(super) struct Sampled {
+pub(in crate::optimize) struct Sampled {
     /// The share of the rows that meet them.
     pub share: f64,
     /// The shares of the table, in the order of its key, that lie before the first of those rows and after the last.
@@ -60,7 +60,7 @@ pub(super) struct Sampled {
 
 /// What one statement's planning has read, because a scan is planned several times.
 #[derive(Default)]
-pub(super) struct Memo {
+pub(in crate::optimize) struct Memo {
     samples: FxHashMap<ObjectId, Option<Arc<Sample>>>,
     conditions: Vec<(ObjectId, Vec<Expr>, Sampled)>,
     searches: Vec<(ObjectId, Search, Option<RowsAndSeeks>)>,
@@ -68,7 +68,7 @@ pub(super) struct Memo {
 
 type RowsAndSeeks = (f64, f64);
 
-pub(super) fn written_length(array: &Expr) -> f64 {
+pub(in crate::optimize) fn written_length(array: &Expr) -> f64 {
     match &array.kind {
         ExprKind::Constant(Datum::Array(array)) => array.items().len() as f64,
         ExprKind::Array(items) => items.len() as f64,
@@ -124,7 +124,7 @@ fn matching_rows<'e>(
 
 impl Optimizer<'_> {
     /// Whether the value of an expression is known before the statement runs.
-    pub(super) fn can_compute(&mut self, expr: &Expr) -> bool {
+    pub(in crate::optimize) fn can_compute(&mut self, expr: &Expr) -> bool {
         if !expr.is_standalone() {
             return false;
         }
@@ -134,7 +134,7 @@ impl Optimizer<'_> {
     }
 
     /// The value of an integer or the length of an array, on which the plan then rests.
-    pub(super) fn count(&mut self, expr: &Expr) -> Option<f64> {
+    pub(in crate::optimize) fn count(&mut self, expr: &Expr) -> Option<f64> {
         if !self.can_compute(expr) {
             return None;
         }
@@ -147,14 +147,14 @@ impl Optimizer<'_> {
         count
     }
 
-    pub(super) fn list_length(&mut self, array: &Expr) -> f64 {
+    pub(in crate::optimize) fn list_length(&mut self, array: &Expr) -> f64 {
         match array.kind {
             ExprKind::Array(_) => written_length(array),
             _ => self.count(array).unwrap_or(LIST_LENGTH),
         }
     }
 
-    pub(super) fn function_rows(&mut self, call: &SetCall) -> f64 {
+    pub(in crate::optimize) fn function_rows(&mut self, call: &SetCall) -> f64 {
         match (call.function.name, &call.arguments[..]) {
             // One plan serves the transition tables of all statements, so it must also suit a large one.
             ("unnest", [rows])
@@ -174,7 +174,7 @@ impl Optimizer<'_> {
     }
 
     /// The rows and the intervals of a search, as its tree has them now. `None` if its values are not known yet.
-    pub(super) fn found_rows(
+    pub(in crate::optimize) fn found_rows(
         &mut self,
         scan: &Scan,
         search: &Search,
@@ -202,7 +202,7 @@ impl Optimizer<'_> {
 
     /// Drops what [`Optimizer::found_rows`] has assumed after the first `kept` assumptions, which spares each execution
     /// the estimates. A later choice that asks for one of them assumes it again.
-    pub(super) fn forget_found_rows(&mut self, kept: usize) {
+    pub(in crate::optimize) fn forget_found_rows(&mut self, kept: usize) {
         let is_found = |of: &mut Assumption| matches!(of, Assumption::Found { .. });
         for forgotten in self.assumptions.list.extract_if(kept.., is_found) {
             if let Assumption::Found { table, search, .. } = forgotten {
@@ -212,7 +212,7 @@ impl Optimizer<'_> {
         }
     }
 
-    pub(super) fn sample(&mut self, scan: &Scan) -> Result<Option<Arc<Sample>>> {
+    pub(in crate::optimize) fn sample(&mut self, scan: &Scan) -> Result<Option<Arc<Sample>>> {
         let id = scan.table.table().id;
         if let Some(sample) = self.memo.samples.get(&id) {
             return Ok(sample.clone());
@@ -232,7 +232,7 @@ impl Optimizer<'_> {
     }
 
     /// The rows of a scan's table, on which the plan then rests.
-    pub(super) fn table_size(&mut self, scan: &Scan) -> Result<f64> {
+    pub(in crate::optimize) fn table_size(&mut self, scan: &Scan) -> Result<f64> {
         if let Some((_, rows)) = self
             .assumptions
             .sizes
@@ -247,7 +247,7 @@ impl Optimizer<'_> {
     }
 
     /// A small table is planned with more rows than it has. Returns the share of a side's rows that are real.
-    pub(super) fn unpadded_share(&mut self, side: &Side) -> Result<f64> {
+    pub(in crate::optimize) fn unpadded_share(&mut self, side: &Side) -> Result<f64> {
         let Plan::Scan(scan) = &side.planned.plan else {
             return Ok(1.0);
         };
@@ -256,7 +256,7 @@ impl Optimizer<'_> {
     }
 
     /// The values of a column in the rows of a scan, if the sample has all of its table.
-    pub(super) fn counted_values(
+    pub(in crate::optimize) fn counted_values(
         &mut self,
         plan: &Plan,
         column: &Expr,
@@ -298,7 +298,11 @@ impl Optimizer<'_> {
     }
 
     /// Estimates conditions on a table. Those with known values are tried on its sample.
-    pub(super) fn sampled(&mut self, scan: &Scan, conditions: &[&Expr]) -> Result<Sampled> {
+    pub(in crate::optimize) fn sampled(
+        &mut self,
+        scan: &Scan,
+        conditions: &[&Expr],
+    ) -> Result<Sampled> {
         let (tried, others) = self.triable(scan, conditions);
         let sampled = match self
             .memo
@@ -357,7 +361,10 @@ impl Optimizer<'_> {
     }
 
     /// The share of rows for which all conditions are true.
-    pub(super) fn share<'e>(&self, conditions: impl IntoIterator<Item = &'e Expr>) -> f64 {
+    pub(in crate::optimize) fn share<'e>(
+        &self,
+        conditions: impl IntoIterator<Item = &'e Expr>,
+    ) -> f64 {
         conditions
             .into_iter()
             .map(|condition| crate::recurse(|| self.share_of(condition)))

@@ -8,7 +8,7 @@ use aurora_vector::{Element, Space};
 
 use crate::optimize::Optimizer;
 use crate::optimize::cost::{Estimate, Goal, SEEK_COST};
-use crate::optimize::facts::{Facts, Subject, is_own, subject_of};
+use crate::optimize::scans::facts::{Facts, Subject, is_own, subject_of};
 use crate::plan::{Expr, ExprKind, JoinKind, Nearest, Plan, Scan, Slot};
 use crate::recurse;
 
@@ -17,7 +17,7 @@ const VISITS_PER_CANDIDATE: f64 = 10.0;
 const CANDIDATES_MIN: f64 = 40.0;
 
 /// The goal's first key with the row's vector as its first operand, if a nearest scan can give that order.
-pub(super) fn wanted_distance(scan: &Scan, goal: &Goal) -> Option<Expr> {
+pub(in crate::optimize) fn wanted_distance(scan: &Scan, goal: &Goal) -> Option<Expr> {
     let key = goal
         .order
         .first()
@@ -41,7 +41,7 @@ pub(super) fn wanted_distance(scan: &Scan, goal: &Goal) -> Option<Expr> {
 }
 
 /// The vectors that are the same in all rows of a plan, such as `v` in `FROM items, (SELECT $1::vector AS v) q`.
-pub(super) fn constant_columns(plan: &Plan) -> Vec<(Slot, Expr)> {
+pub(in crate::optimize) fn constant_columns(plan: &Plan) -> Vec<(Slot, Expr)> {
     let below = |input: &Plan| recurse(|| constant_columns(input));
     match plan {
         Plan::Filter { input, .. } => below(input),
@@ -73,7 +73,7 @@ pub(super) fn constant_columns(plan: &Plan) -> Vec<(Slot, Expr)> {
 }
 
 impl Optimizer<'_> {
-    pub(super) fn nearest_access(
+    pub(in crate::optimize) fn nearest_access(
         &mut self,
         scan: &mut Scan,
         distance: Expr,
