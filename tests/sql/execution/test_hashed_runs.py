@@ -160,6 +160,7 @@ def test_conditions_without_a_plain_equality_find_the_same_rows_in_the_same_orde
         "(f.day = m.day + m.id % 2 OR f.price = m.id + 50)",
         "f.day IN (m.day + m.id % 2, m.day + 5)",
         "m.id + 0 IN (f.k, f.price::int)",
+        "m.code::varchar IN (f.name::varchar, (f.k + 30)::varchar)",
     ],
 )
 def test_a_condition_without_a_plain_equality_stops_testing_every_pair(db, use, condition):
@@ -187,6 +188,7 @@ def test_a_branch_that_no_key_serves_has_every_pair_tested(db, condition):
     [
         "f.k = m.k OR f.k <> 7 AND f.id > m.id AND 90 / (f.k - 7) = m.id",
         "f.k = m.k OR f.id < -m.id AND current_setting(f.name) = m.name",
+        "f.k = m.k OR f.id < -m.id AND has_database_privilege(f.name, 'connect') = m.flag",
         "f.k = m.k OR f.id < m.id - 20 AND f.id = 900 / (m.id - 20)",
         "f.k = m.k OR f.id < m.id - 20 AND 900 / (m.id - 20) > 9 AND f.code = m.code",
     ],
@@ -211,6 +213,11 @@ def test_the_storage_nodes_test_a_list_of_columns(db, test):
     assert sorted(answer(db, query)) == sorted(answer(db, query, parallel_query="off"))
     if test == "7 IN (k, id)":
         assert "scan and filter" in plan_of(db, query)
+
+
+def test_nested_lists_of_columns_are_not_expanded_for_the_storage_nodes(db):
+    test = "(" * 40 + "flag" + ") IN (flag, flag)" * 40
+    assert answer(db, f"SELECT count(*) FROM facts WHERE {test}") == answer(db, "SELECT count(*) FROM facts WHERE flag")
 
 
 @pytest.mark.parametrize("scans", ["force", "off"])

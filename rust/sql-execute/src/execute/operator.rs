@@ -1,6 +1,6 @@
 //! The interface of operators, and the tree of them that mirrors a plan.
 
-use aurora_datum::{Error, Result};
+use aurora_datum::{Error, Result, SqlState};
 
 use super::aggregate::HashAggregate;
 use super::batch::{Morsel, Packer, Stage, Supply, is_worth_packing};
@@ -421,12 +421,11 @@ impl<'p> Spool<'p> {
     /// Writes a row to `targets`. Each reader asks for the rows in order.
     pub fn read(&mut self, env: &mut Env<'_, 'p>, index: usize, targets: &[Slot]) -> Result<bool> {
         env.tick()?;
-        if index >= self.rows.len() {
+        while index >= self.rows.len() {
             if let Some(error) = &self.failure {
                 return Err(error.repeated());
             }
-            let added = self.add_row(env);
-            if !added.inspect_err(|error| self.failure = Some(error.repeated()))? {
+            if !self.add_row(env).inspect_err(|error| self.fail(error))? {
                 return Ok(false);
             }
         }
@@ -444,6 +443,15 @@ impl<'p> Spool<'p> {
             self.rows.push_slots(env.slots, self.slots)?;
         }
         Ok(has_row)
+    }
+
+    #[cold]
+    fn fail(&mut self, error: &Error) {
+        match error.state() {
+            // The reader may free memory and try again.
+            SqlState::OUT_OF_MEMORY => self.discard(),
+            _ => self.failure = Some(error.repeated()),
+        }
     }
 
     /// The number of rows so far.

@@ -200,14 +200,19 @@ impl Lowering<'_> {
 
     /// A test such as `7 IN (home, away)`, whose list has columns.
     fn equals_any(&mut self, value: &plan::Expr, list: &plan::Expr) -> Option<Expr> {
-        let (ExprKind::Array(items), Purpose::Query) = (&list.kind, self.purpose) else {
-            return None;
+        // These cost nothing to repeat, and cannot fail in a branch that an OR would skip.
+        let is_plain = |expr: &plan::Expr| match &expr.kind {
+            ExprKind::Slot(_) | ExprKind::Constant(_) | ExprKind::Parameter(_) => true,
+            ExprKind::Cast(of) => {
+                of.as_slot().is_some() && of.ty.is_integer() && expr.ty == Type::Int8
+            }
+            _ => false,
         };
-        // The executor computes all items, so a computed one could fail where an OR would skip it.
-        let tests = items.iter().map(|item| {
-            item.as_slot().filter(|_| item.ty.element().is_none())?;
-            self.compare(Comparison::Eq, value, item).map(Lowered::from)
-        });
+        let items = list.as_list().filter(|items| {
+            self.purpose == Purpose::Query && is_plain(value) && items.iter().all(is_plain)
+        })?;
+        let tests =
+            (items.iter()).map(|item| self.compare(Comparison::Eq, value, item).map(Lowered::from));
         balanced(&tests.collect::<Option<Vec<_>>>()?, either)
     }
 

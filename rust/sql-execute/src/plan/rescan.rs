@@ -121,15 +121,10 @@ impl<'e> KeySearch<'e> {
             ExprKind::Compare(Comparison::Eq, a, b) => either(a, b, Wanted::Equal),
             ExprKind::Same(a, b) => either(a, b, Wanted::Same),
             ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, value, array) => {
-                match (keyed(value, array, Wanted::Element), &array.kind) {
-                    (Some(search), _) => search,
-                    (None, ExprKind::Array(items))
-                        if items.iter().all(|item| item.ty.element().is_none()) =>
-                    {
-                        Self::of_any(items.iter().map(|item| either(value, item, Wanted::Equal)))
-                    }
-                    (None, _) => Vec::new(),
-                }
+                keyed(value, array, Wanted::Element).unwrap_or_else(|| {
+                    let items = array.as_list().unwrap_or_default();
+                    Self::of_any(items.iter().map(|item| either(value, item, Wanted::Equal)))
+                })
             }
             _ => Vec::new(),
         }
@@ -137,6 +132,23 @@ impl<'e> KeySearch<'e> {
 }
 
 impl Expr {
+    /// The elements, if it is an array with one expression for each.
+    pub fn as_list(&self) -> Option<&[Expr]> {
+        match &self.kind {
+            ExprKind::Array(items) if items.iter().all(|item| item.ty.element().is_none()) => {
+                Some(items)
+            }
+            // This cast changes no value.
+            ExprKind::Cast(array)
+                if (array.ty.element(), self.ty.element())
+                    == (Some(Type::Varchar), Some(Type::Text)) =>
+            {
+                array.as_list()
+            }
+            _ => None,
+        }
+    }
+
     /// Whether its value follows from the slots alone, however often and in whatever order it is computed.
     pub fn depends_only_on_slots(&self) -> bool {
         !self.is_volatile()

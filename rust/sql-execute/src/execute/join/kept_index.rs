@@ -8,7 +8,7 @@ use aurora_datum::Result;
 use crate::execute::batch::{Batch, Column, Output};
 use crate::execute::env::{Env, Run, internal};
 use crate::execute::operator::Spool;
-use crate::execute::rescan::{Loader, Table, unless_avoidable};
+use crate::execute::rescan::{Loader, Table, unless_failed};
 use crate::plan::{Expr, Join, KeySearch};
 use crate::settings::BatchMode;
 
@@ -57,12 +57,12 @@ impl<'p> KeptIndex<'p> {
         if kept.len() == 0 {
             (self.table, self.runs) = (None, 0);
         } else if self.table.is_none() && !self.has_failed && self.is_due(env.run, kept) {
-            self.table = unless_avoidable(self.build(env, kept))?;
+            self.table = unless_failed(self.build(env, kept))?;
             self.has_failed = self.table.is_none();
         }
         self.runs += 1;
         self.is_hashed = match &mut self.table {
-            Some(table) => unless_avoidable(table.find(env, &self.searches))?.is_some(),
+            Some(table) => unless_failed(table.find(env, &self.searches))?.is_some(),
             None => false,
         };
         Ok(())

@@ -10,7 +10,7 @@ mod table;
 
 use aurora_datum::Result;
 
-pub(super) use table::{Loader, Table, unless_avoidable};
+pub(super) use table::{Loader, Table, unless_failed};
 
 use super::batch::{Morsel, Supply, drain_while};
 use super::env::{Env, Run};
@@ -154,7 +154,7 @@ impl<'p> HashedRuns<'p> {
             }
         };
         if is_due {
-            let table = unless_avoidable(self.search.build(env))?;
+            let table = unless_failed(self.search.build(env))?;
             self.state = table.map_or(State::Plain, State::Hashed);
         }
         Ok(())
@@ -165,7 +165,7 @@ impl<'p> HashedRuns<'p> {
         let State::Hashed(table) = &mut self.state else {
             return Ok(false);
         };
-        let count = unless_avoidable(table.find(env, &self.search.keys))?;
+        let count = unless_failed(table.find(env, &self.search.keys))?;
         Ok(count.is_some_and(|count| count as f64 <= self.matches_max()))
     }
 

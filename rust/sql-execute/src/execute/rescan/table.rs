@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use aurora_datum::{Datum, Result, SqlState};
 
-use crate::error::is_avoidable;
 use crate::execute::batch::{
     Batch, Collected, Column, INDEX_BYTES_PER_ROW, JoinIndex, KeyedLayout, Output,
 };
@@ -14,17 +13,15 @@ use crate::execute::env::{Env, Run, address};
 use crate::execute::rows::Reservation;
 use crate::plan::{KeySearch, Plan, Slot, Wanted};
 
-/// Turns an error that plain runs might avoid into `None`. They compute a key only for the rows that reach it.
-pub(in crate::execute) fn unless_avoidable<T>(result: Result<Option<T>>) -> Result<Option<T>> {
-    /// Functions also raise errors of these classes for an argument, as `current_setting` does for an unknown name.
-    const CLASSES: [&str; 5] = ["0A", "3F", "42", "54", "55"];
-    result.or_else(|error| {
-        let state = error.state();
-        let is_avoidable = is_avoidable(&error)
-            || state == SqlState::OUT_OF_MEMORY
-            || CLASSES.iter().any(|class| state.0.starts_with(class));
-        if is_avoidable { Ok(None) } else { Err(error) }
-    })
+/// Turns an error into `None`, because plain runs might avoid it. They compute a key only for the rows that reach it.
+pub(in crate::execute) fn unless_failed<T>(result: Result<Option<T>>) -> Result<Option<T>> {
+    /// A lost connection, a rollback, a cancel or shutdown, an I/O error and an internal error.
+    const FATAL_CLASSES: [&str; 5] = ["08", "40", "57", "58", "XX"];
+    let is_fatal = |state: SqlState| FATAL_CLASSES.iter().any(|of| state.0.starts_with(of));
+    match result {
+        Err(error) if !is_fatal(error.state()) => Ok(None),
+        result => result,
+    }
 }
 
 /// Collects the rows of a [`Table`].
