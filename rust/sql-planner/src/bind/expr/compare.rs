@@ -68,6 +68,14 @@ fn field_pairs(left: &Expr, right: &Expr) -> Result<Option<Vec<(Expr, Expr)>>> {
     ))
 }
 
+/// Whether values of a type compare in the same way once they have the `common` type.
+fn compares_alike(ty: Type, common: Type) -> bool {
+    match (ty, common) {
+        (Type::Unknown, _) | (Type::Text | Type::Varchar, Type::Text | Type::Varchar) => true,
+        _ => ty == common || ty.is_integer() && (common.is_integer() || common == Type::Numeric),
+    }
+}
+
 impl Binder<'_> {
     /// As [`Binder::sharing`], for a form that PostgreSQL expands by copying a value, so that a volatile one runs for each use.
     fn repeating(
@@ -319,7 +327,13 @@ impl Binder<'_> {
         let common = common_type(&types, "IN")
             .ok()
             .filter(|ty| *ty != Type::Record && ty.element().is_none());
-        if let Some(ty) = common.filter(|_| items.len() > 1) {
+        // PostgreSQL compares with each column by the types of that pair. With `char`, they decide whether padding counts.
+        let is_one_test = |common: &Type| {
+            self.is_mysql()
+                || items.iter().all(|item| item.slots().is_empty())
+                || types.iter().all(|ty| compares_alike(*ty, *common))
+        };
+        if let Some(ty) = common.filter(|ty| items.len() > 1 && is_one_test(ty)) {
             let items = items
                 .into_iter()
                 .map(|item| self.cast(item, ty))
