@@ -124,6 +124,9 @@ WITHOUT_EQUALITY = [
     "f.{a} IN (m.{x}, m.{y}, NULL)",
     "f.{a} IN (m.{x}, m.{y}) AND f.k IN (m.k, m.id)",
     "m.{x} IN (f.{a}, f.{b})",
+    "m.{x} = ANY (CASE WHEN f.flag THEN ARRAY[f.{a}, f.{b}, f.{a}] WHEN NOT f.flag THEN '{{}}' END)",
+    "m.{x} = ANY ((ARRAY[f.{a}, f.{b}])[1:]) AND f.flag IS NOT DISTINCT FROM m.flag",
+    "(m.{x} = ANY ((ARRAY[f.{a}])[1:]) AND m.flag AND f.flag OR f.day = m.day)",
     "f.{a} = ANY (CASE WHEN m.flag THEN ARRAY[[m.{x}], [m.{y}]] WHEN NOT m.flag THEN '{{}}' END)",
 ]
 USES = [
@@ -160,6 +163,7 @@ def test_conditions_without_a_plain_equality_find_the_same_rows_in_the_same_orde
         "(f.day = m.day + m.id % 2 OR f.price = m.id + 50)",
         "f.day IN (m.day + m.id % 2, m.day + 5)",
         "m.id + 0 IN (f.k, f.price::int)",
+        "m.id + 0 = ANY (array_fill(f.id, ARRAY[f.id % 3]))",
         "m.code::varchar IN (f.name::varchar, (f.k + 30)::varchar)",
     ],
 )
@@ -213,6 +217,12 @@ def test_the_storage_nodes_test_a_list_of_columns(db, test):
     assert sorted(answer(db, query)) == sorted(answer(db, query, parallel_query="off"))
     if test == "7 IN (k, id)":
         assert "scan and filter" in plan_of(db, query)
+
+
+def test_a_list_of_columns_compares_each_pair_by_its_own_types(db):
+    columns = "(VALUES ('a'::char(3), 'a '::varchar, 'a '::text, 0.1::float4, 0.1)) z (c, v, t, f, n)"
+    query = f"SELECT v IN (c, c), c IN (t, t), n IN (f, f) FROM {columns}"
+    assert db.sql(query).to_list() == [(True, False, False)]
 
 
 def test_nested_lists_of_columns_are_not_expanded_for_the_storage_nodes(db):

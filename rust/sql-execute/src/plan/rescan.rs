@@ -29,6 +29,8 @@ pub enum Wanted<'e> {
     Same(&'e Expr),
     /// Any element of this array.
     Element(&'e Expr),
+    /// The key is an array, which must have this element.
+    Holding(&'e Expr),
     /// The key is a condition, which must hold.
     True,
 }
@@ -39,7 +41,7 @@ pub enum Wanted<'e> {
 /// the outer row, the second of those has the key `a.code IS NULL` and the guard `b.code IS NULL`.
 #[derive(Clone, Default)]
 pub struct KeySearch<'e> {
-    /// At most one of them wants an element. Without keys, it finds all rows.
+    /// At most one of them wants an element, and an array is the only key. Without keys, it finds all rows.
     pub keys: Vec<(&'e Expr, Wanted<'e>)>,
     /// Conditions on the outer row. It finds no row unless they hold.
     pub guards: Vec<&'e Expr>,
@@ -66,19 +68,38 @@ impl<'e> KeySearch<'e> {
         (self.keys.iter()).any(|(_, wanted)| matches!(wanted, Wanted::Element(_)))
     }
 
+    /// Whether its key is an array, whose elements the index must have.
+    pub fn has_array_key(&self) -> bool {
+        matches!(self.keys[..], [(_, Wanted::Holding(_))])
+    }
+
+    /// Whether one search can do the work of both.
+    fn fits_with(&self, other: &Self) -> bool {
+        self.keys.is_empty()
+            || other.keys.is_empty()
+            || !(self.has_array_key()
+                || other.has_array_key()
+                || self.wants_element() && other.wants_element())
+    }
+
     /// The searches for the rows that meet several conditions. It ignores a condition whose searches do not fit in.
     fn of_all(conditions: impl Iterator<Item = Vec<Self>>) -> Vec<Self> {
         conditions.fold(Vec::new(), |all, more| {
             if all.is_empty() {
                 return more;
             }
-            let has_element = |searches: &[Self]| searches.iter().any(Self::wants_element);
-            if !(1..=SEARCHES_MAX).contains(&(all.len() * more.len()))
-                || has_element(&all) && has_element(&more)
-            {
-                return all;
-            }
             let pairs = all.iter().flat_map(|a| more.iter().map(move |b| (a, b)));
+            if !(1..=SEARCHES_MAX).contains(&(all.len() * more.len()))
+                || !pairs.clone().all(|(a, b)| a.fits_with(b))
+            {
+                // An array takes the most memory, and its elements are often few and common.
+                let prefers_more = !more.is_empty() && all.iter().any(Self::has_array_key);
+                return if prefers_more && more.iter().all(Self::compares) {
+                    more
+                } else {
+                    all
+                };
+            }
             Vec::from_iter(pairs.map(|(a, b)| KeySearch {
                 keys: [&a.keys[..], &b.keys].concat(),
                 guards: [&a.guards[..], &b.guards].concat(),
@@ -121,10 +142,15 @@ impl<'e> KeySearch<'e> {
             ExprKind::Compare(Comparison::Eq, a, b) => either(a, b, Wanted::Equal),
             ExprKind::Same(a, b) => either(a, b, Wanted::Same),
             ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, value, array) => {
-                keyed(value, array, Wanted::Element).unwrap_or_else(|| {
-                    let items = array.as_list().unwrap_or_default();
-                    Self::of_any(items.iter().map(|item| either(value, item, Wanted::Equal)))
-                })
+                let searches = keyed(value, array, Wanted::Element);
+                let searches = searches.or_else(|| match array.as_list() {
+                    Some(items) => {
+                        let each = items.iter().map(|item| either(value, item, Wanted::Equal));
+                        Some(Self::of_any(each))
+                    }
+                    None => keyed(array, value, Wanted::Holding),
+                });
+                searches.unwrap_or_default()
             }
             _ => Vec::new(),
         }

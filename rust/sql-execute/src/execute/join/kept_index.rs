@@ -94,9 +94,7 @@ impl<'p> KeptIndex<'p> {
                 return Ok(None);
             }
         }
-        loader
-            .finish(env, &self.searches, &self.join.right)
-            .map(Some)
+        loader.finish(env, &self.searches, &self.join.right)
     }
 
     /// The table, if this run reads it.

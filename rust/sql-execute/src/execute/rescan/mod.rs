@@ -78,8 +78,10 @@ impl<'p> Search<'p> {
             fits = loader.append(run, batch)?;
             Ok(fits)
         })?;
-        fits.then(|| loader.finish(env, &self.keys, self.plan))
-            .transpose()
+        match fits {
+            true => loader.finish(env, &self.keys, self.plan),
+            false => Ok(None),
+        }
     }
 }
 

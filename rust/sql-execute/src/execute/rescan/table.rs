@@ -13,6 +13,9 @@ use crate::execute::env::{Env, Run, address};
 use crate::execute::rows::Reservation;
 use crate::plan::{KeySearch, Plan, Slot, Wanted};
 
+/// Positions have 32 bits.
+const ELEMENTS_MAX: usize = 1 << 31;
+
 /// Turns an error into `None`, because plain runs might avoid it. They compute a key only for the rows that reach it.
 pub(in crate::execute) fn unless_failed<T>(result: Result<Option<T>>) -> Result<Option<T>> {
     /// A lost connection, a rollback, a cancel or shutdown, an I/O error and an internal error.
@@ -56,30 +59,76 @@ impl<'p> Loader<'p> {
         self.rows.append(run, &batch.without_nulls(&self.not_null))
     }
 
-    /// EXPLAIN shows the number of rows under `plan`.
+    /// Indexes the elements of the arrays in a column. `None` if they do not fit in memory.
+    fn index_elements(&mut self, env: &mut Env<'_, 'p>, at: usize) -> Result<Option<Index>> {
+        let (mut elements, mut owners) = (Column::default(), Vec::new());
+        let mut bytes = 0;
+        for row in 0..self.rows.len {
+            env.tick()?;
+            let Datum::Array(array) = self.rows.columns[at].datum(row) else {
+                continue;
+            };
+            for item in array.items().iter().filter(|item| !item.is_null()) {
+                elements.push(item);
+                owners.push(row as u32);
+            }
+            bytes = elements.bytes() + owners.len() * (INDEX_BYTES_PER_ROW + size_of::<u32>());
+            if owners.len() >= ELEMENTS_MAX || env.run.memory.is_crowded_by(bytes) {
+                return Ok(None);
+            }
+        }
+        self.rows.reserved.grow(bytes)?;
+        let keys = JoinIndex::new(env, &[&elements], false)?;
+        let kept_bytes = keys.bytes() + size_of_val(&owners[..]);
+        self.rows.reserved.shrink(bytes.saturating_sub(kept_bytes));
+        let owners = Some(owners);
+        Ok(Some(Index { keys, owners }))
+    }
+
+    /// `None` if an index does not fit in memory. EXPLAIN shows the number of rows under `plan`.
     pub fn finish(
         mut self,
         env: &mut Env<'_, 'p>,
         searches: &[KeySearch<'p>],
         plan: &Plan,
-    ) -> Result<Table<'p>> {
-        let (mut indexes, mut columns) = (Vec::new(), &self.layout.keys[..]);
+    ) -> Result<Option<Table<'p>>> {
+        let (mut indexes, mut columns) = (Vec::new(), self.layout.keys.clone().into_iter());
         for search in searches {
-            let (own, later) = columns.split_at(search.keys.len());
-            indexes.push(self.rows.index(env, own, false, 0)?);
-            columns = later;
+            let own = Vec::from_iter(columns.by_ref().take(search.keys.len()));
+            indexes.push(if search.has_array_key() {
+                let Some(index) = self.index_elements(env, own[0])? else {
+                    return Ok(None);
+                };
+                index
+            } else {
+                let keys = self.rows.index(env, &own, false, 0)?;
+                Index { keys, owners: None }
+            });
         }
         if env.run.analyze {
             env.caches.counts.entry(address(plan)).or_default().hashed = Some(self.rows.len);
         }
-        Ok(Table {
+        Ok(Some(Table {
             indexes,
             columns: self.layout.keys_and_kept(self.rows.columns).1,
             cursors: BinaryHeap::new(),
             last_row: None,
             key: Vec::new(),
             _reserved: self.rows.reserved,
-        })
+        }))
+    }
+}
+
+struct Index {
+    keys: JoinIndex,
+    /// If the keys are the elements of arrays, the row of each.
+    owners: Option<Vec<u32>>,
+}
+
+impl Index {
+    fn row(&self, position: u32) -> u32 {
+        let entry = self.keys.row(position);
+        (self.owners.as_ref()).map_or(entry, |owners| owners[entry as usize])
     }
 }
 
@@ -95,12 +144,12 @@ struct Cursor {
 
 pub(in crate::execute) struct Table<'p> {
     /// For each search of the keys.
-    indexes: Vec<JoinIndex>,
+    indexes: Vec<Index>,
     /// For each kept slot.
     columns: Vec<Arc<Column>>,
     /// Merging the cursors gives the rows in their former order.
     cursors: BinaryHeap<Reverse<Cursor>>,
-    /// Several cursors can have the same row.
+    /// Several cursors can have the same row, and an array can repeat an element.
     last_row: Option<u32>,
     key: Vec<Datum>,
     _reserved: Reservation<'p>,
@@ -141,9 +190,10 @@ impl<'p> Table<'p> {
         for (at, (_, wanted)) in search.keys.iter().enumerate() {
             let value = match *wanted {
                 Wanted::True => Datum::Bool(true),
-                Wanted::Equal(value) | Wanted::Same(value) | Wanted::Element(value) => {
-                    env.value(value)?
-                }
+                Wanted::Equal(value)
+                | Wanted::Same(value)
+                | Wanted::Element(value)
+                | Wanted::Holding(value) => env.value(value)?,
             };
             match (wanted, &value) {
                 (Wanted::Element(_), Datum::Array(array)) => elements = Some((at, array.clone())),
@@ -153,14 +203,14 @@ impl<'p> Table<'p> {
             self.key.push(value);
         }
         let Some((at, array)) = elements else {
-            self.add_cursor(index, self.indexes[index].number_with_nulls(&self.key));
+            self.add_cursor(index, self.indexes[index].keys.number_with_nulls(&self.key));
             return Ok(());
         };
         let mut numbers = Vec::new();
         for item in array.items().iter().filter(|item| !item.is_null()) {
             env.tick()?;
             self.key[at] = item.clone();
-            numbers.push(self.indexes[index].number_with_nulls(&self.key));
+            numbers.push(self.indexes[index].keys.number_with_nulls(&self.key));
         }
         numbers.sort_unstable();
         numbers.dedup();
@@ -170,7 +220,7 @@ impl<'p> Table<'p> {
 
     /// For the rows whose key has this number.
     fn add_cursor(&mut self, index: usize, number: u32) {
-        let positions = self.indexes[index].positions(number);
+        let positions = self.indexes[index].keys.positions(number);
         self.push(index, positions.start, positions.end);
     }
 
