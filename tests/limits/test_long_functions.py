@@ -49,7 +49,7 @@ POSTGRESQL = [
     f"CREATE TABLE defaulted (n int DEFAULT {ENDLESS.removeprefix('SELECT')})",
 ]
 MYSQL = [
-    "SELECT greatest(repeat('Éa 1', 4000000), 'a')",
+    "SELECT greatest(repeat('Éa 1', 12000000), repeat('Éb 1', 12000000), repeat('Éc 1', 12000000))",
     "SELECT length(regexp_replace(repeat('a', 300000), 'a*b|a', 'x'))",
     "SELECT json_contains(concat('[', repeat('1,', 50000), '2]'), concat('[', repeat('2,', 50000), '2]'))",
     "SELECT repeat('a', 1000000) LIKE concat('%', repeat('a_', 5000), 'b')",
