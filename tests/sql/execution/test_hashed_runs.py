@@ -211,11 +211,20 @@ def test_a_join_that_runs_again_finds_the_same_rows(db, end):
     assert end or "Rows Hashed" in plan_of(db, query)
 
 
-@pytest.mark.parametrize("test", ["7 IN (k, id)", "NOT 7 IN (k, id)", "k IN (id, wide)", "price IN (any_scale, huge)"])
+@pytest.mark.parametrize(
+    "test",
+    [
+        "7 IN (k, id)",
+        "NOT 7 IN (k, id)",
+        "7 <> ALL (ARRAY[k, id])",
+        "k IN (id, wide)",
+        "price IN (any_scale, huge)",
+    ],
+)
 def test_the_storage_nodes_test_a_list_of_columns(db, test):
     query = f"SELECT id FROM facts WHERE {test}"
     assert sorted(answer(db, query)) == sorted(answer(db, query, parallel_query="off"))
-    if test == "7 IN (k, id)":
+    if test.startswith("7"):
         assert "scan and filter" in plan_of(db, query)
 
 

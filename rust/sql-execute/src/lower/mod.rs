@@ -198,8 +198,11 @@ impl Lowering<'_> {
         exprs.into_iter().map(|expr| self.lower(expr)).collect()
     }
 
-    /// A test such as `7 IN (home, away)`, whose list has columns.
+    /// A test such as `home IN (7, 8)`, or `7 IN (home, away)`.
     fn equals_any(&mut self, value: &plan::Expr, list: &plan::Expr) -> Option<Expr> {
+        if let Some(list) = self.value_of(list) {
+            return self.is_in(value, &list);
+        }
         // These cost nothing to repeat, and cannot fail in a branch that an OR would skip.
         let is_plain = |expr: &plan::Expr| match &expr.kind {
             ExprKind::Slot(_) | ExprKind::Constant(_) | ExprKind::Parameter(_) => true,
@@ -259,14 +262,10 @@ impl Lowering<'_> {
                 Purpose::Query => balanced(&self.each(operands)?, either)?,
             },
             ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, value, list) => {
-                match self.value_of(list) {
-                    Some(list) => self.is_in(value, &list)?,
-                    None => self.equals_any(value, list)?,
-                }
+                self.equals_any(value, list)?
             }
             ExprKind::CompareArray(Comparison::Ne, Quantifier::All, value, list) => {
-                let list = self.value_of(list)?;
-                not(self.is_in(value, &list)?)
+                not(self.equals_any(value, list)?)
             }
             ExprKind::Switch(_, _, hashed) => {
                 (self.compute)(Need::Switch(expr))?;

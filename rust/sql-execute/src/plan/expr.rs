@@ -288,6 +288,23 @@ impl Expr {
         }
     }
 
+    /// The elements, if it is an array with one expression for each.
+    pub fn as_list(&self) -> Option<&[Expr]> {
+        match &self.kind {
+            ExprKind::Array(items) if items.iter().all(|item| item.ty.element().is_none()) => {
+                Some(items)
+            }
+            // This cast changes no value.
+            ExprKind::Cast(array)
+                if (array.ty.element(), self.ty.element())
+                    == (Some(Type::Varchar), Some(Type::Text)) =>
+            {
+                array.as_list()
+            }
+            _ => None,
+        }
+    }
+
     /// Whether it has one value throughout a statement, and that value can be computed without the database.
     pub fn is_standalone(&self) -> bool {
         !self.contains(&|part| match &part.kind {

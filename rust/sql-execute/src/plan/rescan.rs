@@ -39,7 +39,7 @@ pub enum Wanted<'e> {
 ///
 /// `g.home = t.id OR g.away = t.id` needs two. So does `a.code = b.code OR a.code IS NULL AND b.code IS NULL`. If `b` is
 /// the outer row, the second of those has the key `a.code IS NULL` and the guard `b.code IS NULL`.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub struct KeySearch<'e> {
     /// At most one of them wants an element, and an array is the only key. Without keys, it finds all rows.
     pub keys: Vec<(&'e Expr, Wanted<'e>)>,
@@ -158,23 +158,6 @@ impl<'e> KeySearch<'e> {
 }
 
 impl Expr {
-    /// The elements, if it is an array with one expression for each.
-    pub fn as_list(&self) -> Option<&[Expr]> {
-        match &self.kind {
-            ExprKind::Array(items) if items.iter().all(|item| item.ty.element().is_none()) => {
-                Some(items)
-            }
-            // This cast changes no value.
-            ExprKind::Cast(array)
-                if (array.ty.element(), self.ty.element())
-                    == (Some(Type::Varchar), Some(Type::Text)) =>
-            {
-                array.as_list()
-            }
-            _ => None,
-        }
-    }
-
     /// Whether its value follows from the slots alone, however often and in whatever order it is computed.
     pub fn depends_only_on_slots(&self) -> bool {
         !self.is_volatile()

@@ -13,7 +13,7 @@ use crate::execute::rows::Reservation;
 use crate::plan::{Expr, Slot};
 
 /// Row numbers have 32 bits.
-const ROWS_MAX: usize = 1 << 31;
+pub(crate) const ROWS_MAX: usize = 1 << 31;
 
 /// Rows in memory.
 pub(crate) struct Collected<'p> {

@@ -43,7 +43,7 @@ mod supply;
 mod vector;
 
 pub(super) use by_rows::{Memo, needs_statement, part_needs_statement};
-pub(super) use collected::{Collected, KeyedLayout};
+pub(super) use collected::{Collected, KeyedLayout, ROWS_MAX};
 pub(super) use column::{Column, Data, Kind};
 pub(super) use compare::{compare_within, keep_equal};
 pub(super) use drain::{Input, drain, drain_while};

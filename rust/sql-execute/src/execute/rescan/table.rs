@@ -7,14 +7,11 @@ use std::sync::Arc;
 use aurora_datum::{Datum, Result, SqlState};
 
 use crate::execute::batch::{
-    Batch, Collected, Column, INDEX_BYTES_PER_ROW, JoinIndex, KeyedLayout, Output,
+    Batch, Collected, Column, INDEX_BYTES_PER_ROW, JoinIndex, KeyedLayout, Output, ROWS_MAX,
 };
 use crate::execute::env::{Env, Run, address};
 use crate::execute::rows::Reservation;
 use crate::plan::{KeySearch, Plan, Slot, Wanted};
-
-/// Positions have 32 bits.
-const ELEMENTS_MAX: usize = 1 << 31;
 
 /// Turns an error into `None`, because plain runs might avoid it. They compute a key only for the rows that reach it.
 pub(in crate::execute) fn unless_failed<T>(result: Result<Option<T>>) -> Result<Option<T>> {
@@ -73,7 +70,7 @@ impl<'p> Loader<'p> {
                 owners.push(row as u32);
             }
             bytes = elements.bytes() + owners.len() * (INDEX_BYTES_PER_ROW + size_of::<u32>());
-            if owners.len() >= ELEMENTS_MAX || env.run.memory.is_crowded_by(bytes) {
+            if owners.len() >= ROWS_MAX || env.run.memory.is_crowded_by(bytes) {
                 return Ok(None);
             }
         }
