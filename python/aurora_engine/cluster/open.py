@@ -163,8 +163,8 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             or of the cgroup's limit. If several open clusters name one, the least applies to all.
         cache_bytes: The most memory for the buffer pool, at least 4 MiB. The pool grows as it is used. Defaults to a
             quarter of ``memory_bytes`` less 16 MiB, and to at most 256 MiB for a replica. In a shared cluster the
-            owner has the large pool, and other processes have at most 256 MiB. In a pool of the default size, pages
-            that writes add replace those that have been idle for two minutes.
+            owner has the large pool, and other processes have at most 256 MiB. Once a pool of the default size
+            has pages that have been idle for two minutes, those that writes add replace the least recently used.
         scan_cache_bytes: The size of the storage nodes' scan cache, in addition to ``cache_bytes``. By default the scan
             cache borrows the unused part of the writer's buffer pool, and returns it as the pool grows.
         disk_cache_bytes: The most disk space for a temporary file of pages that the buffer pool keeps missing. Defaults

@@ -25,8 +25,12 @@ struct Fixture {
 impl Fixture {
     /// The pool has room for all the rows of any test.
     fn new(idle_page_us: Option<i64>) -> Fixture {
+        Fixture::with_cache(4 << 20, idle_page_us)
+    }
+
+    fn with_cache(cache_bytes: u64, idle_page_us: Option<i64>) -> Fixture {
         let config = EngineConfig {
-            cache_bytes: 4 << 20,
+            cache_bytes,
             idle_page_us,
             ..config()
         };
@@ -39,16 +43,28 @@ impl Fixture {
         Fixture { db, table }
     }
 
+    fn commit(&self, row: &[Value]) {
+        let mut txn = self.db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
+        let upserted = (self.db).run(|engine| engine.upsert(&mut txn, &self.table, row.to_vec()));
+        upserted.unwrap();
+        let now = self.db.now();
+        let committed = self.db.run(|engine| engine.commit(&mut txn, now, None));
+        committed.unwrap();
+        self.db.volume.advance_all();
+    }
+
     /// Commits each row on its own.
     fn write(&self, ids: Range<i64>) {
+        ids.for_each(|id| self.commit(&row(id)));
+    }
+
+    /// Writes each row in four commits, so that many commits lie between two new pages.
+    fn write_gradually(&self, ids: Range<i64>) {
         for id in ids {
-            let mut txn = self.db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
-            let upserted = (self.db).run(|engine| engine.upsert(&mut txn, &self.table, row(id)));
-            upserted.unwrap();
-            let now = self.db.now();
-            let committed = self.db.run(|engine| engine.commit(&mut txn, now, None));
-            committed.unwrap();
-            self.db.volume.advance_all();
+            for draft in 1..4 {
+                self.commit(&[Value::Int(id), row(id + draft).remove(1)]);
+            }
+            self.commit(&row(id));
         }
     }
 
@@ -77,12 +93,41 @@ fn rows_that_are_only_written_do_not_fill_the_pool() {
         fixture.write(0..4_000);
         let half = fixture.pages();
         fixture.write(4_000..8_000);
-        fixture.pages() - half
+        fixture.pages().saturating_sub(half)
     };
     let (small, large) = (growth(&limited), growth(&unlimited));
     assert!(large > 400 && small < large / 10, "{small} and {large}");
     assert!(limited.read(&limited.db, 0..8_000) > 0);
     assert_eq!(unlimited.read(&unlimited.db, 0..8_000), 0);
+}
+
+#[test]
+fn a_growing_table_whose_old_rows_are_read_now_and_then_does_not_fill_the_pool() {
+    // A pool of this size has one shard. Each of many shards would have too few pages to choose from.
+    let fixture = Fixture::with_cache(255 << 10, Some(4 * IDLE_US));
+    // Readers fall further and further behind, as the deliveries of orders do.
+    let bytes_after = |ids: Range<i64>| {
+        for id in ids.step_by(2) {
+            fixture.write_gradually(id..id + 2);
+            for behind in [id * 7 / 8, id * 6 / 8] {
+                fixture.read(&fixture.db, behind..behind + 1);
+            }
+        }
+        fixture.db.engine.cache_stats().bytes
+    };
+    let (early, late) = (bytes_after(0..300), bytes_after(300..3_000));
+    assert!(late <= early + early / 20, "{early} and then {late}");
+}
+
+#[test]
+fn a_table_that_is_read_twice_in_the_idle_time_stays_in_a_pool_that_holds_its_size() {
+    let fixture = Fixture::with_cache(255 << 10, Some(4 * IDLE_US));
+    fixture.write(0..20);
+    for start in (20..3_000).step_by(100) {
+        assert_eq!(fixture.read(&fixture.db, 0..20), 0, "at row {start}");
+        fixture.write_gradually(start..start + 100);
+    }
+    assert!(fixture.read(&fixture.db, 100..1_000) > 0);
 }
 
 #[test]

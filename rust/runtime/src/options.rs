@@ -40,8 +40,8 @@ const MEMORY_DIVISOR: u64 = 4;
 /// Caps the automatically sized buffer pool of a replica or member. A machine may run many of them, and they read
 /// through the writer's pool.
 const REPLICA_CACHE_BYTES_MAX: u64 = 256 << 20;
-/// In an automatically sized buffer pool, a new page may replace one that has been idle for two minutes. One miss in
-/// that time is cheap compared with the page's memory.
+/// Writes stop enlarging an automatically sized buffer pool once it has pages that have been idle for two minutes. A page
+/// that is read less often saves too few misses to be worth its memory.
 const IDLE_PAGE_US: i64 = 120_000_000;
 /// A segment of fewer pages has no room for its own extent map and some data.
 pub const SEGMENT_PAGES_MIN: u64 = 32;

@@ -47,8 +47,8 @@ use crate::txn::{Commit, Isolation, Mode, Txn};
 pub struct EngineConfig {
     /// Bytes of page versions in memory.
     pub cache_bytes: u64,
-    /// Pages that commits create replace those that nobody has used for this many microseconds. With `None`, the pool
-    /// evicts only when it is full.
+    /// Once nobody has used some page for this many microseconds, the pages that commits create replace the least
+    /// recently used ones. With `None`, the pool evicts only when it is full.
     pub idle_page_us: Option<i64>,
     /// The most bytes in a transaction that has not spilled, and in one batch of rows. Must be well below the volume's
     /// limit on bytes in flight.

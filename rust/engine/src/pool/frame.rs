@@ -113,10 +113,12 @@ impl Frame {
         was_used
     }
 
-    /// Clears the reference bit, and records the current time for a use that has none yet.
-    pub fn note_use(&mut self, now_us: i64) {
+    /// Clears the reference bit, and records the current time for a use that has none yet. Returns the time of the last
+    /// use.
+    pub fn note_use(&mut self, now_us: i64) -> i64 {
         self.unmark();
         self.used_us = self.used_us.min(now_us);
+        self.used_us
     }
 
     /// Whether the frame's last use was at or before this time.

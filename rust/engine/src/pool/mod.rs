@@ -121,6 +121,7 @@ pub(crate) struct Pool {
     page_bytes: usize,
     /// As in [`crate::EngineConfig::idle_page_us`].
     idle_page_us: Option<i64>,
+    mtrs_since_new_page: AtomicU64,
 }
 
 /// A shard with its counters on cache lines of their own.
@@ -155,6 +156,7 @@ impl Pool {
             excerpts: OnceLock::new(),
             page_bytes,
             idle_page_us: None,
+            mtrs_since_new_page: AtomicU64::new(0),
         }
     }
 
@@ -168,15 +170,19 @@ impl Pool {
 
     /// Finds idle pages to evict for those that an MTR creates. Call it before the MTR changes the pool.
     pub fn prepare_for(&self, records: &[MtrRecord], time_us: i64) {
-        let Some(idle_us) = self.idle_page_us else {
+        let Some(after_us) = self.idle_page_us else {
             return;
         };
+        self.mtrs_since_new_page.fetch_add(1, Ordering::Relaxed);
         for page in idle::created_pages(records) {
+            let mtrs = self.mtrs_since_new_page.swap(0, Ordering::Relaxed);
             let idleness = Idleness {
-                cutoff_us: time_us.saturating_sub(idle_us),
+                now_us: time_us,
+                after_us,
+                is_gradual: mtrs >= idle::GRADUAL_MTRS,
                 is_shared: self.is_source.load(Ordering::Relaxed),
             };
-            (self.slot(page).shard.write()).search_idle(page, time_us, idleness);
+            (self.slot(page).shard.write()).search_idle(page, idleness);
         }
     }
 

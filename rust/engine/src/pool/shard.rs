@@ -192,7 +192,6 @@ impl Shard {
             .map_or(self.floor, |lsn| self.floor.max(*lsn));
         inject_bug!(FetchOverNewer => let floor = at);
         inject_bug!("a fetch goes over what is newer" => let floor = at);
-        let frames = self.frames.len();
         self.change(page, |frame| match frame.head() {
             // The cached head is the fetched version.
             Some(head) if head.lsn() <= at => {}
@@ -202,7 +201,7 @@ impl Shard {
                 frame.catch_up(&version);
             }
         });
-        self.evict_idle_above(frames, vdl);
+        self.evict_idle(vdl);
         self.sweep(vdl);
     }
 
@@ -213,35 +212,36 @@ impl Shard {
         records: Vec<Record>,
         vdl: Lsn,
     ) {
-        let (page_bytes, frames) = (new.bytes().len(), self.frames.len());
+        let page_bytes = new.bytes().len();
         self.change(new.id(), |frame| frame.publish(old, new, records, vdl));
-        self.evict_idle_above(frames, vdl);
         if self.bytes.abs_diff(self.trimmed.1) >= page_bytes {
             self.trim(vdl);
         }
+        self.evict_idle(vdl);
         self.sweep(vdl);
     }
 
     /// Looks for idle pages whose place a new page can take. A full shard leaves the reference bits to the clock.
-    pub fn search_idle(&mut self, new: PageId, now_us: i64, idleness: Idleness) {
+    pub fn search_idle(&mut self, new: PageId, idleness: Idleness) {
         if !self.is_full() && !self.index.contains_key(&new) {
-            self.idle.search(&mut self.frames, now_us, idleness);
+            self.idle.search(&mut self.frames, self.bytes, idleness);
         }
     }
 
-    /// Evicts the idle pages that were found, while the shard has more than `frames` frames.
-    fn evict_idle_above(&mut self, frames: usize, vdl: Lsn) {
-        while self.frames.len() > frames
-            && let Some(page) = self.idle.next_candidate()
-        {
-            if let Some(&at) = self.index.get(&page)
-                && self.idle.is_idle(&self.frames[at])
-                && self.frames[at].is_durable(vdl)
-                && !self.pins.contains_key(&page)
+    /// Evicts the idle pages that were found, as far as that keeps the shard from growing.
+    fn evict_idle(&mut self, vdl: Lsn) {
+        while let Some(candidate) = self.idle.evict_or_grow(self.bytes) {
+            if let Some(&at) = self.index.get(&candidate.page)
+                && self.idle.is_still_unused(candidate, &self.frames[at])
+                && self.is_evictable(&self.frames[at], vdl)
             {
                 self.remove(at);
             }
         }
+    }
+
+    fn is_evictable(&self, frame: &Frame, vdl: Lsn) -> bool {
+        frame.is_durable(vdl) && !self.pins.contains_key(&frame.page())
     }
 
     /// Drops the older versions of a few pages that no longer change. Otherwise every page that was ever written would
@@ -461,7 +461,7 @@ impl Shard {
     pub fn evict_all(&mut self, vdl: Lsn) {
         let mut at = 0;
         while let Some(frame) = self.frames.get(at) {
-            if frame.is_durable(vdl) && !self.pins.contains_key(&frame.page()) {
+            if self.is_evictable(frame, vdl) {
                 self.remove(at);
             } else {
                 at += 1;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aurora_page::{Lsn, Page, PageId, VolumeId};
 use aurora_redo::{Mtr, Op, Prev, Record, apply};
 
-use super::idle::CANDIDATES_PER_PAGE;
+use super::idle::{CANDIDATES_PER_PAGE, GRADUAL_MTRS, HOLDING_DIVISOR};
 use super::older::{COLD_LSNS, SETTLED_LSNS, TAIL_BYTES_MAX, TAIL_TRIM_RECORDS};
 use super::{Offered, PAGES_MIN, Pool};
 use crate::error::Stop;
@@ -437,6 +437,12 @@ const IDLE_US: i64 = 100;
 
 /// Makes the pool look for idle pages, as for an MTR at this time that creates a page.
 fn search_idle(pool: &Pool, time_us: i64) {
+    (1..GRADUAL_MTRS).for_each(|_| pool.prepare_for(&[], time_us));
+    search_idle_in_bulk(pool, time_us);
+}
+
+/// The same, but without other MTRs before it.
+fn search_idle_in_bulk(pool: &Pool, time_us: i64) {
     let (mut mtr, page) = (Mtr::new(time_us), PageId(1_000));
     mtr.push(page, Prev::Lsn(Lsn::NONE), history(page).remove(0).op);
     pool.prepare_for(&mtr.records, time_us);
@@ -481,6 +487,84 @@ fn an_idle_page_is_replaced_unless_it_is_needed() {
         };
         assert_eq!(is_replaced(IDLE_US, &followed), !is_held);
     }
+}
+
+/// A pool of pages 1 to 8, of which only page 1 is idle. The others were last used at time `IDLE_US`.
+fn holding_pool() -> Pool {
+    let pool = pool().with_idle_limit(Some(IDLE_US));
+    fetch(&pool, 1, 10);
+    search_idle(&pool, 0);
+    (2..=8).for_each(|page| fetch(&pool, page, 10));
+    search_idle(&pool, IDLE_US);
+    pool
+}
+
+const HOLDING_US: i64 = IDLE_US / HOLDING_DIVISOR + 1;
+
+#[test]
+fn a_pool_that_holds_its_size_evicts_the_least_recently_used_pages() {
+    let pool = holding_pool();
+    let evicted = || Vec::from_iter((1..=8).filter(|page| is_evicted(&pool, *page)));
+    let read = |page| assert!(pool.has_head(PageId(page)));
+    [2, 3, 4, 6, 7, 8].into_iter().for_each(read);
+    search_idle(&pool, IDLE_US + 1);
+    search_idle(&pool, IDLE_US + 1 + HOLDING_US);
+    (9..=10).for_each(|page| fetch(&pool, page, 10));
+    assert_eq!(evicted(), [1, 5]);
+    // A page that is read after the search is no longer a candidate.
+    [2, 3, 4, 7, 8].into_iter().for_each(read);
+    (11..=12).for_each(|page| fetch(&pool, page, 10));
+    assert_eq!(evicted(), [1, 5, 6]);
+}
+
+/// Unlike [`Pool::has_head`], this does not mark the page as used.
+fn is_evicted(pool: &Pool, page: u64) -> bool {
+    pool.heads().iter().all(|head| head.id() != PageId(page))
+}
+
+#[test]
+fn a_pool_that_has_outgrown_its_size_evicts_only_idle_pages_for_a_while() {
+    let pool = holding_pool();
+    let pages_after = |time_us, pages: std::ops::RangeInclusive<u64>| {
+        search_idle(&pool, time_us);
+        pages.for_each(|page| fetch(&pool, page, 10));
+        pool.stats().pages
+    };
+    assert_eq!(pages_after(IDLE_US, 9..=10), 9);
+    assert_eq!(pages_after(IDLE_US + HOLDING_US, 11..=11), 10);
+    assert_eq!(pages_after(2 * IDLE_US, 12..=12), 10);
+}
+
+#[test]
+fn bulk_writes_evict_only_idle_pages() {
+    let pool = holding_pool();
+    search_idle_in_bulk(&pool, IDLE_US + HOLDING_US);
+    (9..=12).for_each(|page| fetch(&pool, page, 10));
+    assert!((1..=12).all(|page| is_evicted(&pool, page) == (page == 1)));
+}
+
+#[test]
+fn the_room_that_older_versions_have_left_is_not_filled_while_pages_are_idle() {
+    let pool = pool().with_idle_limit(Some(IDLE_US));
+    for page in 1..=8 {
+        fetch(&pool, page, 10);
+        commit(&pool, PageId(page), 20, 10);
+    }
+    // This change drops the older versions of all other pages.
+    fetch(&pool, 9, 10);
+    commit(&pool, PageId(9), 20, 20 + SETTLED_LSNS);
+    assert!(!pool.has(PageId(1), Lsn(10)));
+    search_idle(&pool, 1);
+    search_idle(&pool, 1 + IDLE_US);
+    (10..=13).for_each(|page| fetch(&pool, page, 20));
+    assert_eq!(pool.stats().pages, 9);
+}
+
+#[test]
+fn older_versions_replace_idle_pages_too() {
+    let pool = holding_pool();
+    commit(&pool, PageId(2), 20, 10);
+    assert!(pool.has(PageId(2), Lsn(10)) && is_evicted(&pool, 1));
 }
 
 #[test]
