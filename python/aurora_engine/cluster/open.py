@@ -164,7 +164,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         cache_bytes: The most memory for the buffer pool, at least 4 MiB. The pool grows as it is used. Defaults to a
             quarter of ``memory_bytes`` less 16 MiB, and to at most 256 MiB for a replica. In a shared cluster the
             owner has the large pool, and other processes have at most 256 MiB. Once a pool of the default size
-            has pages that have been idle for two minutes, those that writes add replace the least recently used.
+            has pages that have been idle for two minutes, those that writes add replace rarely used ones.
         scan_cache_bytes: The size of the storage nodes' scan cache, in addition to ``cache_bytes``. By default the scan
             cache borrows the unused part of the writer's buffer pool, and returns it as the pool grows.
         disk_cache_bytes: The most disk space for a temporary file of pages that the buffer pool keeps missing. Defaults
