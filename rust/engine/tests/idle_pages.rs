@@ -117,6 +117,8 @@ fn a_growing_table_whose_old_rows_are_read_now_and_then_does_not_fill_the_pool()
     };
     let (early, late) = (bytes_after(0..300), bytes_after(300..3_000));
     assert!(late <= early + early / 20, "{early} and then {late}");
+    // A full pool would not grow either.
+    assert!(late < fixture.db.engine.cache_stats().bytes_max * 3 / 4);
 }
 
 #[test]
