@@ -85,7 +85,7 @@ fn condition(schema: &Schema) -> BoxedStrategy<Expr> {
             comparison(),
             literal_of(&column),
             list,
-            0..6u8,
+            0..7u8,
             any::<bool>(),
         )
             .prop_map(move |(comparison, literal, list, which, mirrored)| {
@@ -94,6 +94,7 @@ fn condition(schema: &Schema) -> BoxedStrategy<Expr> {
                     0 => Expr::IsNull(Arc::new(column)),
                     1 => Expr::In(Arc::new(column), list.into()),
                     2 => Expr::Not(Arc::new(column.compare(comparison, literal))),
+                    3 => Expr::Not(Arc::new(Expr::In(Arc::new(column), list.into()))),
                     _ if mirrored => literal.compare(comparison, column),
                     _ => column.compare(comparison, literal),
                 }
@@ -101,8 +102,12 @@ fn condition(schema: &Schema) -> BoxedStrategy<Expr> {
     });
     simple
         .prop_recursive(2, 4, 2, |inner| {
-            (inner.clone(), inner, any::<bool>())
-                .prop_map(|(a, b, and)| if and { a.and(b) } else { a.or(b) })
+            (inner.clone(), inner, 0..4u8).prop_map(|(a, b, which)| match which {
+                0 => a.and(b),
+                1 => a.or(b),
+                2 => Expr::Not(Arc::new(a.and(b))),
+                _ => Expr::Not(Arc::new(a.or(b))),
+            })
         })
         .boxed()
 }

@@ -18,8 +18,12 @@ pub(crate) enum Test {
         high: i128,
         negated: bool,
     },
-    /// A column's integer representation is in a set.
-    Member { column: usize, numbers: NumberSet },
+    /// A column's integer representation is in a set, or is not if `negated`.
+    Member {
+        column: usize,
+        numbers: NumberSet,
+        negated: bool,
+    },
     /// A string column matches a constant pattern, or does not if `negated`.
     Matches {
         column: usize,
@@ -94,6 +98,10 @@ fn merge_range_tests(tests: Vec<Test>) -> Vec<Test> {
 }
 
 fn flatten(condition: Typed, out: &mut Vec<Test>) {
+    let condition = match condition.node {
+        Node::Not(of) if !can_fail(&of) => opposite(*of),
+        _ => condition,
+    };
     if let Node::And(left, right) = condition.node {
         recurse(|| {
             flatten(*left, out);
@@ -118,6 +126,23 @@ fn flatten(condition: Typed, out: &mut Vec<Test>) {
         [column] => Test::Single { column, condition },
         _ => Test::General(condition),
     });
+}
+
+/// Negates a condition with the NOT moved inwards, where it hides no faster test: `NOT (a = 1 OR b < 2)` becomes
+/// `a <> 1 AND b >= 2`. Unknown stays unknown.
+fn opposite(condition: Typed) -> Typed {
+    let inner = |operand: Box<Typed>| Box::new(recurse(|| opposite(*operand)));
+    let node = match condition.node {
+        Node::Not(of) => return *of,
+        Node::And(left, right) => Node::Or(inner(left), inner(right)),
+        Node::Or(left, right) => Node::And(inner(left), inner(right)),
+        Node::Compare(comparison, left, right) => Node::Compare(comparison.negated(), left, right),
+        _ => Node::Not(Box::new(condition)),
+    };
+    Typed {
+        kind: Kind::Bool,
+        node,
+    }
 }
 
 pub(crate) fn columns_of(typed: &Typed, out: &mut Vec<usize>) {
@@ -197,13 +222,23 @@ pub(crate) fn range(condition: &Typed) -> Option<Test> {
     })
 }
 
-/// Recognises `column IN (...)` on a column stored as integers. A null in the list only turns false into unknown, and a
-/// filter rejects both.
+/// Recognises `column [NOT] IN (...)` on a column stored as integers.
 fn member(condition: &Typed) -> Option<Test> {
-    let Node::In { value, list, .. } = &condition.node else {
+    let (condition, negated) = without_not(condition);
+    let Node::In {
+        value,
+        list,
+        has_null,
+        is_empty,
+    } = &condition.node
+    else {
         return None;
     };
-
+    // For IN, a null in the list only turns false into unknown, and a filter rejects both. For NOT IN, it rejects every
+    // row, and an empty list accepts even nulls.
+    if negated && (*has_null || *is_empty) {
+        return None;
+    }
     let (Node::Column(column), true) = (&value.node, value.kind.is_whole_number()) else {
         return None;
     };
@@ -214,6 +249,7 @@ fn member(condition: &Typed) -> Option<Test> {
     Some(Test::Member {
         column: *column,
         numbers: NumberSet::new(numbers?),
+        negated,
     })
 }
 
@@ -245,6 +281,8 @@ fn any(condition: &Typed) -> Option<Test> {
         if let Node::Or(left, right) | Node::And(left, right) = &node.node {
             nodes.extend([(&**right, is_top && is_or), (&**left, is_top && is_or)]);
             count += 1;
+        } else if let Node::Not(of) = &node.node {
+            nodes.push((of, false));
         }
     }
     let branches = branches
@@ -297,4 +335,64 @@ fn floor_of(literal: &Datum<'_>, from: Kind, to: Kind) -> Option<(i128, bool)> {
         (Datum::Bool(v), Kind::Bool) => ((*v).into(), true),
         _ => return None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn boxed(kind: Kind, node: Node) -> Box<Typed> {
+        Box::new(Typed { kind, node })
+    }
+
+    fn is_one(value: Node) -> Box<Typed> {
+        let one = boxed(Kind::Int, Node::Literal(Datum::Exact(1)));
+        let node = Node::Compare(Comparison::Eq, boxed(Kind::Int, value), one);
+        boxed(Kind::Bool, node)
+    }
+
+    fn tests_of_not(node: Node) -> Vec<Test> {
+        tests(
+            [*boxed(Kind::Bool, Node::Not(boxed(Kind::Bool, node)))],
+            &[],
+        )
+    }
+
+    #[test]
+    fn a_not_hides_no_test_on_packed_columns() {
+        let (a, b) = (is_one(Node::Column(0)), is_one(Node::Column(1)));
+        assert!(matches!(
+            tests_of_not(Node::Or(a.clone(), b.clone()))[..],
+            [Test::Range { .. }, Test::Range { .. }]
+        ));
+        assert!(matches!(tests_of_not(Node::And(a, b))[..], [Test::Any(_)]));
+        let listed = Node::In {
+            value: boxed(Kind::Int, Node::Column(0)),
+            list: vec![Datum::Exact(1)],
+            has_null: false,
+            is_empty: false,
+        };
+        assert!(matches!(
+            tests_of_not(listed)[..],
+            [Test::Member { negated: true, .. }]
+        ));
+    }
+
+    #[test]
+    fn comparisons_below_a_not_count_towards_the_limit_of_an_or() {
+        let either = |left, right| boxed(Kind::Bool, Node::Or(left, right));
+        let columns = (0..ANY_TESTS_MAX).map(|column| is_one(Node::Column(column)));
+        let none = boxed(Kind::Bool, Node::Not(columns.reduce(either).unwrap()));
+        let condition = either(is_one(Node::Column(0)), none);
+        assert!(matches!(tests([*condition], &[])[..], [Test::General(_)]));
+    }
+
+    #[test]
+    fn a_negated_condition_that_can_fail_stays_whole() {
+        let risky = is_one(Node::Negate(boxed(Kind::Int, Node::Column(1))));
+        assert!(matches!(
+            tests_of_not(Node::Or(is_one(Node::Column(0)), risky))[..],
+            [Test::General(_)]
+        ));
+    }
 }

@@ -52,7 +52,7 @@ impl Test {
                 }
                 number_zone(column).is_none_or(|(min, max)| *low <= max && min <= *high)
             }
-            Test::Range { .. } => !empty,
+            Test::Range { .. } | Test::Member { negated: true, .. } => !empty,
             Test::Member { numbers, .. } => {
                 !empty && number_zone(column).is_none_or(|(min, max)| numbers.has_any(min, max))
             }
@@ -89,12 +89,24 @@ impl Test {
                 }
                 Ok(())
             }
-            Test::Member { column, numbers } => {
+            Test::Member {
+                column,
+                numbers,
+                negated,
+            } => {
                 let Some(page_column) = column_map[*column] else {
                     mask.fill(0);
                     return Ok(());
                 };
-                keep_members(&page.column(page_column), numbers, mask);
+                let view = page.column(page_column);
+                if *negated {
+                    clear_nulls(&view, mask);
+                    let mut found = mask.to_vec();
+                    keep_members(&view, numbers, &mut found);
+                    deselect(mask, &found);
+                } else {
+                    keep_members(&view, numbers, mask);
+                }
                 Ok(())
             }
             Test::Matches {

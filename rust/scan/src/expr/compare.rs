@@ -85,6 +85,18 @@ impl Comparison {
             same => same,
         }
     }
+
+    /// Returns the comparison that is true exactly where this one is false.
+    pub(crate) fn negated(self) -> Comparison {
+        match self {
+            Comparison::Eq => Comparison::Ne,
+            Comparison::Ne => Comparison::Eq,
+            Comparison::Lt => Comparison::Ge,
+            Comparison::Le => Comparison::Gt,
+            Comparison::Gt => Comparison::Le,
+            Comparison::Ge => Comparison::Lt,
+        }
+    }
 }
 
 #[cfg(test)]
