@@ -74,6 +74,30 @@ def test_estimates_see_common_values_and_runs(session, query, rows):
     assert rows / 1.6 <= estimate(session, query) <= rows * 1.6
 
 
+@pytest.mark.parametrize(
+    ("key", "groups"),
+    [
+        ("id % 3", 3),
+        ("price > 100", 2),
+        ("CASE WHEN price < 10 THEN 'low' WHEN price < 100 THEN 'middle' ELSE 'high' END", 3),
+        ("extract(month FROM date '2020-01-01' + id)", 12),
+        ("extract(dow FROM date '2020-01-01' + id)::int", 7),
+    ],
+)
+def test_the_form_of_a_computed_key_limits_its_groups(session, key, groups):
+    query = f"SELECT {key} FROM facts GROUP BY 1"
+    assert estimate(session, query) == len(list(session.sql(query))) == groups
+
+
+def test_a_large_divisor_does_not_raise_the_estimate_of_the_groups(session):
+    assert estimate(session, "SELECT units % 1000000 FROM facts GROUP BY 1") < 100
+
+
+def test_a_cube_of_computed_keys_starts_from_the_groups_of_all_keys(session):
+    query = "SELECT count(*) FROM facts GROUP BY CUBE (units, id % 2, shop % 3, item % 2, price > 100)"
+    assert checked_plan(session, query).count("HashAggregate") == 2
+
+
 def test_a_table_is_filtered_by_its_own_dimension_before_it_filters_the_facts(session):
     query = """SELECT facts.id FROM facts JOIN shops s ON s.id = shop JOIN regions r ON r.id = region
         JOIN items i ON i.id = item WHERE r.name = 'region 3'"""

@@ -1,6 +1,6 @@
 //! What is known about the values of stored columns, and what follows for groups and for the keys of joins.
 
-use aurora_datum::Result;
+use aurora_datum::{Datum, Result, Type};
 use aurora_page::ObjectId;
 
 use crate::optimize::Optimizer;
@@ -24,6 +24,46 @@ pub(in crate::optimize) struct ColumnEstimate {
     frequencies: Option<Frequencies>,
     /// Whether it is one of several columns of the primary key.
     is_key_part: bool,
+}
+
+/// About the most values that the form of a computed key allows, such as 12 for a month.
+fn possible_values(key: &Expr) -> Option<f64> {
+    match &key.kind {
+        ExprKind::Slot(_) => None,
+        _ if key.ty == Type::Bool => Some(2.0),
+        ExprKind::Cast(of) => possible_values(of),
+        ExprKind::Case(parts) => {
+            let (otherwise, branches) = parts.split_last()?;
+            let results = branches.iter().skip(1).step_by(2).chain([otherwise]);
+            results
+                .map(|result| matches!(result.kind, ExprKind::Constant(_)).then_some(1.0))
+                .sum()
+        }
+        ExprKind::Call(function, arguments) => {
+            let [first, second] = &arguments[..] else {
+                return None;
+            };
+            match (function.name, &first.kind, &second.kind) {
+                (
+                    "%" | "mod" | "mysql__mod_integer",
+                    _,
+                    ExprKind::Constant(Datum::Int(divisor)),
+                ) => Some((*divisor as f64).abs().max(1.0)),
+                ("extract" | "date_part", ExprKind::Constant(Datum::Text(field)), _) => {
+                    match &**field {
+                        "quarter" => Some(4.0),
+                        "dow" | "isodow" => Some(7.0),
+                        "month" => Some(12.0),
+                        "hour" => Some(24.0),
+                        "day" => Some(31.0),
+                        _ => None,
+                    }
+                }
+                _ => None,
+            }
+        }
+        _ => None,
+    }
 }
 
 impl Optimizer<'_> {
@@ -129,7 +169,9 @@ impl Optimizer<'_> {
         for key in keys {
             let values = match self.frequencies(key).filter(Frequencies::is_skewed) {
                 Some(frequencies) => frequencies.values_among(rows),
-                None => self.distinct(key),
+                None => possible_values(key)
+                    .into_iter()
+                    .fold(self.distinct(key), f64::min),
             };
             let Some(column) = self.column(key) else {
                 groups *= values;
@@ -183,9 +225,7 @@ impl Optimizer<'_> {
     fn column(&self, expr: &Expr) -> Option<&ColumnEstimate> {
         // This cast keeps all values apart. MySQL's `BIGINT UNSIGNED` needs it to meet an auto-increment key.
         let slot = match &expr.kind {
-            ExprKind::Cast(of) if of.ty.is_integer() && expr.ty == aurora_datum::Type::Numeric => {
-                of.as_slot()
-            }
+            ExprKind::Cast(of) if of.ty.is_integer() && expr.ty == Type::Numeric => of.as_slot(),
             _ => expr.as_slot(),
         };
         self.columns.get(&slot?)
