@@ -595,7 +595,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::FetchOverNewer),
         Scenario::Database(Workload::Large),
-        5,
+        15,
         "[5] record # of page # follows #, but the page's newest change is",
     ),
     known(
@@ -893,7 +893,7 @@ fn bugs_are_caught_in_managed_runs() {
         known(
             InjectedBug::In(Bug::GossipWithoutBlob),
             Scenario::Loading,
-            5,
+            9,
             "n# cannot read page # at #: page #: blob",
         ),
         known(
