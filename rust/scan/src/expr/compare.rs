@@ -87,7 +87,7 @@ impl Comparison {
     }
 
     /// Returns the comparison that is true exactly where this one is false.
-    pub(crate) fn negated(self) -> Comparison {
+    pub fn negated(self) -> Comparison {
         match self {
             Comparison::Eq => Comparison::Ne,
             Comparison::Ne => Comparison::Eq,

@@ -400,25 +400,13 @@ pub(in crate::optimize) fn restated(condition: &Expr) -> Option<Expr> {
             ExprKind::And(parts) => Some(Expr::any(negated(parts))),
             ExprKind::Or(parts) => Some(Expr::all(negated(parts))),
             ExprKind::Compare(comparison, left, right) => Some(Expr::compare(
-                opposite(*comparison),
+                comparison.negated(),
                 (**left).clone(),
                 (**right).clone(),
             )),
             _ => None,
         },
         _ => None,
-    }
-}
-
-fn opposite(comparison: Comparison) -> Comparison {
-    use Comparison::{Eq, Ge, Gt, Le, Lt, Ne};
-    match comparison {
-        Eq => Ne,
-        Ne => Eq,
-        Lt => Ge,
-        Le => Gt,
-        Gt => Le,
-        Ge => Lt,
     }
 }
 
