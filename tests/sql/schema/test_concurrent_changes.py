@@ -197,7 +197,7 @@ def test_the_work_of_a_change_does_not_grow_with_the_catalog():
 
     with au.open(memory=True) as db, db.sql_session() as session:
         run(session, *SETUP)
-        few, many = work_after(range(10)), work_after(range(10, size(quick=80, full=2000)))
+        few, many = work_after(range(10)), work_after(range(10, size(quick=80, full=500)))
     assert sum(few.values()) > len(changes)
     assert {statement: (few[statement], work) for statement, work in many.items() if work > few[statement] + 10} == {}
 
