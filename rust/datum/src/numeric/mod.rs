@@ -172,6 +172,16 @@ impl Numeric {
         })
     }
 
+    /// Its digits at a scale that is at least its own, if they fit. It allocates nothing.
+    fn widened_to(&self, scale: u16) -> Option<i128> {
+        let digits = match &self.0 {
+            Repr::Small(value, _) => i128::from(*value),
+            Repr::Big(value, _) => i128::try_from(&**value).ok()?,
+            Repr::Infinite { .. } | Repr::NaN => return None,
+        };
+        digits.checked_mul(10_i128.checked_pow((scale - self.scale()).into())?)
+    }
+
     fn aligned(&self, other: &Numeric) -> (BigInt, BigInt, i64) {
         let scale = self.scale().max(other.scale()).into();
         (self.rounded_at(scale), other.rounded_at(scale), scale)
@@ -320,6 +330,11 @@ impl Ord for Numeric {
         rough.then_with(|| {
             if self.is_zero() {
                 return Ordering::Equal;
+            }
+            // A quotient often has more than 64 bits, but seldom more than 128.
+            let scale = self.scale().max(other.scale());
+            if let (Some(a), Some(b)) = (self.widened_to(scale), other.widened_to(scale)) {
+                return a.cmp(&b);
             }
             let (a, b, _) = self.aligned(other);
             a.cmp(&b)

@@ -101,11 +101,16 @@ impl Numeric {
     /// The nearest float, if one division of exact floats gives it.
     pub(crate) fn to_f64_quickly(&self) -> Option<f64> {
         match self.0 {
-            Repr::Small(value, scale @ ..=18) if value.unsigned_abs() < 1 << 53 => {
-                Some(value as f64 / super::POWERS_OF_TEN[usize::from(scale)] as f64)
-            }
+            Repr::Small(value, scale) => Numeric::nearest_float(value, scale),
             _ => None,
         }
+    }
+
+    /// The nearest float to `unscaled / 10^scale`, if one division of exact floats gives it.
+    #[inline]
+    pub fn nearest_float(unscaled: i64, scale: u16) -> Option<f64> {
+        let divisor = *super::POWERS_OF_TEN.get(usize::from(scale))?;
+        (unscaled.unsigned_abs() < 1 << 53).then(|| unscaled as f64 / divisor as f64)
     }
 }
 

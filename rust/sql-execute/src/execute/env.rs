@@ -20,8 +20,9 @@ use super::change::{Compound, View};
 use super::expression::subquery::SubqueryState;
 use super::host::Timed;
 use super::large_values::reserve_copies;
-use super::operator::Spool;
 use super::rows::{KeySet, Memory, Reservation, Rows};
+use super::shared::SharedRows;
+use super::spool::Spool;
 use super::work::{Counts, Usage};
 use super::xmin::RowVersions;
 use crate::catalog::{Objects, Sequence, SqlColumn, SqlTable};
@@ -112,7 +113,7 @@ pub(super) struct Caches<'p> {
     /// How often each switch has taken its first way, by address; `None` if it can take no other.
     pub switches: FxHashMap<usize, Option<u64>>,
     /// By index in the statement.
-    pub shared: FxHashMap<usize, Box<Spool<'p>>>,
+    pub shared: FxHashMap<usize, Box<SharedRows<'p>>>,
     /// The WITH queries that depend on an outer row, by id.
     pub with_queries: FxHashMap<usize, Box<Spool<'p>>>,
     /// How often those have been reset. Their operators can be built again, so they cannot count their own runs.

@@ -14,6 +14,7 @@
 //! | `chunks` | all rows of an operator, some at a time |
 //! | `batch` | filters, expressions and joins on batches of rows |
 //! | `spill` | rows in temporary files |
+//! | `spool`, `shared` | the rows of an operator that are read again, and those of a shared `WITH` query |
 //! | `scan` | reads of tables and indexes |
 //! | `parallel_query` | reads that run on the storage nodes |
 //! | `sources`, `streaming`, `distinct`, `join`, `aggregate`, `sort`, `window`, `set`, `lock`, `read_ahead` | the other operators |
@@ -44,9 +45,11 @@ mod routing;
 mod rows;
 mod scan;
 mod set;
+mod shared;
 mod sort;
 mod sources;
 mod spill;
+mod spool;
 mod streaming;
 mod threads;
 mod window;

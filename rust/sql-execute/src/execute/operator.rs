@@ -1,6 +1,6 @@
 //! The interface of operators, and the tree of them that mirrors a plan.
 
-use aurora_datum::{Error, Result, SqlState};
+use aurora_datum::Result;
 
 use super::aggregate::HashAggregate;
 use super::batch::{Morsel, Packer, Stage, Supply, is_worth_packing};
@@ -12,15 +12,15 @@ use super::lock::LockRows;
 use super::parallel_query::key_filter::KeyFilter;
 use super::read_ahead::{ReadAhead, has_effects};
 use super::rescan::{HashedRuns, Search};
-use super::rows::{Rows, restore};
+use super::rows::Rows;
 use super::scan::TableScan;
 use super::scan::key_lookup::KeyLookup;
 use super::scan::nearest::NearestScan;
 use super::scan::probe_scan::ProbeScan;
 use super::set::{Append, MergeAppend, Recursion, SetOperation};
+use super::shared::SharedScan;
 use super::sort::Sort;
-use super::sources::{FunctionScan, SharedScan, ValuesScan, WorkTableScan};
-use super::spill::RowQueue;
+use super::sources::{FunctionScan, ValuesScan, WorkTableScan};
 use super::streaming::{Compute, CountingLimit, Filter, Limit};
 use super::window::WindowScan;
 use super::with::{With, WithScan};
@@ -136,6 +136,11 @@ impl<'p> Node<'p> {
                 .counting(plan, Call::Open, |env| open(env).map(|()| false))
                 .map(drop),
         }
+    }
+
+    /// Whether this run may have more rows.
+    pub fn is_open(&self) -> bool {
+        self.is_open
     }
 
     /// Writes the next row to the slots. At the end it stays false.
@@ -395,90 +400,4 @@ pub(super) fn output_slots(plan: &Plan) -> Vec<Slot> {
         }
     }
     slots
-}
-
-/// The rows of an operator that runs once, and only as far as they are read.
-pub(super) struct Spool<'p> {
-    input: Node<'p>,
-    slots: &'p [Slot],
-    rows: RowQueue<'p>,
-    has_begun: bool,
-    /// One reader may ignore an error from rows that it has read in advance. Any other that gets so far must meet it too.
-    failure: Option<Error>,
-}
-
-impl<'p> Spool<'p> {
-    pub fn new(run: &'p Run, input: Node<'p>, slots: &'p [Slot]) -> Spool<'p> {
-        Spool {
-            input,
-            slots,
-            rows: RowQueue::new(run, slots.len()),
-            has_begun: false,
-            failure: None,
-        }
-    }
-
-    /// Writes a row to `targets`. Each reader asks for the rows in order.
-    pub fn read(&mut self, env: &mut Env<'_, 'p>, index: usize, targets: &[Slot]) -> Result<bool> {
-        env.tick()?;
-        while index >= self.rows.len() {
-            if let Some(error) = &self.failure {
-                return Err(error.repeated());
-            }
-            if !self.add_row(env).inspect_err(|error| self.fail(error))? {
-                return Ok(false);
-            }
-        }
-        restore(env.slots, targets, self.rows.row(index)?);
-        Ok(true)
-    }
-
-    #[inline]
-    fn add_row(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
-        if !std::mem::replace(&mut self.has_begun, true) {
-            self.input.open(env)?;
-        }
-        let has_row = self.input.next(env)?;
-        if has_row {
-            self.rows.push_slots(env.slots, self.slots)?;
-        }
-        Ok(has_row)
-    }
-
-    #[cold]
-    fn fail(&mut self, error: &Error) {
-        match error.state() {
-            // The reader may free memory and try again.
-            SqlState::OUT_OF_MEMORY => self.discard(),
-            _ => self.failure = Some(error.repeated()),
-        }
-    }
-
-    /// The number of rows so far.
-    pub fn len(&self) -> usize {
-        self.rows.len()
-    }
-
-    /// Whether the operator may have more rows.
-    pub fn is_partial(&self) -> bool {
-        self.input.is_open
-    }
-
-    /// Starts again unless all rows were read: the input cannot go on once its slots were overwritten.
-    pub fn discard_if_partial(&mut self) {
-        if self.is_partial() {
-            self.discard();
-        }
-    }
-
-    /// Makes the next `read` run the operator again.
-    pub fn discard(&mut self) {
-        self.rows.clear();
-        (self.has_begun, self.failure) = (false, None);
-    }
-
-    /// The operator, to run it without keeping its rows. The next `read` starts it again.
-    pub fn bypass(&mut self) -> &mut Node<'p> {
-        &mut self.input
-    }
 }

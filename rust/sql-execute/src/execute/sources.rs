@@ -6,7 +6,7 @@ use aurora_datum::{Body, Datum, Result, RowIter};
 
 use super::env::{Env, internal};
 use super::external;
-use super::operator::{Node, Operator, Spool};
+use super::operator::Operator;
 use super::rows::{Rows, restore};
 use crate::execute::change::triggers::TransitionTable;
 use crate::plan::{Expr, ExprKind, SetCall, Slot};
@@ -117,45 +117,6 @@ impl<'p> Operator<'p> for FunctionScan<'p> {
             env.slots[slot] = Datum::Int(self.count);
         }
         Ok(self.running.iter().any(Option::is_some))
-    }
-}
-
-pub(super) struct SharedScan<'p> {
-    index: usize,
-    slots: &'p [Slot],
-    next: usize,
-}
-
-impl<'p> SharedScan<'p> {
-    pub fn new(index: usize, slots: &'p [Slot]) -> SharedScan<'p> {
-        SharedScan {
-            index,
-            slots,
-            next: 0,
-        }
-    }
-}
-
-impl<'p> Operator<'p> for SharedScan<'p> {
-    fn open(&mut self, _: &mut Env<'_, 'p>) -> Result<()> {
-        self.next = 0;
-        Ok(())
-    }
-
-    fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
-        let run = env.run;
-        if run.statement.changes.contains_key(&self.index) {
-            self.next += 1;
-            return env.read_returned(self.index, self.next - 1, self.slots);
-        }
-        let mut spool = env.caches.shared.remove(&self.index).unwrap_or_else(|| {
-            let query = &run.statement.shared[self.index];
-            Box::new(Spool::new(run, Node::new(run, &query.plan), &query.slots))
-        });
-        let found = spool.read(env, self.next, self.slots);
-        env.caches.shared.insert(self.index, spool);
-        self.next += 1;
-        found
     }
 }
 

@@ -3,7 +3,8 @@
 use aurora_datum::{Datum, Result};
 
 use super::env::{Env, internal};
-use super::operator::{Node, Operator, Spool};
+use super::operator::{Node, Operator};
+use super::spool::Spool;
 use crate::plan::{Query, Slot};
 
 pub(super) struct With<'p> {

@@ -1,5 +1,6 @@
 //! The state of one aggregate call in all groups of a table that takes batches.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Result};
@@ -8,7 +9,7 @@ use super::call::CallState;
 use super::groups::ACCUMULATOR_BYTES;
 use super::layout::call_width;
 use super::sums::Sums;
-use crate::execute::batch::{ABSENT, Column, KeyTable, Kind, Vector, hash_rows};
+use crate::execute::batch::{ABSENT, Column, KeyTable, Kind, Vector, hash_rows, rows_where};
 use crate::execute::env::{Env, Run};
 use crate::execute::rows::Reservation;
 use crate::plan::AggregateCall;
@@ -177,6 +178,37 @@ impl<'p> BatchCall<'p> {
         state.finish(env.waiter)
     }
 
+    /// Whether its result is small, and known without an error once the input has ended.
+    pub fn has_plain_result(call: &AggregateCall) -> bool {
+        match call.function.name {
+            "count" => true,
+            // A call that has sorted its rows adds them only now.
+            _ if call.distinct || !call.order.is_empty() => false,
+            name => matches!(name, "sum" | "avg" | "min" | "max" | "bool_and" | "bool_or"),
+        }
+    }
+
+    /// As [`BatchCall::result`], for adjacent groups.
+    pub fn results(&mut self, env: &mut Env<'_, 'p>, groups: Range<usize>) -> Result<Column> {
+        let numbers = match self {
+            BatchCall::Count(counts) => {
+                let counts = counts[groups.clone()].to_vec();
+                Some(Column::of_numbers(Kind::Int, counts, Vec::new()))
+            }
+            BatchCall::Sum(sums) => sums.as_numbers(groups.clone()),
+            BatchCall::Rows(..) => None,
+        };
+        if let Some(numbers) = numbers {
+            return Ok(numbers);
+        }
+        let mut column = Column::default();
+        for group in groups {
+            env.tick()?;
+            column.push(&self.result(env, group)?);
+        }
+        Ok(column)
+    }
+
     /// The groups must be asked for in their order, once each.
     pub fn result(&mut self, env: &mut Env<'_, 'p>, group: usize) -> Result<Datum> {
         match self {
@@ -221,16 +253,13 @@ impl<'p> Seen<'p> {
             self.is_full = true;
             state.start_sorting();
         }
-        let known = self.keys.len();
-        let numbers = (self.keys).number(&keys, &hash_rows(&keys, groups.len()), !self.is_full);
-        self.reserved.grow_to(self.keys.bytes())?;
-        let mut is_given = vec![false; self.keys.len() - known];
-        let is_new = |row: &u32| match numbers[*row as usize] {
-            ABSENT => true,
-            number => (number as usize)
-                .checked_sub(known)
-                .is_some_and(|new| !std::mem::replace(&mut is_given[new], true)),
-        };
-        Ok((0..groups.len() as u32).filter(is_new).collect())
+        let hashes = hash_rows(&keys, groups.len());
+        if self.is_full {
+            return Ok(rows_where(&self.keys.find(&keys, &hashes), |number| {
+                number == ABSENT
+            }));
+        }
+        let firsts = self.keys.add_new(&keys, &hashes);
+        self.reserved.grow_to(self.keys.bytes()).map(|()| firsts)
     }
 }

@@ -7,7 +7,7 @@ use aurora_datum::{Datum, Result};
 use super::batch_call::BatchCall;
 use super::groups::{Postponed, overflow_files};
 use super::layout::{Layout, call_width};
-use crate::execute::batch::{ABSENT, Batch, KeyTable, LocalGroups, drain, hash_rows};
+use crate::execute::batch::{ABSENT, Batch, KeyTable, LocalGroups, Vector, drain, hash_rows};
 use crate::execute::env::{Env, Run};
 use crate::execute::operator::Node;
 use crate::execute::rows::{Reservation, hash_of};
@@ -20,6 +20,8 @@ pub(super) struct BatchGroups<'p> {
     layout: Layout<'p>,
     set: usize,
     keys: KeyTable,
+    /// The columns of `keys`, once batches of groups share them.
+    key_vectors: Vec<Vector>,
     calls: Vec<BatchCall<'p>>,
     reserved: Reservation<'p>,
     is_full: bool,
@@ -69,6 +71,7 @@ impl<'p> BatchGroups<'p> {
             layout,
             set,
             keys: KeyTable::new(width),
+            key_vectors: Vec::new(),
             calls: calls
                 .map(|call| BatchCall::new(run, call))
                 .collect::<Result<_>>()?,
@@ -153,6 +156,36 @@ impl<'p> BatchGroups<'p> {
         }
         groups.retain(|group| *group != ABSENT);
         Ok(batch.take(known))
+    }
+
+    pub fn len(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// The next groups; `None` after the last. It cannot be mixed with [`BatchGroups::write_next`].
+    pub fn next_batch(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Batch>> {
+        let Some(groups) = env.run.batch_ranges(self.next..self.len()).next() else {
+            return Ok(None);
+        };
+        self.key_vectors
+            .extend(self.keys.columns.drain(..).map(Vector::from));
+        let (plan, mut batch) = (self.layout.plan, Batch::new(groups.len()));
+        let set = &plan.sets[self.set];
+        for (position, (slot, _)) in plan.keys.iter().enumerate() {
+            let values = match set.iter().position(|own| *own == position) {
+                Some(at) => self.key_vectors[at].slice(groups.clone()),
+                None => Vector::repeated(&Datum::Null, batch.len),
+            };
+            batch.push(Some(*slot), values);
+        }
+        for (state, call) in self.calls.iter_mut().zip(&plan.calls) {
+            batch.push(Some(call.slot), state.results(env, groups.clone())?.into());
+        }
+        for (slot, bits) in self.layout.groupings(self.set) {
+            batch.push(Some(slot), Vector::repeated(&bits, batch.len));
+        }
+        self.next = groups.end;
+        Ok(Some(batch))
     }
 
     /// Writes the next group to the slots.

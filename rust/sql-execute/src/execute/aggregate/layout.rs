@@ -12,7 +12,7 @@ use crate::execute::batch::Output;
 use crate::execute::chunks::{Chunk, Shape};
 use crate::execute::env::Env;
 use crate::execute::rows::hash_of;
-use crate::plan::{Aggregate, AggregateCall};
+use crate::plan::{Aggregate, AggregateCall, Slot};
 
 #[derive(Clone, Copy)]
 pub(super) struct Layout<'p> {
@@ -60,13 +60,18 @@ impl<'p> Layout<'p> {
         all
     }
 
-    /// Writes the values of GROUPING() for a row of a grouping set.
+    /// The slots of GROUPING(), with their values in the rows of a grouping set.
+    pub fn groupings(&self, set: usize) -> impl Iterator<Item = (Slot, Datum)> {
+        let set = &self.plan.sets[set];
+        self.plan.groupings.iter().map(move |(slot, keys)| {
+            let add_bit = |bits, key| bits << 1 | i64::from(!set.contains(key));
+            (*slot, Datum::Int(keys.iter().fold(0, add_bit)))
+        })
+    }
+
     pub fn write_groupings(&self, env: &mut Env<'_, 'p>, set: usize) {
-        for (slot, keys) in &self.plan.groupings {
-            let bits = keys.iter().fold(0, |bits, key| {
-                bits << 1 | i64::from(!self.plan.sets[set].contains(key))
-            });
-            env.slots[*slot] = Datum::Int(bits);
+        for (slot, bits) in self.groupings(set) {
+            env.slots[slot] = bits;
         }
     }
 

@@ -20,7 +20,7 @@ pub(super) use call::{accumulator, skips};
 pub(super) use running::Running;
 pub(super) use sums::{Sums, Total};
 
-use super::batch::Output;
+use super::batch::{Morsel, Output, Supply};
 use super::chunks::{Chunk, Shape, read_chunks};
 use super::env::{Env, Run};
 use super::operator::{Node, Operator};
@@ -29,6 +29,7 @@ use super::parallel_query::pushed::PushedGroups;
 use super::rescan::{PUSHED_RUNS, Search};
 use super::rows::hash_of;
 use crate::plan::{Aggregate, Expr};
+use batch_call::BatchCall;
 use batch_groups::{BatchGroups, SETS_MAX};
 use groups::{Groups, Postponed};
 use layout::Layout;
@@ -46,6 +47,8 @@ pub(super) struct HashAggregate<'p> {
     may_push: bool,
     /// The tables whose groups are complete, one for each grouping set. The last is being written.
     batch_tables: Vec<BatchGroups<'p>>,
+    /// Set after the barrier behind the morsels of a table, which frees it at the same row for any number of threads.
+    has_sent_barrier: bool,
     /// A table whose groups are complete, and which took its input by rows.
     table: Option<Groups<'p>>,
     postponed: Vec<Postponed<'p>>,
@@ -69,6 +72,7 @@ impl<'p> HashAggregate<'p> {
             pushed_runs: 0,
             may_push: true,
             batch_tables: Vec::new(),
+            has_sent_barrier: false,
             table: None,
             postponed: Vec::new(),
             ahead: Chunk::default(),
@@ -143,6 +147,7 @@ impl<'p> Operator<'p> for HashAggregate<'p> {
         self.pushed = None;
         self.table = None;
         self.batch_tables.clear();
+        self.has_sent_barrier = false;
         self.postponed.clear();
         // A filter on a key removes whole groups.
         let filters = KeyFilter::renamed(filters, |slot| {
@@ -164,6 +169,35 @@ impl<'p> Operator<'p> for HashAggregate<'p> {
             true => self.read(env),
             false => self.read_ahead(env),
         }
+    }
+
+    fn supply(&mut self, run: &Run) -> Supply {
+        let groups: usize = self.batch_tables.iter().map(BatchGroups::len).sum();
+        let has_morsels = !self.batch_tables.is_empty()
+            && self.postponed.is_empty()
+            && run.is_worth_batches(groups as f64)
+            && self
+                .layout
+                .plan
+                .calls
+                .iter()
+                .all(BatchCall::has_plain_result);
+        match has_morsels {
+            true => Supply::Streamed,
+            false => Supply::Rows,
+        }
+    }
+
+    fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
+        if std::mem::take(&mut self.has_sent_barrier) {
+            self.batch_tables.pop();
+        }
+        let Some(table) = self.batch_tables.last_mut() else {
+            return Ok(None);
+        };
+        let groups = table.next_batch(env)?;
+        self.has_sent_barrier = groups.is_none();
+        Ok(Some(groups.map_or_else(Morsel::barrier, Morsel::of_batch)))
     }
 
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {

@@ -1,9 +1,11 @@
 //! The sums and averages of integers and decimals in all groups of a table, added a vector at a time.
 
+use std::ops::Range;
+
 use aurora_datum::{Body, Context, Datum, Function, Numeric, Result, Type, cast, resolve_operator};
 use rustc_hash::FxHashMap;
 
-use crate::execute::batch::{Kind, Vector};
+use crate::execute::batch::{Column, Kind, Vector};
 use crate::execute::env::internal;
 use crate::plan::Expr;
 
@@ -150,6 +152,26 @@ impl Sums {
         };
         self.others.insert(group, sum);
         Ok(())
+    }
+
+    /// The sums of adjacent groups, if all have one scale and fit in 64 bits.
+    pub fn as_numbers(&self, groups: Range<usize>) -> Option<Column> {
+        if self.divide.is_some() || !self.others.is_empty() {
+            return None;
+        }
+        let totals = &self.totals[groups];
+        let scale = totals.iter().find(|total| total.count > 0)?.scale;
+        let digits = |total: &Total| {
+            let fits = total.scale == scale || total.count == 0;
+            i64::try_from(total.digits).ok().filter(|_| fits)
+        };
+        let numbers = totals.iter().map(digits).collect::<Option<_>>()?;
+        let nulls = totals.iter().map(|total| total.count == 0).collect();
+        let kind = match self.is_bigint {
+            true => Kind::Int,
+            false => Kind::Decimal(scale),
+        };
+        Some(Column::of_numbers(kind, numbers, nulls))
     }
 
     pub fn result(&self, context: &Context, group: usize) -> Result<Datum> {

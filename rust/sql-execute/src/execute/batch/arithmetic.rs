@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use aurora_datum::Type;
+use aurora_datum::{Numeric, Type};
 
 use super::column::{Column, Kind};
 use super::vector::Vector;
@@ -13,7 +13,7 @@ use super::vector::Vector;
 /// A product with more decimal places is left to the SQL function, which rounds at its limit.
 const SCALE_MAX: u16 = 1000;
 
-/// The result of `+`, `-`, `*` or `/`, which has the type `ty`.
+/// The result of `+`, `-`, `*`, `/` or the `%` of integers, which has the type `ty`.
 pub(super) fn calculate(operator: &str, ty: Type, left: &Vector, right: &Vector) -> Option<Vector> {
     let ((left_kind, a), (right_kind, b)) = (left.numbers()?, right.numbers()?);
     let (kind, numbers) = match (ty, left_kind, right_kind) {
@@ -42,17 +42,26 @@ pub(super) fn calculate(operator: &str, ty: Type, left: &Vector, right: &Vector)
     Some(Column::of_numbers(kind, numbers, Vector::any_nulls([left, right])).into())
 }
 
-/// Integers as a `numeric` or a `double precision`.
-pub(super) fn convert_integers(integers: &Vector, to: Type) -> Option<Vector> {
-    let (kind, numbers) = match (integers.numbers()?, to) {
+/// Integers as a `numeric` or a `double precision`, and decimals as a `double precision`.
+pub(super) fn convert_numbers(values: &Vector, from: Type, to: Type) -> Option<Vector> {
+    let bits = |float: f64| float.to_bits().cast_signed();
+    let (kind, numbers) = match (values.numbers()?, to) {
+        _ if !from.is_integer() && from != Type::Numeric => return None,
         ((Kind::Int, numbers), Type::Numeric) => (Kind::Decimal(0), numbers.into_owned()),
         ((Kind::Int, numbers), Type::Float8) => {
-            let bits = |number: &i64| (*number as f64).to_bits().cast_signed();
-            (Kind::Float, numbers.iter().map(bits).collect())
+            let floats = numbers.iter().map(|number| bits(*number as f64));
+            (Kind::Float, floats.collect())
+        }
+        ((Kind::Decimal(scale), numbers), Type::Float8) => {
+            let floats = combine(&numbers, &numbers, |digits, _| {
+                Numeric::nearest_float(digits, scale)
+                    .map_or((0, true), |float| (bits(float), false))
+            });
+            (Kind::Float, floats?)
         }
         _ => return None,
     };
-    Some(Column::of_numbers(kind, numbers, integers.nulls().into_owned()).into())
+    Some(Column::of_numbers(kind, numbers, values.nulls().into_owned()).into())
 }
 
 /// Multiplies by a power of ten.
@@ -68,14 +77,13 @@ pub(super) fn shifted(numbers: Cow<'_, [i64]>, places: u16) -> Option<Cow<'_, [i
 }
 
 fn integers(operator: &str, a: &[i64], b: &[i64]) -> Option<Vec<i64>> {
+    let or_failed = |result: Option<i64>| (result.unwrap_or(0), result.is_none());
     match operator {
         "+" => combine(a, b, i64::overflowing_add),
         "-" => combine(a, b, i64::overflowing_sub),
         "*" => combine(a, b, i64::overflowing_mul),
-        _ => combine(a, b, |a, b| {
-            a.checked_div(b)
-                .map_or((0, true), |quotient| (quotient, false))
-        }),
+        "%" => combine(a, b, |a, b| or_failed(a.checked_rem(b))),
+        _ => combine(a, b, |a, b| or_failed(a.checked_div(b))),
     }
 }
 

@@ -3,6 +3,7 @@
 //! A column takes its form from the values that it gets. Values that do not fit that form turn it into a list of
 //! [`Datum`]s, so every column can hold every value exactly.
 
+use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
 use aurora_datum::mysql_dates::{is_partial_date, is_partial_datetime};
@@ -86,7 +87,7 @@ pub(crate) struct Texts {
 }
 
 impl Texts {
-    fn new(padding: Option<usize>, count: usize) -> Texts {
+    pub(super) fn new(padding: Option<usize>, count: usize) -> Texts {
         Texts {
             bounds: vec![0; count + 1],
             text: String::new(),
@@ -125,6 +126,15 @@ impl Texts {
     pub(super) fn push(&mut self, text: &str) {
         self.text.push_str(text);
         self.bounds.push(self.text.len());
+    }
+
+    /// Adds adjacent strings of another buffer with one copy.
+    pub(super) fn extend(&mut self, other: &Texts, rows: Range<usize>) {
+        let (start, end) = (other.bounds[rows.start], other.bounds[rows.end]);
+        let ends = other.bounds[rows.start + 1..=rows.end].iter();
+        self.bounds
+            .extend(ends.map(|end| end - start + self.text.len()));
+        self.text.push_str(&other.text[start..end]);
     }
 
     fn datum(&self, row: usize) -> Datum {
@@ -206,6 +216,12 @@ impl Column {
     pub fn of_numbers(kind: Kind, numbers: Vec<i64>, nulls: Vec<bool>) -> Column {
         let data = Data::Numbers(kind, numbers);
         Column::new(data, nulls)
+    }
+
+    pub fn of_values<'v>(values: impl IntoIterator<Item = &'v Datum>) -> Column {
+        let mut column = Column::default();
+        values.into_iter().for_each(|value| column.push(value));
+        column
     }
 
     /// An empty column in the form of this one.

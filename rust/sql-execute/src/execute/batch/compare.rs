@@ -30,7 +30,7 @@ pub(super) fn compare(comparison: Comparison, left: &Vector, right: &Vector) -> 
     truths
 }
 
-/// `None` unless both are numbers that sort as their values do.
+/// `None` unless both are floats, or numbers that sort as their values do.
 fn compare_numbers(
     left: &Vector,
     right: &Vector,
@@ -41,6 +41,17 @@ fn compare_numbers(
         (Kind::Decimal(a_scale), Kind::Decimal(b_scale)) => {
             let scale = a_scale.max(b_scale);
             (a, b) = (shifted(a, scale - a_scale)?, shifted(b, scale - b_scale)?);
+        }
+        (Kind::Float, Kind::Float) => {
+            let float = |bits: &i64| f64::from_bits(bits.cast_unsigned());
+            // NaN equals itself, and is the largest value.
+            let order = |a: f64, b: f64| a.partial_cmp(&b).unwrap_or(a.is_nan().cmp(&b.is_nan()));
+            let pairs = a.iter().zip(&*b);
+            return Some(
+                pairs
+                    .map(|(a, b)| outcome(order(float(a), float(b))))
+                    .collect(),
+            );
         }
         _ if left_kind == right_kind && left_kind.sorts_like(&a) && left_kind.sorts_like(&b) => {}
         _ => return None,

@@ -5,17 +5,17 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Body, Datum, Function, Result, Type, cast};
+use aurora_datum::{Datum, Result, Type};
 
-use super::arithmetic::{calculate, convert_integers};
-use super::by_rows::by_rows;
+use super::by_operands::{by_operands, has_loop};
+use super::by_rows::{by_rows, repeats_results};
 use super::column::{Column, Kind};
 use super::compare::compare;
 use super::hash::ABSENT;
 use super::vector::{Batch, Vector, rows_where};
-use crate::execute::env::{Env, internal};
+use crate::execute::env::Env;
 use crate::execute::expression::Truth;
-use crate::plan::{Expr, ExprKind, Subquery};
+use crate::plan::{Comparison, Expr, ExprKind, Subquery};
 
 /// The values of the first rows: of all, unless those would take much more than `bytes_max`.
 pub(super) fn evaluate_within<'p>(
@@ -38,22 +38,8 @@ pub(super) fn evaluate_within<'p>(
         ExprKind::Cast(operand) if keeps_values(operand.ty, expr.ty) => {
             evaluate_within(env, operand, batch, bytes_max)
         }
-        ExprKind::Cast(operand) if operand.ty.is_integer() && is_number(expr.ty) => {
-            let integers = evaluate(env, operand, batch)?;
-            convert_integers(&integers, expr.ty).map_or_else(
-                || {
-                    each_row(env, batch.len, |env, index| {
-                        cast(&env.run.context, integers.datum(index), operand.ty, expr.ty)
-                    })
-                },
-                Ok,
-            )
-        }
-        ExprKind::Call(function, operands) if is_arithmetic(function, operands, expr.ty) => {
-            arithmetic(env, (function, expr.ty), operands, batch)
-        }
-        ExprKind::Case(parts) if is_small(expr) => case(env, parts, batch),
-        ExprKind::Coalesce(operands) if is_small(expr) => coalesce(env, operands, batch),
+        ExprKind::Case(parts) if has_small_type(expr) => case(env, parts, batch),
+        ExprKind::Coalesce(operands) if has_small_type(expr) => coalesce(env, operands, batch),
         ExprKind::Subquery(subquery) if has_small_keys(subquery) => {
             match env.test_members(subquery, batch)? {
                 Some(truths) => Ok(booleans(&truths)),
@@ -67,11 +53,19 @@ pub(super) fn evaluate_within<'p>(
             })
         }
         _ if is_test(expr) => Ok(booleans(&test(env, expr, batch)?)),
-        _ => by_rows(env, expr, batch, bytes_max),
+        _ if !has_loop(expr) && repeats_results(env, expr, batch) => {
+            by_rows(env, expr, batch, bytes_max)
+        }
+        ExprKind::Case(parts) if is_small(expr) => case(env, parts, batch),
+        ExprKind::Coalesce(operands) if is_small(expr) => coalesce(env, operands, batch),
+        _ => match by_operands(env, expr, batch, bytes_max)? {
+            Some(values) => Ok(values),
+            None => by_rows(env, expr, batch, bytes_max),
+        },
     })
 }
 
-fn booleans(truths: &[Truth]) -> Vector {
+pub(super) fn booleans(truths: &[Truth]) -> Vector {
     let numbers = truths.iter().map(|truth| i64::from(*truth == Some(true)));
     let nulls = truths.iter().map(Option::is_none);
     Column::of_numbers(Kind::Bool, numbers.collect(), nulls.collect()).into()
@@ -112,40 +106,48 @@ pub(super) fn keeps_values(from: Type, to: Type) -> bool {
     )
 }
 
-fn is_number(ty: Type) -> bool {
+pub(super) fn is_number(ty: Type) -> bool {
     matches!(
         ty,
         Type::Int2 | Type::Int4 | Type::Int8 | Type::Numeric | Type::Float8
     )
 }
 
-fn is_arithmetic(function: &Function, operands: &[Expr], ty: Type) -> bool {
-    matches!(function.name, "+" | "-" | "*" | "/")
-        && matches!(function.body, Body::Scalar(_))
-        && function.strict
-        && is_number(ty)
-        && matches!(operands, [left, right] if is_number(left.ty) && is_number(right.ty))
-}
-
 /// Whether its values for a whole batch take little memory.
 pub(crate) fn is_small(expr: &Expr) -> bool {
+    has_small_type(expr)
+        || match &expr.kind {
+            ExprKind::Case(parts) => {
+                let (branches, otherwise) = parts.as_chunks();
+                let results = branches.iter().map(|[_, result]| result);
+                results.chain(otherwise).all(is_given)
+            }
+            ExprKind::Coalesce(operands) => operands.iter().all(is_given),
+            _ => is_given(expr),
+        }
+}
+
+fn has_small_type(expr: &Expr) -> bool {
+    expr.ty == Type::Numeric || expr.ty.length() > 0
+}
+
+/// Whether its values exist already.
+fn is_given(expr: &Expr) -> bool {
     match &expr.kind {
         ExprKind::Slot(_) | ExprKind::Constant(_) | ExprKind::Parameter(_) | ExprKind::Once(_) => {
             true
         }
-        ExprKind::Cast(operand)
-            if operand.as_slot().is_some() && keeps_values(operand.ty, expr.ty) =>
-        {
-            true
-        }
-        _ => expr.ty == Type::Numeric || expr.ty.length() > 0,
+        ExprKind::Cast(operand) => operand.as_slot().is_some() && keeps_values(operand.ty, expr.ty),
+        _ => false,
     }
 }
 
 /// Whether [`test`] has a loop for it.
 fn is_test(expr: &Expr) -> bool {
     match &expr.kind {
-        ExprKind::Compare(_, left, right) => is_small(left) && is_small(right),
+        ExprKind::Compare(_, left, right) | ExprKind::Same(left, right) => {
+            is_small(left) && is_small(right)
+        }
         ExprKind::IsNull(operand) => is_small(operand),
         ExprKind::Not(_) | ExprKind::And(_) | ExprKind::Or(_) => true,
         _ => false,
@@ -158,10 +160,18 @@ fn test<'p>(env: &mut Env<'_, 'p>, expr: &'p Expr, batch: &Batch) -> Result<Vec<
             let (left, right) = (evaluate(env, left, batch)?, evaluate(env, right, batch)?);
             Ok(compare(*comparison, &left, &right))
         }
+        ExprKind::Same(left, right) if is_test(expr) => {
+            let (left, right) = (evaluate(env, left, batch)?, evaluate(env, right, batch)?);
+            let mut truths = compare(Comparison::Eq, &left, &right);
+            for (index, truth) in truths.iter_mut().enumerate() {
+                truth.get_or_insert_with(|| left.is_null(index) && right.is_null(index));
+            }
+            Ok(truths)
+        }
         ExprKind::IsNull(operand) if is_test(expr) => {
             let values = evaluate(env, operand, batch)?;
             Ok((0..batch.len)
-                .map(|index| Some(values.column.is_null(values.row(index))))
+                .map(|index| Some(values.is_null(index)))
                 .collect())
         }
         ExprKind::Not(operand) => {
@@ -201,44 +211,6 @@ fn connect<'p>(
         rest.keep(rows_where(&truths, |truth| truth != Some(decisive)));
     }
     Ok(all)
-}
-
-fn arithmetic<'p>(
-    env: &mut Env<'_, 'p>,
-    (function, ty): (&Function, Type),
-    operands: &'p [Expr],
-    batch: &Batch,
-) -> Result<Vector> {
-    let (Body::Scalar(body), [left, right]) = (function.body, operands) else {
-        return Err(internal(
-            "an operator is not a scalar function of two values",
-        ));
-    };
-    let (left, right) = (evaluate(env, left, batch)?, evaluate(env, right, batch)?);
-    if let Some(results) = calculate(function.name, ty, &left, &right) {
-        return Ok(results);
-    }
-    each_row(env, batch.len, |env, index| {
-        let values = [left.datum(index), right.datum(index)];
-        values.iter().try_for_each(Datum::spend_if_large)?;
-        match values.iter().any(Datum::is_null) {
-            true => Ok(Datum::Null),
-            false => body(&env.run.context, &values),
-        }
-    })
-}
-
-fn each_row(
-    env: &mut Env<'_, '_>,
-    len: usize,
-    value: impl Fn(&Env<'_, '_>, usize) -> Result<Datum>,
-) -> Result<Vector> {
-    let mut column = Column::default();
-    for index in 0..len {
-        env.tick()?;
-        column.push(&value(env, index)?);
-    }
-    Ok(column.into())
 }
 
 fn case<'p>(env: &mut Env<'_, 'p>, parts: &'p [Expr], batch: &Batch) -> Result<Vector> {
@@ -311,10 +283,17 @@ impl Merged {
     }
 
     pub fn add(&mut self, rows: &[u32], values: &Vector) {
-        for (row, place) in rows.iter().zip(self.values.len() as u32..) {
-            self.places[*row as usize] = place;
+        // A constant is stored once.
+        let (first, step) = (self.values.len() as u32, u32::from(!values.is_repeated()));
+        for (row, index) in rows.iter().zip(0..) {
+            self.places[*row as usize] = first + index * step;
         }
-        values.append_to(&mut self.values);
+        match values.is_repeated() {
+            true => values
+                .slice(0..values.len().min(1))
+                .append_to(&mut self.values),
+            false => values.append_to(&mut self.values),
+        }
     }
 
     pub fn finish(mut self) -> Vector {

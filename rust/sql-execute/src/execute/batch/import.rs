@@ -36,11 +36,7 @@ impl Imported {
 
 fn import(column: &SqlColumn, array: &ArrayRef) -> Result<Column> {
     let Some(data) = data_of(column, array) else {
-        let mut values = Column::default();
-        convert(column, array)?
-            .iter()
-            .for_each(|value| values.push(value));
-        return Ok(values);
+        return Ok(Column::of_values(&convert(column, array)?));
     };
     let valid = array.nulls().filter(|valid| valid.null_count() > 0);
     let nulls = valid.map_or_else(Vec::new, |valid| {

@@ -131,6 +131,19 @@ impl KeyTable {
         numbers
     }
 
+    /// Adds the keys that it lacks. Returns the first row with each of them.
+    pub fn add_new(&mut self, keys: &[Vector], hashes: &[u64]) -> Vec<u32> {
+        let known = self.len();
+        let numbers = self.number(keys, hashes, true);
+        let mut is_given = vec![false; self.len() - known];
+        let is_first = |row: &u32| {
+            (numbers[*row as usize] as usize)
+                .checked_sub(known)
+                .is_some_and(|new| !std::mem::replace(&mut is_given[new], true))
+        };
+        (0..hashes.len() as u32).filter(is_first).collect()
+    }
+
     /// The number of each row's key, or [`ABSENT`].
     pub fn find(&self, keys: &[Vector], hashes: &[u64]) -> Vec<u32> {
         let number = |(row, hash): (usize, &u64)| {

@@ -21,6 +21,8 @@ use super::vector::Vector;
 const CODES_PER_ROW_MAX: usize = 8;
 /// The strings of a larger join table get no codes, because a query may read few of them.
 const SHARED_ROWS_MAX: usize = 1 << 16;
+/// In a column of so few rows, the number of a row serves as its code.
+const FEW_ROWS_MAX: usize = 32;
 
 /// The keys of a batch, without most of their repetitions, in the order of their first rows.
 pub(crate) struct LocalGroups {
@@ -131,6 +133,11 @@ impl Codes {
                     count: *count,
                 })
             }
+            // The results of a CASE are a few constants.
+            _ if column.len() <= FEW_ROWS_MAX.min(key.len() / 2) => Some(Codes {
+                values: (0..key.len()).map(|index| key.row(index) as u32).collect(),
+                count: column.len(),
+            }),
             _ => Some(Codes::of_values(key)),
         }
     }

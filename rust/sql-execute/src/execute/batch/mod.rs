@@ -17,15 +17,16 @@
 //! | `column`, `vector` | the values of a column, a choice of its rows, and a batch of such choices |
 //! | `collected` | all rows of an input, by column |
 //! | `import` | columns from Arrow arrays |
-//! | `arithmetic`, `compare`, `by_rows`, `evaluate` | the values of expressions |
+//! | `arithmetic`, `compare`, `by_operands`, `by_rows`, `evaluate` | the values of expressions |
 //! | `hash`, `key_table` | the hashes of keys, and a table that numbers them |
 //! | `local_groups` | the equal keys within one batch |
 //! | `join_index`, `probe` | the right rows of a join, and the search in them |
 //! | `morsel` | rows with the stages that they still have to pass |
 //! | `supply` | which operators give morsels, and the conversions to and from rows |
-//! | `drain` | runs morsels on all cores |
+//! | `drain`, `steps` | runs morsels on all cores, to their end or some at a time |
 
 mod arithmetic;
+mod by_operands;
 mod by_rows;
 mod collected;
 mod column;
@@ -39,6 +40,7 @@ mod key_table;
 mod local_groups;
 mod morsel;
 mod probe;
+mod steps;
 mod supply;
 mod vector;
 
@@ -55,5 +57,6 @@ pub(super) use key_table::KeyTable;
 pub(super) use local_groups::LocalGroups;
 pub(super) use morsel::{Morsel, Output, Source, Stage};
 pub(super) use probe::ColumnTable;
+pub(super) use steps::{Step, Steps};
 pub(super) use supply::{BatchRows, Packer, Supply, is_worth_packing};
 pub(super) use vector::{Batch, Vector, rows_where};

@@ -291,11 +291,7 @@ fn without_repeats(batch: &Batch, slots: &[Slot]) -> Batch {
         .iter()
         .filter_map(|slot| batch.vector(*slot).cloned())
         .collect();
-    let numbers = KeyTable::new(keys.len()).number(&keys, &hash_rows(&keys, batch.len), true);
-    let mut is_given = vec![false; batch.len];
-    let is_first =
-        |row: &u32| !std::mem::replace(&mut is_given[numbers[*row as usize] as usize], true);
-    batch.take((0..batch.len as u32).filter(is_first).collect())
+    batch.take(KeyTable::new(keys.len()).add_new(&keys, &hash_rows(&keys, batch.len)))
 }
 
 /// Computes the vectors of a stage. Its methods give `None` if one would be too large, and the batch is then split.

@@ -30,6 +30,15 @@ impl Run {
         (self.memory.for_buffers() / BUFFER_BYTES_PER_ROW).clamp(BATCH_ROWS_MIN, BATCH_ROWS_MAX)
     }
 
+    /// Whether so many rows should go in batches.
+    pub(in crate::execute) fn is_worth_batches(&self, rows: f64) -> bool {
+        match self.settings.batch_mode {
+            BatchMode::Off => false,
+            BatchMode::On => rows >= PACKED_ROWS_MIN,
+            BatchMode::Force => true,
+        }
+    }
+
     /// Cuts rows into batches.
     pub(in crate::execute) fn batch_ranges(
         &self,
@@ -41,7 +50,7 @@ impl Run {
     }
 
     /// The size at which a batch of large values ends early.
-    pub(super) fn batch_bytes(&self) -> usize {
+    pub(in crate::execute) fn batch_bytes(&self) -> usize {
         (self.memory.for_buffers() / VECTOR_SHARE).max(self.batch_rows() * 64)
     }
 }
@@ -110,12 +119,7 @@ fn may_fail(part: &Expr) -> bool {
 
 /// Whether a reader of all rows gains by having those of a row operator put into batches.
 pub(crate) fn is_worth_packing(run: &Run, plan: &Plan) -> bool {
-    let is_large = match run.settings.batch_mode {
-        BatchMode::Off => false,
-        BatchMode::On => expected_rows(run, plan) >= PACKED_ROWS_MIN,
-        BatchMode::Force => true,
-    };
-    is_large && !plan.is_volatile()
+    run.is_worth_batches(expected_rows(run, plan)) && !plan.is_volatile()
 }
 
 fn expected_rows(run: &Run, plan: &Plan) -> f64 {

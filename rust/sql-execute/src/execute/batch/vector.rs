@@ -77,10 +77,8 @@ impl Vector {
     }
 
     pub fn repeated(value: &Datum, count: usize) -> Vector {
-        let mut column = Column::default();
-        column.push(value);
         Vector {
-            column: Arc::new(column),
+            column: Arc::new(Column::of_values([value])),
             picks: Picks::Repeated(count),
         }
     }
@@ -91,6 +89,12 @@ impl Vector {
             Picks::Listed(rows) => rows.len(),
             Picks::Repeated(count) => *count,
         }
+    }
+
+    /// Whether it was made from one value.
+    #[inline]
+    pub fn is_repeated(&self) -> bool {
+        matches!(self.picks, Picks::Repeated(_))
     }
 
     /// The row of the column that has the value at an index.
@@ -106,6 +110,11 @@ impl Vector {
     #[inline]
     pub fn datum(&self, index: usize) -> Datum {
         self.column.datum(self.row(index))
+    }
+
+    #[inline]
+    pub fn is_null(&self, index: usize) -> bool {
+        self.column.is_null(self.row(index))
     }
 
     pub fn datums(&self) -> impl Iterator<Item = Datum> {
@@ -193,7 +202,10 @@ impl Vector {
             Data::Numbers(..) => (size_of::<i64>(), 0),
             Data::Texts(texts) => (
                 size_of::<usize>(),
-                rows.map(|row| texts.bytes(row).len()).sum(),
+                match &self.picks {
+                    Picks::Range(range) => texts.bounds[range.end] - texts.bounds[range.start],
+                    _ => rows.map(|row| texts.bytes(row).len()).sum(),
+                },
             ),
             Data::Values(values, _) => (
                 size_of::<Datum>(),
@@ -223,8 +235,12 @@ impl Vector {
                 all.extend_from_slice(&self.gather(numbers));
             }
             (Data::Texts(all), Data::Texts(texts)) if all.padding == texts.padding => {
-                all.bounds.reserve(self.len());
-                (0..self.len()).for_each(|index| all.push(texts.get(self.row(index))));
+                if let Picks::Range(rows) = &self.picks {
+                    all.extend(texts, rows.clone());
+                } else {
+                    all.bounds.reserve(self.len());
+                    (0..self.len()).for_each(|index| all.push(texts.get(self.row(index))));
+                }
             }
             _ => return self.datums().for_each(|value| target.push(&value)),
         }
@@ -313,6 +329,11 @@ impl Batch {
             true => self.take(rows_where(&nulls, |is_null| !is_null)),
             false => self,
         }
+    }
+
+    /// The size of a copy of its values.
+    pub fn bytes(&self) -> usize {
+        self.vectors.iter().map(Vector::bytes).sum()
     }
 
     /// See [`Vector::compact`].

@@ -1,14 +1,14 @@
 //! The rows of an uncorrelated IN as a hash table, which single rows or whole batches search.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use aurora_datum::{Array, Datum, Result};
 
 use super::Truth;
 use crate::execute::batch::{
-    ABSENT, Batch, KeyTable, Output, Vector, drain, evaluate, hash_rows, rows_where,
+    ABSENT, Batch, Column, KeyTable, Output, Vector, drain, evaluate, hash_rows, rows_where,
 };
-use crate::execute::env::Env;
+use crate::execute::env::{Env, Run};
 use crate::execute::operator::Node;
 use crate::execute::rows::{KeySet, Reservation};
 use crate::execute::spill::{KeyFile, KeyFileWriter, RowQueue};
@@ -32,6 +32,8 @@ pub(crate) struct HeldMembers<'p> {
     keys: Keys<'p>,
     /// The numbers of the keys that have a null.
     partial: Vec<u32>,
+    /// A copy of a few keys that came as rows, once batches search them.
+    copy: OnceLock<KeyTable>,
 }
 
 struct SpilledMembers<'p> {
@@ -194,6 +196,23 @@ impl<'p> SpilledMembers<'p> {
 }
 
 impl<'p> HeldMembers<'p> {
+    /// The keys as a table that batches can search, unless they came as rows and are too many to copy.
+    fn table(&self, run: &Run) -> Option<&KeyTable> {
+        let set = match &self.keys {
+            Keys::Columns { table, .. } => return Some(table),
+            Keys::Rows(set) => set,
+        };
+        let copy = || {
+            let column =
+                |at: usize| Column::of_values(set.keys().iter().map(|row| &row[at])).into();
+            let keys: Vec<Vector> = (0..self.probes.len()).map(column).collect();
+            let mut table = KeyTable::new(keys.len());
+            table.number(&keys, &hash_rows(&keys, set.len()), true);
+            table
+        };
+        (set.bytes() <= run.batch_bytes()).then(|| self.copy.get_or_init(copy))
+    }
+
     /// See [`SpilledMembers::may_have`].
     fn may_have(&self, env: &mut Env<'_, 'p>, key: &[Datum]) -> Result<bool> {
         let tries_all = has_null(key);
@@ -248,6 +267,7 @@ impl<'p> Members<'p> {
                 probes,
                 keys,
                 partial,
+                copy: OnceLock::new(),
             }),
             spilled: spilled.transpose()?,
         })
@@ -300,9 +320,9 @@ impl<'p> Members<'p> {
             .map(|probe| evaluate(env, probe, batch));
         let keys = keys.collect::<Result<Vec<_>>>()?;
         // Each row has its truth value, or `None` if the table alone cannot decide it.
-        let decided: Vec<Option<Truth>> = match &self.held.keys {
-            Keys::Rows(_) => vec![None; batch.len],
-            Keys::Columns { table, .. } => {
+        let decided: Vec<Option<Truth>> = match self.held.table(env.run) {
+            None => vec![None; batch.len],
+            Some(table) => {
                 let if_absent = match (&self.spilled, &self.held.partial[..], keys.len()) {
                     (None, [], _) => Some(Some(false)),
                     (None, _, 1) => Some(None),

@@ -13,7 +13,8 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use aurora_datum::{
-    Array, Body, Datum, Error, Function, Record, Result, SqlState, Type, apply_modifier, cast,
+    Array, Body, Context, Datum, Error, Function, Record, Result, SqlState, Type, apply_modifier,
+    cast,
 };
 
 use super::env::{Env, address, internal};
@@ -42,6 +43,16 @@ impl Verdict {
         }
     }
 
+    /// The result after one more operand, for a caller that cannot stop at the decisive one.
+    #[inline]
+    pub fn combined(quantifier: Quantifier, so_far: Truth, operand: Truth) -> Truth {
+        let decisive = quantifier == Quantifier::Any;
+        match so_far == Some(decisive) || operand == Some(!decisive) {
+            true => so_far,
+            false => operand,
+        }
+    }
+
     /// Takes one operand, and says whether the result is final.
     #[inline]
     pub fn settles(&mut self, operand: Truth) -> bool {
@@ -62,6 +73,29 @@ fn truth_of(value: &Datum) -> Truth {
     match value {
         Datum::Bool(value) => Some(*value),
         _ => None,
+    }
+}
+
+/// Calls the body of a scalar function whose result has the type `ty`.
+#[inline]
+pub(super) fn call_scalar(
+    context: &Context,
+    (function, body): (&Function, impl Fn(&Context, &[Datum]) -> Result<Datum>),
+    values: &[Datum],
+    ty: Type,
+) -> Result<Datum> {
+    match function.strict && values.iter().any(Datum::is_null) {
+        true => Ok(Datum::Null),
+        false => prepare_result(values, ty).and_then(|()| body(context, values)),
+    }
+}
+
+/// One step of GREATEST or LEAST. Of equal values, the first stays.
+#[inline]
+pub(super) fn keep_extreme(wanted: Ordering, best: Datum, value: Datum) -> Datum {
+    match !value.is_null() && (best.is_null() || value.cmp(&best) == wanted) {
+        true => value,
+        false => best,
     }
 }
 
@@ -269,10 +303,7 @@ impl<'p> Env<'_, 'p> {
             return self.call_external(function, arguments);
         };
         let context = &self.run.context;
-        let apply = |values: &[Datum]| match function.strict && values.iter().any(Datum::is_null) {
-            true => Ok(Datum::Null),
-            false => prepare_result(values, ty).and_then(|()| body(context, values)),
-        };
+        let apply = |values: &[Datum]| call_scalar(context, (function, body), values, ty);
         match arguments {
             [only] => apply(&[self.value(only)?]),
             [first, second] => apply(&[self.value(first)?, self.value(second)?]),
@@ -320,10 +351,7 @@ impl<'p> Env<'_, 'p> {
     fn extreme(&mut self, wanted: Ordering, operands: &'p [Expr]) -> Result<Datum> {
         let mut best = Datum::Null;
         for operand in operands {
-            let value = self.value(operand)?;
-            if !value.is_null() && (best.is_null() || value.cmp(&best) == wanted) {
-                best = value;
-            }
+            best = keep_extreme(wanted, best, self.value(operand)?);
         }
         Ok(best)
     }

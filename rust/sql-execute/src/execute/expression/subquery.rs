@@ -9,8 +9,9 @@ use crate::execute::batch::Batch;
 use crate::execute::env::{Env, address, internal};
 use crate::execute::expression::{Truth, Verdict};
 use crate::execute::lock::may_lock;
-use crate::execute::operator::{Node, Spool};
+use crate::execute::operator::Node;
 use crate::execute::rows::{KeySet, Reservation, Rows, bytes_of, gather, is_identical};
+use crate::execute::spool::Spool;
 use crate::plan::{Expr, ExprKind, Quantifier, Slot, SlotSet, Subquery, SubqueryKind};
 
 /// The size at which a subquery forgets its results. It is also at most this share of the memory limit.

@@ -7,8 +7,8 @@ use aurora_datum::Result;
 
 use crate::execute::batch::{Batch, Column, Output};
 use crate::execute::env::{Env, Run, internal};
-use crate::execute::operator::Spool;
 use crate::execute::rescan::{Loader, Table, unless_failed};
+use crate::execute::spool::Spool;
 use crate::plan::{Expr, Join, KeySearch};
 use crate::settings::BatchMode;
 

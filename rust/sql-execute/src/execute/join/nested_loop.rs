@@ -5,8 +5,9 @@ use aurora_datum::Result;
 use super::kept_index::KeptIndex;
 use super::probe::{Candidates, Probe};
 use crate::execute::env::{Env, Run};
-use crate::execute::operator::{Node, Operator, Spool, is_constant};
+use crate::execute::operator::{Node, Operator, is_constant};
 use crate::execute::parallel_query::key_filter::KeyFilter;
+use crate::execute::spool::Spool;
 use crate::plan::{Join, Plan};
 
 pub(in crate::execute) struct NestedLoop<'p> {

@@ -5,18 +5,22 @@ use std::sync::Arc;
 use aurora_datum::{Modifier, Result, Type};
 use aurora_engine::RangeSpec;
 use aurora_page::{DECIMAL_PRECISION_MAX, DataType};
+use aurora_runtime::PqMode;
 use aurora_scan::AggregateFunction;
 use aurora_scan::expr::Expr as Lowered;
+use aurora_session::Backend;
 
 use crate::catalog::{ColumnDefault, SqlColumn};
 use crate::execute::env::Env;
 use crate::execute::parallel_query::push_down::{Lowering, column_of};
-use crate::execute::scan::scan_method::starts_pushed;
+use crate::execute::scan::scan_method::{parallel_query_mode, starts_pushed};
 use crate::plan::{Aggregate, AggregateCall, Expr, ExprKind, Plan, Range, Scan, Slot};
 use crate::settings::BatchMode;
 
 const MANY_GROUPS_MIN: f64 = 50_000.0;
 const SMALL_GROUP_ROWS_MAX: f64 = 16.0;
+/// With more groups, few rows of a page share their codes.
+const CODED_GROUPS_MAX: f64 = 512.0;
 
 type Part = (AggregateFunction, Option<Lowered>);
 
@@ -48,7 +52,8 @@ pub(crate) fn grouped_table<'p>(
     match &plan.input {
         Plan::Scan(scan) if may_batch && has_small_groups(plan, scan) => Ok(None),
         Plan::Scan(scan) if is_plain && scan.gate.is_none() && starts_pushed(env, scan)? => {
-            Ok(Some(scan))
+            let prefers_batches = may_batch && !has_plain_key(plan, scan) && is_transfer_free(env)?;
+            Ok((!prefers_batches).then_some(scan))
         }
         _ => Ok(None),
     }
@@ -57,8 +62,36 @@ pub(crate) fn grouped_table<'p>(
 /// Whether the groups are many and small, and their key is not one integer. The storage nodes build such a key for each
 /// row, and would return nearly as much as the rows themselves.
 fn has_small_groups(plan: &Aggregate, scan: &Scan) -> bool {
-    let is_integer = matches!(&plan.keys[..], [(_, key)] if key.ty.is_integer());
-    !is_integer && plan.rows >= MANY_GROUPS_MIN.max(scan.rows / SMALL_GROUP_ROWS_MAX)
+    !has_integer_key(plan) && plan.rows >= MANY_GROUPS_MIN.max(scan.rows / SMALL_GROUP_ROWS_MAX)
+}
+
+fn has_integer_key(plan: &Aggregate) -> bool {
+    matches!(&plan.keys[..], [(_, key)] if key.ty.is_integer())
+}
+
+/// Whether the storage nodes can probably find a row's group without building its key. They can for one integer, and
+/// for columns with few values, whose codes they combine. A page has 256 codes for any number, so only one may be such.
+fn has_plain_key(plan: &Aggregate, scan: &Scan) -> bool {
+    let columns = plan
+        .keys
+        .iter()
+        .map(|(_, key)| column_of(scan, key.as_slot()?));
+    let has_few_codes = |columns: Vec<&SqlColumn>| {
+        let is_number =
+            |column: &&&SqlColumn| !matches!(column.stored, DataType::Text | DataType::Bool);
+        plan.rows <= CODED_GROUPS_MAX && columns.iter().filter(is_number).count() <= 1
+    };
+    has_integer_key(plan) || columns.collect::<Option<_>>().is_some_and(has_few_codes)
+}
+
+/// Whether the rows of a scan reach the statement without a copy, and the user has not asked to push everything down.
+fn is_transfer_free(env: &Env<'_, '_>) -> Result<bool> {
+    let database = env.run.transaction()?.database();
+    let is_local = |cluster: &Backend| {
+        !cluster.is_distributed()
+            && (cluster.member()).is_none_or(|member| member.own_cluster().is_some())
+    };
+    Ok(parallel_query_mode(env)? != PqMode::Force && database.cluster().is_ok_and(is_local))
 }
 
 impl<'p> Lowering<'_, '_, 'p> {

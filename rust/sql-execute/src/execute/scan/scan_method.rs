@@ -61,20 +61,19 @@ fn present_obstacle<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<Option<
     if is_restricted && env.run.read_locks_of(scan).is_some() {
         return Ok(Some("the rows of the range are locked"));
     }
+    Ok(match parallel_query_mode(env)? {
+        PqMode::Off => Some("aurora_parallel_query is off"),
+        _ if is_restricted => (!is_long_range(env, scan)?).then_some(USES_KEY),
+        PqMode::Auto if is_small_table(env, scan)? => Some("the table is small"),
+        _ => None,
+    })
+}
+
+/// The session's setting, or else the transaction's or the cluster's.
+pub(crate) fn parallel_query_mode(env: &Env<'_, '_>) -> Result<PqMode> {
     let txn = env.run.transaction()?;
-    let mode = env
-        .run
-        .settings
-        .parallel_query
-        .or_else(|| txn.parallel_query());
-    Ok(
-        match mode.unwrap_or_else(|| txn.database().parallel_query().get().0) {
-            PqMode::Off => Some("aurora_parallel_query is off"),
-            _ if is_restricted => (!is_long_range(env, scan)?).then_some(USES_KEY),
-            PqMode::Auto if is_small_table(env, scan)? => Some("the table is small"),
-            _ => None,
-        },
-    )
+    let mode = (env.run.settings.parallel_query).or_else(|| txn.parallel_query());
+    Ok(mode.unwrap_or_else(|| txn.database().parallel_query().get().0))
 }
 
 /// Whether the range of an index has more entries than the plan allows. One that cannot be counted is assumed to.

@@ -1,7 +1,9 @@
 //! DISTINCT: the first row with each key, in the input's order.
 //!
-//! Rows stream through a hash table of their keys. Once that is full, the rows with other keys are sorted by key to find
-//! the first of each, and those are sorted back into the input's order.
+//! Rows stream through a hash table of their keys. Once that is full, the rows with other keys wait until the input ends.
+
+mod batches;
+mod rest;
 
 use aurora_datum::{Datum, Result};
 
@@ -9,9 +11,10 @@ use super::batch::{BatchRows, Morsel, Stage, Supply};
 use super::env::{Env, Run};
 use super::operator::{Node, Operator, output_slots};
 use super::parallel_query::key_filter::KeyFilter;
-use super::rows::{KeySet, gather, restore};
-use super::sort::sorter::{Direction, Sorted, Sorter};
+use super::rows::{KeySet, gather};
 use crate::plan::{Plan, Slot};
+use batches::DistinctBatches;
+use rest::{Rest, SortedRest};
 
 pub(super) struct Distinct<'p> {
     plan: &'p Plan,
@@ -21,8 +24,9 @@ pub(super) struct Distinct<'p> {
     passes_all: bool,
     seen: KeySet<'p>,
     key: Vec<Datum>,
-    /// The rows that came after the table was full: a number, then these slots.
-    rest: Option<(Sorted<'p>, Vec<Slot>)>,
+    rest: Option<SortedRest<'p>>,
+    /// Set in place of the three above, once a reader takes the morsels of this run.
+    morsels: Option<Box<DistinctBatches<'p>>>,
 }
 
 struct Input<'p> {
@@ -59,37 +63,20 @@ impl<'p> Distinct<'p> {
             seen: KeySet::new(&run.memory, keys.len()),
             key: Vec::new(),
             rest: None,
+            morsels: None,
         }
     }
 
-    fn sort_rest(&mut self, env: &mut Env<'_, 'p>) -> Result<(Sorted<'p>, Vec<Slot>)> {
-        let (slots, key_width) = (output_slots(self.plan), self.keys.len());
-        let ascending = |columns| vec![Direction::default(); columns];
-        let mut by_key = Sorter::new(env.run, ascending(key_width), key_width + 1 + slots.len());
-        let mut number = 0;
+    fn sort_rest(&mut self, env: &mut Env<'_, 'p>) -> Result<SortedRest<'p>> {
+        let mut rest = Rest::new(env.run, self.keys.len(), output_slots(self.plan));
         while self.input.next(env)? {
             gather(env.slots, self.keys, &mut self.key);
             if self.seen.find(&self.key).is_none() {
-                number += 1;
-                let values = slots.iter().map(|slot| env.slots[*slot].clone());
-                let row = self.key.drain(..).chain([Datum::Int(number)]).chain(values);
-                by_key.push(env.waiter, row)?;
+                rest.push(env, self.keys, |slot| env.slots[*slot].clone())?;
             }
         }
-        self.seen = KeySet::new(&env.run.memory, key_width);
-        let mut by_key = by_key.finish(env.waiter)?;
-        let mut by_number = Sorter::new(env.run, ascending(1), 1 + slots.len());
-        let mut last: Option<Vec<Datum>> = None;
-        while let Some(row) = by_key.peek() {
-            env.tick()?;
-            let (key, rest) = row.split_at(key_width);
-            if last.as_deref() != Some(key) {
-                key.clone_into(last.get_or_insert_default());
-                by_number.push(env.waiter, rest.iter().cloned())?;
-            }
-            by_key.advance()?;
-        }
-        Ok((by_number.finish(env.waiter)?, slots))
+        self.seen = KeySet::new(&env.run.memory, self.keys.len());
+        rest.finish(env)
     }
 }
 
@@ -100,7 +87,7 @@ impl<'p> Operator<'p> for Distinct<'p> {
 
     fn open_filtered(&mut self, env: &mut Env<'_, 'p>, filters: &[KeyFilter]) -> Result<()> {
         self.seen.clear();
-        self.rest = None;
+        (self.rest, self.morsels) = (None, None);
         let is_key = |slot| self.keys.contains(&slot).then_some(slot);
         let input = &mut self.input.node;
         input.open_filtered(env, &KeyFilter::renamed(filters, is_key))?;
@@ -110,14 +97,26 @@ impl<'p> Operator<'p> for Distinct<'p> {
     }
 
     fn supply(&mut self, run: &Run) -> Supply {
+        let input = &mut self.input.node;
         match self.passes_all {
-            true => self.input.node.supply(run),
+            true => input.supply(run),
+            false if input.is_batched(run, []) => Supply::Drained,
             false => Supply::Rows,
         }
     }
 
     fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
-        self.input.node.next_morsel(env)
+        if self.passes_all {
+            return self.input.node.next_morsel(env);
+        }
+        let start = || {
+            Box::new(DistinctBatches::new(
+                env.run,
+                self.keys,
+                output_slots(self.plan),
+            ))
+        };
+        (self.morsels.get_or_insert_with(start)).next_morsel(env, &mut self.input.node)
     }
 
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
@@ -127,14 +126,10 @@ impl<'p> Operator<'p> for Distinct<'p> {
         if self.rest.is_none() && self.seen.keys().is_full() {
             self.rest = Some(self.sort_rest(env)?);
         }
-        if let Some((rows, slots)) = &mut self.rest {
-            let Some(row) = rows.peek() else {
-                self.rest = None;
-                return Ok(false);
-            };
-            restore(env.slots, slots, &row[1..]);
-            rows.advance()?;
-            return Ok(true);
+        if let Some(rows) = &mut self.rest {
+            let has_row = rows.next(env)?;
+            self.rest.take_if(|_| !has_row);
+            return Ok(has_row);
         }
         while self.input.next(env)? {
             gather(env.slots, self.keys, &mut self.key);

@@ -1,0 +1,88 @@
+//! Drains an input in steps, for an operator that works on the statement's own thread and gives morsels itself.
+//!
+//! Such an operator must not read its whole input at once, because its reader may stop early.
+
+use std::collections::VecDeque;
+
+use aurora_datum::Result;
+
+use super::drain::{Input, drain_while};
+use super::morsel::{Morsel, Output};
+use super::vector::Batch;
+use crate::execute::env::Env;
+use crate::execute::operator::Node;
+use crate::plan::Slot;
+
+/// Each step wakes the helpers and waits for them, so it should have many batches.
+const STEP_BATCHES: usize = 32;
+
+/// How much of the input a step reads.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Step {
+    OneBatch,
+    Full,
+}
+
+#[derive(Default)]
+pub(crate) struct Steps<'p> {
+    /// The morsels that the last step has fetched and not used.
+    waiting: VecDeque<Morsel<'p>>,
+    has_sent_barrier: bool,
+    has_ended: bool,
+}
+
+struct Remaining<'r, 'p> {
+    waiting: &'r mut VecDeque<Morsel<'p>>,
+    input: &'r mut Node<'p>,
+}
+
+impl<'p> Input<'p> for Remaining<'_, 'p> {
+    fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
+        match self.waiting.pop_front() {
+            None => self.input.next_morsel(env),
+            first => Ok(first),
+        }
+    }
+}
+
+impl<'p> Steps<'p> {
+    pub fn has_ended(&self) -> bool {
+        self.has_ended
+    }
+
+    /// The barrier that the operator must send before each step, unless it has done so. A step takes memory, and the
+    /// reader's spills depend on what is free. The step must thus come at the same row for any number of threads.
+    pub fn barrier(&mut self) -> Option<Morsel<'p>> {
+        (!std::mem::replace(&mut self.has_sent_barrier, true)).then(Morsel::barrier)
+    }
+
+    /// Hands the next rows of an open input to `take`, with a vector for each of the slots.
+    pub fn read(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        (input, slots): (&mut Node<'p>, &[Slot]),
+        step: Step,
+        mut take: impl FnMut(&mut Env<'_, 'p>, Batch) -> Result<()>,
+    ) -> Result<()> {
+        let rows_max = STEP_BATCHES * env.run.batch_rows();
+        let bytes_max = STEP_BATCHES * env.run.batch_bytes();
+        let (mut rows, mut bytes, mut wants_more) = (0, 0, true);
+        let outputs = slots.iter().map(Output::kept).collect();
+        let waiting = &mut self.waiting;
+        let unused = drain_while(
+            env,
+            &mut Remaining { waiting, input },
+            outputs,
+            |env, batch| {
+                (rows, bytes) = (rows + batch.len, bytes + batch.bytes());
+                wants_more = step == Step::Full && rows < rows_max && bytes < bytes_max;
+                take(env, batch).map(|()| wants_more)
+            },
+        )?;
+        (self.has_ended, self.has_sent_barrier) = (wants_more, false);
+        for morsel in unused.into_iter().rev() {
+            self.waiting.push_front(morsel);
+        }
+        Ok(())
+    }
+}
