@@ -2,6 +2,8 @@
 
 import pytest
 
+import aurora_engine as au
+from tests.mysql.servers import ask, serving
 from tests.sql.execution.batch_tables import answer, assert_same_on_all_paths, filled_cluster, listed, plan_of
 
 # Many rows with a value of their own, so that remembering results does not pay.
@@ -93,3 +95,20 @@ def test_groups_are_pushed_down_if_the_nodes_need_not_build_their_keys(db, keys,
     assert ("scan and aggregate" in plan_of(db, query, parallel_query="on")) == is_pushed
     assert "scan and aggregate" in plan_of(db, query, parallel_query="force")
     assert sorted(answer(db, query, parallel_query="on")) == sorted(answer(db, query, parallel_query="force"))
+
+
+def test_a_function_of_huge_numbers(db):
+    query = "SELECT sum(sign(round(n::numeric + n % 7, 16000))) FROM generate_series(1, 600) n"
+    assert answer(db, query, batch_execution="force", query_memory="2MB") == ["(600)"]
+
+
+def test_a_mysql_statement_has_the_warnings_of_the_row_path():
+    with au.open(memory=True) as db, serving(db) as server, server.connect() as connection:
+        db.sql("CREATE TABLE t AS SELECT n AS id, n % 7 AS k, 'x' || n AS word FROM generate_series(1, 3000) n")
+        found = []
+        for mode in ("off", "force"):
+            ask(connection, f"SET aurora_batch_execution = '{mode}'")
+            ask(connection, "SELECT sum(greatest(id / (k - k), word + id)) FROM t")
+            found.append((ask(connection, "SHOW WARNINGS"), ask(connection, "SHOW COUNT(*) WARNINGS")))
+    assert found[0] == found[1]
+    assert {code for _, code, _ in found[0][0]} == {1292, 1365}

@@ -48,7 +48,7 @@ def test_the_readers_of_a_shared_query_get_all_its_rows(db, shared, reader):
 
 
 def test_a_shared_query_goes_on_in_a_file(db):
-    query = f"WITH s AS ({NUMBERS}) SELECT md5(string_agg(name, '')), (SELECT sum(n * k) FROM s) FROM s"
+    query = listed(f"WITH s AS ({NUMBERS}) SELECT n, name, (SELECT sum(n * k) FROM s) FROM s")
     settings = {"batch_execution": "force", "query_memory": "1MB"}
     assert answer(db, query, **settings) == answer(db, query, batch_execution="off") is not None
     total = f"WITH s AS ({NUMBERS}) SELECT max(name), (SELECT sum(n * k) FROM s) FROM s"
@@ -71,6 +71,18 @@ def test_a_shared_query_goes_on_in_a_file(db):
 )
 def test_rows_that_are_not_needed_are_not_computed(db, query):
     assert answer(db, query, batch_execution="force") == answer(db, query, batch_execution="off") is not None
+
+
+@pytest.mark.parametrize("offset", [0, 5000])
+def test_a_limit_does_not_wait_for_the_rest_of_a_selective_join(offset):
+    # Only the first left row has partners, and trying all others would take minutes.
+    pairs = "SELECT b.id FROM t a JOIN t b ON a.k = b.k WHERE a.id <= 1 OR b.id < a.k"
+    query = f"WITH w AS ({pairs}) (SELECT 1 FROM w OFFSET {offset} LIMIT 1) UNION ALL (SELECT 2 FROM w LIMIT 1)"
+    with au.open(memory=True) as db:
+        db.sql("CREATE TABLE t (id int PRIMARY KEY, k int)")
+        db.insert_many("t", [(n, 0) for n in range(1, 200_000)])
+        db.sql("ANALYZE")
+        assert answer(db, query, query_threads=2) == ["(1)", "(2)"]
 
 
 def test_a_volatile_shared_query_runs_once(db):

@@ -7,7 +7,7 @@ use aurora_datum::{Body, Context, Datum, Function, Result, Type, apply_modifier,
 use super::arithmetic::{calculate, convert_numbers};
 use super::column::{Column, Data, TEXT_BYTES_MAX, Texts};
 use super::compare::compare;
-use super::evaluate::{booleans, evaluate, evaluate_within, is_number, is_small};
+use super::evaluate::{booleans, evaluate_within, has_small_type, is_number, is_small};
 use super::vector::{Batch, Vector};
 use crate::execute::env::Env;
 use crate::execute::expression::{Verdict, call_scalar, keep_extreme};
@@ -34,60 +34,92 @@ fn is_arithmetic(function: &Function, operands: &[Expr], ty: Type) -> bool {
         && matches!(operands, [left, right] if is_number(left.ty) && is_number(right.ty))
 }
 
-fn are_few_and_small(operands: &[Expr]) -> bool {
-    operands.len() <= OPERANDS_MAX && operands.iter().all(is_small)
-}
-
+/// `None` if a vector would be too large, as one of numbers with thousands of digits is.
 fn evaluate_all<'p>(
     env: &mut Env<'_, 'p>,
-    operands: &'p [Expr],
+    operands: impl IntoIterator<Item = &'p Expr>,
     batch: &Batch,
-) -> Result<Vec<Vector>> {
-    operands.iter().map(|of| evaluate(env, of, batch)).collect()
+) -> Result<Option<Vec<Vector>>> {
+    let (bytes_max, mut vectors) = (bytes_to_repeat(env, env.run.batch_bytes()), Vec::new());
+    for operand in operands {
+        let vector = evaluate_within(env, operand, batch, bytes_max)?;
+        if vector.len() < batch.len {
+            return Ok(None);
+        }
+        vectors.push(vector);
+    }
+    Ok(Some(vectors))
 }
 
-/// As [`evaluate_within`]. `None` if the expression has another form, or its operands could take much memory.
+/// A vector that ends early is computed again. That would repeat its warnings, so there is then no limit.
+fn bytes_to_repeat(env: &Env<'_, '_>, bytes_max: usize) -> usize {
+    match env.run.context.warnings {
+        Some(_) => usize::MAX,
+        None => bytes_max,
+    }
+}
+
+/// The operands, if the expression has a form that is computed from their vectors.
+fn operands_of(expr: &Expr) -> Option<Vec<&Expr>> {
+    let is_scalar = |item: &Expr| item.ty.element().is_none();
+    let operands: Vec<&Expr> = match &expr.kind {
+        // The text of a number or a time is short, but that of another value may need room in the budget.
+        ExprKind::Cast(operand) if has_small_type(operand) => vec![operand],
+        ExprKind::Modify(operand, ..) | ExprKind::Let(_, operand, _) => vec![operand],
+        ExprKind::Call(function, operands) if matches!(function.body, Body::Scalar(_)) => {
+            joined_texts(expr).unwrap_or_else(|| operands.iter().collect())
+        }
+        ExprKind::Extreme(_, operands) => operands.iter().collect(),
+        ExprKind::CompareArray(_, _, value, list) => match &list.kind {
+            ExprKind::Array(items) if items.iter().all(is_scalar) => {
+                [&**value].into_iter().chain(items).collect()
+            }
+            ExprKind::Constant(Datum::Array(array)) if array.items().len() <= OPERANDS_MAX => {
+                vec![value]
+            }
+            _ => return None,
+        },
+        _ => return None,
+    };
+    (operands.len() <= OPERANDS_MAX && operands.iter().all(|of| is_small(of))).then_some(operands)
+}
+
+/// As [`evaluate_within`]. `None` if the expression has another form, or its operands take much memory.
 pub(super) fn by_operands<'p>(
     env: &mut Env<'_, 'p>,
     expr: &'p Expr,
     batch: &Batch,
     bytes_max: usize,
 ) -> Result<Option<Vector>> {
-    let (ty, bytes_max) = (
-        expr.ty,
-        if is_small(expr) {
-            usize::MAX
-        } else {
-            bytes_max
-        },
-    );
-    let size = (batch.len, bytes_max);
-    if let Some(parts) = joined_texts(expr) {
-        let parts = parts.into_iter().map(|part| evaluate(env, part, batch));
-        return Ok(concatenate(&parts.collect::<Result<Vec<_>>>()?, size));
-    }
+    // A statement keeps only its first warnings, so they should come in the order of the rows.
+    let may_reorder = env.run.context.warnings.is_none() || has_loop(expr);
+    let Some(operands) = operands_of(expr).filter(|_| may_reorder) else {
+        return Ok(None);
+    };
+    let Some(mut values) = evaluate_all(env, operands, batch)? else {
+        return Ok(None);
+    };
+    let (ty, size) = (expr.ty, (batch.len, bytes_to_repeat(env, bytes_max)));
     Ok(Some(match &expr.kind {
-        // The text of a number or a time is short, but that of a large value needs room in the budget.
-        ExprKind::Cast(operand) if operand.ty.length() > 0 || operand.ty == Type::Numeric => {
-            let values = evaluate(env, operand, batch)?;
-            match convert_numbers(&values, operand.ty, ty) {
-                Some(numbers) => numbers,
-                None => each_row(env, &[values], size, |context, values| {
-                    cast(context, values[0].clone(), operand.ty, ty)
-                })?,
-            }
+        ExprKind::Cast(operand) => match convert_numbers(&values[0], operand.ty, ty) {
+            Some(numbers) => numbers,
+            None => each_row(env, &values, size, |context, values| {
+                cast(context, values[0].clone(), operand.ty, ty)
+            })?,
+        },
+        ExprKind::Modify(_, modifier, coercion) => each_row(env, &values, size, |_, values| {
+            apply_modifier(values[0].clone(), *modifier, *coercion)
+        })?,
+        ExprKind::Call(..) if joined_texts(expr).is_some() => {
+            return Ok(concatenate(&values, size));
         }
-        ExprKind::Modify(operand, modifier, coercion) if is_small(operand) => {
-            let values = evaluate(env, operand, batch)?;
-            each_row(env, &[values], size, |_, values| {
-                apply_modifier(values[0].clone(), *modifier, *coercion)
-            })?
-        }
-        ExprKind::Call(function, operands) if are_few_and_small(operands) => {
-            let Body::Scalar(body) = function.body else {
-                return Ok(None);
-            };
-            let values = evaluate_all(env, operands, batch)?;
+        ExprKind::Call(
+            function @ Function {
+                body: Body::Scalar(body),
+                ..
+            },
+            operands,
+        ) => {
             if is_arithmetic(function, operands, ty)
                 && let Some(results) = calculate(function.name, ty, &values[0], &values[1])
             {
@@ -97,20 +129,21 @@ pub(super) fn by_operands<'p>(
                 call_scalar(context, (function, body), values, ty)
             })?
         }
-        ExprKind::Extreme(wanted, operands) if are_few_and_small(operands) => {
-            let values = evaluate_all(env, operands, batch)?;
-            each_row(env, &values, size, |_, values| {
-                let keep = |best, value: &Datum| keep_extreme(*wanted, best, value.clone());
-                Ok(values.iter().fold(Datum::Null, keep))
-            })?
-        }
-        ExprKind::Let(slot, value, body) if is_small(value) => {
+        ExprKind::Extreme(wanted, _) => each_row(env, &values, size, |_, values| {
+            let keep = |best, value: &Datum| keep_extreme(*wanted, best, value.clone());
+            Ok(values.iter().fold(Datum::Null, keep))
+        })?,
+        ExprKind::Let(slot, _, body) => {
             let mut rows = batch.clone();
-            rows.push(Some(*slot), evaluate(env, value, batch)?);
+            rows.push(Some(*slot), values.remove(0));
             evaluate_within(env, body, &rows, bytes_max)?
         }
-        ExprKind::CompareArray(comparison, quantifier, value, list) if is_small(value) => {
-            return compare_list(env, (*comparison, *quantifier), (value, list), batch);
+        ExprKind::CompareArray(comparison, quantifier, _, list) => {
+            if let ExprKind::Constant(Datum::Array(array)) = &list.kind {
+                let items = array.items().iter();
+                values.extend(items.map(|item| Vector::repeated(item, batch.len)));
+            }
+            compare_list(*comparison, *quantifier, &values[0], &values[1..])
         }
         _ => return Ok(None),
     }))
@@ -144,36 +177,25 @@ fn each_row(
     Ok(column.into())
 }
 
-/// ANY or ALL over a short list, as in `a IN (b, c)`. `None` for any other array.
-fn compare_list<'p>(
-    env: &mut Env<'_, 'p>,
-    (comparison, quantifier): (Comparison, Quantifier),
-    (value, list): (&'p Expr, &'p Expr),
-    batch: &Batch,
-) -> Result<Option<Vector>> {
-    let is_scalar = |item: &Expr| item.ty.element().is_none();
-    let (values, items) = match &list.kind {
-        ExprKind::Array(items) if are_few_and_small(items) && items.iter().all(is_scalar) => (
-            evaluate(env, value, batch)?,
-            evaluate_all(env, items, batch)?,
-        ),
-        ExprKind::Constant(Datum::Array(array)) if array.items().len() <= OPERANDS_MAX => {
-            let items = array.items().iter();
-            let items = items.map(|item| Vector::repeated(item, batch.len));
-            (evaluate(env, value, batch)?, items.collect())
-        }
-        _ => return Ok(None),
-    };
-    let mut all = vec![Verdict::new(quantifier).truth; batch.len];
-    for item in &items {
-        for (so_far, truth) in all.iter_mut().zip(compare(comparison, &values, item)) {
-            *so_far = Verdict::combined(quantifier, *so_far, truth);
+/// ANY or ALL over a short list, as in `a IN (b, c)`.
+fn compare_list(
+    comparison: Comparison,
+    quantifier: Quantifier,
+    values: &Vector,
+    items: &[Vector],
+) -> Vector {
+    let mut verdicts = vec![Verdict::new(quantifier); values.len()];
+    for item in items {
+        for (verdict, truth) in verdicts.iter_mut().zip(compare(comparison, values, item)) {
+            verdict.add(truth);
         }
     }
-    Ok(Some(booleans(&all)))
+    booleans(&Vec::from_iter(
+        verdicts.iter().map(|verdict| verdict.truth),
+    ))
 }
 
-/// The operands of a chain such as `a || '/' || b`, if they are few small texts.
+/// The operands of a chain of texts, such as `a || '/' || b`.
 fn joined_texts(expr: &Expr) -> Option<Vec<&Expr>> {
     let (mut parts, mut first) = (Vec::new(), expr);
     while let ExprKind::Call(function, operands) = &first.kind
@@ -186,7 +208,7 @@ fn joined_texts(expr: &Expr) -> Option<Vec<&Expr>> {
     }
     parts.push(first);
     parts.reverse();
-    (parts.len() > 1 && parts.iter().all(|part| is_small(part))).then_some(parts)
+    (parts.len() > 1).then_some(parts)
 }
 
 /// `None` unless the parts and the results are short texts.

@@ -56,6 +56,7 @@ pub(super) fn evaluate_within<'p>(
         _ if !has_loop(expr) && repeats_results(env, expr, batch) => {
             by_rows(env, expr, batch, bytes_max)
         }
+        // Merging texts copies them, so these come after the memo.
         ExprKind::Case(parts) if is_small(expr) => case(env, parts, batch),
         ExprKind::Coalesce(operands) if is_small(expr) => coalesce(env, operands, batch),
         _ => match by_operands(env, expr, batch, bytes_max)? {
@@ -127,7 +128,7 @@ pub(crate) fn is_small(expr: &Expr) -> bool {
         }
 }
 
-fn has_small_type(expr: &Expr) -> bool {
+pub(super) fn has_small_type(expr: &Expr) -> bool {
     expr.ty == Type::Numeric || expr.ty.length() > 0
 }
 

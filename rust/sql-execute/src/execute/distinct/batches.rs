@@ -73,7 +73,7 @@ impl<'p> DistinctBatches<'p> {
         }
     }
 
-    /// Reads the open input only as far as it must.
+    /// Reads a step of the open input whenever it has no rows left.
     pub fn next_morsel(
         &mut self,
         env: &mut Env<'_, 'p>,

@@ -25,7 +25,7 @@ pub(super) struct Distinct<'p> {
     seen: KeySet<'p>,
     key: Vec<Datum>,
     rest: Option<SortedRest<'p>>,
-    /// Set in place of the three above, once a reader takes the morsels of this run.
+    /// Set once a reader takes the morsels of this run. `seen` and `rest` are then unused.
     morsels: Option<Box<DistinctBatches<'p>>>,
 }
 

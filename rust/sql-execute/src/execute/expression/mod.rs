@@ -29,6 +29,7 @@ const SHORT_LIST_MAX: usize = 8;
 pub(super) type Truth = Option<bool>;
 
 /// The result of ANY or ALL so far. OR and AND follow the same rules.
+#[derive(Clone)]
 pub(super) struct Verdict {
     decisive: bool,
     pub truth: Truth,
@@ -43,13 +44,11 @@ impl Verdict {
         }
     }
 
-    /// The result after one more operand, for a caller that cannot stop at the decisive one.
+    /// Takes one operand, for a caller that cannot stop once the result is final.
     #[inline]
-    pub fn combined(quantifier: Quantifier, so_far: Truth, operand: Truth) -> Truth {
-        let decisive = quantifier == Quantifier::Any;
-        match so_far == Some(decisive) || operand == Some(!decisive) {
-            true => so_far,
-            false => operand,
+    pub fn add(&mut self, operand: Truth) {
+        if self.truth != Some(self.decisive) {
+            self.settles(operand);
         }
     }
 

@@ -70,16 +70,17 @@ fn has_integer_key(plan: &Aggregate) -> bool {
 }
 
 /// Whether the storage nodes can probably find a row's group without building its key. They can for one integer, and
-/// for columns with few values, whose codes they combine. A page has 256 codes for any number, so only one may be such.
+/// for columns with few values, whose codes index an array. A text has a code for each of its values in a page, but a
+/// number or a date has 256. Two such columns would make the array too large.
 fn has_plain_key(plan: &Aggregate, scan: &Scan) -> bool {
     let columns = plan
         .keys
         .iter()
         .map(|(_, key)| column_of(scan, key.as_slot()?));
     let has_few_codes = |columns: Vec<&SqlColumn>| {
-        let is_number =
+        let has_many_codes =
             |column: &&&SqlColumn| !matches!(column.stored, DataType::Text | DataType::Bool);
-        plan.rows <= CODED_GROUPS_MAX && columns.iter().filter(is_number).count() <= 1
+        plan.rows <= CODED_GROUPS_MAX && columns.iter().filter(has_many_codes).count() <= 1
     };
     has_integer_key(plan) || columns.collect::<Option<_>>().is_some_and(has_few_codes)
 }

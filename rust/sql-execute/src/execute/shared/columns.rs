@@ -113,9 +113,7 @@ impl<'p> ColumnSpool<'p> {
     pub fn read(&mut self, env: &mut Env<'_, 'p>, row: usize, targets: &[Slot]) -> Result<bool> {
         env.tick()?;
         if self.needs_step(row) {
-            // The reader may have a limit.
-            let is_early = row < env.run.batch_rows();
-            self.read_more(env, if is_early { Step::OneBatch } else { Step::Full })?;
+            self.read_more(env, Step::OneBatch)?;
         }
         if let Some((rows, index)) = self.find(row) {
             for (target, vector) in targets.iter().zip(&rows.vectors) {

@@ -1,6 +1,6 @@
 //! The readers of a query that runs once in a statement, such as a WITH query that is named several times.
 //!
-//! The query runs only as far as its rows are read. Its first reader decides whether they are kept as rows or by column.
+//! The query goes on when a reader needs more rows. Its first reader decides whether they are kept as rows or by column.
 
 mod columns;
 
@@ -10,6 +10,7 @@ use super::batch::{Morsel, Packer, Step, Supply, is_worth_packing};
 use super::env::{Env, Run};
 use super::operator::{Node, Operator};
 use super::spool::Spool;
+use crate::error::is_data_exception;
 use crate::plan::{Query, Slot};
 use columns::ColumnSpool;
 
@@ -44,19 +45,18 @@ impl<'p> SharedScan<'p> {
         }
     }
 
-    /// Calls `read` with the rows so far, and starts the query if this is its first reader. The reader needs at least
-    /// the supply `needed` to take morsels.
+    /// Calls `read` with the rows so far, and starts the query if this is its first reader.
     #[inline]
     fn with_rows<T>(
         &self,
         env: &mut Env<'_, 'p>,
-        needed: Supply,
+        reads_all: bool,
         read: impl FnOnce(&mut Env<'_, 'p>, &mut Stored<'p>) -> Result<T>,
     ) -> Result<T> {
         let (run, query) = (env.run, &env.run.statement.shared[self.index]);
         let (mut rows, started) = match env.caches.shared.remove(&self.index) {
             Some(rows) => (rows, Ok(())),
-            None => start(env, query, needed),
+            None => start(env, query, reads_all),
         };
         let result = started.and_then(|()| read(env, &mut rows.0));
         // A reader may ignore an error. The next one must then get every row before it, which a batch does not give.
@@ -72,13 +72,13 @@ impl<'p> SharedScan<'p> {
 fn start<'p>(
     env: &mut Env<'_, 'p>,
     query: &'p Query,
-    needed: Supply,
+    reads_all: bool,
 ) -> (Box<SharedRows<'p>>, Result<()>) {
     let run = env.run;
     let mut spool = Spool::new(run, Node::new(run, &query.plan), &query.slots);
-    let has_batches = spool.begin(env).map(|input| match needed {
-        Supply::Streamed => input.supply(run) == needed,
-        _ => input.is_batched(run, []),
+    let has_batches = spool.begin(env).map(|input| match reads_all {
+        true => input.is_batched(run, []),
+        false => input.supply(run) == Supply::Streamed,
     });
     let stored = match has_batches {
         Ok(true) if !query.plan.is_volatile() => {
@@ -103,10 +103,17 @@ impl<'p> Operator<'p> for SharedScan<'p> {
         if env.run.statement.changes.contains_key(&self.index) {
             return env.read_returned(self.index, row, slots);
         }
-        self.with_rows(env, Supply::Streamed, |env, stored| match stored {
-            Stored::Rows(spool) => spool.read(env, row, slots),
-            Stored::Columns(spool) => spool.read(env, row, slots),
-        })
+        let mut read = || {
+            self.with_rows(env, false, |env, stored| match stored {
+                Stored::Rows(spool) => spool.read(env, row, slots),
+                Stored::Columns(spool) => spool.read(env, row, slots),
+            })
+        };
+        match read() {
+            // A later row of the batch may have failed. The query now runs by rows, which decides that.
+            Err(error) if is_data_exception(&error) => read(),
+            found => found,
+        }
     }
 
     fn supply(&mut self, run: &Run) -> Supply {
@@ -123,7 +130,7 @@ impl<'p> Operator<'p> for SharedScan<'p> {
 
     fn next_morsel(&mut self, env: &mut Env<'_, 'p>) -> Result<Option<Morsel<'p>>> {
         let (mut next, slots) = (self.next, self.slots);
-        let morsel = self.with_rows(env, Supply::Drained, |env, stored| {
+        let morsel = self.with_rows(env, true, |env, stored| {
             let Stored::Columns(spool) = stored else {
                 return Ok(None);
             };
