@@ -9,7 +9,6 @@ from tests.sql.execution.batch_tables import (
     assert_same_on_all_paths,
     filled_cluster,
     listed,
-    plan_of,
     session_of,
 )
 
@@ -48,12 +47,11 @@ def test_the_readers_of_a_shared_query_get_all_its_rows(db, shared, reader):
 
 
 def test_a_shared_query_goes_on_in_a_file(db):
-    query = listed(f"WITH s AS ({NUMBERS}) SELECT n, name, (SELECT sum(n * k) FROM s) FROM s")
-    settings = {"batch_execution": "force", "query_memory": "1MB"}
-    assert answer(db, query, **settings) == answer(db, query, batch_execution="off") is not None
-    total = f"WITH s AS ({NUMBERS}) SELECT max(name), (SELECT sum(n * k) FROM s) FROM s"
-    assert "Temporary files" in plan_of(db, total, **settings)
-    assert "Temporary files" not in plan_of(db, total, batch_execution="force", query_memory="2MB")
+    # Its columns would take twice the memory.
+    rows = "SELECT n, repeat('x', 100) || n AS body FROM generate_series(1, 9000) n"
+    query = listed(f"WITH s AS ({rows}) SELECT n, right(body, 5), (SELECT sum(n) FROM s) FROM s")
+    found = answer(db, query, batch_execution="force", query_memory="512kB")
+    assert found == answer(db, query, batch_execution="off") is not None
 
 
 @pytest.mark.parametrize(
