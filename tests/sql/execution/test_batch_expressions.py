@@ -71,6 +71,23 @@ def test_errors(db, value):
     assert answer(db, f"SELECT max({value}) FROM facts", batch_execution="force", parallel_query="off") is None
 
 
+@pytest.mark.parametrize(
+    "key",
+    [
+        "CASE WHEN n % 18 > 0 THEN repeat('x', n % 16) END",
+        "repeat('x', n % 18)",
+        "repeat('é', n % 7) || n % 9",
+        "(n % 256)::text",
+        "(n % 257)::text",
+        "(repeat(' ', n % 3) || n % 5)::char(6)",
+    ],
+)
+def test_short_texts_keep_their_groups(db, key):
+    rows = f"(SELECT n, {key} AS k FROM generate_series(1, 900) n OFFSET 0) t"
+    query = f"SELECT k, count(*), sum(n) FROM {rows} GROUP BY k"
+    assert answer(db, query, batch_execution="force") == answer(db, query, batch_execution="off") is not None
+
+
 def test_long_concatenations_shrink_the_batches(db):
     texts = "(SELECT n, repeat('x', 300) || n AS body FROM generate_series(1, 500) n OFFSET 0) t"
     query = f"SELECT count(*), md5(max(body || body || body)), min(length(body || body || body || body)) FROM {texts}"

@@ -229,7 +229,7 @@ fn add_rows<'p>(
     for (index, group) in groups.iter().enumerate() {
         env.tick()?;
         for (value, vector) in values.iter_mut().zip(vectors) {
-            *value = vector.datum(index);
+            vector.read(index, value);
             value.spend_if_large()?;
         }
         state.add(env.waiter, *group as usize, &values)?;

@@ -166,13 +166,15 @@ fn each_row(
         env.tick()?;
         for (value, operand) in values.iter_mut().zip(operands) {
             if !operand.is_repeated() {
-                *value = operand.datum(index);
+                operand.read(index, value);
             }
             value.spend_if_large()?;
         }
-        let result = apply(&env.run.context, &values)?;
-        result.spend_if_large()?;
-        column.push(&result);
+        match apply(&env.run.context, &values) {
+            // The value is read in place, because moving it would wait for the stores that have just written it.
+            Ok(ref result) => result.spend_if_large().map(|()| column.push(result))?,
+            Err(error) => return Err(error),
+        }
     }
     Ok(column.into())
 }

@@ -126,7 +126,7 @@ pub(super) fn by_rows<'p>(
         }
         env.tick()?;
         for (slot, vector) in &inputs {
-            env.slots[*slot] = vector.datum(index);
+            vector.read(index, &mut env.slots[*slot]);
         }
         let value = env.value(expr)?;
         column.push(&value);

@@ -117,6 +117,21 @@ impl Texts {
         &self.text.as_bytes()[self.bounds[row]..self.bounds[row + 1]]
     }
 
+    /// A string of up to 15 bytes as one number, with its length in the highest byte.
+    #[inline]
+    pub(super) fn as_number(&self, row: usize) -> Option<u128> {
+        let start = self.bounds[row];
+        let len = Some(self.bounds[row + 1] - start).filter(|len| *len < size_of::<u128>())?;
+        // Reading past the end of the string is faster than copying a variable number of bytes.
+        let rest = &self.text.as_bytes()[start..];
+        let bytes = rest.first_chunk().copied().unwrap_or_else(|| {
+            let mut padded = [0; size_of::<u128>()];
+            padded[..len].copy_from_slice(&rest[..len]);
+            padded
+        });
+        Some(u128::from_le_bytes(bytes) & ((1 << (8 * len)) - 1) | (len as u128) << 120)
+    }
+
     /// Whether the strings of both have one SQL type, and so compare as their bytes do.
     pub(super) fn is_like(&self, other: &Texts) -> bool {
         self.padding.is_some() == other.padding.is_some()
@@ -269,6 +284,22 @@ impl Column {
             Data::Numbers(kind, numbers) => kind.datum(numbers[row]),
             Data::Texts(texts) => texts.datum(row),
             Data::Values(values, _) => values[row].clone(),
+        }
+    }
+
+    /// Replaces `value` with that of a row. For the common numbers, this is faster than moving a new `Datum`.
+    #[inline]
+    pub fn read(&self, row: usize, value: &mut Datum) {
+        match (&self.data, &mut *value) {
+            _ if self.is_null(row) => *value = Datum::Null,
+            (Data::Numbers(Kind::Int, numbers), Datum::Int(own)) => *own = numbers[row],
+            (Data::Numbers(Kind::Float, numbers), Datum::Float8(own)) => {
+                *own = f64::from_bits(numbers[row].cast_unsigned());
+            }
+            (Data::Numbers(Kind::Decimal(scale), numbers), Datum::Numeric(own)) => {
+                *own = Numeric::new(numbers[row].into(), *scale);
+            }
+            _ => *value = self.datum(row),
         }
     }
 

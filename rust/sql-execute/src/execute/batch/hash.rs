@@ -29,6 +29,11 @@ fn mix(hash: u64, word: u64) -> u64 {
 }
 
 #[inline]
+pub(super) fn hash_of_wide(word: u128) -> u64 {
+    mix(mix(SEED, word as u64), (word >> 64) as u64)
+}
+
+#[inline]
 pub(super) fn text_word(bytes: &[u8]) -> u64 {
     let mut hasher = FxHasher::default();
     hasher.write(bytes);

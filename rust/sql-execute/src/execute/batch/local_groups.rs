@@ -12,8 +12,8 @@
 
 use std::sync::Arc;
 
-use super::column::Data;
-use super::hash::{ABSENT, hash_rows};
+use super::column::{Data, Texts};
+use super::hash::{ABSENT, hash_of_wide, hash_rows};
 use super::key_table::KeyTable;
 use super::vector::Vector;
 
@@ -23,6 +23,8 @@ const CODES_PER_ROW_MAX: usize = 8;
 const SHARED_ROWS_MAX: usize = 1 << 16;
 /// In a column of so few rows, the number of a row serves as its code.
 const FEW_ROWS_MAX: usize = 32;
+/// The table for so many short texts fits in the fastest CPU cache.
+const SHORT_TEXTS_MAX: usize = 256;
 
 /// The keys of a batch, without most of their repetitions, in the order of their first rows.
 pub(crate) struct LocalGroups {
@@ -109,6 +111,32 @@ impl Codes {
         Some(Codes { values, count })
     }
 
+    /// `None` unless the texts are short and have few values. Each then fits in a number, so one pass finds its code.
+    fn of_short_texts(key: &Vector, texts: &Texts) -> Option<Codes> {
+        let (mut table, mut count) = ([(0, ABSENT); 2 * SHORT_TEXTS_MAX], 0);
+        let mut values = vec![0; key.len()];
+        for (index, code) in values.iter_mut().enumerate() {
+            let row = key.row(index);
+            let word = match key.column.is_null(row) {
+                true => u128::MAX,
+                false => texts.as_number(row)?,
+            };
+            let mut place = hash_of_wide(word) as usize % table.len();
+            while table[place].0 != word && table[place].1 != ABSENT {
+                place = (place + 1) % table.len();
+            }
+            if table[place].1 == ABSENT {
+                if count == SHORT_TEXTS_MAX {
+                    return None;
+                }
+                table[place] = (word, count as u32);
+                count += 1;
+            }
+            *code = table[place].1;
+        }
+        Some(Codes { values, count })
+    }
+
     fn of_values(key: &Vector) -> Codes {
         let (keys, mut table) = (std::slice::from_ref(key), KeyTable::new(1));
         let values = table.number(keys, &hash_rows(keys, key.len()), true);
@@ -138,6 +166,9 @@ impl Codes {
                 values: (0..key.len()).map(|index| key.row(index) as u32).collect(),
                 count: column.len(),
             }),
+            (Data::Texts(texts), _) => {
+                Some(Codes::of_short_texts(key, texts).unwrap_or_else(|| Codes::of_values(key)))
+            }
             _ => Some(Codes::of_values(key)),
         }
     }

@@ -112,6 +112,12 @@ impl Vector {
         self.column.datum(self.row(index))
     }
 
+    /// See [`Column::read`].
+    #[inline]
+    pub fn read(&self, index: usize, value: &mut Datum) {
+        self.column.read(self.row(index), value);
+    }
+
     #[inline]
     pub fn is_null(&self, index: usize) -> bool {
         self.column.is_null(self.row(index))
@@ -304,7 +310,7 @@ impl Batch {
     pub fn write_row(&self, index: usize, slots: &mut [Datum]) {
         for (slot, vector) in self.slots.iter().zip(&self.vectors) {
             if let Some(slot) = slot {
-                slots[*slot] = vector.datum(index);
+                vector.read(index, &mut slots[*slot]);
             }
         }
     }

@@ -117,7 +117,7 @@ impl<'p> ColumnSpool<'p> {
         }
         if let Some((rows, index)) = self.find(row) {
             for (target, vector) in targets.iter().zip(&rows.vectors) {
-                env.slots[*target] = vector.datum(index);
+                vector.read(index, &mut env.slots[*target]);
             }
             return Ok(true);
         }
