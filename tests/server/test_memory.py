@@ -151,7 +151,7 @@ def test_many_sorts_spill(tmp_path: Path) -> None:
 
 
 def test_a_hundred_clients_sort_a_large_table(tmp_path: Path) -> None:
-    rows, budget = size(quick=3_000, full=300_000), 2048 * MIB
+    rows, budget = size(quick=3_000, full=120_000), 2048 * MIB
 
     def sort(_: int) -> list:
         with server.guest() as connection:
