@@ -69,6 +69,14 @@ fn shift(value: &BigInt, exponent: i64) -> BigInt {
     }
 }
 
+/// Multiplies by a power of ten without an allocation, if the result fits.
+fn widened(digits: i128, exponent: i64) -> Option<i128> {
+    match digits {
+        0 => Some(0),
+        _ => digits.checked_mul(10_i128.checked_pow(exponent as u32)?),
+    }
+}
+
 fn overflow() -> Error {
     SqlState::NUMERIC_VALUE_OUT_OF_RANGE.error("value overflows numeric format")
 }
@@ -102,6 +110,10 @@ impl Numeric {
         match self.0 {
             Repr::Small(value, _) if (0..=18).contains(&exponent) => {
                 Some(i128::from(value) * i128::from(POWERS_OF_TEN[exponent as usize]))
+            }
+            Repr::Small(value, _) if exponent >= 0 => widened(value.into(), exponent),
+            Repr::Big(ref value, _) if exponent >= 0 => {
+                widened(i128::try_from(&**value).ok()?, exponent)
             }
             Repr::Infinite { .. } | Repr::NaN => None,
             _ => {
@@ -170,16 +182,6 @@ impl Numeric {
         } else {
             (a, b * factor, a_scale)
         })
-    }
-
-    /// Its digits at a scale that is at least its own, if they fit. It allocates nothing.
-    fn widened_to(&self, scale: u16) -> Option<i128> {
-        let digits = match &self.0 {
-            Repr::Small(value, _) => i128::from(*value),
-            Repr::Big(value, _) => i128::try_from(&**value).ok()?,
-            Repr::Infinite { .. } | Repr::NaN => return None,
-        };
-        digits.checked_mul(10_i128.checked_pow((scale - self.scale()).into())?)
     }
 
     fn aligned(&self, other: &Numeric) -> (BigInt, BigInt, i64) {
@@ -333,7 +335,7 @@ impl Ord for Numeric {
             }
             // A quotient often has more than 64 bits, but seldom more than 128.
             let scale = self.scale().max(other.scale());
-            if let (Some(a), Some(b)) = (self.widened_to(scale), other.widened_to(scale)) {
+            if let (Some(a), Some(b)) = (self.unscaled_at(scale), other.unscaled_at(scale)) {
                 return a.cmp(&b);
             }
             let (a, b, _) = self.aligned(other);
@@ -359,5 +361,29 @@ impl Hash for Numeric {
             Repr::Big(value, scale) => (value, scale).hash(state),
             _ => self.rank().hash(state),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Numeric;
+
+    #[test]
+    fn digits_are_given_only_if_they_are_exact_and_fit() {
+        let large = i128::from(i64::MAX) * 10;
+        for (digits, own_scale, scale, expected) in [
+            (-15, 1, 3, Some(-1_500)),
+            (1, 0, 38, Some(10_i128.pow(38))),
+            (2, 0, 38, None),
+            (0, 0, 1_000, Some(0)),
+            (large, 2, 4, Some(large * 100)),
+            (large, 2, 30, None),
+            (large, 2, 1, Some(large / 10)),
+            (large, 2, 0, None),
+        ] {
+            let number = Numeric::new(digits, own_scale);
+            assert_eq!(number.unscaled_at(scale), expected, "{number:?} at {scale}");
+        }
+        assert_eq!(Numeric::NAN.unscaled_at(0), None);
     }
 }

@@ -9,7 +9,7 @@ use super::call::CallState;
 use super::groups::ACCUMULATOR_BYTES;
 use super::layout::call_width;
 use super::sums::Sums;
-use crate::execute::batch::{ABSENT, Column, KeyTable, Kind, Vector, hash_rows, rows_where};
+use crate::execute::batch::{Column, KeyTable, Kind, Vector, hash_rows};
 use crate::execute::env::{Env, Run};
 use crate::execute::rows::Reservation;
 use crate::plan::AggregateCall;
@@ -255,9 +255,7 @@ impl<'p> Seen<'p> {
         }
         let hashes = hash_rows(&keys, groups.len());
         if self.is_full {
-            return Ok(rows_where(&self.keys.find(&keys, &hashes), |number| {
-                number == ABSENT
-            }));
+            return Ok(self.keys.unknown_rows(&keys, &hashes));
         }
         let firsts = self.keys.add_new(&keys, &hashes);
         self.reserved.grow_to(self.keys.bytes()).map(|()| firsts)

@@ -2,6 +2,8 @@
 
 use std::cmp::Ordering;
 
+use aurora_scan::expr::compare_floats;
+
 use super::arithmetic::shifted;
 use super::column::{Column, Data, Kind};
 use super::vector::Vector;
@@ -44,12 +46,10 @@ fn compare_numbers(
         }
         (Kind::Float, Kind::Float) => {
             let float = |bits: &i64| f64::from_bits(bits.cast_unsigned());
-            // NaN equals itself, and is the largest value.
-            let order = |a: f64, b: f64| a.partial_cmp(&b).unwrap_or(a.is_nan().cmp(&b.is_nan()));
             let pairs = a.iter().zip(&*b);
             return Some(
                 pairs
-                    .map(|(a, b)| outcome(order(float(a), float(b))))
+                    .map(|(a, b)| outcome(compare_floats(float(a), float(b))))
                     .collect(),
             );
         }

@@ -14,8 +14,8 @@ use super::compare::compare;
 use super::hash::ABSENT;
 use super::vector::{Batch, Vector, rows_where};
 use crate::execute::env::Env;
-use crate::execute::expression::Truth;
-use crate::plan::{Comparison, Expr, ExprKind, Subquery};
+use crate::execute::expression::{Truth, Verdict};
+use crate::plan::{Comparison, Expr, ExprKind, Quantifier, Subquery};
 
 /// The values of the first rows: of all, unless those would take much more than `bytes_max`.
 pub(super) fn evaluate_within<'p>(
@@ -179,8 +179,8 @@ fn test<'p>(env: &mut Env<'_, 'p>, expr: &'p Expr, batch: &Batch) -> Result<Vec<
             let truths = test(env, operand, batch)?.into_iter();
             Ok(truths.map(|truth| truth.map(|truth| !truth)).collect())
         }
-        ExprKind::And(operands) => connect(env, false, operands, batch),
-        ExprKind::Or(operands) => connect(env, true, operands, batch),
+        ExprKind::And(operands) => connect(env, Quantifier::All, operands, batch),
+        ExprKind::Or(operands) => connect(env, Quantifier::Any, operands, batch),
         _ => {
             let truth = |value| match value {
                 Datum::Bool(truth) => Some(truth),
@@ -191,27 +191,23 @@ fn test<'p>(env: &mut Env<'_, 'p>, expr: &'p Expr, batch: &Batch) -> Result<Vec<
     })
 }
 
-/// AND or OR. An operand that is `decisive` settles its row.
+/// OR, which is ANY of its operands, or AND, which is ALL of them.
 fn connect<'p>(
     env: &mut Env<'_, 'p>,
-    decisive: bool,
+    quantifier: Quantifier,
     operands: &'p [Expr],
     batch: &Batch,
 ) -> Result<Vec<Truth>> {
-    let (mut all, mut rest) = (vec![Some(!decisive); batch.len], Rest::new(batch.clone()));
+    let mut verdicts = vec![Verdict::new(quantifier); batch.len];
+    let mut rest = Rest::new(batch.clone());
     for operand in operands {
         let truths = test(env, operand, &rest.batch)?;
-        for (row, truth) in rest.rows.iter().zip(&truths) {
-            let so_far = &mut all[*row as usize];
-            *so_far = if *truth == Some(!decisive) {
-                *so_far
-            } else {
-                *truth
-            };
-        }
-        rest.keep(rows_where(&truths, |truth| truth != Some(decisive)));
+        let is_settled: Vec<_> = (rest.rows.iter().zip(truths))
+            .map(|(row, truth)| verdicts[*row as usize].settles(truth))
+            .collect();
+        rest.keep(rows_where(&is_settled, |is_settled| !is_settled));
     }
-    Ok(all)
+    Ok(verdicts.iter().map(|verdict| verdict.truth).collect())
 }
 
 fn case<'p>(env: &mut Env<'_, 'p>, parts: &'p [Expr], batch: &Batch) -> Result<Vector> {

@@ -144,6 +144,11 @@ impl KeyTable {
         (0..hashes.len() as u32).filter(is_first).collect()
     }
 
+    /// The rows whose keys it lacks.
+    pub fn unknown_rows(&self, keys: &[Vector], hashes: &[u64]) -> Vec<u32> {
+        rows_where(&self.find(keys, hashes), |number| number == ABSENT)
+    }
+
     /// The number of each row's key, or [`ABSENT`].
     pub fn find(&self, keys: &[Vector], hashes: &[u64]) -> Vec<u32> {
         let number = |(row, hash): (usize, &u64)| {

@@ -57,6 +57,6 @@ pub(super) use key_table::KeyTable;
 pub(super) use local_groups::LocalGroups;
 pub(super) use morsel::{Morsel, Output, Source, Stage};
 pub(super) use probe::ColumnTable;
-pub(super) use steps::{Step, Steps};
+pub(super) use steps::{Remaining, Step, Steps};
 pub(super) use supply::{BatchRows, Packer, Supply, is_worth_packing};
 pub(super) use vector::{Batch, Vector, rows_where};

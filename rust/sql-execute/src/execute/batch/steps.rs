@@ -32,9 +32,10 @@ pub(crate) struct Steps<'p> {
     has_ended: bool,
 }
 
-struct Remaining<'r, 'p> {
-    waiting: &'r mut VecDeque<Morsel<'p>>,
-    input: &'r mut Node<'p>,
+/// The morsels that were fetched ahead from an input, and then its others.
+pub(crate) struct Remaining<'r, 'p> {
+    pub waiting: &'r mut VecDeque<Morsel<'p>>,
+    pub input: &'r mut Node<'p>,
 }
 
 impl<'p> Input<'p> for Remaining<'_, 'p> {

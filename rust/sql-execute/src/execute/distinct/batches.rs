@@ -5,9 +5,7 @@ use std::collections::VecDeque;
 use aurora_datum::{Datum, Result};
 
 use super::rest::{Rest, SortedRest};
-use crate::execute::batch::{
-    ABSENT, Batch, KeyTable, Morsel, Packer, Step, Steps, hash_rows, rows_where,
-};
+use crate::execute::batch::{Batch, KeyTable, Morsel, Packer, Step, Steps, hash_rows};
 use crate::execute::env::{Env, Run};
 use crate::execute::operator::Node;
 use crate::execute::rows::Reservation;
@@ -44,7 +42,7 @@ impl<'p> Seen<'p> {
             return Ok(batch.take(firsts));
         }
         let rest = (self.rest).get_or_insert_with(|| Rest::new(run, keys.len(), slots.to_vec()));
-        for row in rows_where(&table.find(&keys, &hashes), |number| number == ABSENT) {
+        for row in table.unknown_rows(&keys, &hashes) {
             env.tick()?;
             rest.push(env, self.keys, |slot| {
                 (batch.vector(*slot)).map_or(Datum::Null, |values| values.datum(row as usize))

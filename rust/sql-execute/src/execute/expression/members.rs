@@ -6,7 +6,7 @@ use aurora_datum::{Array, Datum, Result};
 
 use super::Truth;
 use crate::execute::batch::{
-    ABSENT, Batch, Column, KeyTable, Output, Vector, drain, evaluate, hash_rows, rows_where,
+    ABSENT, Batch, Column, KeyTable, Output, Vector, drain, evaluate, hash_rows,
 };
 use crate::execute::env::{Env, Run};
 use crate::execute::operator::Node;
@@ -87,7 +87,7 @@ impl<'p> Keys<'p> {
                 return reserved.grow_to(table.bytes());
             }
             // The new rows may repeat a few long values, which still fit.
-            for index in rows_where(&table.find(&keys, &hashes), |number| number == ABSENT) {
+            for index in table.unknown_rows(&keys, &hashes) {
                 let index = index as usize;
                 if rest.is_none() {
                     let row: Vec<_> = keys.iter().map(|key| key.slice(index..index + 1)).collect();

@@ -5,7 +5,8 @@ use std::collections::VecDeque;
 use aurora_datum::Result;
 
 use crate::execute::batch::{
-    BatchRows, Collected, INDEX_BYTES_PER_ROW, Input, Morsel, Output, Supply, drain_while,
+    BatchRows, Collected, INDEX_BYTES_PER_ROW, Input, Morsel, Output, Remaining, Supply,
+    drain_while,
 };
 use crate::execute::env::Env;
 use crate::execute::operator::{Node, output_slots};
@@ -137,11 +138,9 @@ impl<'p> LeftSide<'p> {
             }
             Ahead::Morsels(morsels) => {
                 let Morsels { waiting, rows, .. } = &mut **morsels;
+                let input = &mut self.input;
                 env.tick()?;
-                rows.next(env, |env| match waiting.pop_front() {
-                    None => self.input.next_morsel(env),
-                    first => Ok(first),
-                })
+                rows.next(env, |env| Remaining { waiting, input }.next_morsel(env))
             }
         }
     }
