@@ -57,6 +57,27 @@ def test_an_idle_cluster_frees_what_is_unreachable(cluster_dir, work):
     assert au.verify(cluster_dir).ok
 
 
+def test_a_node_that_fell_below_the_gc_horizon_stores_no_page_twice(cluster_dir):
+    live = 6 * MB
+    with au.open(cluster_dir, window=NO_WINDOW) as db:
+        table = db.create_table("docs", Doc)
+        db.insert_many(table, [Doc(key, 0, os.urandom(live // 6)) for key in range(6)])
+
+        def is_settled():
+            status = db.status()
+            is_whole = all(node.complete_to == status.points.vdl for node in status.nodes)
+            return is_whole and 6 * live < stored_bytes(cluster_dir) < 7 * live
+
+        for key in (6, 7, 8):
+            assert eventually(is_settled, every_s=0.1)
+            with db.faults.node_down(db.faults.nodes[0]):
+                db.insert_many(table, [Doc(key, 0, b"missed")])
+                assert eventually(lambda: db.status().points.floor == db.vdl, every_s=0.1)
+        assert eventually(is_settled, every_s=0.1), stored_bytes(cluster_dir)
+        assert db.scan("docs").count() == 9
+    assert au.verify(cluster_dir).ok
+
+
 def test_status_tells_live_data_from_history(cluster_dir):
     with au.open(cluster_dir) as db:
         live = delete_large_values(db)

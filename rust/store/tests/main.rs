@@ -14,6 +14,7 @@ mod floor_with_pages;
 mod flush_together;
 mod footers_are_read_again;
 mod heavy_load;
+mod import_keeps_one_version;
 mod late_copy_keeps_its_proof;
 mod left;
 mod log;

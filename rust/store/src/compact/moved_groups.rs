@@ -5,12 +5,14 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use aurora_page::PageId;
 use aurora_redo::PgId;
 
 use crate::error::StoreError;
 use crate::node::NodeStore;
+use crate::node::jobs::Job;
 
 impl NodeStore {
     /// Marks more protection groups as no longer having a copy on this node.
@@ -26,6 +28,19 @@ impl NodeStore {
         if moved_groups.contains(&group) {
             let others = moved_groups.iter().copied().filter(|other| *other != group);
             *moved_groups = Arc::new(others.collect());
+            self.has_returned_group.store(true, Ordering::SeqCst);
+        }
+    }
+
+    /// Aborts the running merge if a group has come back since the last call. The merge may have dropped that group's
+    /// data, although its inputs still have it. [`join`](Self::join) cannot do this, because it must not wait for a disk.
+    pub(crate) fn abort_merge_after_return(&self) {
+        if self.has_returned_group.load(Ordering::SeqCst) {
+            let mut background = self.background.lock();
+            self.has_returned_group.store(false, Ordering::SeqCst);
+            if !matches!(background.job, Job::Images(_)) {
+                background.job = Job::None;
+            }
         }
     }
 

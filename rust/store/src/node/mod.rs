@@ -22,6 +22,7 @@ pub(crate) mod jobs;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use aurora_page::{Lsn, PageId};
 use aurora_proto::{ClusterId, CopyState, NodeId};
@@ -70,6 +71,8 @@ pub struct NodeStore {
     pub(crate) scrubbed: Mutex<ScrubCursor>,
     /// Protection groups whose copies have moved to other nodes.
     pub(crate) moved_groups: RwLock<Arc<BTreeSet<PgId>>>,
+    /// Whether a group has come back to this node since the last import.
+    pub(crate) has_returned_group: AtomicBool,
     /// The all-free versions of each extent map page that have been found since the node was opened.
     pub(crate) empty_maps: RwLock<BTreeMap<PageId, EmptyMapVersions>>,
     state: RwLock<Arc<State>>,
@@ -149,6 +152,7 @@ impl NodeStore {
             damaged: Mutex::new(damaged),
             scrubbed: Mutex::default(),
             moved_groups: RwLock::default(),
+            has_returned_group: AtomicBool::new(false),
             empty_maps: RwLock::default(),
             state: RwLock::new(Arc::new(state)),
             writing: Mutex::new(()),

@@ -248,12 +248,12 @@ impl NodeStore {
     /// Repairs corruption with data from another copy. `exports` must be a complete [`export`](Self::export) of
     /// `damage.pages`. The layer is rewritten without the corrupt block, or discarded if it is entirely unreadable.
     pub fn repair(&self, damage: &Damage, exports: &[Export]) -> Result<(), StoreError> {
-        // Abort the background job, which may be using the layer.
-        let mut background = self.background.lock();
-        background.job = crate::node::jobs::Job::None;
         exports
             .iter()
             .try_for_each(|export| self.import(export).map(|_| ()))?;
+        // Abort the background job, which may be using the layer.
+        let mut background = self.background.lock();
+        background.job = crate::node::jobs::Job::None;
         let set = self.map.set();
         let layer = set.all().find(|l| l.layer == damage.layer).cloned();
         match layer {

@@ -1,5 +1,5 @@
-//! Transfers between copies: records that a peer has missed (gossip), and whole pages to fill an empty copy (hydration)
-//! or to repair a corrupt one.
+//! Reads what a copy sends to another: records that the peer has missed (gossip), and whole pages to fill an empty copy
+//! (hydration) or to repair a corrupt one.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,10 +11,10 @@ use aurora_proto::{CopyState, Link};
 use aurora_redo::{History, Op, PgId, Record};
 
 use crate::error::StoreError;
+use crate::layer::Layer;
 use crate::layer::footer::BlockEntry;
 use crate::layer::iter::{Images, LayerRecords, Merge, Records};
 use crate::layer::map::LayerSet;
-use crate::layer::{DeltaWriter, ImageEntry, ImageWriter, Layer};
 use crate::node::NodeStore;
 use crate::types::{Export, Image, PageChain, Roots};
 
@@ -310,46 +310,6 @@ impl NodeStore {
                 export.chains.push(chain);
             }
         }
-    }
-
-    /// Durably imports another copy's export, and returns the bytes written. The blobs that it refers to must be stored
-    /// first.
-    ///
-    /// Also adopts the source's GC horizon if that is higher. The export lacks older versions, so a read below that
-    /// horizon would return the wrong version of a page.
-    pub fn import(&self, export: &Export) -> Result<u64, StoreError> {
-        self.adopt_floor(export.floor, export.floor_commit)?;
-        let mut layers = Vec::new();
-        if export.chains.iter().any(|c| !c.images.is_empty()) {
-            let mut writer = ImageWriter::create(&self.map.dir, self.map.number())?;
-            for chain in &export.chains {
-                for image in &chain.images {
-                    let (lsn, origin) = (image.lsn, image.origin);
-                    writer.push(
-                        &ImageEntry {
-                            page: chain.page,
-                            lsn,
-                            origin,
-                            offset: 0,
-                            len: 0,
-                        },
-                        &image.sealed,
-                    )?;
-                }
-            }
-            layers.push(writer.finish(self.floor(), &[])?);
-        }
-        if export.chains.iter().any(|c| !c.records.is_empty()) {
-            let mut writer = DeltaWriter::create(&self.map.dir, self.map.number())?;
-            let records = export.chains.iter().flat_map(|c| &c.records);
-            let commits = writer.push_all(records.map(Ok))?;
-            let layer = writer.finish(commits.into_iter().map(Ok), self.floor(), &[])?;
-            self.note_candidates(layer.meta()?);
-            layers.push(layer);
-        }
-        let bytes = layers.iter().map(|l| l.bytes).sum();
-        self.map.publish(layers, &[])?;
-        Ok(bytes)
     }
 }
 
