@@ -493,8 +493,8 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::DeletedBeforeManifest),
         Scenario::Backup,
-        0,
-        "[backup] restore of manifest # to Latest: base/",
+        1,
+        "[backup] restore of manifest # to Snapshot(\"s#\"): base/",
     ),
     known(
         InjectedBug::In(Bug::ManifestOverwritten),
@@ -619,7 +619,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::ClockTrusted),
         Scenario::Database(Workload::Register),
-        3,
+        4,
         "a commit at # follows one at",
     ),
     known(
@@ -709,7 +709,7 @@ const KNOWN: [Known; 132] = [
     known(
         InjectedBug::In(Bug::CrcIgnored),
         Scenario::Database(Workload::Ddl),
-        57,
+        96,
         "n# cannot read page # at",
     ),
     known(
