@@ -8,6 +8,7 @@ import random
 import pytest
 
 import aurora_engine as au
+from tests.storage.test_faults import caught_up
 from tests.support import eventually
 
 MB = 1_000_000
@@ -64,9 +65,7 @@ def test_a_node_that_fell_below_the_gc_horizon_stores_no_page_twice(cluster_dir)
         db.insert_many(table, [Doc(key, 0, os.urandom(live // 6)) for key in range(6)])
 
         def is_settled():
-            status = db.status()
-            is_whole = all(node.complete_to == status.points.vdl for node in status.nodes)
-            return is_whole and 6 * live < stored_bytes(cluster_dir) < 7 * live
+            return caught_up(db) and 6 * live < stored_bytes(cluster_dir) < 7 * live
 
         for key in (6, 7, 8):
             assert eventually(is_settled, every_s=0.1)
