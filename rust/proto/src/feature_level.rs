@@ -54,11 +54,14 @@ pub enum FeatureLevel {
     /// The schema holds MySQL accounts with a host, or stored expressions introduced with them. Older code would accept
     /// such an account from any host, and could not change the rows of such a table.
     HostAccounts = 16,
+    /// The schema holds bound definitions, MySQL's grants by name, the versions of an index's rules, or other things
+    /// that were added at this level. Older code would misread or ignore them.
+    BoundDefinitions = 17,
 }
 
 impl FeatureLevel {
     /// The highest level that this release opens.
-    pub const SUPPORTED: FeatureLevel = FeatureLevel::HostAccounts;
+    pub const SUPPORTED: FeatureLevel = FeatureLevel::BoundDefinitions;
 
     /// The level as the manifest's header stores it.
     pub const fn number(self) -> u32 {
@@ -100,6 +103,9 @@ impl Manifest {
     /// The setting that a volume gets before it needs [`FeatureLevel::HostAccounts`].
     pub const HOST_ACCOUNTS_KEY: &str = "host-accounts";
 
+    /// The setting that a volume gets before it needs [`FeatureLevel::BoundDefinitions`].
+    pub const BOUND_DEFINITIONS_KEY: &str = "bound-definitions";
+
     /// Whether the nodes on the cluster directory's disk have a WAL for each zone.
     pub fn has_zone_wals(&self) -> bool {
         let mut keys = self.config.keys();
@@ -108,7 +114,9 @@ impl Manifest {
 
     /// The lowest level that covers every feature that the volume uses.
     pub fn feature_level(&self) -> FeatureLevel {
-        if self.config.contains_key(Manifest::HOST_ACCOUNTS_KEY) {
+        if self.config.contains_key(Manifest::BOUND_DEFINITIONS_KEY) {
+            FeatureLevel::BoundDefinitions
+        } else if self.config.contains_key(Manifest::HOST_ACCOUNTS_KEY) {
             FeatureLevel::HostAccounts
         } else if self.config.contains_key(Manifest::ENCRYPTION_KEY) {
             FeatureLevel::Encryption

@@ -28,6 +28,7 @@ Each format version adds a feature:
 - 14: the setting ``search-indexes``.
 - 15: the setting ``encryption``, the wrapped data key. The names of snapshots are then sealed.
 - 16: the setting ``host-accounts``.
+- 17: the setting ``bound-definitions``.
 
 A WAL stores each write several times, in one block per node (see the ``wal`` module). The setting ``log:<directory>``
 lists those nodes. ``also:<directory>`` lists further nodes that use the same WAL without blocks of their own.
@@ -61,7 +62,7 @@ from aurora_engine.verifier.pages.extents import Geometry
 
 PREFIX: Final = "manifest-"
 _HEADER: Final = struct.Struct("<8sIIII")
-_FORMAT: Final = 16
+_FORMAT: Final = 17
 #: The number of node ids in a quorum slot that is held, moving or excluded.
 _NODES_PER_SLOT: Final = (1, 2, 1)
 

@@ -193,6 +193,11 @@ impl Cluster {
         self.allow_feature(Manifest::HOST_ACCOUNTS_KEY)
     }
 
+    /// The same for level 17.
+    pub fn allow_format_17(&self) -> Result<()> {
+        self.allow_feature(Manifest::BOUND_DEFINITIONS_KEY)
+    }
+
     /// Waits until the vector indexes of a table have linked the rows that are queued now.
     pub fn link_vectors(&self, table: &str, interrupt: &dyn Fn() -> bool) -> Result<()> {
         self.check_writable()?;

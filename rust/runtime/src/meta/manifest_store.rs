@@ -36,7 +36,7 @@ use crate::meta::layout;
 pub(crate) const WINDOW_KEY: &str = "window_us";
 
 /// The manifest settings that a clone or a restored volume inherits from its source.
-pub(crate) const INHERITED_KEYS: [&str; 11] = [
+pub(crate) const INHERITED_KEYS: [&str; 12] = [
     WINDOW_KEY,
     Manifest::ENCRYPTION_KEY,
     Manifest::COLUMN_RUNS_KEY,
@@ -48,6 +48,7 @@ pub(crate) const INHERITED_KEYS: [&str; 11] = [
     Manifest::SPILLED_COMMITS_KEY,
     Manifest::SEARCH_INDEXES_KEY,
     Manifest::HOST_ACCOUNTS_KEY,
+    Manifest::BOUND_DEFINITIONS_KEY,
 ];
 
 /// The file name prefix of manifest versions.

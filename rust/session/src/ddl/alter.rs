@@ -253,6 +253,11 @@ impl Database {
         self.call(waiter, calls::AllowFormat16 {})
     }
 
+    /// The same for level 17.
+    pub fn allow_format_17(&self, waiter: impl Waiter) -> Result<()> {
+        self.call(waiter, calls::AllowFormat17 {})
+    }
+
     fn head_ref(&self, waiter: impl Waiter, table: &TableHandle) -> Result<TableRef> {
         self.writable(table)?;
         Ok(TableRef::of(&*self.latest_definition(waiter, table)?))

@@ -32,6 +32,7 @@ owner_calls! {
     Write AllowFormat13 {} -> () = |at| at.cluster.allow_format_13()?;
     Write AllowFormat14 {} -> () = |at| at.cluster.allow_format_14()?;
     Write AllowFormat16 {} -> () = |at| at.cluster.allow_format_16()?;
+    Write AllowFormat17 {} -> () = |at| at.cluster.allow_format_17()?;
     Write DropTable { name: String } -> () = |at| at.db.drop_table(at, &name)?;
     Write DropIfEmpty { table: TableRef } -> () = |at| match handle(at, &table) {
         Ok(table) => at.db.drop_if_empty(at, &table)?,

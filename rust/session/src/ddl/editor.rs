@@ -366,6 +366,15 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
         })
     }
 
+    /// The same for level 17.
+    pub fn allow_format_17(self) -> Result<()> {
+        self.txn.database().allow_format_17(self.waiter)?;
+        self.step(|_, txn| {
+            txn.require_level(17);
+            Ok(())
+        })
+    }
+
     /// Checks that the cluster takes schema changes, and raises its feature level for them.
     pub fn begin_changes(self) -> Result<()> {
         let db = self.txn.database();

@@ -99,8 +99,11 @@ impl SchemaEditor<'_, Interruptible<'_>> {
             if TableSpec::of(after).needs_level_10() {
                 self.txn.database().allow_format_10(self.waiter)?;
             }
-            if TableSpec::of(after).is_marked_with_level(16) {
-                // A table has only its highest mark, and may also have a vector index, whose linker looks for level 14.
+            // A table has only its highest mark, and may also have a vector index, whose linker looks for level 14.
+            if TableSpec::of(after).is_marked_with_level(17) {
+                self.txn.database().allow_format_14(self.waiter)?;
+                self.txn.database().allow_format_17(self.waiter)?;
+            } else if TableSpec::of(after).is_marked_with_level(16) {
                 self.txn.database().allow_format_14(self.waiter)?;
                 self.txn.database().allow_format_16(self.waiter)?;
             } else if TableSpec::of(after).is_marked_with_level(14) {

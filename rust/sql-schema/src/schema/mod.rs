@@ -313,6 +313,11 @@ impl<'a> Ddl<'a> {
         self.edit().allow_format_16().or_sql()
     }
 
+    /// The same for bound definitions, and for all else that level 17 has added.
+    pub fn allow_format_17(&self) -> Result<()> {
+        self.edit().allow_format_17().or_sql()
+    }
+
     fn db(&self) -> &'a Database {
         self.txn.database()
     }
