@@ -49,7 +49,10 @@ FORMAT_12 = FORMAT_2.with_name("12")
 # tests/compat/test_stored_encryption.py.
 FORMAT_13 = FORMAT_2.with_name("13")
 # A cluster of feature level 16: `create_sample` of tests/compat/test_stored_accounts.py.
+# The other samples there are from release 0.3, for the tests of its migration.
 FORMAT_14 = FORMAT_2.with_name("14")
+# Clusters of feature level 17. The test that opens a sample has the function that made it.
+FORMAT_15 = FORMAT_2.with_name("15")
 each_api = pytest.mark.parametrize("release", ALL_RELEASES, ids=lambda path: path.name)
 each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 
