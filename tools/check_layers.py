@@ -75,8 +75,8 @@ BANNED_CRATES = set(
     rand_chacha rand_core rayon rustix smol tempfile time tokio uuid
     """.split()
 )
-# The scan kernel uses chrono's calendar. Its clocks are among the banned paths.
-CALENDAR_ONLY = {("scan", "chrono")}
+# The scan kernel uses chrono's calendar and jiff's time zones. Their clocks are among the banned paths.
+CALENDAR_ONLY = {("scan", "chrono"), ("scan", "jiff")}
 
 # Paths that code below the shells does not name.
 BANNED_PATHS = (
@@ -84,6 +84,8 @@ BANNED_PATHS = (
     "chrono::Utc",
     "chrono::offset",
     "chrono::prelude",
+    "jiff::Timestamp::now",
+    "jiff::Zoned",
     "std::time::Instant",
     "std::time::SystemTime",
     "std::time::UNIX_EPOCH",
@@ -240,7 +242,7 @@ def paths_of(code: str, roots: tuple[str, ...] = ("std",)) -> Iterator[tuple[int
 def check_source(code: str, where: str) -> Iterator[Violation]:
     """Check code that `code_of` and `split_tests` have prepared."""
     entry = where.endswith("/src/main.rs")
-    for line, path, imported in paths_of(code, ("std", "chrono")):
+    for line, path, imported in paths_of(code, ("std", "chrono", "jiff")):
         if entry and any(path == allowed or path.startswith(f"{allowed}::") for allowed in ENTRY_PATHS):
             continue
         banned = next((b for b in BANNED_PATHS if path == b or path.startswith(f"{b}::")), None)

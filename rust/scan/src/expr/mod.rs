@@ -71,7 +71,7 @@ pub(crate) use number::{at_scale, nearest_float, pow10_float};
 pub use pattern::Pattern;
 pub use sql_call::{SqlCall, SqlCompiler, SqlRoutine, install_sql_compiler};
 pub use text::{COMPUTED_BYTES_MAX, Rewrite};
-pub use time_zone::TimeZone;
+pub use time_zone::{TimeZone, time_zone_version};
 
 /// The maximum nesting depth of an expression, which bounds recursion.
 pub const DEPTH_MAX: usize = 200;
