@@ -79,12 +79,12 @@ def test_the_end_of_a_child_leaves_the_parent_attached(parent: Process, source: 
     assert eventually(lambda: parent.run("db.status().epoch, db.instances") == before)
 
 
-def test_a_child_takes_its_own_auto_increment_range(parent: Process) -> None:
+def test_a_child_shares_the_auto_increment_counter(parent: Process) -> None:
     insert = "db.run(lambda tx: tx.insert(notes, Note('')).id, retries=0)"
     numbers = [parent.run(f"notes = db.create_table('notes', Note); {insert}")]
     family = [parent.fork(), parent.fork(), parent]
     numbers += [process.run(insert) for process in family * 2]
-    assert len(set(numbers)) == 7
+    assert numbers == list(range(1, 8))
 
 
 def test_the_child_of_a_named_writer_is_a_worker(processes: Processes) -> None:

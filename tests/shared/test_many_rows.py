@@ -148,15 +148,16 @@ def test_a_cascade_that_has_waited_finds_a_row_under_its_new_key(cluster_dir: Pa
         assert db.sql(SHOP_ROWS).to_list() == [(3 * ORDERS, 6 * ORDERS, 3 * ORDERS)]
 
 
-@pytest.mark.parametrize("columns", ["n", "id"])
-def test_many_rows_reserve_their_numbers_in_few_commits(cluster_dir: Path, columns: str) -> None:
+@pytest.mark.parametrize(("columns", "dialect"), [("n", "postgresql"), ("id", "mysql")])
+def test_many_rows_reserve_their_numbers_in_few_commits(cluster_dir: Path, columns: str, dialect: str) -> None:
     rows = 200_000
     with au.open(cluster_dir, shared=True) as db:
         db.sql("CREATE TABLE t (id serial PRIMARY KEY, n int)")
-        with db.sql_session() as session:
+        db.sql(f"CREATE VIEW v AS SELECT generate_series(1, {rows}) AS n")
+        with db.sql_session(dialect=dialect) as session:
             session.sql("BEGIN")
             before = db.status().points.allocated
-            session.sql(f"INSERT INTO t ({columns}) SELECT generate_series(1, {rows})")
+            session.sql(f"INSERT INTO t ({columns}) SELECT n FROM v")
             assert db.status().points.allocated - before < rows // 4000
             session.sql("COMMIT")
         assert db.sql("INSERT INTO t (n) VALUES (0) RETURNING id").to_list() == [(rows + 1,)]

@@ -235,7 +235,7 @@ def test_serializable_refuses_write_skew(pair: tuple[Process, Process], read: st
 
 def test_auto_increment_values_are_unique(three: list[Process]) -> None:
     three[0].run("db.create_table('notes', Note); None")
-    # Each process needs more than one reserved range.
+    # They need several reserved ranges.
     for process in three:
         process.start("""
             notes = db.table("notes", Note)
@@ -243,7 +243,17 @@ def test_auto_increment_values_are_unique(three: list[Process]) -> None:
             [number for _ in range(5) for number in db.run(add, retries=0)]
         """)
     numbers = [number for process in three for number in process.result()]
-    assert len(set(numbers)) == three[0].run("db.scan('notes').count()") == 3750
+    assert sorted(numbers) == list(range(1, 3751))
+
+
+@pytest.mark.crash
+def test_auto_increment_values_ascend_after_the_owner_is_killed(three: list[Process]) -> None:
+    three[0].run("db.create_table('notes', Note); None")
+    insert = "db.run(lambda tx: tx.insert(db.table('notes', Note), Note('')).id)"
+    numbers = [process.run(insert) for process in three]
+    three[0].kill()
+    numbers += [despite_retryable(process, insert) for process in three[1:] * 3]
+    assert numbers == sorted(set(numbers))
 
 
 @pytest.mark.parametrize("call", ["insert_many", "load"])
@@ -252,7 +262,7 @@ def test_auto_increment_skips_values_that_another_process_has_inserted(
 ) -> None:
     (first, second), explicit = pair, [2, 4, 5]
     insert = "db.run(lambda tx: tx.insert(notes, Note('auto')).id, retries=0)"
-    # The first process now has a range that contains the explicit values.
+    # The reserved range now contains the explicit values.
     assert first.run(f"notes = db.create_table('notes', Note); {insert}") == 1
     second.run(f"db.{call}(db.table('notes', Note), [Note('explicit', key) for key in {explicit}]); None")
     numbers = [first.run(insert) for _ in range(5)]

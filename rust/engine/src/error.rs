@@ -16,6 +16,7 @@ use aurora_scan::expr::EvalError;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
+use crate::catalog::numbering::AutoValueCall;
 use crate::lock_wait::{LockWait, TxnId, WaitsFor, describe_lock_target};
 
 /// One value of a key or a row.
@@ -57,15 +58,8 @@ pub enum Stop {
     /// A commit wants to combine several changes of a leaf into one redo record, which needs a newer format. Try to
     /// raise the volume's feature level, pass the outcome to `allow_combined_records`, and call again.
     NeedFeatureLevel,
-    /// In a follower: have the sequencer reserve auto-increment values, `install_reserved_range` them, call again.
-    NeedAutoValues {
-        /// The table.
-        table: ObjectId,
-        /// The lowest value that the reserved range may contain.
-        least: i64,
-        /// How many to reserve.
-        count: i64,
-    },
+    /// In a follower: send the request to the sequencer, pass on its answer, call again.
+    NeedAutoValues(Box<AutoValueCall>),
     /// Wait until the VDL has reached this LSN, call again.
     WaitLsn(Lsn),
     /// A large commit blocks this step. Call again once `Engine::wait_for_large_commit` returns `None`.

@@ -132,8 +132,9 @@ mod txn;
 mod write;
 
 pub use analyze::{Analysis, TableSize};
+pub use catalog::numbering::{AutoValueCall, Numbering};
 pub use catalog::reclaim::SweepProgress;
-pub use catalog::sequence::SHORT_RANGE_ROWS_MAX;
+pub use catalog::sequence::{AutoValueRequest, Draw, Drawn};
 pub use catalog::spec::TableSpec;
 pub use catalog::temporary::TemporaryLease;
 pub use changes::format::{
@@ -149,9 +150,9 @@ pub use ddl::{
     AnnotationChange, EncodedRows, PostingSorter, RowScan, SchemaChange, SortedPostings,
     UncheckedWrites,
 };
-pub use engine::counters::{Range as NumberRange, UnusedAutoValues};
 pub use engine::feed::{BranchUpdate, MtrUpdate, Subscriber, Update};
 pub use engine::replica::{HandOver, Role};
+pub use engine::shared_ranges::{SHARED_RANGE_WORDS, SharedWords};
 pub use engine::upload::Upload;
 pub use engine::{Engine, EngineConfig, Prefetch};
 pub use error::{Attempt, DisplayCell, EngineError, ErrorClass, EvalFault, Stop};

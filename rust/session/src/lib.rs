@@ -96,7 +96,7 @@ pub use ddl::appender::Appender;
 pub use ddl::build::{index_named, index_spec};
 pub use ddl::editor::SchemaEditor;
 pub use ddl::statistics::TableStatistics;
-pub use ddl::table_builder::TableBuilder;
+pub use ddl::table_builder::{ExplicitValues, TableBuilder};
 pub use error::{Error, LogFault, Result};
 pub use fork::{ForkSafe, watch_forks};
 pub use host::{Host, Via};

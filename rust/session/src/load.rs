@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{Table, TableRef, UnusedAutoValues};
+use aurora_engine::{Numbering, Table, TableRef};
 use aurora_page::{KeyBuf, Value, encode_key_from, read_row, wire};
 use aurora_runtime::{
     CallEvent, Cluster, Courier, Error, Ingest, LoadOptions, LoadPhase, Loaded, Member, OpenCall,
@@ -22,7 +22,7 @@ const BATCH_BYTES: usize = 48 << 10;
 const CHECK_OWNER_ROWS: u64 = 1024;
 
 /// A load under way. Its methods are those of [`Ingest`]. Dropping it leaves nothing.
-pub struct Load<'b>(Kind<'b>);
+pub struct Load<'b>(Kind<'b>, Numbering);
 
 enum Kind<'b> {
     Local(Box<Ingest>),
@@ -34,17 +34,9 @@ enum Kind<'b> {
 struct Own<'b> {
     member: &'b Member,
     table: Arc<Table>,
-    rows: MemberRows,
+    ingest: Ingest,
     /// It is dropped last, so that a hand-over waits for the clean-up of an aborted load.
     call: OwnCall,
-}
-
-/// The owner's part of a member's load.
-struct MemberRows {
-    table: Arc<Table>,
-    ingest: Ingest,
-    /// The highest auto-increment value so far.
-    highest: Option<i64>,
 }
 
 struct Forwarded<'b> {
@@ -63,8 +55,6 @@ struct Batch {
     lengths: Vec<usize>,
     #[serde(with = "wire::bytes")]
     bytes: Vec<u8>,
-    /// With the end of the rows: the rest of the member's auto-increment range, which the load would make it skip.
-    unused: Option<UnusedAutoValues>,
 }
 
 impl Backend {
@@ -77,19 +67,20 @@ impl Backend {
     ) -> Result<Load<'_>, Error> {
         let member = match self {
             Backend::Local(cluster, _) => {
-                return Ok(Load(Kind::Local(Box::new(
-                    cluster.ingest(table, options, interrupt)?,
-                ))));
+                let ingest = cluster.ingest(table, options, interrupt)?;
+                return Ok(Load::new(Kind::Local(Box::new(ingest))));
             }
             Backend::Member(member) => member,
         };
         member.check_writable()?;
         if let Some(call) = member.own_call() {
-            let rows = MemberRows::begin(call.cluster(), &TableRef::of(table), options, interrupt);
-            return Ok(Load(Kind::Own(Box::new(Own {
+            let begun = begin_at_owner(call.cluster(), &TableRef::of(table), options, interrupt);
+            return Ok(Load::new(Kind::Own(Box::new(Own {
                 member,
                 table: table.clone(),
-                rows: rows.map_err(|error| unless_lost(&call, error, Error::WriterCrashed))?,
+                ingest: begun
+                    .map_err(|error| unless_lost(&call, error, Error::WriterCrashed))?
+                    .1,
                 call,
             }))));
         }
@@ -101,7 +92,7 @@ impl Backend {
                 ..options
             },
         };
-        Ok(Load(Kind::Forwarded(Box::new(Forwarded {
+        Ok(Load::new(Kind::Forwarded(Box::new(Forwarded {
             member,
             table: table.clone(),
             conversation: member.open_call(&(LoadRows::NAME, call), interrupt)?,
@@ -114,11 +105,15 @@ impl Backend {
 }
 
 #[expect(missing_docs, reason = "`Ingest` documents them")]
-impl Load<'_> {
+impl<'b> Load<'b> {
+    fn new(kind: Kind<'b>) -> Load<'b> {
+        Load(kind, Numbering::default())
+    }
+
     pub fn rows(&self) -> u64 {
         match &self.0 {
             Kind::Local(ingest) => ingest.rows(),
-            Kind::Own(load) => load.rows.ingest.rows(),
+            Kind::Own(load) => load.ingest.rows(),
             Kind::Forwarded(load) => load.rows,
         }
     }
@@ -126,19 +121,19 @@ impl Load<'_> {
     pub fn bytes(&self) -> u64 {
         match &self.0 {
             Kind::Local(ingest) => ingest.bytes(),
-            Kind::Own(load) => load.rows.ingest.bytes(),
+            Kind::Own(load) => load.ingest.bytes(),
             Kind::Forwarded(load) => load.bytes,
         }
     }
 
-    pub fn number(&self, row: &mut [Value], interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
+    pub fn number(&mut self, row: &mut [Value], interrupt: &dyn Fn() -> bool) -> Result<(), Error> {
         let (member, table) = match &self.0 {
             Kind::Local(ingest) => return ingest.fill_generated_columns(row, interrupt),
             Kind::Own(load) => (load.member, &load.table),
             Kind::Forwarded(load) => (load.member, &load.table),
         };
         member.run(interrupt, |engine| {
-            engine.assign_auto_increment(table, row, wall_us())?;
+            engine.number_row(table, row, &mut self.1, wall_us())?;
             Ok(table.generate(row)?)
         })
     }
@@ -153,12 +148,11 @@ impl Load<'_> {
         let load = match &mut self.0 {
             Kind::Local(ingest) => return ingest.push(key, row, interrupt),
             Kind::Own(load) => {
-                if load.rows.ingest.rows().is_multiple_of(CHECK_OWNER_ROWS)
-                    && load.call.has_lost_owner()
+                if load.ingest.rows().is_multiple_of(CHECK_OWNER_ROWS) && load.call.has_lost_owner()
                 {
                     return Err(Error::WriterCrashed);
                 }
-                let pushed = load.rows.push(key, row, interrupt);
+                let pushed = load.ingest.push(key, row, interrupt);
                 return pushed
                     .map_err(|error| unless_lost(&load.call, error, Error::WriterCrashed));
             }
@@ -175,7 +169,7 @@ impl Load<'_> {
     }
 
     pub fn finish(
-        self,
+        mut self,
         tell: &dyn Fn(LoadPhase, u64, u64) -> bool,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Loaded, Error> {
@@ -187,8 +181,9 @@ impl Load<'_> {
         if !load.batch.lengths.is_empty() {
             load.send(interrupt)?;
         }
+        // A failure only skips numbers.
+        let _ = load.member.end_numbering(&mut self.1);
         // An empty batch ends the rows.
-        load.batch.unused = load.member.engine().release_reserved_range(load.table.id);
         load.send(interrupt)?;
         loop {
             match load.conversation.next::<Outcome<Loaded>>(interrupt)? {
@@ -216,12 +211,9 @@ impl Own<'_> {
         if self.call.has_lost_owner() {
             return Err(Error::WriterCrashed);
         }
-        let unused = self.member.engine().release_reserved_range(self.table.id);
         let tell = |phase, rows, bytes| self.call.has_lost_owner() || tell(phase, rows, bytes);
         let gives_up = || self.call.has_lost_owner() || interrupt();
-        let loaded = self
-            .rows
-            .finish(self.call.cluster(), unused, &tell, &gives_up);
+        let loaded = self.ingest.finish(&tell, &gives_up);
         let loaded = loaded.map_err(|error| unless_lost(&self.call, error, Error::CallUnknown))?;
         drop(self.call);
         catch_up_after_write(self.member, interrupt)?;
@@ -238,59 +230,16 @@ fn unless_lost(call: &OwnCall, error: Error, lost: Error) -> Error {
     }
 }
 
-impl MemberRows {
-    fn begin(
-        cluster: &Cluster,
-        table: &TableRef,
-        options: LoadOptions,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<MemberRows, Error> {
-        let table = cluster.run(interrupt, |engine| engine.resolve(table))?;
-        Ok(MemberRows {
-            ingest: cluster.ingest(&table, options, interrupt)?,
-            table,
-            highest: None,
-        })
-    }
-
-    #[inline]
-    fn push(
-        &mut self,
-        key: &KeyBuf,
-        row: &[u8],
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<(), Error> {
-        self.highest = self.highest.max(self.table.auto_value_of(key, row));
-        self.ingest.push(key, row, interrupt)
-    }
-
-    /// `unused` is the rest of the member's auto-increment range.
-    fn finish(
-        self,
-        cluster: &Cluster,
-        unused: Option<UnusedAutoValues>,
-        tell: &dyn Fn(LoadPhase, u64, u64) -> bool,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<Loaded, Error> {
-        let table = self.table.id;
-        // A failure only skips numbers.
-        let take_back = |unused: Option<UnusedAutoValues>| {
-            let _ = unused.map(|unused| cluster.reclaim_unused_auto_values(&unused));
-        };
-        let own_range = || cluster.engine().release_reserved_range(table);
-        // The rows have made the owner reserve a range above the member's. They may also have numbers from the member's
-        // rest.
-        take_back(own_range());
-        take_back(unused);
-        if let Some(number) = self.highest {
-            cluster.run(interrupt, |engine| {
-                engine.advance_counter_past(table, number, wall_us())
-            })?;
-        }
-        let loaded = self.ingest.finish(tell, interrupt);
-        take_back(own_range());
-        loaded
-    }
+/// Begins the owner's part of a member's load.
+fn begin_at_owner(
+    cluster: &Cluster,
+    table: &TableRef,
+    options: LoadOptions,
+    interrupt: &dyn Fn() -> bool,
+) -> Result<(Arc<Table>, Ingest), Error> {
+    let table = cluster.run(interrupt, |engine| engine.resolve(table))?;
+    let ingest = cluster.ingest(&table, options, interrupt)?;
+    Ok((table, ingest))
 }
 
 impl Forwarded<'_> {
@@ -310,8 +259,7 @@ fn receive_rows(at: AtOwner<'_>, table: &TableRef, options: LoadOptions) -> Resu
     let served = at.served.ok_or(Error::Closed)?;
     // The first receive makes the connection end with this call, whatever the member sends meanwhile.
     let mut batch: Batch = served.receive()?;
-    let mut rows = MemberRows::begin(at.cluster, table, options, at.interrupt)?;
-    let table = rows.table.clone();
+    let (table, mut rows) = begin_at_owner(at.cluster, table, options, at.interrupt)?;
     let unfit = || Error::Corrupt {
         detail: format!(
             "a member sent a row that does not fit table {:?}",
@@ -332,5 +280,5 @@ fn receive_rows(at: AtOwner<'_>, table: &TableRef, options: LoadOptions) -> Resu
         batch = served.receive()?;
     }
     let tell = |_, rows, bytes| served.report(rows, bytes);
-    rows.finish(at.cluster, batch.unused, &tell, at.interrupt)
+    rows.finish(&tell, at.interrupt)
 }

@@ -4,6 +4,7 @@ pub(crate) mod alter_table;
 pub(crate) mod create_table;
 pub(crate) mod drafts;
 pub(crate) mod list;
+pub(crate) mod numbering;
 pub(crate) mod reclaim;
 pub(crate) mod sequence;
 pub(crate) mod spec;

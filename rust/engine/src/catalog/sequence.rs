@@ -1,21 +1,24 @@
-//! Auto-increment columns. No value is handed out twice. A *follower* is an engine that forwards its commits to another
-//! engine, the *sequencer*, which also reserves its values.
+//! The counters of auto-increment columns. No value is handed out twice. A *follower* is an engine that forwards its
+//! commits to another engine, the *sequencer*, from which it also draws its values.
 //!
-//! Values are reserved a range at a time. A small MTR advances the first free value in `aurora.sequences`, and the
-//! range is used only once that MTR is durable. A row with an explicit value advances the counter past it.
+//! The writer reserves values a range at a time. A small MTR advances the first free value in `aurora.sequences`, and
+//! the range is used only once that MTR is durable. A counter has one range, from which all processes draw.
 //!
 //! A clean shutdown returns the unused rest of each range, and a clone continues with it. After a crash or a failover
 //! the rest is skipped. A statement that inserts many rows reserves longer ranges. When it ends, it keeps at most
 //! `RANGE` unused values and returns the others.
 
-use std::collections::hash_map::Entry;
+use std::ops::Range;
+use std::sync::Arc;
 
 use aurora_page::{LeafRef, Lsn, ObjectId, Value, ValueRef, encode_changes, encode_row};
 use aurora_proto::Volume;
+use serde::{Deserialize, Serialize};
 
 use crate::engine::Engine;
 use crate::engine::claims::MtrConcurrency;
-use crate::engine::counters::{Range, UnusedAutoValues};
+use crate::engine::ranges::Reserved;
+use crate::engine::shared_ranges::SharedWords;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::counter::CounterState;
 use crate::schema::table::Table;
@@ -24,13 +27,9 @@ use crate::storage::edit::Edit;
 use crate::txn::Commit;
 
 /// The size of an ordinary range: the most values that one MTR reserves for single-row inserts.
-const RANGE: i64 = 1000;
-/// The size limit of a bulk range. Each reservation waits for a durable write, so a large statement reserves more at
-/// once: its row count so far, divided by `BULK_RANGE_DIVISOR`.
+pub(super) const RANGE: i64 = 1000;
+/// The size limit of a bulk range.
 const BULK_RANGE_MAX: i64 = 100_000;
-const BULK_RANGE_DIVISOR: u64 = 8;
-/// A statement that generates values for up to this many rows reserves only ordinary ranges.
-pub const SHORT_RANGE_ROWS_MAX: u64 = RANGE as u64 * BULK_RANGE_DIVISOR;
 
 /// The column of `aurora.sequences` that holds the first unreserved value.
 const NEXT: usize = 1;
@@ -42,159 +41,166 @@ fn uncalled_row(id: ObjectId) -> ObjectId {
     ObjectId(id.0.wrapping_neg())
 }
 
+/// A request that takes values from a counter, or moves it past an explicit one.
+#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Draw {
+    pub(super) table: ObjectId,
+    /// The counter first skips the values below this one.
+    pub(super) least: i64,
+    /// The most values to take. Unless it is 0, at least one is taken.
+    pub(super) wanted: i64,
+    /// The most further values to take for later rows.
+    pub(super) ahead: i64,
+    /// The size of a new reservation.
+    pub(super) count: i64,
+}
+
+impl Draw {
+    pub(super) fn of_values(table: ObjectId, wanted: i64, count: i64) -> Draw {
+        Draw {
+            table,
+            least: 1,
+            wanted,
+            ahead: 0,
+            count,
+        }
+    }
+
+    pub(super) fn past(table: ObjectId, value: i64, count: i64) -> Draw {
+        Draw {
+            least: value.saturating_add(1),
+            ..Draw::of_values(table, 0, count)
+        }
+    }
+
+    /// The values that it takes from `unused`, which continues at their end. `None` if it needs later ones.
+    #[inline]
+    pub(super) fn within(&self, unused: &Range<i64>) -> Option<Range<i64>> {
+        let first = unused.start.max(self.least);
+        let needed = first.saturating_add(self.wanted.min(1));
+        // Explicit values that are below the counter give no reason to expect higher ones.
+        let ahead = match self.wanted > 0 || first > unused.start {
+            true => self.ahead,
+            false => 0,
+        };
+        let end = first.saturating_add(self.wanted).saturating_add(ahead);
+        (needed <= unused.end).then(|| first..end.clamp(first, unused.end))
+    }
+}
+
+/// Values that the sequencer has given to one statement of a follower.
+#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Drawn {
+    pub(super) table: ObjectId,
+    pub(super) next: i64,
+    pub(super) end: i64,
+    /// The LSN of their reservation. Together with the ticket, it identifies the draw.
+    pub(super) reserved: Lsn,
+    ticket: u64,
+}
+
+/// A follower's request to the sequencer. Repeating one can only skip values.
+#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
+pub enum AutoValueRequest {
+    /// Draws from a counter.
+    Draw(Draw),
+    /// Returns a statement's unused values, and shortens the table's range to the ordinary size.
+    Return(ObjectId, Option<Drawn>),
+}
+
 impl<V: Volume> Engine<V> {
-    /// Replaces a null in the row's auto-increment column with the next value. An explicit value advances the counter
-    /// past it. A generated value is consumed even if the row is never written.
-    pub fn assign_auto_increment(
-        &self,
-        table: &Table,
-        row: &mut [Value],
-        now_us: i64,
-    ) -> Attempt<()> {
-        self.assign_auto_increment_in_batch(table, row, 0, now_us)
-    }
-
-    /// As [`Engine::assign_auto_increment`], in a statement that has already handled `earlier` rows.
-    pub fn assign_auto_increment_in_batch(
-        &self,
-        table: &Table,
-        row: &mut [Value],
-        earlier: u64,
-        now_us: i64,
-    ) -> Attempt<()> {
-        let count = (earlier / BULK_RANGE_DIVISOR).cast_signed().max(RANGE);
-        let Some(auto) = table.auto else {
-            return Ok(());
-        };
-        let column = &table.schema.columns()[usize::from(auto)];
-        let last = column
-            .data_type
-            .int_range()
-            .map_or(i64::MAX, |(_, max)| max);
-        match row.get(usize::from(auto)) {
-            Some(Value::Null) => {
-                let auto_value = self.take_auto_values(table, count, now_us)?;
-                let auto_value = auto_value.filter(|auto_value| *auto_value <= last);
-                row[usize::from(auto)] =
-                    Value::Int(auto_value.ok_or_else(|| EngineError::AutoIncrementEnd {
-                        table: table.name.clone(),
-                        column: column.name.clone(),
-                        last,
-                    })?);
-                Ok(())
-            }
-            Some(Value::Int(auto_value)) => {
-                let next = auto_value.saturating_add(1);
-                if let Some(counter) = &table.draft_counter {
-                    counter.advance_to(next);
-                } else if !self.advance_within_reserved_range(table.id, *auto_value) {
-                    self.reserve(table.id, (next, count), now_us)?;
-                }
-                Ok(())
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// Takes the next value; `None` if the counter is exhausted. Reserves up to `count` at a time, and a crash skips
-    /// the unused ones.
-    pub fn next_auto_value(&self, table: &Table, count: i64, now_us: i64) -> Attempt<Option<i64>> {
-        self.take_auto_values(table, count.min(RANGE), now_us)
-    }
-
-    /// Takes between one and `wanted` consecutive values, or none if the counter is exhausted. A new reservation is no
-    /// larger than `wanted`.
-    pub fn next_auto_values(
-        &self,
-        table: &Table,
-        wanted: i64,
-        now_us: i64,
-    ) -> Attempt<std::ops::Range<i64>> {
-        let Some(first) = self.take_auto_values(table, wanted, now_us)? else {
-            return Ok(0..0);
-        };
-        let mut end = first + 1;
-        if table.earlier_counters.is_empty()
-            && table.draft_counter.is_none()
-            && let Some(range) = self.sequences.lock().get_mut(&table.id)
-            && range.next == end
-            && range.reserved <= self.volume.vdl()
-        {
-            end = first.saturating_add(wanted).min(range.end).max(end);
-            range.next = end;
-        }
-        Ok(first..end)
-    }
-
-    fn take_auto_values(&self, table: &Table, count: i64, now_us: i64) -> Attempt<Option<i64>> {
-        if let Some(counter) = &table.draft_counter {
-            return Ok(counter.take());
-        }
-        let id = table.id;
+    /// Draws from the writer's range. The values are empty if the counter is exhausted.
+    #[inline]
+    pub(super) fn draw(&self, draw: Draw, is_for_follower: bool, now_us: i64) -> Attempt<Drawn> {
         loop {
-            // During an uncommitted table rewrite, also advance the original table's counter, so that a rollback cannot
-            // reuse a value. Only one transaction can see the new table, so `range.next` is the value that is taken
-            // below.
-            for earlier in &table.earlier_counters {
-                if let Some(range) = self.reserved_range(id) {
-                    self.advance_counter_past(*earlier, range.next, now_us)?;
+            let mut ranges = self.sequences.lock();
+            let ticket = ranges.next_ticket();
+            if let Some(range) = ranges.own(draw.table)
+                && let Some(values) = draw.within(&(range.next..range.end))
+            {
+                // The writer's own row with an explicit value commits after the reservation, so it need not wait.
+                if (is_for_follower || draw.wanted > 0) && self.volume.vdl() < range.lsn {
+                    return Err(Stop::WaitLsn(range.lsn));
                 }
+                (range.next, range.last_draw) = (values.end, ticket);
+                let reserved = range.lsn;
+                if is_for_follower {
+                    ranges.lend(draw.table);
+                }
+                return Ok(Drawn {
+                    table: draw.table,
+                    next: values.start,
+                    end: values.end,
+                    reserved,
+                    ticket,
+                });
             }
-            if let Some(range) = self.sequences.lock().get_mut(&id) {
-                if range.next < range.end {
-                    if self.volume.vdl() < range.reserved {
-                        return Err(Stop::WaitLsn(range.reserved));
-                    }
-                    range.next += 1;
-                    return Ok(Some(range.next - 1));
-                }
-                if range.end == i64::MAX {
-                    return Ok(None);
-                }
-            }
-            self.reserve(id, (1, count), now_us)?;
+            drop(ranges);
+            self.reserve(draw.table, (draw.least, draw.count), now_us)?;
         }
     }
 
-    /// Advances the counter past `auto_value`, which a row has used.
-    pub fn advance_counter_past(&self, id: ObjectId, auto_value: i64, now_us: i64) -> Attempt<()> {
-        match self.advance_within_reserved_range(id, auto_value) {
-            true => Ok(()),
-            false => self.reserve(id, (auto_value.saturating_add(1), RANGE), now_us),
+    /// Answers a follower's [`Stop::NeedAutoValues`].
+    pub fn serve_auto_values(
+        &self,
+        request: &AutoValueRequest,
+        now_us: i64,
+    ) -> Attempt<Option<Drawn>> {
+        let (id, drawn) = match *request {
+            AutoValueRequest::Draw(draw) => return self.draw(draw, true, now_us).map(Some),
+            AutoValueRequest::Return(id, drawn) => (id, drawn),
+        };
+        let is_long = self.sequences.lock().own(id).is_some_and(|range| {
+            if let Some(drawn) = drawn
+                && (range.lsn, range.last_draw, range.next)
+                    == (drawn.reserved, drawn.ticket, drawn.end)
+            {
+                (range.next, range.last_draw) = (drawn.next.min(drawn.end), 0);
+            }
+            range.stored - range.next > RANGE
+        });
+        if is_long {
+            self.reserve(id, (1, RANGE), now_us)?;
         }
+        Ok(None)
     }
 
-    /// As [`Engine::advance_counter_past`], within this engine's reserved range. Returns false if `auto_value` is
-    /// beyond it.
-    pub(crate) fn advance_within_reserved_range(&self, id: ObjectId, auto_value: i64) -> bool {
-        let after = auto_value.saturating_add(1);
-        let mut ranges = self.sequences.lock();
-        let range = ranges.get_mut(&id).filter(|range| after <= range.end);
-        range
-            .map(|range| range.next = range.next.max(after))
-            .is_some()
+    /// Advances the counter past `auto_value`, which a row has used. A follower cannot call it.
+    pub(crate) fn advance_counter_past(
+        &self,
+        id: ObjectId,
+        auto_value: i64,
+        now_us: i64,
+    ) -> Attempt<()> {
+        (self.draw(Draw::past(id, auto_value, RANGE), false, now_us)).map(drop)
     }
 
-    /// A value above all that were handed out, without consuming it. This is the next value, unless another instance
-    /// has reserved later ones.
+    /// The next value, without consuming it. A replica or a follower may see the end of the writer's range instead.
     pub fn peek_auto_value(&self, table: &Table) -> Attempt<i64> {
         match &table.draft_counter {
             Some(counter) => Ok(counter.get().next),
-            None => self.peek_auto_value_with_range(table.id, None),
+            None => Ok(self.peek_counter(table.id)?.0),
         }
     }
 
-    /// As [`Engine::peek_auto_value`], also considering a follower's range `other`.
-    pub fn peek_auto_value_with_range(&self, id: ObjectId, other: Option<Range>) -> Attempt<i64> {
-        let own = self.reserved_range(id);
-        if let Some(own) = own.filter(|_| self.locks.remote.is_none()) {
-            return Ok(own.next);
+    /// As [`Engine::peek_auto_value`]. Also returns whether the value is from the range that is in use.
+    pub fn peek_counter(&self, id: ObjectId) -> Attempt<(i64, bool)> {
+        if let Some(next) = self.peek_range(id) {
+            return Ok((next, true));
         }
         let view = self.view(self.published());
-        let stored = stored_counter(&view, &self.system.sequences, id)?.unwrap_or(1);
-        // The most recently reserved range is above those of all other followers, so its next value is the answer.
-        let last = own.or(other).filter(|range| range.end >= stored);
-        Ok(last.map_or(stored, |range| range.next))
+        let stored = stored_counter(&view, &self.system.sequences, id)?;
+        Ok((stored.unwrap_or(1), false))
+    }
+
+    /// The next value of the range that is in use, if this engine has it or shares it.
+    pub fn peek_range(&self, id: ObjectId) -> Option<i64> {
+        self.sequences.lock().peek(id)
+    }
+
+    /// Lets a follower take values from the memory that its sequencer shares, or ends that.
+    pub fn use_shared_ranges(&self, words: Option<Arc<dyn SharedWords>>) {
+        self.sequences.lock().share(words);
     }
 
     /// Combines the counter's next value, which the caller supplies, with its stored `is_called` flag.
@@ -205,11 +211,6 @@ impl<V: Volume> Engine<V> {
         Ok(CounterState { next, is_called })
     }
 
-    /// The range that this engine has reserved since the counter was last set, if any.
-    pub fn reserved_range(&self, id: ObjectId) -> Option<Range> {
-        self.sequences.lock().get(&id).copied()
-    }
-
     /// Sets the counter's next value, which may be lower than now but is at least 1. A rollback does not undo this.
     pub fn set_counter(
         &self,
@@ -218,79 +219,50 @@ impl<V: Volume> Engine<V> {
         now_us: i64,
     ) -> Attempt<Option<Commit>> {
         let set = |edit: &mut Edit<'_>, _: &_| edit.set_counter(id, state);
-        let forget = |_: &mut _, lsn: Lsn, (): &()| self.invalidate_reserved_ranges(id, lsn);
+        let forget = |_: &mut _, _: Lsn, (): &()| self.invalidate_reserved_ranges(id);
         Ok(self
             .mutate_system_with(MtrConcurrency::Concurrent, now_us, set, forget)?
             .1)
     }
 
-    /// Makes every instance discard its reserved range, because the counter was set. Called under the commit lock.
-    pub(crate) fn invalidate_reserved_ranges(&self, id: ObjectId, lsn: Lsn) {
-        self.sequences.lock().remove(&id);
-        self.feed.note_counter_reset(id, lsn);
+    /// Voids the reserved range and what followers have drawn, because the counter was set. Called under the commit
+    /// lock.
+    pub(crate) fn invalidate_reserved_ranges(&self, id: ObjectId) {
+        self.sequences.lock().remove(id);
+        self.feed.note_counter_reset(id);
     }
 
-    /// Releases the unused values of all reserved ranges, so that the next writer can continue without a gap. Returns
-    /// `None` if there are none.
-    pub fn release_reserved_ranges(&self) -> Option<UnusedAutoValues> {
-        self.shorten_ranges(0, |_| true)
-    }
-
-    /// After a large statement, releases the table's reserved values beyond the ordinary range size. This limits the
-    /// gap that a crash leaves.
-    pub fn release_surplus_values(&self, table: ObjectId) -> Option<UnusedAutoValues> {
-        self.shorten_ranges(RANGE, |id| id == table)
-    }
-
-    /// Releases a table's unused values and forgets its range, so that the stored counter may be rewound below it.
-    pub fn release_reserved_range(&self, table: ObjectId) -> Option<UnusedAutoValues> {
-        let at = self.published();
-        let Range { next, end, .. } = self.sequences.lock().remove(&table)?;
-        let unused_ranges = vec![(table, next, end)];
-        (next < end).then_some(UnusedAutoValues { unused_ranges, at })
-    }
-
-    fn shorten_ranges(
-        &self,
-        values_to_keep: i64,
-        is_target: impl Fn(ObjectId) -> bool,
-    ) -> Option<UnusedAutoValues> {
-        // Read the LSN before the ranges. If a counter was explicitly set at or before that LSN, its range has already
-        // been discarded, so no stale range is released.
-        let at = self.published();
-        let mut unused_ranges = Vec::new();
-        for (id, range) in self.sequences.lock().iter_mut() {
-            let end = range.next.saturating_add(values_to_keep);
-            if end < range.end && is_target(*id) {
-                unused_ranges.push((*id, end, std::mem::replace(&mut range.end, end)));
-            }
+    /// Rewinds the counters over the unused values of all ranges, so that the next writer continues without a gap.
+    pub fn release_reserved_ranges(&self, now_us: i64) -> Attempt<Option<Commit>> {
+        let mut ranges = self.sequences.lock();
+        let mut ids = ranges.ids();
+        ids.retain(|id| ranges.own(*id).is_some_and(|it| it.next < it.stored));
+        drop(ranges);
+        if ids.is_empty() {
+            return Ok(None);
         }
-        unused_ranges.sort_unstable();
-        (!unused_ranges.is_empty()).then_some(UnusedAutoValues { unused_ranges, at })
-    }
-
-    /// Rewinds counters over the values that this engine or a follower has released, unless later ones are reserved.
-    pub fn reclaim_unused_auto_values(
-        &self,
-        unused: &UnusedAutoValues,
-        now_us: i64,
-    ) -> Attempt<Option<Commit>> {
-        let store = |edit: &mut Edit<'_>, _: &_| {
-            // Do not rewind if a counter was set after the release. Another engine may then hold a new range that
-            // happens to have the same end.
-            if self.feed.counters_set() > unused.at {
-                return Ok(());
-            }
-            for (id, first, end) in &unused.unused_ranges {
-                if edit.sequence(*id)? == Some(*end) {
-                    edit.set_sequence(*id, *first)?;
+        let rewind = |edit: &mut Edit<'_>, _: &_| {
+            for id in &ids {
+                let stored = edit.sequence(*id)?;
+                if let Some(next) = stored.and_then(|stored| self.shorten_range(*id, stored, 0)) {
+                    edit.set_sequence(*id, next)?;
                 }
             }
             Ok(())
         };
+        let forget = |_: &mut _, _: Lsn, (): &()| self.sequences.lock().clear();
         Ok(self
-            .mutate_system_with(MtrConcurrency::Concurrent, now_us, store, |_, _, _| {})?
+            .mutate_system_with(MtrConcurrency::Concurrent, now_us, rewind, forget)?
             .1)
+    }
+
+    /// If a table's range is the reservation that ends at `stored`, cuts it to at most `kept` unused values and returns
+    /// its next value.
+    fn shorten_range(&self, id: ObjectId, stored: i64, kept: i64) -> Option<i64> {
+        let mut ranges = self.sequences.lock();
+        let range = ranges.own(id).filter(|range| range.stored == stored)?;
+        range.end = range.end.min(range.next.saturating_add(kept));
+        Some(range.next)
     }
 
     /// Lets a new clone continue with the ranges of its source's writer. The clone has the source's commits up to `at`.
@@ -298,81 +270,38 @@ impl<V: Volume> Engine<V> {
     /// Each range is its counter's last reservation on the source's current timeline. If it was reserved at or before
     /// `at`, it is therefore also the last reservation that the clone has.
     pub fn inherit_reserved_ranges(&self, source: &Engine<V>, at: Lsn) {
-        let mut ranges = source.sequences.lock().clone();
+        let mut ranges = source.sequences.lock();
+        let ids = ranges.ids().into_iter();
+        let copies = Vec::from_iter(ids.filter_map(|id| Some((id, *ranges.own(id)?))));
+        drop(ranges);
         // Copy ranges only from a live writer, because the last reservation of a crashed one may have been lost.
-        ranges.retain(|_, range| range.reserved <= at && source.is_writer());
-        *self.sequences.lock() = ranges;
+        for (id, range) in copies {
+            if range.lsn <= at && source.is_writer() {
+                self.sequences.lock().insert(id, range);
+            }
+        }
     }
 
-    /// Reserves up to `count` values, none of them below `least`.
+    /// Durably reserves up to `count` values, none of them below `least`. They begin with the rest of the present range.
     #[inline(never)]
     fn reserve(&self, id: ObjectId, (least, count): (i64, i64), now_us: i64) -> Attempt<()> {
-        if self.locks.remote.is_some() {
-            return Err(Stop::NeedAutoValues {
-                table: id,
-                least,
-                count,
-            });
-        }
-        let keep = |range| _ = self.sequences.lock().insert(id, range);
-        self.reserve_range(id, (least, count), now_us, keep)
-            .map(drop)
-    }
-
-    /// Answers a follower's [`Stop::NeedAutoValues`]. The follower may use the range once it is durable.
-    pub fn reserve_for_follower(
-        &self,
-        id: ObjectId,
-        (least, count): (i64, i64),
-        now_us: i64,
-    ) -> Attempt<Range> {
-        // The follower's range takes the place of this engine's own.
-        let forget = |_| _ = self.sequences.lock().remove(&id);
-        self.reserve_range(id, (least, count), now_us, forget)
-    }
-
-    /// Installs a range that the sequencer has reserved for this follower. Ignores it if [`Engine::branch`] is no
-    /// longer `branch`, or if a later range is already installed.
-    pub fn install_reserved_range(&self, branch: u64, id: ObjectId, range: Range) {
-        let committing = self.committing.lock();
-        let mut ranges = self.sequences.lock();
-        let is_newest = ranges.get(&id).is_none_or(|own| own.end <= range.next);
-        if committing.branch == branch && is_newest {
-            ranges.insert(id, range);
-        }
-    }
-
-    /// Durably advances the counter by one range. `on_reserved` receives the range under the commit lock.
-    fn reserve_range(
-        &self,
-        id: ObjectId,
-        (least, count): (i64, i64),
-        now_us: i64,
-        on_reserved: impl FnOnce(Range),
-    ) -> Attempt<Range> {
+        let count = count.clamp(1, BULK_RANGE_MAX);
         let reserve = |edit: &mut Edit<'_>, _: &_| {
-            let mut next = edit.sequence(id)?.unwrap_or(1);
-            // Start with the unused rest of this engine's own range, such as one that it reserved to run a bulk load
-            // for a follower.
-            if let Entry::Occupied(own) = self.sequences.lock().entry(id)
-                && own.get().end == next
-            {
-                next = own.remove().next;
-            }
+            let stored = edit.sequence(id)?.unwrap_or(1);
+            let next = self.shorten_range(id, stored, count).unwrap_or(stored);
             let next = next.max(least);
-            let end = next.saturating_add(count.clamp(1, BULK_RANGE_MAX));
+            let end = next.saturating_add(count);
             edit.set_sequence(id, end)?;
             Ok((next, end))
         };
-        let range = |reserved, (next, end)| Range {
-            next,
-            end,
-            reserved,
+        let install = |_: &mut _, lsn: Lsn, (next, end): &(i64, i64)| {
+            let mut ranges = self.sequences.lock();
+            // Others have gone on drawing from the present range.
+            let next = ranges.own(id).map_or(*next, |old| old.next.max(*next));
+            ranges.insert(id, Reserved::new(next.min(*end), *end, lsn));
         };
-        let note = |_: &mut _, lsn: Lsn, ends: &(i64, i64)| on_reserved(range(lsn, *ends));
-        let (ends, commit) =
-            self.mutate_system_with(MtrConcurrency::Concurrent, now_us, reserve, note)?;
-        Ok(range(commit.map_or(Lsn::NONE, |commit| commit.lsn), ends))
+        self.mutate_system_with(MtrConcurrency::Concurrent, now_us, reserve, install)
+            .map(drop)
     }
 }
 
@@ -466,11 +395,4 @@ impl Edit<'_> {
 
 fn key_of(table: &Table, id: ObjectId) -> Result<aurora_page::KeyBuf, EngineError> {
     table.key(&[Value::Int(id.0 as i64)])
-}
-
-impl Range {
-    /// The LSN of the MTR that reserved the range.
-    pub fn reserved(&self) -> Lsn {
-        self.reserved
-    }
 }

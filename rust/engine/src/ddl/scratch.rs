@@ -147,15 +147,17 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Notes that a table which was just adopted continues the auto-increment numbers of the one that it replaces.
+    /// `next` is its own next number.
     pub fn continue_counter(
         &self,
         txn: &mut Txn,
         name: &str,
         replaced: &Table,
+        next: i64,
     ) -> Attempt<Arc<Table>> {
         let before = self.draft_existing(txn, name)?;
         if let Some(counter) = &replaced.draft_counter {
-            counter.advance_to(self.peek_auto_value(&before)?);
+            counter.advance_to(next);
         }
         let after = Table {
             draft_counter: replaced.draft_counter.clone(),

@@ -1,12 +1,9 @@
-//! In-memory counters of the writer: row counts and reserved auto-increment ranges.
+//! The row counts that the writer keeps in memory.
 
 use std::sync::Arc;
 
-use aurora_page::{Lsn, ObjectId};
+use aurora_page::ObjectId;
 use rustc_hash::FxHashMap;
-use serde::{Deserialize, Serialize};
-
-use crate::sync::Mutex;
 
 /// The net change in each table's row count since these counters were created.
 #[derive(Clone, Default)]
@@ -48,27 +45,4 @@ impl RowCounts {
         let count = self.tables.get(&object)?;
         u64::try_from(count.before? + count.change).ok()
     }
-}
-
-/// The reserved but unused auto-increment values, by table.
-pub(crate) type Sequences = Mutex<FxHashMap<ObjectId, Range>>;
-
-/// Reserved values of one auto-increment column.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct Range {
-    pub(crate) next: i64,
-    /// The exclusive end of the range.
-    pub(crate) end: i64,
-    /// The LSN of the reservation. The range may be used once this LSN is durable.
-    pub(crate) reserved: Lsn,
-}
-
-/// Reserved auto-increment values that an engine returns to the writer.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct UnusedAutoValues {
-    /// The unused ranges, as (table, start, exclusive end).
-    pub(crate) unused_ranges: Vec<(ObjectId, i64, i64)>,
-    /// The LSN of the newest change that the engine had seen when it returned the values. The writer ignores them if
-    /// any table's auto-increment counter was explicitly set after that, as by `setval`.
-    pub(crate) at: Lsn,
 }

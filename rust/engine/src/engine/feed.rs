@@ -12,13 +12,14 @@ use aurora_redo::{History, Mtr};
 use serde::{Deserialize, Serialize};
 
 use crate::engine::Engine;
+use crate::engine::shared_ranges::{SharedRanges, SharedWords};
 use crate::pool::Offered;
 use crate::schema::counter::{CounterState, DraftCounter};
 use crate::schema::table::Table;
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicBool, Ordering};
+use crate::txn::Forwarded;
 use crate::txn::changed_keys::ChangedKeys;
-use crate::txn::{Forwarded, Writes};
 
 /// Receives the feed. It is called under the commit lock, so it must not block.
 pub trait Subscriber: Send + Sync {
@@ -26,6 +27,10 @@ pub trait Subscriber: Send + Sync {
     fn start(&self, at: Lsn, branch: u64);
     /// Receives the next update, in commit order.
     fn publish(&self, update: Update);
+    /// The memory through which the followers on this machine take auto-increment values, if there is any.
+    fn shared_words(&self) -> Option<Arc<dyn SharedWords>> {
+        None
+    }
 }
 
 /// One message of the feed.
@@ -50,15 +55,8 @@ pub struct MtrUpdate {
     pub(crate) pages: Offered,
     pub(crate) keys: ChangedKeys,
     pub(crate) catalog: Vec<CatalogChange>,
-    /// The auto-increment values of the written rows, by table. Followers must skip them, because an explicit value may
-    /// fall in a range that they have reserved.
-    pub(crate) auto_values: Vec<(ObjectId, i64)>,
-    /// Tables whose reserved auto-increment ranges followers must discard: the counter was set, or the sequencer itself
-    /// wrote rows (as in a small load) whose values `auto_values` does not list.
+    /// The tables whose auto-increment counters it sets. Followers must discard the values that they have drawn.
     pub(crate) reset_counters: Vec<ObjectId>,
-    /// For a spilled commit, which lists no `auto_values`: its follower's id, and the tables whose reserved ranges all
-    /// other followers must discard.
-    pub(crate) unlisted_auto_values: Option<(u32, Vec<ObjectId>)>,
     /// The name of the follower that ran the transaction.
     pub(crate) writer: Option<String>,
 }
@@ -141,17 +139,13 @@ pub(crate) struct Feed {
 #[derive(Default)]
 struct State {
     subscriber: Option<Arc<dyn Subscriber>>,
-    /// This field and the next five accumulate for the MTR that is being built.
+    /// This field and the next three accumulate for the MTR that is being built.
     keys: ChangedKeys,
     catalog: Vec<CatalogChange>,
-    auto_values: Vec<(ObjectId, i64)>,
     reset_counters: Vec<ObjectId>,
-    unlisted_auto_values: Option<(u32, Vec<ObjectId>)>,
     writer: Option<String>,
     /// The last MTR with a [`CatalogChange`], or the start of the feed.
     catalog_changed: Lsn,
-    /// The last MTR that set an auto-increment counter, or the start of the feed.
-    counters_set: Lsn,
 }
 
 impl Feed {
@@ -160,37 +154,19 @@ impl Feed {
         self.on.load(Ordering::Acquire)
     }
 
-    pub fn note_keys(&self, keys: ChangedKeys, writes: &Writes, forwarded: Option<&Forwarded>) {
+    pub fn note_keys(&self, keys: ChangedKeys, forwarded: Option<&Forwarded>) {
         if self.is_on() {
             let mut state = self.state.lock();
             state.keys = keys;
-            let with_counters = writes
-                .tables()
-                .filter(|table| table.auto.is_some())
-                .map(|table| table.id);
-            if let Some(forwarded) = forwarded {
-                state.writer = Some(forwarded.writer.clone());
-                state.auto_values.clone_from(&forwarded.auto_values);
-                state.unlisted_auto_values =
-                    forwarded.spilled_by.map(|by| (by, with_counters.collect()));
-            } else {
-                state.reset_counters = with_counters.collect();
-            }
+            state.writer = forwarded.map(|forwarded| forwarded.writer.clone());
         }
     }
 
-    /// Records that the MTR at `lsn` sets this table's counter, so that followers discard their reserved ranges.
-    pub fn note_counter_reset(&self, id: ObjectId, lsn: Lsn) {
-        let mut state = self.state.lock();
-        state.counters_set = lsn;
+    /// Records that the next MTR sets this table's counter.
+    pub fn note_counter_reset(&self, id: ObjectId) {
         if self.is_on() {
-            state.reset_counters.push(id);
+            self.state.lock().reset_counters.push(id);
         }
-    }
-
-    /// Returns an LSN after which no auto-increment counter was explicitly set.
-    pub fn counters_set(&self) -> Lsn {
-        self.state.lock().counters_set
     }
 
     pub fn note_catalog(&self, change: impl FnOnce() -> CatalogChange) {
@@ -219,9 +195,7 @@ impl Feed {
             pages,
             keys: std::mem::take(&mut state.keys),
             catalog: std::mem::take(&mut state.catalog),
-            auto_values: std::mem::take(&mut state.auto_values),
             reset_counters: std::mem::take(&mut state.reset_counters),
-            unlisted_auto_values: state.unlisted_auto_values.take(),
             writer: state.writer.take(),
         };
         let subscriber = state.subscriber.clone();
@@ -233,7 +207,7 @@ impl Feed {
 
     pub fn publish_branch(&self, update: BranchUpdate) {
         let mut state = self.state.lock();
-        (state.catalog_changed, state.counters_set) = (update.at, update.at);
+        state.catalog_changed = update.at;
         let subscriber = state.subscriber.clone();
         drop(state);
         if let Some(subscriber) = subscriber {
@@ -250,11 +224,15 @@ impl<V: Volume> Engine<V> {
         if let Some(subscriber) = &subscriber {
             subscriber.start(at, committing.branch);
         }
+        let words = subscriber.as_ref().and_then(|it| it.shared_words());
+        let mut ranges = self.sequences.lock();
+        ranges.share(words);
+        ranges.shared.iter().for_each(SharedRanges::close_all);
+        drop(ranges);
         self.feed.on.store(subscriber.is_some(), Ordering::Release);
         *self.feed.state.lock() = State {
             subscriber,
             catalog_changed: at,
-            counters_set: at,
             ..State::default()
         };
     }

@@ -4,7 +4,9 @@ pub(crate) mod claims;
 pub(crate) mod counters;
 pub(crate) mod feed;
 pub(crate) mod log_head;
+pub(crate) mod ranges;
 pub(crate) mod replica;
+pub(crate) mod shared_ranges;
 pub(crate) mod spilled_claims;
 mod spilling;
 pub(crate) mod upload;
@@ -16,9 +18,10 @@ use aurora_proto::Volume;
 use aurora_redo::History;
 
 use crate::engine::claims::{Claimed, MtrConcurrency};
-use crate::engine::counters::{RowCounts, Sequences};
+use crate::engine::counters::RowCounts;
 use crate::engine::feed::{BranchUpdate, Feed};
 use crate::engine::log_head::LogHead;
+use crate::engine::ranges::Ranges;
 use crate::engine::replica::{Role, RoleCell};
 use crate::engine::spilled_claims::SpilledClaims;
 use crate::error::{Attempt, EngineError, Stop};
@@ -207,7 +210,7 @@ pub struct Engine<V: Volume> {
     /// Pins the pages that operations outside transactions have requested, so that they are still cached at the retry.
     pins: Mutex<Pins>,
     /// The reserved but unused auto-increment values.
-    pub(crate) sequences: Sequences,
+    pub(crate) sequences: Mutex<Ranges>,
 }
 
 impl<V: Volume> Engine<V> {
@@ -291,7 +294,7 @@ impl<V: Volume> Engine<V> {
         let pool = Arc::new(pool.with_idle_limit(config.idle_page_us));
         Ok(Engine {
             pins: Mutex::new(Pins::new(pool.clone())),
-            sequences: Sequences::default(),
+            sequences: Mutex::default(),
             pool,
             system: System::new(geometry)?,
             volume,

@@ -45,26 +45,13 @@ impl<V: Volume> Engine<V> {
                 CatalogChange::Defined(stored) => self.note_defined(&table(stored)?),
                 CatalogChange::Altered(was, stored) => self.note_altered(*was, &table(stored)?),
                 CatalogChange::Dropped(id) => self.note_dropped(*id, lsn),
-                CatalogChange::Loaded(id) => {
-                    conflicts.note_load(*id, lsn);
-                    // Discard this follower's auto-increment range, because the loaded rows may have used values from
-                    // it.
-                    self.sequences.lock().remove(id);
-                }
+                CatalogChange::Loaded(id) => conflicts.note_load(*id, lsn),
             }
         }
         conflicts.note(&update.keys, lsn);
         conflicts.trim(oldest);
-        for (id, number) in update.auto_values {
-            self.advance_within_reserved_range(id, number);
-        }
-        if let Some((by, tables)) = update.unlisted_auto_values
-            && self.remote_locks().is_none_or(|own| own.follower != by)
-        {
-            update.reset_counters.extend(tables);
-        }
         for id in &update.reset_counters {
-            self.sequences.lock().remove(id);
+            self.sequences.lock().note_reset(*id, lsn);
         }
         if let Some(writer) = update.writer {
             conflicts.note_writer(update.numbered, writer);

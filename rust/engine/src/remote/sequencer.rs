@@ -309,12 +309,10 @@ impl<V: Volume> Engine<V> {
             }
         }
         let listed = if set.is_spilled { 0 } else { txn.changes() };
-        let (mut keys, mut auto_values) = (Vec::with_capacity(listed), Vec::new());
-        for table in txn.writes.tables().filter(|_| !set.is_spilled) {
-            let needs_locks = !txn.has_drafted(table);
-            for (key, write) in txn.writes.of(table.id) {
-                keys.extend(needs_locks.then(|| key_hash(table.id, key)));
-                auto_values.extend(auto_value_of(table, write).map(|number| (table.id, number)));
+        let mut keys = Vec::with_capacity(listed);
+        for table in txn.writes.tables() {
+            if !set.is_spilled && !txn.has_drafted(table) {
+                keys.extend((txn.writes.of(table.id)).map(|(key, _)| key_hash(table.id, key)));
             }
         }
         let is_own = set.txn.follower() == guest.follower;
@@ -333,14 +331,12 @@ impl<V: Volume> Engine<V> {
         txn.forwarded = Some(Box::new(Forwarded {
             validated: set.validated,
             read_tables: set.read_tables.iter().copied().collect(),
-            spilled_by: set.is_spilled.then_some(guest.follower),
             keys,
             ranges: ranges
                 .map(|(tree, low, high)| (*tree, bound(low), bound(high)))
                 .collect(),
             identity: id.token(),
             writer: guest.name.clone(),
-            auto_values,
         }));
         Ok(Ok(Received {
             txn,
@@ -477,22 +473,5 @@ impl<V: Volume> Engine<V> {
         let last = self.token_status(&id.token())?;
         inject_bug!(EarlierCommitCounts => return Ok(last));
         Ok(last.filter(|commit| commit.time_us > id.after_us))
-    }
-}
-
-/// The auto-increment value that a write gives its row.
-fn auto_value_of(table: &Table, write: &Write) -> Option<i64> {
-    let auto = table.auto?;
-    let value = match write {
-        Write::Put { row, .. } => match row {
-            Row::Inline(row) => return table.auto_value_in_row(row),
-            Row::Overflowing { values, .. } => values.get(usize::from(auto))?,
-        },
-        Write::Update { changes, .. } => &changes.iter().find(|(column, _)| *column == auto)?.1,
-        Write::Delete => return None,
-    };
-    match value {
-        Value::Int(number) => Some(*number),
-        _ => None,
     }
 }

@@ -474,8 +474,6 @@ pub(crate) struct Forwarded {
     pub validated: Lsn,
     /// The tables that a serializable transaction has read.
     pub read_tables: Vec<ObjectId>,
-    /// The follower's id, if the transaction is spilled. `keys` and `auto_values` then omit its rows.
-    pub spilled_by: Option<u32>,
     /// The sorted hashes of the keys that the transaction wrote and, at SERIALIZABLE, read.
     pub keys: Vec<u64>,
     pub ranges: Vec<(ObjectId, Option<KeyBuf>, Option<KeyBuf>)>,
@@ -483,6 +481,4 @@ pub(crate) struct Forwarded {
     /// whether the commit happened [17].
     pub identity: String,
     pub writer: String,
-    /// The auto-increment values of its rows, by table.
-    pub auto_values: Vec<(ObjectId, i64)>,
 }

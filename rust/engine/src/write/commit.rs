@@ -246,11 +246,11 @@ impl<V: Volume> Engine<V> {
             self.note_published(published, lsn);
             skip_if_bug!(ConflictNotNoted, conflicts.note(&keys, lsn));
             conflicts.trim(oldest);
-            self.feed.note_keys(keys, &txn.writes, forwarded);
+            self.feed.note_keys(keys, forwarded);
             reset_counters
                 .iter()
                 .chain(&published.restarted)
-                .for_each(|id| self.invalidate_reserved_ranges(*id, lsn));
+                .for_each(|id| self.invalidate_reserved_ranges(*id));
         };
         Ok(self.mutate(concurrency, now_us, make, note)?.1)
     }

@@ -16,6 +16,7 @@ use aurora_page::{
 use aurora_proto::Volume;
 
 use crate::catalog::STATE_LIVE;
+use crate::catalog::numbering::Numbering;
 use crate::catalog::reclaim::first_named;
 use crate::catalog::spec::TableSpec;
 use crate::engine::Engine;
@@ -87,7 +88,8 @@ impl<V: Volume> Engine<V> {
     pub fn next_transaction_number(&self, now_us: i64) -> Attempt<Option<i64>> {
         match self.table(TRANSACTION_COUNTER, self.published())? {
             Some(counter) => {
-                let number = self.next_auto_value(&counter, i64::MAX, now_us)?;
+                let numbering = &mut Numbering::default();
+                let number = self.next_auto_value(&counter, i64::MAX, numbering, now_us)?;
                 Ok(Some(number.unwrap_or(i64::MAX)))
             }
             None => Ok(None),

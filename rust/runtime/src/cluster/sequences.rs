@@ -1,9 +1,8 @@
-//! Returns unused auto-increment values to their sequences, so that a clean close leaves no gap.
+//! Serves auto-increment values to members, and returns unused ones, so that a clean close leaves no gap.
 
 use std::time::{Duration, Instant};
 
-use aurora_engine::UnusedAutoValues;
-use aurora_page::Lsn;
+use aurora_engine::{AutoValueRequest, Drawn, Numbering};
 
 use crate::cluster::{Cluster, Parts};
 use crate::error::Result;
@@ -19,39 +18,40 @@ pub(crate) fn sequence_call_deadline() -> impl Fn() -> bool {
 }
 
 impl Cluster {
-    /// Gives unused auto-increment values, which the writer or a member had reserved, back to their sequences. Returns
-    /// the LSN of the commit that records this.
+    /// Gives back the auto-increment values that a statement has not used, even if the statement was interrupted.
     ///
     /// # Errors
     /// Any error that prevents a write. The values are then never used, which leaves a gap.
-    pub fn reclaim_unused_auto_values(&self, unused: &UnusedAutoValues) -> Result<Lsn> {
+    pub fn end_numbering(&self, numbering: &mut Numbering) -> Result<()> {
         self.check_writable()?;
-        self.parts()
-            .reclaim_unused_auto_values(unused, &sequence_call_deadline())
+        self.run(&sequence_call_deadline(), |engine| {
+            engine.end_numbering(numbering, wall_us())
+        })
+    }
+
+    /// Answers a member's request.
+    pub(crate) fn serve_auto_values(
+        &self,
+        request: &AutoValueRequest,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Option<Drawn>> {
+        self.check_writable()?;
+        self.run(interrupt, |engine| {
+            engine.serve_auto_values(request, wall_us())
+        })
     }
 }
 
 impl Parts {
-    fn reclaim_unused_auto_values(
-        &self,
-        unused: &UnusedAutoValues,
-        is_late: &dyn Fn() -> bool,
-    ) -> Result<Lsn> {
-        let commit = self.instances.run(is_late, |engine| {
-            engine.reclaim_unused_auto_values(unused, wall_us())
-        })?;
-        Ok(commit.map_or(Lsn::NONE, |commit| commit.lsn))
-    }
-
     /// Commits the next unused value of each sequence at the close. If that fails, the next writer skips the reserved
     /// values.
     pub(super) fn return_unused_auto_values(&self) {
         let is_late = sequence_call_deadline();
         if self.volume.failure().is_none()
-            && let Some(unused) = self.instances.writer().release_reserved_ranges()
-            && let Ok(lsn) = self.reclaim_unused_auto_values(&unused, &is_late)
+            && let Ok(Some(commit)) =
+                (self.instances).run(&is_late, |engine| engine.release_reserved_ranges(wall_us()))
         {
-            let _ = self.volume.wait(lsn, &is_late);
+            let _ = self.volume.wait(commit.lsn, &is_late);
         }
     }
 }

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use rustix::mm::{MapFlags, ProtFlags, mmap, munmap};
 
+use aurora_engine::SHARED_RANGE_WORDS;
 use aurora_fork::ClosedInFork;
 
 use crate::util::clock::micros;
@@ -22,7 +23,7 @@ use crate::util::clock::micros;
 /// The file's name in the cluster's directory.
 pub(crate) const MEMBERS_FILE: &str = "members";
 
-const WORDS: usize = 512;
+const WORDS: usize = RANGES + SHARED_RANGE_WORDS;
 const BYTES: usize = WORDS * size_of::<u64>();
 
 /// The index of the feed position: a counter that the owner increments before it acknowledges a commit [18].
@@ -34,6 +35,8 @@ const LEASE: usize = 2;
 /// The index of the first word of the zero-terminated list of members that held transaction locks when the last owner
 /// handed over.
 const HOLDERS: usize = 3;
+/// The index of the first word of the shared auto-increment ranges.
+const RANGES: usize = 512;
 
 /// The mapped and locked file.
 pub(crate) struct MembersFile {
@@ -52,10 +55,11 @@ impl MembersFile {
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(create).mode(0o600);
         let file = options.open(dir.join(MEMBERS_FILE))?;
-        if file.metadata()?.len() < BYTES as u64 {
+        let length = file.metadata()?.len();
+        if length < BYTES as u64 {
             // Write zeros instead of extending the file sparsely, so that a full disk fails here and not on a later
             // store to the mapping.
-            file.write_all_at(&[0; BYTES], 0)?;
+            file.write_all_at(&vec![0; BYTES - length as usize], length)?;
         }
         // Lock a separately opened descriptor. A forked child inherits the mapping, which would keep the mapped file
         // and its lock alive.
@@ -87,6 +91,12 @@ impl MembersFile {
             .wrapping_add(1)
     }
 
+    /// The words from which the members take auto-increment values.
+    #[inline]
+    pub(crate) fn range_words(&self) -> &[AtomicU64] {
+        &self.words()[RANGES..]
+    }
+
     /// Allocates an id for a new member.
     pub(crate) fn next_member(&self) -> u32 {
         member_id_for(self.words()[MEMBERS].fetch_add(1, Ordering::AcqRel))
@@ -102,7 +112,11 @@ impl MembersFile {
     pub(crate) fn swap_holders(&self, holders: &[u32]) -> Vec<u32> {
         let new = holders.iter().copied().chain(std::iter::repeat(0));
         let swap = |(word, new): (&AtomicU64, u32)| word.swap(new.into(), Ordering::AcqRel) as u32;
-        let mut old: Vec<u32> = self.words()[HOLDERS..].iter().zip(new).map(swap).collect();
+        let mut old: Vec<u32> = self.words()[HOLDERS..RANGES]
+            .iter()
+            .zip(new)
+            .map(swap)
+            .collect();
         old.retain(|member| *member != 0);
         old
     }

@@ -2,8 +2,8 @@
 //! the cluster through it (the *members*). The *feed* is the owner's stream of changes to the members.
 
 use aurora_engine::{
-    Admission, Commit, CommitRequest, HeldLocks, LockReply, LockRequest, OldestReadPoints,
-    UnusedAutoValues, Update,
+    Admission, AutoValueRequest, Commit, CommitRequest, HeldLocks, LockReply, LockRequest,
+    OldestReadPoints, Update,
 };
 use aurora_page::{Geometry, Lsn, ObjectId, PageId, VolumeId};
 use serde::{Deserialize, Serialize};
@@ -139,16 +139,9 @@ pub(super) enum ToMember {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Call {
     /// Reads the first page, and as many of the following ones as can be read.
-    Pages {
-        pages: Vec<PageId>,
-        at: Lsn,
-    },
-    /// Reserves a range of `count` auto-increment values for a table, none below `least`.
-    ReserveAutoValues {
-        table: ObjectId,
-        least: i64,
-        count: i64,
-    },
+    Pages { pages: Vec<PageId>, at: Lsn },
+    /// Draws or returns auto-increment values.
+    AutoValues(AutoValueRequest),
     /// Returns the placement of a distributed volume's copies.
     VolumeMap,
     /// Proposes leaves for repacking into column runs, because a query at this LSN had to read all of their columns.
@@ -160,23 +153,16 @@ pub(super) enum Call {
     /// Returns the names of the replicas among which a query can be split.
     Replicas,
     /// Asks the owner to relay a fragment of a query to the named replica. Returns the replica's result, if any.
-    RelayFragment {
-        replica: String,
-        request: Bytes,
-    },
+    RelayFragment { replica: String, request: Bytes },
     /// Delivers a replica's result for the query fragment with this ticket. `None` if the replica could not run it.
-    FragmentResult {
-        ticket: u64,
-        result: Option<Bytes>,
-    },
+    FragmentResult { ticket: u64, result: Option<Bytes> },
     /// An encoded operation that must run in the owner's process, such as DDL or a bulk load. The owner passes the
     /// bytes to the [`crate::Service`] callback that it was opened with. The member may then send further input, such
     /// as rows to load.
     Service(Bytes),
     /// A part of a query, for the storage nodes in the owner's process.
     Scan(ScanCall),
-    ReclaimAutoValues(UnusedAutoValues),
-    /// Returns a table's next auto-increment value, as the owner's process knows it, without reserving it.
+    /// Returns a table's next auto-increment value, without consuming it.
     PeekAutoValue(ObjectId),
 }
 

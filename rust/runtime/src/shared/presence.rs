@@ -1,7 +1,9 @@
 //! The counters that the owner of a shared cluster publishes through memory instead of messages: the position of its
-//! change stream (the feed) [18], and the allocator of member ids.
+//! change stream (the feed) [18], the allocator of member ids, and the ranges of auto-increment values.
 
 use std::sync::atomic::{AtomicU64, Ordering};
+
+use aurora_engine::SharedWords;
 
 use crate::io::members_file::{MembersFile, member_id_for};
 
@@ -16,7 +18,17 @@ pub(super) enum Presence {
         /// The counter for member ids. It starts at a random value to avoid collisions, because members keep the ids
         /// that earlier owners gave them.
         members: AtomicU64,
+        range_words: Box<[AtomicU64]>,
     },
+}
+
+impl SharedWords for Presence {
+    fn range_words(&self) -> &[AtomicU64] {
+        match self {
+            Presence::File(file) => file.range_words(),
+            Presence::Local { range_words, .. } => range_words,
+        }
+    }
 }
 
 impl Presence {

@@ -15,7 +15,9 @@ use aurora_page::Value;
 use crate::ddl::editor::SchemaEditor;
 use crate::ddl::fill::LOAD_ROWS_MIN;
 use crate::ddl::replace::with_proven_checks;
-use crate::ddl::table_builder::{LOAD_BYTES_MIN, TableBuilder, number, shows_numbers, weight};
+use crate::ddl::table_builder::{
+    ExplicitValues, LOAD_BYTES_MIN, RowNumbers, TableBuilder, shows_numbers, weight,
+};
 use crate::error::Result;
 use crate::step::Waiter;
 
@@ -28,7 +30,7 @@ const KEPT_BYTES_MAX: usize = 48 << 20;
 const BUDGET_PER_CHANGE: usize = 4096;
 const BUDGET_PER_BYTE: usize = 32;
 
-enum Method<'t, W> {
+enum Method<'t, W: Waiter> {
     /// There have been too few rows to choose one.
     Undecided,
     Inserts,
@@ -38,7 +40,7 @@ enum Method<'t, W> {
 }
 
 /// Rows for an existing table.
-pub struct Appender<'t, W> {
+pub struct Appender<'t, W: Waiter> {
     editor: SchemaEditor<'t, W>,
     table: Arc<Table>,
     method: Method<'t, W>,
@@ -46,8 +48,7 @@ pub struct Appender<'t, W> {
     rows: Vec<Vec<Value>>,
     bytes: usize,
     inserted: u64,
-    numbered: u64,
-    bulk_numbers: bool,
+    numbers: RowNumbers<'t, W>,
     blames_rows: bool,
 }
 
@@ -60,8 +61,7 @@ impl<'t, W: Waiter> Appender<'t, W> {
             rows: Vec::new(),
             bytes: 0,
             inserted: 0,
-            numbered: 0,
-            bulk_numbers: true,
+            numbers: RowNumbers::new(editor),
             blames_rows: false,
         }
     }
@@ -71,9 +71,9 @@ impl<'t, W: Waiter> Appender<'t, W> {
         self.blames_rows = true;
     }
 
-    /// Sets whether many rows reserve long ranges of auto-increment values, which a crash would skip.
-    pub fn set_bulk_numbers(&mut self, is_on: bool) {
-        self.bulk_numbers = is_on;
+    /// Sets what explicit auto-increment values do, and whether many rows reserve long ranges, which a crash would skip.
+    pub fn set_numbering(&mut self, explicit: ExplicitValues, is_bulk: bool) {
+        (self.numbers.explicit, self.numbers.is_bulk) = (explicit, is_bulk);
     }
 
     /// Whether the next `push` may write. Until then nothing changes for the transaction, so a query of it can supply
@@ -84,15 +84,7 @@ impl<'t, W: Waiter> Appender<'t, W> {
 
     /// Adds a row. A null in the auto-increment column asks for the next number.
     pub fn push(&mut self, mut row: Vec<Value>) -> Result<()> {
-        if !self.bulk_numbers {
-            self.numbered = 0;
-        }
-        number(
-            self.editor.txn.database(),
-            self.editor.waiter,
-            &self.table,
-            (&mut row, &mut self.numbered),
-        )?;
+        self.numbers.number(&self.table, &mut row)?;
         self.push_numbered(row)
     }
 
@@ -169,6 +161,7 @@ impl<'t, W: Waiter> Appender<'t, W> {
         let spec = with_proven_checks(TableSpec::of(&self.table), &self.table);
         let lacks_checks = spec.checks.len() < self.table.definition.checks.len();
         let mut builder = TableBuilder::new(self.editor, &self.table.name, spec)?;
+        builder.numbers.explicit = ExplicitValues::Ignore;
         builder.tested_by = lacks_checks.then(|| self.table.clone());
         if self.is_in_key_order()? {
             builder.set_sort(Some(false));
@@ -233,6 +226,7 @@ impl<'t, W: Waiter> Appender<'t, W> {
 
     /// Writes the last rows, and checks the constraints that have waited for them.
     pub fn finish(mut self) -> Result<()> {
+        self.numbers.end();
         if let Method::Load(builder) = std::mem::replace(&mut self.method, Method::Inserts) {
             if self.lock_if_free()? {
                 return self.replace_table(*builder);

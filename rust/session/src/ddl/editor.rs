@@ -262,7 +262,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
     }
 
     pub(super) fn next_auto_value(self, table: &Table) -> Result<i64> {
-        self.step(|engine, _| engine.peek_auto_value(table))
+        Ok(self.txn.database().peek_counter(self.waiter, table)?.0)
     }
 
     /// Checks all rows against a check or NOT NULL, or against a foreign key that the table has.

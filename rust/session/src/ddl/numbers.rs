@@ -1,6 +1,6 @@
 //! Reads and sets auto-increment counters, and keeps what they have reserved short.
 
-use aurora_engine::{CounterState, Table};
+use aurora_engine::{CounterState, Numbering, Table};
 use aurora_page::ObjectId;
 
 use crate::backend::Backend;
@@ -10,20 +10,25 @@ use crate::error::Result;
 use crate::step::Waiter;
 
 impl Database {
-    /// The state of a table's counter. A replica asks the writer, because its own pages show the reserved numbers as
-    /// given.
+    /// The state of a table's counter.
     pub fn counter_state(&self, waiter: impl Waiter, table: &Table) -> Result<CounterState> {
         if let Some(counter) = &table.draft_counter {
             return Ok(counter.get());
         }
-        let table = table.id;
-        let next = match self.cluster()?.member() {
-            Some(member) => waiter.block(|interrupt| member.peek_auto_value(table, interrupt))?,
-            None => self.step(waiter, |engine| {
-                engine.peek_auto_value_with_range(table, None)
-            })?,
-        };
-        self.step(waiter, |engine| engine.counter_state(table, next))
+        let (next, _) = self.peek_counter(waiter, table)?;
+        self.step(waiter, |engine| engine.counter_state(table.id, next))
+    }
+
+    /// The next number of a table's counter, and whether the writer has drawn from it since it was set. A member asks
+    /// the owner, because its own pages show the reserved numbers as given.
+    pub fn peek_counter(&self, waiter: impl Waiter, table: &Table) -> Result<(i64, bool)> {
+        if let Some(counter) = &table.draft_counter {
+            return Ok((counter.get().next, false));
+        }
+        match self.cluster()?.member() {
+            Some(member) => waiter.block(|interrupt| member.peek_counter(table.id, interrupt)),
+            None => self.step(waiter, |engine| engine.peek_counter(table.id)),
+        }
     }
 
     /// Sets the next number of a table's auto-increment column, which is at least 1. No rollback takes it back.
@@ -49,15 +54,15 @@ impl Database {
         self.confirm(waiter, commit)
     }
 
-    /// Shortens the range that a statement of many rows has reserved, also after an interrupt. A failure only skips
-    /// numbers.
-    pub fn return_surplus_numbers(&self, waiter: impl Waiter, table: ObjectId) {
-        if let Ok(backend) = self.cluster()
-            && let Some(unused) = backend.engine().release_surplus_values(table)
+    /// Returns the numbers that a statement has not used, also after an interrupt. A failure only skips numbers.
+    #[inline]
+    pub fn end_numbering(&self, waiter: impl Waiter, numbering: &mut Numbering) {
+        if numbering.has_surplus()
+            && let Ok(backend) = self.cluster()
         {
             let _ = waiter.block(|_| match backend {
-                Backend::Local(cluster, _) => cluster.reclaim_unused_auto_values(&unused),
-                Backend::Member(member) => member.reclaim_unused_auto_values(&unused),
+                Backend::Local(cluster, _) => cluster.end_numbering(numbering),
+                Backend::Member(member) => member.end_numbering(numbering),
             });
         }
     }

@@ -10,7 +10,7 @@ use aurora_engine::{CheckSpec, EngineError, NewConstraint, Table, TableSpec};
 use aurora_page::Value;
 
 use crate::ddl::editor::SchemaEditor;
-use crate::ddl::table_builder::TableBuilder;
+use crate::ddl::table_builder::{ExplicitValues, TableBuilder};
 use crate::error::{Error, Result};
 use crate::step::Waiter;
 
@@ -60,7 +60,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
     pub fn rewrite(
         self,
         name: &str,
-        (spec, first): (TableSpec, Option<i64>),
+        (spec, first, explicit): (TableSpec, Option<i64>, ExplicitValues),
         kept: &[u16],
         is_repeatable: bool,
         mut convert: impl FnMut(Vec<Value>) -> Result<Vec<Value>>,
@@ -70,6 +70,7 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
             let mut builder =
                 TableBuilder::new(self, name, with_proven_checks(spec.clone(), &table))?;
             builder.set_sort(sort);
+            builder.numbers.explicit = explicit;
             builder.number_after(&table, first)?;
             self.copy_rows(&table, &mut builder, &mut convert)?;
             self.atomically(|| {

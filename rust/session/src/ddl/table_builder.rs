@@ -6,11 +6,10 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 use aurora_engine::{
-    CounterState, EncodedRows, EngineError, NewConstraint, Stop, Table, TableSpec,
+    CounterState, EncodedRows, EngineError, NewConstraint, Numbering, Stop, Table, TableSpec,
 };
 use aurora_page::Value;
 
-use crate::database::Database;
 use crate::ddl::editor::SchemaEditor;
 use crate::ddl::fill::{Fill, LOAD_ROWS_MIN, about};
 use crate::error::Result;
@@ -41,26 +40,66 @@ pub(super) fn shows_numbers(table: &Table) -> bool {
     (table.auto).is_some_and(|auto| table.declaration(auto.into()).is_none_or(|of| !of.hidden))
 }
 
-/// Numbers a row that follows `earlier` others, and counts it.
-pub(super) fn number(
-    db: &Database,
-    waiter: impl Waiter,
-    table: &Table,
-    (row, earlier): (&mut [Value], &mut u64),
-) -> Result<()> {
-    if table.auto.is_none() {
-        return Ok(());
+/// What a row's own value in an auto-increment column does to the counter.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ExplicitValues {
+    /// The counter moves past it, as in MySQL and the Python API.
+    Advance,
+    /// Nothing, as in PostgreSQL. The numbers of a hidden column still advance it.
+    Ignore,
+}
+
+/// Numbers the rows of one statement. Dropping it returns the numbers that are left.
+pub(super) struct RowNumbers<'t, W: Waiter> {
+    editor: SchemaEditor<'t, W>,
+    numbering: Numbering,
+    pub explicit: ExplicitValues,
+    /// Whether many rows reserve long ranges.
+    pub is_bulk: bool,
+}
+
+impl<'t, W: Waiter> RowNumbers<'t, W> {
+    pub fn new(editor: SchemaEditor<'t, W>) -> RowNumbers<'t, W> {
+        RowNumbers {
+            editor,
+            numbering: Numbering::default(),
+            explicit: ExplicitValues::Advance,
+            is_bulk: true,
+        }
     }
-    let now_us = db.cluster()?.now_us();
-    db.step(waiter, |engine| {
-        engine.assign_auto_increment_in_batch(table, row, *earlier, now_us)
-    })?;
-    *earlier += if shows_numbers(table) {
-        1
-    } else {
-        HIDDEN_ROW_WEIGHT
-    };
-    Ok(())
+
+    /// Numbers a row. Returns its number, if the counter is now past that.
+    pub fn number(&mut self, table: &Table, row: &mut [Value]) -> Result<Option<i64>> {
+        let Some(auto) = table.auto.map(usize::from) else {
+            return Ok(None);
+        };
+        let is_shown = shows_numbers(table);
+        if is_shown && self.explicit == ExplicitValues::Ignore && !row[auto].is_null() {
+            return Ok(None);
+        }
+        let db = self.editor.txn.database();
+        let now_us = db.cluster()?.now_us();
+        db.step(self.editor.waiter, |engine| {
+            engine.number_row(table, row, &mut self.numbering, now_us)
+        })?;
+        if self.is_bulk {
+            (self.numbering).count_rows(if is_shown { 1 } else { HIDDEN_ROW_WEIGHT });
+        }
+        Ok(match row[auto] {
+            Value::Int(number) => Some(number),
+            _ => None,
+        })
+    }
+
+    pub fn end(&mut self) {
+        (self.editor.txn.database()).end_numbering(self.editor.waiter, &mut self.numbering);
+    }
+}
+
+impl<W: Waiter> Drop for RowNumbers<'_, W> {
+    fn drop(&mut self) {
+        self.end();
+    }
 }
 
 impl<W: Waiter> SchemaEditor<'_, W> {
@@ -134,7 +173,7 @@ impl<W: Waiter> SchemaEditor<'_, W> {
 }
 
 /// A table with its rows, which takes the place of any that has its name.
-pub struct TableBuilder<'t, W> {
+pub struct TableBuilder<'t, W: Waiter> {
     editor: SchemaEditor<'t, W>,
     name: String,
     spec: TableSpec,
@@ -142,8 +181,8 @@ pub struct TableBuilder<'t, W> {
     encoded: EncodedRows,
     rows: Vec<Vec<Value>>,
     bytes: usize,
-    numbered: u64,
-    /// Above all auto-increment values of its rows.
+    pub(super) numbers: RowNumbers<'t, W>,
+    /// The value with which its counter continues.
     next_auto_value: Cell<i64>,
     /// The table whose numbers it continues.
     continued: Option<Arc<Table>>,
@@ -166,7 +205,7 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
             encoded: EncodedRows::default(),
             rows: Vec::new(),
             bytes: 0,
-            numbered: 0,
+            numbers: RowNumbers::new(editor),
             next_auto_value: Cell::new(1),
             continued: None,
             tested_by: None,
@@ -211,14 +250,11 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
 
     /// Adds a row. A null in the auto-increment column asks for the next number.
     pub fn push(&mut self, mut row: Vec<Value>) -> Result<()> {
-        let (db, scratch) = (self.editor.txn.database(), &self.fill.scratch);
-        number(
-            db,
-            self.editor.waiter,
-            scratch,
-            (&mut row, &mut self.numbered),
-        )
-        .map_err(|error| about(&self.name, error))?;
+        let number = self.numbers.number(&self.fill.scratch, &mut row);
+        if let Some(number) = number.map_err(|error| about(&self.name, error))? {
+            self.next_auto_value
+                .update(|next| next.max(number.saturating_add(1)));
+        }
         self.push_numbered(row)
     }
 
@@ -234,10 +270,6 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
                 return Err(EngineError::LoadRow { row, source }.into());
             }
             self.tested_rows += 1;
-        }
-        if let Some(Value::Int(number)) = scratch.auto.and_then(|auto| row.get(usize::from(auto))) {
-            self.next_auto_value
-                .update(|next| next.max(number.saturating_add(1)));
         }
         self.bytes += weight(&row);
         self.rows.push(row);
@@ -303,18 +335,19 @@ impl<'t, W: Waiter> TableBuilder<'t, W> {
         }
         let scratch = self.fill.finish()?;
         let db = self.editor.txn.database();
-        if is_numbered && db.is_member() {
-            // A member gives up its reserved numbers at a load, and would skip them.
-            db.restart_numbers(self.editor.waiter, scratch.id, self.next_auto_value.get())?;
+        self.numbers.end();
+        let next = self.next_auto_value.get();
+        if is_numbered {
+            // The load has moved the counter past all of its values.
+            db.restart_numbers(self.editor.waiter, scratch.id, next)?;
         }
-        db.return_surplus_numbers(self.editor.waiter, scratch.id);
         let (name, references) = (&self.name, &self.spec.references);
         let mut table = self
             .editor
             .step(|engine, txn| engine.adopt_table(txn, name, &scratch.name, references))?;
         if let Some(replaced) = &self.continued {
-            table =
-                (self.editor).step(|engine, txn| engine.continue_counter(txn, name, replaced))?;
+            table = (self.editor)
+                .step(|engine, txn| engine.continue_counter(txn, name, replaced, next))?;
         }
         for index in table.exclusions() {
             self.editor.check_exclusion(&table, index)?;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{Attempt, EngineError, Index, LockWaitPolicy, RowView, Table, Txn};
+use aurora_engine::{Attempt, EngineError, Index, LockWaitPolicy, Numbering, RowView, Table, Txn};
 use aurora_page::{KeyBuf, Lsn, Value};
 use aurora_scan::expr::BoundExpr;
 
@@ -21,12 +21,13 @@ pub(super) fn auto_increment(
     engine: &Engine,
     table: &Table,
     row: &mut [Value],
+    numbering: &mut Numbering,
 ) -> Tried<Option<i64>> {
     let Some(auto) = table.auto.map(usize::from) else {
         return Ok(None);
     };
     let was_null = row.get(auto) == Some(&Value::Null);
-    engine.assign_auto_increment(table, row, db.cluster()?.now_us())?;
+    engine.number_row(table, row, numbering, db.cluster()?.now_us())?;
     Ok(match row.get(auto) {
         Some(Value::Int(number)) if was_null => Some(*number),
         _ => None,
@@ -62,6 +63,7 @@ pub struct Insert {
     row: Vec<Value>,
     /// Set by the attempt that got past auto-increment.
     generated: Option<Option<i64>>,
+    numbering: Numbering,
 }
 
 impl Insert {
@@ -71,6 +73,7 @@ impl Insert {
             table,
             row,
             generated: None,
+            numbering: Numbering::default(),
         }
     }
 
@@ -85,7 +88,13 @@ impl Statement for Insert {
 
     fn attempt(&mut self, db: &Database, engine: &Engine, txn: &mut Txn) -> Tried<Option<i64>> {
         if self.generated.is_none() {
-            self.generated = Some(auto_increment(db, engine, &self.table, &mut self.row)?);
+            self.generated = Some(auto_increment(
+                db,
+                engine,
+                &self.table,
+                &mut self.row,
+                &mut self.numbering,
+            )?);
         }
         engine.insert(txn, &self.table, self.row.clone())?;
         Ok(self.generated.flatten())
@@ -98,6 +107,7 @@ pub struct Upsert {
     row: Vec<Value>,
     kept: Vec<u16>,
     row_ids: Option<Box<RowIds>>,
+    numbering: Numbering,
     long: LongValues,
 }
 
@@ -109,6 +119,7 @@ impl Upsert {
             row,
             kept: Vec::new(),
             row_ids: None,
+            numbering: Numbering::default(),
             long: LongValues::default(),
         }
     }
@@ -129,7 +140,7 @@ impl Statement for Upsert {
     type Output = ();
 
     fn attempt(&mut self, db: &Database, engine: &Engine, txn: &mut Txn) -> Tried<()> {
-        let number = auto_increment(db, engine, &self.table, &mut self.row)?;
+        let number = auto_increment(db, engine, &self.table, &mut self.row, &mut self.numbering)?;
         if let Some(row_ids) = &mut self.row_ids {
             row_ids.assign(engine, txn, &self.table, &mut self.row, number.is_some())?;
         }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{EngineError, Index, NewRows, QueuedRows, Stop, Table, Txn};
+use aurora_engine::{EngineError, Index, NewRows, Numbering, QueuedRows, Stop, Table, Txn};
 use aurora_page::Value;
 
 use crate::database::Database;
@@ -25,6 +25,7 @@ pub struct WriteMany {
     long: LongValues,
     upsert: bool,
     row_ids: Option<Box<RowIds>>,
+    numbering: Numbering,
     /// The number of rows in the batches that are written.
     written: usize,
 }
@@ -40,6 +41,7 @@ impl WriteMany {
             incomplete_bytes: 0,
             upsert,
             row_ids: None,
+            numbering: Numbering::default(),
             written: 0,
         }
     }
@@ -107,6 +109,7 @@ impl Statement for WriteMany {
         if self.upsert && self.writes_in_steps() {
             txn.postpone_unique_checks();
         }
+        (self.numbering).expect_rows(self.written + self.rows.len() + self.incomplete.len());
         while !self.incomplete.has_filled(&self.rows)
             && let Some((values, kept)) = self.incomplete.front().map_err(Stop::from)?
         {
@@ -115,7 +118,7 @@ impl Statement for WriteMany {
                 let source = Box::new(error);
                 Stop::from(EngineError::LoadRow { row, source })
             };
-            let number = auto_increment(db, engine, &self.table, values)?;
+            let number = auto_increment(db, engine, &self.table, values, &mut self.numbering)?;
             if let Some(row_ids) = &mut self.row_ids {
                 match row_ids.assign(engine, txn, &self.table, values, number.is_some()) {
                     Err(Stop::Failed(error)) if !row_ids.is_searching() => {
@@ -134,6 +137,9 @@ impl Statement for WriteMany {
                 .map_err(Stop::from)?
                 .unwrap_or_default();
             self.rows.push(values).map_err(at_row)?;
+        }
+        if self.incomplete.is_empty() && self.numbering.has_surplus() {
+            engine.end_numbering(&mut self.numbering, db.cluster()?.now_us())?;
         }
         let count = self.rows.len();
         let written = match self.upsert {

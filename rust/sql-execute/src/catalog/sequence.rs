@@ -137,7 +137,7 @@ impl Sequence {
         }
     }
 
-    /// How many values a process reserves. It must not use up or wrap a short sequence for the others.
+    /// How many values are reserved at a time. A crash skips them, which must not use up or wrap a short sequence.
     pub fn reserved_at_once(&self) -> i64 {
         let (first, last) = self.ends();
         ((last - first) / self.step() / 100_000)

@@ -1,12 +1,12 @@
 //! What the operators and expressions of a running statement share.
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::ops::Deref;
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use aurora_datum::{Datum, Error, Result, SqlState, Type, Warnings};
-use aurora_engine::{Attempt, RowView, Table, Txn};
+use aurora_engine::{Attempt, Numbering, RowView, Table, Txn};
 use aurora_page::{Lsn, ValueRef};
 use aurora_session::{Engine, LongValues, Transaction};
 use parking_lot::Mutex;
@@ -125,6 +125,7 @@ pub(super) struct Caches<'p> {
     /// The rows that have failed conditions. [`Env::counting`] assigns them to operators.
     pub removed: u64,
     pub catalog: CatalogCaches,
+    pub numbering: RefCell<Numbering>,
     pub compound: Compound<'p>,
     pub trigger_events: Option<Box<Events>>,
     /// Set while the transaction is held in the statement's view.
@@ -182,8 +183,6 @@ pub(super) struct Env<'a, 'p> {
     pub slots: &'a mut [Datum],
     pub caches: &'a mut Caches<'p>,
     pub waiter: Timed<'a>,
-    /// The rows that have got their auto-increment value.
-    pub numbered: Cell<u64>,
     depth: u32,
 }
 
@@ -204,7 +203,6 @@ impl<'a, 'p> Env<'a, 'p> {
                 deadline,
                 lock_timeout: run.settings.lock_timeout,
             },
-            numbered: Cell::new(0),
             depth: 0,
         }
     }

@@ -342,12 +342,16 @@ pub fn evaluating<'e, T>(
     let run = run_without_tables(Vec::new(), context, within);
     let mut state = State::new(&run);
     state.slots.resize(slot_count, Datum::Null);
-    work(&mut |expr, row| {
+    let host: &dyn Host = within.map_or(&Thread, |(.., host)| host);
+    let result = work(&mut |expr, row| {
         state.slots[..row.len()].clone_from_slice(row);
-        state.enter(within.map_or(&Thread, |(.., host)| host), |env, _| {
-            env.value(expr)
-        })
-    })
+        state.enter_for_part(host, |env, _| env.value(expr))
+    });
+    if state.caches.numbering.get_mut().has_surplus() {
+        // A failure only skips numbers.
+        let _ = state.enter(host, |_, _| Ok(()));
+    }
+    result
 }
 
 fn run_without_tables(
@@ -418,10 +422,10 @@ impl<'p> State<'p> {
                 }
                 Action::Query(query) => query,
                 Action::Change(change) => {
-                    let changed = change::run(env, change);
-                    let count = changed.as_ref().ok().map(|(count, _)| *count);
-                    change::write::end_numbering(env, &change.target.table, count);
-                    let (count, returned) = changed?;
+                    if let Plan::Values { rows, .. } = &change.source.plan {
+                        env.caches.numbering.get_mut().expect_rows(rows.len());
+                    }
+                    let (count, returned) = change::run(env, change)?;
                     *output = Output::Stored(returned, 0);
                     return Ok(count);
                 }
@@ -447,6 +451,19 @@ impl<'p> State<'p> {
 
     /// Does work on the caller's thread, and on the statement's clock.
     fn enter<T>(
+        &mut self,
+        host: &dyn Host,
+        work: impl FnOnce(&mut Env<'_, 'p>, &mut Output<'p>) -> Result<T>,
+    ) -> Result<T> {
+        self.enter_for_part(host, |env, output| {
+            let result = work(env, output);
+            change::write::end_numbering(env);
+            result
+        })
+    }
+
+    /// As [`State::enter`], but keeps the numbers that it has drawn for the next part.
+    fn enter_for_part<T>(
         &mut self,
         host: &dyn Host,
         work: impl FnOnce(&mut Env<'_, 'p>, &mut Output<'p>) -> Result<T>,

@@ -207,7 +207,6 @@ impl Alteration<'_> {
     fn add_identity(&mut self, position: usize, always: bool, start: i64) -> Result<()> {
         let mut column = self.table.columns[position].clone();
         column.default = ColumnDefault::Auto { always };
-        // The rewrite also moves the counter past the stored values.
         self.rewrite(|rewrite| {
             rewrite.replace(position, column, None);
             rewrite.start_numbers(start);

@@ -304,14 +304,19 @@ pub(super) fn copy_rows(
             Ok(row)
         };
         let mut failure: Option<Error> = None;
-        let rewritten =
-            ddl.edit()
-                .rewrite(table.name(), (spec, start), &kept, is_repeatable, |old| {
-                    convert(old).map_err(|error| {
-                        failure = Some(error);
-                        aurora_runtime::Error::Interrupted.into()
-                    })
-                });
+        let explicit = ddl.settings.explicit_values();
+        let rewritten = ddl.edit().rewrite(
+            table.name(),
+            (spec, start, explicit),
+            &kept,
+            is_repeatable,
+            |old| {
+                convert(old).map_err(|error| {
+                    failure = Some(error);
+                    aurora_runtime::Error::Interrupted.into()
+                })
+            },
+        );
         let new = failure.map_or_else(|| rewritten.or_sql(), Err)?;
         let is_changed = |at: &usize| !kept.contains(&new.schema.columns()[*at].id);
         for check in &new.checks {

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use aurora_engine::Prefetch;
-use aurora_page::{Lsn, ObjectId, Page, PageId};
+use aurora_page::{Lsn, Page, PageId};
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -322,25 +322,6 @@ impl Core {
         let sent: Vec<Bytes> = self.ask(&call, interrupt)?;
         let opened: Result<_, _> = pages.iter().zip(sent).map(open).collect();
         opened.map(Fetched::Copied).map_err(Error::corrupt)
-    }
-
-    pub(super) fn reserve(
-        &self,
-        table: ObjectId,
-        (least, count): (i64, i64),
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<()> {
-        let branch = self.instance.branch();
-        let range = self.ask(
-            &Call::ReserveAutoValues {
-                table,
-                least,
-                count,
-            },
-            interrupt,
-        )?;
-        self.instance.install_reserved_range(branch, table, range);
-        Ok(())
     }
 
     /// Makes a call that is safe to retry, and returns its result.

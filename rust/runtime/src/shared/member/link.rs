@@ -448,7 +448,7 @@ impl Core {
             None => None,
         };
         self.position.store(0, Ordering::Release);
-        *self.members.write() = members;
+        self.set_presence(members);
         let mut commits = self.commits.lock();
         let switch = || self.switch(&start.history, start.at, start.durable);
         let (old, applied) = (
@@ -463,7 +463,6 @@ impl Core {
             false => self.instance.accept_writes(),
         }
         if let Some(owner) = &*self.owner.lock() {
-            owner.note_own_engine(&self.instance);
             self.instance.share_pages_with(&owner.cluster().engine());
         }
         let own_link = self
@@ -498,6 +497,12 @@ impl Core {
         Ok(())
     }
 
+    /// Sets the memory that this member shares with the owner.
+    pub(super) fn set_presence(&self, presence: Option<Arc<Presence>>) {
+        (self.instance).use_shared_ranges(presence.clone().map(|words| words as _));
+        *self.members.write() = presence;
+    }
+
     pub(super) fn link_down(&self) {
         self.commits.lock().link_down();
         self.instance.stop_sharing_pages();
@@ -508,7 +513,7 @@ impl Core {
         if self.owner_finder.locator.is_some() {
             // Drop the counter with which the owner publishes the feed's progress. It is in this process's memory, so
             // the next owner would not advance it.
-            *self.members.write() = None;
+            self.set_presence(None);
         }
         self.link.lock().is_up = false;
         self.channels.lock().clear();

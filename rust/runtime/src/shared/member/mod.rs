@@ -11,7 +11,7 @@
 //! | `wait` | waits for the feed, for durability and for locks |
 //! | `commit` | forwards commits, and wakes their callers |
 //! | `call` | calls to the owner, page fetches among them |
-//! | `auto_values` | returns reserved auto-increment values, and looks up the next one |
+//! | `auto_values` | draws auto-increment values from the owner, and looks up the next one |
 //! | `owner_scan`, `owner_rows` | queries that go to the storage nodes in the owner's process |
 //! | `ordered` | chooses where the leaves of an ordered scan come from |
 //! | `storage` | reads and queries that go straight to the nodes of a distributed cluster |
@@ -307,7 +307,6 @@ impl Member {
             return Ok(());
         };
         core.finish_commits();
-        self.return_unused_auto_values();
         core.closed.store(true, Ordering::Release);
         core.link_down();
         thread.thread().unpark();
@@ -317,7 +316,7 @@ impl Member {
         core.lock_waiters.close();
         let owner = core.owner.lock().take();
         let closed = owner.map_or(Ok(()), |owner| owner.close_unless(interrupt));
-        *core.members.write() = None;
+        core.set_presence(None);
         core.direct.iter().for_each(|it| it.client.disconnect());
         core.owner_finder.locator.iter().for_each(|it| it.stop());
         closed
@@ -402,14 +401,7 @@ impl Member {
         self.check_open()?;
         match stop {
             Stop::NeedPage { page, at } => self.core.fetch(page, at, interrupt),
-            Stop::NeedAutoValues {
-                table,
-                least,
-                count,
-            } => {
-                self.check_writable()?;
-                self.core.reserve(table, (least, count), interrupt)
-            }
+            Stop::NeedAutoValues(call) => self.call_for_auto_values(&call, interrupt),
             Stop::WaitLsn(lsn) => self.wait_durable(lsn, interrupt),
             Stop::WaitLock(wait) => self.wait_lock(&wait, Some(LOCK_TIMEOUT_DEFAULT), interrupt),
             Stop::Yield => crate::util::interrupt::check_interrupt(interrupt),

@@ -3,12 +3,12 @@
 use std::cell::{Cell, RefCell};
 use std::io;
 use std::net::Shutdown;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Weak};
 use std::time::Instant;
 
-use aurora_engine::{EngineError, NumberRange};
-use aurora_page::{Lsn, ObjectId, Page, PageId};
+use aurora_engine::EngineError;
+use aurora_page::{Lsn, Page, PageId};
 use aurora_proto::Volume;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -19,7 +19,6 @@ use crate::error::{Error, Result};
 use crate::shared::message::{Bytes, Call, Reply, ToMember, sendable};
 use crate::shared::owner::{Server, Stage};
 use crate::shared::socket::{Inbox, POLL, Socket, decode, frame_of, malformed};
-use crate::util::clock::wall_us;
 use crate::util::interrupt::Interrupt;
 
 /// The maximum number of pages that one call may request.
@@ -209,19 +208,11 @@ impl Server {
                     self.serve_scan(socket, call, &mut open_rows)?;
                     continue;
                 }
-                Call::ReserveAutoValues {
-                    table,
-                    least,
-                    count,
-                } => self
-                    .reserve_auto_values(table, (least, count))
-                    .and_then(|range| Bytes::of(&range)),
-                Call::ReclaimAutoValues(unused) => {
-                    (self.cluster.reclaim_unused_auto_values(&unused))
-                        .and_then(|lsn| Bytes::of(&lsn))
-                }
-                Call::PeekAutoValue(table) => self
-                    .peek_auto_value(table)
+                Call::AutoValues(request) => (self.cluster)
+                    .serve_auto_values(&request, &|| self.is_overdue())
+                    .and_then(|drawn| Bytes::of(&drawn)),
+                Call::PeekAutoValue(table) => (self.cluster)
+                    .run(&|| self.is_overdue(), |engine| engine.peek_counter(table))
                     .and_then(|next| Bytes::of(&next)),
                 Call::VolumeMap => {
                     let parts = self.cluster.parts();
@@ -280,27 +271,6 @@ impl Server {
             waits.set(waits.get() + 1);
             POLL * waits.get() > self.settings.lease() || self.stage() == Stage::Stopped
         }
-    }
-
-    fn peek_auto_value(&self, table: ObjectId) -> Result<i64> {
-        let own = self.own_engine.get().and_then(Weak::upgrade);
-        self.cluster.run(&|| self.is_overdue(), |engine| {
-            engine.peek_auto_value_with_range(
-                table,
-                own.as_ref().and_then(|own| own.reserved_range(table)),
-            )
-        })
-    }
-
-    fn reserve_auto_values(&self, table: ObjectId, wanted: (i64, i64)) -> Result<NumberRange> {
-        let (cluster, should_abort) = (&self.cluster, || self.is_overdue());
-        cluster.check_writable()?;
-        let range = cluster.run(&should_abort, |engine| {
-            engine.reserve_for_follower(table, wanted, wall_us())
-        })?;
-        // The member keeps the range across a failover, so the reservation must be durable first.
-        cluster.wait_durable(range.reserved(), &should_abort)?;
-        Ok(range)
     }
 
     /// Registers a running call, for which a hand-over will wait. Returns false, without registering it, if this owner

@@ -193,6 +193,10 @@ impl Feed {
 }
 
 impl Subscriber for Hub {
+    fn shared_words(&self) -> Option<Arc<dyn aurora_engine::SharedWords>> {
+        Some(self.presence.clone()?)
+    }
+
     fn start(&self, at: Lsn, branch: u64) {
         self.backoff.note_activity();
         let mut feed = self.lock();

@@ -18,18 +18,17 @@ use std::io;
 use std::net::Shutdown;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use aurora_engine::Engine;
+use aurora_engine::{Engine, SHARED_RANGE_WORDS};
 use aurora_proto::Volume;
 use aurora_redo::History;
 use parking_lot::Mutex;
 
 use crate::cluster::Cluster;
 use crate::error::{AtPath, Result};
-use crate::instance::Instance;
 use crate::instance::volume::InstanceVolume;
 use crate::io::members_file::{MembersFile, has_members};
 use crate::options::{MemberRole, OpenOptions};
@@ -82,8 +81,6 @@ struct Server {
     settings: Settings,
     /// The session id of the member in this process. A session id identifies a member across reconnections.
     own_session: u64,
-    /// The engine of that member, which has this process's auto-increment ranges.
-    own_engine: OnceLock<Weak<Instance>>,
     listener: Listener,
     /// Held while a member is being added or removed.
     admitting: Mutex<()>,
@@ -99,12 +96,6 @@ struct Server {
 }
 
 impl Owner {
-    pub(super) fn note_own_engine(&self, engine: &Arc<Instance>) {
-        self.server
-            .own_engine
-            .get_or_init(|| Arc::downgrade(engine));
-    }
-
     /// Lets readers attach to a cluster that this process opened exclusively. Returns `None` if the cluster is in
     /// memory or read-only, or its directory cannot hold a socket. The cluster still works in those cases.
     pub fn exclusive(cluster: &Cluster, service: Service) -> Option<Owner> {
@@ -137,6 +128,7 @@ impl Owner {
             let hub = hub_of(Presence::Local {
                 position: AtomicU64::new(0),
                 members: AtomicU64::new(salt >> 32),
+                range_words: (0..SHARED_RANGE_WORDS).map(|_| AtomicU64::new(0)).collect(),
             });
             // Infer a takeover from `create`, which is always off for a member that takes over.
             let is_successor = !options.create;
@@ -176,7 +168,6 @@ impl Owner {
             gate: Gate::new(holders.unwrap_or_default()),
             service,
             own_session,
-            own_engine: OnceLock::new(),
             listener,
             admitting: Mutex::default(),
             took_over: is_successor.then(Instant::now),

@@ -4,7 +4,7 @@ use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_page::Value;
 
 use super::Changer;
-use super::write::{assign_auto_increment, stored_value, with_failing_row};
+use super::write::{assign_auto_increment, end_numbering, stored_value, with_failing_row};
 use crate::catalog::{SqlColumn, SqlTable};
 use crate::client::Event;
 use crate::execute::env::Env;
@@ -91,7 +91,7 @@ pub(super) fn append<'p>(
         .transaction()?
         .schema(waiter)
         .append(table.table().clone());
-    rows.set_bulk_numbers(run.settings.bulk_numbers);
+    rows.set_numbering(run.settings.explicit_values(), run.settings.bulk_numbers);
     let (mut source, mut count) = (Node::new(run, &change.source.plan), 0);
     source.open(env)?;
     while !rows.writes_next() && source.next(env)? {
@@ -107,6 +107,8 @@ pub(super) fn append<'p>(
         waiter.finish(rows.push(row_of(env)?))?;
         count += 1;
     }
+    // A load copies the counter to a new table.
+    end_numbering(env);
     run.settings.count(table.table(), Event::Insert, count);
     waiter.finish(rows.finish()).map(|()| count)
 }

@@ -6,7 +6,6 @@
 use aurora_datum::Result;
 use rustc_hash::FxHashMap;
 
-use super::write::end_numbering;
 use super::{Changer, end_statement};
 use crate::execute::env::{Env, Run};
 use crate::execute::rows::restore;
@@ -106,9 +105,7 @@ fn run_part<'p>(
     if shares_table {
         changer.touched = Some(std::mem::take(&mut env.caches.compound.touched));
     }
-    let changed = changer.change_all(env, &mut rows, &first);
-    end_numbering(env, table, changed.is_ok().then_some(changer.count));
-    changed?;
+    changer.change_all(env, &mut rows, &first)?;
 
     if let Some(touched) = changer.touched.take().filter(|_| shares_table) {
         env.caches.compound.touched = touched;

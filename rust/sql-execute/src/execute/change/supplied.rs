@@ -3,7 +3,6 @@
 use aurora_datum::Result;
 use aurora_page::Value;
 
-use super::write::end_numbering;
 use super::{Changer, end_statement};
 use crate::execute::env::{Run, internal};
 use crate::execute::{Host, Inputs, RowsWritten, State};
@@ -33,7 +32,7 @@ pub fn insert_rows(
         changer.touched = None;
         changer.hold_partitions(env)?;
         changer.before_statement(env, &change.kind)?;
-        let supplied = supply(&mut |row| {
+        supply(&mut |row| {
             env.tick()?;
             for ((column, slot), value) in table.columns.iter().zip(slots).zip(&row) {
                 env.slots[*slot] = column.to_datum(value.as_ref())?;
@@ -44,9 +43,7 @@ pub fn insert_rows(
                 .map(usize::from)
                 .filter(|auto| row[*auto].is_null());
             changer.insert_from_slots(env, numbered, on_conflict.as_ref())
-        });
-        end_numbering(env, table, None);
-        supplied?;
+        })?;
         end_statement(env, std::slice::from_mut(&mut changer))?;
         let last = table
             .columns

@@ -3,9 +3,9 @@
 //! SQL checks foreign keys and deferrable unique indexes at the end of a statement, so each write postpones them.
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState};
-use aurora_engine::{ActionStep, Check, EngineError, SHORT_RANGE_ROWS_MAX, Stop, Txn};
+use aurora_engine::{ActionStep, Check, EngineError, Stop, Txn};
 use aurora_page::{KeyBuf, Value};
-use aurora_session::{Engine, LongValues, Waiter};
+use aurora_session::{Engine, ExplicitValues, LongValues, Waiter};
 
 use crate::catalog::{Authority, Guarded, SqlTable};
 use crate::client::{Counted, Event};
@@ -91,7 +91,7 @@ fn with_generated(table: &SqlTable, row: &[Datum]) -> Option<Vec<Datum>> {
     Some(row)
 }
 
-/// Fills in a null in the auto-increment column, or moves the sequence past its value.
+/// Fills in a null in the auto-increment column. In MySQL's dialect, another value moves the counter past it.
 pub(crate) fn assign_auto_increment(
     env: &Env<'_, '_>,
     table: &SqlTable,
@@ -100,32 +100,29 @@ pub(crate) fn assign_auto_increment(
     let Some(auto) = table.table().auto.map(usize::from) else {
         return Ok(());
     };
-    let is_asked = row[auto].is_null() && !table.columns[auto].hidden;
+    let (settings, is_shown) = (&env.run.settings, !table.columns[auto].hidden);
+    let is_asked = row[auto].is_null();
+    if !is_asked && is_shown && settings.explicit_values() == ExplicitValues::Ignore {
+        return Ok(());
+    }
     let now_us = env
         .waiter
         .finish(env.run.transaction()?.database().cluster())?
         .now_us();
-    let counted = u64::from(env.run.settings.bulk_numbers);
-    let earlier = env.numbered.replace(env.numbered.get() + counted);
-    env.step(|engine, _| {
-        engine.assign_auto_increment_in_batch(table.table(), row, earlier, now_us)
-    })?;
-    if let (true, Value::Int(number)) = (is_asked, &row[auto]) {
-        env.run
-            .settings
-            .note_value(table.table().stable_id().0, *number, true);
+    let numbering = &mut *env.caches.numbering.borrow_mut();
+    env.step(|engine, _| engine.number_row(table.table(), row, numbering, now_us))?;
+    numbering.count_rows(settings.bulk_numbers.into());
+    if let (true, Value::Int(number)) = (is_asked && is_shown, &row[auto]) {
+        settings.note_value(table.table().stable_id().0, *number, true);
     }
     Ok(())
 }
 
-/// Returns the numbers that a statement has reserved beyond its needs. One that has failed has no count of its `rows`.
+/// Returns the numbers that a statement has drawn or reserved beyond its needs.
 #[inline]
-pub(crate) fn end_numbering(env: &Env<'_, '_>, table: &SqlTable, rows: Option<u64>) {
-    if rows.is_none_or(|rows| rows.max(env.numbered.get()) > SHORT_RANGE_ROWS_MAX)
-        && let Ok(txn) = env.run.transaction()
-    {
-        txn.database()
-            .return_surplus_numbers(env.waiter, table.table().id);
+pub(crate) fn end_numbering(env: &Env<'_, '_>) {
+    if let Some(txn) = &env.run.txn {
+        (txn.database()).end_numbering(env.waiter, &mut env.caches.numbering.borrow_mut());
     }
 }
 

@@ -179,10 +179,7 @@ fn mysql_rows(
         database: given(0).map(call::text),
         name: given(1).map(call::text),
         among,
-        next_auto_value: &|table| {
-            txn.step(waiter, |engine, _| engine.peek_auto_value(table))
-                .or_sql()
-        },
+        next_auto_value: &|table| Ok(txn.database().peek_counter(waiter, table).or_sql()?.0),
     };
     system::mysql::rows_of(number, &listing, given(2))
 }

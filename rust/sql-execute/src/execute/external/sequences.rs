@@ -154,7 +154,7 @@ fn find(
     env.require_on_sequence(oid, any_of)?;
     let mut found = with_table(&env.catalog()?, &counter)?;
     if changes {
-        // Another process may have set the counter since the transaction began, which ends this one's range.
+        // Another process may have altered the sequence since the transaction began.
         env.waiter
             .finish(env.run.transaction()?.database().catch_up(env.waiter))?;
         if !env.run.transaction()?.options.read_only {
@@ -192,8 +192,9 @@ fn restart(env: &Env<'_, '_>, table: &Table, next: i64, is_called: bool) -> Resu
 fn next_auto_value(env: &Env<'_, '_>, sequence: Sequence, table: &Table) -> Result<Option<i64>> {
     let cluster = env.run.transaction()?.database().cluster().or_sql()?;
     let now_us = cluster.now_us();
-    let take =
-        || env.step(|engine, _| engine.next_auto_value(table, sequence.reserved_at_once(), now_us));
+    let numbering = &mut *env.caches.numbering.borrow_mut();
+    let count = sequence.reserved_at_once();
+    let mut take = || env.step(|engine, _| engine.next_auto_value(table, count, numbering, now_us));
     let Some(session) = env
         .run
         .settings
@@ -215,7 +216,8 @@ fn next_auto_value(env: &Env<'_, '_>, sequence: Sequence, table: &Table) -> Resu
     let mut wanted = value.map_or(0, |value| sequence.cached_after(value));
     while wanted > 0 {
         env.check_interrupt()?;
-        let run = env.step(|engine, _| engine.next_auto_values(table, wanted, now_us))?;
+        let run =
+            env.step(|engine, _| engine.next_auto_values(table, wanted, numbering, now_us))?;
         if run.is_empty() {
             break;
         }

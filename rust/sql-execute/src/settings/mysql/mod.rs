@@ -131,6 +131,14 @@ impl Settings {
         self.path.dialect == Dialect::MySql
     }
 
+    /// What a row's own value in an auto-increment column does to the counter.
+    pub fn explicit_values(&self) -> aurora_session::ExplicitValues {
+        match self.is_mysql() {
+            true => aurora_session::ExplicitValues::Advance,
+            false => aurora_session::ExplicitValues::Ignore,
+        }
+    }
+
     /// Adds a warning to those of `SHOW WARNINGS`.
     pub fn warn(&self, number: u16, message: impl Into<String>) {
         self.diagnose("Warning", number, message.into());

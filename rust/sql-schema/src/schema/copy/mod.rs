@@ -136,12 +136,10 @@ impl Ddl<'_> {
                 self.hold_partitions(table.table())?;
                 let copy =
                     || self.copy_from(&table, columns, end, &options, clauses.condition.as_ref());
-                let copied = match self.settings.checks_foreign_keys() {
+                match self.settings.checks_foreign_keys() {
                     true => copy(),
                     false => ignoring_foreign_keys(self.txn, self.waiter, copy),
-                };
-                (self.db()).return_surplus_numbers(self.waiter, table.table().id);
-                copied
+                }
             }
         }
     }
@@ -310,7 +308,7 @@ impl Ddl<'_> {
         };
         let (mut rows, mut has_ended) = (self.edit().append(table.table().clone()), false);
         rows.blame_rows();
-        rows.set_bulk_numbers(self.settings.bulk_numbers);
+        rows.set_numbering(self.settings.explicit_values(), self.settings.bulk_numbers);
         let read = match is_direct {
             true => read(&mut |row| rows.push(row).or_sql()).map(|()| None),
             false => self

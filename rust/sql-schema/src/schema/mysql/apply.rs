@@ -176,7 +176,11 @@ impl Ddl<'_> {
     }
 
     fn next_auto_value(&self, table: &SqlTable) -> Result<i64> {
-        self.step(|engine, _| engine.peek_auto_value(table.table()))
+        Ok(self
+            .db()
+            .peek_counter(self.waiter, table.table())
+            .or_sql()?
+            .0)
     }
 
     fn change_rows(&self, mut design: Design, members: Members, start: Option<i64>) -> Result<()> {

@@ -1,8 +1,7 @@
 //! CREATE SEQUENCE and ALTER SEQUENCE, and the sequences of serial and identity columns.
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Alter, CounterState, Table, Txn};
-use aurora_session::Engine;
+use aurora_engine::{Alter, CounterState, Table};
 
 use super::find::Found;
 use crate::catalog::{
@@ -107,13 +106,12 @@ impl Ddl<'_> {
         );
         if new != old || options.restart.is_some() {
             let table = self.lock(&counter)?;
-            let read = |engine: &Engine, _: &mut Txn| {
-                let has_counted = engine.reserved_range(table.table().id).is_some();
-                (engine.peek_auto_value(table.table()))
-                    .and_then(|next| engine.counter_state(table.table().id, next))
-                    .map(|counter| old.state_for(&new, counter, has_counted))
-            };
-            let state = self.step(read)?;
+            let (next, has_counted) = self
+                .db()
+                .peek_counter(self.waiter, table.table())
+                .or_sql()?;
+            let state = self.step(|engine, _| engine.counter_state(table.table().id, next))?;
+            let state = old.state_for(&new, state, has_counted);
             let state = counter_after(&new, options, state)?;
             // A new counter, which a rollback discards.
             self.edit().truncate(&[(&counter, Some(1))]).or_sql()?;

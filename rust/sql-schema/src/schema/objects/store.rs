@@ -179,8 +179,9 @@ impl Ddl<'_> {
                 .mirror_counter_value(&table, oid + 1)
                 .map(|()| oid as u32);
         }
+        let mut numbering = aurora_engine::Numbering::default();
         self.step(|engine, _| {
-            engine.assign_auto_increment(&table, &mut row, self.context.statement_us)
+            engine.number_row(&table, &mut row, &mut numbering, self.context.statement_us)
         })?;
         Ok(if let [Value::Int(oid)] = row {
             oid as u32

@@ -180,7 +180,8 @@ impl Writer<'_> {
             .map(|columns| self.begin(TriggerEvent::Update, columns))
             .transpose()?;
         let now_us = firing.txn.database().cluster().or_sql()?.now_us();
-        firing.step(|engine, _| engine.assign_auto_increment(stored, &mut row, now_us))?;
+        let mut numbering = aurora_engine::Numbering::default();
+        firing.step(|engine, _| engine.number_row(stored, &mut row, &mut numbering, now_us))?;
         if self.before(operation, None, &mut row)?.is_none() {
             return Ok(false);
         }
