@@ -39,6 +39,16 @@ pub struct LockName {
     pub key: String,
 }
 
+impl LockName {
+    /// The name of a whole table's lock.
+    pub(crate) fn of_table(table: &str) -> LockName {
+        LockName {
+            table: table.to_owned(),
+            key: String::new(),
+        }
+    }
+}
+
 /// Names a locked row, or a locked table if `key` is empty.
 pub(crate) fn describe_lock_target(table: &str, key: &str) -> String {
     match key {

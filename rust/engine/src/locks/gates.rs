@@ -25,6 +25,8 @@ pub const WRITERS_GATE: &str = "aurora.internal.writers_gate";
 
 pub(super) const WRITERS_GATE_ID: LockId = LockId::MAX;
 pub(super) const COMMIT_GATE_ID: LockId = LockId::MAX - 1;
+/// The gate at which a request waits until all reads of its table are known (`closings`). Nobody holds it.
+pub(super) const READS_GATE_ID: LockId = LockId::MAX - 2;
 
 /// The lock that a commit holds on the gate.
 pub(crate) const COMMIT_GATE_LOCK: LockSpec = LockSpec {
@@ -104,21 +106,21 @@ impl LockTable {
     }
 
     /// Ends the waits at the gates that are open. A request that waited at the writers' gate is submitted. A
-    /// transaction that waited at the commit gate is woken without a lock, and asks again.
+    /// transaction that waited at another gate is woken without a lock, and asks again.
     pub(super) fn admit_gate_waiters(&mut self, woken: &mut Vec<TxnId>) {
         for txn in std::mem::take(&mut self.gate_waiters) {
             let Some(wait) = self.waits.remove(&txn) else {
                 continue;
             };
-            let is_at_commit_gate = wait.gate == Some(COMMIT_GATE_ID);
-            let is_closed = match is_at_commit_gate {
-                true => self.is_commit_gate_closed(),
-                false => self.is_held(WRITERS_GATE_ID),
+            let is_closed = match wait.gate {
+                Some(COMMIT_GATE_ID) => self.is_commit_gate_closed(),
+                Some(READS_GATE_ID) => self.lacks_reads_of(wait.spec.lock_id),
+                _ => self.is_held(WRITERS_GATE_ID),
             };
             if is_closed {
                 self.waits.insert(txn, wait);
                 self.gate_waiters.push(txn);
-            } else if is_at_commit_gate
+            } else if wait.gate != Some(WRITERS_GATE_ID)
                 || self.request(txn, wait.spec, Some(&|| wait.name.clone()), woken)
                     != RequestOutcome::Queued
             {

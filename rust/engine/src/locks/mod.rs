@@ -3,16 +3,19 @@
 //!
 //! `table` is the state machine, with `deadlock` and `gates`. `packed` holds the row locks of large transactions. This
 //! module adds a briefly held mutex, and the driver's [`LockWaker`], which is notified of grants outside the mutex.
-//! Each transaction works through its [`TxnLockSet`].
+//! Each transaction works through its [`TxnLockSet`]. `readers`, `reading` and `closings` keep plain reads out of a table.
 //!
 //! A step that must wait joins the queue and returns `Stop::WaitLock`. The driver retries the step when it is woken, or
 //! calls [`Engine::cancel_lock_wait`] on a timeout.
 
+mod closings;
 mod deadlock;
 mod gates;
 mod grant_cache;
 mod mode;
 mod packed;
+mod readers;
+mod reading;
 mod releases;
 pub(crate) mod remote;
 mod set;
@@ -31,6 +34,7 @@ use crate::locks::remote::RemoteLocks;
 use crate::sync::Mutex;
 use crate::sync::atomic::AtomicU64;
 
+pub(crate) use closings::ReaderAction;
 pub(crate) use gates::COMMIT_GATE_LOCK;
 pub use gates::{COMMIT_GATE, WRITERS_GATE};
 pub use mode::LockMode;
@@ -38,7 +42,9 @@ pub(crate) use packed::PackingLimits;
 pub(crate) use set::TxnLockSet;
 pub(crate) use spans::Span;
 pub use spec::ADVISORY_PREFIX;
-pub(crate) use spec::{LockId, LockSpec, key_hash, key_lock, scratch_lock, span_lock, table_lock};
+pub(crate) use spec::{
+    LockId, LockSpec, announcement_lock, key_hash, key_lock, scratch_lock, span_lock, table_lock,
+};
 pub use table::LockEntry;
 use table::LockTable;
 
@@ -73,6 +79,7 @@ pub(crate) struct Locks {
     pub guest_waker: OnceLock<Arc<dyn LockWaker>>,
     /// In a follower: the client for the sequencer's lock table, used instead of `table`.
     pub remote: Option<RemoteLocks>,
+    pub readers: readers::Readers,
     /// The LSN of the newest commit.
     pub newest: AtomicU64,
     last_txn_id: AtomicU64,
@@ -89,11 +96,13 @@ impl Locks {
 
     pub fn remote(mut remote: RemoteLocks, limits: PackingLimits) -> Locks {
         remote.limits = limits;
-        Locks {
+        let locks = Locks {
             last_txn_id: AtomicU64::new(TxnId::base_of(remote.follower).0),
             remote: Some(remote),
             ..Locks::local(limits)
-        }
+        };
+        locks.restart_readers(false);
+        locks
     }
 
     /// Whether the transaction has locked all of these rows for a write, and holds all of these table locks.

@@ -1,6 +1,6 @@
-//! Lock modes, and which of them conflict. No mode blocks a plain read.
+//! Lock modes, and which of them conflict. Only `AccessExclusive` blocks a plain read.
 //!
-//! Tables have PostgreSQL's eight modes. Rows have PostgreSQL's four row lock strengths, some in several variants,
+//! Tables have PostgreSQL's eight modes, with variants of the weakest and the strongest. Rows have PostgreSQL's four row lock strengths, some in several variants,
 //! and `AwaitWriter`. Each line below is a requested row mode, and `x` means that the request waits:
 //!
 //! ```text
@@ -23,7 +23,7 @@ pub enum LockMode {
     Share,
     /// The intention lock on a table whose rows the transaction changes: `ROW EXCLUSIVE`.
     Write,
-    /// Excludes every other lock. A transaction needs it to alter a table, to delete a row, or to change a row's keys.
+    /// Excludes every lock but `Read`. A transaction needs it to alter a table, to delete a row, or to change a row's keys.
     Exclusive,
     /// The table mode `ACCESS SHARE`.
     AccessShare,
@@ -49,11 +49,17 @@ pub enum LockMode {
     Insert,
     /// Waits for a transaction that has changed the row, and blocks nobody. A duplicate key check uses it.
     AwaitWriter,
+    /// A statement's lock on a table that it reads. Schema changes do not wait for it, because it has its snapshot.
+    Read,
+    /// An explicit `ACCESS EXCLUSIVE` lock: `Exclusive`, which also waits for `Read` and blocks it.
+    AccessExclusive,
+    /// Conflicts with nothing, and puts the table on the list of closed ones that every writer has.
+    Closing,
 }
 
 /// A set of lock modes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(crate) struct ModeSet(u16);
+pub(crate) struct ModeSet(u32);
 
 macro_rules! modes {
     ($($mode:ident)|+) => { const { ModeSet::of(&[$(LockMode::$mode),+]) } };
@@ -67,7 +73,7 @@ impl ModeSet {
     const fn of(modes: &[LockMode]) -> ModeSet {
         match modes {
             [] => ModeSet(0),
-            [first, rest @ ..] => ModeSet((1 << *first as u16) | ModeSet::of(rest).0),
+            [first, rest @ ..] => ModeSet((1 << *first as u32) | ModeSet::of(rest).0),
         }
     }
 
@@ -104,12 +110,20 @@ impl ModeSet {
     pub fn includes(self, mode: LockMode) -> bool {
         let keeps_row = modes!(Share | ForShare | ForNoKeyUpdate | Update | ForUpdate);
         let stronger = match mode {
+            LockMode::Read => return !self.without(modes!(Closing)).is_empty(),
+            LockMode::AccessExclusive | LockMode::Closing => return self.contains(mode),
             LockMode::RowShare => modes!(Write),
             LockMode::KeyShare | LockMode::ForShare | LockMode::AwaitWriter => keeps_row,
             LockMode::ForNoKeyUpdate => modes!(Update | ForUpdate),
             _ => ModeSet::default(),
         };
-        self.intersects(stronger | modes!(Exclusive) | mode.into())
+        self.intersects(stronger | modes!(Exclusive | AccessExclusive) | mode.into())
+    }
+
+    /// Whether the holder of these modes keeps a table on the list of closed ones.
+    #[inline]
+    pub fn closes_table(self) -> bool {
+        self.intersects(modes!(AccessExclusive | Closing))
     }
 
     /// Whether these modes of a row already exclude every transaction that the write mode `mode` would wait for.
@@ -124,7 +138,7 @@ impl ModeSet {
 
 impl From<LockMode> for ModeSet {
     fn from(mode: LockMode) -> ModeSet {
-        ModeSet(1 << mode as u16)
+        ModeSet(1 << mode as u32)
     }
 }
 
@@ -138,7 +152,8 @@ impl BitOr for ModeSet {
 
 impl LockMode {
     /// The modes of a table, from the weakest to the strongest.
-    pub(crate) const OF_TABLES: [LockMode; 8] = [
+    pub(crate) const OF_TABLES: [LockMode; 10] = [
+        LockMode::Read,
         LockMode::AccessShare,
         LockMode::RowShare,
         LockMode::Write,
@@ -147,6 +162,7 @@ impl LockMode {
         LockMode::ShareRowExclusive,
         LockMode::ExclusiveButReads,
         LockMode::Exclusive,
+        LockMode::AccessExclusive,
     ];
 
     /// The modes that only rows have, and that block others.
@@ -162,11 +178,13 @@ impl LockMode {
     /// The modes of other transactions that block a request for this one.
     #[inline]
     pub(crate) fn waits_for(self) -> ModeSet {
-        let table = modes!(ShareRowExclusive | ExclusiveButReads | Exclusive);
+        let table = modes!(ShareRowExclusive | ExclusiveButReads | Exclusive | AccessExclusive);
         let row = ModeSet::SOLE_WRITER;
         match self {
-            Self::AccessShare => modes!(Exclusive),
-            Self::RowShare => modes!(ExclusiveButReads | Exclusive),
+            Self::Closing => ModeSet::default(),
+            Self::Read => modes!(AccessExclusive),
+            Self::AccessShare => modes!(Exclusive | AccessExclusive),
+            Self::RowShare => modes!(ExclusiveButReads | Exclusive | AccessExclusive),
             Self::Write => table | modes!(Share),
             Self::ShareUpdateExclusive => table | modes!(ShareUpdateExclusive | Share),
             Self::Share => row | table | modes!(Write | ShareUpdateExclusive),
@@ -174,7 +192,8 @@ impl LockMode {
             Self::ExclusiveButReads => {
                 table | modes!(RowShare | Write | ShareUpdateExclusive | Share)
             }
-            Self::Exclusive => ModeSet(u16::MAX).without(modes!(AwaitWriter)),
+            Self::Exclusive => ModeSet(u32::MAX).without(modes!(AwaitWriter | Read | Closing)),
+            Self::AccessExclusive => ModeSet(u32::MAX).without(modes!(AwaitWriter | Closing)),
             Self::KeyShare => modes!(ForUpdate | Insert | Exclusive),
             Self::ForShare => row,
             Self::ForNoKeyUpdate | Self::Update => row | modes!(ForShare | Share),
@@ -190,7 +209,14 @@ impl LockMode {
 
     /// Whether the mode implies no intent to write.
     pub(crate) fn only_reads(self) -> bool {
-        modes!(Share | AccessShare | RowShare | KeyShare | ForShare | AwaitWriter).contains(self)
+        modes!(Share | AccessShare | RowShare | KeyShare | ForShare | AwaitWriter | Read)
+            .contains(self)
+    }
+
+    /// Whether a request for this mode puts its table on the list of closed ones.
+    #[inline]
+    pub(crate) fn closes_table(self) -> bool {
+        ModeSet::from(self).closes_table()
     }
 
     /// The mode in which a transaction must hold a table to lock one of its rows in this mode.

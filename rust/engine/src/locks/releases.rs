@@ -39,10 +39,13 @@ impl Default for ReleaseLsns {
 impl ReleaseLsns {
     #[inline]
     pub fn record(&mut self, lock_id: LockId, mode: LockMode, newest: Lsn) {
-        use LockMode::{ForNoKeyUpdate, KeyShare, RowShare, Update, Write};
+        use LockMode::{ForNoKeyUpdate, KeyShare, Read, RowShare, Update, Write};
         let slot = &mut self.slots[lock_id as usize % SLOTS];
         slot.any_change = slot.any_change.max(newest);
-        if !matches!(mode, Write | RowShare | KeyShare | ForNoKeyUpdate | Update) {
+        if !matches!(
+            mode,
+            Read | Write | RowShare | KeyShare | ForNoKeyUpdate | Update
+        ) {
             slot.key_change = slot.key_change.max(newest);
         }
     }
@@ -56,7 +59,9 @@ impl ReleaseLsns {
     pub fn of(&self, spec: &LockSpec) -> Lsn {
         let slot = self.slots[spec.lock_id as usize % SLOTS];
         self.packed.max(match spec.mode {
-            LockMode::Write | LockMode::RowShare | LockMode::KeyShare => slot.key_change,
+            LockMode::Read | LockMode::Write | LockMode::RowShare | LockMode::KeyShare => {
+                slot.key_change
+            }
             _ => slot.any_change,
         })
     }

@@ -20,7 +20,7 @@ use crate::lock_wait::{LockName, LockWait, TxnId};
 use crate::locks::grant_cache::{GrantCache, TxnGrants};
 use crate::locks::packed::PackingLimits;
 use crate::locks::spec::{Grant, LockId, RequestContext, Target};
-use crate::locks::{Acquisition, LockSpec, LockWaitPolicy};
+use crate::locks::{Acquisition, LockSpec, LockWaitPolicy, ReaderAction};
 use crate::sync::Mutex;
 
 /// The most locks that one request acquires in advance.
@@ -72,6 +72,8 @@ pub(crate) enum LockAction {
     /// Releases the locks that were taken since this savepoint.
     ReleaseSince(u64),
     Release,
+    /// It comes from the follower's base id, which is no transaction's.
+    Readers(ReaderAction),
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -105,6 +107,8 @@ pub(crate) enum Outcome {
     /// The follower must ask again: the table's lock needs a wait, or the commit gate has opened.
     AskAgain,
     Failed(Box<EngineError>),
+    /// No answer to a transaction, but the list of closed tables. [`LockReply::number`] is its version.
+    Closed(Vec<LockId>),
 }
 
 /// The locks that a follower's transactions hold, which it reclaims from a new sequencer after a handover.
@@ -175,6 +179,12 @@ impl RemoteLocks {
         self.channel.send(LockRequest { txn, action });
     }
 
+    /// Builds and sends a message under the mutex, so that the end of a read cannot overtake its report.
+    pub(super) fn tell_of_readers(&self, action: impl FnOnce() -> ReaderAction) {
+        let _in_order = self.txns.lock();
+        self.send(TxnId::base_of(self.follower), LockAction::Readers(action()));
+    }
+
     pub(crate) fn take(
         &self,
         requester: (TxnId, RequestContext),
@@ -229,7 +239,7 @@ impl RemoteLocks {
             return match outcome {
                 Outcome::Granted(_) => Ok(Some(Acquisition::Acquired)),
                 Outcome::Skipped => Ok(Some(Acquisition::Skipped)),
-                Outcome::AskAgain => Ok(None),
+                Outcome::AskAgain | Outcome::Closed(_) => Ok(None),
                 Outcome::Failed(error) => Err(Stop::Failed(error)),
             };
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aurora_page::{Lsn, ObjectId, inject_bug};
 use smallvec::SmallVec;
 
-use super::gates::{COMMIT_GATE_ID, WRITERS_GATE_ID, is_behind_commit_gate};
+use super::gates::{COMMIT_GATE_ID, READS_GATE_ID, WRITERS_GATE_ID, is_behind_commit_gate};
 use super::grant_cache::TxnGrants;
 use super::mode::{LockMode, ModeSet};
 use super::spec::{Grant, Grants, LockId, LockSpec, RequestContext};
@@ -27,10 +27,14 @@ struct Intention {
 
 /// The locks of one transaction, which are released on drop.
 pub(crate) struct TxnLockSet {
-    locks: Arc<Locks>,
-    txn: TxnId,
-    context: RequestContext,
-    grants: Grants,
+    pub(super) locks: Arc<Locks>,
+    pub(super) txn: TxnId,
+    pub(super) context: RequestContext,
+    pub(super) grants: Grants,
+    /// Whether the transaction is among [`Locks::readers`].
+    pub(super) has_reads: bool,
+    /// The closed table that it has asked to read.
+    pub(super) awaited_read: Option<LockId>,
     has_packed: bool,
     intentions: SmallVec<[Intention; 4]>,
     /// The request that the transaction has queued, with its scope. It may have been granted since the last attempt.
@@ -56,6 +60,8 @@ impl TxnLockSet {
             locks: locks.clone(),
             context: RequestContext::default(),
             grants: Grants::default(),
+            has_reads: false,
+            awaited_read: None,
             has_packed: false,
             intentions: SmallVec::new(),
             awaited: None,
@@ -75,6 +81,9 @@ impl TxnLockSet {
             .restore(txn, &held.grants.0, &held.packed);
         is_restored.then(|| {
             (set.grants, set.has_packed) = (held.grants.clone(), !held.packed.is_empty());
+            set.release_with(|table, newest, woken| {
+                table.update_closings(&held.grants.0, (&locks.readers, newest), woken)
+            });
             set
         })
     }
@@ -95,6 +104,7 @@ impl TxnLockSet {
                 Some(remote) => remote.join_group(self.txn, group),
                 None => _ = self.locks.table.lock().groups.insert(self.txn, group),
             }
+            self.add_reads_to_group(group);
         }
     }
 
@@ -194,6 +204,11 @@ impl TxnLockSet {
         {
             self.end_wait();
         }
+        match spec.mode {
+            LockMode::Closing => return Ok(self.close_table(spec.lock_id)),
+            LockMode::AccessExclusive => _ = self.close_table(spec.lock_id),
+            _ => {}
+        }
         let (txn, scope, limits) = (self.txn, self.context.scope, self.locks.limits);
         let (mut table, mut woken) = (self.locks.table.lock(), Vec::new());
         let queue_as = (policy == LockWaitPolicy::Wait).then_some(name);
@@ -205,6 +220,12 @@ impl TxnLockSet {
             table.wait_at_gate(COMMIT_GATE_ID, txn, spec, queue_as)
         } else if self.grants.0.is_empty() && table.writers_gate_blocks(txn, spec) {
             table.wait_at_gate(WRITERS_GATE_ID, txn, spec, queue_as)
+        } else if spec.mode == LockMode::AccessExclusive
+            && table.lacks_reads_of(spec.lock_id)
+            && !table.holds(txn, spec)
+        {
+            // Even a request that does not wait for holders must learn whether there are any.
+            table.wait_at_gate(READS_GATE_ID, txn, spec, Some(name))
         } else if !has_waited
             && self.grants.is_full(scope, limits.grants)
             && let Some(is_new) = table.try_pack(txn, spec, scope, limits.bitmaps)
@@ -289,7 +310,8 @@ impl TxnLockSet {
             }
             for _ in 0..LOCK_BATCH_MAX {
                 let is_gated = |spec: &LockSpec| {
-                    self.grants.0.is_empty() && table.writers_gate_blocks(txn, *spec)
+                    spec.mode.closes_table()
+                        || self.grants.0.is_empty() && table.writers_gate_blocks(txn, *spec)
                 };
                 let Some(spec) = specs.next().filter(|spec| !is_gated(spec)) else {
                     return (held, has_new);
@@ -328,6 +350,7 @@ impl TxnLockSet {
     /// strengthened since returns to its earlier mode.
     pub fn release_since(&mut self, scope: u64) {
         self.intentions.retain(|held| held.scope < scope);
+        self.end_reads(scope);
         if let Some(remote) = &self.locks.remote {
             return remote.release_since(self.txn, scope);
         }
@@ -366,6 +389,7 @@ impl TxnLockSet {
     /// Releases all locks.
     pub fn release(&mut self) {
         self.intentions.clear();
+        self.end_reads(0);
         if let Some(remote) = &self.locks.remote {
             if std::mem::take(&mut self.is_remote) {
                 remote.release(self.txn);
@@ -392,11 +416,14 @@ impl TxnLockSet {
 
     fn release_grants(&self, grants: &[Grant]) {
         for batch in grants.rchunks(LOCK_BATCH_MAX) {
-            self.release_with(|table, newest, woken| table.release(self.txn, batch, newest, woken));
+            self.release_with(|table, newest, woken| {
+                table.release(self.txn, batch, newest, woken);
+                table.update_closings(batch, (&self.locks.readers, newest), woken);
+            });
         }
     }
 
-    fn release_with(&self, release: impl FnOnce(&mut LockTable, Lsn, &mut Vec<TxnId>)) {
+    pub(super) fn release_with(&self, release: impl FnOnce(&mut LockTable, Lsn, &mut Vec<TxnId>)) {
         let (mut table, mut woken) = (self.locks.table.lock(), Vec::new());
         release(
             &mut table,

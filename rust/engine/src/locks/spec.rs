@@ -61,6 +61,16 @@ pub(crate) fn table_lock(name: &str, mode: LockMode) -> LockSpec {
     }
 }
 
+/// Builds the request that announces a lock of a table. Its id is not the table's, so readers are not affected.
+#[inline]
+pub(crate) fn announcement_lock(name: &str) -> LockSpec {
+    let spec = table_lock(name, LockMode::Closing);
+    LockSpec {
+        lock_id: !spec.lock_id,
+        ..spec
+    }
+}
+
 /// Builds the request for the lock that stops the sweep from dropping a scratch table, a hidden table that DDL is
 /// filling.
 pub(crate) fn scratch_lock(name: &str) -> LockSpec {

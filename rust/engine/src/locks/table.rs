@@ -16,6 +16,8 @@ use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
+use super::closings::Closings;
+use super::gates::READS_GATE_ID;
 use super::mode::{LockMode, ModeSet};
 use super::packed::PackedLocks;
 use super::releases::ReleaseLsns;
@@ -105,6 +107,7 @@ pub(crate) struct LockTable {
     pub(super) gate_waiters: Vec<TxnId>,
     /// The lock group of each transaction that has one.
     pub(super) groups: FxHashMap<TxnId, TxnId>,
+    pub(super) closings: Closings,
     spans: SpanLocks,
     releases: ReleaseLsns,
 }
@@ -174,7 +177,7 @@ impl LockTable {
     }
 
     #[inline]
-    fn grant(&mut self, txn: TxnId, spec: LockSpec) {
+    pub(super) fn grant(&mut self, txn: TxnId, spec: LockSpec) {
         self.locks
             .entry(spec.lock_id)
             .or_default()
@@ -547,7 +550,10 @@ impl LockTable {
         entries.extend(self.waits.iter().map(|(&txn, wait)| LockEntry {
             txn,
             name: wait.name.clone(),
-            mode: wait.gate.map_or(wait.spec.mode, |_| LockMode::Write),
+            mode: match wait.gate {
+                None | Some(READS_GATE_ID) => wait.spec.mode,
+                Some(_) => LockMode::Write,
+            },
             blockers: self.blockers(txn, wait, BLOCKERS_MAX),
         }));
         entries

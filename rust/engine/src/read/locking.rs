@@ -184,7 +184,7 @@ impl<V: Volume> Engine<V> {
             .map(drop)
     }
 
-    fn take_table_lock(
+    pub(super) fn take_table_lock(
         &self,
         txn: &mut Txn,
         name: &str,
@@ -199,10 +199,7 @@ impl<V: Volume> Engine<V> {
         {
             return Ok(Acquisition::AlreadyHeld);
         }
-        let named = || LockName {
-            table: name.to_owned(),
-            key: String::new(),
-        };
+        let named = || LockName::of_table(name);
         txn.locks.take(table_lock(name, mode), waiting, named)
     }
 

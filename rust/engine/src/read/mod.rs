@@ -7,6 +7,7 @@ pub(crate) mod locking;
 mod own_changes;
 pub(crate) mod prefetch;
 pub(crate) mod row_walk;
+mod table_locks;
 mod versions;
 
 use std::sync::Arc;

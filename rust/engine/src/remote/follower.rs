@@ -12,7 +12,7 @@ use crate::engine::Engine;
 use crate::engine::feed::{BranchUpdate, CatalogChange, MtrUpdate};
 use crate::error::{Attempt, EngineError, Stop};
 use crate::locks::key_hash;
-use crate::locks::remote::{LockReply, RemoteLocks};
+use crate::locks::remote::{LockReply, Outcome, RemoteLocks};
 use crate::remote::write_set::WriteSet;
 use crate::txn::conflicts::Verdict;
 use crate::txn::{Commit, Txn};
@@ -99,6 +99,9 @@ impl<V: Volume> Engine<V> {
 
     /// Takes the sequencer's reply to a lock request, and wakes its transaction.
     pub fn receive_lock(&self, reply: LockReply) {
+        if let Outcome::Closed(tables) = &reply.outcome {
+            return (self.locks).report_reads(reply.number, tables, self.published());
+        }
         let txn = reply.txn;
         if self
             .remote_locks()

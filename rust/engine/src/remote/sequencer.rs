@@ -19,8 +19,8 @@ use crate::locks::remote::{
     DirectRequest, HeldLocks, LockAction, LockReply, LockRequest, Outcome, Take,
 };
 use crate::locks::{
-    Acquisition, LockMode, LockSpec, LockWaitPolicy, LockWaker, Locks, TxnLockSet, key_hash,
-    scratch_lock, table_lock,
+    Acquisition, LockMode, LockSpec, LockWaitPolicy, LockWaker, Locks, ReaderAction, TxnLockSet,
+    key_hash, scratch_lock, table_lock,
 };
 use crate::naming::{SCRATCH_PREFIX, check_draft_name};
 use crate::pool::read_points::{ReadPoint, ReadPoints};
@@ -32,6 +32,7 @@ use crate::remote::write_set::{
 use crate::schema::table::Table;
 use crate::storage::overflow::Spill;
 use crate::sync::Mutex;
+use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::txn::conflicts::Watch;
 use crate::txn::{Commit, Forwarded, Isolation, Row, SharedRows, Txn, Write, check_limits};
 use crate::write::{buffered_row, check_outside_key, check_values_of, check_whole_row};
@@ -55,6 +56,14 @@ pub struct Guest {
     /// Set once the follower has sent a serializable range read. Makes the conflict index also keep changed keys in key
     /// order, which validating a range needs.
     watch: Mutex<Option<Watch>>,
+    /// Whether the lock table has the follower among its listeners, on behalf of this guest and not of a later one.
+    is_listening: AtomicBool,
+}
+
+impl Drop for Guest {
+    fn drop(&mut self) {
+        self.stop_listening();
+    }
 }
 
 impl Guest {
@@ -86,10 +95,35 @@ impl Guest {
         self.queued.lock().clear();
         let txns = std::mem::take(&mut *self.txns.lock());
         drop(txns);
+        self.stop_listening();
     }
 
-    /// The reply to a queued request, if its wait is over.
+    fn stop_listening(&self) {
+        if self.is_listening.swap(false, Ordering::AcqRel) {
+            let mut woken = Vec::new();
+            (self.locks.table.lock()).remove_listener(self.follower, &mut woken);
+            self.locks.wake(&woken);
+        }
+    }
+
+    fn serve_readers(&self, action: ReaderAction) -> Option<LockReply> {
+        let (is_listening, mut woken) = (matches!(action, ReaderAction::Listen), Vec::new());
+        self.is_listening.fetch_or(is_listening, Ordering::AcqRel);
+        (self.locks.table.lock()).serve_readers(self.follower, action, &mut woken);
+        self.locks.wake(&woken);
+        None
+    }
+
+    /// The reply to a queued request, if its wait is over. The follower's base id gets the list of closed tables.
     pub fn granted(&self, txn: TxnId) -> Option<LockReply> {
+        if txn == TxnId::base_of(self.follower) {
+            let (number, closed) = self.locks.table.lock().closed_tables();
+            return Some(LockReply {
+                txn,
+                number,
+                outcome: Outcome::Closed(closed),
+            });
+        }
         let mut queued = self.queued.lock();
         let (number, spec) = *queued.get(&txn)?;
         // Check that the wait is really over, because the wake-up may belong to an earlier, cancelled request.
@@ -200,6 +234,7 @@ impl<V: Volume> Engine<V> {
             queued: Mutex::default(),
             oldest: Mutex::default(),
             watch: Mutex::default(),
+            is_listening: AtomicBool::new(false),
         };
         guest.report(OldestReadPoints {
             reader: Lsn::NONE,
@@ -239,6 +274,7 @@ impl<V: Volume> Engine<V> {
             LockAction::JoinGroup(group) => guest.update(txn, |held| held.join_group(group)),
             LockAction::Unlock(grants) => guest.update(txn, |held| held.unlock(&grants)),
             LockAction::ReleaseSince(scope) => guest.update(txn, |held| held.release_since(scope)),
+            LockAction::Readers(action) => guest.serve_readers(action),
             LockAction::Release => {
                 guest.release(txn);
                 None

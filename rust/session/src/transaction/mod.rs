@@ -84,6 +84,7 @@ pub struct Transaction {
     via: Option<Connection>,
     /// A read-only transaction stays at `via`. A read-write transaction follows the writer.
     stays: AtomicBool,
+    is_view: bool,
     /// Set by its first schema change, so that other transactions need not look for drafts.
     pub(crate) changes_schema: AtomicBool,
     /// Set by its first repeatable read.
@@ -133,6 +134,7 @@ impl Transaction {
             committed: OnceLock::new(),
             via,
             stays: AtomicBool::new(false),
+            is_view: false,
             changes_schema: AtomicBool::new(false),
             keeps_snapshot: AtomicBool::new(false),
             is_single_statement: AtomicBool::new(false),
@@ -159,7 +161,8 @@ impl Transaction {
             read_only: true,
             ..Options::default()
         };
-        let view = Transaction::new(db, None, options, via);
+        let mut view = Transaction::new(db, None, options, via);
+        view.is_view = true;
         let txn = match at {
             // The cluster checks that the LSN is within the window.
             Some(at) if !view.db.is_member() => {
@@ -229,6 +232,12 @@ impl Transaction {
         }
     }
 
+    /// Whether it comes from [`Transaction::view`]. A view takes no locks.
+    #[inline]
+    pub fn is_view(&self) -> bool {
+        self.is_view
+    }
+
     /// Whether it has begun a repeatable read.
     #[inline]
     pub fn keeps_snapshot(&self) -> bool {
@@ -238,6 +247,13 @@ impl Transaction {
     /// Notes that it commits right after its first statement, so that a lock at that statement's end delays nobody for long.
     pub fn note_single_statement(&self) {
         self.is_single_statement.store(true, Ordering::Relaxed);
+    }
+
+    /// Releases the table locks of a transaction that only reads. Its snapshot stays readable.
+    pub fn end_reads(&self, waiter: impl Waiter) {
+        if let Ok(txn) = waiter.lock(&self.state).open(&self.db) {
+            txn.end_reads();
+        }
     }
 
     /// Discards all changes and releases all locks. Does nothing if the transaction has ended.

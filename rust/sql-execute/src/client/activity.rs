@@ -176,7 +176,7 @@ impl Activity {
     }
 
     /// Records that a transaction begins which may take locks.
-    pub fn begin_writing(&self, id: u64) {
+    pub fn begin_locking(&self, id: u64) {
         self.transaction.store(id, Ordering::Release);
     }
 

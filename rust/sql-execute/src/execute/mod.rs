@@ -51,6 +51,7 @@ mod sources;
 mod spill;
 mod spool;
 mod streaming;
+mod table_locks;
 mod threads;
 mod window;
 mod with;
@@ -85,6 +86,7 @@ pub use scan::key_ranges::intervals;
 pub use scan::key_search::{Cover, IndexedPart};
 pub use scan::scan_method::SMALL_TABLE_ROWS;
 pub use spill::RowFile;
+pub use table_locks::TableLocks;
 pub use work::{Cost, Meter};
 
 use crate::catalog::Needs;

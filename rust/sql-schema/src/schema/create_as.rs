@@ -75,7 +75,8 @@ impl Ddl<'_> {
         arguments: Arguments<'_>,
         annotations: Annotations,
     ) -> Result<Option<u64>> {
-        let mut statement = self.bind_with_fixed_types(&source.query, arguments)?;
+        let mut statement =
+            self.bind_locked(|| self.bind_with_fixed_types(&source.query, arguments))?;
         let parameters = (arguments.values)(&statement.parameters)?;
         let results = statement.columns.clone().unwrap_or_default();
         if source.names.len() > results.len() {
@@ -195,7 +196,8 @@ impl Ddl<'_> {
     /// Plans the query of COPY, which may be a data change.
     pub(super) fn plan_query(&self, query: &ast::Query) -> Result<Statement> {
         let tree = ast::Statement::Query(Box::new(query.clone()));
-        let mut statement = self.binding_once(|names| bind(self.text, &tree, names, &[]))?;
+        let mut statement =
+            self.bind_locked(|| self.binding_once(|names| bind(self.text, &tree, names, &[])))?;
         refuse(&[
             (
                 statement.columns.is_none(),

@@ -1,4 +1,4 @@
-//! LOCK TABLE.
+//! LOCK TABLE, and the table locks of a query within a schema change.
 
 use aurora_datum::{Result, SqlState};
 use aurora_engine::{LockMode, LockWaitPolicy};
@@ -6,6 +6,8 @@ use sqlparser::ast::{self, LockTableMode};
 
 use super::Ddl;
 use crate::error::fail;
+use crate::execute::TableLocks;
+use crate::plan::Statement;
 use crate::syntax::Privileges;
 
 impl Ddl<'_> {
@@ -30,7 +32,7 @@ impl Ddl<'_> {
             Some(Share) => LockMode::Share,
             Some(LockTableMode::ShareRowExclusive) => LockMode::ShareRowExclusive,
             Some(LockTableMode::Exclusive) => LockMode::ExclusiveButReads,
-            Some(LockTableMode::AccessExclusive) | None => LockMode::Exclusive,
+            Some(LockTableMode::AccessExclusive) | None => LockMode::AccessExclusive,
         };
         let waiting = if *nowait {
             LockWaitPolicy::NoWait
@@ -46,12 +48,49 @@ impl Ddl<'_> {
         for target in tables {
             let name = self.table_name(&target.name)?;
             self.check_table(&name, |table| self.require_on(table, any_of))?;
-            // A transaction that only reads keeps its tables through its snapshot.
-            if !self.txn.options.read_only {
-                self.step(|engine, txn| engine.lock_table(txn, &name, mode, waiting))?;
+            self.lock_explicitly(&name, mode, waiting)?;
+            let table = self.table(&name)?.table().clone();
+            self.require_on(&table, any_of)?;
+            let mut parents = Vec::from_iter((!target.only).then_some(table));
+            while let Some(parent) = parents.pop_if(|of| of.is_partitioned) {
+                for partition in self.inventory()?.partitions_of(&parent) {
+                    self.lock_explicitly(&partition.name, mode, waiting)?;
+                    parents.extend(Some(partition).filter(|of| of.is_partitioned));
+                }
             }
-            self.require_on(self.table(&name)?.table(), any_of)?;
         }
         Ok(())
+    }
+
+    fn lock_explicitly(&self, name: &str, mode: LockMode, waiting: LockWaitPolicy) -> Result<()> {
+        use LockMode::{ExclusiveButReads, Share, ShareRowExclusive};
+        if self.txn.is_view() {
+            return Ok(());
+        }
+        // A transaction that only reads keeps its tables through its snapshot, so schema changes need not wait for it.
+        if self.txn.options.read_only {
+            if let Some((activity, id)) = self.settings.activity().zip(self.txn.id()) {
+                activity.begin_locking(id);
+            }
+            let names = [name.to_owned()];
+            self.step(|engine, txn| engine.lock_for_reading(txn, &names, waiting))?;
+            return self.begin(false);
+        }
+        if matches!(mode, Share | ShareRowExclusive | ExclusiveButReads) {
+            self.step(|engine, txn| engine.announce_table_lock(txn, name))?;
+        }
+        self.step(|engine, txn| engine.lock_table(txn, name, mode, waiting))
+    }
+
+    /// Binds a query and takes its table locks. After a wait it binds the query again, at a new snapshot.
+    pub(super) fn bind_locked(&self, bind: impl Fn() -> Result<Statement>) -> Result<Statement> {
+        loop {
+            let statement = bind()?;
+            let locks = TableLocks::of(&statement);
+            if !locks.take(self.txn, self.settings, self.waiter.0, statement.writes)? {
+                return Ok(statement);
+            }
+            self.begin(false)?;
+        }
     }
 }

@@ -12,6 +12,7 @@ use super::planning::Data;
 use super::prepared::Prepared;
 use super::request::{Reading, Request};
 use super::retry::retrying_statement;
+use crate::execute::Via;
 use crate::settings::Settings;
 
 impl SqlDatabase {
@@ -84,8 +85,9 @@ impl SqlDatabase {
             begun => begun?,
         };
         let was_reading = !prepared.may_write();
+        let begin = |data| self.begin_statement(request, data, &txn, &context, &settings.path);
         let (prepared, _) =
-            self.begin_locked(request, Data::Planned(prepared), &txn, &context, settings)?;
+            Self::begin_locked(request, Data::Planned(prepared), &txn, settings, begin)?;
         if was_reading && prepared.may_write() {
             // One of its functions has become volatile.
             return self.attempt(request, prepared, settings, false);
@@ -94,6 +96,8 @@ impl SqlDatabase {
             let mut outcome = self.start(request, &prepared, &txn, settings, context)?;
             if request.reading == Reading::Whenever {
                 outcome.fill_first_batch(request.host)?;
+                // The caller may keep the other rows for ever, and may itself be the next to lock their table.
+                txn.end_reads(Via(request.host));
             }
             return Ok(outcome);
         }

@@ -224,15 +224,17 @@ impl SqlDatabase {
         let txn = Arc::new(Transaction::new(self.db.clone(), None, options, None));
         txn.begin(Via(host)).or_sql()?;
         if !read_only && let Some((activity, id)) = settings.activity().zip(txn.id()) {
-            activity.begin_writing(id);
+            activity.begin_locking(id);
         }
         let group = settings.session.as_ref().and_then(|of| of.lock_group.get());
         // READ COMMITTED waits for constraints in any case.
-        if !read_only
-            && (group.is_some() || options.isolation != aurora_engine::Isolation::ReadCommitted)
+        if group.is_some()
+            || !read_only && options.isolation != aurora_engine::Isolation::ReadCommitted
         {
             let prepared = txn.later_step(Via(host), |_, txn| {
-                txn.wait_for_constraints();
+                if !read_only {
+                    txn.wait_for_constraints();
+                }
                 if let Some(group) = group {
                     txn.join_lock_group(*group);
                 }

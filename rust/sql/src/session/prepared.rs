@@ -19,7 +19,7 @@ use crate::bind::{Namespace, bind, bind_embedded};
 use crate::catalog::routines::HostFunctions;
 use crate::catalog::{EngineCatalog, ObjectEdits, SearchPath};
 use crate::error::OrSql;
-use crate::execute::{Explained, Via};
+use crate::execute::{Explained, TableLocks, Via};
 use crate::optimize::{Assumptions, Record, Statistics, Values, optimize};
 use crate::plan::{Action, OutputColumn, Plan, Query, Statement};
 
@@ -32,6 +32,7 @@ pub(super) struct Prepared {
     /// With the column of its result.
     pub explain: Option<Box<(Explained, OutputColumn)>>,
     pub sharing: Sharing,
+    pub table_locks: TableLocks,
     /// Table ids and versions are reused on another branch.
     branch: u64,
     /// Identifies the uncommitted changes of objects that the plan has seen.
@@ -110,6 +111,7 @@ impl Prepared {
                 ended,
                 time: ended - began,
             }),
+            table_locks: TableLocks::of(&statement),
             sharing: Sharing::of(&statement, &assumptions, path.dialect),
             explain,
             branch,
@@ -133,6 +135,7 @@ impl Prepared {
             explain: None,
             host_version: 0,
             sharing: Sharing::default(),
+            table_locks: TableLocks::default(),
             branch: cluster.engine().branch(),
             objects_stamp: match txn {
                 Some(txn) => ObjectEdits::of(txn, waiter)?.map_or(0, |edits| edits.stamp()),

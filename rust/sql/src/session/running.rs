@@ -193,10 +193,11 @@ impl SqlDatabase {
         };
         let mut replans = RETRIES_MAX;
         loop {
-            let (prepared, edits) = match settings.modes.keeps_snapshot {
-                true => self.begin_repeatable(request, data, txn, &context, &settings.path)?,
-                false => self.begin_locked(request, data, txn, &context, settings)?,
+            let begin = |data| match settings.modes.keeps_snapshot {
+                true => self.begin_repeatable(request, data, txn, &context, &settings.path),
+                false => self.begin_statement(request, data, txn, &context, &settings.path),
             };
+            let (prepared, edits) = Self::begin_locked(request, data, txn, settings, begin)?;
             if request.reading == Reading::InParts
                 && edits == 0
                 && !prepared.may_write()
@@ -238,35 +239,31 @@ impl SqlDatabase {
         }
     }
 
-    /// As [`SqlDatabase::begin_statement`], but a change that reads other tables first locks its own. If it waits, it
-    /// then sees what the holder did to those tables. Other changes save a request by locking the table with a row.
+    /// Takes the table locks of a statement, and then its snapshot and its plan with `begin`. So if it waits, it sees what
+    /// the holder wrote.
     #[inline]
     pub(super) fn begin_locked(
-        &self,
         request: Request<'_>,
-        data: Data,
+        mut data: Data,
         txn: &Transaction,
-        context: &Context,
         settings: &Settings,
+        begin: impl Fn(Data) -> Result<(Arc<Prepared>, u64)>,
     ) -> Result<(Arc<Prepared>, u64)> {
-        let (prepared, edits) =
-            self.begin_statement(request, data, txn, context, &settings.path)?;
-        if prepared.statement.tables.len() > 1
-            && let Action::Change(change) = &prepared.statement.action
-            && change.target.table.view.is_none()
-            && prepared.writes()
-            && settings.modes.isolation == Isolation::ReadCommitted
-            && !(settings.modes.read_only || txn.options.read_only || settings.is_mysql())
-        {
-            let name = change.target.table.name();
-            txn.later_step(Via(request.host), |engine, txn| {
-                engine.hold_table(txn, name)
-            })
-            .or_sql()?;
-            let data = Data::Planned(prepared.clone());
-            return self.begin_statement(request, data, txn, context, &settings.path);
+        let lock = |of: &Prepared| (of.table_locks).take(txn, settings, request.host, of.writes());
+        let mut replans = RETRIES_MAX;
+        loop {
+            let locked = match &data {
+                Data::Planned(prepared) => lock(prepared).map(|_| Some(prepared.clone()))?,
+                Data::Parsed(_) => None,
+            };
+            let (prepared, edits) = begin(data)?;
+            // Only a plan tells the tables, so a new plan gets its locks after its snapshot.
+            let is_locked = locked.is_some_and(|locked| Arc::ptr_eq(&locked, &prepared));
+            if is_locked || !lock(&prepared)? || replans == 0 {
+                return Ok((prepared, edits));
+            }
+            (data, replans) = (Data::Planned(prepared), replans - 1);
         }
-        Ok((prepared, edits))
     }
 
     /// Starts a query of a block that has changed no rows in a snapshot of its own, if that gives the same rows. Then the

@@ -480,6 +480,7 @@ impl Core {
         if let Some((remote, (_, held))) = self.instance.remote_locks().zip(reported_state) {
             remote.resend(held);
         }
+        (self.instance).restart_readers(is_member && self.instance.is_writer());
         commits.link_up(self, start.branch);
         drop(commits);
         self.begin_own_feed(&route);

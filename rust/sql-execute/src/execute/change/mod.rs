@@ -44,6 +44,7 @@ use super::env::{Env, Run};
 use super::operator::Node;
 use super::rows::{is_identical, restore};
 use super::spill::{RowKeys, RowQueue};
+use super::table_locks::lock_table_without_row;
 use crate::catalog::SqlTable;
 use crate::plan::{Change, ChangeKind, ConflictAction, Expr, JoinKind, Plan, Slot, Target};
 use write::{check_constraints, delete_all};
@@ -185,8 +186,12 @@ impl<'p> Changer<'p> {
             }
             return self.insert(env, values, on_conflict.as_ref());
         }
-        let first = env.step(|_, txn| Ok(txn.hold_snapshot()))?;
+        let mut first = env.step(|_, txn| Ok(txn.hold_snapshot()))?;
         let mut rows = RowQueue::of_query(env, &self.change.source)?;
+        if rows.len() == 0 && lock_table_without_row(env, change)? {
+            first = env.step(|_, txn| Ok(txn.hold_snapshot()))?;
+            rows = RowQueue::of_query(env, &change.source)?;
+        }
         self.change_all(env, &mut rows, &first)
     }
 

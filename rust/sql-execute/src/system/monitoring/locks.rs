@@ -54,7 +54,9 @@ impl Locks {
 
     /// The id of a transaction that has or wants a lock.
     pub(in crate::system) fn xid(&self, txn: TxnId) -> Option<Xid> {
-        let has_lock = |of: &LockEntry| of.txn == txn || of.blockers.first() == Some(&txn);
+        let has_lock = |of: &LockEntry| {
+            of.txn == txn && of.mode != LockMode::Read || awaited_writer(of) == Some(txn)
+        };
         self.entries.iter().any(has_lock).then(|| self.xid_of(txn))
     }
 
@@ -96,8 +98,8 @@ impl Locks {
                 .concat(),
             );
             if lock_key(&entry.name.table).is_none() {
-                writers.insert(entry.txn);
-                writers.extend(entry.blockers.first().copied());
+                writers.extend((entry.mode != LockMode::Read).then_some(entry.txn));
+                writers.extend(awaited_writer(entry));
             }
         }
         let own = |txn: TxnId| {
@@ -110,6 +112,12 @@ impl Locks {
         rows.extend(writers.into_iter().map(own));
         rows
     }
+}
+
+/// The first blocker, unless that may only have read.
+fn awaited_writer(entry: &LockEntry) -> Option<TxnId> {
+    let first = entry.blockers.first().copied();
+    first.filter(|_| entry.mode != LockMode::AccessExclusive)
 }
 
 /// The columns from `locktype` to `mode`.
@@ -130,7 +138,7 @@ fn target(d: &Directory, locks: &Locks, entry: &LockEntry) -> Vec<Datum> {
     let mode = match entry.mode {
         LockMode::Share => "ShareLock",
         LockMode::Write => "RowExclusiveLock",
-        LockMode::AccessShare => "AccessShareLock",
+        LockMode::Read | LockMode::AccessShare => "AccessShareLock",
         LockMode::RowShare => "RowShareLock",
         LockMode::ShareUpdateExclusive => "ShareUpdateExclusiveLock",
         LockMode::ShareRowExclusive => "ShareRowExclusiveLock",

@@ -101,7 +101,9 @@ impl Ddl<'_> {
         }
         let statement = mysql::parse_query_with_variables(query)
             .map(sqlparser::ast::Statement::Query)
-            .and_then(|tree| self.binding(|names| variables.bind(query, &tree, names)))
+            .and_then(|tree| {
+                self.bind_locked(|| self.binding(|names| variables.bind(query, &tree, names)))
+            })
             .map_err(Error::without_position)?;
         refuse(&[(statement.writes, "locking rows in this statement's query")])?;
         let mut names = Vec::new();

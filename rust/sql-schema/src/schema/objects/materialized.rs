@@ -176,8 +176,11 @@ impl Ddl<'_> {
             settings: &Arc::new(settings),
             ..*self
         };
-        let mut statement =
-            ddl.binding(|names| bind_stored_view(names, FullName::of_stored(table.name()), view))?;
+        let mut statement = ddl.bind_locked(|| {
+            ddl.binding(|names| {
+                bind_stored_view(names, FullName::of_stored(table.name()), view.clone())
+            })
+        })?;
         let mut columns = statement.columns.iter().flatten().zip(&table.columns);
         if let Some((_, column)) = columns.find(|(given, stored)| given.ty.oid() != stored.ty.oid())
         {

@@ -122,6 +122,7 @@ impl KeptChange {
             }
             _ => return Ok(None),
         };
+        (self.prepared.table_locks).take(txn, &inputs.settings, host, true)?;
         let planned = Data::Planned(self.prepared.clone());
         let (prepared, edits) = session.source().begin_statement(
             request,

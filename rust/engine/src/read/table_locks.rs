@@ -1,0 +1,73 @@
+//! The table locks that a statement takes before its snapshot, so that it sees the writes of a holder that it waits for.
+
+use aurora_proto::Volume;
+
+use crate::engine::Engine;
+use crate::error::{Attempt, Stop};
+use crate::lock_wait::LockName;
+use crate::locks::{Acquisition, LockMode, LockWaitPolicy, announcement_lock};
+use crate::txn::{Isolation, Txn};
+
+impl<V: Volume> Engine<V> {
+    /// Keeps [`LockMode::AccessExclusive`] off these tables until the transaction ends, and waits for anyone who has
+    /// that lock. It sends no message unless someone has or wants it, and does nothing on a replica.
+    ///
+    /// Returns whether the transaction is at READ COMMITTED, and its snapshot may lack what such a holder has written.
+    /// The next [`Engine::begin_statement`] sees that.
+    #[inline]
+    pub fn lock_for_reading(
+        &self,
+        txn: &mut Txn,
+        tables: &[String],
+        waiting: LockWaitPolicy,
+    ) -> Attempt<bool> {
+        if !self.is_writer() || self.locks.readers.is_off() {
+            return Ok(false);
+        }
+        txn.locks.lock_reads(tables, waiting, || self.published())?;
+        let needed = self.locks.readers.reopened();
+        if needed <= txn.snapshot() || txn.isolation != Isolation::ReadCommitted {
+            return Ok(false);
+        }
+        // A failover may have discarded that LSN.
+        let needed = needed.min(self.published());
+        // A commit releases its locks before it is durable, and a transaction that only reads sees no more than that.
+        match txn.writable || needed <= self.readable() {
+            true => Ok(needed > txn.snapshot()),
+            false => Err(Stop::WaitLsn(needed)),
+        }
+    }
+
+    /// Takes a table lock without advancing the snapshot, and returns whether the lock is new.
+    pub fn hold_table_as(&self, txn: &mut Txn, name: &str, mode: LockMode) -> Attempt<bool> {
+        let taken = self.take_table_lock(txn, name, mode, LockWaitPolicy::Wait)?;
+        Ok(taken == Acquisition::Acquired)
+    }
+
+    /// Tells all writers that the transaction keeps them out of a table, or is about to. It lasts as a lock does, and blocks
+    /// nobody.
+    pub fn announce_table_lock(&self, txn: &mut Txn, name: &str) -> Attempt<()> {
+        let (spec, name) = (announcement_lock(name), || LockName::of_table(name));
+        txn.locks.take(spec, LockWaitPolicy::Wait, name).map(drop)
+    }
+
+    /// Whether this process has heard of an [`Engine::announce_table_lock`] that still holds.
+    #[inline]
+    pub fn is_table_lock_announced(&self, name: &str) -> bool {
+        (self.locks.readers).is_closed(announcement_lock(name).lock_id)
+    }
+
+    /// Makes a follower's reads count for the table locks of the sequencer that it has just reached, if it `is_writer`.
+    pub fn restart_readers(&self, is_writer: bool) {
+        self.locks.restart_readers(is_writer);
+    }
+}
+
+impl Txn {
+    /// Releases the locks of [`Engine::lock_for_reading`], of a transaction that only reads. Its snapshot stays readable.
+    pub fn end_reads(&mut self) {
+        if !self.writable {
+            self.locks.release();
+        }
+    }
+}

@@ -1,0 +1,61 @@
+-- An insert that has waited for LOCK TABLE sees what the holder wrote
+create table t(no int) ;; insert into t values (1) ;; begin ;; lock table t ;; insert into t select max(no) + 1 from t ;; b> insert into t select max(no) + 1 from t ;; commit ;; ? b> select no from t order by 1
+-- The same for a lock that admits readers
+create table t(no int) ;; insert into t values (1) ;; begin ;; lock table t in share row exclusive mode ;; insert into t select max(no) + 1 from t ;; b> insert into t values ((select max(no) + 1 from t)) ;; commit ;; ? b> select no from t order by 1
+-- An update and a delete see the holder's new rows
+create table t(id int primary key, n int) ;; begin ;; lock table t in exclusive mode ;; insert into t values (1, 0), (2, 0), (3, 0) ;; b> update t set n = 1 where id = 1 returning id ;; c> delete from t where id > 2 returning id ;; commit ;; select * from t order by 1
+-- So does a change within WITH, and FOR UPDATE
+create table t(id int primary key) ;; begin ;; lock table t in exclusive mode ;; insert into t values (1), (2) ;; b> with d as (delete from t where id < 2 returning id) select * from d ;; c> select id from t where id = 2 for update ;; commit
+-- An update of a missing key waits for a schema change
+create table t(id int primary key, n int) ;; begin ;; truncate t ;; insert into t values (1, 0) ;; b> update t set n = 1 where id = 1 returning id ;; commit
+-- A trigger of a waiting insert sees the holder's rows
+create table t(no int) ;; create function f() returns trigger language plpgsql as $$ begin new.no := (select count(*) from t); return new; end $$ ;; create trigger f before insert on t for each row execute function f() ;; begin ;; create index on t (no) ;; insert into t values (9) ;; b> insert into t values (9) returning no ;; commit
+-- A waiting insert draws its number after the holder has set the sequence
+create table t(id serial primary key) ;; begin ;; lock table t in exclusive mode ;; b> insert into t default values returning id ;; select setval('t_id_seq', 100) ;; commit
+-- An update that has changed no row still holds the table
+create table t(id int primary key) ;; begin ;; update t set id = 2 where id = 1 ;; b> begin ;; b> lock table t in share mode nowait
+
+-- LOCK TABLE waits for a transaction that has read the table
+create table t(no int) ;; insert into t values (1) ;; b> begin ;; b> create temp table seen as select max(no) + 1 n from t ;; begin ;; lock table t ;; insert into t select max(no) + 1 from t ;; commit ;; b> insert into t select n from seen ;; b> commit ;; ? select no from t order by 1
+-- NOWAIT fails until the reader has ended
+create table t(n int) ;; b> begin read only ;; b> table t ;; begin ;; lock table t nowait ;; rollback ;; begin ;; lock table t in exclusive mode nowait ;; rollback ;; b> commit ;; begin ;; lock table t nowait
+-- A rollback to a savepoint ends the reads since
+create table t(n int) ;; create table u(n int) ;; b> begin ;; b> table t ;; b> savepoint s ;; b> table u ;; begin ;; lock table u ;; b> rollback to s ;; lock table t nowait
+-- An error ends the reads of its transaction
+create table t(n int) ;; b> begin ;; b> table t ;; b> select 1 / 0 ;; begin ;; lock table t nowait
+-- Readers wait, and see what the holder wrote
+create table t(n int) ;; create view v as table t ;; create function f() returns bigint language plpgsql as $$ begin return (select count(*) from t); end $$ ;; begin ;; lock table t ;; insert into t values (1) ;; b> table t ;; c> table v ;; d> select f() ;; e> create table u as table t ;; commit ;; e> table u
+-- A reader sees the table that the holder has replaced
+create table t(n int) ;; insert into t values (1) ;; b> table t ;; begin ;; lock table t ;; b> table t ;; truncate t ;; alter table t add m int ;; insert into t values (2, 3) ;; commit
+-- A reader at REPEATABLE READ keeps its snapshot from before the wait
+create table t(n int) ;; begin ;; lock table t ;; insert into t values (1) ;; b> begin isolation level repeatable read ;; b> table t ;; commit
+-- But LOCK TABLE comes before that snapshot
+create table t(n int) ;; begin ;; lock table t ;; insert into t values (1) ;; b> begin isolation level repeatable read ;; b> lock table t in share mode ;; c> begin isolation level repeatable read read only ;; c> lock table t in access share mode ;; commit ;; b> table t ;; c> table t
+-- A new reader queues behind a waiting LOCK TABLE, and an earlier one goes on
+create table t(n int) ;; b> begin ;; b> table t ;; begin ;; lock table t ;; c> table t ;; b> table t ;; b> commit ;; insert into t values (1) ;; commit
+-- A rollback to a savepoint lets readers in
+create table t(n int) ;; begin ;; savepoint s ;; lock table t ;; b> table t ;; rollback to s ;; b> table t
+-- The holder reads its own table, also through a cursor
+create table t(n int) ;; insert into t values (1) ;; begin ;; lock table t ;; table t ;; declare c cursor for table t ;; fetch all from c ;; commit
+-- A cursor that outlives its transaction holds no lock
+create table t(n int) ;; insert into t values (1) ;; b> begin ;; b> declare c cursor with hold for table t ;; b> commit ;; b> declare d cursor with hold for table t ;; begin ;; lock table t nowait ;; b> fetch all from c ;; b> fetch all from d
+-- A weaker lock admits readers
+create table t(n int) ;; begin ;; lock table t in exclusive mode ;; insert into t values (1) ;; b> table t
+
+-- Two readers that both lock the table deadlock
+create table t(n int) ;; begin ;; table t ;; b> begin ;; b> table t ;; lock table t ;; c> select pg_sleep(1.2) ;; b> lock table t
+-- A read closes a cycle through an advisory lock
+create table t(n int) ;; b> select pg_advisory_lock(1) ;; begin ;; lock table t ;; select pg_advisory_xact_lock(1) ;; c> select pg_sleep(1.2) ;; b> table t ;; b> select pg_advisory_unlock(1)
+-- Timeouts end a reader's wait
+create table t(n int) ;; begin ;; lock table t ;; b> set lock_timeout = '50ms' ;; b> table t ;; c> set statement_timeout = '50ms' ;; c> table t ;; b> select 1 ;; c> reset statement_timeout ;; select pg_sleep(0.5) ;; commit
+-- A timeout ends the wait for a reader
+create table t(n int) ;; b> begin ;; b> table t ;; begin ;; set local lock_timeout = '50ms' ;; lock table t ;; c> table t ;; b> select pg_sleep(0.5) ;; b> commit
+-- Timeouts end a write through a partitioned table
+create table m(a int) partition by list (a) ;; create table m0 partition of m default ;; begin ;; alter table m add z int ;; b> set lock_timeout = '50ms' ;; b> insert into m values (1) ;; c> set statement_timeout = '50ms' ;; c> update m set a = 2 ;; select pg_sleep(0.5) ;; commit
+
+-- LOCK TABLE locks the partitions, unless it says ONLY
+create table m(a int) partition by list (a) ;; create table m1 partition of m for values in (1) ;; begin ;; lock table only m ;; b> table m1 ;; lock table m ;; b> table m1 ;; insert into m values (1) ;; commit
+-- The lock of a partition stops only the statements that reach it
+create table m(a int) partition by list (a) ;; create table m1 partition of m for values in (1) ;; create table m2 partition of m for values in (2) ;; begin ;; lock table m1 ;; b> insert into m values (2) ;; b> select * from m where a = 2 ;; table m2 ;; b> select * from m order by 1 ;; insert into m1 values (1) ;; commit
+-- An update through the parent sees the rows of a partition's holder
+create table m(a int, n int) partition by list (a) ;; create table m1 partition of m for values in (1) ;; begin ;; lock table m1 in share mode ;; insert into m1 values (1, 0) ;; b> update m set n = 1 returning a ;; commit
