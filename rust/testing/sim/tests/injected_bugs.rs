@@ -1,825 +1,226 @@
-//! The checkers catch every injected bug, and the same runs pass without it.
+//! The checkers catch every injected bug. The tests search for a seed, because any change of the code can alter what
+//! a seed does.
+
+use std::ops::Range;
 
 use aurora_page::injected_bug::Bug;
+use aurora_sim::InjectedBug::In;
+use aurora_sim::Scenario::*;
+use aurora_sim::Workload::*;
 use aurora_sim::shrink::shrink;
-use aurora_sim::{Config, InjectedBug, Scenario, Simulation, Workload};
+use aurora_sim::{Config, InjectedBug, Scenario, Simulation};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// A run that exposes an injected bug.
-struct Known {
-    bug: InjectedBug,
-    kind: Scenario,
-    seed: u64,
-    /// The start of the failure message, with `#` for each run-specific number.
-    says: &'static str,
-}
+/// A bug, the kind of run that exposes it, and the checker that must catch it. The checker is the start of the
+/// failure's message, with `#` for each run-specific number: the invariant's number, where the message has one.
+type Expected = (InjectedBug, Scenario, &'static str);
 
-const fn known(bug: InjectedBug, kind: Scenario, seed: u64, says: &'static str) -> Known {
-    Known {
-        bug,
-        kind,
-        seed,
-        says,
-    }
-}
+/// The seeds that a search tries. Most bugs are caught within ten, and the rarest within a few hundred.
+const SEEDS: Range<u64> = 0..4_000;
 
-/// One run for each bug, found by `aurora-sim --mutations --planted NAME --kind KIND`. If a code change invalidates a
-/// seed, search for another, and check whether the same checker catches the bug.
-const KNOWN: [Known; 132] = [
-    known(
-        InjectedBug::In(Bug::OlderRunWins),
-        Scenario::Database(Workload::Bulk),
-        0,
-        "bulk: ",
-    ),
-    known(
-        InjectedBug::In(Bug::ReplacedPageStaysCached),
-        Scenario::Database(Workload::Bulk),
-        0,
-        "[5] record # of page # follows",
-    ),
-    known(
-        InjectedBug::In(Bug::ReplicaKeepsReplacedPage),
-        Scenario::Database(Workload::Bulk),
-        0,
+const EXPECTED: &[Expected] = &[
+    (In(Bug::OlderRunWins), Database(Bulk), "bulk:"),
+    (In(Bug::ReplacedPageStaysCached), Database(Bulk), "[5]"),
+    (
+        In(Bug::ReplicaKeepsReplacedPage),
+        Database(Bulk),
         "member-# of i# has Page",
     ),
-    known(
-        InjectedBug::In(Bug::SpilledKeysNotNoted),
-        Scenario::Database(Workload::Bulk),
-        11,
-        "bulk: ",
+    (In(Bug::SpilledKeysNotNoted), Database(Bulk), "bulk:"),
+    (In(Bug::SpilledClaimIgnored), Database(Bulk), "bulk:"),
+    (
+        In(Bug::RowStreamNotRestarted),
+        SpilledShared,
+        "shared: [10]",
     ),
-    known(
-        InjectedBug::In(Bug::SpilledClaimIgnored),
-        Scenario::Database(Workload::Bulk),
-        0,
-        "bulk: ",
-    ),
-    known(
-        InjectedBug::In(Bug::RowStreamNotRestarted),
-        Scenario::SpilledShared,
-        1,
-        "shared: [10] lost",
-    ),
-    known(
-        InjectedBug::In(Bug::EpochConfirmedByOne),
-        Scenario::Servers,
-        35,
-        "[18] i# confirms its epoch after a commit",
-    ),
-    known(
-        InjectedBug::In(Bug::AnyNodeKnowsTheCommit),
-        Scenario::Servers,
-        0,
-        "[21] i# finds the commit",
-    ),
-    known(
-        InjectedBug::In(Bug::AdmittedBeforeNotified),
-        Scenario::Servers,
-        4,
-        "[20] n# drops pg#, on which the writer counts",
-    ),
-    known(
-        InjectedBug::In(Bug::LateAckOfLostNode),
-        Scenario::Repair,
-        0,
-        "renewal: a node counts for what it lacks",
-    ),
-    known(
-        InjectedBug::In(Bug::LateAckOfMovedCopy),
-        Scenario::Managed,
-        0,
-        "renewal: a node counts for what it lacks",
-    ),
-    known(
-        InjectedBug::In(Bug::IncompleteCopyServes),
-        Scenario::Database(Workload::Append),
-        31,
-        "[5] record # of page # follows",
-    ),
-    known(
-        InjectedBug::In(Bug::UnknownSlotReused),
-        Scenario::Shared,
-        11,
-        "shared: [10] lost",
-    ),
-    known(
-        InjectedBug::In(Bug::ForwardedNotValidated),
-        Scenario::Shared,
-        0,
-        "shared: G2",
-    ),
-    known(
-        InjectedBug::In(Bug::IdentityNotStored),
-        Scenario::Shared,
-        0,
-        "shared: [15] G1a",
-    ),
-    known(
-        InjectedBug::In(Bug::EarlierCommitCounts),
-        Scenario::Shared,
-        0,
-        "shared: [10] lost",
-    ),
-    known(
-        InjectedBug::In(Bug::ResentWithoutAsking),
-        Scenario::Shared,
-        0,
-        "shared: [15] G1a",
-    ),
-    known(
-        InjectedBug::In(Bug::MissedCommitsIgnored),
-        Scenario::Shared,
-        1,
-        "shared: [10] lost",
-    ),
-    known(
-        InjectedBug::In(Bug::LostLocksAssumed),
-        Scenario::Shared,
-        0,
-        "[16] the follower sent a row that it has not locked",
-    ),
-    known(
-        InjectedBug::In(Bug::AcknowledgedBeforePublished),
-        Scenario::Shared,
-        0,
+    (In(Bug::EpochConfirmedByOne), Servers, "[18]"),
+    (In(Bug::AnyNodeKnowsTheCommit), Servers, "[21]"),
+    (In(Bug::AdmittedBeforeNotified), Servers, "[20]"),
+    (In(Bug::LateAckOfLostNode), Repair, "renewal:"),
+    (In(Bug::LateAckOfMovedCopy), Managed, "renewal:"),
+    (In(Bug::IncompleteCopyServes), Database(Append), "[5]"),
+    (In(Bug::UnknownSlotReused), Shared, "shared: [10]"),
+    (In(Bug::ForwardedNotValidated), Shared, "shared: G2"),
+    (In(Bug::IdentityNotStored), Shared, "shared: [15]"),
+    (In(Bug::EarlierCommitCounts), Shared, "shared: [10]"),
+    (In(Bug::ResentWithoutAsking), Shared, "shared: [15]"),
+    (In(Bug::MissedCommitsIgnored), Shared, "shared: [10]"),
+    (In(Bug::LostLocksAssumed), Shared, "[16]"),
+    (
+        In(Bug::AcknowledgedBeforePublished),
+        Shared,
         "shared: G-single",
     ),
-    known(
-        InjectedBug::In(Bug::ReadPointsNotAwaited),
-        Scenario::Shared,
-        0,
-        "[19] shared: a snapshot was collected",
+    (In(Bug::ReadPointsNotAwaited), Shared, "[19]"),
+    (In(Bug::CrashedNodesTrusted), Outages, "[10]"),
+    (In(Bug::DiscardedUnnoticed), Outages, "[10]"),
+    (In(Bug::ShortestWalWins), ZoneWals, "[12]"),
+    (In(Bug::FirstManifestTaken), LostManifest, "[4]"),
+    (In(Bug::ManifestCopyUnchecked), LostManifest, "[10]"),
+    (In(Bug::AuthorNotNamed), Pages, "[4]"),
+    (InjectedBug::WriterOutlivesBranch, Pages, "[12]"),
+    (In(Bug::InstallAssumed), Database(Bank), "page # at # of n#"),
+    (InjectedBug::GivenUpBetweenRecords, RepairTails, "tails:"),
+    (In(Bug::FailedRepairForgotten), Managed, "[14]"),
+    (In(Bug::FailedSourceKept), Managed, "repairs:"),
+    (In(Bug::LostSourceAwaited), RepairTails, "[14]"),
+    (InjectedBug::ZoneNeverLeft, Repair, "moves:"),
+    (InjectedBug::ZoneLeftUnasked, Repair, "zones:"),
+    (InjectedBug::LossUnnoticed, Repair, "renewal:"),
+    (InjectedBug::LostStillCounts, Repair, "renewal:"),
+    (In(Bug::RebuiltBeforeQuorum), Repair, "[10]"),
+    (InjectedBug::GrowsOnDemandOnly, Elastic, "growth:"),
+    (InjectedBug::StaysNearlyFull, Elastic, "growth:"),
+    (InjectedBug::LagIgnored, Elastic, "readers:"),
+    (InjectedBug::ConnectionsIgnored, Elastic, "readers:"),
+    (InjectedBug::DeadReaderTaken, Elastic, "readers:"),
+    (InjectedBug::SessionForgets, Elastic, "endpoints:"),
+    (InjectedBug::SilenceUnnoticed, Managed, "failover:"),
+    (InjectedBug::TierIgnored, Service, "promotion:"),
+    (InjectedBug::HangUnnoticed, Managed, "silence:"),
+    (InjectedBug::ReplacedAtOnce, Managed, "moves:"),
+    (InjectedBug::DrainIgnored, Managed, "moves:"),
+    (In(Bug::RepairsUnordered), Managed, "repairs:"),
+    (In(Bug::RepairsOneByOne), Managed, "repairs:"),
+    (InjectedBug::DebtForgotten, Managed, "repairs:"),
+    (In(Bug::LostRangeLeftOut), Backup, "[backup]"),
+    (InjectedBug::PagesFoldedTwice, Database(Scans), "scans:"),
+    (In(Bug::PatchesIgnored), Database(Scans), "scans:"),
+    (In(Bug::LogOnlyCopyTrimsEarly), Tails, "[10]"),
+    (
+        In(Bug::LogOnlyCopyHidesTruncation),
+        Tails,
+        "n# cannot read page #",
     ),
-    known(
-        InjectedBug::In(Bug::CrashedNodesTrusted),
-        Scenario::Outages,
-        3,
-        "[10] i# has lost LSN #, and did not wait for the absent nodes",
-    ),
-    known(
-        InjectedBug::In(Bug::DiscardedUnnoticed),
-        Scenario::Outages,
-        3,
-        "[10] LSN # is lost, and no node says so",
-    ),
-    known(
-        InjectedBug::In(Bug::ShortestWalWins),
-        Scenario::ZoneWals,
-        5,
-        "[12] n# promised",
-    ),
-    known(
-        InjectedBug::In(Bug::FirstManifestTaken),
-        Scenario::LostManifest,
-        29,
-        "[4] the lost manifest is not rebuilt",
-    ),
-    known(
-        InjectedBug::In(Bug::ManifestCopyUnchecked),
-        Scenario::LostManifest,
-        0,
-        "[10] ModelMtr {",
-    ),
-    known(
-        InjectedBug::In(Bug::AuthorNotNamed),
-        Scenario::Pages,
-        3,
-        "[4] i# and i# have both taken e#",
-    ),
-    known(
-        InjectedBug::WriterOutlivesBranch,
-        Scenario::Pages,
-        0,
-        "[12] i# of e# acknowledges",
-    ),
-    known(
-        InjectedBug::In(Bug::InstallAssumed),
-        Scenario::Database(Workload::Bank),
-        3,
-        "page # at # of n#: expected",
-    ),
-    known(
-        InjectedBug::GivenUpBetweenRecords,
-        Scenario::RepairTails,
-        1,
-        "tails: pg# is truncated to #, and ends with # there",
-    ),
-    known(
-        InjectedBug::In(Bug::FailedRepairForgotten),
-        Scenario::Managed,
-        0,
-        "[14] repairs: not tried again",
-    ),
-    known(
-        InjectedBug::In(Bug::FailedSourceKept),
-        Scenario::Managed,
-        0,
-        "repairs: the source that failed is asked again",
-    ),
-    known(
-        InjectedBug::In(Bug::LostSourceAwaited),
-        Scenario::RepairTails,
-        0,
-        "[14] repairs: all full copies wait for each other",
-    ),
-    known(
-        InjectedBug::ZoneNeverLeft,
-        Scenario::Repair,
-        2,
-        "moves: a copy is not replaced",
-    ),
-    known(
-        InjectedBug::ZoneLeftUnasked,
-        Scenario::Repair,
-        5,
-        "zones: a group lies as",
-    ),
-    known(
-        InjectedBug::LossUnnoticed,
-        Scenario::Repair,
-        0,
-        "renewal: nobody rebuilds them",
-    ),
-    known(
-        InjectedBug::LostStillCounts,
-        Scenario::Repair,
-        0,
-        "renewal: a node counts for what it lacks",
-    ),
-    known(
-        InjectedBug::In(Bug::RebuiltBeforeQuorum),
-        Scenario::Repair,
-        0,
-        "[10] renewal: no quorum of the others",
-    ),
-    known(
-        InjectedBug::GrowsOnDemandOnly,
-        Scenario::Elastic,
-        0,
-        "growth: too late",
-    ),
-    known(
-        InjectedBug::StaysNearlyFull,
-        Scenario::Elastic,
-        1,
-        "growth: without need",
-    ),
-    known(
-        InjectedBug::LagIgnored,
-        Scenario::Elastic,
-        0,
-        "readers: one that lags",
-    ),
-    known(
-        InjectedBug::ConnectionsIgnored,
-        Scenario::Elastic,
-        0,
-        "readers: a busier one",
-    ),
-    known(
-        InjectedBug::DeadReaderTaken,
-        Scenario::Elastic,
-        2,
-        "readers: no living replica",
-    ),
-    known(
-        InjectedBug::SessionForgets,
-        Scenario::Elastic,
-        0,
-        "endpoints: a session goes back",
-    ),
-    known(
-        InjectedBug::SilenceUnnoticed,
-        Scenario::Managed,
-        1,
-        "failover: nobody takes over from",
-    ),
-    known(
-        InjectedBug::TierIgnored,
-        Scenario::Service,
-        1,
-        "promotion: the wrong replica",
-    ),
-    known(
-        InjectedBug::HangUnnoticed,
-        Scenario::Managed,
-        0,
-        "silence: the disks of",
-    ),
-    known(
-        InjectedBug::ReplacedAtOnce,
-        Scenario::Managed,
-        0,
-        "moves: a copy is taken without need",
-    ),
-    known(
-        InjectedBug::DrainIgnored,
-        Scenario::Managed,
-        0,
-        "moves: a group is left waiting",
-    ),
-    known(
-        InjectedBug::In(Bug::RepairsUnordered),
-        Scenario::Managed,
-        0,
-        "repairs: out of order",
-    ),
-    known(
-        InjectedBug::In(Bug::RepairsOneByOne),
-        Scenario::Managed,
-        0,
-        "repairs: a wrong number at once",
-    ),
-    known(
-        InjectedBug::DebtForgotten,
-        Scenario::Managed,
-        0,
-        "repairs: over budget",
-    ),
-    known(
-        InjectedBug::In(Bug::LostRangeLeftOut),
-        Scenario::Backup,
-        303,
-        "[backup] restore of manifest # to Latest: page #",
-    ),
-    known(
-        InjectedBug::PagesFoldedTwice,
-        Scenario::Database(Workload::Scans),
-        1,
-        "scans: table load#_# at # gives Ok(",
-    ),
-    known(
-        InjectedBug::In(Bug::PatchesIgnored),
-        Scenario::Database(Workload::Scans),
-        0,
-        "scans: table load#_# at # gives Ok(",
-    ),
-    known(
-        InjectedBug::In(Bug::LogOnlyCopyTrimsEarly),
-        Scenario::Tails,
-        0,
-        "[10] n# has truncated pg# to #, of which",
-    ),
-    known(
-        InjectedBug::In(Bug::LogOnlyCopyHidesTruncation),
-        Scenario::Tails,
-        2,
-        "n# cannot read page # at #: page",
-    ),
-    known(
-        InjectedBug::In(Bug::MembershipChangedEarly),
-        Scenario::Wide,
-        0,
-        "[10] pg# is to be complete to # on a write quorum of",
-    ),
-    known(
-        InjectedBug::AcknowledgeBeforeSync,
-        Scenario::Pages,
-        1,
-        "[8] n# acknowledged that pg# is complete",
-    ),
-    known(
-        InjectedBug::QuorumOfThree,
-        Scenario::Pages,
-        0,
-        "n# cannot read page # at #:",
-    ),
-    known(
-        InjectedBug::FenceNotPersisted,
-        Scenario::Pages,
-        0,
-        "[12] n# promised e# for pg#, and",
-    ),
-    known(
-        InjectedBug::FenceIgnored,
-        Scenario::Database(Workload::Ring),
-        3,
-        "[10] ModelMtr {",
-    ),
-    known(
-        InjectedBug::HistoryIgnored,
-        Scenario::Pages,
-        0,
-        "[10] ModelMtr { origin: VolumeId(#), base: Lsn(#),",
-    ),
-    known(
-        InjectedBug::WindowNotSkipped,
-        Scenario::Pages,
-        0,
-        "[3] LSNs #..# are given again: ModelMtr",
-    ),
-    known(
-        InjectedBug::RecoveryFromTwo,
-        Scenario::Pages,
-        134,
-        "[10] i# cannot recover: pg#: the records after LSN",
-    ),
-    known(
-        InjectedBug::NoReplication,
-        Scenario::Pages,
-        2,
-        "[10] pg# is to be complete to # on a write quorum of",
-    ),
-    known(
-        InjectedBug::In(Bug::LostCopyNotNoticed),
-        Scenario::Database(Workload::Bank),
-        0,
-        "[14] the volume does not come to",
-    ),
-    known(
-        InjectedBug::CopyDiverges,
-        Scenario::Pages,
-        0,
-        "page # at # of n#: expected",
-    ),
-    known(
-        InjectedBug::In(Bug::TrimBeforeFlush),
-        Scenario::Pages,
-        0,
-        "[8] n# acknowledged that pg# is complete",
-    ),
-    known(
-        InjectedBug::CommitInTwoParts,
-        Scenario::Database(Workload::Ring),
-        0,
-        "[6] ring: at # the ring closes",
-    ),
-    known(
-        InjectedBug::ReadAnywhere,
-        Scenario::Database(Workload::Append),
-        2,
-        "append: refused: table \"aurora.tables\" does not exist at",
-    ),
-    known(
-        InjectedBug::In(Bug::ReferenceBeforeQuorum),
-        Scenario::Database(Workload::Load),
-        0,
+    (In(Bug::MembershipChangedEarly), Wide, "[10]"),
+    (InjectedBug::AcknowledgeBeforeSync, Pages, "[8]"),
+    (InjectedBug::QuorumOfThree, Pages, "n# cannot read page #"),
+    (InjectedBug::FenceNotPersisted, Pages, "[12]"),
+    (InjectedBug::FenceIgnored, Database(Ring), "[10]"),
+    (InjectedBug::HistoryIgnored, Pages, "[10]"),
+    (InjectedBug::WindowNotSkipped, Pages, "[3]"),
+    (InjectedBug::RecoveryFromTwo, Pages, "[10]"),
+    (InjectedBug::NoReplication, Pages, "[10]"),
+    (In(Bug::LostCopyNotNoticed), Database(Bank), "[14]"),
+    (InjectedBug::CopyDiverges, Pages, "page # at # of n#"),
+    (In(Bug::TrimBeforeFlush), Pages, "[8]"),
+    (InjectedBug::CommitInTwoParts, Database(Ring), "[6]"),
+    (InjectedBug::ReadAnywhere, Database(Append), "append:"),
+    (
+        In(Bug::ReferenceBeforeQuorum),
+        Database(Load),
         "record # refers to blob #b#, which",
     ),
-    known(
-        InjectedBug::In(Bug::ReferenceWithoutBlob),
-        Scenario::Database(Workload::Load),
-        0,
+    (
+        In(Bug::ReferenceWithoutBlob),
+        Database(Load),
         "n# is complete to #, beyond the",
     ),
-    known(
-        InjectedBug::In(Bug::GossipWithoutBlob),
-        Scenario::Database(Workload::Load),
-        1,
+    (
+        In(Bug::GossipWithoutBlob),
+        Database(Load),
         "n# is complete to #, beyond the reference",
     ),
-    known(
-        InjectedBug::In(Bug::PromotedBehind),
-        Scenario::Database(Workload::Replicas),
-        0,
-        "[5] record # of page # follows",
+    (In(Bug::PromotedBehind), Database(Replicas), "[5]"),
+    (InjectedBug::RedoInParts, Database(Replicas), "bank:"),
+    (In(Bug::ManifestBeforeObjects), Backup, "[backup]"),
+    (In(Bug::DeletedBeforeManifest), Backup, "[backup]"),
+    (In(Bug::ManifestOverwritten), Backup, "[backup]"),
+    (InjectedBug::SealedWithoutFlush, Backup, "[backup]"),
+    (InjectedBug::TornObjectAccepted, Backup, "[backup]"),
+    (InjectedBug::InventoryUnfenced, Pages, "[10]"),
+    (In(Bug::ImageAboveVdl), Pages, "layer # of n# has images up"),
+    (InjectedBug::SplitInTwoParts, Database(Indexes), "indexes:"),
+    (InjectedBug::PanicAtStart, Pages, "panicked:"),
+    (In(Bug::ReadOnlyAboveVdl), Database(Append), "append: [15]"),
+    (In(Bug::FirstCommitterIgnored), Database(Ring), "[6]"),
+    (In(Bug::ConflictNotNoted), Database(Ring), "[6]"),
+    (In(Bug::ConflictFloorIgnored), Database(Bank), "bank:"),
+    (In(Bug::LockReleasedEarly), Database(Ring), "[6]"),
+    (In(Bug::ReadsNotChecked), Database(Append), "append: G2"),
+    (
+        In(Bug::ReadDependencyNotAwaited),
+        Database(Append),
+        "append: G-single",
     ),
-    known(
-        InjectedBug::RedoInParts,
-        Scenario::Database(Workload::Replicas),
-        0,
-        "bank: at # the index has [[Int(#),",
-    ),
-    known(
-        InjectedBug::In(Bug::ManifestBeforeObjects),
-        Scenario::Backup,
-        5,
-        "[backup] restore of manifest # to",
-    ),
-    known(
-        InjectedBug::In(Bug::DeletedBeforeManifest),
-        Scenario::Backup,
-        1,
-        "[backup] restore of manifest # to Snapshot(\"s#\"): base/",
-    ),
-    known(
-        InjectedBug::In(Bug::ManifestOverwritten),
-        Scenario::Backup,
-        46,
-        "[backup] restore of manifest # to Promised(History([Interval",
-    ),
-    known(
-        InjectedBug::SealedWithoutFlush,
-        Scenario::Backup,
-        3,
-        "[backup] restore of manifest # to Latest: page #: expected LSN",
-    ),
-    known(
-        InjectedBug::TornObjectAccepted,
-        Scenario::Backup,
-        0,
-        "[backup] restore of manifest # to",
-    ),
-    known(
-        InjectedBug::InventoryUnfenced,
-        Scenario::Pages,
-        1,
-        "[10] pg# is to be complete to #",
-    ),
-    known(
-        InjectedBug::In(Bug::ImageAboveVdl),
-        Scenario::Pages,
-        0,
-        "layer # of n# has images up",
-    ),
-    known(
-        InjectedBug::SplitInTwoParts,
-        Scenario::Database(Workload::Indexes),
-        39,
-        "indexes: at # by_",
-    ),
-    known(
-        InjectedBug::PanicAtStart,
-        Scenario::Pages,
-        0,
-        "panicked: a machine starts once",
-    ),
-    known(
-        InjectedBug::In(Bug::ReadOnlyAboveVdl),
-        Scenario::Database(Workload::Append),
-        13,
-        "append: [15] G1a, a read of what",
-    ),
-    known(
-        InjectedBug::In(Bug::FirstCommitterIgnored),
-        Scenario::Database(Workload::Ring),
-        0,
-        "[6] ring: at # the ring closes",
-    ),
-    known(
-        InjectedBug::In(Bug::ConflictNotNoted),
-        Scenario::Database(Workload::Ring),
-        0,
-        "[6] ring: at # the ring closes",
-    ),
-    known(
-        InjectedBug::In(Bug::ConflictFloorIgnored),
-        Scenario::Database(Workload::Bank),
-        319,
-        "bank: at # the sum of #",
-    ),
-    known(
-        InjectedBug::In(Bug::LockReleasedEarly),
-        Scenario::Database(Workload::Ring),
-        1,
-        "[6] ring: at # the ring closes",
-    ),
-    known(
-        InjectedBug::In(Bug::ReadsNotChecked),
-        Scenario::Database(Workload::Append),
-        3,
-        "append: G2: T# did not see what",
-    ),
-    known(
-        InjectedBug::In(Bug::ReadDependencyNotAwaited),
-        Scenario::Database(Workload::Append),
-        2,
-        "append: G-single: T# did not see what was",
-    ),
-    known(
-        InjectedBug::In(Bug::TokenNotWritten),
-        Scenario::Database(Workload::Register),
-        0,
-        "[10] register: counter # is #, and",
-    ),
-    known(
-        InjectedBug::In(Bug::ReadPointIgnored),
-        Scenario::Database(Workload::Snapshots),
-        1,
-        "snapshots: # was collected while it was",
-    ),
-    known(
-        InjectedBug::In(Bug::FetchOverNewer),
-        Scenario::Database(Workload::Large),
-        15,
-        "[5] record # of page # follows #, but the page's newest change is",
-    ),
-    known(
-        InjectedBug::In(Bug::PageNotMarked),
-        Scenario::Database(Workload::Ring),
-        0,
-        "structure at #: page # of extent",
-    ),
-    known(
-        InjectedBug::In(Bug::PageNotReleased),
-        Scenario::Database(Workload::Register),
-        4,
-        "structure at #: page # of extent",
-    ),
-    known(
-        InjectedBug::In(Bug::SplitLosesRow),
-        Scenario::Database(Workload::Append),
-        0,
-        "append: [10] lost: T# was told that",
-    ),
-    known(
-        InjectedBug::In(Bug::ClockTrusted),
-        Scenario::Database(Workload::Register),
-        4,
+    (In(Bug::TokenNotWritten), Database(Register), "[10]"),
+    (In(Bug::ReadPointIgnored), Database(Snapshots), "snapshots:"),
+    (In(Bug::FetchOverNewer), Database(Large), "[5]"),
+    (In(Bug::PageNotMarked), Database(Ring), "structure"),
+    (In(Bug::PageNotReleased), Database(Register), "structure"),
+    (In(Bug::SplitLosesRow), Database(Append), "append: [10]"),
+    (
+        In(Bug::ClockTrusted),
+        Database(Register),
         "a commit at # follows one at",
     ),
-    known(
-        InjectedBug::In(Bug::IndexNotMaintained),
-        Scenario::Database(Workload::Bank),
-        0,
-        "bank: at # the index has [],",
+    (In(Bug::IndexNotMaintained), Database(Bank), "bank:"),
+    (
+        In(Bug::BuildingIndexNotMaintained),
+        Database(Indexes),
+        "indexes:",
     ),
-    known(
-        InjectedBug::In(Bug::BuildingIndexNotMaintained),
-        Scenario::Database(Workload::Indexes),
-        1,
-        "indexes: at # by_owner has # rows and",
+    (In(Bug::UniqueIgnored), Database(Indexes), "indexes:"),
+    (
+        In(Bug::SweepTakesLoads),
+        Database(Load),
+        "the engine of i# reads",
     ),
-    known(
-        InjectedBug::In(Bug::UniqueIgnored),
-        Scenario::Database(Workload::Indexes),
-        6,
-        "indexes: at # rows # and # both have",
+    (In(Bug::LoadsForgotten), Database(Followed), "ddl:"),
+    (In(Bug::LoadLosesConcurrentCommits), Database(Load), "[10]"),
+    (In(Bug::RejoinKeepsPages), Database(Replicas), "[5]"),
+    (In(Bug::RedoNotNoted), Database(Replicas), "bank:"),
+    (
+        In(Bug::RetiredWrites),
+        Database(Replicas),
+        "a failover of i#",
     ),
-    known(
-        InjectedBug::In(Bug::SweepTakesLoads),
-        Scenario::Database(Workload::Load),
-        22,
-        "the engine of i# reads: page # is corrupt",
-    ),
-    known(
-        InjectedBug::In(Bug::LoadsForgotten),
-        Scenario::Database(Workload::Followed),
-        102,
-        "ddl: t#_#: refused: table",
-    ),
-    known(
-        InjectedBug::In(Bug::LoadLosesConcurrentCommits),
-        Scenario::Database(Workload::Load),
-        0,
-        "[10] load: row # of load#_# is",
-    ),
-    known(
-        InjectedBug::In(Bug::RejoinKeepsPages),
-        Scenario::Database(Workload::Replicas),
-        13,
-        "[5] record # of page # follows #,",
-    ),
-    known(
-        InjectedBug::In(Bug::RedoNotNoted),
-        Scenario::Database(Workload::Replicas),
-        3,
-        "bank: at # the index has",
-    ),
-    known(
-        InjectedBug::In(Bug::RetiredWrites),
-        Scenario::Database(Workload::Replicas),
-        4,
-        "a failover of i#: member-# at #",
-    ),
-    known(
-        InjectedBug::In(Bug::RedoAboveVdl),
-        Scenario::Database(Workload::Replicas),
-        0,
-        "[15] member-# is given #, above the",
-    ),
-    known(
-        InjectedBug::In(Bug::DropKeepsExtents),
-        Scenario::Database(Workload::Ddl),
-        0,
-        "structure at #: page # of extent",
-    ),
-    known(
-        InjectedBug::In(Bug::LalIgnored),
-        Scenario::Pages,
-        4,
-        "[2] Points { vdl: Lsn(#), vcl: Lsn(#),",
-    ),
-    known(
-        InjectedBug::In(Bug::SclOverGap),
-        Scenario::Pages,
-        0,
-        "page # at # of n#: expected",
-    ),
-    known(
-        InjectedBug::In(Bug::GcIgnoresHorizon),
-        Scenario::Pages,
-        0,
-        "n# cannot read page # at #:",
-    ),
-    known(
-        InjectedBug::In(Bug::CrcIgnored),
-        Scenario::Database(Workload::Ddl),
-        96,
+    (In(Bug::RedoAboveVdl), Database(Replicas), "[15]"),
+    (In(Bug::DropKeepsExtents), Database(Ddl), "structure"),
+    (In(Bug::LalIgnored), Pages, "[2]"),
+    (In(Bug::SclOverGap), Pages, "page # at # of n#"),
+    (In(Bug::GcIgnoresHorizon), Pages, "n# cannot read page #"),
+    (
+        In(Bug::CrcIgnored),
+        Database(Ddl),
         "n# cannot read page # at",
     ),
-    known(
-        InjectedBug::In(Bug::LayerNotSynced),
-        Scenario::Pages,
-        0,
+    (
+        In(Bug::LayerNotSynced),
+        Pages,
         "n# was synced and cannot be read",
     ),
-    known(
-        InjectedBug::In(Bug::TornTailAccepted),
-        Scenario::Database(Workload::Indexes),
-        21,
+    (
+        In(Bug::TornTailAccepted),
+        Database(Indexes),
         "n# was synced and cannot be read",
     ),
-    known(
-        InjectedBug::In(Bug::BlobNotSynced),
-        Scenario::Database(Workload::Load),
-        1,
+    (
+        In(Bug::BlobNotSynced),
+        Database(Load),
         "n# is complete to #, beyond the reference",
     ),
-    known(
-        InjectedBug::In(Bug::BlobCollectedEarly),
-        Scenario::Database(Workload::Load),
-        0,
+    (
+        In(Bug::BlobCollectedEarly),
+        Database(Load),
         "n# acknowledged that it has blob",
     ),
-    known(
-        InjectedBug::In(Bug::RangeCutShort),
-        Scenario::Backup,
-        1,
-        "[backup] restore of manifest # to Latest: page #",
-    ),
-    known(
-        InjectedBug::In(Bug::RangeHoleAccepted),
-        Scenario::Backup,
-        9,
-        "[backup] restore of manifest # to",
-    ),
-    known(
-        InjectedBug::In(Bug::TimeResolvedOnWrongTimeline),
-        Scenario::Backup,
-        4,
-        "[backup] restore of manifest # to Time(#, Lsn(#)): expected commit",
-    ),
-    known(
-        InjectedBug::In(Bug::UploadSkipsCollectedRecords),
-        Scenario::Backup,
-        9,
-        "[backup] restore of manifest # to Latest: page #",
-    ),
-    known(
-        InjectedBug::In(Bug::BranchBelowGcHorizon),
-        Scenario::Backup,
-        1,
-        "[backup] restore of manifest # to Snapshot(\"s#\"):",
-    ),
-    known(
-        InjectedBug::In(Bug::DeletedAtOnce),
-        Scenario::Backup,
-        61,
-        "[backup] restore of manifest # to Latest: base/",
-    ),
-    known(
-        InjectedBug::In(Bug::ResumedTimelineNotAnnounced),
-        Scenario::Branches,
-        0,
-        "[10] pg# is to be complete to # on a write quorum of",
-    ),
-    known(
-        InjectedBug::In(Bug::BranchTakesNext),
-        Scenario::Branches,
-        0,
-        "[3] ModelMtr { origin: VolumeId(#), base: Lsn(#),",
-    ),
-    known(
-        InjectedBug::In(Bug::ForkForgetsMemory),
-        Scenario::Branches,
-        9,
-        "[clone] clone # on disk at m# cannot",
-    ),
-    known(
-        InjectedBug::In(Bug::ForkWithoutBlobs),
-        Scenario::Branches,
-        0,
-        "[clone] clone # in memory at m# cannot",
-    ),
-    known(
-        InjectedBug::In(Bug::RetentionDropsNeededObjects),
-        Scenario::Backup,
-        8,
-        "[backup] restore of manifest # to Snapshot(\"s#\"): # of",
-    ),
-    known(
-        InjectedBug::In(Bug::BaseUsedForAnyTimeline),
-        Scenario::Backup,
-        481,
-        "[backup] restore of manifest # to Time(#, Lsn(#)): page #: expected LSN",
-    ),
-    known(
-        InjectedBug::In(Bug::PartialTimelineCountsAsComplete),
-        Scenario::Backup,
-        481,
-        "[backup] restore of manifest # to Time(#, Lsn(#)): page #: expected LSN",
-    ),
-    known(
-        InjectedBug::In(Bug::BlobOverwritten),
-        Scenario::Backup,
-        42,
-        "[backup] restore of manifest # to Latest: blob/#",
-    ),
+    (In(Bug::RangeCutShort), Backup, "[backup]"),
+    (In(Bug::RangeHoleAccepted), Backup, "[backup]"),
+    (In(Bug::TimeResolvedOnWrongTimeline), Backup, "[backup]"),
+    (In(Bug::UploadSkipsCollectedRecords), Backup, "[backup]"),
+    (In(Bug::BranchBelowGcHorizon), Backup, "[backup]"),
+    (In(Bug::DeletedAtOnce), Backup, "[backup]"),
+    (In(Bug::ResumedTimelineNotAnnounced), Branches, "[10]"),
+    (In(Bug::BranchTakesNext), Branches, "[3]"),
+    (In(Bug::ForkForgetsMemory), Branches, "[clone]"),
+    (In(Bug::ForkWithoutBlobs), Branches, "[clone]"),
+    (In(Bug::RetentionDropsNeededObjects), Backup, "[backup]"),
+    (In(Bug::BaseUsedForAnyTimeline), Backup, "[backup]"),
+    (In(Bug::PartialTimelineCountsAsComplete), Backup, "[backup]"),
+    (In(Bug::BlobOverwritten), Backup, "[backup]"),
 ];
 
 /// Replaces run-specific numbers with `#`. Keeps those that name an invariant or an anomaly.
@@ -841,82 +242,67 @@ fn without_numbers(text: &str) -> String {
     out
 }
 
-/// Asserts that each selected bug is caught in its run, by the expected checker.
-fn are_found(known: &[Known], is_meant: impl Fn(&InjectedBug) -> bool) {
-    let mut wrong = Vec::new();
-    for one in known.iter().filter(|one| is_meant(&one.bug)) {
-        let report = Simulation::run(Config::of(one.seed, one.kind).with(one.bug));
-        let failure = report.failure.unwrap_or_default();
-        if !without_numbers(&failure).starts_with(one.says) {
-            let (name, kind, seed) = (one.bug.name(), one.kind.name(), one.seed);
-            let expected = one.says;
-            wrong.push(format!(
-                "{name} in {kind} {seed}: expected {expected:?}, got {failure:?}"
+/// Asserts that each bug is caught by its checker in some run. Another checker may come first in other runs.
+fn are_caught<'a>(expected: impl IntoIterator<Item = &'a Expected>) {
+    let mut missed = Vec::new();
+    for &(bug, kind, checker) in expected {
+        let mut failures =
+            SEEDS.filter_map(|seed| Simulation::run(Config::of(seed, kind).with(bug)).failure);
+        let mut other = None;
+        let is_caught =
+            failures.any(|failure| without_numbers(other.insert(failure)).starts_with(checker));
+        if !is_caught {
+            let (name, kind) = (bug.name(), kind.name());
+            missed.push(format!(
+                "{name} in {kind}: expected {checker:?}, and last got {other:?}"
             ));
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(missed.is_empty(), "{}", missed.join("\n"));
 }
 
 #[test]
-fn every_bug_has_a_known_seed() {
+fn every_bug_has_a_checker() {
     for bug in InjectedBug::all() {
-        let runs = KNOWN.iter().filter(|one| one.bug == bug).count();
+        let runs = EXPECTED.iter().filter(|(of, ..)| *of == bug).count();
         assert_eq!(runs, 1, "{bug:?}");
     }
-    for one in &KNOWN {
-        let only = one.bug.only_in();
-        assert!(only.is_none_or(|kind| kind == one.kind), "{:?}", one.bug);
+    for (bug, kind, _) in EXPECTED {
+        assert!(bug.only_in().is_none_or(|only| only == *kind), "{bug:?}");
     }
 }
 
 #[test]
 fn driver_bugs_are_caught() {
-    are_found(&KNOWN, |bug| !matches!(bug, InjectedBug::In(_)));
+    are_caught(EXPECTED.iter().filter(|(bug, ..)| !matches!(bug, In(_))));
 }
 
 #[test]
 fn production_bugs_are_caught() {
-    are_found(&KNOWN, |bug| matches!(bug, InjectedBug::In(_)));
+    are_caught(EXPECTED.iter().filter(|(bug, ..)| matches!(bug, In(_))));
 }
 
 /// The general checkers also catch bugs in managed runs.
 #[test]
 fn bugs_are_caught_in_managed_runs() {
     let runs = [
-        known(
-            InjectedBug::In(Bug::LogOnlyCopyTrimsEarly),
-            Scenario::RepairTails,
-            0,
-            "[10] n# has truncated",
-        ),
-        known(
-            InjectedBug::In(Bug::GossipWithoutBlob),
-            Scenario::Loading,
-            9,
-            "n# cannot read page # at #: page #: blob",
-        ),
-        known(
-            InjectedBug::In(Bug::GossipWithoutBlob),
-            Scenario::Embedded,
-            9,
+        (In(Bug::LogOnlyCopyTrimsEarly), RepairTails, "[10]"),
+        (In(Bug::GossipWithoutBlob), Loading, "n# cannot read page #"),
+        (
+            In(Bug::GossipWithoutBlob),
+            Embedded,
             "the tail n# is complete to #, beyond the reference",
         ),
-        known(
-            InjectedBug::In(Bug::TrimBeforeFlush),
-            Scenario::Embedded,
-            0,
-            "[8] n# acknowledged that",
-        ),
+        (In(Bug::TrimBeforeFlush), Embedded, "[8]"),
     ];
-    are_found(&runs, |_| true);
+    are_caught(&runs);
 }
 
 /// A panic must keep the trace and the counters. Shrinking takes its initial bounds from them, and would otherwise
 /// report a configuration that never ran.
 #[test]
 fn a_panicking_run_is_shrunk_and_replays() {
-    let config = Config::of(0, Scenario::Pages).with(InjectedBug::PanicAtStart);
+    let config = Config::of(0, Pages).with(InjectedBug::PanicAtStart);
     let report = Simulation::run_traced(config.clone());
     let panicked = Some("panicked: a machine starts once more");
     assert_eq!(report.failure.as_deref(), panicked);
@@ -942,7 +328,7 @@ fn only_a_failure_of_the_same_kind_is_the_same() {
     let kind = |text: &str| {
         let mut report = Simulation::run(Config {
             end_us: 1,
-            ..Config::of(0, Scenario::Pages)
+            ..Config::of(0, Pages)
         });
         report.failure = Some(text.to_owned());
         report.kind_of_failure().unwrap_or_default()

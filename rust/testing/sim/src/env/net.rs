@@ -25,7 +25,7 @@ pub struct NetConfig {
 }
 
 /// The direction of a message relative to the storage node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Direction {
     /// To the node.
     In,
@@ -36,7 +36,9 @@ pub enum Direction {
 /// The network.
 #[derive(Debug)]
 pub struct Net {
-    rng: Rng,
+    seed: u64,
+    /// How many messages each link has carried.
+    sent: BTreeMap<(NodeId, Direction), u64>,
     config: NetConfig,
     cut_in: NodeSet,
     cut_out: NodeSet,
@@ -48,9 +50,10 @@ pub struct Net {
 
 impl Net {
     /// Creates a network without partitions.
-    pub fn new(rng: Rng, config: NetConfig) -> Net {
+    pub fn new(mut rng: Rng, config: NetConfig) -> Net {
         Net {
-            rng,
+            seed: rng.bits(),
+            sent: BTreeMap::new(),
             config,
             cut_in: NodeSet::EMPTY,
             cut_out: NodeSet::EMPTY,
@@ -118,31 +121,34 @@ impl Net {
     }
 
     /// The delay of each delivery of a message to or from `node`: none if it is lost, two if it is duplicated.
+    ///
+    /// The fate of a message depends only on the seed, its link and its number there. So one more message on a link
+    /// does not change what happens on the others.
     pub fn arrivals(&mut self, node: NodeId, way: Direction) -> impl Iterator<Item = u64> + use<> {
         let cut = match way {
             Direction::In => self.cut_in,
             Direction::Out => self.cut_out,
         };
+        let number = self.sent.entry((node, way)).or_default();
+        *number += 1;
+        let link = u64::from(node.0) << 1 | way as u64;
+        let rng = &mut Rng::new(self.seed ^ (link << 40) ^ *number);
         let first =
-            (!cut.contains(node) && !self.rng.chance(self.config.loss)).then(|| self.delay(node));
+            (!cut.contains(node) && !rng.chance(self.config.loss)).then(|| self.delay(rng, node));
         let second =
-            (first.is_some() && self.rng.chance(self.config.duplicates)).then(|| self.delay(node));
+            (first.is_some() && rng.chance(self.config.duplicates)).then(|| self.delay(rng, node));
         first.into_iter().chain(second)
     }
 
-    fn delay(&mut self, node: NodeId) -> u64 {
+    fn delay(&self, rng: &mut Rng, node: NodeId) -> u64 {
         let NetConfig {
             delay_us_min,
             delay_us_max,
             ..
         } = self.config;
-        let delay = self.rng.between(delay_us_min, delay_us_max);
+        let delay = rng.between(delay_us_min, delay_us_max);
         let delay = delay * self.slow.get(&node).copied().unwrap_or(1);
-        if self.rng.chance(20) {
-            delay * 10
-        } else {
-            delay
-        }
+        if rng.chance(20) { delay * 10 } else { delay }
     }
 }
 
