@@ -17,6 +17,7 @@ def scenarios(dialect):
 @pytest.fixture(scope="module")
 def real_postgres():
     with postgres.running_server(deadlock_timeout="1ms") as server:
+        server.create_superuser("admin")
         yield server
 
 
@@ -48,7 +49,7 @@ def compare(steps, real, ours):
 
 @pytest.mark.parametrize("steps", scenarios("postgresql"))
 def test_as_in_postgresql(steps, real_postgres, served):
-    compare(steps, sides.Postgres(real_postgres.url("postgres")), sides.Postgres(served[1]))
+    compare(steps, sides.Postgres(real_postgres.url("postgres", "admin")), sides.Postgres(served[1]))
 
 
 @servers.needs_mysql

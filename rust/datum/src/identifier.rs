@@ -1,5 +1,8 @@
 //! Names as they are written in a statement.
 
+/// The most bytes that a name has in PostgreSQL.
+pub const NAME_BYTES_MAX: usize = 63;
+
 /// The key words that cannot be every kind of name without quotes.
 const RESERVED: &str = "all analyse analyze and any array as asc asymmetric authorization between \
     bigint binary bit boolean both case cast char character check coalesce collate collation \

@@ -94,7 +94,7 @@ pub use encoding::{Encoding, decode_text};
 pub use error::{Error, Field, Result, SqlState};
 pub use extension::Extension;
 pub use function::{Accumulator, Body, Declared, Function, RowIter, Volatility};
-pub use identifier::{quoted, truncated};
+pub use identifier::{NAME_BYTES_MAX, quoted, truncated};
 pub use implied::{Implied, row_id};
 pub use json::jsonb::{Jsonb, Node as JsonbNode};
 pub use numeric::Numeric;

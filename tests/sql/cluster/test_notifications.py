@@ -39,6 +39,15 @@ def test_only_a_commit_sends(db, received):
     assert received() == ["a", ""]
 
 
+def test_a_read_only_transaction_sends(db, received):
+    with db.sql_session() as session:
+        run(session, "BEGIN READ ONLY", "NOTIFY jobs, 'lost'", "ROLLBACK")
+        run(session, "BEGIN READ ONLY", "NOTIFY jobs, 'a'", "SELECT pg_notify('jobs', 'b')")
+        assert received() == []
+        session.commit()
+    assert received() == ["a", "b"]
+
+
 @pytest.mark.parametrize("isolation", ["snapshot", "serializable"])
 def test_a_transaction_of_the_python_api_sends(db, received, isolation):
     with db.transaction(isolation=isolation) as tx:

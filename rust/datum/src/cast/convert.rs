@@ -49,6 +49,9 @@ pub fn cast(context: &Context, value: Datum, from: Type, to: Type) -> Result<Dat
         (Datum::Text(text), Type::Int4) if from == Type::Letter => {
             Some(Datum::Int(letter::byte_of(text).cast_signed().into()))
         }
+        (Datum::Text(text), Type::Name) => {
+            Some(Datum::text(crate::truncated(text, crate::NAME_BYTES_MAX)))
+        }
         (_, Type::Name | Type::Letter) => {
             Some(Datum::parse(context, &value.cast_to_text(context)?, to)?)
         }

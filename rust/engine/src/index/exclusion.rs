@@ -129,7 +129,7 @@ impl<V: Volume> Engine<V> {
             if self.claim_at(txn, of, key)?.as_ref() == Some(&claim) {
                 continue;
             }
-            if !txn.postpones(rule, false) {
+            if !txn.postpones(table, rule, false) {
                 self.enforce_claim(txn, of, (key, &row), &claim)?;
             } else if !self.lock_claim(txn, of, &claim, false)?
                 || self
@@ -147,7 +147,7 @@ impl<V: Volume> Engine<V> {
         for index in table.exclusions() {
             // An error recurs when the row is buffered.
             if let Ok(Some(claim)) = self.claim_of(txn, (table, index), row) {
-                let waits = !txn.postpones((index.name(), index.def.timing), false);
+                let waits = !txn.postpones(table, (index.name(), index.def.timing), false);
                 self.lock_claim(txn, (table, index), &claim, waits)?;
             }
         }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Value};
+use aurora_page::{KeyBuf, ObjectId, Value};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
@@ -177,11 +177,11 @@ pub struct TriggeredAction {
     pub assignments: Option<Vec<(u16, Value)>>,
 }
 
-/// The `SET CONSTRAINTS` state: a choice for all deferrable constraints, with overrides by name.
+/// The `SET CONSTRAINTS` state: a choice for all deferrable constraints, with overrides by table and name.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(crate) struct ConstraintModes {
     all: Option<bool>,
-    named: FxHashMap<String, bool>,
+    named: FxHashMap<ObjectId, FxHashMap<String, bool>>,
 }
 
 #[derive(Default)]
@@ -226,24 +226,35 @@ pub(crate) struct Deferred {
 }
 
 impl Deferred {
-    /// Whether a constraint's check is currently deferred to the commit.
-    pub fn defers(&self, constraint: &str, timing: Timing) -> bool {
+    /// Whether a constraint's check is currently deferred to the commit. `table` is a stable id.
+    pub fn defers(&self, table: ObjectId, constraint: &str, timing: Timing) -> bool {
         let ConstraintModes { all, named } = &self.choices;
-        let chosen = named.get(constraint).copied().or(*all);
+        let chosen = named
+            .get(&table)
+            .and_then(|of| of.get(constraint))
+            .copied()
+            .or(*all);
         timing != Timing::Immediate && chosen.unwrap_or(timing == Timing::Deferred)
     }
 }
 
 impl Txn {
-    /// Chooses whether deferrable constraints wait for the commit: those with these names, or all.
+    /// Chooses whether deferrable constraints wait for the commit: all, or those with these names in the tables with these
+    /// stable ids.
     ///
     /// Call `Engine::check_constraints` afterwards. A rollback to a savepoint takes the choice back.
-    pub fn set_deferred(&mut self, names: Option<&[String]>, is_deferred: bool) {
+    pub fn set_deferred(&mut self, names: Option<&[(ObjectId, String)]>, is_deferred: bool) {
         let choices = &mut self.deferred.choices;
         match names {
-            Some(names) => choices
-                .named
-                .extend(names.iter().map(|name| (name.clone(), is_deferred))),
+            Some(names) => {
+                for (table, name) in names {
+                    choices
+                        .named
+                        .entry(*table)
+                        .or_default()
+                        .insert(name.clone(), is_deferred);
+                }
+            }
             None => (choices.all, choices.named) = (Some(is_deferred), FxHashMap::default()),
         }
         self.deferred.seen = 0;
@@ -294,11 +305,13 @@ impl Txn {
     /// Whether a violation of this constraint would be rechecked later.
     pub(crate) fn postpones(
         &self,
+        table: &Table,
         (constraint, timing): (&str, Timing),
         is_foreign_key: bool,
     ) -> bool {
         let may_wait = self.deferred.uniques_wait || timing != Timing::Immediate || is_foreign_key;
-        may_wait && self.deferred.until_statement_ends || self.deferred.defers(constraint, timing)
+        may_wait && self.deferred.until_statement_ends
+            || self.deferred.defers(table.stable_id(), constraint, timing)
     }
 
     /// Records a violation to be rechecked later, and returns true. Returns false if the constraint must hold
@@ -310,6 +323,7 @@ impl Txn {
         violation: Violation,
     ) -> bool {
         let waits = self.postpones(
+            table,
             (constraint, timing),
             matches!(violation, Violation::Orphans(..)),
         );

@@ -121,7 +121,8 @@ impl<V: Volume> Engine<V> {
             return Ok(());
         }
         self.check_pending(txn, atomic.pending, |txn, of| {
-            !txn.deferred.defers(&of.constraint, of.timing)
+            !txn.deferred
+                .defers(of.table.stable_id(), &of.constraint, of.timing)
         })
     }
 

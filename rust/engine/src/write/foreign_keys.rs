@@ -356,7 +356,11 @@ impl<V: Volume> Engine<V> {
         }
         txn.deferred.until_statement_ends = false;
         self.check_pending(txn, txn.deferred.seen, |txn, pending| {
-            !txn.deferred.defers(&pending.constraint, pending.timing)
+            !txn.deferred.defers(
+                pending.table.stable_id(),
+                &pending.constraint,
+                pending.timing,
+            )
         })?;
         txn.deferred.seen = txn.deferred.pending.lock().len();
         Ok(true)

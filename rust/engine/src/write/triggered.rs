@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Value};
+use aurora_page::{KeyBuf, ObjectId, Value};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
@@ -91,9 +91,9 @@ impl Txn {
         Ok(())
     }
 
-    /// Whether a constraint with this name and timing is deferred to the commit at present.
-    pub fn defers(&self, constraint: &str, timing: Timing) -> bool {
-        self.deferred.defers(constraint, timing)
+    /// Whether a constraint of the table with this stable id is deferred to the commit at present.
+    pub fn defers(&self, table: ObjectId, constraint: &str, timing: Timing) -> bool {
+        self.deferred.defers(table, constraint, timing)
     }
 
     pub(super) fn hand_over(

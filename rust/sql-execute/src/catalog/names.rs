@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use aurora_datum::{Error, Result, SqlMode, Styles};
+use aurora_datum::{Error, NAME_BYTES_MAX, Result, SqlMode, Styles};
 use aurora_engine::{QUALIFIED_PREFIX, TEMPORARY_PREFIX};
 use serde::{Deserialize, Serialize};
 
@@ -239,13 +239,10 @@ impl SearchPath {
     }
 }
 
-/// PostgreSQL's limit, which generated names keep to.
-const GENERATED_BYTES_MAX: usize = 63;
-
 /// Joins the parts, and shortens the longer of the first two until the name fits.
 pub fn generated_name(table: &str, columns: &str, suffix: &str) -> String {
     let (mut table, mut columns) = (table.to_owned(), columns.to_owned());
-    let room = GENERATED_BYTES_MAX - suffix.len() - 1 - usize::from(!columns.is_empty());
+    let room = NAME_BYTES_MAX - suffix.len() - 1 - usize::from(!columns.is_empty());
     while table.len() + columns.len() > room {
         if table.len() > columns.len() {
             table.pop()

@@ -510,10 +510,13 @@ impl Objects {
             }
             None => self.schemas(path, true),
         };
+        // A name in a string, as in `nextval('...')`, has not been cut with its statement.
+        let short = aurora_datum::truncated(name, aurora_datum::NAME_BYTES_MAX);
+        let names = [Some(name), (short != name).then_some(short)];
         Ok(schemas
             .iter()
             .filter(|_| !name.is_empty())
-            .map(|schema| path.name(schema, name))
+            .flat_map(|schema| names.iter().flatten().map(|name| path.name(schema, name)))
             .collect())
     }
 

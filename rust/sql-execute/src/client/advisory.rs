@@ -40,6 +40,7 @@ struct Held {
 pub struct AdvisoryLocks {
     of_session: FxHashMap<(String, LockMode), Held>,
     of_transaction: FxHashMap<String, Claim>,
+    beside_transaction: Vec<Held>,
     claimant: Claimant,
     /// Set from the first lock on.
     db: Option<Database>,
@@ -93,12 +94,38 @@ impl AdvisoryLocks {
         name: String,
         how: (LockMode, LockWaitPolicy),
     ) -> Result<bool> {
-        self.db.get_or_insert_with(|| db.clone());
         let key = (name, how.0);
         if let Some(held) = self.of_session.get_mut(&key) {
             held.count += 1;
             return Ok(true);
         }
+        let held = self.hold((db, group), waiter, &key.0, how)?;
+        Ok(held.map(|held| self.of_session.insert(key, held)).is_some())
+    }
+
+    /// Takes a lock until the end of a read-only transaction, which can hold none itself.
+    pub fn lock_beside(
+        &mut self,
+        place: (&Database, Option<TxnId>),
+        waiter: impl Waiter,
+        name: &str,
+        how: (LockMode, LockWaitPolicy),
+    ) -> Result<bool> {
+        let held = self.hold(place, waiter, name, how)?;
+        Ok(held
+            .map(|held| self.beside_transaction.push(held))
+            .is_some())
+    }
+
+    /// Takes a lock in a transaction of its own.
+    fn hold(
+        &mut self,
+        (db, group): (&Database, Option<TxnId>),
+        waiter: impl Waiter,
+        name: &str,
+        how: (LockMode, LockWaitPolicy),
+    ) -> Result<Option<Held>> {
+        self.db.get_or_insert_with(|| db.clone());
         let holder = Transaction::read_committed(db, waiter, None).or_sql()?;
         let id = holder.later_step(waiter, |_, txn| {
             if let Some(group) = group {
@@ -106,19 +133,12 @@ impl AdvisoryLocks {
             }
             Attempt::Ok(txn.id())
         });
-        let claim = self.claimant.claim(&key.0, id.or_sql()?);
-        let is_taken = take(&holder, waiter, &key.0, how)?;
-        if is_taken {
-            self.of_session.insert(
-                key,
-                Held {
-                    _claim: claim,
-                    holder,
-                    count: 1,
-                },
-            );
-        }
-        Ok(is_taken)
+        let claim = self.claimant.claim(name, id.or_sql()?);
+        Ok(take(&holder, waiter, name, how)?.then_some(Held {
+            _claim: claim,
+            holder,
+            count: 1,
+        }))
     }
 
     /// Takes a lock until the transaction ends, or rolls back to an earlier savepoint.
@@ -175,7 +195,8 @@ impl AdvisoryLocks {
     pub fn end_transaction(&mut self) {
         if self.db.is_some() {
             let has_released = !std::mem::take(&mut self.of_transaction).is_empty();
-            self.release_unused(has_released);
+            let had_others = !std::mem::take(&mut self.beside_transaction).is_empty();
+            self.release_unused(has_released || had_others);
         }
     }
 

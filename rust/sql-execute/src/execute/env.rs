@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use super::Inputs;
+use super::assignments::Reassigned;
 use super::batch::Memo;
 use super::change::read_locks::ReadLocks;
 use super::change::triggers::Events;
@@ -40,6 +41,7 @@ const LEVELS_PER_CHECK: u32 = 8;
 /// The part of an execution that operators borrow.
 pub(super) struct Run {
     inputs: Inputs,
+    pub reassigned: Reassigned,
     pub memory: Memory,
     pub usage: Usage,
     pub read_locks: Option<ReadLocks>,
@@ -58,12 +60,14 @@ impl Run {
             usage: Usage::default(),
             read_locks: ReadLocks::of(&inputs),
             versions: Mutex::default(),
+            reassigned: Reassigned::default(),
             inputs,
         }
     }
 
     pub fn set_parameters(&mut self, parameters: Vec<Datum>) {
         self.inputs.parameters = parameters;
+        self.reassigned = Reassigned::default();
     }
 
     /// Where a scan notes its rows, if they are to be locked.
@@ -83,8 +87,9 @@ impl Run {
 impl Deref for Run {
     type Target = Inputs;
 
+    #[inline]
     fn deref(&self) -> &Inputs {
-        &self.inputs
+        self.reassigned.latest().unwrap_or(&self.inputs)
     }
 }
 

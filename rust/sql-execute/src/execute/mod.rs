@@ -25,6 +25,7 @@
 //! | `work`, `explain` | the measured work of operators, and EXPLAIN |
 
 mod aggregate;
+mod assignments;
 mod batch;
 mod change;
 mod chunks;

@@ -29,7 +29,13 @@ impl Settings {
         }
     }
 
-    /// The same, after the calls of `set_config` that the running statement has made.
+    /// The value that an assignment gives a setting. Without one, it is the value that the session began with.
+    pub fn or_initial(&self, name: &str, value: Option<String>) -> Option<String> {
+        let initial = || self.initial.as_ref()?.show(name).ok();
+        value.or_else(|| initial().filter(|_| name != "session_authorization"))
+    }
+
+    /// As [`Settings::show`], after the calls of `set_config` that the running statement has made.
     pub(crate) fn show_latest(&self, name: &str) -> Result<String> {
         let assigned = self.session.as_ref().and_then(|session| {
             let calls = session.assignments.lock();

@@ -2,20 +2,14 @@
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{CheckSpec, IndexSpec, Timing};
-use aurora_session::Transaction;
 use sqlparser::ast::{self, ColumnOption, TableConstraint};
 
 use super::keys::needs_key;
 use super::names::Names;
-use super::partitions::references::parts_of;
 use super::tables::{Tuned, parameter_text};
 use super::{Ddl, reject};
-use crate::catalog::{
-    FullName, NAMESAKE_SUFFIX, PG_TEMP, SqlColumn, SqlTable, Trigger, constraint_name, note,
-    tuning, visible_column,
-};
-use crate::error::{OrSql, fail, syntax_error, undefined_object};
-use crate::execute::{Host, Via};
+use crate::catalog::{SqlColumn, SqlTable, note, tuning, visible_column};
+use crate::error::{fail, syntax_error};
 use crate::syntax::tables::Clauses;
 use crate::syntax::{name_of, refuse, with_column_ids};
 
@@ -211,85 +205,6 @@ pub(super) fn timing(characteristics: Option<&ast::ConstraintCharacteristics>) -
         (Some(true), _) => Ok(Timing::Deferrable),
         _ => Ok(Timing::Immediate),
     }
-}
-
-/// Runs SET CONSTRAINTS.
-pub fn set_constraints(
-    txn: &Transaction,
-    host: &dyn Host,
-    names: Option<&[Vec<String>]>,
-    deferred: bool,
-) -> Result<()> {
-    for (name, qualifiers) in names
-        .unwrap_or_default()
-        .iter()
-        .filter_map(|parts| parts.split_last())
-    {
-        let mut tables = txn.schema(Via(host)).tables().or_sql()?;
-        if let Some(schema) = qualifiers.last() {
-            tables.retain(|table| {
-                let own = FullName::of_stored(&table.name);
-                own.schema == *schema || schema == PG_TEMP && own.is_temporary()
-            });
-        }
-        let triggers = tables
-            .iter()
-            .flat_map(|table| Trigger::of_table(table).unwrap_or_default());
-        let triggers =
-            Vec::from_iter(triggers.filter(|of| of.name == *name && of.constraint.is_some()));
-        let definitions = || tables.iter().map(|table| &table.definition);
-        let indexes = definitions()
-            .flat_map(|of| &of.indexes)
-            .map(|of| (&of.name, of.timing));
-        let mut timings = indexes
-            .chain(triggers.iter().map(|of| (&of.name, of.constraint_timing())))
-            .chain(
-                definitions()
-                    .flat_map(|of| &of.references)
-                    .map(|of| (&of.name, of.timing)),
-            );
-        if triggers.is_empty()
-            && !definitions()
-                .any(|of| of.has_member(name) || of.has_member(&format!("{name}{NAMESAKE_SUFFIX}")))
-            && !tables
-                .iter()
-                .any(|table| crate::catalog::key_name(table) == *name)
-        {
-            return undefined_object("constraint", name);
-        }
-        if deferred
-            && !timings
-                .any(|(own, timing)| constraint_name(own) == name && timing != Timing::Immediate)
-        {
-            return fail(
-                SqlState::WRONG_OBJECT_TYPE,
-                format!("constraint \"{name}\" is not deferrable"),
-            );
-        }
-    }
-    let tables = names
-        .map(|_| txn.schema(Via(host)).tables())
-        .transpose()
-        .or_sql()?
-        .unwrap_or_default();
-    let with_namesake = |name: &String| {
-        let parts = tables.iter().flat_map(|table| parts_of(table, name));
-        Vec::from_iter(parts.chain([name.clone(), format!("{name}{NAMESAKE_SUFFIX}")]))
-    };
-    let members = names.map(|names| {
-        Vec::from_iter(
-            names
-                .iter()
-                .filter_map(|parts| parts.last())
-                .flat_map(with_namesake),
-        )
-    });
-    let set = txn.step(Via(host), |engine, txn| {
-        engine.begin_statement(txn);
-        txn.set_deferred(members.as_deref(), deferred);
-        engine.check_constraints(txn)
-    });
-    set.or_sql()
 }
 
 fn key_columns(columns: &[ast::IndexColumn], has_options: bool) -> Result<Vec<ast::Ident>> {

@@ -6,6 +6,7 @@
 mod alter;
 mod alter_column;
 mod columns;
+mod constraint_modes;
 mod constraints;
 mod copy;
 mod create;
@@ -35,7 +36,7 @@ use aurora_engine::{Alter, Attempt, SchemaChange, Subject, Table, Txn};
 use aurora_session::{Database, Engine, SchemaEditor, Transaction};
 use sqlparser::ast::{self, Statement};
 
-pub use constraints::set_constraints;
+pub use constraint_modes::set_constraints;
 pub use create_as::Arguments;
 pub use defaults::{ComputedDefault, computed_default};
 pub use faults::inject_fault;

@@ -15,6 +15,7 @@ mod keys;
 mod labels;
 mod limits;
 mod literals;
+mod long_names;
 pub mod mysql;
 mod names;
 mod normalize;
@@ -56,6 +57,7 @@ pub use keys::{
 pub use labels::with_literals;
 pub use limits::{remaining_stack, with_large_stack};
 pub use literals::{Lifted, lift_literals};
+pub use long_names::{may_have_long_name, with_short_names};
 pub use names::{RESERVED, is_reserved, name_of, name_parts, split_names};
 pub use normalize::{Layout, normalized, query_id};
 pub use object_tree::{Creation, ObjectAction, ObjectKind, ObjectStatement, Part, SequenceOptions};

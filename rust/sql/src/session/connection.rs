@@ -447,6 +447,10 @@ impl Session {
 
     pub(super) fn run_command(&mut self, request: Request<'_>) -> Result<Outcome> {
         let may_defer = self.committing.take_permission();
+        let text = &self
+            .database
+            .with_short_names(request, self.begun(), &self.settings)?;
+        let request = Request { text, ..request };
         match self.admit(request)? {
             Command::Empty => Ok(Outcome::command("")),
             Command::Control(Control::Commit { chain: false })
@@ -556,7 +560,9 @@ impl Session {
                     .marks
                     .first()
                     .map_or(&self.settings, |mark| &mark.settings);
-                let txn = match source.begin(host, &self.settings, outermost.modes.read_only) {
+                let only_reads =
+                    outermost.modes.read_only && self.settings.path.temporary.is_none();
+                let txn = match source.begin(host, &self.settings, only_reads) {
                     // A replica refuses only the writes. Drivers begin a block for any statement.
                     Err(error) if error.state() == SqlState::READ_ONLY_SQL_TRANSACTION => {
                         source.begin(host, &self.settings, true)?

@@ -41,6 +41,7 @@ mod database;
 mod explain;
 mod locked_rows;
 mod login;
+mod long_names;
 mod measuring;
 mod mysql;
 mod notifications;

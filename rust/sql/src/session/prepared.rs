@@ -17,11 +17,11 @@ use super::sharing::Sharing;
 use super::usable_indexes::{WithUsableIndexes, incomplete_indexes};
 use crate::bind::{Namespace, bind, bind_embedded};
 use crate::catalog::routines::HostFunctions;
-use crate::catalog::{EngineCatalog, ObjectEdits, SearchPath};
+use crate::catalog::{EngineCatalog, FullName, ObjectEdits, SearchPath};
 use crate::error::OrSql;
 use crate::execute::{Explained, TableLocks, Via};
 use crate::optimize::{Assumptions, Record, Statistics, Values, optimize};
-use crate::plan::{Action, OutputColumn, Plan, Query, Statement};
+use crate::plan::{Action, Change, Expr, ExprKind, OutputColumn, Plan, Query, Statement};
 
 /// Row estimates are compared at most this often.
 const ESTIMATE_INTERVAL_US: u64 = 10_000;
@@ -178,6 +178,32 @@ impl Prepared {
     #[inline]
     pub fn may_write(&self) -> bool {
         self.writes() || self.statement.calls_volatile_routine()
+    }
+
+    /// Whether a read-only transaction must refuse it. One may notify, take advisory locks and change temporary tables.
+    pub fn writes_lasting_data(&self) -> bool {
+        let statement = &self.statement;
+        let (own, query) = match &statement.action {
+            Action::Change(change) => (Some(&**change), &change.source),
+            Action::Query(query) => (None, query),
+        };
+        let changes = || own.into_iter().chain(statement.changes.values());
+        let draws = |expr: &Expr| matches!(&expr.kind, ExprKind::Call(of, _) if matches!(of.name, "nextval" | "setval"));
+        let writes = |plan: &Plan| {
+            matches!(plan, Plan::Lock { .. }) || plan.exprs().iter().any(|of| of.contains(&draws))
+        };
+        let is_lasting = |change: &Change| {
+            let others = change
+                .in_turn
+                .iter()
+                .flat_map(|of| &of.others)
+                .map(|of| &of.0);
+            let mut targets = others.chain([&change.target]);
+            targets.any(|of| !FullName::of_stored(of.table.name()).is_temporary())
+        };
+        let sources = changes().map(|change| &change.source);
+        let mut queries = statement.shared.iter().chain(sources).chain([query]);
+        changes().any(is_lasting) || queries.any(|query| query.plan.has_operator(&writes))
     }
 
     /// The name of its kind, if it changes or locks rows itself.

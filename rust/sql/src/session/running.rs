@@ -37,6 +37,8 @@ impl SqlDatabase {
 
     fn run_uncounted(self: &Arc<Self>, request: Request<'_>) -> Result<Outcome> {
         let defaults = self.defaults_for(request);
+        let text = &self.with_short_names(request, None, defaults)?;
+        let request = Request { text, ..request };
         Timed::starting(request.host, None).watch(|| {
             match self.command(request, &defaults.path)? {
                 Command::Empty => Ok(Outcome::command("")),
@@ -112,6 +114,8 @@ impl SqlDatabase {
     ) -> Result<Outcome> {
         let (waiter, read_only) = (Via(request.host), txn.options.read_only);
         let context = self.context(settings, Some(transaction_us))?;
+        let text = &self.with_short_names(request, Some(txn), settings)?;
+        let request = Request { text, ..request };
         let command = match self.command(request, &settings.path)? {
             Command::Empty => return Ok(Outcome::command("")),
             Command::Control(Control::SetConstraints { names, deferred }) => {
@@ -343,7 +347,7 @@ impl SqlDatabase {
             {
                 return Err(not_volatile(name));
             }
-            if settings.modes.read_only || self.past.is_some() {
+            if settings.modes.read_only && prepared.writes_lasting_data() || self.past.is_some() {
                 let error = read_only("a statement that changes or locks rows or sequences");
                 return Err(match &prepared.statement.action {
                     Action::Change(change) => {
@@ -372,10 +376,17 @@ impl SqlDatabase {
             .then(|| locked_rows::with_keys(statement))
             .flatten();
         let statement = with_keys.as_ref().unwrap_or(statement);
+        let mut parameters = request.values(&statement.parameters, &context)?;
+        self.cut_name_values(
+            (&mut parameters, &statement.parameters),
+            txn,
+            settings,
+            host,
+        )?;
         let inputs = Inputs {
             statement: statement.clone(),
             txn: Some(txn.clone()),
-            parameters: request.values(&statement.parameters, &context)?,
+            parameters,
             context: context.clone(),
             settings: settings.clone(),
             analyze: options.analyze,
@@ -429,7 +440,7 @@ pub(super) fn set_constraints(
     names: Option<&[Vec<String>]>,
     deferred: bool,
 ) -> Result<Outcome> {
-    schema::set_constraints(txn, host, names, deferred)?;
+    schema::set_constraints(txn, host, &settings.path, names, deferred)?;
     fire_deferred(txn, settings, host, false).map(|()| Outcome::command("SET CONSTRAINTS"))
 }
 

@@ -311,6 +311,10 @@ impl Session {
 
     fn describe_command(&mut self, request: Request<'_>) -> Result<PreparedStatement> {
         let mut statement = PreparedStatement::default();
+        let text = &self
+            .database
+            .with_short_names(request, self.begun(), &self.settings)?;
+        let request = Request { text, ..request };
         match self.admit(request)? {
             Command::Data(data) => {
                 let prepared = self.plan_ahead(request.to_describe(), data)?;

@@ -3,12 +3,31 @@
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
+use aurora_session::Transaction;
 
 use super::connection::Session;
+use super::database::SqlDatabase;
 use crate::catalog::SearchPath;
 use crate::client::{Assignment, ChannelRequest, LastValues};
 use crate::execute::Host;
 use crate::settings::{Definition, IDENTITY, Settings};
+
+impl SqlDatabase {
+    /// Changes the setting `role` or `session_authorization`.
+    pub(super) fn assume(
+        &self,
+        settings: &mut Settings,
+        setting: (&str, Option<&str>),
+        txn: Option<&Transaction>,
+        host: &dyn Host,
+    ) -> Result<()> {
+        let mut identity = self.assumed_identity(settings, setting, txn, host)?;
+        identity.reads_all_settings = self.reads_all_settings(&identity, host);
+        settings.set_identity(identity);
+        settings.shows_superuser = self.is_superuser(&settings.identity, host).unwrap_or(false);
+        Ok(())
+    }
+}
 
 impl Session {
     /// Changes a setting. Without a value, it returns to the one that the session began with.
@@ -19,8 +38,7 @@ impl Session {
         value: Option<String>,
         is_local: bool,
     ) -> Result<()> {
-        let initial = || self.settings.initial.as_ref()?.show(name).ok();
-        let value = value.or_else(|| initial().filter(|_| name != "session_authorization"));
+        let value = self.settings.or_initial(name, value);
         if Definition::named(name).is_ok_and(Definition::needs_superuser)
             && value != self.settings.show(name).ok()
             && !self.is_superuser()
@@ -144,14 +162,7 @@ impl Session {
             self.block.as_ref().and_then(|block| block.txn.clone()),
         );
         self.set(local, |settings| {
-            let mut identity =
-                database.assumed_identity(settings, setting, txn.as_deref(), host)?;
-            identity.reads_all_settings = database.reads_all_settings(&identity, host);
-            settings.set_identity(identity);
-            settings.shows_superuser = database
-                .is_superuser(&settings.identity, host)
-                .unwrap_or(false);
-            Ok(())
+            database.assume(settings, setting, txn.as_deref(), host)
         })
     }
 

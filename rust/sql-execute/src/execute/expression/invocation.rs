@@ -30,6 +30,15 @@ thread_local! {
 pub trait RoutineRunner: Send + Sync {
     /// `arguments` has a value for each input parameter.
     fn run(&self, invocation: Invocation<'_>, arguments: Vec<Datum>) -> Result<Returned>;
+
+    /// Gives a setting a value, or its default. A change of the role checks that the session may make it.
+    fn assign(
+        &self,
+        settings: &mut Settings,
+        setting: (&str, Option<&str>),
+        txn: &Transaction,
+        host: &dyn Host,
+    ) -> Result<()>;
 }
 
 /// The result of a routine.
@@ -107,15 +116,7 @@ impl Invocation<'_> {
     }
 
     fn run(self, arguments: Vec<Datum>) -> Result<Returned> {
-        let own = self
-            .settings
-            .runner
-            .as_deref()
-            .and_then(|any| any.downcast_ref::<Box<dyn RoutineRunner>>());
-        let runner = own
-            .map(|runner| &**runner)
-            .or_else(|| DEFAULT_RUNNER.get().copied());
-        let runner = runner.ok_or_else(|| self.misplaced())?;
+        let runner = runner_in(self.settings).ok_or_else(|| self.misplaced())?;
         in_routine(self.trigger.is_some(), || runner.run(self, arguments))
     }
 
@@ -126,6 +127,15 @@ impl Invocation<'_> {
             self.call.object.signature()
         ))
     }
+}
+
+pub(in crate::execute) fn runner_in(settings: &Settings) -> Option<&dyn RoutineRunner> {
+    let own = settings
+        .runner
+        .as_deref()
+        .and_then(|any| any.downcast_ref::<Box<dyn RoutineRunner>>());
+    own.map(|runner| &**runner)
+        .or_else(|| DEFAULT_RUNNER.get().copied())
 }
 
 pub fn install_default_runner(runner: &'static dyn RoutineRunner) {

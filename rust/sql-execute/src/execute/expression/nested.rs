@@ -104,7 +104,8 @@ impl Env<'_, '_> {
             }
             _ => run(invocation),
         };
-        result.map_err(|error| waiter.explain(error))
+        let result = result.map_err(|error| waiter.explain(error))?;
+        self.follow_assignments().map(|()| result)
     }
 }
 

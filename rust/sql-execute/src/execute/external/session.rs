@@ -163,7 +163,8 @@ fn set_config(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
         is_local,
         is_permitted: false,
     });
-    Ok(Datum::text(shown))
+    drop(assignments);
+    env.follow_assignments().map(|()| Datum::text(shown))
 }
 
 fn signal(env: &Env<'_, '_>, id: &Datum, signal: Signal) -> Result<Datum> {
@@ -298,12 +299,17 @@ fn lock_in_transaction(
     how: (LockMode, LockWaitPolicy),
 ) -> Result<Datum> {
     let session = env.run.settings.session.clone().unwrap_or_default();
-    let taken = session.advisory_locks.lock().lock_in(
-        env.run.transaction()?,
-        env.waiter,
-        name_of(env, key),
-        how,
-    );
+    let (txn, name) = (env.run.transaction()?, name_of(env, key));
+    let mut locks = session.advisory_locks.lock();
+    let taken = match txn.options.read_only && env.run.settings.session.is_some() {
+        true => locks.lock_beside(
+            (txn.database(), Some(lock_group(env)?)),
+            env.waiter,
+            &name,
+            how,
+        ),
+        false => locks.lock_in(txn, env.waiter, name, how),
+    };
     lock_result(env, taken, how.1)
 }
 

@@ -35,6 +35,7 @@ pub struct Inventory {
     pub objects: Arc<Objects>,
     families: Families,
     ordered: OnceLock<Vec<Arc<Family>>>,
+    pub(super) long_names: OnceLock<FxHashSet<String>>,
     pub(in crate::system) kept: KeptRelations,
 }
 
@@ -59,6 +60,7 @@ impl Inventory {
             objects,
             families,
             ordered: OnceLock::new(),
+            long_names: OnceLock::new(),
             kept: KeptRelations::default(),
         }
     }

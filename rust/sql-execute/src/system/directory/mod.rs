@@ -13,6 +13,7 @@ mod build;
 mod entries;
 mod family;
 mod inventory;
+mod long_names;
 mod members;
 mod row_expressions;
 

@@ -1,8 +1,8 @@
 //! Casts, the types of literals and parameters, and constant folding.
 
 use aurora_datum::{
-    Coercion, Context, Datum, Error, Field, Modifier, Result, SqlState, Type, Volatility, coercion,
-    common_type,
+    Coercion, Context, Datum, Error, Field, Modifier, NAME_BYTES_MAX, Result, SqlState, Type,
+    Volatility, coercion, common_type,
 };
 use sqlparser::ast;
 
@@ -13,6 +13,7 @@ use crate::catalog::routines::CastContext;
 use crate::error::fail;
 use crate::execute::evaluate_constant;
 use crate::plan::{Expr, ExprKind};
+use crate::system::Inventory;
 
 /// An operand of at most this many parts is repeated rather than kept in a slot.
 const REPEATED_PARTS_MAX: usize = 24;
@@ -86,6 +87,14 @@ impl Binder<'_> {
         let value = self.in_iso_form(&value, to).unwrap_or(value);
         match (&value.kind, value.ty, to) {
             (ExprKind::Constant(Datum::Null), ..) => return Ok(Expr::null(to)),
+            (ExprKind::Constant(Datum::Text(name)), Type::Unknown, Type::Name)
+                if name.len() > NAME_BYTES_MAX =>
+            {
+                if let Some(names) = self.names {
+                    let name = Inventory::of(names.catalog, names.path)?.meant_name(name);
+                    return Ok(Expr::constant(Datum::text(name), to));
+                }
+            }
             (ExprKind::Constant(Datum::Text(text)), Type::Unknown, _) => {
                 let parsed = self.read_literal(text, to)?;
                 if !depends_on_session(text, to) {

@@ -280,8 +280,13 @@ impl Binder<'_> {
             }
             ("nullif", [value, other]) => self.sharing(value.clone(), |binder, value| {
                 let is_equal = binder.compare(Comparison::Eq, value.clone(), other.clone())?;
-                let ty = aurora_datum::comparison_type(value.ty, other.ty)
-                    .filter(|ty| !(ty.is_integer() && value.ty.is_integer()));
+                // The result has the type of the operator's left operand, and some operators take two types.
+                let takes_both = |ty: &Type| match value.ty {
+                    Type::Float4 | Type::Name | Type::Date | Type::Timestamp => true,
+                    own => own.is_integer() && ty.is_integer(),
+                };
+                let ty =
+                    aurora_datum::comparison_type(value.ty, other.ty).filter(|ty| !takes_both(ty));
                 let value = binder.cast(value.clone(), ty.unwrap_or(value.ty))?;
                 Ok(value.null_when(is_equal))
             })?,

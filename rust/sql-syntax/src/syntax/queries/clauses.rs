@@ -8,6 +8,24 @@ use super::{EXCLUSIONS, ROWS_FROM};
 use crate::syntax::tokens::nesting;
 
 impl Edits<'_> {
+    /// In a list of grouping sets, the parser takes a bracket at the start of an item for a list of keys. So an item
+    /// such as `(a + 1) * 2`, or a subquery, gets one more pair.
+    pub(super) fn grouping_items(&mut self, open: usize) {
+        let close = self.after_brackets(open) - 1;
+        let commas = self
+            .level(open + 1)
+            .filter(|at| *self.token(*at) == Token::Comma);
+        let mut start = open + 1;
+        for end in Vec::from_iter(commas.chain([close])) {
+            if *self.token(start) == Token::LParen
+                && (self.after_brackets(start) < end || self.has(start + 1, "select"))
+            {
+                self.parenthesize(start..end);
+            }
+            start = end + 1;
+        }
+    }
+
     /// `FOR UPDATE OF a, b NOWAIT` becomes one clause for each table, and `FOR READ ONLY` is dropped.
     pub(super) fn locking_clause(&mut self, at: usize) {
         if self.has(at, "for read only") {

@@ -80,6 +80,9 @@ pub(in crate::syntax) fn respell(tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpa
             K::TABLESAMPLE => edits.sample(at),
             K::LIKE | K::ILIKE => edits.like_all(at),
             K::GROUP if edits.has(at, "group by all") => edits.replace(at + 2..at + 3, []),
+            K::ROLLUP | K::CUBE | K::SETS if *edits.token(at + 1) == Token::LParen => {
+                edits.grouping_items(at + 1)
+            }
             K::SEARCH | K::CYCLE if is_recursive => edits.traversal(at),
             keyword if is_foreign(keyword, edits.token(at + 1)) => {
                 let mut name = found.clone();

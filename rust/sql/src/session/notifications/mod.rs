@@ -112,6 +112,17 @@ impl SqlDatabase {
         if requests.is_empty() {
             return self.commit_with_actions(txn, host, settings);
         }
+        let notifies = |of: &ChannelRequest| matches!(of, ChannelRequest::Notify(_));
+        if txn.options.read_only && requests.iter().any(notifies) {
+            // It has changed nothing, so its notifications need not share its commit.
+            self.commit_with_actions(txn, host, settings)?;
+            return self.commit_with(
+                requests,
+                &self.begin(host, settings, false)?,
+                settings,
+                host,
+            );
+        }
         send(requests, txn, settings, host)?;
         self.commit_with_actions(txn, host, settings)
             .inspect(|()| self.relay.wake())

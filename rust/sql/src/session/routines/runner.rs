@@ -19,6 +19,7 @@ use crate::execute::{
 };
 use crate::session::connection::Session;
 use crate::session::database::SqlDatabase;
+use crate::settings::{IDENTITY, Settings};
 
 /// Its database has the settings that hold the runner, so the reference is weak.
 struct Runner(Weak<SqlDatabase>);
@@ -56,6 +57,20 @@ pub fn install_sql_calls() {
 }
 
 impl RoutineRunner for Runner {
+    fn assign(
+        &self,
+        settings: &mut Settings,
+        (name, value): (&str, Option<&str>),
+        txn: &Transaction,
+        host: &dyn Host,
+    ) -> Result<()> {
+        if !IDENTITY.contains(&name) {
+            return settings.set(name, value);
+        }
+        let database = self.0.upgrade().unwrap_or_else(|| database_of(txn));
+        database.assume(settings, (name, value), Some(txn), host)
+    }
+
     fn run(&self, invocation: Invocation<'_>, arguments: Vec<Datum>) -> Result<Returned> {
         let Some(txn) = invocation.txn else {
             return detached::run(invocation, arguments);

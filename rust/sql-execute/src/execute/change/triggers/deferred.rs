@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::sync::{Arc, Weak};
 
 use aurora_datum::{Context, Datum, Result, SqlState};
-use aurora_engine::{Attempt, Timing};
+use aurora_engine::{Attempt, Table, Timing};
 use aurora_session::{CommitStage, Transaction};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -55,10 +55,10 @@ impl DeferredTriggers {
     }
 
     /// Whether a trigger is deferred at present.
-    pub(super) fn waits(firing: Firing<'_>, trigger: &Trigger) -> Result<bool> {
+    pub(super) fn waits(firing: Firing<'_>, table: &Table, trigger: &Trigger) -> Result<bool> {
         let timing = trigger.constraint_timing();
         Ok(timing != Timing::Immediate
-            && firing.step(|_, txn| Ok(txn.defers(&trigger.name, timing)))?)
+            && firing.step(|_, txn| Ok(txn.defers(table.stable_id(), &trigger.name, timing)))?)
     }
 
     pub(super) fn push(
@@ -148,7 +148,7 @@ impl DeferredTriggers {
                 .catalog()?
                 .table(name)?
                 .ok_or_else(|| no_relation(short_name(name)))?;
-            sets.insert(&**name, TriggerSet::of(firing, &table)?);
+            sets.insert(&**name, (TriggerSet::of(firing, &table)?, table));
         }
         for position in self.pending.iter().cloned().flatten() {
             firing.tick(position)?;
@@ -157,7 +157,7 @@ impl DeferredTriggers {
                 return Err(internal("a deferred event has no table"));
             };
             let (table, images): (&str, _) = (table, [entry[2].clone(), entry[3].clone()]);
-            let set = &sets[table];
+            let (set, own) = &sets[table];
             // The trigger may have been dropped.
             let Some(index) = set
                 .all
@@ -171,7 +171,9 @@ impl DeferredTriggers {
                 [_, Datum::Null] => TriggerEvent::Delete,
                 _ => TriggerEvent::Update,
             };
-            match !is_commit && DeferredTriggers::waits(firing, &set.all[index].trigger)? {
+            match !is_commit
+                && DeferredTriggers::waits(firing, own.table(), &set.all[index].trigger)?
+            {
                 true => DeferredTriggers::push(firing, table, &set.all[index].trigger, images)?,
                 false => drop(set.call(firing, (index, event), images, &[])?),
             }

@@ -113,7 +113,7 @@ impl Operation {
     /// Fires or defers a trigger whose result does not matter.
     fn fire(&mut self, firing: Firing<'_>, index: usize, images: Images) -> Result<()> {
         let (trigger, mut tables) = (&self.set.all[index].trigger, Vec::new());
-        if DeferredTriggers::waits(firing, trigger)? {
+        if DeferredTriggers::waits(firing, &self.table, trigger)? {
             return DeferredTriggers::push(firing, &self.table.name, trigger, images);
         }
         for (name, table) in [&trigger.old_table, &trigger.new_table]

@@ -1,0 +1,26 @@
+-- set_config changes the role for the rest of its statement
+create user ann ;; select current_user, set_config('role', 'ann', false), current_user ;; select current_user
+-- A role that the session may not take never applies
+create user ann password 'secret' ;; create user bob ;; create table t(who text) ;; grant all on t to ann ;; ann> insert into t select set_config('role', 'bob', true) || current_user ;; select count(*) from t
+-- It changes the time zone and the styles too
+create table e(at timestamptz) ;; insert into e values ('2024-01-01 20:00+00') ;; select set_config('timezone', 'Asia/Tokyo', true), at::date, at::text from e ;; select set_config('datestyle', 'German', true), at::text from e ;; select at::text from e
+-- A function sees the new search path
+create schema s ;; create table s.t as select 1 n ;; create table t as select 2 n ;; create function f() returns int language plpgsql as $$ begin return (select n from t); end $$ ;; select f(), set_config('search_path', 's, public', true), f(), current_schema
+-- The statement sees what a function has set
+create user ann ;; create function f() returns int language plpgsql as $$ begin set role ann; return 1; end $$ ;; select f(), current_user ;; select current_user
+
+-- SET CONSTRAINTS keeps to the named schema
+create schema s ;; create table t(n int constraint u unique deferrable) ;; create table s.t(n int constraint u unique deferrable) ;; begin ;; set constraints public.u deferred ;; insert into t values (1),(1) ;; insert into s.t values (1),(1)
+-- Without a schema, it takes the first that has the constraint
+create schema s ;; create table p(k int primary key) ;; create table t(n int constraint f references p deferrable) ;; create table s.t(n int constraint f references p deferrable) ;; create table s.u(n int constraint f references p deferrable) ;; set search_path = s, public ;; begin ;; set constraints f deferred ;; insert into s.t values (1) ;; insert into s.u values (1) ;; insert into public.t values (1)
+-- It does not find a constraint outside the search path
+create schema s ;; create table s.t(n int constraint u unique deferrable) ;; begin ;; set constraints u deferred ;; rollback ;; begin ;; set constraints nowhere.u deferred
+-- It reaches the partitions in other schemas
+create schema s ;; create table p(k int primary key) ;; create table t(n int constraint f references p deferrable, constraint u unique (n) deferrable) partition by list (n) ;; create table s.t0 partition of t default ;; begin ;; set constraints f, u deferred ;; insert into t values (1),(1) ;; commit
+
+-- A read-only transaction may change a temporary table
+create temp table t(n serial, m int) ;; create table u(n int) ;; begin read only ;; insert into t values (1, 1) ;; update t set m = 2 ;; commit ;; select * from t ;; begin read only ;; with d as (delete from t returning n) insert into u select n from d ;; rollback ;; begin read only ;; select * from u for update ;; rollback ;; begin read only ;; create table v() ;; rollback ;; set default_transaction_read_only = on ;; delete from t ;; insert into u values (1)
+-- It may not draw from a sequence, even for a temporary table
+create temp table t(n int) ;; create sequence s ;; create function f() returns int language sql as 'select nextval(''s'')::int' ;; begin read only ;; insert into t values (nextval('s')) ;; rollback ;; begin read only ;; insert into t values (f()) ;; rollback ;; begin read only ;; select (select setval('s', 5)) ;; rollback ;; select nextval('s')
+-- It may notify, and take advisory locks
+begin read only ;; notify c ;; select pg_notify('c', 'x'), pg_advisory_xact_lock(1) ;; b> select pg_try_advisory_xact_lock(1) ;; commit ;; b> select pg_try_advisory_xact_lock(1)
