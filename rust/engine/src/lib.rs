@@ -132,6 +132,7 @@ mod txn;
 mod write;
 
 pub use analyze::{Analysis, TableSize};
+pub use catalog::intervals::Intervals;
 pub use catalog::numbering::{AutoValueCall, Numbering};
 pub use catalog::reclaim::SweepProgress;
 pub use catalog::sequence::{AutoValueRequest, Draw, Drawn};

@@ -66,6 +66,24 @@ def check_explicit_values(handles):
         assert ask_all() == after(base + 40)
 
 
+def check_consecutive_lists(handles):
+    """MySQL's drivers compute the keys of a multi-row insert from its first one."""
+    handles[0].sql("CREATE TABLE lists (id INT AUTO_INCREMENT PRIMARY KEY, list INT)", dialect="mysql")
+
+    def insert(first, db):
+        for number in range(first * 10, first * 10 + 10):
+            db.sql("INSERT INTO lists (list) VALUES " + ", ".join([f"({number})"] * 70), dialect="mysql")
+
+    with ThreadPoolExecutor(len(handles)) as pool:
+        list(pool.map(insert, range(len(handles)), handles))
+    spans = handles[0].sql("SELECT max(id) - min(id) + 1 FROM lists GROUP BY list").to_list()
+    assert spans == [(70,)] * 10 * len(handles)
+    handles[1].sql("TRUNCATE lists", dialect="mysql")
+    handles[1].sql("INSERT INTO lists VALUES (5, 0), (NULL, 0), (NULL, 0)", dialect="mysql")
+    handles[2].sql("INSERT INTO lists VALUES (NULL, 0)", dialect="mysql")
+    assert handles[0].sql("SELECT id FROM lists ORDER BY id").to_list() == [(5,), (6,), (7,), (9,)]
+
+
 def check_concurrent_draws(handles):
     handles[0].sql("CREATE SEQUENCE c")
 
@@ -87,7 +105,7 @@ def handles(tmp_path):
         db.close()
 
 
-@pytest.mark.parametrize("check", [check_turns, check_explicit_values, check_concurrent_draws])
+@pytest.mark.parametrize("check", [check_turns, check_explicit_values, check_consecutive_lists, check_concurrent_draws])
 def test_members_share_one_counter(handles, check):
     check(handles)
 
@@ -124,3 +142,12 @@ def test_copy_moves_no_serial(members, tmp_path, rows):
     (tmp_path / "rows").write_text("".join(f"{key}\t0\n" for key in range(10, 10 + rows)))
     first.sql(f"COPY t FROM '{tmp_path / 'rows'}'")
     assert [draw(second), draw(first)] == [1, 2]
+
+
+def test_copy_defines_currval(db, tmp_path):
+    create(db)
+    (tmp_path / "rows").write_text("7\n8\n")
+    with db.sql_session() as session:
+        session.sql(DRAW)
+        session.sql(f"COPY t (n) FROM '{tmp_path / 'rows'}'")
+        assert session.sql("SELECT currval('t_id_seq'), lastval()").to_list() == [(3, 3)]

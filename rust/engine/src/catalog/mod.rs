@@ -3,6 +3,7 @@
 pub(crate) mod alter_table;
 pub(crate) mod create_table;
 pub(crate) mod drafts;
+pub(crate) mod intervals;
 pub(crate) mod list;
 pub(crate) mod numbering;
 pub(crate) mod reclaim;

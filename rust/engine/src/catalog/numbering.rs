@@ -10,6 +10,7 @@ use std::sync::{Arc, OnceLock};
 use aurora_page::{ObjectId, Value};
 use aurora_proto::Volume;
 
+use crate::catalog::intervals::Intervals;
 use crate::catalog::sequence::{AutoValueRequest, Draw, Drawn, RANGE};
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
@@ -43,7 +44,9 @@ impl AutoValueCall {
 #[derive(Default)]
 pub struct Numbering {
     rows: u64,
-    expected: i64,
+    pub(super) expected: i64,
+    /// The values that it has taken, if it numbers as MySQL does.
+    pub intervals: Intervals,
     counters: Vec<Counter>,
     /// The answer to the last call, and the [`Engine::branch`] of that call.
     answer: Option<Arc<OnceLock<Drawn>>>,
@@ -84,6 +87,11 @@ impl Numbering {
         self.answer.is_some() || self.counters.iter().any(Counter::has_surplus)
     }
 
+    /// Whether its last step has stopped for an [`AutoValueCall`] that draws.
+    pub(super) fn is_calling(&self) -> bool {
+        self.answer.is_some()
+    }
+
     fn counter(&mut self, id: ObjectId) -> &mut Counter {
         let known = self.counters.iter().position(|counter| counter.id == id);
         let at = known.unwrap_or_else(|| {
@@ -116,6 +124,25 @@ impl Numbering {
     }
 }
 
+fn greatest_value(table: &Table, auto: usize) -> i64 {
+    let range = table.schema.columns()[auto].data_type.int_range();
+    range.map_or(i64::MAX, |(_, max)| max)
+}
+
+/// Fails unless there is a value, and it fits the auto-increment column at the position `auto`.
+pub(super) fn checked_value(table: &Table, auto: usize, value: Option<i64>) -> Attempt<Value> {
+    let last = greatest_value(table, auto);
+    match value {
+        Some(value) if value <= last => Ok(Value::Int(value)),
+        _ => Err(EngineError::AutoIncrementEnd {
+            table: table.name.clone(),
+            column: table.schema.columns()[auto].name.clone(),
+            last,
+        }
+        .into()),
+    }
+}
+
 fn call(request: AutoValueRequest, answer: Arc<OnceLock<Drawn>>) -> Stop {
     Stop::NeedAutoValues(Box::new(AutoValueCall { request, answer }))
 }
@@ -143,26 +170,16 @@ impl<V: Volume> Engine<V> {
         let Some(auto) = table.auto.map(usize::from) else {
             return Ok(());
         };
-        let column = &table.schema.columns()[auto];
-        let last = (column.data_type.int_range()).map_or(i64::MAX, |(_, max)| max);
         let count = RANGE.max((numbering.rows / BULK_RANGE_DIVISOR).cast_signed());
         if count > RANGE {
             numbering.counter(table.id).is_bulk = true;
         }
-        let batch_max = count.min(last / DRAW_DIVISOR);
+        let batch_max = count.min(greatest_value(table, auto) / DRAW_DIVISOR);
         match row.get(auto) {
             Some(Value::Null) => {
                 let draw = Draw::of_values(table.id, 1, count);
-                let values = self.take_values(table, (draw, batch_max), numbering, now_us)?;
-                if values.is_empty() || values.start > last {
-                    return Err(EngineError::AutoIncrementEnd {
-                        table: table.name.clone(),
-                        column: column.name.clone(),
-                        last,
-                    }
-                    .into());
-                }
-                row[auto] = Value::Int(values.start);
+                let mut values = self.take_values(table, (draw, batch_max), numbering, now_us)?;
+                row[auto] = checked_value(table, auto, values.next())?;
             }
             Some(Value::Int(value)) => match &table.draft_counter {
                 Some(counter) => counter.advance_to(value.saturating_add(1)),
@@ -222,7 +239,7 @@ impl<V: Volume> Engine<V> {
         Ok(())
     }
 
-    fn take_values(
+    pub(super) fn take_values(
         &self,
         table: &Table,
         (draw, batch_max): (Draw, i64),
@@ -238,7 +255,7 @@ impl<V: Volume> Engine<V> {
         let value = match numbering.unconfirmed {
             Some((id, value)) if id == table.id => value,
             _ => {
-                let one = Draw { wanted: 1, ..draw };
+                let one = draw.first();
                 match self.draw_for((one, batch_max), numbering, now_us)?.next() {
                     Some(value) => value,
                     None => return Ok(0..0),
@@ -272,7 +289,7 @@ impl<V: Volume> Engine<V> {
 
     fn draw_in_follower(
         &self,
-        (draw, batch_max): (Draw, i64),
+        (mut draw, batch_max): (Draw, i64),
         numbering: &mut Numbering,
     ) -> Attempt<Range<i64>> {
         let (id, branch, is_writer) = (draw.table, self.branch(), self.is_writer());
@@ -314,8 +331,8 @@ impl<V: Volume> Engine<V> {
             }
         };
         ranges.followed.entry(id).or_default();
-        let ahead = wanted - draw.wanted;
-        let request = AutoValueRequest::Draw(Draw { ahead, ..draw });
+        draw.ahead = wanted - draw.wanted;
+        let request = AutoValueRequest::Draw(draw);
         Err(call(
             request,
             numbering.answer.insert(Arc::default()).clone(),

@@ -47,7 +47,9 @@ pub struct Draw {
     pub(super) table: ObjectId,
     /// The counter first skips the values below this one.
     pub(super) least: i64,
-    /// The most values to take. Unless it is 0, at least one is taken.
+    /// The fewest values to take, unless the counter ends before.
+    needed: i64,
+    /// The most values to take.
     pub(super) wanted: i64,
     /// The most further values to take for later rows.
     pub(super) ahead: i64,
@@ -60,10 +62,23 @@ impl Draw {
         Draw {
             table,
             least: 1,
+            needed: wanted.min(1),
             wanted,
             ahead: 0,
             count,
         }
+    }
+
+    pub(super) fn of_interval(table: ObjectId, length: i64) -> Draw {
+        Draw {
+            needed: length,
+            ..Draw::of_values(table, length, RANGE + length - 1)
+        }
+    }
+
+    /// The same draw for a single value.
+    pub(super) fn first(self) -> Draw {
+        Draw::of_values(self.table, 1, self.count)
     }
 
     pub(super) fn past(table: ObjectId, value: i64, count: i64) -> Draw {
@@ -77,7 +92,7 @@ impl Draw {
     #[inline]
     pub(super) fn within(&self, unused: &Range<i64>) -> Option<Range<i64>> {
         let first = unused.start.max(self.least);
-        let needed = first.saturating_add(self.wanted.min(1));
+        let needed = first.saturating_add(self.needed);
         // Explicit values that are below the counter give no reason to expect higher ones.
         let ahead = match self.wanted > 0 || first > unused.start {
             true => self.ahead,

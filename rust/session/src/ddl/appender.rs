@@ -76,6 +76,11 @@ impl<'t, W: Waiter> Appender<'t, W> {
         (self.numbers.explicit, self.numbers.is_bulk) = (explicit, is_bulk);
     }
 
+    /// The last number that it has given to a row's visible auto-increment column.
+    pub fn last_number(&self) -> Option<i64> {
+        self.numbers.last_given
+    }
+
     /// Whether the next `push` may write. Until then nothing changes for the transaction, so a query of it can supply
     /// the rows.
     pub fn writes_next(&self) -> bool {

@@ -56,6 +56,8 @@ pub(super) struct RowNumbers<'t, W: Waiter> {
     pub explicit: ExplicitValues,
     /// Whether many rows reserve long ranges.
     pub is_bulk: bool,
+    /// The last number that it has given to a column that is not hidden.
+    pub last_given: Option<i64>,
 }
 
 impl<'t, W: Waiter> RowNumbers<'t, W> {
@@ -65,6 +67,7 @@ impl<'t, W: Waiter> RowNumbers<'t, W> {
             numbering: Numbering::default(),
             explicit: ExplicitValues::Advance,
             is_bulk: true,
+            last_given: None,
         }
     }
 
@@ -73,8 +76,8 @@ impl<'t, W: Waiter> RowNumbers<'t, W> {
         let Some(auto) = table.auto.map(usize::from) else {
             return Ok(None);
         };
-        let is_shown = shows_numbers(table);
-        if is_shown && self.explicit == ExplicitValues::Ignore && !row[auto].is_null() {
+        let (is_shown, is_asked) = (shows_numbers(table), row[auto].is_null());
+        if is_shown && self.explicit == ExplicitValues::Ignore && !is_asked {
             return Ok(None);
         }
         let db = self.editor.txn.database();
@@ -85,10 +88,13 @@ impl<'t, W: Waiter> RowNumbers<'t, W> {
         if self.is_bulk {
             (self.numbering).count_rows(if is_shown { 1 } else { HIDDEN_ROW_WEIGHT });
         }
-        Ok(match row[auto] {
-            Value::Int(number) => Some(number),
-            _ => None,
-        })
+        let Value::Int(number) = row[auto] else {
+            return Ok(None);
+        };
+        if is_shown && is_asked {
+            self.last_given = Some(number);
+        }
+        Ok(Some(number))
     }
 
     pub fn end(&mut self) {

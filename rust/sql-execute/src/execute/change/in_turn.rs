@@ -115,6 +115,7 @@ fn took_effect(env: &Env<'_, '_>, rules: &InTurn, written: Result<bool>) -> Resu
             env.run
                 .settings
                 .warn(number, "a row that violates a constraint was skipped");
+            env.caches.numbering.borrow_mut().intervals.reuse();
             Ok(false)
         }
         written => written,
@@ -330,6 +331,7 @@ pub(super) fn id_position(table: &SqlTable) -> Option<usize> {
 }
 
 fn note_id(env: &Env<'_, '_>, table: &SqlTable, row: &[Value], is_generated: bool) {
+    env.caches.numbering.borrow_mut().intervals.keep();
     if let Some(Value::Int(id)) = id_position(table).map(|auto| &row[auto]) {
         env.run
             .settings
@@ -552,6 +554,7 @@ impl<'p> Changer<'p> {
             {
                 if let Some(assignments) = update {
                     self.check_policies(env, CheckedRow::ToUpdate)?;
+                    env.caches.numbering.get_mut().intervals.reuse();
                     return self.update_duplicate(env, key, assignments);
                 }
                 self.check_policies(env, CheckedRow::ToDelete)?;

@@ -110,7 +110,10 @@ pub(crate) fn assign_auto_increment(
         .finish(env.run.transaction()?.database().cluster())?
         .now_us();
     let numbering = &mut *env.caches.numbering.borrow_mut();
-    env.step(|engine, _| engine.number_row(table.table(), row, numbering, now_us))?;
+    env.step(|engine, _| match is_shown && settings.is_mysql() {
+        true => engine.number_row_in_intervals(table.table(), row, numbering, now_us),
+        false => engine.number_row(table.table(), row, numbering, now_us),
+    })?;
     numbering.count_rows(settings.bulk_numbers.into());
     if let (true, Value::Int(number)) = (is_asked && is_shown, &row[auto]) {
         settings.note_value(table.table().stable_id().0, *number, true);

@@ -317,6 +317,9 @@ impl Ddl<'_> {
                 })
                 .map(Some),
         };
+        if let Some(number) = rows.last_number() {
+            (self.settings).note_value(table.table().stable_id().0, number, true);
+        }
         let last_line = (!has_ended).then(|| records.line());
         let placed = |error, line: Option<u64>| match line {
             Some(line) => faults::at_line(error, path, table.short_name(), line),
