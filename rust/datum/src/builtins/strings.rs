@@ -4,6 +4,8 @@ use std::ops::Range;
 
 use rustc_hash::FxHashMap;
 
+use aurora_unicode::{is_alphanumeric, lower_char, upper_char};
+
 use crate::chunked::{self, offset};
 use crate::error::{Error, Result, SqlState, check_size};
 use crate::function::{Declaration, rows, scalar, set};
@@ -170,20 +172,6 @@ pub(super) fn reversed(text: &str) -> Result<String> {
     })
 }
 
-// Each character maps to one character, whatever its neighbours are: `ß` has no upper case.
-pub(crate) fn lower_char(c: char) -> char {
-    c.to_lowercase().next().unwrap_or(c)
-}
-
-fn upper_char(c: char) -> char {
-    let mut upper = c.to_uppercase();
-    if upper.len() == 1 {
-        upper.next().unwrap_or(c)
-    } else {
-        c
-    }
-}
-
 pub(super) fn ascii_mapped(text: &str, map: impl Fn(&mut str)) -> Result<String> {
     let mut out = String::with_capacity(text.len());
     for chunk in chunked::text_chunks(text) {
@@ -215,7 +203,7 @@ pub(super) fn upper(text: &str) -> Result<String> {
 fn initcap(text: &str) -> Result<String> {
     let mut in_word = false;
     let mut convert = |c: char| {
-        if std::mem::replace(&mut in_word, c.is_alphanumeric()) {
+        if std::mem::replace(&mut in_word, is_alphanumeric(c)) {
             lower_char(c)
         } else {
             upper_char(c)

@@ -96,7 +96,7 @@ fn alternatives(chars: &mut Chars<'_>, depth: usize) -> Option<KeyCondition> {
             '\\' => match chars.next()? {
                 'd' | 'D' | 'S' | 'w' | 'W' | 'm' | 'M' | 'y' | 'Y' => None,
                 's' | 'A' | 'Z' | 'n' | 'r' | 't' => Some(' '),
-                other if other.is_alphanumeric() => return None,
+                other if aurora_unicode::is_alphanumeric(other) => return None,
                 other => Some(other),
             },
             '(' | ')' | '*' | '+' | '?' | '{' => return None,

@@ -137,7 +137,8 @@ fn step(rest: &mut Scanner<'_>) -> Option<Step> {
 fn member(rest: &mut Scanner<'_>) -> Option<Arc<str>> {
     let start = *rest;
     if !rest.eat("\"") {
-        let name = rest.take_while(|char| char.is_alphanumeric() || matches!(char, '_' | '$'));
+        let name = rest
+            .take_while(|char| aurora_unicode::is_alphanumeric(char) || matches!(char, '_' | '$'));
         return name
             .starts_with(|first: char| !first.is_ascii_digit())
             .then(|| name.into());

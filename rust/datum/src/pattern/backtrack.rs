@@ -11,6 +11,7 @@
 use std::ops::Range;
 use std::rc::Rc;
 
+use aurora_unicode::lower_char;
 use regex_automata::nfa::thompson::{self, NFA, State};
 use regex_automata::util::primitives::StateID;
 use regex_automata::util::syntax;
@@ -290,7 +291,7 @@ impl Search<'_> {
         };
         let mut rest = self.text[at..].chars();
         let is_same = |a: char, b: char| {
-            a == b || self.program.ignores_case && a.to_lowercase().eq(b.to_lowercase())
+            a == b || self.program.ignores_case && lower_char(a) == lower_char(b)
         };
         let is_repeated = self.text[start..end]
             .chars()

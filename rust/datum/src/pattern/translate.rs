@@ -68,7 +68,7 @@ pub(super) fn translate(pattern: &str, mut options: Options) -> Result<Translate
         if scanner
             .rest
             .strip_prefix("(?")
-            .is_some_and(|rest| rest.starts_with(char::is_alphabetic))
+            .is_some_and(|rest| rest.starts_with(aurora_unicode::is_alphabetic))
         {
             scanner.advance(2);
             for flag in scanner.take_while(|c| c != ')').chars() {
@@ -191,7 +191,7 @@ impl Translator<'_> {
         let (start, mut can_repeat) = (self.mark(), true);
         match c {
             _ if self.options.literal => self.literal(c),
-            _ if self.options.expanded && (c == '#' || c.is_whitespace()) => {
+            _ if self.options.expanded && (c == '#' || aurora_unicode::is_whitespace(c)) => {
                 self.scanner.take_while(|next| c == '#' && next != '\n');
                 return Ok(());
             }

@@ -3,6 +3,7 @@
 //! A compound comes first as a whole and then in parts: `read-only` gives `read-only`, `read`, `-` and `only`, and a URL
 //! is followed by its host and its path.
 
+use aurora_unicode::{is_alphabetic, is_numeric, is_whitespace};
 use unicode_normalization::char::is_combining_mark;
 
 use crate::error::Result;
@@ -77,12 +78,12 @@ impl Kind {
 pub(crate) fn is_alphanumeric(c: char) -> bool {
     // These blocks have the numbers that are not digits, such as fractions and superscripts.
     let is_symbol = || matches!(c, '\u{80}'..='\u{ff}' | '\u{2070}'..='\u{33ff}');
-    c.is_alphabetic() || c.is_numeric() && !is_symbol()
+    is_alphabetic(c) || is_numeric(c) && !is_symbol()
 }
 
 /// Whether a character is a space at which a line may break.
 pub(super) fn is_space(c: char) -> bool {
-    c.is_whitespace() && !matches!(c, '\u{85}' | '\u{a0}' | '\u{2007}' | '\u{202f}')
+    is_whitespace(c) && !matches!(c, '\u{85}' | '\u{a0}' | '\u{2007}' | '\u{202f}')
 }
 
 fn continues_word(c: char) -> bool {

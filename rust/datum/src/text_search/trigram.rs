@@ -5,10 +5,11 @@
 use std::cell::Cell;
 use std::sync::Arc;
 
+use aurora_unicode::lower_char;
+
 use super::SearchSettings;
 use super::checksum::checksum;
 use super::tokens::is_alphanumeric;
-use crate::builtins::strings::lower_char;
 use crate::error::{Result, SqlState, ensure};
 use crate::function::{Declaration, scalar};
 use crate::interrupt::{Pieces, spend};

@@ -117,12 +117,13 @@ impl<V: Volume> Engine<V> {
         table.dropped = self.names.write().mark(id);
         table.root = edit.create_root(&table)?;
         let mut definition = before.definition.clone();
-        for (def, number) in definition.indexes.iter_mut().zip(1..) {
+        let indexes = definition.indexes.iter_mut().zip(&before.indexes);
+        for ((def, index), number) in indexes.zip(1..) {
             let fresh = IndexDef {
                 id: ObjectId(id.0 + number),
                 // An index of an empty table is complete, even if it was still being built.
                 state: IndexState::Ready(newest),
-                ..def.clone()
+                ..index.restamped()
             };
             *def = edit.create_index_root(&table, fresh)?;
         }

@@ -34,6 +34,17 @@ impl Table {
             &Index::def_from_spec(self, spec, ObjectId(0), IndexState::Ready(Lsn::NONE))?,
         )
     }
+
+    /// The same for an index that is to replace one of the table's.
+    pub fn replanned_index(&self, old: &Index) -> Result<Index, EngineError> {
+        let def = IndexDef {
+            id: ObjectId(0),
+            root: Default::default(),
+            state: IndexState::Ready(Lsn::NONE),
+            ..old.restamped()
+        };
+        Index::resolve(self, &def)
+    }
 }
 
 impl<V: Volume> Engine<V> {
@@ -169,14 +180,14 @@ impl<V: Volume> Engine<V> {
     }
 
     /// Turns a scratch table's tree into an index of the table `name`. The tree and the extra entries in `more` must
-    /// together cover all rows that the transaction sees.
+    /// together cover all rows that the transaction sees. It replaces any index with its name.
     ///
     /// The caller checks that a unique index has no duplicates.
     pub fn adopt_index(
         &self,
         txn: &mut Txn,
         name: &str,
-        (spec, scratch): (&IndexSpec, &str),
+        (planned, scratch): (&Index, &str),
         more: &EncodedRows,
     ) -> Attempt<Arc<Index>> {
         let before = self.draft_existing(txn, name)?;
@@ -184,10 +195,14 @@ impl<V: Volume> Engine<V> {
         let def = IndexDef {
             id: scratch.id,
             root: scratch.root,
-            ..before.planned_index(spec)?.def
+            ..planned.def.clone()
         };
-        let after = before.redefined(|of| of.indexes.push(def))?;
-        let index = after.indexes[after.indexes.len() - 1].clone();
+        let replaced = before.indexes.iter().position(|of| of.name() == def.name);
+        let after = before.redefined(|of| match replaced {
+            Some(at) => of.indexes[at] = def,
+            None => of.indexes.push(def),
+        })?;
+        let index = after.indexes[replaced.unwrap_or(before.indexes.len())].clone();
         let position = self.redraft(txn, Some(&before), Some(after))?;
         txn.writes.drafts[position].fresh.push(scratch.id);
         let limits = self.limits_of(txn);

@@ -182,6 +182,9 @@ impl<V: Volume> Engine<V> {
     /// Fails unless the index has every row that the transaction sees.
     pub fn check_readable(&self, txn: &Txn, table: &Table, index: &Index) -> Attempt<()> {
         txn.check_open("index")?;
+        if index.is_outdated() {
+            return Err(index.outdated_error(table, txn.snapshot()));
+        }
         // The index is unusable if the transaction wrote rows before it was created or after it was dropped, because
         // those writes buffered no entries for it.
         let lacks_entries = txn.writes.misses_index_entries(table.id, index.tree.id);
@@ -228,6 +231,13 @@ impl Table {
 }
 
 impl Index {
+    #[cold]
+    pub(crate) fn outdated_error(&self, table: &Table, at: Lsn) -> Stop {
+        let got =
+            "needs a REINDEX, because it has keys for other versions of Unicode or the time zones";
+        table.unknown_index(self.name(), at, got)
+    }
+
     /// The range for a point lookup. `prefix` encodes the values of all index columns. Fails unless the index is
     /// unique.
     pub fn range_of(&self, table: &Table, prefix: &KeyBuf) -> Attempt<RangeSpec> {

@@ -77,6 +77,9 @@ impl Edit<'_> {
         snapshot: Lsn,
     ) -> Attempt<()> {
         let (table, index) = of;
+        if index.is_outdated() {
+            return self.check_outdated(table, index);
+        }
         self.effects.footprint.note_check(index.tree.id);
         let (edit, key) = (&*self, table.key(key)?);
         let claim_of = |key: &[u8]| {

@@ -392,8 +392,8 @@ impl Edit<'_> {
             // The linker may have made a node of the entry, so the removal is queued too.
             _ if index.is_vector() => self.put_part_at(&index.tree, (key, &[]), found),
             Ok(rank) => self.delete_at(&index.tree, found, rank),
-            // The index build has not reached this row yet.
-            Err(_) if !index.is_ready() => Ok(()),
+            // The index build has not reached this row yet, or other rules gave it another key.
+            Err(_) if !index.is_usable() => Ok(()),
             Err(_) => Err(self.inconsistent(index, key, found.leaf, "is missing")),
         }
     }
@@ -419,7 +419,7 @@ impl Edit<'_> {
                 self.change(found.leaf, &Op::LeafDelete { rank: rank as u16 })?;
                 self.insert_at(&index.tree, key, found, rank, row)
             }
-            Ok(_) if !index.is_ready() => Ok(()),
+            Ok(_) if !index.is_usable() => Ok(()),
             Ok(_) => Err(self.inconsistent(index, key, found.leaf, "already exists")),
         }
     }
@@ -437,6 +437,9 @@ impl Edit<'_> {
         let Some(prefix) = entry.unique_prefix() else {
             return Ok(());
         };
+        if index.is_outdated() {
+            return self.check_outdated(table, index);
+        }
         let Some((key, seen)) = first_from(self, &index.tree, prefix)? else {
             return Ok(());
         };
@@ -454,6 +457,15 @@ impl Edit<'_> {
                 .into());
         }
         Err(index.duplicate_key_error(table, entry, self.at).into())
+    }
+
+    /// Refuses a new entry that an outdated index cannot check, unless the source of a read-only cluster has checked it.
+    #[cold]
+    pub(super) fn check_outdated(&self, table: &Table, index: &Index) -> Attempt<()> {
+        match self.effects.policy.read_only {
+            Some(_) => Ok(()),
+            None => Err(index.outdated_error(table, self.at)),
+        }
     }
 
     fn inconsistent(&self, index: &Index, key: &[u8], leaf: PageId, fault: &str) -> Stop {

@@ -75,6 +75,9 @@ pub struct IndexDef {
     pub filter: Option<Vec<u8>>,
     /// When uniqueness is checked.
     pub timing: Timing,
+    /// The versions of the [`aurora_scan::expr::Rules`] with which its keys were computed. `None` if it depends on none,
+    /// or is from a release that did not store them.
+    pub stamp: Option<String>,
 }
 
 /// A condition that no row may make false.

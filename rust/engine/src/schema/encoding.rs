@@ -64,6 +64,8 @@ use crate::schema::generated::Generation;
 use crate::schema::statistics::{ColumnStatistics, Statistics};
 
 const FORMAT: u8 = 1;
+/// The label of the annotation that stores [`IndexDef::stamp`]. Earlier releases ignore it.
+const STAMP: &str = "rule versions";
 
 mod tag {
     pub const INDEX: u8 = 1;
@@ -150,12 +152,20 @@ impl Definition {
                 out.extend_from_slice(&self.adopted.0.to_le_bytes());
             });
         }
-        for ((subject, label), text) in &self.annotations {
+        let mut annotate = |subject: &Subject, label: &str, text: &str| {
             section(&mut out, tag::ANNOTATION, |out| {
                 subject.encode(out);
                 put_name(out, label);
                 put_bytes(out, text.as_bytes());
             });
+        };
+        for ((subject, label), text) in &self.annotations {
+            annotate(subject, label, text);
+        }
+        for index in &self.indexes {
+            if let Some(stamp) = &index.stamp {
+                annotate(&Subject::Member(index.name.clone()), STAMP, stamp);
+            }
         }
         if let Some(statistics) = &self.statistics {
             section(&mut out, tag::STATISTICS, |out| statistics.encode(out));
@@ -232,6 +242,10 @@ impl Definition {
                 let got = format!("{} bytes", reader.offset.abs_diff(end));
                 return Err(reader.decode_error(offset, "a section of its declared length", got));
             }
+        }
+        for index in &mut definition.indexes {
+            let about = (Subject::Member(index.name.clone()), STAMP.to_owned());
+            index.stamp = definition.annotations.remove(&about);
         }
         Ok(definition)
     }
@@ -318,6 +332,7 @@ impl IndexDef {
             parts,
             unique: unique > 0,
             nulls_equal: unique == 2,
+            stamp: None,
             state,
         })
     }
@@ -663,6 +678,7 @@ mod tests {
             unique,
             state,
             nulls_equal: unique,
+            stamp: None,
             filter: unique.then(|| vec![8, 9]),
             timing: if unique {
                 Timing::Deferred

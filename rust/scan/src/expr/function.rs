@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use aurora_unicode::{lowercase, uppercase};
+
 use super::datum::{Datum, Kind};
 use super::distance::{distance, is_vector};
 use super::error::EvalError;
@@ -371,8 +373,8 @@ impl Function {
                 Datum::Exact(v.checked_abs().ok_or_else(EvalError::digits)?)
             }
             (Function::Abs, [Datum::Float(v)]) => Datum::Float(v.abs()),
-            (Function::Lower, [Datum::Text(v)]) => Datum::Text(Cow::Owned(v.to_lowercase())),
-            (Function::Upper, [Datum::Text(v)]) => Datum::Text(Cow::Owned(v.to_uppercase())),
+            (Function::Lower, [Datum::Text(v)]) => Datum::Text(Cow::Owned(lowercase(v))),
+            (Function::Upper, [Datum::Text(v)]) => Datum::Text(Cow::Owned(uppercase(v))),
             (Function::LowerChars, [Datum::Text(v)]) => Datum::Text(Cow::Owned(lower_chars(v))),
             (Function::CollationKey, [Datum::Text(v)]) => {
                 Datum::Bytes(Cow::Owned(Order::ICU.key(v)))

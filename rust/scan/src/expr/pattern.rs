@@ -14,6 +14,7 @@ use memchr::memmem::Finder;
 use regex::{Regex, RegexBuilder};
 
 use super::function::Function;
+use super::text::lower_chars;
 use crate::stack::with_large_stack;
 
 /// The maximum compiled size of a regular expression, so that `\w{1000}{1000}` cannot exhaust memory.
@@ -58,7 +59,7 @@ impl Pattern {
     /// # Errors
     /// A message that says why the pattern is invalid.
     pub(super) fn new(function: Function, source: &str) -> Result<Pattern, String> {
-        let lower = (function == Function::Ilike).then(|| lowercase(source));
+        let lower = (function == Function::Ilike).then(|| lower_chars(source));
         let wanted = lower.as_deref().unwrap_or(source);
         let search = match function {
             Function::Matches => Search::Regex(compiled(wanted)?),
@@ -206,18 +207,9 @@ fn regex_of(like: &str) -> String {
 /// some distinct lower-case letters as equal, such as ς and σ.
 fn fold_case(function: Function, texts: &LargeStringArray) -> Cow<'_, LargeStringArray> {
     match function {
-        Function::Ilike => Cow::Owned(texts.iter().map(|text| text.map(lowercase)).collect()),
+        Function::Ilike => Cow::Owned(texts.iter().map(|text| text.map(lower_chars)).collect()),
         _ => Cow::Borrowed(texts),
     }
-}
-
-/// Lowercases each character independently of its neighbours, preserving the character count.
-fn lowercase(text: &str) -> String {
-    if text.is_ascii() {
-        return text.to_ascii_lowercase();
-    }
-    let lower = |c: char| c.to_lowercase().next().unwrap_or(c);
-    text.chars().map(lower).collect()
 }
 
 #[cfg(test)]

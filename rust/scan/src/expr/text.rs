@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use aurora_unicode::{is_whitespace, lower_char, upper_char};
 use regex::Regex;
 use regex_automata::util::interpolate;
 
@@ -31,20 +32,14 @@ pub(super) fn lower_chars(text: &str) -> String {
     if text.is_ascii() {
         return text.to_ascii_lowercase();
     }
-    text.chars()
-        .filter_map(|c| c.to_lowercase().next())
-        .collect()
+    text.chars().map(lower_char).collect()
 }
 
 pub(super) fn upper_chars(text: &str) -> String {
     if text.is_ascii() {
         return text.to_ascii_uppercase();
     }
-    let upper = |c: char| {
-        let mut form = c.to_uppercase();
-        form.next().filter(|_| form.len() == 0).unwrap_or(c)
-    };
-    text.chars().map(upper).collect()
+    text.chars().map(upper_char).collect()
 }
 
 /// Takes `length` characters from `offset`. A negative offset counts from the end. Any part outside the string is
@@ -77,7 +72,7 @@ fn byte_at(text: &str, char: i128) -> usize {
 /// Applies a trim or strip function. `chars` is the prefix, suffix or set of characters. Trimming defaults to white
 /// space.
 pub(super) fn strip<'a>(function: Function, text: &'a str, chars: Option<&str>) -> &'a str {
-    let is_one = |c: char| chars.map_or(c.is_whitespace(), |chars| chars.contains(c));
+    let is_one = |c: char| chars.map_or(is_whitespace(c), |chars| chars.contains(c));
     match function {
         Function::StripPrefix => text.strip_prefix(chars.unwrap_or("")).unwrap_or(text),
         Function::StripSuffix => text.strip_suffix(chars.unwrap_or("")).unwrap_or(text),

@@ -10,6 +10,7 @@ use aurora_engine::{
 use aurora_page::{KeyBuf, Value};
 
 use crate::ddl::appender::Appender;
+use crate::ddl::build::index_named;
 use crate::ddl::fill::Fill;
 use crate::ddl::table_builder::TableBuilder;
 use crate::error::{Error, Result};
@@ -172,19 +173,32 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
             if spec.needs_level_10() {
                 self.txn.database().allow_format_10(self.waiter)?;
             }
-            let mut fill = Fill::new(self, name, &TableSpec::new(planned.tree.schema.clone()))?;
-            let entries = fill.load_entries(&table, &planned)?;
-            let scratch = fill.finish()?;
-            let index = self.step(|engine, txn| {
-                engine.adopt_index(txn, name, (spec, &scratch.name), &entries)
-            })?;
-            let (table, mut entries) = (self.existing(name)?, RowScan::new(index.tree.clone()));
-            while spec.unique
-                && self.scan(|engine, txn| entries.check_unique(engine, txn, &table, &index))?
-            {
-            }
-            self.check_exclusion(&table, &index)
+            self.fill_index(&table, &planned)
         })
+    }
+
+    /// Computes the entries of an index again, into a new tree.
+    pub fn rebuild_index(self, name: &str, index: &str) -> Result<()> {
+        self.atomically(|| {
+            let table = self.existing(name)?;
+            let old = index_named(&table, index)?;
+            self.fill_index(&table, &table.replanned_index(&old)?)
+        })
+    }
+
+    fn fill_index(self, table: &Arc<Table>, planned: &Index) -> Result<()> {
+        let name = &table.name;
+        let mut fill = Fill::new(self, name, &TableSpec::new(planned.tree.schema.clone()))?;
+        let entries = fill.load_entries(table, planned)?;
+        let scratch = fill.finish()?;
+        let index = self.step(|engine, txn| {
+            engine.adopt_index(txn, name, (planned, &scratch.name), &entries)
+        })?;
+        let (table, mut entries) = (self.existing(name)?, RowScan::new(index.tree.clone()));
+        while index.def.unique
+            && self.scan(|engine, txn| entries.check_unique(engine, txn, &table, &index))?
+        {}
+        self.check_exclusion(&table, &index)
     }
 
     /// Validates all rows, if the index is an exclusion constraint.

@@ -61,6 +61,7 @@ fn kept(own: &Table, before: &Table, after: &Table) -> Vec<IndexDef> {
             id: own.def.id,
             root: own.def.root,
             state: own.def.state,
+            stamp: own.def.stamp.clone(),
             ..def.clone()
         })
     };

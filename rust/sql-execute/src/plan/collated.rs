@@ -3,6 +3,7 @@
 use std::sync::LazyLock;
 
 use aurora_datum::{Datum, Function, Result, Type, interrupt};
+use aurora_unicode::{is_alphabetic, is_alphanumeric, lowercase, uppercase};
 
 use super::Expr;
 use crate::catalog::TextCollation;
@@ -132,20 +133,21 @@ fn convert(a: &[Datum], by: fn(&str, &str) -> String) -> Result<Datum> {
 fn lower(text: &str, language: &str) -> String {
     match language {
         "" => text.to_ascii_lowercase(),
-        "tr" | "az" => text
-            .replace("I\u{307}", "i")
-            .replace('İ', "i")
-            .replace('I', "ı")
-            .to_lowercase(),
-        _ => text.to_lowercase(),
+        "tr" | "az" => lowercase(
+            &text
+                .replace("I\u{307}", "i")
+                .replace('İ', "i")
+                .replace('I', "ı"),
+        ),
+        _ => lowercase(text),
     }
 }
 
 fn upper(text: &str, language: &str) -> String {
     match language {
         "" => text.to_ascii_uppercase(),
-        "tr" | "az" => text.replace('i', "İ").to_uppercase(),
-        _ => text.to_uppercase(),
+        "tr" | "az" => uppercase(&text.replace('i', "İ")),
+        _ => uppercase(text),
     }
 }
 
@@ -170,10 +172,10 @@ fn word_length(text: &str, is_ascii: bool) -> usize {
         _ if is_ascii => char.is_ascii_alphanumeric(),
         '_' | '\u{300}'..='\u{36F}' => *at > 0,
         '\'' | '’' | '.' | '·' => {
-            text[..*at].ends_with(char::is_alphabetic)
-                && text[at + char.len_utf8()..].starts_with(char::is_alphabetic)
+            text[..*at].ends_with(is_alphabetic)
+                && text[at + char.len_utf8()..].starts_with(is_alphabetic)
         }
-        _ => char.is_alphanumeric(),
+        _ => is_alphanumeric(*char),
     };
     text.char_indices()
         .find(|next| !continues(next))

@@ -5,6 +5,7 @@ use std::sync::{Arc, LazyLock};
 use aurora_datum::index::{Extent, Keys, OperatorClass};
 use aurora_datum::{Array, Context, Datum, Error, Function, Record, Result, Type, interrupt};
 use aurora_engine::{ClaimPart, ClaimedRange};
+use aurora_scan::expr::Rules;
 
 use super::{Expr, ExprKind};
 use crate::catalog::{TextCollation, collator};
@@ -72,6 +73,15 @@ impl KeyRule {
     /// Keys that are equal where texts are in a collation.
     pub fn for_equality(collation: Option<&TextCollation>) -> KeyRule {
         KeyRule::for_order(collation.filter(|of| !of.locale.is_deterministic))
+    }
+
+    /// The outside rules on which the keys of the rule with this text depend.
+    pub fn outside_rules(rule: &str) -> Rules {
+        match class_in(rule) {
+            Some(class) if class.input == "text" => Rules::UNICODE,
+            _ if rule.contains(COLLATED) || rule.contains(NONDETERMINISTIC) => Rules::COLLATION,
+            _ => Rules::NONE,
+        }
     }
 
     /// Whether the keys compare as the values themselves do.

@@ -154,6 +154,11 @@ impl Code {
         serde_json::to_string(self).unwrap_or_default()
     }
 
+    /// Whether the declaration of one of its types contains this name.
+    pub fn names_type(&self, name: &str) -> bool {
+        self.types.iter().any(|declared| declared.contains(name))
+    }
+
     pub fn replace_types(
         &mut self,
         replace: &dyn Fn(Type) -> Type,

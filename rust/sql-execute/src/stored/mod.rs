@@ -5,6 +5,7 @@
 
 mod code;
 mod routine;
+mod rules;
 mod session_check;
 
 use std::convert::Infallible;

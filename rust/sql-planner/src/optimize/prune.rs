@@ -138,7 +138,7 @@ pub(super) fn has_unique_key(scan: &Scan, fixed: &[&Expr]) -> bool {
     let mut unique = indexes.filter(|index| {
         index.def.unique
             && index.def.timing == Timing::Immediate
-            && index.is_ready()
+            && index.is_usable()
             && index.filter().is_none()
     });
     key_columns(&scan.table, None).iter().all(is_fixed)

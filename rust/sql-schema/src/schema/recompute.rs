@@ -136,23 +136,10 @@ impl Member {
 }
 
 impl Ddl<'_> {
-    /// Builds a table's vector indexes again, or only one. That applies changed options, and chooses new centroids.
-    pub(super) fn rebuild_vector_indexes(&self, table: &Table, only: Option<&str>) -> Result<()> {
-        let indexes = table.indexes.iter().filter(|index| index.is_vector());
-        for name in indexes
-            .map(|index| index.name())
-            .filter(|name| only.is_none_or(|only| only == *name))
-        {
-            if table.is_partitioned {
-                self.each_counterpart(table, name, &|partition, own| {
-                    self.rebuild_vector_indexes(partition.table.table(), Some(own))
-                })?;
-                continue;
-            }
-            let member = [Member::computing(self.lock(&table.name)?.table(), name)];
-            member[0].declare(*self, &self.withdraw(&member)?[0])?;
-        }
-        Ok(())
+    /// Drops and creates an index. For a vector index, that applies changed options and chooses new centroids.
+    pub(super) fn redeclare_index(&self, table: &str, name: &str) -> Result<()> {
+        let member = [Member::computing(self.lock(table)?.table(), name)];
+        member[0].declare(*self, &self.withdraw(&member)?[0])
     }
 
     /// Drops members, and returns the statements that declare them again.

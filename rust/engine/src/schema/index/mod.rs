@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 use aurora_page::{Column, DataType, KeyPart, Lsn, Schema};
 use aurora_scan::collation::Order;
-use aurora_scan::expr::{BoundExpr, Expr};
+use aurora_scan::expr::{BoundExpr, Expr, Rules};
 
 pub(crate) use self::entries::Entry;
 pub(crate) use self::spec::spec_error;
@@ -79,6 +79,7 @@ pub struct Index {
     /// For each part of the table's key, its column in the tree.
     primary_key_columns: Vec<usize>,
     filter: Option<BoundExpr>,
+    is_outdated: bool,
 }
 
 impl Index {
@@ -90,6 +91,34 @@ impl Index {
     /// Whether the index build is complete.
     pub fn is_ready(&self) -> bool {
         matches!(self.def.state, IndexState::Ready(_))
+    }
+
+    /// Whether its keys were computed with other versions of Unicode, ICU or the time zones than this release has.
+    #[inline]
+    pub fn is_outdated(&self) -> bool {
+        self.is_outdated
+    }
+
+    /// Whether it is complete, and this release finds its entries.
+    #[inline]
+    pub fn is_usable(&self) -> bool {
+        self.is_ready() && !self.is_outdated
+    }
+
+    /// Whether a writer should rebuild it. A release without stamps took Unicode from its compiler, so its version
+    /// can only be presumed.
+    pub fn needs_rebuild(&self) -> bool {
+        let is_presumed =
+            || self.def.stamp.is_none() && self.spec().rules().intersects(Rules::UNICODE);
+        self.is_ready() && (self.is_outdated || is_presumed())
+    }
+
+    /// Its definition for a tree that this release fills.
+    pub(crate) fn restamped(&self) -> IndexDef {
+        IndexDef {
+            stamp: self.spec().rules().stamp(),
+            ..self.def.clone()
+        }
     }
 
     /// Whether its entries are sorted by the values of its parts, so that a range of them can be read.
@@ -117,7 +146,7 @@ impl Index {
 
     /// Whether the index has every row at this read point.
     pub(crate) fn is_readable(&self, at: Lsn) -> bool {
-        matches!(self.def.state, IndexState::Ready(after) if after < at)
+        matches!(self.def.state, IndexState::Ready(after) if after < at) && !self.is_outdated
     }
 
     /// The indexed columns, each with a flag for descending order.
@@ -247,13 +276,20 @@ impl Index {
             ..Table::plain(def.id, name, tree_schema, def.root, table.created)
         };
         let filter = def.filter.as_ref().map(|filter| bind(table, filter));
-        Ok(Index {
+        let mut index = Index {
             filter: filter.transpose().map_err(|got| missing(&got))?,
             def: def.clone(),
             tree: Arc::new(tree),
             sources,
             primary_key_columns: key,
-        })
+            is_outdated: false,
+        };
+        index.is_outdated = match (&def.stamp, Rules::changed_since_unstamped()) {
+            (Some(stamp), _) => !Rules::has_versions(stamp),
+            (None, Rules::NONE) => false,
+            (None, changed) => index.spec().rules().intersects(changed),
+        };
+        Ok(index)
     }
 }
 

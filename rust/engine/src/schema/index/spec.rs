@@ -1,7 +1,7 @@
 //! What a caller specifies to create an index, and its validation.
 
 use aurora_page::{DataType, ObjectId};
-use aurora_scan::expr::Expr;
+use aurora_scan::expr::{Expr, Rules};
 use serde::{Deserialize, Serialize};
 
 use super::Index;
@@ -48,6 +48,16 @@ impl IndexSpec {
         self.filter.is_some()
             || self.timing != Timing::Immediate
             || parts.any(|(on, _)| matches!(on, IndexOn::Expr(expr) if expr.uses_sql_function()))
+            || self.rules() != Rules::NONE
+    }
+
+    /// The outside rules on which its entries depend.
+    pub fn rules(&self) -> Rules {
+        let computed = self.parts.iter().filter_map(|(on, _)| match on {
+            IndexOn::Expr(expr) => Some(expr),
+            IndexOn::Column(_) => None,
+        });
+        (computed.chain(&self.filter)).fold(Rules::NONE, |all, expr| all | expr.rules())
     }
 
     /// Specifies an index on plain columns, each given as (position in the table, descending).
@@ -98,6 +108,7 @@ impl Index {
                 .map(|filter| stored_filter(table, spec, filter))
                 .transpose()?,
             timing: spec.timing,
+            stamp: spec.rules().stamp(),
             state,
         })
     }

@@ -68,7 +68,7 @@ impl Optimizer<'_> {
         let mut matcher = Matcher::new(scan, paths);
         for index in &scan.table.table().indexes {
             if index.is_inverted()
-                && index.is_ready()
+                && index.is_usable()
                 && !scan.conditions.is_empty()
                 && self.covers(scan, facts, index)
             {

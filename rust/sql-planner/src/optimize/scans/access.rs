@@ -213,7 +213,7 @@ impl Optimizer<'_> {
             .table()
             .indexes
             .iter()
-            .filter(|index| index.is_ready() && index.is_ordered())
+            .filter(|index| index.is_usable() && index.is_ordered())
             .filter(|index| notes::is_visible(table.table(), index.name()));
         for index in std::iter::once(None).chain(indexes.map(Some)) {
             if index.is_some_and(|index| !self.covers(scan, &facts, index)) {

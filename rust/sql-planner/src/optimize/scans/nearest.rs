@@ -150,7 +150,7 @@ impl Optimizer<'_> {
         let indexes = scan.table.table().indexes.iter();
         indexes
             .filter(|index| {
-                index.is_ready() && index.vector_options().is_some_and(|it| it.space == space)
+                index.is_usable() && index.vector_options().is_some_and(|it| it.space == space)
             })
             .filter(|index| holds_them(index) && self.covers(scan, &facts, index))
             .max_by_key(|index| index.filter().is_some())

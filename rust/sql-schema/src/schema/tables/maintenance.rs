@@ -1,4 +1,4 @@
-//! ANALYZE, VACUUM, REINDEX, CLUSTER and CHECKPOINT.
+//! ANALYZE, VACUUM, CLUSTER and CHECKPOINT.
 //!
 //! No dead rows stay in a table or an index, and there are no checkpoints. So all but ANALYZE only check their names and
 //! privileges.
@@ -10,10 +10,9 @@ use aurora_engine::Table;
 use sqlparser::ast::Ident;
 
 use crate::catalog::predefined::CHECKPOINT;
-use crate::catalog::{FullName, is_system_schema, member_relations, no_relation, tuning};
+use crate::catalog::{FullName, member_relations, no_relation, tuning};
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
-use crate::syntax::ObjectKind;
 use crate::syntax::tables::{MaintenanceWork, Tuning};
 use crate::system::{Directory, Relation, RelationKind};
 
@@ -34,6 +33,7 @@ impl Ddl<'_> {
                 self.analyze_tables(if *analyzes { &tables } else { &[] })
             }
             MaintenanceWork::Reindex(kind, name) => self.reindex(*kind, name),
+            MaintenanceWork::ReindexSystem(name) => self.check_reindexed_database(name),
             MaintenanceWork::Cluster(Some((table, index))) => self.cluster(table, index.as_ref()),
             MaintenanceWork::Cluster(None) => Ok(()),
             MaintenanceWork::Checkpoint if self.authority()?.has_privileges_of(CHECKPOINT) => {
@@ -92,47 +92,6 @@ impl Ddl<'_> {
             }
         }
         Ok(())
-    }
-
-    fn reindex(&self, kind: ObjectKind, name: &[String]) -> Result<()> {
-        let (directory, shown) = (self.directory()?, name.join("."));
-        let require_owner = |schema: &str| {
-            self.authority()?
-                .require_owner(&self.container(&self.path().name(schema, ""))?)
-        };
-        let relation = match kind {
-            ObjectKind::Database if shown == self.path().database => return require_owner(""),
-            ObjectKind::Database => {
-                return fail(
-                    SqlState::FEATURE_NOT_SUPPORTED,
-                    "can only reindex the currently open database",
-                );
-            }
-            ObjectKind::Schema if is_system_schema(&shown) => {
-                return self.require_superuser("the catalog");
-            }
-            ObjectKind::Schema => return require_owner(&shown),
-            _ => self.relation_in(&directory, name)?,
-        };
-        let table = match (&relation.kind, kind) {
-            (RelationKind::Index(index), ObjectKind::Index) => directory.relation(index.table),
-            (_, ObjectKind::Table) => Some(relation),
-            _ => None,
-        };
-        match table.map(|table| &table.kind) {
-            Some(RelationKind::Table(table)) => {
-                self.require_owner_of(table)?;
-                self.rebuild_vector_indexes(
-                    table,
-                    (kind == ObjectKind::Index).then_some(&*relation.name.name),
-                )
-            }
-            Some(RelationKind::BuiltIn) => self.require_superuser("the catalog"),
-            _ => fail(
-                SqlState::WRONG_OBJECT_TYPE,
-                format!("\"{shown}\" is not of kind {kind}"),
-            ),
-        }
     }
 
     fn cluster(&self, name: &[String], index: Option<&String>) -> Result<()> {

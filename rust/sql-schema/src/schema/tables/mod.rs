@@ -3,7 +3,8 @@
 //! | module | contents |
 //! |---|---|
 //! | `like` | CREATE TABLE ... LIKE |
-//! | `maintenance` | ANALYZE, VACUUM, REINDEX and CLUSTER |
+//! | `maintenance` | ANALYZE, VACUUM and CLUSTER |
+//! | `reindex` | REINDEX |
 //! | `parameters`, `statistics`, `tuning` | what only tunes PostgreSQL, and is recorded for the catalog |
 //! | `states` | NOT VALID, USING INDEX, MATCH FULL, and the switches of foreign keys |
 //! | `temporary` | where temporary objects are created, and when they are dropped |
@@ -12,6 +13,7 @@
 mod like;
 mod maintenance;
 mod parameters;
+mod reindex;
 mod states;
 mod statistics;
 mod temporary;

@@ -26,6 +26,8 @@ pub enum MaintenanceWork {
         vacuums: bool,
     },
     Reindex(ObjectKind, Path),
+    /// It names the database.
+    ReindexSystem(Path),
     /// The table, and the index if one is named.
     Cluster(Option<(Path, Option<String>)>),
     Checkpoint,
@@ -129,8 +131,15 @@ impl Reader<'_> {
             ("table", Table),
             ("schema", Schema),
             ("database", Database),
-            ("system", Database),
         ];
+        if self.take("system") {
+            if self.take("concurrently") || options.contains(&"concurrently") {
+                return Err(aurora_datum::Error::unsupported(
+                    "REINDEX SYSTEM CONCURRENTLY",
+                ));
+            }
+            return Ok((true, MaintenanceWork::ReindexSystem(self.path()?)));
+        }
         let kind = self.expect_choice(kinds)?;
         let runs_alone = self.take("concurrently")
             || options.contains(&"concurrently")
