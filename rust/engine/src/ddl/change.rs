@@ -11,6 +11,7 @@ use crate::locks::LockMode::{self, Exclusive, ShareRowExclusive};
 use crate::schema::constraints::Reference;
 use crate::schema::counter::{CounterState, DraftCounter};
 use crate::schema::definition::{Definition, Subject, Timing};
+use crate::schema::enforcement::PARTITION_CHANGES;
 use crate::schema::evolve::{Alter, NewConstraint};
 use crate::schema::table::Table;
 use crate::txn::Txn;
@@ -53,7 +54,12 @@ impl<V: Volume> Engine<V> {
     #[inline(never)]
     fn apply_change(&self, txn: &mut Txn, name: &str, change: &SchemaChange) -> Attempt<()> {
         // Everything that may need a retry, such as a page read, runs before the first change, so a retry is safe.
-        let table = self.draft_existing(txn, name)?;
+        let table = match change {
+            SchemaChange::Annotate(Subject::Table, label, _) if label == PARTITION_CHANGES => {
+                self.draft_existing_as(txn, name, LockMode::ShareUpdateExclusive)?
+            }
+            _ => self.draft_existing(txn, name)?,
+        };
         let after = match change {
             SchemaChange::Alter(alter @ Alter::Rename { to }) => {
                 if self.draft(txn, to)?.is_some() {

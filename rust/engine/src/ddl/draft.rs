@@ -29,14 +29,19 @@ impl<V: Volume> Engine<V> {
         self.draft_as(txn, name, LockMode::ShareRowExclusive)
     }
 
+    /// Locks a partitioned table for a change of its list of partitions. Its writers go on.
+    pub fn draft_partition_list(&self, txn: &mut Txn, name: &str) -> Attempt<Option<Arc<Table>>> {
+        self.draft_as(txn, name, LockMode::ShareUpdateExclusive)
+    }
+
     fn draft_as(&self, txn: &mut Txn, name: &str, mode: LockMode) -> Attempt<Option<Arc<Table>>> {
         check_draft_name(name)?;
         let is_weaker = |draft: &Draft| {
-            draft.mode != mode && draft.base.as_ref().is_some_and(|base| base.name == name)
+            let rank = |mode| LockMode::OF_TABLES.iter().position(|of| *of == mode);
+            rank(draft.mode) < rank(mode)
+                && draft.base.as_ref().is_some_and(|base| base.name == name)
         };
-        if mode == LockMode::Exclusive
-            && let Some(position) = txn.writes.drafts.iter().position(is_weaker)
-        {
+        if let Some(position) = txn.writes.drafts.iter().position(is_weaker) {
             self.lock_table(txn, name, mode, LockWaitPolicy::Wait)?;
             txn.writes.drafts_mut()[position].mode = mode;
         }

@@ -24,6 +24,8 @@ use crate::lock_wait::TxnId;
 pub(crate) enum ReaderAction {
     /// Asks for the list of closed tables, now and after each change.
     Listen,
+    /// Says that the follower's reads take no locks.
+    Leave,
     /// Reports reads. With those sent before, they are all reads of the tables in this version of the list.
     Report(u64, Vec<ReadReport>),
     /// Ends a transaction's reads since a savepoint, or all if the scope is 0.
@@ -155,6 +157,7 @@ impl LockTable {
                 self.closings.listeners.insert(follower, 0);
                 woken.push(TxnId::base_of(follower));
             }
+            ReaderAction::Leave => self.remove_listener(follower, woken),
             ReaderAction::Report(version, mut reports) => {
                 let Some(seen) = self.closings.listeners.get_mut(&follower) else {
                     return;
@@ -171,8 +174,13 @@ impl LockTable {
         }
     }
 
+    /// Whether a read of the follower has become a lock.
+    pub fn has_reads_of(&self, follower: u32) -> bool {
+        (self.closings.reads.keys()).any(|txn| txn.follower() == follower)
+    }
+
     /// Forgets a listener and its reads.
-    pub fn remove_listener(&mut self, follower: u32, woken: &mut Vec<TxnId>) {
+    fn remove_listener(&mut self, follower: u32, woken: &mut Vec<TxnId>) {
         self.closings.listeners.remove(&follower);
         let readers = self.closings.reads.keys().copied();
         for txn in Vec::from_iter(readers.filter(|txn| txn.follower() == follower)) {

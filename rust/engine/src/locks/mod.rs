@@ -101,7 +101,7 @@ impl Locks {
             remote: Some(remote),
             ..Locks::local(limits)
         };
-        locks.restart_readers(false);
+        locks.readers.restart(true);
         locks
     }
 

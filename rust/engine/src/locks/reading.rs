@@ -97,9 +97,10 @@ impl Locks {
     pub fn restart_readers(&self, is_writer: bool) {
         let Some(remote) = &self.remote else { return };
         self.readers.restart(!is_writer);
-        if is_writer {
-            remote.tell_of_readers(|| ReaderAction::Listen);
-        }
+        remote.tell_of_readers(|| match is_writer {
+            true => ReaderAction::Listen,
+            false => ReaderAction::Leave,
+        });
     }
 
     /// In a follower: takes the list of closed tables, and reports the reads of them.

@@ -90,6 +90,23 @@ impl Guest {
         !self.txns.lock().is_empty()
     }
 
+    /// Whether the follower has locks or reads that the next sequencer must wait to hear of.
+    pub fn has_claims(&self) -> bool {
+        self.has_locks() || self.locks.table.lock().has_reads_of(self.follower)
+    }
+
+    /// Makes requests that keep readers out wait until the follower has reported its reads, or has said that it has none.
+    /// Call it when the follower returns after a handover.
+    pub fn await_reads(&self) {
+        self.is_listening.store(true, Ordering::Release);
+        // The follower is sent the list when it asks for it.
+        (self.locks.table.lock()).serve_readers(
+            self.follower,
+            ReaderAction::Listen,
+            &mut Vec::new(),
+        );
+    }
+
     /// Releases all locks.
     pub fn release_locks(&self) {
         self.queued.lock().clear();
@@ -100,9 +117,7 @@ impl Guest {
 
     fn stop_listening(&self) {
         if self.is_listening.swap(false, Ordering::AcqRel) {
-            let mut woken = Vec::new();
-            (self.locks.table.lock()).remove_listener(self.follower, &mut woken);
-            self.locks.wake(&woken);
+            self.serve_readers(ReaderAction::Leave);
         }
     }
 
@@ -322,7 +337,7 @@ impl<V: Volume> Engine<V> {
         for draft in &set.drafts {
             let draft = draft.convert(|stored| table_of(stored, &self.names).map(Arc::new))?;
             let mode = match draft.mode {
-                LockMode::ShareRowExclusive => LockMode::ShareRowExclusive,
+                LockMode::ShareRowExclusive | LockMode::ShareUpdateExclusive => draft.mode,
                 _ => LockMode::Exclusive,
             };
             for table in draft.base.iter().chain(&draft.table) {

@@ -27,6 +27,8 @@ pub const NEEDS_SESSION: &str = "needs session";
 pub const PARTITION_BY: &str = "partition by";
 /// Marks a partition. The annotation's text is the [`crate::Table::stable_id`] of the partitioned table.
 pub const PARTITION_OF: &str = "partition of";
+/// Counts the changes of a partitioned table's list of partitions. A transaction may change it beside the table's writers.
+pub const PARTITION_CHANGES: &str = "partition changes";
 
 impl Definition {
     /// Looks up the annotation with this label on the index or constraint named `member`.

@@ -22,7 +22,8 @@ pub(crate) struct Draft<T = Arc<Table>> {
     pub table: Option<T>,
     /// The LSN at which `base` was read.
     pub locked_at: Lsn,
-    /// `Exclusive`, or `ShareRowExclusive` if only the table's list of children may change.
+    /// `Exclusive`. It is `ShareRowExclusive` if only the table's list of children may change, and `ShareUpdateExclusive`
+    /// if only its list of partitions may.
     pub mode: LockMode,
     /// Ids of the columns that the transaction has made NOT NULL. The stored versions of rows that it changes may still
     /// have nulls there.

@@ -1,5 +1,5 @@
 //! Hands the foreign key actions on a table with triggers to the caller, which fires the triggers before and after it
-//! makes each change.
+//! makes each change. So it does with those that may move a row to another partition.
 
 use std::sync::Arc;
 
@@ -51,7 +51,21 @@ impl<V: Volume> Engine<V> {
                 None => break,
             }
         }
-        Ok((action.link.child.has_triggers || target.has_triggers).then_some(target))
+        let child = &action.link.child;
+        let may_move = target.id != child.id && action.may_break_a_check();
+        Ok((child.has_triggers || target.has_triggers || may_move).then_some(target))
+    }
+}
+
+impl ParentChange {
+    /// Whether it assigns a column that a check of the child reads. A partition's bound is such a check.
+    fn may_break_a_check(&self) -> bool {
+        let deletes = self.new.is_none() && self.action().0 == ReferenceAction::Cascade;
+        let is_assigned = |column: &usize| {
+            (self.link.reference().columns.iter()).any(|own| usize::from(*own) == *column)
+        };
+        let mut checks = self.link.child.checks.iter().filter(|of| !of.is_implied);
+        !deletes && checks.any(|check| check.condition.columns().iter().any(is_assigned))
     }
 }
 

@@ -59,6 +59,12 @@ impl<'t, W: Waiter> SchemaEditor<'t, W> {
             .ok_or_else(|| Error::UnknownTable { table: name.into() })
     }
 
+    /// Keeps other schema changes away from a partitioned table, but not its writers. Returns the table, if it exists.
+    pub fn lock_partition_list(self, name: &str) -> Result<Option<Arc<Table>>> {
+        self.begin_changes()?;
+        self.step(|engine, txn| engine.draft_partition_list(txn, name))
+    }
+
     /// Creates a table without rows.
     pub fn create_table(self, name: &str, spec: &TableSpec) -> Result<Arc<Table>> {
         self.new_table(name, spec.clone())?.finish()

@@ -18,7 +18,7 @@ use crate::syntax::tables::{PartitionBound, Strategy};
 /// The label of a partitioned table's strategy. The parts of its key are noted as an index's expressions are.
 pub const STRATEGY: &str = aurora_engine::PARTITION_BY;
 /// Counts the changes of a table's list of partitions, so that each of them outdates the plans that read the table.
-pub const GENERATION: &str = "partition changes";
+pub const GENERATION: &str = aurora_engine::PARTITION_CHANGES;
 /// The stable id of a partition's parent.
 pub const PARENT: &str = aurora_engine::PARTITION_OF;
 /// A [`StoredBound`] as JSON.

@@ -123,6 +123,7 @@ pub(super) struct Caches<'p> {
     pub with_queries: FxHashMap<usize, Box<Spool<'p>>>,
     /// How often those have been reset. Their operators can be built again, so they cannot count their own runs.
     pub with_runs: i64,
+    pub moves: super::moved_rows::KnownMoves,
     /// By the id of the recursion.
     pub work_tables: FxHashMap<usize, Arc<Rows<'p>>>,
     /// By the address of the operator.

@@ -7,6 +7,7 @@ use aurora_session::ForkSafe;
 use smallvec::SmallVec;
 
 use super::env::{Env, Run};
+use super::moved_rows::{lock_wherever, may_follow};
 use super::operator::{Node, Operator};
 use super::rows::{Rows, is_identical, restore};
 use crate::catalog::SqlTable;
@@ -197,7 +198,12 @@ impl<'p> LockRows<'p> {
                 continue;
             };
             let is_read = |slot| self.slots.binary_search(&slot).is_ok();
-            let Some(at) = lock_row(env, (table, slots), &key, (*mode, *waiting), &is_read)? else {
+            let (home, how) = ((table, slots), (*mode, *waiting));
+            let locked = match may_follow(env, self.plan) {
+                true => lock_wherever(env, home, (&key, self.read_at), how, &is_read)?,
+                false => lock_row(env, home, &key, how, &is_read)?,
+            };
+            let Some(at) = locked else {
                 return Ok(false);
             };
             has_moved |= at != self.read_at || env.reads_xmin(table);

@@ -38,6 +38,7 @@ mod host;
 mod join;
 mod large_values;
 mod lock;
+mod moved_rows;
 mod operator;
 mod parallel_query;
 mod read_ahead;

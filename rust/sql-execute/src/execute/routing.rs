@@ -32,7 +32,7 @@ fn value_of(
 }
 
 /// The index of the leaf that takes a row. `missing` makes the error for a table that has no partition for it.
-fn find_leaf(
+pub(super) fn find_leaf(
     tree: &PartitionTree,
     row: Row<'_>,
     missing: &dyn Fn(&Partitioning) -> Error,
@@ -49,6 +49,16 @@ fn find_leaf(
             None => return Err(missing(level)),
         }
     }
+}
+
+/// The error for a row that no partition takes.
+pub(super) fn no_partition_of(level: &Partitioning) -> Error {
+    let table = &level.table;
+    let message = format!(
+        "no partition of relation \"{}\" found for row",
+        table.short_name()
+    );
+    about_table(Error::new(SqlState::CHECK_VIOLATION, message), table.name())
 }
 
 impl<'p> Env<'_, 'p> {
@@ -103,11 +113,7 @@ impl<'p> Env<'_, 'p> {
     #[cold]
     fn no_partition(&self, tree: &PartitionTree, level: &Partitioning, row: Row<'_>) -> Error {
         let (run, table) = (self.run, &level.table);
-        let message = format!(
-            "no partition of relation \"{}\" found for row",
-            table.short_name()
-        );
-        let error = about_table(Error::new(SqlState::CHECK_VIOLATION, message), table.name());
+        let error = no_partition_of(level);
         let readable = run.transaction().and_then(|txn| {
             Authority::of(&run.settings.identity, txn, self.waiter, None)?
                 .require(Guarded::Table(table.table().clone()), Privileges::SELECT)

@@ -163,7 +163,7 @@ pub use changing::{columns_of_tables, writable_columns};
 pub use function::overloads::{marked_on_row, marked_query};
 pub use names::Namespace;
 pub use partial_index::{conjuncts, stored_form, unproven_parts};
-pub use partitions::{bind_partition_key, comparable_bound};
+pub use partitions::{bind_partition_key, bind_partition_tree, comparable_bound};
 pub use policies::bind_policy;
 pub use query::column_name::name_for;
 pub use routine::{

@@ -14,7 +14,8 @@ use crate::bind::system_columns::is_absent;
 use crate::bind::{Binder, Namespace, bind_default, bind_on_row};
 use crate::catalog::partitions::{StoredBound, bound_of, counterpart, strategy_of};
 use crate::catalog::{
-    ColumnDefault, SearchPath, SqlColumn, SqlTable, hashed_oid, no_relation, short_name,
+    Catalog, ColumnDefault, FullName, SearchPath, SqlColumn, SqlTable, hashed_oid, no_relation,
+    short_name,
 };
 use crate::error::{fail, no_column_in};
 use crate::execute::{evaluate_alone, resolve_external};
@@ -24,7 +25,7 @@ use crate::plan::{
 };
 use crate::settings::Settings;
 use crate::syntax::tables::{PartitionBound, RangeLimit, Strategy};
-use crate::syntax::{Dialect, parse_expr};
+use crate::syntax::{Dialect, parse_expr, with_large_stack};
 use crate::system::Directory;
 
 /// Binds the key of a partitioned table. The slot of a column is its position among `columns`.
@@ -81,6 +82,23 @@ pub fn bind_partition_key(
         .into_iter()
         .map(part)
         .collect()
+}
+
+/// Reads all partitions below a partitioned table.
+pub fn bind_partition_tree(
+    catalog: &dyn Catalog,
+    path: &SearchPath,
+    table: &Arc<SqlTable>,
+) -> Result<Option<Arc<PartitionTree>>> {
+    let mut path = path.clone();
+    (path.dialect, path.database) = (
+        Dialect::Postgres,
+        FullName::of_stored(table.name()).database,
+    );
+    let names = Namespace::new(catalog, &path)?;
+    let mut binder = Binder::new("", Some(&names));
+    with_large_stack(|| binder.read_partitions(table))?;
+    Ok(binder.partitions.pop())
 }
 
 /// A bound whose values compare with those of the key's parts.

@@ -51,7 +51,7 @@ fn applies_to_materialized(action: &TableAction) -> bool {
 impl Ddl<'_> {
     pub(super) fn alter_table(&self, alter: &AlterTable) -> Result<()> {
         use AlterColumnOperation::{DropDefault, SetDefault};
-        if self.validate_online(alter)? {
+        if self.validate_online(alter)? || self.alter_partitions_online(alter)? {
             return Ok(());
         }
         let Some(found) = self

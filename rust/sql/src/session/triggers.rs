@@ -8,7 +8,7 @@ use aurora_session::{RowChange, TableHandle, Transaction};
 use super::database::SqlDatabase;
 use super::notifications::with_own_outbox;
 use super::partitions::write_partitioned;
-use crate::bind::bind_trigger_condition;
+use crate::bind::{bind_partition_tree, bind_trigger_condition};
 use crate::catalog::materialized::refuse_materialized;
 use crate::catalog::{EngineCatalog, FullName, SqlTable};
 use crate::error::OrSql;
@@ -21,6 +21,7 @@ use crate::system::Inventory;
 
 pub(super) const SUPPORT: TriggerSupport = TriggerSupport {
     bind_condition: bind_trigger_condition,
+    bind_partitions: bind_partition_tree,
     read_checks: SessionCheck::all_of,
     at_commit,
 };

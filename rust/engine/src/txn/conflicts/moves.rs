@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use aurora_page::{Lsn, ObjectId};
+use aurora_page::{KeyBuf, Lsn, ObjectId};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
@@ -13,23 +13,23 @@ use crate::{Table, Txn};
 const LISTED_MAX: usize = 1 << 16;
 
 /// A row of `table` has got another key, or has gone to another partition.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct KeyMove {
     table: ObjectId,
-    /// The hashes of the old and the new key. `None` stands for any number of unlisted moves.
-    hashes: Option<(u64, u64)>,
+    /// The hash of the old key, and the new table and key. `None` stands for any number of unlisted moves.
+    keys: Option<(u64, ObjectId, Vec<u8>)>,
 }
 
 impl Txn {
     /// Notes that a row which the transaction deletes lives on under another key, or in another partition.
     pub fn note_moved_row(&mut self, from: &Table, old_key: &[u8], to: &Table, new_key: &[u8]) {
         let unlisted = self.rekeyed.get(LISTED_MAX..);
-        let hashes = unlisted
+        let keys = unlisted
             .is_none()
-            .then(|| (key_hash(from.id, old_key), key_hash(to.id, new_key)));
+            .then(|| (key_hash(from.id, old_key), to.id, new_key.to_vec()));
         let moved = KeyMove {
             table: from.id,
-            hashes,
+            keys,
         };
         if !unlisted.is_some_and(|unlisted| unlisted.contains(&moved)) {
             self.rekeyed.push(moved);
@@ -53,7 +53,7 @@ impl RecentMoves {
             {
                 self.evicted.insert(oldest.table, at);
             }
-            self.listed.push_back((lsn, *moved));
+            self.listed.push_back((lsn, moved.clone()));
         }
     }
 
@@ -69,9 +69,15 @@ impl RecentMoves {
         let mut rows = MovedRows::default();
         for (_, moved) in self.listed.range(first..) {
             if tables.contains(&moved.table) {
-                let (old, new) = moved.hashes?;
-                let origin = rows.origins.get(&old).copied().unwrap_or(old);
-                rows.origins.insert(new, origin);
+                let (old, table, key) = moved.keys.as_ref()?;
+                // A row that was inserted under a key which another had left is not in the snapshot.
+                let unmoved = Some(*old).filter(|old| !rows.places.contains_key(old));
+                let Some(origin) = rows.origins.remove(old).or(unmoved) else {
+                    continue;
+                };
+                rows.origins.insert(key_hash(*table, key), origin);
+                rows.places
+                    .insert(origin, (*table, KeyBuf::from_slice(key)));
                 rows.is_followed.insert(origin, false);
             }
         }
@@ -86,9 +92,16 @@ pub struct MovedRows {
     origins: FxHashMap<u64, u64>,
     /// Has an entry for each origin.
     is_followed: FxHashMap<u64, bool>,
+    /// The latest table and key of each origin.
+    places: FxHashMap<u64, (ObjectId, KeyBuf)>,
 }
 
 impl MovedRows {
+    /// The table and the key to which the row with this key in the snapshot has moved last.
+    pub fn place_of(&self, table: &Table, key: &[u8]) -> Option<&(ObjectId, KeyBuf)> {
+        self.places.get(&key_hash(table.id, key))
+    }
+
     /// Follows the row that has this key in the snapshot. Returns whether it has moved.
     pub fn follow(&mut self, table: &Table, key: &[u8]) -> bool {
         let entry = self.is_followed.get_mut(&key_hash(table.id, key));

@@ -477,10 +477,13 @@ impl Core {
         self.instance.resize_cache(cache_bytes);
         let route = Arc::new(Route::new(joined.socket.clone(), own_link, &self.instance));
         *self.sender.0.write() = Some(route.clone());
+        // This comes first, because a lock request that is sent again must wait for this member's readers too.
+        if is_member {
+            self.instance.restart_readers(self.instance.is_writer());
+        }
         if let Some((remote, (_, held))) = self.instance.remote_locks().zip(reported_state) {
             remote.resend(held);
         }
-        (self.instance).restart_readers(is_member && self.instance.is_writer());
         commits.link_up(self, start.branch);
         drop(commits);
         self.begin_own_feed(&route);

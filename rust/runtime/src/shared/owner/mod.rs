@@ -239,7 +239,7 @@ impl Owner {
         server.stop_serving();
         let peers = server.hub.peers();
         if let Some(members) = &server.hub.presence {
-            let holders = peers.iter().filter(|peer| peer.guest.has_locks());
+            let holders = peers.iter().filter(|peer| peer.guest.has_claims());
             members.swap_holders(&holders.map(|peer| peer.member_id).collect::<Vec<_>>());
         }
         if server.cluster.parts().storage.remote.is_some() {

@@ -72,6 +72,9 @@ impl Server {
         self.hub.backoff.note_activity();
         let returning = hello.returning.as_ref();
         let applied = returning.map(|returning| returning.applied);
+        if returning.is_some() && peer.role != MemberRole::Reader && self.hub.presence.is_some() {
+            peer.guest.await_reads();
+        }
         let has_locks = returning.is_some_and(|it| self.gate.arrive(&peer.guest, &it.held));
         let missed = applied.and_then(|applied| self.missed_after(applied));
         let mut feed = self.hub.lock();

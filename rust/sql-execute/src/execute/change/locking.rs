@@ -122,7 +122,7 @@ impl<'p> Changer<'p> {
             return Ok(None);
         }
         if !self.is_group_unchanged {
-            if !self.lock_and_reread(env, &key, kind)? {
+            if !self.lock_and_reread(env, &key, kind)? || self.has_moved(env, &key, read_at)? {
                 return self.note_missing(env, (row, read_at)).map(|()| None);
             }
             if self.has_changed(env, row)

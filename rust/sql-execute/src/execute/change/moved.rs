@@ -12,6 +12,7 @@ use super::Changer;
 use crate::catalog::has_key;
 use crate::execute::env::Env;
 use crate::execute::lock::MAX_REREADS;
+use crate::execute::moved_rows::{may_follow, place_of};
 use crate::execute::rows::{KeySet, restore};
 use crate::execute::spill::{RowKeys, RowQueue};
 use crate::plan::{ChangeKind, Plan};
@@ -31,6 +32,21 @@ impl<'p> Changer<'p> {
             rereads += 1;
         }
         Ok(())
+    }
+
+    /// Whether the locked row is another one, because the row that had its key at `read_at` has moved away.
+    #[inline]
+    pub(super) fn has_moved(
+        &self,
+        env: &mut Env<'_, 'p>,
+        key: &[u8],
+        read_at: Lsn,
+    ) -> Result<bool> {
+        if !may_follow(env, &self.change.source.plan) || !has_key(self.table.table()) {
+            return Ok(false);
+        }
+        let place = place_of(env, self.table, key, read_at)?;
+        Ok(place.is_some_and(|(table, new)| table != self.table.table().id || *new != *key))
     }
 
     /// Follows the missed rows, which were read at `read_at`. Returns the point at which it has read them again.
@@ -152,10 +168,14 @@ impl<'p> Changer<'p> {
         let Some(key) = self.locate(env)? else {
             return Ok(false);
         };
-        if self.has_touched(&key)?
-            || moves.is_some_and(|moves| !moves.leads_to(self.table.table(), &key))
-        {
+        if self.has_touched(&key)? {
             return Ok(false);
+        }
+        match moves {
+            Some(moves) if !moves.leads_to(self.table.table(), &key) => return Ok(false),
+            // The key may be one that another row has left.
+            Some(_) if self.change.in_turn.is_none() => return Ok(true),
+            _ => {}
         }
         env.step(|engine, txn| {
             let present = txn.return_to(first);

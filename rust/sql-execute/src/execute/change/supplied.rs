@@ -30,7 +30,8 @@ pub fn insert_rows(
         let mut changer = Changer::new(env.run, change, &change.target);
         // Of several rows with one key, the last one wins.
         changer.touched = None;
-        changer.hold_partitions(env)?;
+        // The rows cannot come again for a new plan, so a partition that was attached just now does not count.
+        env.step(|engine, txn| engine.begin_writing(txn, table.table()))?;
         changer.before_statement(env, &change.kind)?;
         supply(&mut |row| {
             env.tick()?;

@@ -223,6 +223,7 @@ impl Ddl<'_> {
         self.step(|engine, txn| {
             engine.lock_table(txn, table.name(), LockMode::Write, LockWaitPolicy::Wait)
         })?;
+        self.hold_default_partition(table.table())?;
         let text = format!(
             "INSERT INTO {} DEFAULT VALUES {clause}",
             super::partitions::qualified(table.table())

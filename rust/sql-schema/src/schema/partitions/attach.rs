@@ -11,10 +11,10 @@ use crate::catalog::partitions::{
     BOUND, BOUND_CHECK, GENERATION, Member, MemberKind, PARENT, bound_note, parent_id,
 };
 use crate::catalog::{Catalog, SqlColumn, SqlTable, constraint_name, short_name, visible_column};
-use crate::error::{fail, repeated_column};
+use crate::error::{OrSql, fail, repeated_column};
 use crate::schema::Ddl;
 use crate::schema::objects::{Found, no_column};
-use crate::syntax::tables::{Element, PartitionBound};
+use crate::syntax::tables::{AlterTable, Element, PartitionBound, TableAction};
 use crate::syntax::{ObjectKind, name_of};
 use crate::system::about_table;
 
@@ -33,6 +33,57 @@ impl Ddl<'_> {
     pub(in crate::schema) fn lock_partitioned(&self, name: &[String]) -> Result<Arc<SqlTable>> {
         let parent = self.lock_owned(&self.stored_name(name)?)?;
         check_partitioned(&parent).map(|()| parent)
+    }
+
+    /// Runs ATTACH or DETACH CONCURRENTLY beside the writers of the other partitions. A writer whose plan is out of date then
+    /// waits for the partition that it reaches, and finds its bound changed. Returns false for any other statement.
+    pub(in crate::schema) fn alter_partitions_online(&self, alter: &AlterTable) -> Result<bool> {
+        let (name, bound) = match &alter.actions[..] {
+            [TableAction::AttachPartition(name, bound)] => (name, Some(bound)),
+            [
+                TableAction::DetachPartition {
+                    name,
+                    is_concurrent: true,
+                },
+            ] => (name, None),
+            _ => return Ok(false),
+        };
+        let seen = match self.find(ObjectKind::Table, &alter.name) {
+            Ok(Some(Found::Table(seen)))
+                if seen.is_partitioned && alter.kind == ObjectKind::Table =>
+            {
+                seen
+            }
+            _ => return Ok(false),
+        };
+        self.require_owner_of(&seen)?;
+        // The foreign keys to it change too, and the writers of their tables would deadlock with a later lock.
+        if self.is_referenced(seen.clone())? {
+            return Ok(false);
+        }
+        let locked = self.edit().lock_partition_list(&seen.name).or_sql()?;
+        if locked.is_none_or(|locked| locked.stable_id() != seen.stable_id()) {
+            return Ok(false);
+        }
+        let parent = self.table(&seen.name)?;
+        self.require_owner_of(parent.table())?;
+        self.check_no_pending_events(parent.name(), "ALTER TABLE")?;
+        match bound {
+            Some(bound) => self.attach_partition(&parent, &self.stored_name(name)?, bound)?,
+            None => self.detach_partition(&parent, name, true)?,
+        }
+        Ok(true)
+    }
+
+    /// Whether a foreign key references the table, or one above it.
+    fn is_referenced(&self, mut table: Arc<Table>) -> Result<bool> {
+        while table.definition.referenced.is_empty() {
+            match self.parent_table(&table)? {
+                Some(parent) => table = parent,
+                None => return Ok(false),
+            }
+        }
+        Ok(true)
     }
 
     /// The columns and checks of a parent, with what PARTITION OF adds to them.
@@ -220,7 +271,8 @@ impl Ddl<'_> {
         parent: &str,
         added: Option<&str>,
     ) -> Result<()> {
-        let table = self.lock(parent)?;
+        self.edit().lock_partition_list(parent).or_sql()?;
+        let table = self.table(parent)?;
         let generation = table
             .table()
             .definition

@@ -58,6 +58,18 @@ impl Ddl<'_> {
         Ok(())
     }
 
+    /// Takes a writer's lock on the default partition, whose bound would change with ATTACH.
+    pub(super) fn hold_default_partition(&self, table: &Table) -> Result<()> {
+        if table.is_partitioned
+            && let Some(default) = self.inventory()?.default_partition(table)
+        {
+            self.step(|engine, txn| {
+                engine.lock_table(txn, &default.name, LockMode::Write, LockWaitPolicy::Wait)
+            })?;
+        }
+        Ok(())
+    }
+
     /// A locked table and all partitions below it, which it locks. Parents come before their partitions.
     pub(super) fn lock_tree(&self, table: Arc<SqlTable>) -> Result<Vec<Arc<SqlTable>>> {
         let (mut all, mut next) = (vec![table], 0);

@@ -23,6 +23,7 @@ use crate::catalog::SqlTable;
 use crate::catalog::materialized::refuse_materialized;
 use crate::execute::RowFile;
 use crate::execute::change::write::count_actions;
+use crate::plan::PartitionTree;
 use crate::settings::Settings;
 use crate::syntax::tables::{TriggerEvent, TriggerTiming};
 
@@ -40,6 +41,8 @@ pub(in crate::execute) struct Events {
     unended: Vec<usize>,
     /// The tables that actions have changed, each with the settings of its owner.
     pub(super) children: Vec<(Arc<SqlTable>, Arc<Settings>)>,
+    /// The partitioned tables within which actions have moved rows.
+    pub(super) trees: Vec<Arc<PartitionTree>>,
 }
 
 /// One kind of change of one relation. However many parts of the statement make it, its statement triggers fire once.
@@ -151,6 +154,7 @@ impl Events {
             is_in_action: false,
             unended: Vec::new(),
             children: Vec::new(),
+            trees: Vec::new(),
         }
     }
 

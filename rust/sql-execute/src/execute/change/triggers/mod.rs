@@ -12,12 +12,14 @@
 //! | `changer` | the calls from INSERT, UPDATE, DELETE and MERGE, also on views |
 //! | `batches` | INSERT ... SELECT, whose rows are written together if no trigger can tell |
 //! | `writer` | the writes that have no plan: those of foreign key actions and of the Python API |
+//! | `moving` | an action that moves a row to another partition |
 
 mod batches;
 mod changer;
 mod checks;
 mod deferred;
 mod events;
+mod moving;
 mod set;
 mod text_search;
 mod transition;
@@ -39,20 +41,24 @@ pub(in crate::execute) use transition::TransitionTable;
 pub use writer::{RowsWritten, write_rows};
 
 use crate::catalog::{
-    Catalog, EngineCatalog, Objects, SearchPath, TriggerCondition, TriggerTarget,
+    Catalog, EngineCatalog, Objects, SearchPath, SqlTable, TriggerCondition, TriggerTarget,
 };
 use crate::error::OrSql;
 use crate::execute::env::internal;
 use crate::execute::{Host, Via};
-use crate::plan::Expr;
+use crate::plan::{Expr, PartitionTree};
 use crate::settings::Settings;
 
 type ConditionBinder =
     fn(&dyn Catalog, &SearchPath, &TriggerTarget, &TriggerCondition) -> Result<(Expr, usize)>;
 
+type PartitionBinder =
+    fn(&dyn Catalog, &SearchPath, &Arc<SqlTable>) -> Result<Option<Arc<PartitionTree>>>;
+
 /// What triggers need from the layers above the executor.
 pub struct TriggerSupport {
     pub bind_condition: ConditionBinder,
+    pub bind_partitions: PartitionBinder,
     pub read_checks: fn(&Table, &Objects) -> Result<Vec<SessionCheck>>,
     /// Fires the deferred triggers that are left when a transaction commits without a session.
     pub at_commit: CommitWork,

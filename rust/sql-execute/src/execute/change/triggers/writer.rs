@@ -84,7 +84,7 @@ impl Events {
     }
 
     /// A table that an action changes, and the settings for its BEFORE triggers. As in PostgreSQL, those run as its owner.
-    fn child(
+    pub(super) fn child(
         &mut self,
         firing: Firing<'_>,
         stored: Arc<Table>,
@@ -114,14 +114,14 @@ impl Events {
     }
 }
 
-struct Writer<'a> {
-    firing: Firing<'a>,
-    table: &'a SqlTable,
+pub(super) struct Writer<'a> {
+    pub firing: Firing<'a>,
+    pub table: &'a SqlTable,
     /// The table whose statement triggers fire, which may be a partitioned table above `table`, and its latest operation.
-    target: &'a SqlTable,
-    statement: usize,
-    events: &'a mut Events,
-    last_key: Option<KeyBuf>,
+    pub target: &'a SqlTable,
+    pub statement: usize,
+    pub events: &'a mut Events,
+    pub last_key: Option<KeyBuf>,
 }
 
 impl Writer<'_> {
@@ -179,9 +179,7 @@ impl Writer<'_> {
         let update = replaced
             .map(|columns| self.begin(TriggerEvent::Update, columns))
             .transpose()?;
-        let now_us = firing.txn.database().cluster().or_sql()?.now_us();
-        let mut numbering = aurora_engine::Numbering::default();
-        firing.step(|engine, _| engine.number_row(stored, &mut row, &mut numbering, now_us))?;
+        self.number(&mut row)?;
         if self.before(operation, None, &mut row)?.is_none() {
             return Ok(false);
         }
@@ -201,6 +199,15 @@ impl Writer<'_> {
         })?;
         self.last_key = Some(stored.key_of(&row).or_sql()?);
         self.after(operation, Event::Insert, None, Some(&row))
+    }
+
+    /// Gives a new row its auto-increment value, unless it has one.
+    pub(super) fn number(&self, row: &mut [Value]) -> Result<()> {
+        let (firing, stored) = (self.firing, self.table.table());
+        let now_us = firing.txn.database().cluster().or_sql()?.now_us();
+        let mut numbering = aurora_engine::Numbering::default();
+        firing.step(|engine, _| engine.number_row(stored, row, &mut numbering, now_us))?;
+        Ok(())
     }
 
     /// Locks the row that has the primary key of a new one, and returns its stored key.
@@ -232,6 +239,9 @@ impl Writer<'_> {
         let Some(changed) = self.before(operation, Some(&old), &mut row)? else {
             return Ok(false);
         };
+        if self.has_left_partition(&row) {
+            return self.move_row(key, &old, &row);
+        }
         assignments.retain(|(at, _)| changed.iter().all(|(other, _)| at != other));
         assignments.extend(changed);
         let was_there = self.firing.step(|engine, txn| {
@@ -265,7 +275,7 @@ impl Writer<'_> {
         })
     }
 
-    fn datums(&self, row: &[Value]) -> Result<Vec<Datum>> {
+    pub(super) fn datums(&self, row: &[Value]) -> Result<Vec<Datum>> {
         self.table
             .columns
             .iter()
@@ -275,7 +285,7 @@ impl Writer<'_> {
     }
 
     /// Fires the BEFORE triggers of a new row, and completes it. Returns what they have changed, unless one skips it.
-    fn before(
+    pub(super) fn before(
         &self,
         operation: usize,
         old: Option<&[Datum]>,
@@ -306,7 +316,7 @@ impl Writer<'_> {
     }
 
     /// A partition may have its columns in another order.
-    fn as_target_row(&self, row: &[Datum]) -> Vec<Datum> {
+    pub(super) fn as_target_row(&self, row: &[Datum]) -> Vec<Datum> {
         let positions = self.target.columns.iter().map(|column| {
             self.table
                 .columns

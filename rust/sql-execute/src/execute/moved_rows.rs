@@ -1,0 +1,80 @@
+//! Follows a row whose primary key another transaction has changed since the statement read it.
+//!
+//! Rows are known only by their keys. So the old key may have no row now, or one that has moved there from another key.
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_engine::{Isolation, LockMode, LockWaitPolicy, MovedRows};
+use aurora_page::{KeyBuf, Lsn, ObjectId};
+
+use super::env::Env;
+use super::lock::lock_row;
+use crate::catalog::SqlTable;
+use crate::plan::{Plan, Slot};
+
+/// The moves of some tables between two snapshots.
+#[derive(Default)]
+pub(super) struct KnownMoves {
+    between: (Lsn, Lsn),
+    /// `None` if the engine no longer knows all moves of the table.
+    tables: Vec<(ObjectId, Option<MovedRows>)>,
+}
+
+/// Whether the rows of a plan are worth following. One that was looked up by its key no longer meets that condition.
+#[inline]
+pub(super) fn may_follow(env: &Env<'_, '_>, plan: &Plan) -> bool {
+    let settings = &env.run.settings;
+    !matches!(plan, Plan::Scan(scan) if scan.access.is_key_lookup(&scan.table))
+        && settings.modes.isolation == Isolation::ReadCommitted
+        && !settings.is_mysql()
+}
+
+/// The table and the key of the row that had `key` at `read_at`, if it has moved since.
+pub(super) fn place_of(
+    env: &mut Env<'_, '_>,
+    table: &SqlTable,
+    key: &[u8],
+    read_at: Lsn,
+) -> Result<Option<(ObjectId, KeyBuf)>> {
+    let (stored, newest) = (table.table(), env.at_newest(|env| env.snapshot())?);
+    if newest == read_at {
+        return Ok(None);
+    }
+    let known = &mut env.caches.moves;
+    if std::mem::replace(&mut known.between, (read_at, newest)) != (read_at, newest) {
+        known.tables.clear();
+    }
+    if known.tables.iter().all(|(id, _)| *id != stored.id) {
+        let moves = env.step(|engine, _| Ok(engine.moved_rows(&[stored.id], read_at)))?;
+        env.caches.moves.tables.push((stored.id, moves));
+    }
+    let mut tables = env.caches.moves.tables.iter();
+    let moves = tables.find(|(id, _)| *id == stored.id);
+    Ok(moves.and_then(|(_, moves)| moves.as_ref()?.place_of(stored, key).cloned()))
+}
+
+/// As [`lock_row`], for the row that had `key` at `read_at`, whichever key it has now.
+pub(super) fn lock_wherever(
+    env: &mut Env<'_, '_>,
+    (table, slots): (&SqlTable, &[Slot]),
+    (key, read_at): (&[u8], Lsn),
+    how: (LockMode, LockWaitPolicy),
+    is_wanted: &dyn Fn(Slot) -> bool,
+) -> Result<Option<Lsn>> {
+    let mut tried = KeyBuf::from_slice(key);
+    loop {
+        let locked = lock_row(env, (table, slots), &tried, how, is_wanted)?;
+        if locked == Some(read_at) {
+            return Ok(locked);
+        }
+        match place_of(env, table, key, read_at)? {
+            Some((id, _)) if id != table.table().id => {
+                let message = "tuple to be locked was already moved to another partition due to concurrent update";
+                let error = Error::new(SqlState::SERIALIZATION_FAILURE, message);
+                return Err(error.with_hint("retry the transaction"));
+            }
+            Some((_, place)) if place != tried => tried = place,
+            _ => return Ok(locked),
+        }
+        env.tick()?;
+    }
+}

@@ -1,0 +1,23 @@
+-- ATTACH does not wait for the parent's writers, nor they for it
+create table m(a int) partition by list (a) ;; create table m1 partition of m for values in (1) ;; create table m2(a int) ;; b> begin ;; b> insert into m values (1) ;; begin ;; alter table m attach partition m2 for values in (2) ;; c> insert into m values (1) ;; c> insert into m values (2) ;; commit ;; b> insert into m values (2) ;; b> commit ;; select a, tableoid::regclass::text from m order by 1
+-- A second ATTACH waits for the first, and sees its bound
+create table m(a int) partition by list (a) ;; create table m1(a int) ;; create table m2(a int) ;; begin ;; alter table m attach partition m1 for values in (1) ;; b> alter table m attach partition m2 for values in (1) ;; commit
+-- ATTACH waits for a writer of the default partition, and sees its row
+create table m(a int) partition by list (a) ;; create table m0 partition of m default ;; create table m1(a int) ;; b> begin ;; b> insert into m values (1) ;; alter table m attach partition m1 for values in (1) ;; b> commit
+-- A writer of the default partition waits for ATTACH
+create table m(a int) partition by list (a) ;; create table m0 partition of m default ;; create table m1(a int) ;; begin ;; alter table m attach partition m1 for values in (1) ;; b> insert into m values (5) ;; commit ;; b> table m0
+-- A later change of the parent waits for its writers
+create table m(a int) partition by list (a) ;; create table m1 partition of m for values in (1) ;; create table m2(a int) ;; b> begin ;; b> insert into m values (1) ;; begin ;; alter table m attach partition m2 for values in (2) ;; alter table m add z int default 3 ;; commit ;; b> commit ;; table m
+-- Writers go on while DETACH CONCURRENTLY waits
+create table m(a int) partition by list (a) ;; create table m1 partition of m for values in (1) ;; create table m2 partition of m for values in (2) ;; b> begin ;; b> insert into m values (1) ;; alter table m detach partition m1 concurrently ;; c> insert into m values (2) ;; d> table m2 ;; c> insert into m values (1) ;; b> commit ;; table m ;; table m1
+
+-- A cascade moves a row to another partition
+create table p(k int primary key) ;; create table c(k int references p on update cascade) partition by list (k) ;; create table c1 partition of c for values in (1) ;; create table c2 partition of c default ;; insert into p values (1) ;; insert into c values (1) ;; update p set k = 2 ;; select k from c2 ;; table c1
+-- So does SET NULL, into a partition with other columns
+create table p(k int primary key) ;; create table c(id serial, k int references p on delete set null, s text) partition by list (k) ;; create table c1 partition of c for values in (1) ;; create table c2(s text, k int, id int not null) ;; alter table c attach partition c2 for values in (null) ;; insert into p values (1) ;; insert into c(k, s) values (1, 'a'), (1, 'b') ;; delete from p ;; select * from c2 order by id
+-- A cascade fails if no partition takes the row
+create table p(k int primary key) ;; create table c(k int references p on update cascade) partition by range (k) ;; create table c1 partition of c for values from (0) to (10) ;; insert into p values (1) ;; insert into c values (1) ;; update p set k = 2 ;; update p set k = 20 ;; table c
+-- A moved row takes its own children along
+create table p(k int primary key) ;; create table c(k int primary key references p on update cascade) partition by hash (k) ;; create table c0 partition of c for values with (modulus 2, remainder 0) ;; create table c1 partition of c for values with (modulus 2, remainder 1) ;; create table g(k int references c on update cascade on delete cascade) ;; insert into p select generate_series(1, 9) ;; insert into c table p ;; insert into g table p ;; update p set k = k + 100 ;; select * from g order by 1 ;; select * from c0 order by 1
+-- A move fires the triggers of a delete and of an insert
+create table p(k int primary key) ;; create table c(k int references p on update cascade) partition by list (k) ;; create table c1 partition of c for values in (1) ;; create table c2 partition of c default ;; insert into p values (1) ;; insert into c values (1) ;; create table log(id serial, s text) ;; create function f() returns trigger language plpgsql as $$ begin insert into log(s) values (concat_ws(' ', tg_when, tg_op, tg_level, tg_table_name)); return coalesce(new, old); end $$ ;; create trigger b before insert or update or delete on c for each row execute function f() ;; create trigger a after insert or update or delete on c for each row execute function f() ;; create trigger s after insert or update or delete on c execute function f() ;; update p set k = 2 ;; select s from log order by id
