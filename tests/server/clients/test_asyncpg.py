@@ -83,6 +83,26 @@ async def test_a_portal_computes_only_the_rows_that_are_fetched(pool):
         assert await cursor.fetch(1) == [(6,)]
 
 
+async def test_a_portal_locks_and_calls_only_for_the_rows_that_are_fetched(pool):
+    await pool.execute("""
+        CREATE TABLE queued AS SELECT generate_series(1, 100) id;
+        CREATE TABLE sent (id int UNIQUE);
+        CREATE FUNCTION send(int) RETURNS int LANGUAGE sql AS 'INSERT INTO sent VALUES ($1) RETURNING id'
+    """)
+    claim = "SELECT id FROM queued ORDER BY id FOR UPDATE SKIP LOCKED"
+    async with pool.acquire() as connection, connection.transaction():
+        cursor = await connection.cursor(claim)
+        assert await cursor.fetch(2) == [(1,), (2,)]
+        assert await pool.fetchval(claim) == 3
+        await connection.execute("DELETE FROM queued WHERE id = 3")
+        assert await cursor.fetch(1) == [(4,)]
+        assert await pool.fetchval(claim) == 5
+    assert await pool.fetchval("SELECT send(id) FROM queued ORDER BY id") == 1
+    assert await pool.fetch("TABLE sent") == [(1,)]
+    with pytest.raises(asyncpg.UniqueViolationError, match="sent_id_key"):
+        await pool.fetchval("SELECT send(id) FROM queued ORDER BY id")
+
+
 async def test_each_session_has_its_own_cache_of_a_sequence(pool):
     await pool.execute("CREATE SEQUENCE cached CACHE 10")
     async with pool.acquire() as one, pool.acquire() as other:

@@ -117,7 +117,7 @@ for mode in ("off", "force"):
     run(tmp_path, program)
 
 
-def test_a_volatile_cursor_reads_ahead_only_its_results() -> None:
+def test_a_volatile_cursor_needs_no_memory_for_its_unread_rows() -> None:
     wide = "SELECT repeat('x', 10000) || n AS body FROM generate_series(1, 500) n"
     with au.open(memory=True) as db, db.sql_session() as session:
         session.sql("SET aurora_query_memory = '1MB'")

@@ -253,6 +253,10 @@ impl<V: Volume> Engine<V> {
     #[inline]
     pub(crate) fn check_definition_in(&self, txn: &Txn, table: &Table) -> Attempt<()> {
         txn.note_read(table);
+        // A frozen view hides the transaction's later schema changes too.
+        if txn.writes.reads_frozen() {
+            return self.check_definition(table, txn.snapshot());
+        }
         self.check_drafted(txn, table)?;
         self.check_definition(table, txn.snapshot())?;
         match txn.writes.table(table.id) {

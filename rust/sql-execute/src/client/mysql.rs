@@ -122,6 +122,8 @@ pub struct MySqlState {
     pub found_rows: u64,
     /// The OIDs of the stored programs that are running, outermost first.
     pub programs: Vec<u32>,
+    /// The system variables that functions and triggers have set, until the client's session takes them over.
+    pub set_by_programs: std::collections::BTreeMap<&'static str, String>,
     pub user_variables: UserVariables,
 }
 

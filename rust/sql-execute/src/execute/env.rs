@@ -30,6 +30,7 @@ use crate::catalog::{Objects, Sequence, SqlColumn, SqlTable};
 use crate::error::{OrSql, mysql_code};
 use crate::plan::{Expr, Scan, Slot};
 use crate::recurse;
+use crate::settings::Settings;
 use crate::syntax::Privileges;
 use crate::system::{Directory, Kept, Locks};
 
@@ -136,6 +137,8 @@ pub(super) struct Caches<'p> {
     pub trigger_events: Option<Box<Events>>,
     /// Set while the transaction is held in the statement's view.
     pub view: Option<Box<View>>,
+    /// The settings of the statement that fetches from a cursor. The cursor's routines run with these.
+    pub fetch_settings: Option<Arc<Settings>>,
     /// The memory of [`Run::versions`].
     pub versions: Option<Reservation<'p>>,
     /// Set on a helper thread, which must not run a subquery.

@@ -197,6 +197,10 @@ impl<'p> LockRows<'p> {
                 env.set_null(slots);
                 continue;
             };
+            // As in PostgreSQL, a row is left out if this transaction has changed it since the statement began.
+            if env.is_written_since_view(table, &key)? {
+                return Ok(false);
+            }
             let is_read = |slot| self.slots.binary_search(&slot).is_ok();
             let (home, how) = ((table, slots), (*mode, *waiting));
             let locked = match may_follow(env, self.plan) {

@@ -17,7 +17,8 @@
 //! | `spool`, `shared` | the rows of an operator that are read again, and those of a shared `WITH` query |
 //! | `scan` | reads of tables and indexes |
 //! | `parallel_query` | reads that run on the storage nodes |
-//! | `sources`, `streaming`, `distinct`, `join`, `aggregate`, `sort`, `window`, `set`, `lock`, `read_ahead` | the other operators |
+//! | `sources`, `streaming`, `distinct`, `join`, `aggregate`, `sort`, `window`, `set`, `lock` | the other operators |
+//! | `cursor` | a query that outlasts its statement |
 //! | `rescan` | a hash table for a correlated scan or filter that runs often |
 //! | `routing` | the partition of a row |
 //! | `xmin` | the transaction that last wrote a row |
@@ -29,6 +30,7 @@ mod assignments;
 mod batch;
 mod change;
 mod chunks;
+mod cursor;
 mod distinct;
 mod env;
 mod explain;
@@ -41,7 +43,6 @@ mod lock;
 mod moved_rows;
 mod operator;
 mod parallel_query;
-mod read_ahead;
 mod rescan;
 mod routing;
 mod rows;
@@ -80,7 +81,7 @@ pub use expression::invocation::{
     Invocation, Returned, RoutineRunner, Series, TriggerData, check_routine_depth, in_routine,
     install_default_runner, routine_depth, trigger_depth,
 };
-pub use expression::nested::{check_not_in_use, is_within_write};
+pub use expression::nested::{Running, check_not_in_use, is_within_write};
 pub use expression::standalone::{Evaluator, display_alone, evaluate_alone, within_limit};
 pub use external::{resolve_external, session_functions, target_of, with_present_names};
 pub use host::{Host, Timed, Via};
@@ -93,11 +94,11 @@ pub use work::{Cost, Meter};
 
 use crate::catalog::Needs;
 use crate::catalog::materialized::not_populated;
-use crate::plan::{Action, Expr, Plan, Query, Slot, Statement};
+use crate::plan::{Action, Expr, ExprKind, Plan, Query, Slot, Statement};
 use crate::recurse;
 use crate::settings::Settings;
-use env::{Caches, CatalogCaches, Env, Run};
-use expression::nested::Running;
+use change::KeptView;
+use env::{Caches, Env, Run};
 use large_values::reserve_for;
 use operator::Node;
 use rows::bytes_of;
@@ -133,6 +134,8 @@ struct State<'p> {
     output: Output<'p>,
     slots: Vec<Datum>,
     caches: Caches<'p>,
+    /// Set for a cursor whose transaction goes on.
+    view: Option<KeptView>,
     changed_rows: u64,
     /// What remains of `statement_timeout`. The time between fetches does not count.
     time_left: Option<Duration>,
@@ -158,11 +161,6 @@ impl Execution {
     /// The same for a caller that reads only the first rows of a query. The others call no functions and take no locks.
     pub fn start_for_first(inputs: Inputs, rows_max: usize, host: &dyn Host) -> Result<Execution> {
         Execution::begin(inputs, false, rows_max, host)
-    }
-
-    /// Starts a query that locks no rows, and computes nothing of it before a fetch. Its transaction must stay open.
-    pub fn on_demand(inputs: Inputs, host: &dyn Host) -> Result<Execution> {
-        Execution::begin(inputs, true, usize::MAX, host)
     }
 
     fn new(inputs: Inputs) -> Execution {
@@ -199,10 +197,11 @@ impl Execution {
     ) -> Result<usize> {
         let fetched = self
             .state
-            .enter(host, |env, output| output.fetch(env, rows_max, out));
+            .read(host, |env, output| output.fetch(env, rows_max, out));
         if fetched.is_err() || self.has_ended() {
             self.state.output = Output::Ended;
             self.state.caches.release();
+            self.state.view = None;
         }
         fetched
     }
@@ -225,47 +224,9 @@ impl Execution {
         Ok(count)
     }
 
-    /// Reads all that a query still needs from the tables. Its outermost expressions are left to the fetches.
-    pub fn read_ahead(&mut self, host: &dyn Host) -> Result<()> {
-        self.state.enter(host, |env, output| {
-            output.open(env)?;
-            let run = env.run;
-            match (output, &run.statement.action) {
-                (Output::Streamed(root, _), Action::Query(query)) => root.read_ahead(
-                    env,
-                    &query.plan,
-                    query.slots.iter().copied().collect(),
-                    u64::MAX,
-                ),
-                _ => Ok(()),
-            }
-        })
-    }
-
-    /// Makes its functions look up their sequences and other objects again, which another statement may change.
-    pub fn forget_objects(&mut self) {
-        self.state.caches.catalog = CatalogCaches::default();
-    }
-
     /// Whether a fetch has found the end of the rows, or has failed.
     pub fn has_ended(&self) -> bool {
         matches!(self.state.output, Output::Ended)
-    }
-
-    /// Lets go of its transaction, if its rows are all computed and wait in a temporary file. Returns whether they do.
-    pub fn detach_spilled(&mut self) -> Result<bool> {
-        let (rows, fetched) = match &mut self.state.output {
-            Output::Stored(rows, fetched) if rows.is_spilled() => (rows, *fetched),
-            _ => return Ok(false),
-        };
-        let mut detached = Execution::new(Inputs {
-            txn: None,
-            ..Inputs::clone(self.state.run)
-        });
-        detached.state.output = Output::Stored(rows.move_to(detached.state.run)?, fetched);
-        detached.state.changed_rows = self.state.changed_rows;
-        *self = detached;
-        Ok(true)
     }
 
     /// The bytes that its operators have written to temporary files.
@@ -397,6 +358,7 @@ impl<'p> State<'p> {
             output: Output::Ended,
             slots: vec![Datum::Null; run.statement.slot_names.len()],
             caches: Caches::default(),
+            view: None,
             changed_rows: 0,
             time_left: run.settings.statement_timeout,
         }
@@ -421,6 +383,7 @@ impl<'p> State<'p> {
             }
             let query = match &run.statement.action {
                 Action::Query(query) if is_deferred => {
+                    env.hold_locked_tables()?;
                     *output = Output::Deferred(query);
                     return Ok(0);
                 }
@@ -435,7 +398,12 @@ impl<'p> State<'p> {
                 }
             };
             let may_write = run.statement.calls_volatile_routine();
-            *output = if may_write && !run.statement.tables.is_empty() {
+            let calls_reader = |expr: &Expr| {
+                matches!(expr.kind, ExprKind::Routine(..)) && !expr.is_volatile_routine()
+            };
+            *output = if may_write
+                && (!run.statement.tables.is_empty() || query.plan.contains(&calls_reader))
+            {
                 // It must not see what its functions write.
                 Output::Stored(
                     env.holding_view(|env| RowQueue::first_of(env, query, rows_max))?,

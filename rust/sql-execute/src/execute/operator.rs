@@ -10,7 +10,6 @@ use super::expression::host_calls::BatchCompute;
 use super::join::{HashJoin, NestedLoop};
 use super::lock::LockRows;
 use super::parallel_query::key_filter::KeyFilter;
-use super::read_ahead::{ReadAhead, has_effects};
 use super::rescan::{HashedRuns, Search};
 use super::rows::Rows;
 use super::scan::TableScan;
@@ -25,7 +24,7 @@ use super::streaming::{Compute, CountingLimit, Filter, Limit};
 use super::window::WindowScan;
 use super::with::{With, WithScan};
 use super::work::Call;
-use crate::plan::{Expr, JoinKind, Plan, Scan, SetKind, Slot, SlotSet};
+use crate::plan::{Expr, JoinKind, Plan, Scan, SetKind, Slot};
 use crate::recurse;
 use crate::settings::BatchMode;
 
@@ -44,11 +43,6 @@ pub(super) trait Operator<'p>: Send {
     /// As `open`, but the run may omit the rows that a filter rejects.
     fn open_filtered(&mut self, env: &mut Env<'_, 'p>, _filters: &[KeyFilter]) -> Result<()> {
         self.open(env)
-    }
-
-    /// Its input, if it passes on that one's rows as they come, and the most rows that it needs of it to give `rows_max`.
-    fn streamed_input(&mut self, _rows_max: u64) -> Option<(&mut Node<'p>, u64)> {
-        None
     }
 
     /// Whether the run that it has just opened has one row for each key of the `DISTINCT ON` above it.
@@ -218,33 +212,6 @@ impl<'p> Node<'p> {
         self.is_open = morsel.is_some();
         let counts = self.counted.map(Stage::Count).into_iter();
         Ok(morsel.map(|morsel| counts.fold(morsel, Morsel::then)))
-    }
-
-    /// Reads all that the `needed` slots of its next `rows_max` rows need from the tables. The filters and computed columns
-    /// at the top of its plan read no table, so their effects can still wait until a row is asked for.
-    pub fn read_ahead(
-        &mut self,
-        env: &mut Env<'_, 'p>,
-        plan: &'p Plan,
-        mut needed: SlotSet,
-        rows_max: u64,
-    ) -> Result<()> {
-        if let Some((input, rows_max)) = self.operator.streamed_input(rows_max)
-            && let Some(below) = plan.inputs().into_iter().next()
-            && plan.contains(&has_effects)
-            && !plan.exprs().into_iter().any(Expr::has_subquery)
-            && !plan.exprs().iter().any(|of| of.contains(&Expr::is_xmin))
-        {
-            needed.extend(plan.exprs().into_iter().flat_map(Expr::slots));
-            if let Plan::Limit { ties, .. } = plan {
-                needed.extend(ties);
-            }
-            return recurse(|| input.read_ahead(env, below, needed, rows_max));
-        }
-        let slots = Vec::from_iter(&needed & &plan.slots());
-        self.operator = Box::new(ReadAhead::of(env, self, slots, rows_max)?);
-        self.is_open = true;
-        Ok(())
     }
 
     /// Runs it from the start, and keeps some slots of each row.

@@ -16,10 +16,6 @@ pub(super) struct Filter<'p> {
 }
 
 impl<'p> Operator<'p> for Filter<'p> {
-    fn streamed_input(&mut self, _: u64) -> Option<(&mut Node<'p>, u64)> {
-        Some((&mut self.input, u64::MAX))
-    }
-
     fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
         self.input.open(env)
     }
@@ -53,10 +49,6 @@ pub(super) struct Compute<'p> {
 }
 
 impl<'p> Operator<'p> for Compute<'p> {
-    fn streamed_input(&mut self, rows_max: u64) -> Option<(&mut Node<'p>, u64)> {
-        Some((&mut self.input, rows_max))
-    }
-
     fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
         self.input.open(env)
     }
@@ -136,15 +128,6 @@ fn row_count<'p>(
 }
 
 impl<'p> Operator<'p> for Limit<'p> {
-    fn streamed_input(&mut self, rows_max: u64) -> Option<(&mut Node<'p>, u64)> {
-        let given = if self.ties.is_empty() {
-            rows_max.min(self.to_give)
-        } else {
-            rows_max
-        };
-        Some((&mut self.input, given.saturating_add(self.to_skip)))
-    }
-
     fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
         self.to_skip = row_count(
             env,

@@ -32,6 +32,17 @@ pub struct InTurn {
     pub skips_violations: bool,
     /// The further tables of an update or a delete.
     pub others: Vec<(Target, ChangeKind)>,
+    /// Set if the statement has expressions that can see its earlier rows. Its assignments then wait for their row too.
+    pub late: Option<LateWork>,
+}
+
+/// What was taken out of a source, to be computed just before each row is written.
+#[derive(Clone, Debug, Default)]
+pub struct LateWork {
+    pub conditions: Vec<Expr>,
+    /// The most rows that may pass them.
+    pub limit: Option<Expr>,
+    pub columns: Vec<(Slot, Expr)>,
 }
 
 #[derive(Clone, Debug)]
@@ -118,8 +129,14 @@ macro_rules! traversal {
             let mut all: Vec<_> = self.returning.$iter().collect();
             all.extend(self.view_checks.$iter().map(|(_, condition)| condition));
             all.extend(self.policy_checks.$iter().map(|PolicyCheck { holds, .. }| holds));
-            let others = self.in_turn.$iter().flat_map(|rules| rules.others.$iter());
-            let mut kinds: Vec<_> = others.map(|(_, kind)| kind).collect();
+            let mut kinds = Vec::new();
+            if let Some(InTurn { others, late, .. }) = &$($mutable)? self.in_turn {
+                kinds.extend(others.$iter().map(|(_, kind)| kind));
+                if let Some(LateWork { conditions, limit, columns }) = late {
+                    all.extend(conditions.$iter().chain(limit));
+                    all.extend(columns.$iter().map(|(_, value)| value));
+                }
+            }
             kinds.push(&$($mutable)? self.kind);
             while let Some(kind) = kinds.pop() {
                 match kind {

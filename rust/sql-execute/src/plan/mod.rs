@@ -31,7 +31,8 @@ use aurora_engine::Table;
 
 pub use access::{Access, Intersection, Range, Reordered, Restriction, Search};
 pub use change::{
-    Change, ChangeKind, ConflictAction, InTurn, MergeArm, OnConflict, Routes, Target, UniqueKey,
+    Change, ChangeKind, ConflictAction, InTurn, LateWork, MergeArm, OnConflict, Routes, Target,
+    UniqueKey,
 };
 pub use collated::{CASE_FUNCTIONS, Derivation};
 pub use estimates::Estimates;

@@ -30,6 +30,7 @@ mod partitions;
 mod policies;
 mod query;
 mod routine;
+mod ruled_out;
 mod scope;
 mod system_columns;
 mod user_types;
@@ -523,6 +524,7 @@ impl<'a> Binder<'a> {
                 .is_some_and(|rules| rules.skips_violations),
         };
         self.add_policies(&mut action)?;
+        self.drop_ruled_out_calls(&mut action);
         self.separate_batch_calls(&mut action);
         Ok(Statement {
             forgives,

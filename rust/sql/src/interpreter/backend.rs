@@ -27,6 +27,8 @@ pub(crate) enum Wanted {
     Count,
     First(usize),
     All,
+    /// As many as a loop gets to.
+    InParts,
 }
 
 impl Wanted {
@@ -34,17 +36,19 @@ impl Wanted {
         match self {
             Wanted::Count => 0,
             Wanted::First(count) => count,
-            Wanted::All => usize::MAX,
+            Wanted::All | Wanted::InParts => usize::MAX,
         }
     }
 }
 
-/// The result of a statement. It does not depend on the transaction any more.
+/// The result of a statement. Its rows do not depend on the transaction any more.
 pub(crate) struct Answer {
     pub origin: Origin,
     pub rows: RowFile,
     /// The number of rows that the statement has changed, or else given.
     pub count: u64,
+    /// Identifies the further rows of a loop's query, if there may be any.
+    pub rest: Option<u64>,
 }
 
 pub(crate) enum Origin {
@@ -111,6 +115,14 @@ pub(crate) trait Backend {
     fn bind(&mut self, bind: &dyn Fn(&Namespace<'_>) -> Result<Statement>) -> Result<Statement>;
 
     fn run(&mut self, statement: Embedded<'_>, wanted: Wanted) -> Result<Answer>;
+
+    /// Replaces the rows of an answer with the next part of its `rest`.
+    fn read_on(&mut self, _answer: &mut Answer, _rest: u64) -> Result<()> {
+        Err(Error::unsupported("reading a query in parts in this place"))
+    }
+
+    /// Discards the `rest` of an answer.
+    fn end_loop(&mut self, _rest: u64) {}
 
     /// Computes an expression that calls other routines, as if it were a statement.
     fn calling(&mut self, compute: &mut dyn FnMut() -> Result<Datum>) -> Result<Datum>;

@@ -9,6 +9,17 @@ use crate::error::fail;
 use crate::program::{Opening, SqlId, Target, VariableId};
 use crate::syntax::Direction;
 
+/// Refuses the second statement of a computed text.
+pub(super) fn check_only_statement(is_open: &mut bool) -> Result<()> {
+    match std::mem::replace(is_open, true) {
+        true => fail(
+            SqlState("42P11"),
+            "cannot open several statements as one cursor",
+        ),
+        false => Ok(()),
+    }
+}
+
 impl Frame<'_> {
     fn given_name(&self, cursor: VariableId) -> Result<Option<String>> {
         if self.types[cursor].ty != REFCURSOR.ty() {
@@ -52,17 +63,10 @@ impl Frame<'_> {
             },
             false,
         );
-        let name =
-            self.with_statements(
-                &opening.query,
-                &mut |backend, query| match std::mem::replace(&mut is_open, true) {
-                    true => fail(
-                        SqlState("42P11"),
-                        "cannot open several statements as one cursor",
-                    ),
-                    false => backend.open(given.clone(), query, usage),
-                },
-            )?;
+        let name = self.with_statements(&opening.query, &mut |backend, query| {
+            check_only_statement(&mut is_open)?;
+            backend.open(given.clone(), query, usage)
+        })?;
         self.store(
             opening.cursor,
             Datum::text(name.as_str()),
@@ -95,6 +99,7 @@ impl Frame<'_> {
                 Wanted::All
             },
         )?;
+        self.note_settings();
         self.set_count(answer.count);
         let row_type = answer.row_type();
         self.assign_row(targets, answer.first_row()?, &row_type)

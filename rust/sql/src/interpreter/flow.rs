@@ -4,7 +4,8 @@ use aurora_datum::{Array, Datum, Error, Result, SqlState, Type};
 
 use super::assignment::values_of;
 use super::backend::Wanted;
-use super::call_stack::Place;
+use super::call_stack::{Place, Waiting};
+use super::cursors::check_only_statement;
 use super::frame::{Flow, Frame, tick};
 use crate::bind::ValueType;
 use crate::error::fail;
@@ -224,23 +225,38 @@ impl Frame<'_> {
         query: &Query,
         body: Body<'_>,
     ) -> Result<(Flow, bool)> {
-        let mut answer = self.query(query, Wanted::All)?;
+        let mut is_open = false;
+        let mut answer = self.answer(query, &mut |backend, statement| {
+            check_only_statement(&mut is_open)?;
+            backend.run(statement, Wanted::InParts)
+        })?;
         if answer.columns().is_none() {
             return fail(
                 SqlState("42P11"),
                 "the statement of a FOR loop does not return rows",
             );
         }
-        let (row_type, count) = (answer.row_type(), answer.rows.len());
-        if count == 0 {
-            self.assign_row(targets, &[], &row_type)?;
-        }
-        self.repeat(body, &mut |frame, index| {
-            if index < count {
-                frame.assign_row(targets, answer.rows.row(index)?, &row_type)?;
+        let (row_type, mut next) = (answer.row_type(), 0);
+        let ended = self.repeat(body, &mut |frame, rounds| {
+            if let Some(rest) = answer.rest.filter(|_| next == answer.rows.len()) {
+                let _waiting = Waiting::at(&frame.instance.title, frame.place, None);
+                frame.backend.read_on(&mut answer, rest)?;
+                frame.note_settings();
+                next = 0;
             }
-            Ok(index < count)
-        })
+            let has_row = next < answer.rows.len();
+            if has_row {
+                frame.assign_row(targets, answer.rows.row(next)?, &row_type)?;
+                next += 1;
+            } else if rounds == 0 {
+                frame.assign_row(targets, &[], &row_type)?;
+            }
+            Ok(has_row)
+        });
+        if let Some(rest) = answer.rest {
+            self.backend.end_loop(rest);
+        }
+        ended
     }
 
     fn for_cursor(
@@ -255,6 +271,7 @@ impl Frame<'_> {
             let mut answer = frame
                 .backend
                 .fetch(&name, Direction::Count(1), Wanted::All)?;
+            frame.note_settings();
             let row_type = row_type.get_or_insert_with(|| answer.row_type());
             frame.assign_row(std::slice::from_ref(target), answer.first_row()?, row_type)?;
             Ok(answer.count > 0)

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Context, Error, Result, SqlState};
-use aurora_engine::{Isolation, Savepoint};
+use aurora_engine::Savepoint;
 use aurora_page::Lsn;
 use aurora_runtime::Connection;
 use aurora_session::{Engine, Transaction};
@@ -298,10 +298,7 @@ impl Session {
     }
 
     pub(super) fn prepare_commit(&mut self, host: &dyn Host) -> Result<()> {
-        self.portals.end_transaction();
-        self.portals
-            .outcomes()
-            .try_for_each(|outcome| outcome.hold(host))?;
+        self.hold_cursors(host)?;
         if self.begun().is_some() {
             self.settings.apply_memory_limit();
             self.expose_temporary();
@@ -506,11 +503,10 @@ impl Session {
         request: Request<'_>,
         command: Command,
     ) -> Result<Outcome> {
-        let only_reads =
-            matches!(&command, Command::Data(Data::Planned(prepared)) if !prepared.may_write());
-        if !only_reads || self.settings.modes.isolation == Isolation::ReadCommitted {
-            self.detach_cursors(request.host)?;
-        }
+        let _in_use = match command {
+            Command::SchemaChange(_) => self.protect_cursors(request.host)?,
+            _ => Vec::new(),
+        };
         let (txn, context) = (self.transaction(request.host)?.0, self.context()?);
         // A failed statement needs no savepoint of its own: the only way on is a rollback to an earlier one.
         self.lending(|session| {

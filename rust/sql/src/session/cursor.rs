@@ -14,8 +14,6 @@ pub(super) struct Cursor {
     pub outcome: Outcome,
     /// The number of the current row, counted from 1. It is one more than the last after the end.
     position: usize,
-    /// The rows up to there that it has left out, because its transaction had changed them.
-    skipped: usize,
     /// Whether it keeps all rows, and so can move backwards.
     scrolls: bool,
     /// The size of the rows that it has fetched one by one, and kept for that.
@@ -30,7 +28,6 @@ impl Cursor {
         Cursor {
             outcome,
             position: 0,
-            skipped: 0,
             scrolls: false,
             kept_bytes: 0,
             options: CursorOptions::default(),
@@ -77,14 +74,12 @@ impl Cursor {
             }
         }
         self.position = self.position.min(self.outcome.fetched()) + 1;
-        if let Some(locked) = self.outcome.locked.as_ref().filter(|_| !self.scrolls) {
-            while self.position <= self.outcome.fetched()
-                && locked.is_changed(self.position - 1, host)?
-            {
-                (self.position, self.skipped) = (self.position + 1, self.skipped + 1);
-            }
-        }
         Ok(self.position <= self.outcome.fetched())
+    }
+
+    /// Whether the next row is yet to be computed.
+    pub fn is_at_last_fetched(&self) -> bool {
+        self.position >= self.outcome.fetched()
     }
 
     /// The current row, if there is one.
@@ -123,7 +118,7 @@ impl Cursor {
     ) -> Result<usize> {
         let steps = match direction {
             Direction::Count(steps) | Direction::Relative(steps) => steps,
-            Direction::Absolute(to @ 0..) => to - (self.position - self.skipped) as i64,
+            Direction::Absolute(to @ 0..) => to - self.position as i64,
             Direction::Absolute(from_end) => {
                 self.check_scrolls()?;
                 self.outcome.fetch_all(host)?;

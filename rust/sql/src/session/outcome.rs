@@ -10,9 +10,11 @@ use super::locked_rows::LockedRows;
 use super::measuring::{Planning, RunningCall};
 use super::request::{Reading, Request};
 use super::statements::PreparedStatement;
-use crate::execute::{Execution, Host, Meter};
+use crate::error::is_avoidable;
+use crate::execute::{Execution, Host, Meter, Running};
 use crate::interpreter::Origin;
 use crate::plan::{Action, ChangeKind, OutputColumn, ProcedureCall, Statement};
+use crate::settings::Settings;
 
 /// The most rows that are fetched at a time.
 const BATCH_ROWS: usize = 1000;
@@ -34,16 +36,6 @@ enum Rest {
     Failed(Option<Error>),
 }
 
-/// What the unread rows need from a transaction block.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Reliance {
-    None,
-    /// It must stay open, for functions such as `nextval`.
-    Transaction,
-    /// They also come from its tables, which its next statement could change.
-    Tables,
-}
-
 /// The result of a statement.
 ///
 /// It holds a window of the rows. [`Outcome::fetch_all`] extends the window to the last row, and [`Outcome::advance`]
@@ -60,7 +52,12 @@ pub struct Outcome {
     rest: Rest,
     changed_rows: u64,
     memory_bytes: usize,
-    pub(super) reliance: Reliance,
+    /// Whether the unread rows come from a transaction block, which must stay open for them.
+    pub(super) needs_block: bool,
+    /// Whether it has been prepared to outlive its transaction.
+    is_held: bool,
+    /// Whether the reader may stop early, so that the error of a row must wait until that row is read.
+    is_read_in_parts: bool,
     /// Whether it fetches no row before that is needed.
     pub(super) is_on_demand: bool,
     /// Set for a cursor with FOR UPDATE.
@@ -90,7 +87,9 @@ impl Outcome {
             rest: Rest::None,
             changed_rows: 0,
             memory_bytes: usize::MAX,
-            reliance: Reliance::None,
+            needs_block: false,
+            is_held: false,
+            is_read_in_parts: false,
             is_on_demand: false,
             locked: None,
             is_binary: false,
@@ -160,6 +159,14 @@ impl Outcome {
         }
     }
 
+    /// Its plan, if it has one.
+    pub(super) fn statement(&self) -> Option<&Arc<Statement>> {
+        match &self.source {
+            Source::Plan(statement) => Some(statement),
+            _ => None,
+        }
+    }
+
     pub(super) fn into_origin(self) -> Origin {
         match self.source {
             Source::Plan(statement) => Origin::Plan(statement),
@@ -187,10 +194,14 @@ impl Outcome {
             context,
             changed_rows,
             memory_bytes,
+            is_read_in_parts: request.reading.is_in_parts(),
             ..Outcome::new(Source::Plan(statement))
         };
         if has_rows {
-            outcome.end_row = execution.fetch(request.host, rows_max, &mut outcome.values)?;
+            outcome.end_row = match execution.fetch(request.host, rows_max, &mut outcome.values) {
+                Ok(count) => count,
+                Err(error) => outcome.keep_rows_before(error)?,
+            };
         }
         outcome.spilled_bytes = execution.spilled_bytes();
         if has_rows && !execution.has_ended() {
@@ -311,6 +322,9 @@ impl Outcome {
         if self.end_row > end_row {
             self.values.drain(..values);
             self.first_row = end_row;
+            if let Some(locked) = &mut self.locked {
+                locked.forget_before(end_row);
+            }
         }
         Ok(())
     }
@@ -335,13 +349,22 @@ impl Outcome {
 
     /// Fetches and keeps all remaining rows.
     pub fn fetch_all(&mut self, host: &dyn Host) -> Result<()> {
-        self.fetch_while(host, |outcome, bytes| {
-            outcome.check_size(bytes).map(|()| true)
-        })
+        if self.is_complete() {
+            return Ok(());
+        }
+        let mut bytes = bytes_of(&self.values);
+        while !self.is_complete() {
+            self.check_size(bytes)?;
+            bytes += self.extend(host)?;
+        }
+        Ok(())
     }
 
     /// Makes the remaining rows independent of their transaction. Those in a temporary file already are.
     pub(super) fn fetch_unless_spilled(&mut self, host: &dyn Host) -> Result<()> {
+        if self.is_on_demand {
+            return self.store_rest(host);
+        }
         if let Rest::Unread(execution) = &mut self.rest
             && execution.detach_spilled()?
         {
@@ -350,77 +373,82 @@ impl Outcome {
         self.fetch_all(host)
     }
 
-    /// Fetches and keeps rows for as long as `has_room` accepts their size.
-    fn fetch_while(
-        &mut self,
-        host: &dyn Host,
-        has_room: impl Fn(&Outcome, usize) -> Result<bool>,
-    ) -> Result<()> {
-        if self.is_complete() {
-            return Ok(());
-        }
-        self.is_on_demand = false;
-        let mut bytes = bytes_of(&self.values);
-        while !self.is_complete() && has_room(self, bytes)? {
-            bytes += self.extend(host)?;
+    /// Lets the transaction block go on while its rows are unread.
+    pub(super) fn keep_view(&mut self, host: &dyn Host) -> Result<()> {
+        if let Rest::Unread(execution) = &mut self.rest {
+            execution.keep_view(host)?;
+            self.needs_block = true;
         }
         Ok(())
     }
 
-    /// Makes it the outcome of a statement that has only its first columns. All rows are fetched.
-    pub(super) fn narrow_to(&mut self, statement: Arc<Statement>) {
-        let mut places = (0..self.columns().map_or(0, <[_]>::len)).cycle();
-        let width = statement.columns.as_ref().map_or(0, Vec::len);
-        self.values
-            .retain(|_| places.next().is_some_and(|place| place < width));
-        self.source = Source::Plan(statement);
+    /// Whether fetching more rows may call a routine.
+    pub(super) fn calls_routines(&self) -> bool {
+        !self.is_complete()
+            && self
+                .statement()
+                .is_some_and(|of| of.needs.routines.is_some())
     }
 
-    /// Whether it still has to read from a transaction block.
-    pub(super) fn needs_block(&self) -> bool {
-        self.reliance == Reliance::Tables && matches!(self.rest, Rest::Unread(_))
+    /// Prepares for the fetches of another statement, which has these settings.
+    pub(super) fn resume(&mut self, settings: &Arc<Settings>) {
+        if let (Rest::Unread(execution), true) = (&mut self.rest, self.is_on_demand) {
+            execution.resume(settings);
+        }
     }
 
-    /// Reads all that it needs from the block's tables.
-    pub(super) fn detach(&mut self, host: &dyn Host) -> Result<()> {
-        let read = match &mut self.rest {
-            Rest::Unread(execution) if self.is_on_demand => {
-                execution.forget_objects();
-                if self.reliance != Reliance::Tables {
-                    return Ok(());
-                }
-                self.reliance = Reliance::Transaction;
-                execution.read_ahead(host)
+    /// See [`Execution::using_tables`].
+    pub(super) fn using_tables(&self) -> Option<Running> {
+        match &self.rest {
+            Rest::Unread(execution) if self.needs_block => Some(execution.using_tables()),
+            _ => None,
+        }
+    }
+
+    /// Computes the remaining rows, after which they need no transaction.
+    fn store_rest(&mut self, host: &dyn Host) -> Result<()> {
+        (self.needs_block, self.is_on_demand) = (false, false);
+        let Rest::Unread(execution) = &mut self.rest else {
+            return Ok(());
+        };
+        execution
+            .store_rest(host)
+            .inspect_err(|_| self.rest = Rest::Failed(None))
+    }
+
+    /// The same, but it keeps an error for whoever reads that far. An interrupt is returned at once.
+    pub(super) fn read_ahead(&mut self, host: &dyn Host) -> Result<()> {
+        match self.store_rest(host) {
+            Err(error) if error.state() != SqlState::QUERY_CANCELED => {
+                self.rest = Rest::Failed(Some(error));
+                Ok(())
             }
-            Rest::Unread(_) if self.reliance == Reliance::Tables => self.fetch_all(host),
-            _ => Ok(()),
-        };
-        read.or_else(|error| self.fail_later(error))
+            stored => stored,
+        }
     }
 
-    /// Prepares it to outlive its transaction. As in PostgreSQL, the volatile functions of the remaining rows run now.
+    /// Prepares it to outlive its transaction. As in PostgreSQL, the volatile functions of the remaining rows run now. Any
+    /// other query with a snapshot of its own goes on reading that.
     pub(super) fn hold(&mut self, host: &dyn Host) -> Result<()> {
-        let read = match self.rest {
-            Rest::Unread(_) if self.reliance != Reliance::None => self.fetch_all(host),
-            // With a snapshot of its own, it can stream the rows that do not fit.
-            Rest::Unread(_) if self.is_on_demand => self.fetch_while(host, |outcome, bytes| {
-                Ok(bytes <= outcome.memory_bytes && !aurora_memory::is_crowded_by(bytes))
-            }),
+        if std::mem::replace(&mut self.is_held, true) {
+            return Ok(());
+        }
+        match &mut self.rest {
+            Rest::Failed(error) => error.take().map_or(Ok(()), Err),
+            _ if self.needs_block || self.is_on_demand => self.store_rest(host),
             _ => Ok(()),
-        };
-        read.or_else(|error| self.fail_later(error))
+        }
     }
 
-    /// Keeps an error for whoever reads that far. An interrupt is returned at once.
-    fn fail_later(&mut self, error: Error) -> Result<()> {
-        self.values
-            .truncate((self.end_row - self.first_row) * self.columns().map_or(0, <[_]>::len));
-        if error.state() == SqlState::QUERY_CANCELED {
-            self.rest = Rest::Failed(None);
+    /// Postpones the error of a fetch, if the reader may never get that far. Returns the number of new rows before it.
+    #[cold]
+    fn keep_rows_before(&mut self, error: Error) -> Result<usize> {
+        let width = self.columns().map_or(0, <[_]>::len);
+        if !self.is_read_in_parts || !is_avoidable(&error) || width == 0 {
             return Err(error);
         }
         self.rest = Rest::Failed(Some(error));
-        Ok(())
+        Ok(self.values.len() / width - (self.end_row - self.first_row))
     }
 
     /// Ends the result after so many rows.
@@ -454,6 +482,9 @@ impl Outcome {
         let rows_max = if self.is_on_demand { 1 } else { BATCH_ROWS };
         let meter = self.call.is_some().then(|| Meter::start(true));
         let fetched = execution.fetch(host, rows_max, &mut self.values);
+        if let (Ok(1), true, Some(locked)) = (&fetched, self.is_on_demand, &mut self.locked) {
+            locked.push(execution.locked_row_ids()?);
+        }
         self.spilled_bytes = self.spilled_bytes.max(execution.spilled_bytes());
         match fetched {
             Ok(_) if !execution.has_ended() => {}
@@ -463,7 +494,13 @@ impl Outcome {
         if let (Err(_), Some(call)) = (&fetched, &mut self.call) {
             call.discard();
         }
-        self.end_row += fetched?;
+        self.end_row += match fetched {
+            Ok(count) => count,
+            Err(error) => match self.keep_rows_before(error)? {
+                0 => return self.fetch(host),
+                count => count,
+            },
+        };
         self.limit_to(self.row_limit);
         if let Some((meter, mut call)) = meter.zip(self.call.take()) {
             call.add(meter.stop(), self.counted_rows(), self.spilled_bytes);

@@ -272,7 +272,7 @@ impl SqlDatabase {
             })
     }
 
-    /// As [`SqlDatabase::begin_statement`], but a transaction from which a cursor still reads `keeps_snapshot`.
+    /// As [`SqlDatabase::begin_statement`], but it takes no new snapshot if it `keeps_snapshot`.
     pub(super) fn valid_plan(
         &self,
         request: Request<'_>,

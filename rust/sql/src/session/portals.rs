@@ -12,7 +12,7 @@ use super::request::{Parameter, Reading, Request};
 use super::statements::PreparedStatement;
 use crate::client::{Client, ListedCursor, ListedStatement};
 use crate::error::fail;
-use crate::execute::Host;
+use crate::execute::{Host, Running};
 use crate::syntax::{CursorOptions, Direction, Named};
 
 const PORTALS_MAX: usize = 1000;
@@ -58,6 +58,8 @@ pub(super) struct Started {
 #[derive(Default)]
 pub(super) struct Portals {
     by_name: FxHashMap<String, Portal>,
+    /// The rows that the running loops over queries have yet to read, each with the number of a portal.
+    loops: Vec<(u64, Cursor)>,
     /// The number of the next one.
     pub next: u64,
     /// The number of cursors that routines have opened without a name.
@@ -68,26 +70,38 @@ impl Portals {
     /// Closes those from a number on, whose transaction or savepoint is rolled back.
     pub fn close_from(&mut self, first: u64) {
         self.by_name.retain(|_, portal| portal.number < first);
+        self.loops.retain(|(number, _)| *number < first);
     }
 
     #[inline]
     pub fn end_transaction(&mut self) {
         self.by_name.retain(|_, portal| portal.is_held);
-    }
-
-    /// Whether one has unread rows that come from the transaction block.
-    pub fn read_block(&self) -> bool {
-        self.by_name
-            .values()
-            .filter_map(|portal| portal.cursor.as_ref())
-            .any(|cursor| cursor.outcome.needs_block())
+        self.loops.clear();
     }
 
     /// The results of those that have started.
-    pub fn outcomes(&mut self) -> impl Iterator<Item = &mut Outcome> {
+    fn outcomes(&mut self) -> impl Iterator<Item = &mut Outcome> {
+        let loops = self.loops.iter_mut();
         self.by_name
             .values_mut()
             .filter_map(|portal| Some(&mut portal.cursor.as_mut()?.outcome))
+            .chain(loops.map(|(_, cursor)| &mut cursor.outcome))
+    }
+
+    /// Takes the number for a loop over a query. In PostgreSQL, each such loop also uses up the name of a cursor.
+    pub fn number_loop(&mut self) -> u64 {
+        self.unnamed += 1;
+        self.next += 1;
+        self.next - 1
+    }
+
+    pub fn put_loop(&mut self, number: u64, cursor: Cursor) {
+        self.loops.push((number, cursor));
+    }
+
+    pub fn take_loop(&mut self, number: u64) -> Option<Cursor> {
+        let at = self.loops.iter().rposition(|(own, _)| *own == number)?;
+        Some(self.loops.remove(at).1)
     }
 
     /// A name for a cursor that a routine opens without one.
@@ -107,24 +121,22 @@ impl Portals {
         }
     }
 
-    /// Removes the pinned ones, and makes them independent of the transaction that a routine is about to end.
-    pub fn take_pinned(&mut self, host: &dyn Host) -> Result<Portals> {
-        let by_name = self
-            .by_name
-            .extract_if(|_, portal| portal.is_pinned)
-            .collect();
-        let mut pinned = Portals {
-            by_name,
+    /// Removes the chosen ones.
+    fn take(
+        &mut self,
+        is_chosen: impl Fn(&Portal) -> bool,
+        loops: impl Fn(&Cursor) -> bool,
+    ) -> Portals {
+        Portals {
+            by_name: (self.by_name.extract_if(|_, portal| is_chosen(portal))).collect(),
+            loops: (self.loops.extract_if(.., |(_, cursor)| loops(cursor))).collect(),
             ..Portals::default()
-        };
-        pinned
-            .outcomes()
-            .try_for_each(|outcome| outcome.hold(host))?;
-        Ok(pinned)
+        }
     }
 
-    pub fn put_back(&mut self, pinned: Portals) {
-        self.by_name.extend(pinned.by_name);
+    pub fn put_back(&mut self, taken: Portals) {
+        self.by_name.extend(taken.by_name);
+        self.loops.extend(taken.loops);
     }
 
     fn make_room(&mut self, name: &str) -> Result<u64> {
@@ -355,7 +367,8 @@ impl Session {
                     tag
                 }
             }))
-        })?;
+        });
+        let tag = tag.map_err(|error| self.report(error, host))?;
         self.apply_assignments(host).map(|()| tag)
     }
 
@@ -402,19 +415,66 @@ impl Session {
         }: Started,
         read: impl FnOnce(&mut Cursor, &[bool]) -> Result<T>,
     ) -> Result<T> {
-        let result = read(&mut cursor, &portal.binary)?;
+        let result = self.read_cursor(&mut cursor, |cursor| read(cursor, &portal.binary))?;
         cursor.publish_position();
         portal.cursor = Some(cursor);
         self.portals.by_name.entry(name).or_insert(portal);
         Ok(result)
     }
 
-    /// Fetches the remaining rows of the cursors that read from the transaction block, before that goes on.
+    /// Reads from a cursor that is not among the session's. Its routines may use the others.
     #[inline]
-    pub(super) fn detach_cursors(&mut self, host: &dyn Host) -> Result<()> {
-        self.portals
-            .outcomes()
-            .try_for_each(|outcome| outcome.detach(host))
+    pub(super) fn read_cursor<T>(
+        &mut self,
+        cursor: &mut Cursor,
+        read: impl FnOnce(&mut Cursor) -> Result<T>,
+    ) -> Result<T> {
+        cursor.outcome.resume(&self.settings);
+        self.lending_if(cursor.outcome.calls_routines(), |_| read(cursor))
+    }
+
+    /// Does work on the results of portals that are not among the session's.
+    fn read_taken(
+        &mut self,
+        taken: &mut Portals,
+        work: impl Fn(&mut Outcome) -> Result<()>,
+    ) -> Result<()> {
+        taken.outcomes().try_for_each(|outcome| {
+            outcome.resume(&self.settings);
+            self.lending_if(outcome.calls_routines(), |_| work(outcome))
+        })
+    }
+
+    /// Closes the portals that end with the transaction, and makes the others independent of it.
+    #[inline]
+    pub(super) fn hold_cursors(&mut self, host: &dyn Host) -> Result<()> {
+        self.portals.end_transaction();
+        if self.portals.by_name.is_empty() {
+            return Ok(());
+        }
+        let mut held = self.portals.take(|_| true, |_| false);
+        let result = self.read_taken(&mut held, |outcome| outcome.hold(host));
+        self.portals.put_back(held);
+        result
+    }
+
+    /// Removes what loops read, and makes it independent of the transaction that a routine is about to end.
+    pub(super) fn take_pinned(&mut self, host: &dyn Host) -> Result<Portals> {
+        let mut pinned = self.portals.take(|portal| portal.is_pinned, |_| true);
+        self.read_taken(&mut pinned, |outcome| outcome.hold(host))?;
+        Ok(pinned)
+    }
+
+    /// Prepares the cursors for a schema change. Most compute their remaining rows. Those whose effects must wait for a
+    /// fetch keep their tables from being altered, for as long as the result lives.
+    pub(super) fn protect_cursors(&mut self, host: &dyn Host) -> Result<Vec<Running>> {
+        let is_plain = |cursor: &Cursor| cursor.outcome.needs_block && !cursor.outcome.is_on_demand;
+        let has_plain = |portal: &Portal| portal.cursor.as_deref().is_some_and(is_plain);
+        let mut plain = self.portals.take(has_plain, is_plain);
+        let result = self.read_taken(&mut plain, |outcome| outcome.read_ahead(host));
+        self.portals.put_back(plain);
+        let outcomes = self.portals.outcomes();
+        result.map(|()| outcomes.filter_map(|of| of.using_tables()).collect())
     }
 
     /// Runs a statement about a cursor or a prepared statement.
@@ -429,7 +489,7 @@ impl Session {
                     name,
                     Request {
                         text: &query,
-                        reading: Reading::InParts,
+                        reading: Reading::Declared,
                         ..request
                     },
                     options,
@@ -447,7 +507,7 @@ impl Session {
                 .then_some("CLOSE CURSOR")
                 .ok_or_else(|| unknown(&name))?,
             Named::Close(None) => {
-                self.portals.close_from(0);
+                self.portals.by_name.clear();
                 "CLOSE CURSOR ALL"
             }
             Named::Prepare { name, types, text } => {

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
-use aurora_datum::{Context, Result, Type};
+use aurora_datum::{Context, Datum, Result, Type};
 use aurora_engine::{Attempt, Txn};
 use aurora_page::{Lsn, ObjectId};
 use aurora_session::{Database, Engine, Transaction};
@@ -12,7 +12,7 @@ use sqlparser::ast;
 
 use super::explain;
 use super::measuring::Planning;
-use super::request::{Request, data_statement};
+use super::request::{Reading, Request, data_statement};
 use super::sharing::Sharing;
 use super::usable_indexes::{WithUsableIndexes, incomplete_indexes};
 use crate::bind::{Namespace, bind, bind_embedded};
@@ -25,6 +25,24 @@ use crate::plan::{Action, Change, Expr, ExprKind, OutputColumn, Plan, Query, Sta
 
 /// Row estimates are compared at most this often.
 const ESTIMATE_INTERVAL_US: u64 = 10_000;
+
+fn has_one_row_at_most(mut plan: &Plan) -> bool {
+    loop {
+        plan = match plan {
+            Plan::Limit {
+                count: Some(count),
+                ties,
+                ..
+            } if ties.is_empty() && count.kind == ExprKind::Constant(Datum::Int(1)) => return true,
+            Plan::Compute { input, .. } | Plan::Filter { input, .. } | Plan::Lock { input, .. } => {
+                input
+            }
+            Plan::Scan(scan) => return scan.access.is_key_lookup(&scan.table),
+            Plan::Values { rows, .. } => return rows.len() < 2,
+            _ => return false,
+        };
+    }
+}
 
 /// An optimized statement. Sessions share it.
 pub(super) struct Prepared {
@@ -228,25 +246,22 @@ impl Prepared {
         }
     }
 
-    /// Whether a cursor computes only the rows that are fetched, because a volatile function would reveal any others.
-    /// A statement that changes or locks rows runs to its end in any case.
-    pub fn runs_on_demand(&self) -> bool {
-        *self.runs_on_demand.get_or_init(|| {
-            let Action::Query(query) = &self.statement.action else {
-                return false;
-            };
-            let plans = || {
-                self.statement
-                    .shared
-                    .iter()
-                    .chain([query])
-                    .map(|of| &of.plan)
-            };
+    /// Whether a reader of some rows must compute no others, because a lock or a volatile function would reveal them.
+    /// A data change runs to its end in any case.
+    pub fn runs_on_demand(&self, reading: Reading) -> bool {
+        let Action::Query(query) = &self.statement.action else {
+            return false;
+        };
+        let is_observable = || {
+            let mut plans = self.statement.shared.iter().chain([query]);
             self.explain.is_none()
-                && !self.statement.calls_volatile_routine()
-                && plans().any(Plan::is_volatile)
-                && self.change_name().is_none()
-        })
+                && self.statement.changes.is_empty()
+                && self.statement.procedure.is_none()
+                && (self.may_write() || plans.any(|of| of.plan.is_volatile()))
+        };
+        reading.is_in_parts()
+            && *self.runs_on_demand.get_or_init(is_observable)
+            && (reading == Reading::Declared || !has_one_row_at_most(&query.plan))
     }
 
     /// Whether every table name still stands for the same definition in a transaction.

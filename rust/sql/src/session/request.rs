@@ -92,8 +92,20 @@ pub(super) enum Reading {
     AtOnce,
     /// The same, but only so many.
     First(usize),
-    /// Through a cursor.
+    /// Through a portal, whose first rows are read at once.
     InParts,
+    /// The same by a loop of a routine.
+    InLoop,
+    /// Through a cursor, which may never be read.
+    Declared,
+}
+
+impl Reading {
+    /// Whether other statements may run before the last row is read.
+    #[inline]
+    pub fn is_in_parts(self) -> bool {
+        matches!(self, Reading::InParts | Reading::InLoop | Reading::Declared)
+    }
 }
 
 impl<'a> Request<'a> {

@@ -9,9 +9,9 @@ use aurora_session::{Options, Transaction};
 
 use super::connection::Session;
 use super::database::{SqlDatabase, read_only};
-use super::locked_rows::{self, LockedRows};
+use super::locked_rows::LockedRows;
 use super::notifications::{notify, with_own_outbox};
-use super::outcome::{Outcome, Reliance};
+use super::outcome::Outcome;
 use super::planning::{Command, Data};
 use super::prepared::Prepared;
 use super::request::{Reading, Request};
@@ -202,7 +202,7 @@ impl SqlDatabase {
                 false => self.begin_statement(request, data, txn, &context, &settings.path),
             };
             let (prepared, edits) = Self::begin_locked(request, data, txn, settings, begin)?;
-            if request.reading == Reading::InParts
+            if matches!(request.reading, Reading::InParts | Reading::Declared)
                 && edits == 0
                 && !prepared.may_write()
                 && !request.keeps_snapshot()
@@ -323,7 +323,8 @@ impl SqlDatabase {
             match request.reading == Reading::Whenever || prepared.writes() && !outcome.is_on_demand
             {
                 true => outcome.fetch_unless_spilled(request.host)?,
-                false => outcome.reliance = Reliance::Tables,
+                false if request.reading.is_in_parts() => outcome.keep_view(request.host)?,
+                false => {}
             }
             Ok(outcome)
         };
@@ -369,13 +370,6 @@ impl SqlDatabase {
             .as_ref()
             .map(|of| of.0.options)
             .unwrap_or_default();
-        let is_cursor = request.reading == Reading::InParts
-            && prepared.explain.is_none()
-            && !settings.is_mysql();
-        let with_keys = is_cursor
-            .then(|| locked_rows::with_keys(statement))
-            .flatten();
-        let statement = with_keys.as_ref().unwrap_or(statement);
         let mut parameters = request.values(&statement.parameters, &context)?;
         self.cut_name_values(
             (&mut parameters, &statement.parameters),
@@ -396,14 +390,14 @@ impl SqlDatabase {
             let rows = execute::explain(inputs, explained, host, &mut |_| Ok(()))?;
             return Ok(super::explain::outcome(column.clone(), rows));
         }
-        if is_cursor && prepared.runs_on_demand() {
+        if prepared.runs_on_demand(request.reading) {
             let execution = Execution::on_demand(inputs, host)?;
-            return Ok(Outcome::on_demand(
-                statement.clone(),
-                execution,
-                context,
-                settings.memory_bytes,
-            ));
+            let mut outcome =
+                Outcome::on_demand(statement.clone(), execution, context, settings.memory_bytes);
+            if request.reading == Reading::Declared {
+                outcome.locked = LockedRows::of(statement, txn);
+            }
+            return Ok(outcome);
         }
         let execution = match request.reading {
             Reading::First(count) => Execution::start_for_first(inputs, count, host)?,
@@ -417,10 +411,7 @@ impl SqlDatabase {
             request,
         )?;
         outcome.planning = prepared.take_planning();
-        match with_keys {
-            Some(_) => LockedRows::split_off(outcome, &prepared.statement, txn, host),
-            None => Ok(outcome),
-        }
+        Ok(outcome)
     }
 }
 

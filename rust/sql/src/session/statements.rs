@@ -13,7 +13,7 @@ use super::explain;
 use super::outcome::Outcome;
 use super::planning::{Command, Data};
 use super::prepared::Prepared;
-use super::request::{Parameter, Request};
+use super::request::{Parameter, Reading, Request};
 use super::running::show;
 use super::schema_change::SchemaChange;
 use crate::bind::{Namespace, bind};
@@ -45,7 +45,7 @@ pub struct PreparedStatement {
     pub is_copy: bool,
     /// Whether it cannot be part of a transaction block.
     pub runs_alone: bool,
-    /// Whether it is a query with a function such as `nextval`, which needs a transaction block to give only some of its rows.
+    /// Whether it is a query with a lock or a function such as `nextval`, which needs a transaction block to give only some of its rows.
     pub writes_on_demand: bool,
     pub(super) is_change: bool,
     pub(super) is_execute: bool,
@@ -302,10 +302,9 @@ impl Session {
             true => self.transaction(request.host)?.0,
             false => source.begin(request.host, &self.settings, true)?,
         };
-        let (path, keeps_snapshot) = (&self.settings.path, self.portals.read_block());
         let context = source.context(&self.settings, None)?;
         Ok(source
-            .valid_plan(request, data, &txn, &context, path, keeps_snapshot)?
+            .valid_plan(request, data, &txn, &context, &self.settings.path, false)?
             .0)
     }
 
@@ -320,7 +319,8 @@ impl Session {
                 let prepared = self.plan_ahead(request.to_describe(), data)?;
                 (statement.parameters, statement.columns) =
                     (prepared.statement.parameters.clone(), prepared.columns());
-                statement.writes_on_demand = prepared.writes() && prepared.runs_on_demand();
+                statement.writes_on_demand =
+                    prepared.may_write() && prepared.runs_on_demand(Reading::InParts);
                 statement.is_change = matches!(prepared.statement.action, Action::Change(_))
                     || !prepared.statement.changes.is_empty();
             }

@@ -206,7 +206,7 @@ impl Session {
             database.change_temporary(txn, host, &settings, &|ddl| ddl.discard_temporary())
         };
         if self.is_in_block() {
-            self.detach_cursors(host)?;
+            let _in_use = self.protect_cursors(host)?;
             return discard(&self.transaction(host)?.0);
         }
         retrying(host, Isolation::ReadCommitted, || {

@@ -35,9 +35,16 @@ impl<'p> Changer<'p> {
     pub(super) fn has_hooks(&self, run: &Run) -> bool {
         run.statement.needs.routines == Some(Volatility::Volatile)
             || self.table.has_triggers()
+            || self.is_late()
             || !self.change.view_checks.is_empty()
             || self.target.routes.is_some()
             || !self.change.policy_checks.is_empty()
+    }
+
+    /// Whether it has [`crate::plan::LateWork`].
+    #[inline]
+    pub(super) fn is_late(&self) -> bool {
+        (self.change.in_turn.as_ref()).is_some_and(|rules| rules.late.is_some())
     }
 
     /// Called once for each target, before the source is read.

@@ -9,6 +9,7 @@ use aurora_page::{KeyBuf, Value};
 
 use super::append::append;
 use super::hooks::RowEvent;
+use super::late::Late;
 use super::read_locks::{Pass, ReadLocks};
 use super::row::Assigned;
 use super::write::{Write, assign_auto_increment, stored_value};
@@ -126,7 +127,7 @@ fn took_effect(env: &Env<'_, '_>, rules: &InTurn, written: Result<bool>) -> Resu
 struct Locked<'p> {
     kind: &'p ChangeKind,
     assignments: &'p [(usize, Expr)],
-    /// Each has the target's columns, and then the values of the assignments.
+    /// Each has the target's columns, and then the values of the assignments. If those are late, it has the source's.
     rows: RowQueue<'p>,
     /// The same for each row of the source as it was read, if an assignment has a subquery.
     early: Option<RowQueue<'p>>,
@@ -143,7 +144,7 @@ fn lock_targets<'p>(
     let read_at = pass.snapshot.at();
     let mut rows = RowQueue::of_query(env, source)?;
     let mut targets = Vec::new();
-    for (changer, (target, kind)) in changers.iter_mut().zip(change.targets()) {
+    for (changer, (_, kind)) in changers.iter_mut().zip(change.targets()) {
         changer.touched = changer.touched.take().map(|_| RowKeys::default());
         changer.missed = RowQueue::new(run, source.slots.len());
         let assignments = match kind {
@@ -153,7 +154,7 @@ fn lock_targets<'p>(
         targets.push(Locked {
             kind,
             assignments,
-            rows: RowQueue::new(run, target.slots.len() + assignments.len()),
+            rows: RowQueue::new(run, changer.locked_width(assignments)),
             early: changer.assign_early(env, assignments, &mut rows)?,
         });
     }
@@ -227,9 +228,15 @@ fn insert<'p>(
         changer.tried = changer.count;
         return Ok(());
     };
-    changer.tried = rows.len() as u64;
+    let mut late = Late::of(env, change)?;
     for number in 0..rows.len() {
         restore(env.slots, &source.slots, rows.row(number)?);
+        if let Some(late) = &mut late
+            && late.complete(env, |_| Ok(()))?.is_none()
+        {
+            continue;
+        }
+        changer.tried += 1;
         if has_hooks && changer.follows_mysql_order(env)? {
             let written = changer.insert_after_triggers(env, values, on_conflict);
             took_effect(env, rules, written)?;
@@ -347,7 +354,7 @@ impl<'p> Changer<'p> {
         assignments: &'p [(usize, Expr)],
         source: &mut RowQueue<'p>,
     ) -> Result<Option<RowQueue<'p>>> {
-        if !assignments.iter().any(|(_, value)| value.has_subquery()) {
+        if self.is_late() || !assignments.iter().any(|(_, value)| value.has_subquery()) {
             return Ok(None);
         }
         let mut early = RowQueue::new(env.run, self.target.slots.len() + assignments.len());
@@ -370,14 +377,26 @@ impl<'p> Changer<'p> {
         Ok(Some(early))
     }
 
-    /// Appends the row in the target's slots, followed by the values of the assignments.
+    /// The number of values in each of [`Locked::rows`].
+    fn locked_width(&self, assignments: &[(usize, Expr)]) -> usize {
+        match self.is_late() {
+            true => self.target.slots.len() + self.change.source.slots.len(),
+            false => self.target.slots.len() + assignments.len(),
+        }
+    }
+
+    /// Appends the row in the slots to [`Locked::rows`].
     fn push_with_values(
         &self,
         env: &mut Env<'_, 'p>,
         assignments: &'p [(usize, Expr)],
         rows: &mut RowQueue<'p>,
     ) -> Result<()> {
-        let values = self.values_in_turn(env, assignments)?;
+        let read = self.change.source.slots.iter();
+        let values = match self.is_late() {
+            true => read.map(|slot| env.slots[*slot].clone()).collect(),
+            false => self.values_in_turn(env, assignments)?,
+        };
         let old = self
             .target
             .slots
@@ -392,7 +411,7 @@ impl<'p> Changer<'p> {
         rules: &InTurn,
         mut locked: Locked<'p>,
     ) -> Result<()> {
-        let is_recomputed = self.follows_variables(locked.assignments);
+        let mut late = Late::of(env, self.change)?;
         for number in 0..locked.rows.len() {
             env.tick()?;
             let (old, values) = locked.rows.row(number)?.split_at(self.target.slots.len());
@@ -400,12 +419,17 @@ impl<'p> Changer<'p> {
             let Some(key) = self.locate(env)? else {
                 continue;
             };
+            let mut current = None;
+            if let Some(late) = &mut late {
+                restore(env.slots, &self.change.source.slots, values);
+                current = late.complete(env, |env| self.values_in_turn(env, locked.assignments))?;
+                if current.is_none() {
+                    continue;
+                }
+            }
             self.tried += 1;
             let written = match locked.kind {
                 ChangeKind::Update { .. } => {
-                    let current = is_recomputed
-                        .then(|| self.values_in_turn(env, locked.assignments))
-                        .transpose()?;
                     let values = current.as_deref().unwrap_or(values);
                     match self.changes_of(env, locked.assignments, values)? {
                         Some(assigned) => self
@@ -422,24 +446,6 @@ impl<'p> Changer<'p> {
             self.count += u64::from(took_effect(env, rules, written)? || is_found);
         }
         Ok(())
-    }
-
-    /// Whether the assignments read a user variable that the triggers of earlier rows may change, and can be computed again.
-    fn follows_variables(&self, assignments: &[(usize, Expr)]) -> bool {
-        let is_repeatable = |value: &Expr| {
-            !value.assigns_user_variable()
-                && !value.has_routine()
-                && !value.has_subquery()
-                && value
-                    .slots()
-                    .iter()
-                    .all(|slot| self.target.slots.contains(slot))
-        };
-        self.target.table.has_triggers()
-            && assignments
-                .iter()
-                .any(|(_, value)| value.reads_user_variable())
-            && assignments.iter().all(|(_, value)| is_repeatable(value))
     }
 
     /// Computes each assignment on the row that those before it have made. The slots keep the old row.
@@ -481,6 +487,18 @@ impl<'p> Changer<'p> {
                 changes.push((*position, value.clone()));
             }
         }
+        // A BEFORE trigger sees the new time, and may replace it.
+        for (position, column) in table.columns.iter().enumerate() {
+            if column.sets_on_update() && !changes.is_empty() && !assigns(0, position) {
+                let (context, mut unit) = (&env.run.context, 1);
+                if let Modifier::Precision(digits) = column.modifier {
+                    unit = 10_i64.pow(6_u8.saturating_sub(digits).into());
+                }
+                let now = Datum::TimestampTz(context.statement_us / unit * unit);
+                let now = cast(context, now, Type::TimestampTz, column.ty)?;
+                changes.push((position, now));
+            }
+        }
         if table.has_triggers() && self.follows_mysql_order(env)? {
             changes = self.changes_after_triggers(env, changes)?;
             if changes.is_empty() {
@@ -501,20 +519,6 @@ impl<'p> Changer<'p> {
             let mut row = vec![Value::Null; table.columns.len()];
             row[auto] = stored_value(table, auto, id)?;
             assign_auto_increment(env, table, &mut row)?;
-        }
-        for (position, column) in table.columns.iter().enumerate() {
-            if column.sets_on_update()
-                && !assigns(0, position)
-                && changes.iter().all(|(at, _)| *at != position)
-            {
-                let (context, mut unit) = (&env.run.context, 1);
-                if let Modifier::Precision(digits) = column.modifier {
-                    unit = 10_i64.pow(6_u8.saturating_sub(digits).into());
-                }
-                let now = Datum::TimestampTz(context.statement_us / unit * unit);
-                let now = cast(context, now, Type::TimestampTz, column.ty)?;
-                changes.push((position, now));
-            }
         }
         Ok(Some(changes))
     }

@@ -121,6 +121,7 @@ impl<'p> Changer<'p> {
         if self.has_touched(&key)? {
             return Ok(None);
         }
+        self.check_not_changed_by_routine(env, kind, &key)?;
         if !self.is_group_unchanged {
             if !self.lock_and_reread(env, &key, kind)? || self.has_moved(env, &key, read_at)? {
                 return self.note_missing(env, (row, read_at)).map(|()| None);

@@ -43,6 +43,7 @@ impl<'p> Changer<'p> {
                         "Ensure that not more than one source row matches any one target row.",
                     ));
             }
+            self.check_not_changed_by_routine(env, kind, key)?;
             if !self.lock_and_read(env, key, self.lock_mode(kind))? {
                 return self.note_missing(env, (row, read_at));
             }

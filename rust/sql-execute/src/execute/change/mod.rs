@@ -2,16 +2,18 @@
 //!
 //! A change first reads its source into a queue that spills to disk, so the source never sees the change's own writes.
 //! Then it locks, rechecks and writes one row after another. Nothing is undone or repeated, so a trigger fires once.
+//! Only a source whose functions could tell the difference is read in step with the writes.
 //!
 //! | module | contents |
 //! |---|---|
+//! | `source` | when the rows of the source are read |
 //! | `locking`, `moved` | the lock of a target row, and what follows if another transaction has changed that row |
 //! | `row`, `generated`, `write` | the steps by which one row is inserted, updated or deleted |
 //! | `hooks`, `triggers` | triggers, policies and check options |
 //! | `append`, `upsert`, `merge`, `compound` | INSERT ... SELECT, ON CONFLICT, MERGE and changes within WITH |
 //! | `supplied` | COPY |
 //! | `partitions` | the partition of each row |
-//! | `in_turn`, `read_locks`, `mysql_triggers` | MySQL's rules |
+//! | `in_turn`, `late`, `read_locks`, `mysql_triggers` | MySQL's rules |
 //! | `view` | what subqueries see meanwhile |
 //! | `writer_context` | the session's settings for the engine's checks |
 
@@ -20,6 +22,7 @@ mod compound;
 mod generated;
 mod hooks;
 mod in_turn;
+mod late;
 mod locking;
 mod merge;
 mod moved;
@@ -27,6 +30,7 @@ mod mysql_triggers;
 mod partitions;
 pub(super) mod read_locks;
 mod row;
+mod source;
 pub(super) mod supplied;
 pub(super) mod triggers;
 mod upsert;
@@ -38,15 +42,14 @@ use aurora_datum::{Datum, Result};
 use aurora_page::{KeyBuf, Lsn};
 
 pub(super) use compound::{Compound, run_compound};
-pub(super) use view::View;
+pub(super) use view::{KeptView, View};
 
 use super::env::{Env, Run};
-use super::operator::Node;
 use super::rows::{is_identical, restore};
 use super::spill::{RowKeys, RowQueue};
 use super::table_locks::lock_table_without_row;
 use crate::catalog::SqlTable;
-use crate::plan::{Change, ChangeKind, ConflictAction, Expr, JoinKind, Plan, Slot, Target};
+use crate::plan::{Change, ChangeKind, ConflictAction, JoinKind, Plan, Slot, Target};
 use write::{check_constraints, delete_all};
 
 /// The progress of a change of one target.
@@ -92,8 +95,8 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<(u64,
     changer.hold_partitions(env)?;
     changer.before_statement(env, &change.kind)?;
     match changer.needs_view(env) {
-        true if changer.source_sees_inserts() => {
-            env.holding_view(|env| changer.insert_while_reading(env))?
+        _ if source::is_read_in_step(&env.run.statement, change) => {
+            env.holding_view(|env| changer.change_in_step(env))?
         }
         true if changer.inserts_without_reading(env) => {
             let (read_at, mut rows) = (
@@ -193,30 +196,6 @@ impl<'p> Changer<'p> {
             rows = RowQueue::of_query(env, &change.source)?;
         }
         self.change_all(env, &mut rows, &first)
-    }
-
-    /// In `INSERT INTO t VALUES (next_number()), (next_number())`, the second call must see the first row.
-    fn source_sees_inserts(&self) -> bool {
-        matches!(self.change.kind, ChangeKind::Insert { .. })
-            && self.table.view.is_none()
-            && self.change.source.plan.contains(&Expr::is_volatile_routine)
-    }
-
-    /// Inserts each row before it reads the next. The statement's view hides the new rows from the source's scans.
-    fn insert_while_reading(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
-        let change = self.change;
-        let mut source = Node::new(env.run, &change.source.plan);
-        source.open(env)?;
-        while let ChangeKind::Insert {
-            values,
-            on_conflict,
-        } = &change.kind
-            && source.next(env)?
-        {
-            env.tick()?;
-            self.insert(env, values, on_conflict.as_ref())?;
-        }
-        Ok(())
     }
 
     /// Whether something reads tables after the first write.

@@ -181,7 +181,7 @@ impl<'p> Changer<'p> {
         if env.run.statement.calls_volatile_routine()
             && assignments.iter().any(|(_, expr)| expr.has_routine())
         {
-            self.check_not_changed_by_routine(env, &key)?;
+            self.check_not_changed_by_routine(env, &self.change.kind, &key)?;
         }
         match self.update_row(env, key, assigned)? {
             true => self.report(env),

@@ -18,15 +18,17 @@ static RUNNING: RefCell<Vec<Arc<Statement>>> = const { RefCell::new(Vec::new()) 
 }
 
 /// Lists a statement as running until it is dropped.
-pub(in crate::execute) struct Running(());
+pub struct Running(());
 
 impl Running {
+    pub(in crate::execute) fn new(statement: &Arc<Statement>) -> Running {
+        RUNNING.with_borrow_mut(|all| all.push(statement.clone()));
+        Running(())
+    }
+
     #[inline]
-    pub fn if_calling(statement: &Arc<Statement>) -> Option<Running> {
-        statement.needs.routines.map(|_| {
-            RUNNING.with_borrow_mut(|all| all.push(statement.clone()));
-            Running(())
-        })
+    pub(in crate::execute) fn if_calling(statement: &Arc<Statement>) -> Option<Running> {
+        statement.needs.routines.map(|_| Running::new(statement))
     }
 }
 
@@ -83,11 +85,12 @@ impl Env<'_, '_> {
         run: impl FnOnce(Invocation<'_>) -> Result<T>,
     ) -> Result<T> {
         let (inputs, waiter) = (self.run, self.waiter);
+        let fetch_settings = self.caches.fetch_settings.clone();
         let invocation = Invocation {
             call,
             trigger: None,
             txn: inputs.txn.as_ref(),
-            settings: &inputs.settings,
+            settings: fetch_settings.as_ref().unwrap_or(&inputs.settings),
             context: &inputs.context,
             // Within a routine, the host already has the deadline of the outermost statement.
             host: if routine_depth() == 0 {

@@ -69,12 +69,14 @@ impl Binder<'_> {
             in_turn: Some(InTurn {
                 skips_violations: ignores,
                 others: targets,
+                late: None,
             }),
         };
         self.need_for_change(&change);
         if let Some(view) = self.changed_view.take() {
             view.complete(&mut change)?;
         }
+        self.separate_late_work(&mut change);
         Ok((Action::Change(Box::new(change)), None))
     }
 

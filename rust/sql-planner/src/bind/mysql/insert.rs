@@ -9,7 +9,6 @@ use super::change::assigned_path;
 use super::fault;
 use super::names::unknown_column;
 use super::types::null;
-use super::user_variables::defer_reads;
 use crate::bind::changing::insert::unique_keys;
 use crate::bind::query::order::Tail;
 use crate::bind::scope::{Clause, Column, Relation, Scope};
@@ -139,10 +138,7 @@ impl Binder<'_> {
                 .sql_mode
                 .has(aurora_datum::SqlMode::STRICT);
         let mut positions = listed_columns(self, &table, insert)?;
-        let (mut plan, mut given, sources) = self.insert_source(insert, &table, &mut positions)?;
-        if table.has_triggers() {
-            defer_reads(&mut plan, &mut given);
-        }
+        let (plan, given, sources) = self.insert_source(insert, &table, &mut positions)?;
         self.security.inserted.clone_from(&positions);
         let mut values = vec![None; table.columns.len()];
         for (position, value) in positions.iter().zip(given) {

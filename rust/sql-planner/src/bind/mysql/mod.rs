@@ -15,6 +15,7 @@
 //! | `modes` | what the SQL modes change in an expression |
 //! | `group`, `query` | `GROUP BY`, `DISTINCT`, set operations and results |
 //! | `store`, `change`, `insert` | data changes |
+//! | `late` | the expressions of a change that must see its earlier rows |
 //! | `json_table`, `partitions` | the items of `FROM` that only MySQL has |
 //! | `programs` | calls of stored programs, and their variables |
 
@@ -34,6 +35,7 @@ mod group;
 mod insert;
 mod json_table;
 mod json_value;
+mod late;
 mod modes;
 mod names;
 mod partitions;

@@ -4,17 +4,17 @@
 
 use std::collections::BTreeSet;
 
-use aurora_datum::{Result, Type, Volatility};
+use aurora_datum::{Result, Volatility};
 use rustc_hash::FxHashMap;
 use sqlparser::ast;
 use sqlparser::tokenizer::Token;
 
 use super::convert::{converted, rounded, shared_call};
-use super::types::{Class, integer};
+use super::types::Class;
 use crate::bind::expr::literal::text_constant;
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, Rows, syntax_error};
-use crate::plan::{Comparison, Expr, Plan, Shape, substitute};
+use crate::plan::{Expr, Plan, Shape};
 use crate::syntax::mysql::ddl::programs::ProgramKind;
 use crate::syntax::mysql::{Scope, is_assignment, placeholder_count, tokens, variables_in};
 
@@ -44,56 +44,6 @@ pub(super) fn widened_read(value: &Expr, to: Class) -> Option<Result<Expr>> {
     let (name, from) = (value.user_variable()?, Class::of(value));
     (from.is_number() && from < to && matches!(to, Class::Decimal | Class::Double | Class::Text))
         .then(|| read(name.clone(), to))
-}
-
-/// The value at a position, found by bisection. The first value has the position `first`.
-fn chosen(position: &Expr, first: i64, mut values: Vec<Expr>, ty: Type) -> Expr {
-    if values.len() == 1 {
-        return values.remove(0);
-    }
-    let later = values.split_off(values.len() / 2);
-    let middle = first + values.len() as i64;
-    let is_early = Expr::compare(Comparison::Lt, position.clone(), integer(middle));
-    Expr::case(
-        vec![
-            is_early,
-            chosen(position, first, values, ty),
-            chosen(position, middle, later, ty),
-        ],
-        ty,
-    )
-}
-
-/// An INSERT collects its source before any trigger fires. This moves the reads of variables from there into its `values`.
-pub(super) fn defer_reads(source: &mut Plan, values: &mut [Expr]) {
-    // The order of the columns would matter.
-    if !source.reads_user_variable()
-        || source.contains(&|of| of.assigns_user_variable() || of.has_routine())
-    {
-        return;
-    }
-    match source {
-        Plan::Compute { columns, .. } => {
-            let moved =
-                Vec::from_iter(columns.extract_if(.., |(_, value)| value.reads_user_variable()));
-            values
-                .iter_mut()
-                .for_each(|value| substitute(value, &moved));
-        }
-        Plan::Values { rows, slots } => {
-            for (at, (slot, value)) in slots.iter().zip(values).enumerate() {
-                if value.as_slot() == Some(*slot)
-                    && rows.iter().any(|row| row[at].reads_user_variable())
-                {
-                    let moved = (0_i64..)
-                        .zip(rows.iter_mut())
-                        .map(|(position, row)| std::mem::replace(&mut row[at], integer(position)));
-                    *value = chosen(&Expr::slot(*slot, Type::Int8), 0, moved.collect(), value.ty);
-                }
-            }
-        }
-        _ => {}
-    }
 }
 
 impl Binder<'_> {

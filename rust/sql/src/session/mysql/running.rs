@@ -98,6 +98,7 @@ impl Session {
 
     /// Ends a statement whose rows were read.
     pub fn finish(&mut self, outcome: &Outcome) -> Summary {
+        self.adopt_variables();
         let mut state = self.state.mysql.lock();
         let affected_rows = match outcome.row_count() {
             None => outcome
@@ -135,6 +136,7 @@ impl Session {
 
     /// Ends a statement that has failed, and completes its error.
     pub fn fail_mysql(&mut self, error: Error, host: &dyn Host) -> Error {
+        self.adopt_variables();
         let error = self.report(error, host);
         let (number, _) = mysql_code(&error);
         let signaled = Signaled::of(&error).cloned();

@@ -19,6 +19,14 @@ const OF_BINARY_LOG: [&str; 6] = [
     "gtid_purged",
 ];
 
+/// A program runs with its own values of these, and its caller then gets back its own.
+const ENDING_WITH_PROGRAM: [&str; 4] = [
+    "sql_mode",
+    "character_set_client",
+    "character_set_connection",
+    "collation_connection",
+];
+
 impl Parameter {
     /// A `BIGINT UNSIGNED` of MySQL.
     pub fn unsigned(number: u64) -> Parameter {
@@ -121,7 +129,7 @@ impl Session {
             .transpose()?;
         let mut computed = computed.unwrap_or_default().into_iter();
         let (mut settings, mut of_user) = (Settings::clone(&self.settings), Vec::new());
-        let (mut autocommit, mut insert_id) = (self.autocommit, None);
+        let (mut autocommit, mut insert_id, mut lasting) = (self.autocommit, None, Vec::new());
         for (Variable { scope, name }, given) in assignments {
             let value = match given {
                 Given::Default => None,
@@ -154,12 +162,20 @@ impl Session {
                 }
                 // Its default follows the memory budget.
                 "aurora_query_memory" if value.is_none() => settings.set(name, None)?,
-                _ => settings.set_mysql(name, text)?,
+                _ => {
+                    if self.inner.is_some() && !ENDING_WITH_PROGRAM.contains(&variable.name) {
+                        lasting.push((variable.name, text.clone()));
+                    }
+                    settings.set_mysql(name, text)?;
+                }
             }
         }
         self.check_query_memory(&settings)?;
         self.assign_user_variables(of_user)?;
         self.settings = Arc::new(settings);
+        if !lasting.is_empty() {
+            self.state.mysql.lock().set_by_programs.extend(lasting);
+        }
         if let Some(id) = insert_id {
             self.state.mysql.lock().last_insert_id = id;
         }
@@ -167,6 +183,24 @@ impl Session {
             self.commit(request.host)?;
         }
         Ok(())
+    }
+
+    /// Takes over the system variables that the functions and triggers of the client's statement have set.
+    #[inline]
+    pub(in crate::session) fn adopt_variables(&mut self) {
+        let assigned = &mut self.state.mysql.lock().set_by_programs;
+        if assigned.is_empty() {
+            return;
+        }
+        let assigned = match self.inner {
+            Some(_) => assigned.clone(),
+            None => std::mem::take(assigned),
+        };
+        let settings = Arc::make_mut(&mut self.settings);
+        for (name, text) in assigned {
+            // The SET itself has reported an invalid value.
+            let _ = settings.set_mysql(name, text);
+        }
     }
 
     pub(super) fn select_into(

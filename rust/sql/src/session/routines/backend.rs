@@ -6,6 +6,7 @@ use aurora_datum::{Datum, Error, Result, SqlState, Volatility};
 use aurora_engine::{Attempt, Txn};
 use aurora_session::Engine;
 
+use super::caller_view::CallerView;
 use super::inner::Shared;
 use super::instances::Kept;
 use super::repeated::RepeatedChanges;
@@ -45,6 +46,8 @@ pub(super) struct InSession<'a> {
     pub caller: Caller<'a>,
     kept: &'a Kept,
     is_volatile: bool,
+    /// Set once a routine that is not volatile has run a statement or called another routine.
+    view: Option<CallerView>,
     /// For each savepoint: its index in the block, and an inner session's changes of settings until then.
     savepoints: Vec<(usize, Vec<Assignment>)>,
     repeated: RepeatedChanges,
@@ -67,16 +70,20 @@ impl Session {
             },
             kept: &kept,
             is_volatile: routine.volatility == Volatility::Volatile,
+            view: None,
             savepoints: Vec::new(),
             repeated: RepeatedChanges::default(),
         };
-        interpreter::run(
+        let returned = interpreter::run(
             &kept.instance,
             &mut backend,
             caller.host,
             caller.trigger,
             arguments,
-        )
+        );
+        let left = (backend.view.take().zip(self.begun()))
+            .map_or(Ok(()), |(view, txn)| view.leave(txn, caller.host));
+        returned.and_then(|returned| left.map(|()| returned))
     }
 
     fn instance_for(
@@ -195,6 +202,25 @@ pub(in crate::session) fn check_embedded(
 }
 
 impl InSession<'_> {
+    /// Does work that may call a volatile routine, whose writes a stable one must not see.
+    #[inline]
+    fn hiding_writes<T>(&mut self, work: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        let (session, host) = (&*self.session, self.caller.host);
+        let is_hidden = !self.is_volatile && !session.settings.is_mysql();
+        match session
+            .begun()
+            .filter(|txn| is_hidden && !txn.options.read_only)
+        {
+            None => return work(self),
+            Some(txn) if self.view.is_none() => self.view = Some(CallerView::enter(txn, host)?),
+            Some(_) => {}
+        }
+        let result = work(self);
+        let entered = (self.view.as_mut().zip(self.session.begun()))
+            .map_or(Ok(()), |(view, txn)| view.enter_again(txn, host));
+        result.and_then(|result| entered.map(|()| result))
+    }
+
     fn with_request<T>(
         &mut self,
         statement: Embedded<'_>,
@@ -221,7 +247,7 @@ impl InSession<'_> {
             embedding: Some(&embedding),
             ..Request::new(statement.text, &parameters, self.caller.host)
         };
-        work(self, request)
+        self.hiding_writes(|this| work(this, request))
     }
 
     pub(super) fn answer(&mut self, mut outcome: Outcome, wanted: Wanted) -> Result<Answer> {
@@ -243,6 +269,7 @@ impl InSession<'_> {
             rows,
             count: outcome.row_count().unwrap_or(0),
             origin: outcome.into_origin(),
+            rest: None,
         })
     }
 
@@ -288,10 +315,10 @@ impl Backend for InSession<'_> {
     }
 
     fn run(&mut self, statement: Embedded<'_>, wanted: Wanted) -> Result<Answer> {
-        let reading = if let Wanted::First(count) = wanted {
-            Reading::First(count)
-        } else {
-            Reading::AtOnce
+        let reading = match wanted {
+            Wanted::First(count) => Reading::First(count),
+            Wanted::InParts => Reading::InLoop,
+            Wanted::Count | Wanted::All => Reading::AtOnce,
         };
         if self.session.settings.is_mysql() {
             return self.with_request(statement, reading, |this, request| {
@@ -304,6 +331,9 @@ impl Backend for InSession<'_> {
                 return Ok(answer);
             }
             let outcome = this.session.run_command(request)?;
+            if wanted == Wanted::InParts {
+                return this.begin_loop(outcome);
+            }
             let answer = this.answer(outcome, wanted)?;
             if let (Origin::Plan(statement), true) = (&answer.origin, is_written) {
                 this.repeated.note(this.session, request, statement)?;
@@ -311,6 +341,15 @@ impl Backend for InSession<'_> {
             Ok(answer)
         })?;
         self.end_statement().map(|()| answer)
+    }
+
+    fn read_on(&mut self, answer: &mut Answer, rest: u64) -> Result<()> {
+        self.hiding_writes(|this| this.read_part(answer, rest))?;
+        self.end_statement()
+    }
+
+    fn end_loop(&mut self, rest: u64) {
+        self.session.portals.take_loop(rest);
     }
 
     fn calling(&mut self, compute: &mut dyn FnMut() -> Result<Datum>) -> Result<Datum> {
@@ -322,7 +361,7 @@ impl Backend for InSession<'_> {
             };
             txn.step(Via(self.caller.host), begin).or_sql()?;
         }
-        let value = self.session.lending(|_| compute())?;
+        let value = self.hiding_writes(|this| this.session.lending(|_| compute()))?;
         self.end_statement().map(|()| value)
     }
 
@@ -389,7 +428,7 @@ impl Backend for InSession<'_> {
             );
         }
         let (session, host) = (&mut *self.session, self.caller.host);
-        let (pinned, modes) = (session.portals.take_pinned(host)?, session.settings.modes);
+        let (pinned, modes) = (session.take_pinned(host)?, session.settings.modes);
         if commits {
             session.commit(host)?;
         } else {
@@ -416,22 +455,20 @@ impl Backend for InSession<'_> {
             scrolls: usage.scrolls,
             ..CursorOptions::default()
         };
-        self.with_request(query, Reading::InParts, |this, query| {
+        self.with_request(query, Reading::Declared, |this, query| {
             this.session
                 .declare(name.clone(), query, options, query.text)
         })?;
         if usage.is_pinned {
             self.session.portals.pin(&name);
         }
-        // The statement that has called the routine may go on to change the cursor's tables.
-        self.session.detach_cursors(self.caller.host)?;
         self.end_statement().map(|()| name)
     }
 
     fn fetch(&mut self, cursor: &str, direction: Direction, wanted: Wanted) -> Result<Answer> {
+        let (is_move, host) = (wanted == Wanted::Count, self.caller.host);
         let outcome =
-            self.session
-                .fetch(cursor, direction, wanted == Wanted::Count, self.caller.host)?;
+            self.hiding_writes(|this| this.session.fetch(cursor, direction, is_move, host))?;
         let answer = self.answer(outcome, wanted)?;
         self.end_statement().map(|()| answer)
     }

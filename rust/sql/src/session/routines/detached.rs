@@ -207,6 +207,7 @@ impl Backend for Detached<'_> {
             origin: Origin::Plan(plan),
             rows,
             count,
+            rest: None,
         })
     }
 

@@ -14,15 +14,19 @@
 //! | `inner` | inner sessions, and what they share with the outer one |
 //! | `backend` | runs a routine's statements in a session |
 //! | `repeated` | keeps the changes of a loop or a trigger ready to run again |
+//! | `caller_view` | what a stable function reads |
+//! | `loops` | reads the query of a `FOR` loop in parts |
 //! | `detached` | the same for a check or an index, without a session |
 //! | `mysql` | what differs for MySQL's stored programs |
 //! | `runner` | the calls from the executor |
 //! | `procedures` | `CALL` and `DO` |
 
 mod backend;
+mod caller_view;
 mod detached;
 mod inner;
 mod instances;
+mod loops;
 mod mysql;
 mod procedures;
 mod repeated;

@@ -68,6 +68,7 @@ impl Session {
         if !self.settings.is_mysql() {
             Arc::make_mut(&mut Arc::make_mut(&mut self.settings).path).dialect = Dialect::MySql;
         }
+        self.adopt_variables();
         // Within a change, MySQL's reads see the newest rows. A function that only reads has its caller's snapshot.
         let is_volatile = call.routine().volatility == Volatility::Volatile;
         if self.settings.modes.keeps_snapshot

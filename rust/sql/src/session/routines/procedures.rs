@@ -93,7 +93,6 @@ impl Session {
                 },
             );
         }
-        self.detach_cursors(request.host)?;
         let timed = self.timed(request);
         let may_commit = self
             .block

@@ -113,7 +113,6 @@ impl RepeatedChanges {
 impl KeptChange {
     fn run(&mut self, session: &mut Session, request: Request<'_>) -> Result<Option<Answer>> {
         let (inputs, host) = (self.change.inputs(), request.host);
-        session.detach_cursors(host)?;
         let txn = match (session.begun(), inputs.txn.as_deref()) {
             (Some(txn), Some(own))
                 if std::ptr::eq(txn, own) && Arc::ptr_eq(&session.settings, &inputs.settings) =>
@@ -152,6 +151,7 @@ impl KeptChange {
                 count: count?,
                 origin: Origin::Plan(prepared.statement.clone()),
                 rows: RowFile::new(None, 0),
+                rest: None,
             })),
         }
     }

@@ -211,6 +211,7 @@ impl<'p> Changer<'p> {
     ) -> Result<bool> {
         env.with_events(|env, firing, events| {
             let operation = events.operation(firing, self.table, event, &self.intent.updated)?;
+            events.begin_row(firing, operation)?;
             if !events.has_row_triggers(operation, false) {
                 return Ok(true);
             }
@@ -270,21 +271,26 @@ impl<'p> Changer<'p> {
                 .any(|of| of.trigger.body.is_some()))
     }
 
-    /// Refuses to overwrite a change that a function of the same UPDATE has made to a row.
+    /// Refuses to update or delete a row that a function or a trigger of the same statement has changed.
+    #[inline]
     pub(in crate::execute::change) fn check_not_changed_by_routine(
         &self,
-        env: &mut Env<'_, 'p>,
+        env: &Env<'_, 'p>,
+        kind: &ChangeKind,
         key: &[u8],
     ) -> Result<()> {
-        if self.is_part || !matches!(self.change.kind, ChangeKind::Update { .. }) {
+        // ON CONFLICT acts on the newest version of a row, whoever has written it.
+        if !env.run.statement.calls_volatile_routine()
+            || matches!(kind, ChangeKind::Insert { .. })
+            || self.change.in_turn.is_some()
+            || !env.is_written_since_view(self.table, key)?
+        {
             return Ok(());
         }
-        let own_change =
-            |env: &Env<'_, 'p>| env.step(|_, txn| Ok(txn.change_of(self.table.table(), key)?));
-        match own_change(env)? == env.at_newest(|env| own_change(env))? {
-            true => Ok(()),
-            false => Err(changed_by_trigger(Update)),
-        }
+        Err(changed_by_trigger(match kind {
+            ChangeKind::Delete { .. } => Delete,
+            _ => Update,
+        }))
     }
 
     /// Tests the new row against the checks that the engine cannot compute.

@@ -1,7 +1,7 @@
 //! Fires the triggers of one statement in PostgreSQL's order.
 //!
-//! There, a foreign key's action is an AFTER trigger of the parent that precedes the user's. The AFTER triggers of the
-//! rows that it changes go to the end of the same queue. So each entry notes how many actions must have run before it.
+//! There, a foreign key's action is an AFTER trigger of the parent that precedes most of the user's. The AFTER triggers
+//! of the rows that it changes go to the end of the same queue. So each entry notes how many actions must have run before it.
 //! A delete of two customers with one order each gives:
 //!
 //! ```text
@@ -35,7 +35,11 @@ pub(in crate::execute) struct Events {
     queue: RowFile,
     /// How many foreign key actions have begun.
     actions_begun: usize,
-    /// Whether one is running. As in MySQL, it fires none of that dialect's triggers.
+    /// How many had been queued before the present row was written, if one of its triggers precedes its own.
+    actions_before_row: Datum,
+    /// The constraints are not checked before this position of the queue, because a trigger up to there may satisfy them.
+    checks_from: usize,
+    /// Whether an action is running. As in MySQL, it fires none of that dialect's triggers.
     pub(super) is_in_action: bool,
     /// The operations that have begun since statement triggers were last queued.
     unended: Vec<usize>,
@@ -151,6 +155,8 @@ impl Events {
             operations: Vec::new(),
             queue: RowFile::new(Some(firing.txn), 5),
             actions_begun: 0,
+            actions_before_row: Datum::Null,
+            checks_from: 0,
             is_in_action: false,
             unended: Vec::new(),
             children: Vec::new(),
@@ -239,6 +245,16 @@ impl Events {
             None => 0,
         };
         Ok(Datum::Int((self.actions_begun + waiting) as i64))
+    }
+
+    /// Called before a row is written.
+    pub(super) fn begin_row(&mut self, firing: Firing<'_>, operation: usize) -> Result<()> {
+        let of = &self.operations[operation];
+        let is_early = |index: usize| of.set.all[index].precedes_foreign_keys();
+        if of.event != TriggerEvent::Insert && of.triggers(true, true).any(is_early) {
+            self.actions_before_row = self.actions_before(firing, operation)?;
+        }
+        Ok(())
     }
 
     pub(super) fn has_row_triggers(&self, operation: usize, is_after: bool) -> bool {
@@ -335,10 +351,17 @@ impl Events {
                         .call(firing, (index, of.event), images.clone(), &[])?;
                 }
             } else if of.set.passes(firing, index, &images)? {
+                let is_early = of.set.all[index].precedes_foreign_keys();
+                if is_early {
+                    self.checks_from = self.queue.len() + 1;
+                }
                 let head = [
                     Datum::Int(operation as i64),
                     Datum::Int(index as i64),
-                    actions.clone(),
+                    match is_early && of.event != TriggerEvent::Insert {
+                        true => self.actions_before_row.clone(),
+                        false => actions.clone(),
+                    },
                 ];
                 self.queue.push(head.into_iter().chain(images.clone()))?;
             }
@@ -372,11 +395,11 @@ impl Events {
             firing.tick(position)?;
             if !is_checked && position < self.queue.len() {
                 let count = number(&self.queue.row(position)?[2]).unwrap_or_default();
-                is_checked = self.run_actions(firing, count)?;
+                is_checked = self.run_actions(firing, count, position)?;
             }
             while !is_checked && position == self.queue.len() {
                 firing.tick(self.actions_begun)?;
-                is_checked = self.run_actions(firing, self.actions_begun + 1)?;
+                is_checked = self.run_actions(firing, self.actions_begun + 1, position)?;
             }
             if position == self.queue.len() {
                 break;
@@ -384,7 +407,7 @@ impl Events {
             let entry = self.queue.row(position)?;
             let of = &mut self.operations[number(&entry[0]).unwrap_or_default()];
             match number(&entry[1]) {
-                Some(index) if is_checked && of.set.all[index].runs_in_series() => {
+                Some(index) if of.set.all[index].runs_in_series() => {
                     position = self.fire_series(firing, index, position)?;
                 }
                 Some(index) => of.fire(firing, index, images_of(entry))?,
@@ -399,14 +422,15 @@ impl Events {
         Ok(())
     }
 
-    /// Fires the entry at a position, and those right after it that have the same trigger. Returns the position of the last.
+    /// Fires the entry at a position, and those right after it that have the same trigger and wait for no action.
+    /// Returns the position of the last.
     fn fire_series(
         &mut self,
         firing: Firing<'_>,
         index: usize,
         mut position: usize,
     ) -> Result<usize> {
-        let queue = &mut self.queue;
+        let (queue, actions_begun) = (&mut self.queue, self.actions_begun);
         let entry = queue.row(position)?;
         let (operation, first) = (number(&entry[0]), images_of(entry));
         let of = &self.operations[operation.unwrap_or_default()];
@@ -416,7 +440,9 @@ impl Events {
                     return Ok(None);
                 }
                 let entry = queue.row(position + 1)?;
-                if (number(&entry[0]), number(&entry[1])) != (operation, Some(index)) {
+                if (number(&entry[0]), number(&entry[1])) != (operation, Some(index))
+                    || number(&entry[2]) > Some(actions_begun)
+                {
                     return Ok(None);
                 }
                 position += 1;
@@ -426,8 +452,9 @@ impl Events {
         Ok(position)
     }
 
-    /// Runs foreign key actions until so many have ended. If none is left, checks the constraints and returns true.
-    fn run_actions(&mut self, firing: Firing<'_>, count: usize) -> Result<bool> {
+    /// Runs foreign key actions until so many have ended. If none is left, and no trigger from this position of the queue
+    /// on must fire first, checks the constraints and returns true.
+    fn run_actions(&mut self, firing: Firing<'_>, count: usize, position: usize) -> Result<bool> {
         for round in 0.. {
             firing.tick(round)?;
             match firing
@@ -441,7 +468,9 @@ impl Events {
         self.end_all(firing)?;
         firing.step(|engine, txn| {
             count_actions(txn, firing.settings);
-            Ok(txn.waiting_actions() == 0 && engine.advance_constraints(txn)?)
+            Ok(position >= self.checks_from
+                && txn.waiting_actions() == 0
+                && engine.advance_constraints(txn)?)
         })
     }
 }

@@ -96,6 +96,11 @@ impl Ready {
             .is_some_and(|call| call.routine().volatility == Volatility::Volatile)
     }
 
+    /// PostgreSQL fires a row's triggers in the order of their names, and those of its foreign keys have this name.
+    pub fn precedes_foreign_keys(&self) -> bool {
+        self.trigger.name.as_str() < "RI_ConstraintTrigger_"
+    }
+
     /// Whether its calls for consecutive rows differ in nothing but those rows.
     pub fn runs_in_series(&self) -> bool {
         self.is_volatile()

@@ -232,6 +232,7 @@ impl Writer<'_> {
         let Some(mut row) = self.lock(key)? else {
             return Ok(false);
         };
+        self.events.begin_row(self.firing, operation)?;
         let old = self.datums(&row)?;
         for (at, value) in &assignments {
             row[usize::from(*at)] = value.clone();
@@ -255,6 +256,7 @@ impl Writer<'_> {
         let Some(row) = self.lock(key)? else {
             return Ok(false);
         };
+        self.events.begin_row(self.firing, operation)?;
         let old = self.datums(&row)?;
         let was_there = self
             .events

@@ -1,0 +1,144 @@
+//! A query whose rows are fetched while its transaction runs other statements.
+
+use std::sync::Arc;
+
+use aurora_datum::{Datum, Result, row_id};
+use aurora_engine::{LockMode, LockWaitPolicy};
+
+use super::env::{CatalogCaches, Env};
+use super::expression::nested::Running;
+use super::spill::RowQueue;
+use super::{Execution, Host, Inputs, Output, State};
+use crate::plan::{Action, Plan, RowLock, Statement};
+use crate::settings::Settings;
+
+impl Statement {
+    /// The locks that a query takes for each row of its result, unless a table has partitions.
+    pub fn final_locks(&self) -> &[RowLock] {
+        let Action::Query(query) = &self.action else {
+            return &[];
+        };
+        let mut plan = &query.plan;
+        loop {
+            plan = match plan {
+                Plan::Limit { input, .. } | Plan::Compute { input, .. } => input,
+                Plan::Lock { locks, .. }
+                    if locks.iter().all(|lock| !lock.table.table().is_partitioned) =>
+                {
+                    return locks;
+                }
+                _ => return &[],
+            };
+        }
+    }
+}
+
+impl Execution {
+    /// Starts a query, and computes nothing of it before a fetch. Its transaction must stay open.
+    pub fn on_demand(inputs: Inputs, host: &dyn Host) -> Result<Execution> {
+        Execution::begin(inputs, true, usize::MAX, host)
+    }
+
+    /// Makes the later fetches see what the transaction sees now, whatever it does meanwhile.
+    pub fn keep_view(&mut self, host: &dyn Host) -> Result<()> {
+        self.state.view = Some(self.state.enter(host, |env, _| env.keep_view())?);
+        Ok(())
+    }
+
+    /// Prepares for a fetch by another statement. Its functions then find the present objects and settings.
+    pub fn resume(&mut self, settings: &Arc<Settings>) {
+        let caches = &mut self.state.caches;
+        caches.catalog = CatalogCaches {
+            relations: std::mem::take(&mut caches.catalog.relations),
+            ..CatalogCaches::default()
+        };
+        caches.fetch_settings = Some(settings.clone());
+        self.state.time_left = settings.statement_timeout;
+    }
+
+    /// Keeps this thread from altering the query's tables, for as long as the result lives.
+    pub fn using_tables(&self) -> Running {
+        Running::new(&self.state.run.statement)
+    }
+
+    /// The `ctid` that each table of [`Statement::final_locks`] has in the last fetched row.
+    pub fn locked_row_ids(&self) -> Result<Vec<Datum>> {
+        let id_in = |lock: &RowLock| {
+            let key = lock.table.key().into_iter();
+            row_id(&Vec::from_iter(
+                key.map(|at| self.state.slots[lock.slots[at]].clone()),
+            ))
+        };
+        let locks = self.state.run.statement.final_locks();
+        locks.iter().map(id_in).collect()
+    }
+
+    /// Computes the remaining rows, which spill to disk, and lets go of the transaction.
+    pub fn store_rest(&mut self, host: &dyn Host) -> Result<()> {
+        self.state.read(host, |env, output| {
+            output.open(env)?;
+            if let Output::Streamed(root, slots) = output {
+                *output = Output::Stored(RowQueue::rest_of(env, root, slots)?, 0);
+            }
+            Ok(())
+        })?;
+        self.detach()
+    }
+
+    /// Lets go of its transaction, if its rows are all computed and wait in a temporary file. Returns whether they do.
+    pub fn detach_spilled(&mut self) -> Result<bool> {
+        match &self.state.output {
+            Output::Stored(rows, _) if rows.is_spilled() => self.detach().map(|()| true),
+            _ => Ok(false),
+        }
+    }
+
+    fn detach(&mut self) -> Result<()> {
+        let mut detached = Execution::new(Inputs {
+            txn: None,
+            ..Inputs::clone(self.state.run)
+        });
+        if let Output::Stored(rows, fetched) = &mut self.state.output {
+            detached.state.output = Output::Stored(rows.move_to(detached.state.run)?, *fetched);
+        }
+        detached.state.changed_rows = self.state.changed_rows;
+        *self = detached;
+        Ok(())
+    }
+}
+
+impl<'p> State<'p> {
+    /// As [`State::enter`], within the kept view if there is one.
+    #[inline]
+    pub(super) fn read<T>(
+        &mut self,
+        host: &dyn Host,
+        work: impl FnOnce(&mut Env<'_, 'p>, &mut Output<'p>) -> Result<T>,
+    ) -> Result<T> {
+        let Some(view) = self.view.take() else {
+            return self.enter(host, work);
+        };
+        let result = self.enter(host, |env, output| {
+            if let Some(settings) = &env.caches.fetch_settings {
+                env.waiter.lock_timeout = settings.lock_timeout;
+            }
+            env.in_kept_view(&view, |env| work(env, output))
+        });
+        self.view = Some(view);
+        result
+    }
+}
+
+impl Env<'_, '_> {
+    /// Keeps others from altering the tables whose rows later fetches will lock.
+    pub(super) fn hold_locked_tables(&self) -> Result<()> {
+        for RowLock { table, mode, .. } in self.run.statement.final_locks() {
+            self.step(|engine, txn| {
+                engine.lock_table(txn, table.name(), LockMode::RowShare, LockWaitPolicy::Wait)?;
+                // This fails if the table has been altered meanwhile, so that the query is planned again.
+                engine.lock_rows(txn, table.table(), &mut &[][..], *mode)
+            })?;
+        }
+        Ok(())
+    }
+}

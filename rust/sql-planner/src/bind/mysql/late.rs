@@ -1,0 +1,284 @@
+//! Finds the expressions of a change that must see its earlier rows, as in `INSERT INTO t VALUES (next_no()), (next_no())`.
+//!
+//! A change reads and locks its whole source before its first write. So such expressions move from the source into its
+//! [`LateWork`], unless MySQL would collect the rows first too: for a sort, for groups, or because they come from the target.
+
+use aurora_datum::{Type, Volatility};
+
+use super::types::integer;
+use crate::bind::Binder;
+use crate::catalog::{Routine, SqlTable};
+use crate::plan::{Change, ChangeKind, Comparison, Expr, ExprKind, LateWork, Plan, Slot, SlotSet};
+use crate::recurse;
+use crate::syntax::mysql::ddl::programs::ProgramKind;
+
+/// Tells whether an expression can see what the statement has written, or be seen by its triggers.
+type Test<'a> = &'a dyn Fn(&Expr) -> bool;
+
+/// The value at a position, found by bisection. The first value has the position `first`.
+fn chosen(position: &Expr, first: i64, mut values: Vec<Expr>, ty: Type) -> Expr {
+    if values.len() == 1 {
+        return values.remove(0);
+    }
+    let later = values.split_off(values.len() / 2);
+    let middle = first + values.len() as i64;
+    let is_early = Expr::compare(Comparison::Lt, position.clone(), integer(middle));
+    Expr::case(
+        vec![
+            is_early,
+            chosen(position, first, values, ty),
+            chosen(position, middle, later, ty),
+        ],
+        ty,
+    )
+}
+
+fn uses_variable(expr: &Expr) -> bool {
+    expr.reads_user_variable() || expr.assigns_user_variable()
+}
+
+fn add_parts(condition: Expr, parts: &mut Vec<Expr>) {
+    match condition.kind {
+        ExprKind::And(all) => all
+            .into_iter()
+            .for_each(|part| recurse(|| add_parts(part, parts))),
+        _ => parts.push(condition),
+    }
+}
+
+/// Removes the parts of the conditions that are late. A deterministic function stays, because an index may search for it.
+fn take_conditions(conditions: &mut Vec<Expr>, is_late: Test<'_>) -> Vec<Expr> {
+    for condition in std::mem::take(conditions) {
+        add_parts(condition, conditions);
+    }
+    conditions
+        .extract_if(.., |of| {
+            is_late(of) && of.contains(&Expr::is_volatile_routine)
+        })
+        .collect()
+}
+
+/// Leaves the number of each row in a new column of a list, and returns its late columns.
+fn take_values(rows: &mut [Vec<Expr>], slots: &mut Vec<Slot>, position: Slot) -> Vec<(Slot, Expr)> {
+    let (number, mut late, mut at) = (Expr::slot(position, Type::Int8), Vec::new(), 0);
+    while at < slots.len() {
+        if rows
+            .iter()
+            .any(|row| row[at].has_routine() || uses_variable(&row[at]))
+        {
+            let values = Vec::from_iter(rows.iter_mut().map(|row| row.remove(at)));
+            let ty = values[0].ty;
+            late.push((slots.remove(at), chosen(&number, 0, values, ty)));
+        } else {
+            at += 1;
+        }
+    }
+    slots.push(position);
+    for (number, row) in (0..).zip(rows) {
+        row.push(integer(number));
+    }
+    late
+}
+
+/// Takes the last steps out of a query. `kept` has the slots that the remaining operators above it read, and `None` stands
+/// for no such operator.
+fn take_steps(plan: &mut Plan, mut kept: Option<SlotSet>, is_late: Test<'_>, late: &mut LateWork) {
+    match plan {
+        Plan::Sort { input, keys, .. } => {
+            let read = keys.iter().flat_map(|key| key.value.slots());
+            kept.get_or_insert_default().extend(read);
+            recurse(|| take_steps(input, kept, is_late, late));
+        }
+        Plan::Compute { input, columns } => {
+            let mut own = Vec::new();
+            for at in (0..columns.len()).rev() {
+                match kept.as_mut().filter(|kept| kept.contains(&columns[at].0)) {
+                    Some(kept) => columns[at].1.add_slots(kept),
+                    None => own.push(columns.remove(at)),
+                }
+            }
+            recurse(|| take_steps(input, kept, is_late, late));
+            late.columns.extend(own.into_iter().rev());
+        }
+        Plan::Filter { conditions, .. } if kept.is_none() => {
+            late.conditions = take_conditions(conditions, is_late);
+        }
+        _ => {}
+    }
+}
+
+/// Removes the operators at the top that have nothing left to do.
+fn drop_empty_steps(plan: &mut Plan) {
+    match plan {
+        Plan::Compute { input, columns } if columns.is_empty() => {
+            *plan = std::mem::replace(&mut **input, Plan::one_row());
+            recurse(|| drop_empty_steps(plan));
+        }
+        Plan::Filter { input, conditions } if conditions.is_empty() => {
+            *plan = std::mem::replace(&mut **input, Plan::one_row());
+        }
+        Plan::Limit { input, .. } | Plan::Sort { input, .. } | Plan::Compute { input, .. } => {
+            recurse(|| drop_empty_steps(input));
+        }
+        _ => {}
+    }
+}
+
+/// Calls `take` with the plan below a limit. If conditions have become late, the limit follows them.
+fn below_limit(plan: &mut Plan, take: impl FnOnce(&mut Plan, bool) -> LateWork) -> LateWork {
+    let Plan::Limit {
+        input,
+        offset,
+        count,
+        ..
+    } = plan
+    else {
+        return take(plan, false);
+    };
+    let mut late = take(input, offset.is_some());
+    if !late.conditions.is_empty() {
+        late.limit = count.take();
+        *plan = std::mem::replace(&mut **input, Plan::one_row());
+    }
+    late
+}
+
+fn has_groups(plan: &Plan) -> bool {
+    let mut found = false;
+    plan.walk(&mut |part| {
+        found |= matches!(part, Plan::Window(_))
+            || matches!(part, Plan::Aggregate(of) if !of.keys.is_empty());
+    });
+    found
+}
+
+fn of_query(source: &mut Plan, is_late: Test<'_>) -> Option<LateWork> {
+    let mut plan = source.clone();
+    let late = below_limit(&mut plan, |plan, has_offset| {
+        let mut late = LateWork::default();
+        take_steps(plan, has_offset.then(SlotSet::new), is_late, &mut late);
+        late
+    });
+    // `@n := 0` in a derived table runs once, so it does not matter when the others do.
+    let follows_rows = |of: &Expr| {
+        of.user_variable().is_some() || of.assigns_user_variable() && !of.slots().is_empty()
+    };
+    let is_needed = !late.conditions.is_empty() || late.columns.iter().any(|(_, of)| is_late(of));
+    if !is_needed || has_groups(&plan) || plan.contains(&follows_rows) {
+        return None;
+    }
+    *source = plan;
+    Some(late)
+}
+
+/// MySQL tests each row just before it changes it, unless it sorts the rows or changes the key by which it reads them.
+fn of_search(change: &mut Change, is_late: Test<'_>) -> LateWork {
+    let (key, slots) = (change.target.table.key(), &change.target.slots);
+    let (is_update, recheck) = match &mut change.kind {
+        ChangeKind::Update {
+            assignments,
+            recheck,
+        } if assignments.iter().all(|(at, _)| !key.contains(at)) => (true, recheck),
+        ChangeKind::Delete { recheck } => (false, recheck),
+        _ => return LateWork::default(),
+    };
+    let is_limited = matches!(change.source.plan, Plan::Limit { .. });
+    let late = below_limit(&mut change.source.plan, |plan, _| {
+        let is_in_key_order = match &*plan {
+            Plan::Sort { keys, .. } => {
+                let sorted = keys
+                    .iter()
+                    .map(|of| of.value.collated().unwrap_or(&of.value));
+                let mut pairs = sorted.zip(&key);
+                pairs.all(|(value, at)| value.as_slot() == Some(slots[*at]))
+            }
+            _ => false,
+        };
+        let plan = match plan {
+            Plan::Sort { input, .. } if is_in_key_order && is_limited && !is_update => &mut **input,
+            plan => plan,
+        };
+        let conditions = match plan {
+            Plan::Filter { conditions, .. } => take_conditions(conditions, is_late),
+            _ => Vec::new(),
+        };
+        LateWork {
+            conditions,
+            ..LateWork::default()
+        }
+    });
+    if !late.conditions.is_empty() {
+        take_conditions(recheck, is_late);
+    }
+    late
+}
+
+impl Binder<'_> {
+    /// Whether a function may behave differently once a row of the table has been written. Its body is not bound yet, so
+    /// the words in it decide.
+    fn may_see_writes(&self, routine: &Routine, table: &SqlTable) -> bool {
+        let Some(stored) = &routine.mysql else {
+            return routine.code.is_none() && routine.volatility == Volatility::Volatile;
+        };
+        let text = routine.source.to_lowercase();
+        if routine.volatility != Volatility::Volatile {
+            return text.contains("select")
+                && (table.has_triggers() || text.contains(&table.short_name().to_lowercase()));
+        }
+        let is_stored = |path: &Vec<String>| {
+            let found = self.names.zip(self.program_name(path).ok());
+            path.len() > 1
+                || found.is_some_and(|(names, name)| {
+                    (names.objects.stored_program(ProgramKind::Function, &name)).is_some()
+                })
+        };
+        table.has_triggers()
+            || ["select", "call", "insert", "update", "delete", "replace"]
+                .iter()
+                .any(|word| text.contains(word))
+            || stored.calls.iter().any(is_stored)
+    }
+
+    pub(super) fn separate_late_work(&mut self, change: &mut Change) {
+        if self.needs.routines.is_none() || change.targets().count() > 1 {
+            return;
+        }
+        let (table, position) = (change.target.table.clone(), self.new_slot("row"));
+        let is_late = |expr: &Expr| {
+            table.has_triggers() && uses_variable(expr)
+                || expr.contains(&|part| {
+                    matches!(&part.kind, ExprKind::Routine(call, _) if self.may_see_writes(call.routine(), &table))
+                })
+        };
+        let is_target = |plan: &Plan| matches!(plan, Plan::Scan(scan) if scan.table.table().id == table.table().id);
+        // A subquery must not see the statement's writes.
+        let reads_target = |expr: &Expr| expr.has_operator(&is_target);
+        let shared = || self.shared.iter().map(|query| &query.plan);
+        if change.exprs().into_iter().any(reads_target)
+            || change.source.plan.contains(&reads_target)
+            || shared().any(|plan| plan.has_operator(&is_target))
+        {
+            return;
+        }
+        let late = match (&change.kind, &mut change.source.plan) {
+            (ChangeKind::Insert { .. }, Plan::Values { rows, slots }) => {
+                (rows.len() > 1 && rows.iter().flatten().any(is_late)).then(|| LateWork {
+                    columns: take_values(rows, slots, position),
+                    ..LateWork::default()
+                })
+            }
+            (ChangeKind::Insert { .. }, plan) if plan.has_operator(&is_target) => None,
+            (ChangeKind::Insert { .. }, plan) => of_query(plan, &is_late),
+            (kind, _) => {
+                let assigns_late = matches!(kind, ChangeKind::Update { assignments, .. }
+                    if assignments.iter().any(|(_, value)| is_late(value)));
+                Some(of_search(change, &is_late))
+                    .filter(|late| assigns_late || !late.conditions.is_empty())
+            }
+        };
+        if let (Some(rules), true) = (&mut change.in_turn, late.is_some()) {
+            drop_empty_steps(&mut change.source.plan);
+            rules.late = late;
+        }
+    }
+}
