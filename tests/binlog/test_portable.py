@@ -61,8 +61,8 @@ def test_a_table_of_postgresqls_dialect_arrives(mysql, logged, name, from_dump):
     replica.catch_up(logged)
     for table, *_ in run(logged, "show tables"):
         # A replica has the rows of a partitioned table in the tables of its partitions.
-        if (name, table) != ("partitions", "p"):
-            assert set(run(mysql, f"table aurora.{table}")) == set(run(logged, f"table aurora.{table}"))
+        rows = [] if (name, table) == ("partitions", "p") else run(logged, f"table aurora.{table}")
+        assert set(run(mysql, f"table aurora.{table}")) == set(rows)
 
 
 @pytest.mark.parametrize(

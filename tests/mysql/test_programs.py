@@ -105,13 +105,13 @@ def test_definitions_need_their_privileges(admin, ann):
     assert refusal(ann, "CREATE DEFINER = admin PROCEDURE p() TABLE log") == 1227
     assert refusal(ann, "CREATE DEFINER = admin TRIGGER x BEFORE DELETE ON t FOR EACH ROW DO 1") == 1227
     ask(ann, "CREATE PROCEDURE p() TABLE log")
-    assert [refusal(admin, text) for text in ("CALL p", "DROP USER ann")] == [1142, 4006]
+    assert [refusal(admin, text) for text in ("CALL p", "DROP USER ann", "CALL p")] == [1142, None, 1449]
 
 
 def test_a_routine_of_an_unknown_definer_gains_no_privileges(admin, ann):
     ask(admin, "CREATE DEFINER = gone PROCEDURE peek() SQL SECURITY DEFINER TABLE log")
     ask(admin, "GRANT EXECUTE ON PROCEDURE peek TO ann")
-    assert refusal(ann, "CALL peek()") == 1142
+    assert refusal(ann, "CALL peek()") == 1449
 
 
 def test_a_trigger_runs_as_its_definer(admin, ann):

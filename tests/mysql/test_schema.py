@@ -251,12 +251,13 @@ def test_a_replaced_view_runs_with_the_privileges_of_its_new_definer(admin, ann)
     assert number_of(ann, "CREATE OR REPLACE VIEW shop.v AS SELECT id + 1 FROM t") == 1142
     run(ann, "CREATE OR REPLACE VIEW shop.v AS SELECT 1")
     assert ask(admin, "SELECT definer FROM information_schema.views") == [("ann@%",)]
-    assert number_of(admin, "DROP USER ann") == 4006
+    run(admin, "DROP USER ann")
+    assert number_of(admin, "TABLE shop.v") == 1449
 
 
 def test_users_and_roles(served, admin, ann):
     run(admin, "CREATE ROLE reader", "GRANT SELECT ON *.* TO reader", "GRANT reader TO ann", "GRANT CREATE ON * TO ann")
-    run(ann, "TABLE t", "CREATE TABLE own (a int)", "SET PASSWORD = 'another'")
+    run(ann, "SET ROLE reader", "TABLE t", "CREATE TABLE own (a int)", "SET PASSWORD = 'another'")
     failing = {"CREATE USER ann": 1396, "DROP USER nobody": 1396, "GRANT SELECT ON t TO nobody": 1410}
     assert {statement: number_of(admin, statement) for statement in failing} == failing
     with pytest.raises(pymysql.MySQLError) as raised:

@@ -11,8 +11,11 @@ use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Isolation, Table};
 use aurora_session::{Database, Transaction, Waiter};
 
-use super::guarded::{Guarded, Need, Needs};
+use super::extension_rights::extension_function_oid;
+use super::guarded::{ExtensionCall, Guarded, Need, Needs};
 use super::identity::Identity;
+use super::membership::Actor;
+use super::mysql::{Scope, no_definer};
 use super::names::{ADMIN, FullName, MAINTENANCE_DATABASE, User};
 use super::objects::{Objects, denied};
 use super::policies::Policy;
@@ -23,8 +26,8 @@ use super::role::Role;
 use super::temporary::TemporarySchema;
 use super::{Catalog, EngineCatalog, with_edits};
 use crate::error::fail;
-use crate::syntax::Privileges;
 use crate::syntax::routines::marked_routines;
+use crate::syntax::{Privileges, Securable};
 
 pub struct Authority<'a, W: Waiter> {
     /// The OID of the current user.
@@ -65,13 +68,34 @@ impl<'a, W: Waiter> Authority<'a, W> {
         waiter: W,
         seen: Option<&Arc<Objects>>,
     ) -> Result<Self> {
+        let initial = identity.is_admin().then(Objects::initial);
+        Authority::with(identity, txn, waiter, seen, initial)
+    }
+
+    /// The same, but even that of the built-in superuser knows the other roles, as [`Needs::borrows_rights`] requires.
+    pub fn with_all_roles(
+        identity: &'a Identity,
+        txn: &'a Transaction,
+        waiter: W,
+        seen: Option<&Arc<Objects>>,
+    ) -> Result<Self> {
+        Authority::with(identity, txn, waiter, seen, None)
+    }
+
+    fn with(
+        identity: &'a Identity,
+        txn: &'a Transaction,
+        waiter: W,
+        seen: Option<&Arc<Objects>>,
+        sufficient: Option<Arc<Objects>>,
+    ) -> Result<Self> {
         let db = identity.home.as_ref().unwrap_or(txn.database());
         let is_current = txn.options.isolation == Isolation::ReadCommitted && !txn.keeps_snapshot();
-        let objects = match seen {
-            _ if identity.is_admin() => Objects::initial(),
+        let objects = match (sufficient, seen) {
+            (Some(objects), _) => objects,
             _ if !is_current => present_objects(db, Some(txn), waiter)?,
-            Some(objects) => objects.clone(),
-            None => EngineCatalog::of(txn, waiter)?.objects()?.0,
+            (_, Some(objects)) => objects.clone(),
+            (_, None) => EngineCatalog::of(txn, waiter)?.objects()?.0,
         };
         let is_replaced = match identity.database {
             Some(oid) => objects.get(oid).is_none(),
@@ -87,9 +111,10 @@ impl<'a, W: Waiter> Authority<'a, W> {
                 "the session's database was dropped or replaced; connect again",
             );
         }
+        living_role(&objects, identity.current())?;
         Ok(Authority {
             role: identity.current().oid,
-            is_superuser: living_role(&objects, identity.current())?.is_superuser,
+            is_superuser: objects.is_superuser(identity.current()),
             identity,
             objects,
             present: (!is_current).then_some(EngineCatalog {
@@ -102,6 +127,11 @@ impl<'a, W: Waiter> Authority<'a, W> {
         })
     }
 
+    /// The current user, with its active roles.
+    pub fn user(&self) -> Actor<'a> {
+        self.identity.current().into()
+    }
+
     pub fn require_superuser(&self, what: &str) -> Result<()> {
         permit_if(
             self.is_superuser,
@@ -112,7 +142,7 @@ impl<'a, W: Waiter> Authority<'a, W> {
     /// Refuses a role that lacks the attribute with this keyword.
     pub fn require_attribute(&self, keyword: &str, has: impl Fn(&Role) -> bool) -> Result<()> {
         permit_if(
-            self.is_superuser || self.objects.role(self.role).is_some_and(has),
+            self.is_superuser || self.objects.has_attribute(self.user(), has),
             format_args!("permission denied; this statement needs a role with {keyword}"),
         )
     }
@@ -125,7 +155,7 @@ impl<'a, W: Waiter> Authority<'a, W> {
     }
 
     pub fn has_privileges_of(&self, role: u32) -> bool {
-        self.objects.has_privileges_of(self.role, role)
+        self.objects.has_privileges_of(self.user(), role)
     }
 
     /// Refuses a role that may not cancel the statements or end the connections of a user.
@@ -140,18 +170,23 @@ impl<'a, W: Waiter> Authority<'a, W> {
     }
 
     pub fn has_admin_option(&self, role: u32) -> bool {
-        self.is_superuser || self.objects.has_admin_option(self.role, role)
+        self.is_superuser || self.objects.has_admin_option(self.user(), role)
     }
 
     /// Whether it has one of MySQL's privileges on all of a database.
     pub fn allows_in(&self, database: &str, privilege: &str) -> bool {
-        self.is_superuser || self.objects.allows_in(self.role, database, privilege)
+        self.allows_at(&Scope::of_database(database), privilege)
+    }
+
+    /// The same on any scope.
+    pub fn allows_at(&self, scope: &Scope, privilege: &str) -> bool {
+        self.objects.allows_at(self.user(), scope, privilege)
     }
 
     pub fn owns(&self, on: &Guarded) -> Result<bool> {
         Ok(self.is_superuser
             || match self.as_it_is_now(on)? {
-                Some(present) => self.objects.owns(self.role, &present),
+                Some(present) => self.objects.owns(self.user(), &present),
                 None => self.has_privileges_of(ADMIN),
             })
     }
@@ -175,23 +210,28 @@ impl<'a, W: Waiter> Authority<'a, W> {
     }
 
     pub fn is_limited_by_policies(&self, table: &Table) -> bool {
-        self.objects.is_limited_by_policies(self.role, table)
+        self.objects.is_limited_by_policies(self.user(), table)
     }
 
     /// `is_time_travel` says that the session has chosen a point in the past to read.
     pub fn check_all(&self, needs: &Needs, is_time_travel: bool) -> Result<()> {
-        if self.is_superuser {
+        if self.is_superuser && (is_time_travel || !needs.borrows_rights()) {
             return Ok(());
         }
+        for call in &needs.extension_calls {
+            self.check_extension_call(call)?;
+        }
         let mut readers = needs.password_reads.iter().map(|view| self.actor(*view));
-        let may_read = |role| {
+        let may_read = |role: Actor<'_>| {
             self.objects.is_superuser(role)
                 || !is_time_travel && self.objects.has_privileges_of(role, READ_ALL_DATA)
         };
-        if !readers.all(may_read) {
-            self.require_superuser("table pg_authid")?;
-        }
-        let is_limited = self.present.is_some() && !self.identity.reads_any_past;
+        permit_if(
+            readers.all(may_read),
+            "permission denied for table pg_authid; it needs a superuser",
+        )?;
+        let is_limited =
+            self.present.is_some() && !self.identity.reads_any_past && !self.is_superuser;
         let reach = needs
             .objects
             .as_deref()
@@ -201,8 +241,13 @@ impl<'a, W: Waiter> Authority<'a, W> {
                 then,
             });
         for need in &needs.privileges {
+            if self.is_superuser && self.objects.is_superuser(self.actor(need.view)) {
+                self.check_definer(need)?;
+                continue;
+            }
             let present = self.as_it_is_now(&need.on)?;
             self.check(need, present.as_ref())?;
+            self.check_definer(need)?;
             if let (Some(_), Some(then), Some(Guarded::Table(table))) =
                 (&self.present, &needs.objects, &present)
             {
@@ -213,6 +258,37 @@ impl<'a, W: Waiter> Authority<'a, W> {
             }
         }
         Ok(())
+    }
+
+    fn check_extension_call(&self, call: &ExtensionCall) -> Result<()> {
+        let (function, objects) = (call.function, &self.objects);
+        let Some(extension) = objects.guarded_extension(&call.database, function) else {
+            return Ok(());
+        };
+        let oid = extension_function_oid(function, call.count).unwrap_or_default();
+        let roles = objects.inherited_in(self.user(), &call.database);
+        let held = extension
+            .function_rights(oid)
+            .held(Securable::Function, &roles);
+        match self.is_superuser || !held.is_empty() {
+            true => Ok(()),
+            false => Err(denied(
+                &format_args!("function {}", function.name),
+                Privileges::EXECUTE,
+            )),
+        }
+    }
+
+    /// Refuses the use of a view whose definer does not exist.
+    fn check_definer(&self, need: &Need) -> Result<()> {
+        let view = need.view_with_own_rights();
+        let present = view.and_then(|view| self.objects.get(view.oid));
+        match present.and_then(|view| view.rights.definer.as_ref()) {
+            Some(name) if self.objects.definer_named(name).is_none() => {
+                Err(no_definer(name).mysql(if self.is_superuser { 1449 } else { 1045 }))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// A plan has the policies of its snapshot. If others apply by now, it might show rows that those hide.
@@ -242,7 +318,7 @@ impl<'a, W: Waiter> Authority<'a, W> {
         let actor = need
             .view
             .and_then(|view| then.get(view))
-            .map_or(self.role, |view| view.rights.owner);
+            .map_or(self.user(), |view| then.runs_as(view).into());
         if then
             .policies_for(actor, planned)?
             .is_some_and(|old| meaning(&old, then) == meaning(&now, &self.objects))
@@ -298,15 +374,16 @@ impl<'a, W: Waiter> Authority<'a, W> {
         if dropped.is_none() && !is_time_travel {
             return Ok(());
         }
-        let owns_table =
-            |role| matches!(present, Guarded::Table(_)) && self.objects.owns(role, present);
-        let session = need.view.map_or(self.identity.session.oid, |_| actor);
+        let owns_table = |role: Actor<'_>| {
+            matches!(present, Guarded::Table(_)) && self.objects.owns(role, present)
+        };
+        let session = need.view.map_or(self.identity.session.oid, |_| actor.oid);
         let has_lasted = reach.did_view_work(need)
             && (self.objects.is_superuser(actor)
                 || owns_table(actor)
                 || reach.has_lasted((session, actor), need, present));
         match dropped {
-            _ if owns_table(self.role) => Ok(()),
+            _ if owns_table(self.user()) => Ok(()),
             Some(column) if is_time_travel || !has_lasted => refuse(format!(
                 "column \"{column}\" of {on}, which was dropped; name only columns that still exist"
             )),
@@ -325,14 +402,14 @@ impl<'a, W: Waiter> Authority<'a, W> {
         let (objects, actor) = (&self.objects, self.actor(need.view));
         let on = present.unwrap_or(&need.on);
         // A view of MySQL's dialect can read another database, in which this role stands for another owner.
-        if actor == DATABASE_OWNER
+        if actor.oid == DATABASE_OWNER
             && let Some(view) = need.view.and_then(|view| objects.get(view))
             && view.name.database != on.schema().database
         {
             return Err(denied(&need.on, need.any_of));
         }
         match objects.allows(actor, (on, &rights), need.any_of)
-            || objects.allows_widely(actor, &need.on, need.any_of)
+            || objects.allows_by_name(actor, on, need.any_of)
             || need.is_by_column
                 && rights.covers(
                     &objects.inherited_on(actor, (on, &rights)),
@@ -340,6 +417,14 @@ impl<'a, W: Waiter> Authority<'a, W> {
                     &|_, grant| grant.privileges.intersects(need.any_of),
                 ) {
             true => Ok(()),
+            false
+                if need
+                    .view
+                    .and_then(|view| objects.get(view)?.as_view())
+                    .is_some_and(|view| view.is_mysql) =>
+            {
+                Err(denied(&need.on, need.any_of).mysql(1356))
+            }
             false if need.any_of == Privileges::EXECUTE => {
                 Err(denied(&need.on, need.any_of).mysql(1370))
             }
@@ -348,15 +433,16 @@ impl<'a, W: Waiter> Authority<'a, W> {
     }
 
     /// The role that must have a privilege.
-    fn actor(&self, view: Option<u32>) -> u32 {
-        let owner = |view| {
-            // The present objects lack temporary views. Such a view then gives its reader no further rights.
-            let absent = || TemporarySchema::containing(view).map_or(EVERYONE, |_| self.role);
-            self.objects
-                .get(view)
-                .map_or_else(absent, |view| view.rights.owner)
+    fn actor(&self, view: Option<u32>) -> Actor<'a> {
+        let Some(view) = view else {
+            return self.user();
         };
-        view.map_or(self.role, owner)
+        match self.objects.get(view) {
+            Some(view) => self.objects.runs_as(view).into(),
+            // The present objects lack temporary views. Such a view then gives its reader no further rights.
+            None if self.is_superuser || TemporarySchema::containing(view).is_some() => self.user(),
+            None => EVERYONE.into(),
+        }
     }
 
     /// The present state of what a statement sees at its snapshot, if that still exists.

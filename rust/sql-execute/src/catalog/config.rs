@@ -23,6 +23,9 @@ pub struct Config {
     pub settings: Vec<StoredSetting>,
     /// Those of a database replace the built-in defaults, and those of a schema add to that.
     pub default_privileges: Vec<DefaultPrivileges>,
+    /// Of an extension: the rights on its functions, by their OIDs.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub functions: Vec<(u32, Rights)>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -3,13 +3,13 @@
 use std::fmt;
 use std::sync::Arc;
 
-use aurora_datum::Volatility;
+use aurora_datum::{Function, Volatility};
 use aurora_engine::Table;
 use aurora_page::ObjectId;
 
 use super::calls::CallFinder;
 use super::members::Serial;
-use super::names::{FullName, short_name};
+use super::names::{ADMIN, FullName, short_name};
 use super::objects::{Object, Objects};
 use super::rights::Rights;
 use crate::syntax::{Privileges, Securable};
@@ -110,6 +110,14 @@ impl Need {
         }
     }
 
+    /// The view that it is for, if that reads its relations as its owner or its definer.
+    pub(super) fn view_with_own_rights(&self) -> Option<&Object> {
+        match &self.on {
+            Guarded::Object(object) if !object.as_view()?.is_invoker() => Some(object),
+            _ => None,
+        }
+    }
+
     pub fn on_columns(self, columns: Vec<usize>) -> Need {
         Need {
             columns,
@@ -127,10 +135,20 @@ impl Need {
     }
 }
 
+/// A call of an extension's function.
+#[derive(Clone, Debug)]
+pub struct ExtensionCall {
+    pub database: String,
+    pub function: &'static Function,
+    /// The number of its arguments.
+    pub count: usize,
+}
+
 /// All that a plan needs. Sessions share plans, so each execution checks it.
 #[derive(Clone, Default, Debug)]
 pub struct Needs {
     pub privileges: Vec<Need>,
+    pub extension_calls: Vec<ExtensionCall>,
     /// Whether it calls `pg_notify`, which needs a place for its notifications.
     pub outbox: bool,
     /// The name of a materialized view that it reads, and that must be refreshed first.
@@ -149,4 +167,16 @@ pub struct Needs {
     pub call_finder: Option<CallFinder>,
     /// The roles in the state for which the plan is valid.
     pub objects: Option<Arc<Objects>>,
+}
+
+impl Needs {
+    /// Whether a view reads as another role than the built-in superuser, so that the plan can be refused to anyone.
+    #[inline]
+    pub fn borrows_rights(&self) -> bool {
+        let mut views = self
+            .privileges
+            .iter()
+            .filter_map(Need::view_with_own_rights);
+        views.any(|view| view.rights.owner != ADMIN || view.rights.definer.is_some())
+    }
 }

@@ -16,6 +16,42 @@ use crate::syntax::{ObjectKind, Privileges};
 /// OIDs of roles.
 pub type Roles = SmallVec<[u32; 8]>;
 
+/// A role whose privileges are asked for, with the roles that it has activated. A plain OID has its default roles.
+#[derive(Clone, Copy)]
+pub struct Actor<'a> {
+    pub oid: u32,
+    active_roles: Option<&'a [u32]>,
+}
+
+impl From<u32> for Actor<'_> {
+    fn from(oid: u32) -> Self {
+        Actor {
+            oid,
+            active_roles: None,
+        }
+    }
+}
+
+impl<'a> From<&'a User> for Actor<'a> {
+    fn from(user: &'a User) -> Self {
+        Actor {
+            oid: user.oid,
+            active_roles: user.active_roles.as_deref(),
+        }
+    }
+}
+
+impl Actor<'_> {
+    /// Whether privileges pass along a membership of `member`, whose OID is given. An active role brings all of its own.
+    pub(super) fn inherits(self, oid: u32, member: &Role, of: &Membership) -> bool {
+        match self.active_roles {
+            _ if oid != self.oid => member.inherits,
+            Some(active) => active.contains(&of.role),
+            None => member.inherits && !of.is_dormant,
+        }
+    }
+}
+
 impl Objects {
     pub fn role(&self, oid: u32) -> Option<&Role> {
         self.get(oid)?.as_role()
@@ -40,8 +76,18 @@ impl Objects {
             .as_role()
     }
 
-    pub fn is_superuser(&self, role: u32) -> bool {
-        role == ADMIN || self.role(role).is_some_and(|role| role.is_superuser)
+    /// In a session of MySQL an attribute is a privilege, so an active role passes it on.
+    pub fn has_attribute(&self, actor: Actor<'_>, has: impl Fn(&Role) -> bool) -> bool {
+        let has = |oid: u32| self.role(oid).is_some_and(&has);
+        match actor.active_roles {
+            Some([_, ..]) => self.inherited(actor).into_iter().any(has),
+            _ => has(actor.oid),
+        }
+    }
+
+    pub fn is_superuser<'a>(&self, role: impl Into<Actor<'a>>) -> bool {
+        let role = role.into();
+        role.oid == ADMIN || self.has_attribute(role, |role| role.is_superuser)
     }
 
     /// A role, and those that a chain of accepted memberships leads to. `follows` also gets the member and its OID.
@@ -70,8 +116,20 @@ impl Objects {
     }
 
     /// A role, and those whose privileges it has without SET ROLE.
-    pub fn inherited(&self, role: u32) -> Roles {
-        self.reach(role, |_, member, _| member.inherits)
+    pub fn inherited<'a>(&self, role: impl Into<Actor<'a>>) -> Roles {
+        let role = role.into();
+        self.reach(role.oid, |oid, member, of| role.inherits(oid, member, of))
+    }
+
+    /// Those among them that it is a direct member of.
+    pub fn active_roles<'a>(&'a self, actor: Actor<'a>) -> impl Iterator<Item = u32> {
+        self.role(actor.oid).into_iter().flat_map(move |role| {
+            let active = role
+                .member_of
+                .iter()
+                .filter(move |of| actor.inherits(actor.oid, role, of));
+            active.map(|of| of.role)
+        })
     }
 
     pub fn database_owner(&self, database: &str) -> Option<u32> {
@@ -79,7 +137,7 @@ impl Objects {
     }
 
     /// [`Objects::inherited`], and `pg_database_owner` if the role has its privileges within this database.
-    pub fn inherited_in(&self, role: u32, database: &str) -> Roles {
+    pub fn inherited_in<'a>(&self, role: impl Into<Actor<'a>>, database: &str) -> Roles {
         let mut roles = self.inherited(role);
         if let Some(owner) = self.database_owner(database)
             && roles.contains(&owner)
@@ -91,7 +149,11 @@ impl Objects {
     }
 
     /// The roles whose rights on an object count for a role. Few objects need a lookup of their database.
-    pub fn inherited_on(&self, role: u32, (on, rights): (&Guarded, &Rights)) -> Roles {
+    pub fn inherited_on<'a>(
+        &self,
+        role: impl Into<Actor<'a>>,
+        (on, rights): (&Guarded, &Rights),
+    ) -> Roles {
         match rights.mentions(DATABASE_OWNER) {
             true => self.inherited_in(role, &on.schema().database),
             false => self.inherited(role),
@@ -108,25 +170,36 @@ impl Objects {
     }
 
     /// [`Objects::has_privileges_of`] for a role that may be `pg_database_owner`.
-    pub fn has_privileges_in(&self, member: u32, role: u32, database: &str) -> bool {
+    pub fn has_privileges_in<'a>(
+        &self,
+        member: impl Into<Actor<'a>>,
+        role: u32,
+        database: &str,
+    ) -> bool {
+        let member = member.into();
         self.is_superuser(member) || self.inherited_in(member, database).contains(&role)
     }
 
     /// Whether a role has the privileges of an object's owner.
-    pub fn owns(&self, role: u32, on: &Guarded) -> bool {
-        let rights = on.rights();
+    pub fn owns<'a>(&self, role: impl Into<Actor<'a>>, on: &Guarded) -> bool {
+        let (role, rights) = (role.into(), on.rights());
         self.is_superuser(role)
             || self
                 .inherited_on(role, (on, &rights))
                 .contains(&rights.owner)
     }
 
-    pub fn has_privileges_of(&self, member: u32, role: u32) -> bool {
+    pub fn has_privileges_of<'a>(&self, member: impl Into<Actor<'a>>, role: u32) -> bool {
+        let member = member.into();
         self.is_superuser(member) || self.inherited(member).contains(&role)
     }
 
-    pub fn has_admin_option(&self, member: u32, role: u32) -> bool {
-        let own = self.memberships(member);
+    pub fn has_admin_option<'a>(&self, member: impl Into<Actor<'a>>, role: u32) -> bool {
+        let member = member.into();
+        let own = match member.active_roles {
+            Some(_) => self.inherited(member),
+            None => self.memberships(member.oid),
+        };
         let mut all = own
             .iter()
             .filter_map(|oid| self.role(*oid))
@@ -135,7 +208,13 @@ impl Objects {
     }
 
     /// Whether a role has at least one of these privileges.
-    pub fn allows(&self, role: u32, (on, rights): (&Guarded, &Rights), any_of: Privileges) -> bool {
+    pub fn allows<'a>(
+        &self,
+        role: impl Into<Actor<'a>>,
+        (on, rights): (&Guarded, &Rights),
+        any_of: Privileges,
+    ) -> bool {
+        let role = role.into();
         self.is_superuser(role)
             || rights
                 .held(on.kind(), &self.inherited_on(role, (on, rights)))

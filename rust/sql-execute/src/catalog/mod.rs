@@ -5,6 +5,7 @@ mod calls;
 mod collation;
 mod column;
 mod config;
+mod extension_rights;
 mod extensions;
 mod guarded;
 mod identity;
@@ -48,7 +49,8 @@ pub use calls::{CallFinder, Caller, Calls};
 pub use collation::{Locale, TextCollation, collator};
 pub use column::{ColumnDefault, SqlColumn, key_value, visible_column};
 pub use config::{Config, DefaultPrivileges, StoredSetting};
-pub use guarded::{Guarded, Need, Needs};
+pub use extension_rights::{OTHER_FUNCTIONS, extension_function_oid};
+pub use guarded::{ExtensionCall, Guarded, Need, Needs};
 pub use identity::Identity;
 pub use members::{
     NAMESAKE_SUFFIX, Serial, TextPart, collated_column, column_subject, column_with_id,
@@ -56,6 +58,7 @@ pub use members::{
     is_unique_constraint, key_name, member_relations, note, part_collation, position_of_id,
     primary_index, primary_key, signature_oid, visible_indexes,
 };
+pub use membership::Actor;
 pub use multimap::{Multimap, hash_of};
 pub use names::{
     ADMIN, AccessPaths, DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, MAINTENANCE_DATABASE,

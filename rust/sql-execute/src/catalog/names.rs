@@ -30,6 +30,8 @@ pub const ADMIN: u32 = 10;
 pub struct User {
     pub oid: u32,
     pub name: Cow<'static, str>,
+    /// Of a session of MySQL: those of its roles that are active. Anything else has its default roles.
+    pub active_roles: Option<Arc<[u32]>>,
 }
 
 impl Default for User {
@@ -37,6 +39,7 @@ impl Default for User {
         User {
             oid: ADMIN,
             name: Cow::Borrowed(USER),
+            active_roles: None,
         }
     }
 }

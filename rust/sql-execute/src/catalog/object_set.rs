@@ -38,6 +38,8 @@ enum Key<'k> {
     OwnedBy(u64),
     /// A database, and the [`last_word`] of a name that the body of a routine may call.
     Calls(&'k str, String),
+    /// The database of one of MySQL's grants.
+    Grants(Option<&'k str>),
 }
 
 /// The last letters, digits and underscores of a text, in lower case. That is the same however a name is quoted or qualified.
@@ -67,6 +69,13 @@ fn keys_of(object: &Object) -> impl Iterator<Item = u64> {
         // The name in a call is followed by a parenthesis, or by a comment.
         let pieces = routine.source.split(['(', '/', '-']);
         keys.extend(pieces.map(|piece| Key::Calls(&name.database, last_word(piece))));
+    }
+    if let Some(role) = object.as_role() {
+        let databases = role
+            .mysql_grants
+            .iter()
+            .map(|of| of.scope.database.as_deref());
+        keys.extend(BTreeSet::from_iter(databases).into_iter().map(Key::Grants));
     }
     keys.extend(object.references().into_iter().map(Key::RefersTo));
     keys.into_iter().map(hash_of)
@@ -123,6 +132,14 @@ impl Objects {
     pub fn of_kind(&self, kind: ObjectKind) -> impl Iterator<Item = &Arc<Object>> {
         self.listed(Key::Kind(discriminant(&kind)))
             .filter(move |of| of.kind() == kind)
+    }
+
+    /// The roles that have one of MySQL's grants within a database, or without a name on the cluster.
+    pub fn with_grants_on(
+        &self,
+        database: Option<&str>,
+    ) -> impl Iterator<Item = &Arc<Object>> + use<'_> {
+        self.listed(Key::Grants(database))
     }
 
     /// The operators and casts that users have defined.

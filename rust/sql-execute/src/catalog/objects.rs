@@ -261,6 +261,7 @@ impl Object {
         User {
             oid: self.oid,
             name: self.name.name.clone().into(),
+            active_roles: None,
         }
     }
 
@@ -465,7 +466,7 @@ impl Objects {
         path.user.oid == ADMIN
             || self.named(&path.name(schema, "")).is_none_or(|schema| {
                 self.allows(
-                    path.user.oid,
+                    &path.user,
                     (&Guarded::Object(schema.clone()), &schema.rights),
                     Privileges::USAGE,
                 )

@@ -52,6 +52,7 @@ pub(super) fn roles() -> impl Iterator<Item = (u32, &'static str, Role)> {
             grantor: ADMIN,
             is_admin: false,
             since_us: None,
+            is_dormant: false,
         };
         let role = Role {
             inherits: true,

@@ -15,8 +15,8 @@ use aurora_engine::Table;
 
 use super::guarded::{Guarded, Need};
 use super::members::column_with_id;
-use super::membership::Roles;
-use super::names::PUBLIC;
+use super::membership::{Actor, Roles};
+use super::mysql::Scope;
 use super::objects::Objects;
 use super::predefined::READ_ALL_DATA;
 use super::rights::{EVERYONE, Grant};
@@ -35,7 +35,7 @@ impl Reach<'_> {
     /// `session` is the role that has become `reader` by SET ROLE, or else `reader` itself.
     pub fn has_lasted(
         &self,
-        (session, reader): (u32, u32),
+        (session, reader): (u32, Actor<'_>),
         need: &Need,
         present: &Guarded,
     ) -> bool {
@@ -66,25 +66,25 @@ impl Reach<'_> {
             || roles.contains(&READ_ALL_DATA)
             || [&need.on, present]
                 .iter()
-                .all(|on| self.has_lasted_widely(&roles, on))
+                .all(|on| self.has_lasted_by_name(&roles, on))
     }
 
     /// Whether the view that reads `need.on` had an owner who could read it. Otherwise a new owner's older grant would
     /// open the past to the view's readers.
     pub fn did_view_work(&self, need: &Need) -> bool {
-        let owner = |objects: &Objects| Some(objects.get(need.view?)?.rights.owner);
+        let owner = |objects: &Objects| Some(objects.runs_as(objects.get(need.view?)?));
         let earlier = owner(self.then).filter(|earlier| Some(*earlier) != owner(self.now));
         earlier.is_none_or(|earlier| {
             let on = (&need.on, &need.rights);
             self.then.allows(earlier, on, Privileges::SELECT)
                 || self
                     .then
-                    .allows_widely(earlier, &need.on, Privileges::SELECT)
+                    .allows_by_name(earlier, &need.on, Privileges::SELECT)
         })
     }
 
     /// The roles whose privileges `reader` has had all the time.
-    fn lasting_roles(&self, session: u32, reader: u32) -> Roles {
+    fn lasting_roles(&self, session: u32, reader: Actor<'_>) -> Roles {
         let lasts = |member: u32, _: &Role, of: &Membership| {
             let mut earlier = self
                 .then
@@ -94,32 +94,30 @@ impl Reach<'_> {
             of.since_us.is_none()
                 || earlier.any(|old| (old.role, old.since_us) == (of.role, of.since_us))
         };
-        if !self.now.is_superuser(session) && !self.now.reach(session, lasts).contains(&reader) {
+        if !self.now.is_superuser(session) && !self.now.reach(session, lasts).contains(&reader.oid)
+        {
             return Roles::new();
         }
-        self.now.reach(reader, |oid, member, of| {
-            member.inherits && lasts(oid, member, of)
+        self.now.reach(reader.oid, |oid, member, of| {
+            reader.inherits(oid, member, of) && lasts(oid, member, of)
         })
     }
 
-    /// The same as [`Reach::has_lasted`] for MySQL's grants on a database or on the cluster.
-    fn has_lasted_widely(&self, roles: &[u32], on: &Guarded) -> bool {
-        let schema = on.schema();
+    /// The same as [`Reach::has_lasted`] for MySQL's grants.
+    fn has_lasted_by_name(&self, roles: &[u32], on: &Guarded) -> bool {
+        let Some(scope) = Scope::around(on) else {
+            return false;
+        };
         let times = |objects: &Objects, role: u32| -> Vec<_> {
-            let grants = objects
-                .role(role)
-                .into_iter()
-                .flat_map(|role| &role.wide_grants);
-            let reading =
-                grants.filter(|grant| grant.allows_reads() && grant.covers(&schema.database));
+            let role = objects.role(role).into_iter();
+            let grants = role.flat_map(|role| role.mysql_grants.covering(&scope));
+            let reading = grants.filter(|grant| grant.has("SELECT"));
             reading.map(|grant| grant.since_us).collect()
         };
-        schema.schema == PUBLIC
-            && roles.iter().any(|role| {
-                let earlier = times(self.then, *role);
-                (times(self.now, *role).iter())
-                    .any(|since| since.is_none() || earlier.contains(since))
-            })
+        roles.iter().any(|role| {
+            let earlier = times(self.then, *role);
+            (times(self.now, *role).iter()).any(|since| since.is_none() || earlier.contains(since))
+        })
     }
 }
 

@@ -108,6 +108,7 @@ impl Object {
     pub fn references(&self) -> BTreeSet<u32> {
         let mut all = References::default();
         all.add_rights(&self.rights);
+        (self.config.functions.iter()).for_each(|of| all.add_rights(&of.1));
         self.config
             .default_privileges
             .iter()

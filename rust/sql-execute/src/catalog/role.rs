@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::mysql::WideGrant;
+use super::mysql::MySqlGrants;
 use super::rights::Since;
 use crate::password::{MySqlVerifier, Verifier};
 use crate::syntax::RoleOptions;
@@ -23,8 +23,12 @@ pub struct Role {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mysql_password: Option<MySqlVerifier>,
     pub member_of: Vec<Membership>,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub wide_grants: Vec<WideGrant>,
+    #[serde(
+        default,
+        rename = "wide_grants",
+        skip_serializing_if = "MySqlGrants::is_empty"
+    )]
+    pub mysql_grants: MySqlGrants,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -35,6 +39,9 @@ pub struct Membership {
     pub is_admin: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since_us: Since,
+    /// Whether it counts only after SET ROLE. MySQL's dialect grants a role so, until it becomes a default role.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_dormant: bool,
 }
 
 impl Role {
@@ -48,6 +55,15 @@ impl Role {
             can_log_in: true,
             ..Role::default()
         }
+    }
+
+    /// The roles that are active when it logs in.
+    pub fn default_roles(&self) -> impl Iterator<Item = u32> {
+        let active = self
+            .member_of
+            .iter()
+            .filter(|of| self.inherits && !of.is_dormant);
+        active.map(|of| of.role)
     }
 
     /// A new role, or `old` with other attributes.
@@ -69,7 +85,7 @@ impl Role {
             },
             bypasses_policies: options.bypasses_policies.unwrap_or(old.bypasses_policies),
             member_of: old.member_of,
-            wide_grants: old.wide_grants,
+            mysql_grants: old.mysql_grants,
         }
     }
 }

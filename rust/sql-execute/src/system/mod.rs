@@ -5,6 +5,7 @@
 //! | `oids`, `handlers` | the OIDs of built-in objects, and the functions that the catalog names for types |
 //! | `directory` | all objects of a database with their OIDs |
 //! | `definitions`, `view_text` | objects as SQL text |
+//! | `dumps` | what a dump cannot carry |
 //! | `rows` | how a relation is declared |
 //! | `lookup`, `kept` | the rows with a key, and all rows between statements |
 //! | `extensions` | extensions, and their names in stored text |
@@ -24,6 +25,7 @@ mod conversions;
 mod definitions;
 mod dependencies;
 mod directory;
+mod dumps;
 mod empty;
 mod extensions;
 mod handlers;
@@ -61,6 +63,7 @@ pub use definitions::{constraint_definition, index_body, index_definition};
 pub use directory::{
     Attribute, Counter, Directory, Family, IndexEntry, Inventory, Relation, RelationKind,
 };
+pub use dumps::{check_object_for_dump, check_table_for_dump};
 pub use information_schema::{digits, interval_type, lengths};
 pub use kept::Kept;
 pub use lookup::{KeyKind, Sought, key_kind, relation_number, rows_per_table};

@@ -133,7 +133,7 @@ impl Directory {
     pub fn rights(&self, relation: &Relation) -> (Securable, Rights) {
         let own = Rights::owned_by(self.owner(relation.oid));
         match (self.guarded(relation.oid), &relation.kind) {
-            (Some(stored), _) => (stored.kind(), stored.rights()),
+            (Some(stored), _) => (stored.kind(), self.objects.shown_rights(&stored)),
             (_, RelationKind::BuiltIn) if !super::has_passwords(&relation.name.name) => (
                 Securable::Table,
                 own.shared(Securable::Table, Privileges::SELECT),
@@ -151,7 +151,7 @@ impl Directory {
     /// The grants on any object, as `grantee=letters/grantor`. `None` stands for the defaults.
     pub(super) fn acl(&self, oid: u32) -> Option<Datum> {
         self.acl_of(match self.guarded(oid) {
-            Some(stored) => stored.rights(),
+            Some(stored) => self.objects.shown_rights(&stored),
             None if SYSTEM_SCHEMAS.iter().any(|of| of.0 == oid) => {
                 Rights::default().shared(Securable::Schema, Privileges::USAGE)
             }

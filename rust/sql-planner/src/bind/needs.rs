@@ -1,10 +1,10 @@
 //! Notes the privileges that a statement needs.
 
-use aurora_datum::Volatility;
+use aurora_datum::{Function, Volatility};
 use std::cell::RefCell;
 
 use crate::bind::{Binder, Rows};
-use crate::catalog::{FullName, Guarded, Need, Serial, SqlTable};
+use crate::catalog::{ExtensionCall, FullName, Guarded, Need, Serial, SqlTable};
 use crate::plan::{
     Action, Change, ChangeKind, ConflictAction, Expr, OnConflict, Plan, Slot, SlotSet,
 };
@@ -132,6 +132,22 @@ impl Binder<'_> {
                 true => self.needs.privileges[layer] = need,
                 false => self.needs.privileges.push(need),
             }
+        }
+    }
+
+    /// A function of an extension needs EXECUTE. An operator has no function of its own, and needs nothing.
+    pub(crate) fn need_to_call(&mut self, function: &'static Function, count: usize) {
+        if function.extension.is_some()
+            && function
+                .name
+                .starts_with(|first: char| first.is_ascii_lowercase())
+            && let Some(names) = self.names
+        {
+            self.needs.extension_calls.push(ExtensionCall {
+                database: names.path.database.clone(),
+                function,
+                count,
+            });
         }
     }
 

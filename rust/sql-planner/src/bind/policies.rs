@@ -12,7 +12,7 @@ use crate::bind::function::overloads::marked_text;
 use crate::bind::scope::{Clause, Relation, Scope, shape_in_postgres};
 use crate::bind::{Binder, Namespace};
 use crate::catalog::policies::{ENABLED, Policy, is_set};
-use crate::catalog::{FullName, Object, ObjectBody, SqlTable, Used, View};
+use crate::catalog::{Actor, FullName, Object, ObjectBody, SqlTable, Used, View};
 use crate::error::fail;
 use crate::plan::{
     Action, Change, ChangeKind, CheckedRow, ConflictAction, Expr, ExprKind, Plan, PolicyCheck,
@@ -301,7 +301,9 @@ impl Binder<'_> {
         );
         let role = view
             .and_then(|oid| names.objects.get(oid))
-            .map_or(names.path.user.oid, |view| view.rights.owner);
+            .map_or(Actor::from(&names.path.user), |view| {
+                names.objects.runs_as(view).into()
+            });
         let Some(policies) = names.objects.policies_for(role, rows.table.table())? else {
             return Ok(Vec::new());
         };

@@ -3,10 +3,12 @@
 //! A check comes before a lock, so that a role cannot block what it may not touch. It is repeated after the lock,
 //! because the name or the rights may have changed during the wait.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Annotations, LockMode, LockWaitPolicy, Subject, Table};
+use aurora_scan::expr::Expr as Stored;
 use sqlparser::ast::{self, CopySource, CopyTarget};
 
 use super::Ddl;
@@ -17,6 +19,7 @@ use crate::catalog::{
 };
 use crate::error::fail;
 use crate::execute::Via;
+use crate::stored::with_types;
 use crate::syntax::{ObjectKind, Privileges, Securable};
 
 impl<'a> Ddl<'a> {
@@ -145,16 +148,50 @@ impl<'a> Ddl<'a> {
             .map(Rights::owned_by)
     }
 
-    /// The same as notes for the definition of a new table.
+    /// The same as notes for the definition of a new table. In MySQL's dialect, only a temporary one belongs to its creator.
     pub(super) fn owner_notes(&self, stored: &str) -> Result<Annotations> {
-        let owner = self.new_rights()?.owner;
-        let text = self
-            .first_rights(owner, Securable::Table, &FullName::of_stored(stored))?
-            .note();
-        Ok(text
+        let (owner, name) = (self.new_rights()?.owner, FullName::of_stored(stored));
+        let mut rights = self.first_rights(owner, Securable::Table, &name)?;
+        if self.settings.is_mysql() && !name.is_temporary() {
+            rights = rights.transferred(ADMIN);
+        }
+        Ok(rights
+            .note()
             .map(|text| ((Subject::Table, note::RIGHTS.to_owned()), text))
             .into_iter()
             .collect())
+    }
+
+    /// Makes the functions in an expression of an index run as the table's owner, whoever builds the index or writes a row.
+    ///
+    /// Only their copies can tell them, because the engine computes the expression without a session. A function that
+    /// never asks for the user stays as it is, so that the planner still finds the index.
+    pub(super) fn running_as_owner(&self, table: &str, expr: Stored) -> Result<Stored> {
+        let asks = Cell::new(false);
+        with_types(&expr, &|ty| ty, &|copy| {
+            asks.set(asks.get() || copy.may_ask_for_user());
+            copy.clone()
+        });
+        if !asks.get() {
+            return Ok(expr);
+        }
+        let owner = match self.catalog()?.table(table)? {
+            Some(table) => Rights::of_table(table.table()).owner,
+            None => self.settings.identity.current().oid,
+        };
+        let objects = self.objects()?;
+        let name = objects
+            .get(owner)
+            .filter(|_| owner != ADMIN)
+            .map(|of| &of.name.name);
+        if name.is_some() {
+            self.allow_format_17()?;
+        }
+        Ok(with_types(&expr, &|ty| ty, &|copy| {
+            let mut copy = copy.clone();
+            copy.rights.definer = name.filter(|_| copy.as_routine().is_some()).cloned();
+            copy
+        }))
     }
 
     /// Checks the file of a COPY, and the table that it fills. What it reads is checked as a query.

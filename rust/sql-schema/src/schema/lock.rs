@@ -58,6 +58,9 @@ impl Ddl<'_> {
                     parents.extend(Some(partition).filter(|of| of.is_partitioned));
                 }
             }
+            if matches!(lock_mode, Some(AccessShare)) {
+                crate::system::check_table_for_dump(self.settings, &name, || self.directory())?;
+            }
         }
         Ok(())
     }

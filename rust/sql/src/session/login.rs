@@ -94,7 +94,7 @@ impl SqlDatabase {
         }
         let on = Guarded::Object(found.clone());
         match objects.allows(
-            identity.current().oid,
+            identity.current(),
             (&on, &found.rights),
             Privileges::CONNECT,
         ) {
@@ -106,7 +106,8 @@ impl SqlDatabase {
     pub(super) fn is_superuser(&self, identity: &Identity, host: &dyn Host) -> Result<bool> {
         Ok(identity.is_admin() || {
             let objects = present_objects(&self.db, None, Via(host))?;
-            living_role(&objects, identity.current())?.is_superuser
+            living_role(&objects, identity.current())?;
+            objects.is_superuser(identity.current())
         })
     }
 

@@ -49,11 +49,11 @@ impl Session {
             .map(|of| Guarded::Table(of.table().clone()));
         Ok(objects.role_of(user).is_some()
             && match table {
-                Some(Guarded::Table(table)) if objects.is_limited_by_policies(user.oid, &table) => {
+                Some(Guarded::Table(table)) if objects.is_limited_by_policies(user, &table) => {
                     false
                 }
-                Some(on) => objects.allows(user.oid, (&on, &on.rights()), Privileges::SELECT),
-                None => objects.has_privileges_of(user.oid, READ_ALL_DATA),
+                Some(on) => objects.permits(user, &on, Privileges::SELECT),
+                None => objects.has_privileges_of(user, READ_ALL_DATA),
             })
     }
 }

@@ -15,7 +15,9 @@
 //! | `field` | what a result's column definition tells about a table's column |
 //! | `portable` | adapts a definition to the limits of a real MySQL |
 //! | `logged` | what the binary log needs to know about stored rows |
-//! | `names`, `privileges` | the names of tables, and the privileges on whole databases |
+//! | `undescribed` | the errors for what a dump cannot carry |
+//! | `names` | the names of tables |
+//! | `grants`, `privileges` | the grants that go by name, and what they allow |
 
 mod charset;
 mod collation;
@@ -25,6 +27,7 @@ mod definition;
 mod digits;
 mod extended;
 mod field;
+mod grants;
 mod logged;
 mod names;
 pub mod notes;
@@ -34,6 +37,7 @@ mod privileges;
 mod table;
 mod text;
 mod types;
+mod undescribed;
 mod written_types;
 
 pub use charset::Charset;
@@ -44,13 +48,17 @@ pub use definition::action_words;
 pub use digits::Digits;
 pub use extended::column_to_extend;
 pub use field::DeclaredField;
+pub use grants::{Granted, MySqlGrant, MySqlGrants, Scope};
 pub use logged::{StoredColumn, is_like_myisam, namespace_in, object_in};
 pub use names::no_table;
 pub use portable::{is_portable, portable_name};
-pub use privileges::{GRANT_OPTION, PRIVILEGES, PrivilegeLevel, WideGrant};
+pub use privileges::{
+    GRANT_OPTION, PRIVILEGES, PrivilegeLevel, equivalent, is_made_by_mysql, no_definer,
+};
 pub use table::{
     KeyKind, KeySource, MySqlCheck, MySqlForeignKey, MySqlKey, MySqlKeyPart, MySqlTable, PRIMARY,
     member_name,
 };
 pub use text::{RowText, mysql_name, mysql_string};
 pub use types::{IntSize, KEY_BYTES_MAX, LobSize, MySqlType};
+pub use undescribed::{ACCOUNTS, not_in_mysql, undescribed};

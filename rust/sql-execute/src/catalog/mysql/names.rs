@@ -3,6 +3,7 @@
 use aurora_datum::{Error, Result, SqlState};
 
 use super::collation::Collation;
+use super::undescribed::omitted_object;
 use crate::catalog::{Catalog, FullName, INFORMATION_SCHEMA, Objects, PUBLIC, SearchPath};
 use crate::error::syntax_error;
 use crate::syntax::Dialect;
@@ -63,7 +64,9 @@ pub fn no_table(objects: &Objects, name: &FullName) -> Error {
         schema,
         name: table,
     } = name;
-    if schema.is_empty() {
+    if let Some(error) = omitted_object(objects, name) {
+        error
+    } else if schema.is_empty() {
         let message = format!("Unknown table '{table}' in {database}");
         Error::new(SqlState::UNDEFINED_TABLE, message).mysql(1109)
     } else if objects.named(&name.sibling("")).is_none() {

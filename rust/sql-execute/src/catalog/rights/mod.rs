@@ -8,7 +8,7 @@ use aurora_engine::{Subject, Table};
 use serde::{Deserialize, Serialize};
 
 use super::members::{Serial, column_subject, column_with_id, note};
-use super::names::ADMIN;
+use super::names::{ADMIN, USER};
 use super::predefined;
 use crate::error::fail;
 use crate::syntax::{Privileges, Securable};
@@ -24,6 +24,13 @@ pub struct Rights {
     /// The grants on single columns, by the id of a table's column or the position of a view's.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub columns: Vec<(u16, Vec<Grant>)>,
+    /// The name of the role that a view or a routine runs as, in place of its owner. That role need not exist, and has no
+    /// rights on the object for being its definer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub definer: Option<String>,
+    /// Unset by the releases in which MySQL's statements made owners, and granted to the object instead of its name.
+    #[serde(default)]
+    pub is_exact: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -53,6 +60,8 @@ impl Rights {
             owner,
             grants: None,
             columns: Vec::new(),
+            definer: None,
+            is_exact: true,
         }
     }
 
@@ -60,6 +69,14 @@ impl Rights {
         Rights {
             grants,
             ..Rights::owned_by(owner)
+        }
+    }
+
+    /// Those of a view or a stored program that MySQL's dialect defines.
+    pub fn defined_by(definer: &str) -> Rights {
+        Rights {
+            definer: (definer != USER).then(|| definer.to_owned()),
+            ..Rights::default()
         }
     }
 
@@ -223,7 +240,7 @@ impl Rights {
         }
     }
 
-    /// The new owner takes the place of the old one in every grant.
+    /// The new owner takes the place of the old one in every grant, and that of a definer.
     pub fn transferred(&self, owner: u32) -> Rights {
         let moved = |role| if role == self.owner { owner } else { role };
         let transfer = |old: &Vec<Grant>| {
@@ -242,13 +259,13 @@ impl Rights {
             grants
         };
         Rights {
-            owner,
             grants: self.grants.as_ref().map(transfer),
             columns: self
                 .columns
                 .iter()
                 .map(|(id, old)| (*id, transfer(old)))
                 .collect(),
+            ..Rights::owned_by(owner)
         }
     }
 }

@@ -5,7 +5,7 @@ use aurora_engine::{Subject, Table};
 use serde::{Deserialize, Serialize};
 
 use super::{EVERYONE, Rights};
-use crate::catalog::{FullName, Objects, View, hashed_oid};
+use crate::catalog::{Actor, FullName, Objects, View, hashed_oid};
 use crate::syntax::Privileges;
 
 /// The labels of the annotations for ENABLE and FORCE ROW LEVEL SECURITY.
@@ -89,7 +89,8 @@ impl Policy {
 
 impl Objects {
     /// Whether row security limits what a role does with a table.
-    pub fn is_limited_by_policies(&self, role: u32, table: &Table) -> bool {
+    pub fn is_limited_by_policies<'a>(&self, role: impl Into<Actor<'a>>, table: &Table) -> bool {
+        let role = role.into();
         let is_owner = || {
             self.has_privileges_in(
                 role,
@@ -99,12 +100,17 @@ impl Objects {
         };
         !self.is_superuser(role)
             && is_set(table, ENABLED)
-            && !self.role(role).is_some_and(|of| of.bypasses_policies)
+            && !self.role(role.oid).is_some_and(|of| of.bypasses_policies)
             && (is_set(table, FORCED) || !is_owner())
     }
 
     /// The policies that apply to a role. `None` if it is exempt, whereas an empty list admits no row.
-    pub fn policies_for(&self, role: u32, table: &Table) -> Result<Option<Vec<Policy>>> {
+    pub fn policies_for<'a>(
+        &self,
+        role: impl Into<Actor<'a>>,
+        table: &Table,
+    ) -> Result<Option<Vec<Policy>>> {
+        let role = role.into();
         if !self.is_limited_by_policies(role, table) {
             return Ok(None);
         }

@@ -18,7 +18,20 @@ impl Object {
     /// The object as a stored call holds it. All copies are in one database, so that they stay equal when theirs is renamed.
     pub fn stored_copy(&self) -> Object {
         let name = FullName::new(DEFAULT_DATABASE, &self.name.schema, &self.name.name);
-        Object::new(self.oid, name, self.body.clone())
+        let mut copy = Object::new(self.oid, name, self.body.clone());
+        copy.rights.definer = self.rights.definer.clone();
+        copy
+    }
+
+    /// Whether this is a routine whose body may ask who the current user is.
+    pub fn may_ask_for_user(&self) -> bool {
+        let is_separator = |letter: char| !letter.is_alphanumeric() && letter != '_';
+        let asks = |word: &str| {
+            let names = ["current_user", "current_role", "user"];
+            names.iter().any(|name| word.eq_ignore_ascii_case(name))
+        };
+        self.as_routine()
+            .is_some_and(|of| of.source.split(is_separator).any(asks))
     }
 
     /// Whether this is a routine whose body may have the name of another object in a literal.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Routine, RoutineKind};
 use crate::catalog::mysql::notes::Declared;
-use crate::catalog::{FullName, Object, Objects, SqlColumn};
+use crate::catalog::{FullName, Object, Objects, Rights, SqlColumn};
 use crate::syntax::mysql::ddl::programs::ProgramKind;
 use crate::syntax::tables::{TriggerEvent, TriggerTiming};
 
@@ -15,7 +15,7 @@ use crate::syntax::tables::{TriggerEvent, TriggerTiming};
 pub struct StoredProgram {
     /// As it was written. The object of a routine has it in lower case.
     pub name: String,
-    /// The name that its definer had at its creation. The binary log cannot look a role up.
+    /// The name of its definer. In an earlier release's program, the name that it had at the creation.
     #[serde(default)]
     pub definer: String,
     pub parameter_text: String,
@@ -38,9 +38,20 @@ pub struct StoredProgram {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct TriggerBody {
     pub routine: Routine,
-    pub definer: u32,
+    /// Earlier releases stored the OID of its definer. Without one, the definer goes by its name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub definer: Option<u32>,
     /// A table's triggers fire in this order, after those that call a function.
     pub position: u32,
+}
+
+impl TriggerBody {
+    /// They say which role it runs as.
+    pub fn rights(&self) -> Rights {
+        let named = self.routine.mysql.as_ref().map_or("", |of| &of.definer);
+        self.definer
+            .map_or_else(|| Rights::defined_by(named), Rights::owned_by)
+    }
 }
 
 impl StoredProgram {

@@ -93,7 +93,10 @@ impl Evaluator {
     /// Checks the privileges of the statement from which an expression was taken.
     #[inline]
     pub fn check_privileges(&self, statement: &Arc<Statement>, host: &dyn Host) -> Result<()> {
-        if statement.needs.privileges.is_empty() || self.0.settings.identity.is_admin() {
+        let needs = &statement.needs;
+        if needs.privileges.is_empty() && needs.extension_calls.is_empty()
+            || self.0.settings.identity.is_admin() && !needs.borrows_rights()
+        {
             return Ok(());
         }
         let run = Run::new(self.inputs_for(statement.clone(), Vec::new()));

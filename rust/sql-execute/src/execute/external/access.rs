@@ -122,7 +122,19 @@ fn holds(env: &mut Env<'_, '_>, a: &[Datum], object: u32, privilege: &str) -> Re
 
 fn on_named(env: &mut Env<'_, '_>, a: &[Datum], ty: Type, privilege: &str) -> Result<Datum> {
     let object = oid(&convert(env, &a[a.len() - 2], ty)?);
-    if let Some(kind) = env.objects()?.get(object).map(|of| of.securable()) {
+    let (d, built_in) = (
+        env.directory()?,
+        super::procedures::find(&Datum::Int(object.into())),
+    );
+    let of_extension = built_in
+        .and_then(|of| of.rights(&d))
+        .map(|_| Securable::Function);
+    if let Some(kind) = env
+        .objects()?
+        .get(object)
+        .map(|of| of.securable())
+        .or(of_extension)
+    {
         let mut by_oid = a.to_vec();
         by_oid[a.len() - 2] = Datum::Int(object.into());
         return has_privilege(env, kind, &by_oid);

@@ -26,6 +26,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("mysql_session_user() text stable", user),
     ("mysql_system_user() text stable", user),
     ("mysql_current_user() text stable", |env, _| Ok(Datum::text(AccountName::of_role(env.run.settings.identity.current_user()).unquoted()))),
+    ("mysql_current_role() text stable", current_role),
     ("mysql_connection_id() int8 stable", connection_id),
     ("mysql_row_count() int8 volatile", |env, _| remembered(env, "ROW_COUNT()", |state| state.row_count)),
     ("mysql_found_rows() int8 volatile", |env, _| remembered(env, "FOUND_ROWS()", |state| state.found_rows.cast_signed())),
@@ -60,6 +61,19 @@ fn database(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "it is the body of a function")]
+fn current_role(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {
+    let objects = env.objects()?;
+    let active = objects.active_roles(env.run.settings.identity.current().into());
+    let names = active.filter_map(|oid| objects.get(oid));
+    let mut names =
+        Vec::from_iter(names.map(|of| AccountName::of_role(&of.name.name).in_backticks()));
+    names.sort();
+    Ok(match names.is_empty() {
+        true => Datum::text("NONE"),
+        false => Datum::text(names.join(",")),
+    })
+}
+
 fn user(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {
     let settings = &env.run.settings;
     let activity = settings.session.as_ref().and_then(|of| of.activity.get());

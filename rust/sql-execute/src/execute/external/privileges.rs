@@ -66,15 +66,17 @@ impl<'a, 'p: 'a> Env<'a, 'p> {
         if let Some(user) = self.run.statement.needs.policy_user {
             self.check_row_security(user)?;
         }
+        let (identity, needs) = (&self.run.settings.identity, &self.run.statement.needs);
         // Only the function of a check has no transaction, and it can reach no table.
-        match self.run.settings.identity.is_admin()
+        match identity.is_admin() && !needs.borrows_rights()
             || self.run.txn.is_none() && crate::execute::expression::invocation::routine_depth() > 0
         {
             true => Ok(()),
             false => {
                 let is_time_travel = !self.run.settings.read_at.is_empty();
-                self.authority()?
-                    .check_all(&self.run.statement.needs, is_time_travel)
+                let (txn, seen) = (self.run.transaction()?, needs.objects.as_ref());
+                Authority::with_all_roles(identity, txn, self.waiter, seen)?
+                    .check_all(needs, is_time_travel)
             }
         }
     }
@@ -201,7 +203,10 @@ fn rights_on(
 ) -> Result<Option<(Securable, Rights)>> {
     let (directory, is_name) = (env.directory()?, matches!(object, Datum::Text(_)));
     if let Securable::Type | Securable::Function = kind {
-        return Ok(directory.guarded(oid(object)).map(|of| (kind, of.rights())));
+        let stored = directory.guarded(oid(object));
+        let built_in = || super::procedures::find(object)?.rights(&directory);
+        let rights = stored.map(|of| directory.objects.shown_rights(&of));
+        return Ok(rights.or_else(built_in).map(|rights| (kind, rights)));
     }
     if let Securable::Table | Securable::Sequence = kind {
         let oid = if is_name {

@@ -51,6 +51,9 @@ fn described(
     built_in: fn(&Procedure) -> String,
 ) -> Result<Datum> {
     let d = env.directory()?;
+    if let Some(object) = d.objects.get(oid(argument)) {
+        crate::system::check_object_for_dump(&env.run.settings, object)?;
+    }
     Ok(optional(
         d.routine(oid(argument))
             .map_or_else(|| find(argument).map(built_in), defined),

@@ -169,6 +169,9 @@ fn format_type(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
 
 fn view_definition(env: &mut Env<'_, '_>, view: &Datum) -> Result<Datum> {
     let directory = env.directory()?;
+    if let Some(object) = directory.objects.get(oid(view)) {
+        crate::system::check_object_for_dump(&env.run.settings, object)?;
+    }
     Ok(optional(
         directory
             .relation(oid(view))

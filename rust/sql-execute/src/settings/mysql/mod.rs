@@ -40,6 +40,8 @@ pub struct MySqlSettings {
     pub has_legacy_collations: bool,
     /// Whether `SHOW CREATE TABLE` adapts what MySQL would refuse.
     pub shows_portable_tables: bool,
+    /// Whether the session has asked for the position of the binary log, as one does that seeds a replica.
+    pub has_read_log_position: bool,
     /// What a new table without a primary key gets: an invisible one, or else an error.
     pub generates_primary_key: bool,
     pub requires_primary_key: bool,
@@ -76,6 +78,7 @@ impl Default for MySqlSettings {
             keeps_notes: true,
             has_legacy_collations: false,
             shows_portable_tables: true,
+            has_read_log_position: false,
             generates_primary_key: false,
             requires_primary_key: false,
             client_charset: Charset::Utf8mb4,

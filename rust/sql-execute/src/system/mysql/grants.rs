@@ -3,9 +3,10 @@
 use aurora_datum::{Error, Result, SqlState};
 
 use super::listing::Listing;
-use crate::catalog::mysql::{GRANT_OPTION, PrivilegeLevel, mysql_name};
-use crate::catalog::{FullName, Guarded, PUBLIC};
-use crate::syntax::Privileges;
+use crate::catalog::mysql::{
+    GRANT_OPTION, Granted, MySqlGrants, PrivilegeLevel, Scope, equivalent, mysql_name,
+};
+use crate::catalog::{Guarded, Role};
 use crate::syntax::mysql::AccountName;
 use crate::system::rows::{Rows, row};
 
@@ -13,25 +14,56 @@ fn account(name: &str) -> String {
     AccountName::of_role(name).in_backticks()
 }
 
-/// The statement that grants what `holds`, unless that is nothing.
-fn grant(
-    level: PrivilegeLevel,
-    on: &str,
-    to: &str,
-    holds: &dyn Fn(&str) -> bool,
-) -> Option<String> {
-    let list = match Vec::from_iter(level.privileges().filter(|name| holds(name))) {
-        held if held.len() == level.privileges().count() => "ALL PRIVILEGES".to_owned(),
-        held if !held.is_empty() => held.join(", "),
-        _ if level == PrivilegeLevel::Cluster || holds(GRANT_OPTION) => "USAGE".to_owned(),
-        _ => return None,
+/// The statement that grants what `holds`.
+fn statement(scope: &Scope, to: &str, holds: &dyn Fn(&str) -> bool) -> String {
+    let level = PrivilegeLevel::of(scope);
+    let held = Vec::from_iter(level.privileges().filter(|name| holds(name)));
+    let list = match held.len() {
+        0 => "USAGE".to_owned(),
+        all if all == level.privileges().count() && level != PrivilegeLevel::Routine => {
+            "ALL PRIVILEGES".to_owned()
+        }
+        _ => held.join(", "),
+    };
+    let database = scope.database.as_deref().map_or("*".to_owned(), mysql_name);
+    let on = match &scope.object {
+        None => format!("{database}.*"),
+        Some((Granted::Table, name)) => format!("{database}.{}", mysql_name(name)),
+        Some((Granted::Function, name)) => format!("FUNCTION {database}.{}", mysql_name(name)),
+        Some((Granted::Procedure, name)) => format!("PROCEDURE {database}.{}", mysql_name(name)),
     };
     let option = if holds(GRANT_OPTION) {
         " WITH GRANT OPTION"
     } else {
         ""
     };
-    Some(format!("GRANT {list} ON {on} TO {}{option}", account(to)))
+    format!("GRANT {list} ON {on} TO {}{option}", account(to))
+}
+
+/// All that some roles hold together, also through PostgreSQL's grants on single objects.
+fn held_by(listing: &Listing<'_>, roles: &[u32]) -> Result<MySqlGrants> {
+    let (objects, mut all) = (&listing.objects, MySqlGrants::default());
+    for role in roles.iter().filter_map(|oid| objects.role(*oid)) {
+        for grant in role.mysql_grants.iter() {
+            let names = Vec::from_iter(grant.privileges.iter().map(String::as_str));
+            all.grant(&grant.scope, &names, None);
+        }
+    }
+    let tables = listing.catalog.tables()?.into_iter().map(Guarded::Table);
+    for on in tables.chain(objects.all().cloned().map(Guarded::Object)) {
+        let Some(scope) = Scope::around(&on).filter(|of| of.object.is_some()) else {
+            continue;
+        };
+        let (rights, kind) = (on.rights(), on.kind());
+        let is_held = |role: u32| roles.contains(&role) && !objects.is_superuser(role);
+        for grant in rights.all(kind).filter(|grant| is_held(grant.grantee)) {
+            let names = PrivilegeLevel::of(&scope).privileges();
+            let names = names.filter(|name| grant.privileges.intersects(equivalent(kind, name)));
+            let option = (!rights.options(kind, grant.grantee).is_empty()).then_some(GRANT_OPTION);
+            all.grant(&scope, &Vec::from_iter(names.chain(option)), None);
+        }
+    }
+    Ok(all)
 }
 
 pub(super) fn rows(listing: &Listing<'_>) -> Result<Rows> {
@@ -40,12 +72,10 @@ pub(super) fn rows(listing: &Listing<'_>) -> Result<Rows> {
         .name
         .unwrap_or(listing.settings.identity.current_user());
     let found = objects.named_role(name).ok();
-    let is_manager = objects
-        .role(own)
-        .is_some_and(|role| role.is_superuser || role.creates_roles);
+    let is_manager = objects.has_attribute(own, |role| role.is_superuser || role.creates_roles);
     if !is_manager
         && found.is_none_or(|(object, _)| {
-            !objects.can_become(own, object.oid, &listing.settings.path.database)
+            !objects.can_become(own.oid, object.oid, &listing.settings.path.database)
         })
     {
         let message = "Access denied; only a user with CREATE USER can see the grants of another";
@@ -56,85 +86,40 @@ pub(super) fn rows(listing: &Listing<'_>) -> Result<Rows> {
         let message = format!("There is no such grant defined for user '{user}' on host '{host}'");
         return Err(Error::new(SqlState::UNDEFINED_OBJECT, message).mysql(1141));
     };
-    let holds_in = |database: Option<&String>, privilege: &str| {
-        let mut grants = role
-            .wide_grants
-            .iter()
-            .filter(|of| of.database.as_ref() == database);
-        grants.any(|grant| grant.privileges.iter().any(|own| own == privilege))
+    // Without FOR, it includes the privileges of the active roles.
+    let roles = match listing.name {
+        Some(_) => vec![object.oid],
+        None => objects.inherited(own).to_vec(),
     };
-    let mut lines = Vec::from_iter(grant(PrivilegeLevel::Cluster, "*.*", name, &|privilege| {
-        role.is_superuser
-            || privilege == "CREATE USER" && role.creates_roles
-            || holds_in(None, privilege)
-    }));
-    let mut databases = Vec::from_iter(
-        role.wide_grants
-            .iter()
-            .filter_map(|of| of.database.as_ref()),
-    );
-    databases.sort();
-    for database in databases {
-        let on = format!("{}.*", mysql_name(database));
-        lines.extend(grant(PrivilegeLevel::Database, &on, name, &|of| {
-            holds_in(Some(database), of)
-        }));
+    let has = |test: fn(&Role) -> bool| roles.iter().filter_map(|oid| objects.role(*oid)).any(test);
+    let (held, cluster) = (held_by(listing, &roles)?, Scope::default());
+    let mut lines = vec![statement(&cluster, name, &|privilege| {
+        has(|role| role.is_superuser)
+            || privilege == "CREATE USER" && has(|role| role.creates_roles)
+            || held.on(&cluster).is_some_and(|grant| grant.has(privilege))
+    })];
+    let mut narrower = Vec::from_iter(held.iter().filter(|grant| grant.scope != cluster));
+    narrower.sort_by_key(|grant| match grant.scope.object {
+        None => 0,
+        Some((Granted::Table, _)) => 1,
+        Some((Granted::Procedure, _)) => 2,
+        Some((Granted::Function, _)) => 3,
+    });
+    for grant in narrower {
+        lines.push(statement(&grant.scope, name, &|of| grant.has(of)));
     }
-    let tables = listing
-        .catalog
-        .tables()?
-        .into_iter()
-        .map(|of| (FullName::of_stored(&of.name), Guarded::Table(of)));
-    let views = objects.all().filter(|of| of.as_view().is_some());
-    let mut relations = Vec::from_iter(
-        tables.chain(views.map(|of| (of.name.clone(), Guarded::Object(of.clone())))),
-    );
-    relations.sort_by(|a, b| a.0.cmp(&b.0));
-    for (full, on) in relations
-        .iter()
-        .filter(|(full, _)| full.schema == PUBLIC && !role.is_superuser)
-    {
-        let rights = on.rights();
-        let given = rights
-            .all(on.kind())
-            .filter(|grant| grant.grantee == object.oid);
-        let held = given.fold(Privileges::NONE, |held, grant| held | grant.privileges);
-        let place = format!("{}.{}", mysql_name(&full.database), mysql_name(&full.name));
-        lines.extend(grant(
-            PrivilegeLevel::Table,
-            &place,
-            name,
-            &|privilege| match Privileges::named(&privilege.to_ascii_lowercase()) {
-                Some(one) => held.intersects(one),
-                None => !rights.options(on.kind(), object.oid).is_empty(),
-            },
-        ));
-    }
-    for routine in objects.all().filter(|of| {
-        of.rights.owner != object.oid && of.rights.listed().any(|grant| grant.grantee == object.oid)
-    }) {
-        let kind = routine.as_routine().and_then(|of| of.program_kind());
-        let [database, own] =
-            [&routine.name.database, &routine.name.name].map(|part| mysql_name(part));
-        lines.extend(kind.map(|kind| {
-            format!(
-                "GRANT EXECUTE ON {} {database}.{own} TO {}",
-                kind.keyword(),
+    for (is_admin, option) in [(false, ""), (true, " WITH ADMIN OPTION")] {
+        let granted = role.member_of.iter().filter(|of| of.is_admin == is_admin);
+        let granted = granted.filter_map(|of| objects.get(of.role));
+        let mut names = Vec::from_iter(granted.map(|of| account(&of.name.name)));
+        names.sort();
+        if !names.is_empty() {
+            lines.push(format!(
+                "GRANT {} TO {}{option}",
+                names.join(","),
                 account(name)
-            )
-        }));
-    }
-    for membership in &role.member_of {
-        let option = if membership.is_admin {
-            " WITH ADMIN OPTION"
-        } else {
-            ""
-        };
-        let granted = objects
-            .get(membership.role)
-            .map(|of| account(&of.name.name));
-        lines
-            .extend(granted.map(|granted| format!("GRANT {granted} TO {}{option}", account(name))));
+            ));
+        }
     }
     Ok(lines.iter().map(|line| row![line]).collect())
 }

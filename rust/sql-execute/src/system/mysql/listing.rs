@@ -7,11 +7,11 @@ use aurora_engine::Table;
 
 use super::information_schema::RELATIONS;
 use crate::catalog::mysql::{
-    Collation, MySqlColumn, MySqlDefault, MySqlTable, MySqlType, no_table,
+    Collation, MySqlColumn, MySqlDefault, MySqlGrant, MySqlTable, MySqlType, Scope, no_table,
 };
 use crate::catalog::{
-    Catalog, FullName, Guarded, INFORMATION_SCHEMA, MYSQL_DATABASE, Object, ObjectBody, Objects,
-    PUBLIC, View, declared_type,
+    Actor, Catalog, FullName, Guarded, INFORMATION_SCHEMA, MYSQL_DATABASE, Object, ObjectBody,
+    Objects, PUBLIC, Rights, View, declared_type,
 };
 use crate::settings::Settings;
 use crate::syntax::Privileges;
@@ -134,25 +134,29 @@ fn listed_system(name: &str) -> Option<Listed> {
 }
 
 impl Listing<'_> {
-    pub(super) fn role(&self) -> u32 {
-        self.settings.identity.current().oid
+    pub(super) fn role(&self) -> Actor<'_> {
+        self.settings.identity.current().into()
     }
 
     /// Whether the user has one of these privileges on a table or a view.
     pub(super) fn allows(&self, on: &Guarded, any_of: Privileges) -> bool {
-        let role = self.role();
-        self.objects.allows(role, (on, &on.rights()), any_of)
-            || self.objects.allows_widely(role, on, any_of)
+        self.objects.permits(self.role(), on, any_of)
+    }
+
+    /// Whether the user owns an object, or has one of these of MySQL's privileges on it.
+    pub(super) fn manages(&self, on: &Guarded, privileges: &[&str]) -> bool {
+        let counts = |grant: &MySqlGrant| privileges.iter().any(|of| grant.has(of));
+        self.objects.owns(self.role(), on)
+            || Scope::around(on).is_some_and(|of| self.objects.has_grant(self.role(), &of, counts))
     }
 
     fn may_see(&self, on: &Guarded) -> bool {
-        let (role, database) = (self.role(), on.schema().database);
         on.schema().schema == PUBLIC
             && (self.allows(on, on.kind().privileges())
-                || self.objects.owns(role, on)
-                || ["CREATE", "ALTER", "INDEX", "SHOW VIEW"]
-                    .iter()
-                    .any(|of| self.objects.allows_in(role, &database, of)))
+                || self.manages(
+                    on,
+                    &["CREATE", "ALTER", "INDEX", "CREATE VIEW", "SHOW VIEW"],
+                ))
     }
 
     /// In the order of their names.
@@ -172,12 +176,17 @@ impl Listing<'_> {
             let name = &object.name.database;
             matches!(object.body, ObjectBody::Database)
                 && (self.objects.has_privileges_of(role, object.rights.owner)
-                    || self.objects.wide_privileges(role, name).next().is_some()
+                    || self
+                        .objects
+                        .has_grant(role, &Scope::of_database(name), |_| true)
                     || has_part(name))
         });
         let mut names = Vec::from_iter(visible.map(|object| object.name.database.clone()));
         names.push(INFORMATION_SCHEMA.to_owned());
-        if self.objects.allows_in(role, MYSQL_DATABASE, "SELECT") {
+        if self
+            .objects
+            .allows_at(role, &Scope::of_database(MYSQL_DATABASE), "SELECT")
+        {
             names.push(MYSQL_DATABASE.to_owned());
         }
         names.sort();
@@ -290,9 +299,13 @@ impl Listing<'_> {
             .transpose()
     }
 
-    pub(super) fn owner_name(&self, object: &Object) -> &str {
-        self.objects
-            .get(object.rights.owner)
-            .map_or("", |role| &role.name.name)
+    /// The name of the role that a view or a stored program with these rights runs as.
+    pub(super) fn definer_name<'r>(&'r self, rights: &'r Rights) -> &'r str {
+        let owner = || Some(&self.objects.get(rights.owner)?.name.name);
+        rights
+            .definer
+            .as_ref()
+            .or_else(owner)
+            .map_or("", String::as_str)
     }
 }

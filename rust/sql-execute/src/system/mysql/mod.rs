@@ -4,9 +4,11 @@
 //! |---|---|
 //! | `listing` | the databases, tables and views that a user may see |
 //! | `tables`, `constraints`, `grants`, `programs` | the rows about them |
+//! | `dumps` | what a dump cannot carry |
 //! | `information_schema`, `show` | the relations |
 
 mod constraints;
+mod dumps;
 mod grants;
 mod information_schema;
 mod listing;

@@ -1,4 +1,4 @@
-//! The rows about stored procedures, functions and triggers. Those of PostgreSQL's dialect are left out, so a dump has none.
+//! The rows about stored procedures, functions and triggers. Those of PostgreSQL's dialect are left out.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use aurora_page::Value;
 use super::listing::{Listed, Listing, plain_shape};
 use super::tables::{self, CATALOG};
 use crate::catalog::mysql::notes::Declared;
-use crate::catalog::mysql::{Collation, mysql_name, mysql_string, object_in};
+use crate::catalog::mysql::{Collation, Scope, mysql_name, mysql_string, object_in};
 use crate::catalog::routines::{StoredProgram, TriggerBody, no_program};
 use crate::catalog::{FullName, Guarded, Object, ParameterMode, Routine, Trigger};
 use crate::syntax::Privileges;
@@ -132,10 +132,10 @@ fn visible_routines<'a>(listing: &'a Listing<'_>) -> Vec<Shown<'a>> {
     let mut all = Vec::from_iter(objects.all().filter_map(|object| {
         object.as_routine()?;
         let on = Guarded::Object(object.clone());
-        let is_open = objects.owns(role, &on) || objects.allows_in(role, "", "SELECT");
-        let manages = ["CREATE ROUTINE", "ALTER ROUTINE"]
-            .iter()
-            .any(|of| objects.allows_in(role, &object.name.database, of));
+        let is_open = objects.owns(role, &on)
+            || objects.runs_as(object) == role.oid
+            || objects.allows_at(role, &Scope::default(), "SELECT");
+        let manages = listing.manages(&on, &["CREATE ROUTINE", "ALTER ROUTINE"]);
         Shown::of(object, is_open)
             .filter(|_| is_open || manages || listing.allows(&on, Privileges::EXECUTE))
     }));
@@ -160,7 +160,7 @@ pub(super) fn routines(listing: &Listing<'_>, kind: Option<ProgramKind>) -> Rows
                 "SQL", of.is_open.then(|| in_syntax_of(&routine.source, mode_of(stored))), (), "SQL", "SQL", yes(stored.is_deterministic),
                 stored.data_access, (), if routine.is_security_definer { "DEFINER" } else { "INVOKER" },
                 moment(stored.created_us), moment(stored.altered_us), stored.sql_mode,
-                object.comment.as_deref().unwrap_or_default(), AccountName::of_role(listing.owner_name(object)).unquoted(),
+                object.comment.as_deref().unwrap_or_default(), AccountName::of_role(listing.definer_name(&object.rights)).unquoted(),
             ],
             encodings(stored),
         ].concat()
@@ -204,7 +204,7 @@ pub(super) fn create_routine(listing: &Listing<'_>, kind: ProgramKind) -> Result
         .ok_or_else(|| no_program(kind, &name))?;
     let text = of
         .is_open
-        .then(|| of.definition(listing.owner_name(of.object)));
+        .then(|| of.definition(listing.definer_name(&of.object.rights)));
     Ok(vec![
         [
             row![of.stored.name, of.stored.sql_mode, text],
@@ -274,10 +274,7 @@ fn visible_triggers(listing: &Listing<'_>, database: Option<&str>) -> Result<Vec
             continue;
         }
         all.extend(ShownTrigger::all_of(stored, &|body| {
-            listing
-                .objects
-                .get(body.definer)
-                .map(|role| role.name.name.clone())
+            Some(listing.definer_name(&body.rights()).to_owned())
         })?);
     }
     all.sort_by_cached_key(|of| {

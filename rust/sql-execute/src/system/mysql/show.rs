@@ -18,11 +18,21 @@ fn picked(rows: Rows, positions: &[usize]) -> Rows {
 const ROUTINE_STATUS: &str = "Db Name Type Language Definer Modified:timestamp Created:timestamp Security_type Comment \
     character_set_client collation_connection Database-Collation";
 
-fn routine_status(listing: &Listing<'_>, kind: ProgramKind) -> Rows {
-    picked(
+fn routine_status(listing: &Listing<'_>, kind: ProgramKind) -> Result<Rows> {
+    listing.check_routines_for_dump(kind)?;
+    Ok(picked(
         programs::routines(listing, Some(kind)),
         &[2, 3, 4, 17, 27, 24, 23, 22, 26, 28, 29, 30],
-    )
+    ))
+}
+
+fn table_names(listing: &Listing<'_>) -> Result<Rows> {
+    let own = listing
+        .shown_relations()?
+        .into_iter()
+        .map(|of| of.name.name);
+    let omitted = listing.omitted_names(&listing.subject()?.database)?;
+    Ok(own.chain(omitted).map(|name| row![name]).collect())
 }
 
 fn table_status(listing: &Listing<'_>) -> Result<Rows> {
@@ -54,7 +64,7 @@ fn create_database(listing: &Listing<'_>, condition: &str) -> Result<Rows> {
 #[rustfmt::skip]
 pub(super) const RELATIONS: &[Declaration] = &[
     relation("show databases", "Database", |l| Ok(l.databases()?.iter().map(|name| row![name]).collect())),
-    relation("show tables", "Tables_in_", |l| Ok(l.shown_relations()?.iter().map(|of| row![of.name.name]).collect())),
+    relation("show tables", "Tables_in_", table_names),
     relation("show full tables", "Tables_in_ Table_type",
         |l| Ok(l.shown_relations()?.iter().map(|of| row![of.name.name, of.kind()]).collect())),
     relation("show table status",
@@ -70,8 +80,8 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "Db Name Definer Time-zone Type Execute-at:timestamp Interval-value Interval-field Starts:timestamp \
          Ends:timestamp Status Originator:int8 character_set_client collation_connection Database-Collation",
         |l| l.subject().and(none(l))),
-    relation("show procedure status", ROUTINE_STATUS, |l| Ok(routine_status(l, Procedure))),
-    relation("show function status", ROUTINE_STATUS, |l| Ok(routine_status(l, Function))),
+    relation("show procedure status", ROUTINE_STATUS, |l| routine_status(l, Procedure)),
+    relation("show function status", ROUTINE_STATUS, |l| routine_status(l, Function)),
     relation("show create procedure", "Procedure sql_mode Create-Procedure character_set_client collation_connection Database-Collation",
         |l| programs::create_routine(l, Procedure)),
     relation("show create function", "Function sql_mode Create-Function character_set_client collation_connection Database-Collation",

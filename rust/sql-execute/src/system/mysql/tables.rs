@@ -227,13 +227,24 @@ fn security_of(view: &View) -> &'static str {
     }
 }
 
+/// Whether the user may read the query of a view.
+fn may_show(listing: &Listing<'_>, of: &Listed) -> bool {
+    of.source.as_ref().is_some_and(|on| {
+        listing.manages(on, &["SHOW VIEW"]) && listing.allows(on, Privileges::SELECT)
+    })
+}
+
 pub(super) fn view(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
     let row = of.view().map(|(object, view)| {
-        let definer = AccountName::of_role(listing.owner_name(object)).unquoted();
+        let definer = AccountName::of_role(listing.definer_name(&object.rights)).unquoted();
         named(
             of,
             row![
-                view.query,
+                if may_show(listing, of) {
+                    &*view.query
+                } else {
+                    ""
+                },
                 view.check_option
                     .map_or("none", |of| of.name())
                     .to_ascii_uppercase(),
@@ -260,7 +271,12 @@ pub(super) fn create_table(listing: &Listing<'_>) -> Result<Rows> {
         true => of.shape.clone().portable(table, &find),
         false => of.shape.clone(),
     };
+    listing.check_table_for_dump(table, &of.shape, &portable)?;
     let mut text = portable.create_table(&of.name, listing.next_number_of(&of)?);
+    // A replica has the rows in the tables of the partitions, so it must discard those that a dump reads here.
+    if table.is_partitioned && listing.seeds_replica() {
+        text = text.replacen("\n) ENGINE=InnoDB", "\n) ENGINE=BLACKHOLE", 1);
+    }
     let lost = rule_count(&of.shape) - rule_count(&portable);
     if lost > 0 {
         text += &format!(" /* constraints that MySQL cannot enforce, left out: {lost} */");
@@ -291,6 +307,12 @@ pub(super) fn create_view(listing: &Listing<'_>) -> Result<Rows> {
         let message = format!("'{}.{}' is not VIEW", of.name.database, of.name.name);
         return Err(Error::new(SqlState::WRONG_OBJECT_TYPE, message));
     };
+    if !may_show(listing, &of) {
+        let (user, name) = (listing.settings.identity.current_user(), &of.name.name);
+        let message = format!("SHOW VIEW command denied to user '{user}' for table '{name}'");
+        return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+    }
+    listing.check_view_for_dump(object)?;
     let columns = Vec::from_iter(view.columns.iter().map(|column| mysql_name(&column.name)));
     let query = match view.is_mysql {
         true => view.query.clone(),
@@ -306,7 +328,7 @@ pub(super) fn create_view(listing: &Listing<'_>) -> Result<Rows> {
     let (option, security) = (option.unwrap_or_default(), security_of(view));
     let text = format!(
         "CREATE ALGORITHM=UNDEFINED DEFINER={} SQL SECURITY {security} VIEW {} ({}) AS {query}{option}",
-        AccountName::of_role(listing.owner_name(object)).in_backticks(),
+        AccountName::of_role(listing.definer_name(&object.rights)).in_backticks(),
         mysql_name(&of.name.name),
         columns.join(","),
     );

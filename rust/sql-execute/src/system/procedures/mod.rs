@@ -12,7 +12,7 @@ use super::extensions::{PG_EXTENSION, PG_PROC};
 use super::handlers::{Described, HANDLERS, handler, handler_oid};
 use super::oids::{CATALOG_SCHEMA, INTERNAL_LANGUAGE, OWNER};
 use super::rows::{Cell, row};
-use crate::catalog::{Calls, PG_CATALOG, signature_oid};
+use crate::catalog::{Calls, PG_CATALOG, Rights, signature_oid};
 
 /// A function with one number of parameters.
 pub struct Procedure {
@@ -88,6 +88,11 @@ impl Procedure {
             Some(name) => Some(&d.extension(name)?.name.schema),
             None => Some(PG_CATALOG),
         }
+    }
+
+    /// The rights on it, if it belongs to an installed extension.
+    pub fn rights(&self, d: &Directory) -> Option<Rights> {
+        Some(d.extension(self.extension?)?.function_rights(self.oid))
     }
 
     /// Whether its schema is searched.
@@ -221,7 +226,8 @@ impl Procedure {
         row![
             oid, name, schema, OWNER, INTERNAL_LANGUAGE, 1_f32, if self.returns_set() { 1000_f32 } else { 0_f32 },
             repeated, handler(""), if is_aggregate { "a" } else { "f" }, false, false, is_strict, self.returns_set(), volatility, parallel,
-            parameters.len(), 0, result.0, types, all_types, modes, names, (), (), name, (), (), (), (),
+            parameters.len(), 0, result.0, types, all_types, modes, names, (), (), name, (), (), (),
+            self.rights(d).and_then(|rights| d.acl_of(rights)),
         ]
     }
 }

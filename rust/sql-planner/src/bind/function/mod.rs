@@ -220,6 +220,7 @@ impl Binder<'_> {
     ) -> Result<Vec<Expr>> {
         self.note_overload(resolved.function.extension);
         self.note_call(resolved.function, arguments.len());
+        self.need_to_call(resolved.function, arguments.len());
         if matches!(resolved.function.name, "ts_stat" | "_ts_rewrite") {
             self.needs.routines = self
                 .needs

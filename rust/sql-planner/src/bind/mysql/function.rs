@@ -27,7 +27,7 @@ const ON_BYTES: &str = "concat concat_ws substring substr mid left right substri
     reverse replace insert elt make_set export_set";
 
 /// MySQL's functions that are missing here. Any other unknown name would be that of a stored function.
-const MISSING: &str = "benchmark current_role format_bytes is_used_lock json_schema_valid json_storage_size load_file \
+const MISSING: &str = "benchmark format_bytes is_used_lock json_schema_valid json_storage_size load_file \
     name_const point weight_string";
 
 fn is_among(names: &str, name: &str) -> bool {

@@ -141,15 +141,16 @@ impl Ddl<'_> {
         let stored = self
             .translating(table.columns, slots, translate)
             .ok_or_else(unstorable)?;
-        stored.replace_columns(&mut |name| {
-            let position = table
-                .columns
-                .iter()
-                .position(|of| matches!(name, ColumnName::Name(name) if *name == of.name));
-            Ok(Stored::Column(ColumnName::Id(
-                table.ids[position.ok_or_else(unstorable)?],
-            )))
-        })
+        self.running_as_owner(table.name, stored)?
+            .replace_columns(&mut |name| {
+                let position = table
+                    .columns
+                    .iter()
+                    .position(|of| matches!(name, ColumnName::Name(name) if *name == of.name));
+                Ok(Stored::Column(ColumnName::Id(
+                    table.ids[position.ok_or_else(unstorable)?],
+                )))
+            })
     }
 
     /// The condition of a partial index.

@@ -6,10 +6,10 @@ use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::Table;
 
 use super::{error, fault};
-use crate::catalog::{ADMIN, Guarded, Rights};
+use crate::catalog::{ADMIN, Guarded, Membership, Rights};
 use crate::schema::Ddl;
 use crate::syntax::mysql::AccountName;
-use crate::syntax::mysql::ddl::{Account, AccountStatement};
+use crate::syntax::mysql::ddl::{Account, AccountStatement, RoleChoice};
 use crate::syntax::{Granting, RoleName, RoleStatement};
 
 impl Ddl<'_> {
@@ -26,15 +26,6 @@ impl Ddl<'_> {
         }
         self.require_createrole()?;
         self.allow_format_16()
-    }
-
-    /// The role that a `DEFINER` clause names, if it exists. A dump's `'app'@'localhost'` also stands for `'app'@'%'`.
-    pub(super) fn existing_definer(&self, named: &str) -> Result<Option<String>> {
-        let objects = self.objects()?;
-        let mut names = [named, AccountName::of_role(named).user].into_iter();
-        Ok(names
-            .find(|name| objects.named_role(name).is_ok())
-            .map(str::to_owned))
     }
 
     pub(super) fn account_name(&self, account: &Account) -> String {
@@ -67,9 +58,14 @@ impl Ddl<'_> {
                 users.iter().try_for_each(|(account, options)| {
                     let name = self.account_name(account);
                     match expect(&name, false, *is_optional, "CREATE")? {
-                        true => self
-                            .allow_host(&name)
-                            .and_then(|()| self.create_role(&name, options)),
+                        true => {
+                            self.allow_host(&name)?;
+                            self.check_not_definer(&name, "CREATE")?;
+                            for role in options.member_of.iter().flatten() {
+                                self.user(role).map_err(|error| error.mysql(3162))?;
+                            }
+                            self.create_role(&name, options)
+                        }
                         false => Ok(()),
                     }
                 })
@@ -97,6 +93,8 @@ impl Ddl<'_> {
                 expect(&old, true, false, "RENAME")?;
                 expect(&new, false, false, "RENAME")?;
                 self.allow_host(&new)?;
+                self.check_not_definer(&old, "RENAME")?;
+                self.check_not_definer(&new, "RENAME")?;
                 self.run_on_roles(&RoleStatement::Rename(old, new))
             }),
             AccountStatement::Membership(roles, to) => {
@@ -111,7 +109,27 @@ impl Ddl<'_> {
                     is_option: to.with_option,
                     cascade: false,
                 };
-                self.run_on_roles(&RoleStatement::Membership(named(roles)?, how))
+                let (before, roles) = (self.newest_objects()?, named(roles)?);
+                self.run_on_roles(&RoleStatement::Membership(roles, how))?;
+                to.accounts
+                    .iter()
+                    .filter(|_| !to.is_revoke)
+                    .try_for_each(|account| {
+                        let name = self.account_name(account);
+                        let known = &before.named_role(&name)?.1.member_of;
+                        self.mark_dormant(&name, |of| {
+                            of.is_dormant || known.iter().all(|old| old.role != of.role)
+                        })
+                    })
+            }
+            AccountStatement::DefaultRoles(choice, accounts, is_optional) => {
+                accounts.iter().try_for_each(|account| {
+                    let name = self.account_name(account);
+                    match expect(&name, true, *is_optional, "ALTER")? {
+                        true => self.set_default_roles(&name, choice),
+                        false => Ok(()),
+                    }
+                })
             }
             AccountStatement::Privileges(privileges, level, to) => {
                 return self.grant_mysql(privileges, level, to);
@@ -119,12 +137,32 @@ impl Ddl<'_> {
             AccountStatement::RevokeAll(accounts) => accounts.iter().try_for_each(|account| {
                 let name = self.grantee(account, 1269)?;
                 self.revoke_everything(&name, false)?;
-                self.clear_wide_grants(&name)
+                self.clear_mysql_grants(&name)
             }),
         };
         outcome.map_err(|error| match error.state() {
             SqlState::INSUFFICIENT_PRIVILEGE => error.mysql(1227),
             _ => error,
+        })
+    }
+
+    fn set_default_roles(&self, name: &str, choice: &RoleChoice) -> Result<()> {
+        let objects = self.newest_objects()?;
+        let (object, role) = objects.named_role(name)?;
+        if object.oid != self.authority()?.role {
+            self.require_manager(object)?;
+        }
+        let chosen = objects.chosen_roles((name, role), choice)?;
+        self.mark_dormant(name, |of| !chosen.contains(&of.role))
+    }
+
+    /// Decides which memberships of an account need SET ROLE.
+    fn mark_dormant(&self, name: &str, is_dormant: impl Fn(&Membership) -> bool) -> Result<()> {
+        self.change_role(name, |role| {
+            for membership in &mut role.member_of {
+                membership.is_dormant = is_dormant(membership);
+            }
+            Ok(())
         })
     }
 
@@ -145,6 +183,7 @@ impl Ddl<'_> {
 
     fn drop_account(&self, name: String) -> Result<()> {
         self.revoke_everything(&name, true)?;
+        self.check_not_definer(&name, "DROP")?;
         self.run_on_roles(&RoleStatement::Drop {
             names: vec![name],
             is_optional: false,
@@ -188,7 +227,9 @@ impl Ddl<'_> {
                 rights = rights.transferred(ADMIN);
             }
             let owner = rights.owner;
-            for grants in rights.grants.iter_mut().filter(|_| owner != role.oid) {
+            let on_columns = rights.columns.iter_mut().map(|(_, grants)| grants);
+            let lists = rights.grants.iter_mut().chain(on_columns);
+            for grants in lists.filter(|_| owner != role.oid) {
                 grants.retain(|grant| grant.grantee != role.oid);
                 // As in MySQL, what it has passed on stays.
                 grants
@@ -196,6 +237,7 @@ impl Ddl<'_> {
                     .filter(|of| of.grantor == role.oid)
                     .for_each(|of| of.grantor = owner);
             }
+            rights.columns.retain(|(_, grants)| !grants.is_empty());
             self.store_rights(&on, rights)?;
         }
         Ok(())

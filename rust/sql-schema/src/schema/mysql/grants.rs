@@ -1,94 +1,248 @@
 //! GRANT and REVOKE of privileges.
 //!
-//! Those on a table are the grants that all interfaces share. Those on a database or on the cluster are stored with the role.
+//! A grant is stored with its role, and goes by the name of what it is for. But whoever may grant only by PostgreSQL's
+//! rules, as an owner does, makes one of PostgreSQL's grants. That ends with the object, and so cannot reach a later one.
 
 use aurora_datum::Result;
 
 use super::fault;
-use crate::catalog::mysql::{GRANT_OPTION, PRIVILEGES, PrivilegeLevel, WideGrant, no_table};
-use crate::catalog::{ADMIN, Catalog, FullName, Role, Serial, USER};
+use crate::catalog::mysql::{
+    GRANT_OPTION, Granted, PRIVILEGES, PrivilegeLevel, Scope, equivalent, no_table,
+};
+use crate::catalog::routines::no_program;
+use crate::catalog::{ADMIN, Catalog, FullName, Guarded, Role, Serial, USER};
 use crate::schema::Ddl;
+use crate::syntax::mysql::ddl::programs::ProgramKind;
 use crate::syntax::mysql::ddl::{Grantees, Level};
+use crate::syntax::routines::routine_mark;
 use crate::syntax::{GrantTarget, Granting, Privileges, RoleName, Securable, refuse};
 
 /// The privileges that a list names at a level. USAGE stands for none.
-fn listed(names: &[String], level: PrivilegeLevel) -> Result<Vec<&'static str>> {
+fn listed(names: &[String], level: &Level) -> Result<Vec<&'static str>> {
+    let level = match level {
+        Level::Cluster => PrivilegeLevel::Cluster,
+        Level::Database(_) => PrivilegeLevel::Database,
+        Level::Table(_) => PrivilegeLevel::Table,
+        Level::Routine(..) => PrivilegeLevel::Routine,
+    };
     let mut all = Vec::new();
     for name in names {
         match (
             name.as_str(),
-            PRIVILEGES.iter().find(|(known, _)| known == name),
+            level.privileges().find(|known| known == name),
         ) {
             ("ALL" | "ALL PRIVILEGES", _) => all.extend(level.privileges()),
             ("USAGE", _) => {}
             (GRANT_OPTION, _) => all.push(GRANT_OPTION),
-            (_, Some((known, least))) if *least <= level => all.push(*known),
-            (_, Some((_, PrivilegeLevel::Cluster))) if level == PrivilegeLevel::Database => {
+            (_, Some(known)) => all.push(known),
+            _ if PRIVILEGES.iter().all(|(known, _)| known != name) => {
+                refuse(&[(true, &format!("privilege {name}"))])?
+            }
+            _ if level == PrivilegeLevel::Database => {
                 return fault(1221, format!("privilege {name} can be granted only ON *.*"));
             }
-            _ => refuse(&[(true, &format!("privilege {name} at this level"))])?,
+            _ => {
+                return fault(
+                    1144,
+                    format!("privilege {name} cannot be granted at this level"),
+                );
+            }
         }
     }
     Ok(all)
 }
 
+pub(super) fn routine_scope(kind: ProgramKind, name: &FullName) -> Scope {
+    match kind {
+        ProgramKind::Procedure => Scope::of_object(Granted::Procedure, name),
+        _ => Scope::of_object(Granted::Function, name),
+    }
+}
+
 impl Ddl<'_> {
     pub(super) fn grant_mysql(&self, names: &[String], level: &Level, to: &Grantees) -> Result<()> {
-        let number = if to.is_revoke { 1141 } else { 1410 };
-        let grantees = to
-            .accounts
-            .iter()
-            .map(|account| self.grantee(account, number));
-        let grantees: Vec<String> = grantees.collect::<Result<_>>()?;
-        let (database, level) = match level {
+        self.newest_objects()?;
+        let mut privileges = listed(names, level)?;
+        let (scope, targets) = self.granted(level, &privileges, to.is_revoke)?;
+        privileges.extend(to.with_option.then_some(GRANT_OPTION));
+        let absent = match (&scope.object, to.is_revoke) {
+            (_, false) => 1410,
+            (None, true) => 1141,
+            (Some((Granted::Table, _)), true) => 1147,
+            (Some(_), true) => 1403,
+        };
+        let authority = self.authority()?;
+        let mut needed = privileges.iter().chain([&GRANT_OPTION]);
+        let lacking = needed.find(|of| !authority.allows_at(&scope, of));
+        if let (Some(lacking), true) = (lacking, targets.is_empty()) {
+            let number = match (&scope.database, &scope.object) {
+                (None, _) => 1045,
+                (_, None) => 1044,
+                _ => 1142,
+            };
+            return fault(
+                number,
+                format!("Access denied; you need {lacking} at this level"),
+            );
+        }
+        for account in &to.accounts {
+            let (name, objects) = (self.grantee(account, absent)?, self.objects()?);
+            let (grantee, role) = objects.named_role(&name)?;
+            let is_held = |on: &&Guarded| grantee.oid != ADMIN && on.rights().mentions(grantee.oid);
+            let on_objects = Vec::from_iter(
+                (targets.iter()).filter(|on| lacking.is_some() || to.is_revoke && is_held(on)),
+            );
+            for on in &on_objects {
+                self.grant_on_object(&privileges, on, &name, to)?;
+            }
+            let is_absent = scope.database.is_some() && role.mysql_grants.on(&scope).is_none();
+            if to.is_revoke && is_absent && on_objects.is_empty() {
+                return fault(absent, "There is no such grant defined for this user");
+            } else if lacking.is_none() {
+                self.change_role(&name, |role| match to.is_revoke {
+                    true => revoke(role, &scope, &privileges),
+                    false => {
+                        grant(role, &scope, &privileges, self.context.statement_us);
+                        Ok(())
+                    }
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The scope of a statement, and the relation or the routines that have its name.
+    fn granted(
+        &self,
+        level: &Level,
+        privileges: &[&str],
+        is_revoke: bool,
+    ) -> Result<(Scope, Vec<Guarded>)> {
+        let objects = self.objects()?;
+        Ok(match level {
+            Level::Cluster => (Scope::default(), Vec::new()),
+            Level::Database(name) => {
+                let database = self.database_name(name.as_deref())?.database;
+                (Scope::of_database(&database), Vec::new())
+            }
             Level::Table(path) => {
-                let privileges = listed(names, PrivilegeLevel::Table)?;
-                return self.grant_on_table(&privileges, &self.full_name(path)?, (grantees, to));
+                let name = self.full_name(path)?;
+                let table = self
+                    .catalog()?
+                    .table(&name.stored())?
+                    .map(|of| of.guarded());
+                let view = objects.named(&name).filter(|of| of.as_view().is_some());
+                let found = table.or_else(|| view.cloned().map(Guarded::Object));
+                if found.is_none() && !is_revoke && !privileges.contains(&"CREATE") {
+                    return Err(no_table(&objects, &name));
+                }
+                (
+                    Scope::of_object(Granted::Table, &name),
+                    Vec::from_iter(found),
+                )
             }
             Level::Routine(kind, path) => {
-                return self.grant_on_routine(names, *kind, path, (grantees, to));
+                let name = self.full_name(path)?;
+                let found = objects.stored_routines(*kind, &name);
+                if found.is_empty() && !is_revoke {
+                    return Err(no_program(*kind, &name));
+                }
+                let found = found.into_iter().map(Guarded::Object).collect();
+                (routine_scope(*kind, &name), found)
             }
-            Level::Database(name) => (
-                Some(self.database_name(name.as_deref())?.database),
-                PrivilegeLevel::Database,
-            ),
-            Level::Cluster => (None, PrivilegeLevel::Cluster),
-        };
-        let mut privileges = listed(names, level)?;
-        privileges.extend(to.with_option.then_some(GRANT_OPTION));
-        let check = || {
-            let (authority, scope) = (self.authority()?, database.as_deref().unwrap_or_default());
-            match privileges
-                .iter()
-                .chain([&GRANT_OPTION])
-                .find(|of| !authority.allows_in(scope, of))
-            {
-                None => Ok(()),
-                Some(lacking) => fault(
-                    1044,
-                    format!("Access denied; you need {lacking} at this level"),
-                ),
-            }
-        };
-        self.newest_objects()?;
-        check()?;
-        grantees.iter().try_for_each(|name| {
-            self.change_role(name, |role| {
-                let now_us = self.context.statement_us;
-                change_wide(role, database.as_deref(), &privileges, to.is_revoke, now_us)
-            })
         })
     }
 
-    pub(super) fn clear_wide_grants(&self, name: &str) -> Result<()> {
+    /// Gives the creator of a routine what it lacks to call and to drop it, as `automatic_sp_privileges` does.
+    pub(super) fn grant_to_creator(&self, routine: &Scope) -> Result<()> {
+        let (authority, privileges) = (self.authority()?, ["EXECUTE", "ALTER ROUTINE"]);
+        if privileges.iter().all(|of| authority.allows_at(routine, of)) {
+            return Ok(());
+        }
+        self.change_role(self.settings.identity.current_user(), |role| {
+            role.mysql_grants.grant(routine, &privileges, None);
+            Ok(())
+        })
+    }
+
+    /// Removes the grants that name a routine which has been dropped.
+    pub(super) fn revoke_from_all(&self, routine: &Scope) -> Result<()> {
+        let objects = self.objects()?;
+        for object in objects.with_grants_on(routine.database.as_deref()) {
+            if object
+                .as_role()
+                .is_some_and(|of| of.mysql_grants.on(routine).is_some())
+            {
+                self.change_role(&object.name.name, |role| {
+                    role.mysql_grants.retain(|of| of.scope != *routine);
+                    Ok(())
+                })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes PostgreSQL's REVOKE on an object take the grants on its name too, which the catalog shows as the owner's.
+    pub(in crate::schema) fn revoke_by_name(
+        &self,
+        on: &Guarded,
+        taken: Privileges,
+        grantee: u32,
+    ) -> Result<()> {
+        let (objects, kind) = (self.objects()?, on.kind());
+        let scope =
+            Scope::around(on).filter(|of| of.object.is_some() && kind != Securable::Sequence);
+        let (Some(scope), Some(object)) = (scope, objects.get(grantee)) else {
+            return Ok(());
+        };
+        if object
+            .as_role()
+            .is_none_or(|of| of.mysql_grants.on(&scope).is_none())
+        {
+            return Ok(());
+        }
+        let all = PrivilegeLevel::of(&scope)
+            .privileges()
+            .chain([GRANT_OPTION]);
+        let names =
+            Vec::from_iter(all.filter(|name| {
+                taken == kind.privileges() || taken.intersects(equivalent(kind, name))
+            }));
+        self.change_role(&object.name.name, |role| {
+            role.mysql_grants.revoke(&scope, &names);
+            Ok(())
+        })
+    }
+
+    /// Takes away all of MySQL's grants that a role has within the session's database.
+    pub(in crate::schema) fn revoke_in_database(&self, grantee: u32) -> Result<()> {
+        let (objects, database) = (self.objects()?, Some(&*self.path().database));
+        let found = objects
+            .with_grants_on(database)
+            .find(|of| of.oid == grantee);
+        let Some(object) = found.filter(|_| self.require_createrole().is_ok()) else {
+            return Ok(());
+        };
+        self.change_role(&object.name.name, |role| {
+            role.mysql_grants
+                .retain(|of| of.scope.database.as_deref() != database);
+            Ok(())
+        })
+    }
+
+    pub(super) fn clear_mysql_grants(&self, name: &str) -> Result<()> {
         self.change_role(name, |role| {
-            (role.wide_grants, role.is_superuser) = (Vec::new(), false);
+            (role.mysql_grants, role.is_superuser) = (Default::default(), false);
             (role.creates_roles, role.creates_databases) = (false, false);
             Ok(())
         })
     }
 
-    fn change_role(&self, name: &str, change: impl FnOnce(&mut Role) -> Result<()>) -> Result<()> {
+    pub(in crate::schema) fn change_role(
+        &self,
+        name: &str,
+        change: impl FnOnce(&mut Role) -> Result<()>,
+    ) -> Result<()> {
         let objects = self.newest_objects()?;
         let (object, old) = objects.named_role(name)?;
         let mut role = old.clone();
@@ -102,55 +256,74 @@ impl Ddl<'_> {
                 format!("user '{USER}' is built in, and cannot be demoted"),
             );
         }
+        // An earlier release would take these for a grant on the whole database, and for an active role.
+        if role.mysql_grants.iter().any(|of| of.scope.object.is_some())
+            || role.member_of.iter().any(|of| of.is_dormant)
+        {
+            self.allow_format_17()?;
+        }
         self.store_role(object, role)
     }
 
-    fn grant_on_table(
+    /// Runs the nearest of PostgreSQL's statements.
+    fn grant_on_object(
         &self,
         names: &[&str],
-        name: &FullName,
-        (grantees, to): (Vec<String>, &Grantees),
+        on: &Guarded,
+        grantee: &str,
+        to: &Grantees,
     ) -> Result<()> {
-        let table = self.catalog()?.table(&name.stored())?;
-        if table.is_none() && self.objects()?.named(name).is_none() {
-            return Err(no_table(&*self.objects()?, name));
-        }
-        let named = names
-            .iter()
-            .filter_map(|name| Privileges::named(&name.to_ascii_lowercase()));
-        let privileges = named.fold(Privileges::NONE, |all, one| all | one);
-        let change = |kind, relation: &str, privileges: Option<Privileges>, is_option| {
+        let each = names.iter().map(|name| equivalent(on.kind(), name));
+        let privileges = each.fold(Privileges::NONE, |all, one| all | one);
+        let change = |kind, name: &[String], privileges: Option<Privileges>, is_option| {
             let target = GrantTarget {
                 kind,
-                names: vec![vec![relation.to_owned()]],
+                names: vec![name.to_vec()],
                 is_all_in: false,
             };
             let how = Granting {
                 grantor: None,
                 is_revoke: to.is_revoke,
-                grantees: grantees.iter().cloned().map(RoleName::Named).collect(),
+                grantees: vec![RoleName::Named(grantee.to_owned())],
                 is_option,
                 cascade: true,
             };
-            self.in_database(&name.database, |ddl| {
+            self.in_database(&on.schema().database, |ddl| {
                 ddl.change_privileges(privileges, &target, &how)
             })
         };
+        let (name, serial) = match on {
+            Guarded::Object(of) if of.as_routine().is_some() => {
+                (vec![routine_mark(of.oid), of.name.name.clone()], None)
+            }
+            Guarded::Object(of) => (vec![of.name.name.clone()], None),
+            Guarded::Table(of) | Guarded::Serial(of) => {
+                (vec![FullName::of_stored(&of.name).name], Serial::of(of))
+            }
+        };
         let has_option = names.contains(&GRANT_OPTION);
         if has_option && to.is_revoke {
-            change(Securable::Table, &name.name, None, true)?;
+            change(on.kind(), &name, None, true)?;
         }
         if privileges.is_empty() {
-            return Ok(());
+            return match to.is_revoke {
+                true => Ok(()),
+                false => fault(
+                    1142,
+                    format!(
+                        "GRANT command denied for {on}; you need these privileges on its name, with GRANT OPTION"
+                    ),
+                ),
+            };
         }
-        let is_option = !to.is_revoke && (to.with_option || has_option);
-        change(Securable::Table, &name.name, Some(privileges), is_option)?;
+        let is_option = !to.is_revoke && has_option;
+        change(on.kind(), &name, Some(privileges), is_option)?;
         // To insert a row also takes a number.
-        match table.and_then(|table| Serial::of(table.table())) {
+        match serial {
             Some(serial) if privileges.intersects(Privileges::INSERT) && !serial.is_identity => {
                 change(
                     Securable::Sequence,
-                    &serial.name,
+                    &[serial.name],
                     Some(Privileges::USAGE),
                     is_option,
                 )
@@ -160,41 +333,27 @@ impl Ddl<'_> {
     }
 }
 
-fn change_wide(
-    role: &mut Role,
-    database: Option<&str>,
-    privileges: &[&str],
-    is_revoke: bool,
-    now_us: i64,
-) -> Result<()> {
-    let found = role
-        .wide_grants
-        .iter()
-        .position(|of| of.database.as_deref() == database);
-    if is_revoke && found.is_none() && database.is_some() {
-        return fault(1141, "There is no such grant defined for this user");
+/// CREATE USER is an attribute of the role. So is SUPER together with all the rest, which makes a superuser.
+fn grant(role: &mut Role, scope: &Scope, privileges: &[&str], now_us: i64) {
+    role.creates_roles |= privileges.contains(&"CREATE USER");
+    let stored = Vec::from_iter(privileges.iter().copied().filter(|of| *of != "CREATE USER"));
+    role.mysql_grants.grant(scope, &stored, Some(now_us));
+    let everywhere = role.mysql_grants.on(&Scope::default());
+    let mut all = PrivilegeLevel::Cluster
+        .privileges()
+        .filter(|of| *of != "CREATE USER");
+    if role.creates_roles && everywhere.is_some_and(|grant| all.all(|of| grant.has(of))) {
+        role.is_superuser = true;
+        role.mysql_grants.revoke(&Scope::default(), &["SUPER"]);
     }
-    let old = found.map(|at| role.wide_grants.remove(at));
-    let reading = old.as_ref().filter(|old| old.allows_reads());
-    let since_us = reading.map_or(Some(now_us), |old| old.since_us);
-    let mut held = old.map(|old| old.privileges).unwrap_or_default();
-    held.retain(|own| !privileges.contains(&own.as_str()));
-    for privilege in privileges {
-        match *privilege {
-            "SUPER" => role.is_superuser = !is_revoke,
-            "CREATE USER" => role.creates_roles = !is_revoke,
-            _ if is_revoke => {}
-            other => held.push(other.to_owned()),
-        }
-    }
-    if is_revoke && database.is_none() && role.is_superuser {
-        return refuse(&[(true, "revoking a part of a superuser's privileges")]);
-    }
-    role.wide_grants
-        .extend((!held.is_empty()).then(|| WideGrant {
-            database: database.map(str::to_owned),
-            privileges: held,
-            since_us,
-        }));
-    Ok(())
+}
+
+fn revoke(role: &mut Role, scope: &Scope, privileges: &[&str]) -> Result<()> {
+    role.is_superuser &= !privileges.contains(&"SUPER");
+    role.creates_roles &= !privileges.contains(&"CREATE USER");
+    role.mysql_grants.revoke(scope, privileges);
+    refuse(&[(
+        scope.database.is_none() && role.is_superuser,
+        "revoking a part of a superuser's privileges",
+    )])
 }

@@ -15,6 +15,7 @@
 //! | `modes` | extended columns, and other storage engines |
 //! | `numbering` | the values of a new auto-increment column |
 //! | `partitions`, `partition_rows` | the partitions of a design, and the actions on their rows |
+//! | `definers` | the accounts that views and stored programs run as |
 //! | `apply` | creates or changes the engine's table |
 //! | `tables`, `create_as`, `databases`, `views`, `programs`, `triggers`, `accounts`, `grants` | the statements |
 
@@ -24,6 +25,7 @@ mod apply;
 mod columns;
 mod create_as;
 mod databases;
+mod definers;
 mod design;
 mod expressions;
 mod fulltext;
@@ -54,7 +56,7 @@ use aurora_engine::Attempt;
 use aurora_session::{Transaction, Waiter};
 
 use super::{Arguments, Ddl};
-use crate::catalog::mysql::no_table;
+use crate::catalog::mysql::{Scope, no_table};
 use crate::catalog::{Catalog, FullName, Guarded, PUBLIC, SearchPath, SqlTable};
 use crate::error::OrSql;
 use crate::settings::Settings;
@@ -208,10 +210,11 @@ impl Ddl<'_> {
         self.in_database(database, |ddl| ddl.directory())
     }
 
-    /// Refuses a user who neither owns something nor has a privilege for its whole database.
+    /// Refuses a user who neither has a privilege on something, nor owns it by PostgreSQL's rules.
     fn require_mysql(&self, on: &Guarded, privilege: &str) -> Result<()> {
         let authority = self.authority()?;
-        if authority.allows_in(&on.schema().database, privilege) || authority.owns(on)? {
+        let is_granted = Scope::around(on).is_some_and(|of| authority.allows_at(&of, privilege));
+        if is_granted || authority.owns(on)? {
             return Ok(());
         }
         let user = self.settings.identity.current_user();

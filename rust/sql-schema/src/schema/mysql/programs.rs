@@ -5,11 +5,12 @@ use std::sync::Arc;
 use aurora_datum::{Declared, Error, Result, Type, Volatility};
 
 use super::fault;
-use crate::catalog::mysql::{GRANT_OPTION, no_table};
+use super::grants::routine_scope;
+use crate::catalog::mysql::no_table;
 use crate::catalog::routines::{StoredProgram, no_program};
 use crate::catalog::{
     EVERYONE, FullName, Guarded, Language, Object, ObjectBody, Parameter, Rights, Routine,
-    RoutineKind, internal_name,
+    RoutineKind, USER, internal_name,
 };
 use crate::error::{OrSql, mysql_code};
 use crate::program::Program;
@@ -17,13 +18,11 @@ use crate::program::mysql::check_mysql_statements;
 use crate::schema::Ddl;
 use crate::schema::objects::Item;
 use crate::settings::SystemVariable;
-use crate::syntax::mysql::AccountName;
+use crate::syntax::Securable;
+use crate::syntax::mysql::ddl::ColumnDefinition;
 use crate::syntax::mysql::ddl::programs::{
     Characteristics, NewProgram, ProgramAction, ProgramKind, ProgramStatement,
 };
-use crate::syntax::mysql::ddl::{ColumnDefinition, Grantees};
-use crate::syntax::routines::routine_mark;
-use crate::syntax::{GrantTarget, Granting, Privileges, RoleName, Securable, refuse};
 
 impl Ddl<'_> {
     pub(super) fn run_on_program(&self, statement: &ProgramStatement) -> Result<()> {
@@ -64,7 +63,8 @@ impl Ddl<'_> {
             }
             (ProgramAction::Drop, Some(old)) => {
                 let item = Item::Object(self.lock_program(&old)?.oid);
-                self.in_database(&name.database, |ddl| ddl.drop_items(&[item], false))
+                self.in_database(&name.database, |ddl| ddl.drop_items(&[item], false))?;
+                self.revoke_from_all(&routine_scope(kind, &name))
             }
         }
     }
@@ -91,35 +91,27 @@ impl Ddl<'_> {
 
     fn create_program(&self, kind: ProgramKind, name: &FullName, new: &NewProgram) -> Result<()> {
         let (routine, _) = self.program_routine(kind, name, new)?;
+        let defaults = Rights::defined_by(routine.mysql.as_ref().map_or(USER, |of| &of.definer));
         // Unlike in PostgreSQL, nobody else may call it without a grant.
-        let defaults = self.definer(new.definer.as_ref())?;
         let grants = defaults
             .all(Securable::Function)
             .filter(|grant| grant.grantee != EVERYONE)
             .collect();
         let name = name.sibling(&name.name.to_lowercase());
+        self.grant_to_creator(&routine_scope(kind, &name))?;
         let body = ObjectBody::Routine(Arc::new(routine));
         let object = Object {
-            rights: Rights::with_grants(defaults.owner, Some(grants)),
+            rights: Rights {
+                grants: Some(grants),
+                ..defaults
+            },
             ..Object::new(self.new_oid(&name)?, name, body)
         };
-        // A dump's routine must not gain the privileges of whoever restores it. MySQL's `root` had all of them.
-        let mut given = new.characteristics.clone();
-        if let Some(name) = &new.definer
-            && AccountName::of_role(name).user != "root"
-            && self.existing_definer(name)?.is_none()
-        {
-            given.is_security_definer = Some(false);
-            self.settings.warn(
-                1449,
-                "The routine runs with its caller's privileges, because its definer does not exist",
-            );
-        }
-        self.store_characteristics(&object, &given)
+        self.store_characteristics(&object, &new.characteristics)
     }
 
     fn store_characteristics(&self, object: &Object, given: &Characteristics) -> Result<()> {
-        let mut object = object.clone();
+        let (definer, mut object) = (self.objects()?.runs_as(object), object.clone());
         object.comment = given
             .comment
             .clone()
@@ -129,7 +121,7 @@ impl Ddl<'_> {
             let routine = Arc::make_mut(routine);
             if given.is_security_definer == Some(true)
                 && !routine.is_security_definer
-                && !self.authority()?.has_privileges_of(object.rights.owner)
+                && !self.authority()?.has_privileges_of(definer)
             {
                 return fault(
                     1227,
@@ -187,11 +179,7 @@ impl Ddl<'_> {
             None if routine.outputs().count() > 0 => Declared::Exact(Type::Record),
             None => Declared::Void,
         };
-        let named = new
-            .definer
-            .as_ref()
-            .map_or(Ok(None), |name| self.existing_definer(name))?;
-        let definer = named.unwrap_or_else(|| self.settings.identity.current_user().to_string());
+        let definer = self.definer(new.definer.as_ref())?;
         routine.mysql = Some(Box::new(StoredProgram {
             name: name.name.clone(),
             definer,
@@ -228,47 +216,5 @@ impl Ddl<'_> {
             }
         }
         Ok((routine, program))
-    }
-
-    pub(super) fn grant_on_routine(
-        &self,
-        names: &[String],
-        kind: ProgramKind,
-        path: &[String],
-        (grantees, to): (Vec<String>, &Grantees),
-    ) -> Result<()> {
-        let is_known = |name: &String| {
-            matches!(
-                name.as_str(),
-                "EXECUTE" | "ALL" | "ALL PRIVILEGES" | GRANT_OPTION
-            )
-        };
-        refuse(&[(
-            !names.iter().all(is_known),
-            "a privilege other than EXECUTE on a single routine",
-        )])?;
-        let name = self.full_name(path)?;
-        let routines = self.objects()?.stored_routines(kind, &name);
-        if routines.is_empty() {
-            return Err(no_program(kind, &name));
-        }
-        let marked = routines
-            .iter()
-            .map(|of| vec![routine_mark(of.oid), of.name.name.clone()]);
-        let target = GrantTarget {
-            kind: Securable::Function,
-            names: marked.collect(),
-            is_all_in: false,
-        };
-        let how = Granting {
-            grantor: None,
-            is_revoke: to.is_revoke,
-            grantees: grantees.into_iter().map(RoleName::Named).collect(),
-            is_option: to.with_option || names.iter().all(|name| name == GRANT_OPTION),
-            cascade: true,
-        };
-        self.in_database(&name.database, |ddl| {
-            ddl.change_privileges(Some(Privileges::EXECUTE), &target, &how)
-        })
     }
 }

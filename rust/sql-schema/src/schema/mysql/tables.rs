@@ -8,8 +8,8 @@ use aurora_engine::{Alter, Table};
 use super::design::Design;
 use super::fault;
 use super::rules::INFIXES;
-use crate::catalog::mysql::no_table;
 use crate::catalog::mysql::partitions::Partitioning;
+use crate::catalog::mysql::{Granted, Scope, no_table};
 use crate::catalog::{Catalog, FullName, Guarded, SqlColumn, SqlTable, short_name};
 use crate::error::{OrSql, mysql_code};
 use crate::schema::objects::{Item, check_row_type_unused, has_dependents};
@@ -32,15 +32,30 @@ impl Ddl<'_> {
     }
 
     /// Locks the name of a new table or view. Returns whether it is free.
-    pub(super) fn claim_name(&self, name: &FullName) -> Result<bool> {
+    ///
+    /// The user needs these privileges on the name, or else PostgreSQL's CREATE on the schema.
+    pub(super) fn claim_name(&self, name: &FullName, privileges: &[&str]) -> Result<bool> {
         if name.is_temporary() {
             return self.claim_temporary_name(name);
-        } else if self.objects()?.named(&name.sibling("")).is_none() {
-            return Err(no_table(&*self.objects()?, name));
         }
-        self.in_database(&name.database, |ddl| {
-            ddl.new_full_name(std::slice::from_ref(&name.name))
-        })?;
+        let (objects, user) = (self.objects()?, self.settings.identity.current());
+        let schema = objects
+            .named(&name.sibling(""))
+            .ok_or_else(|| no_table(&objects, name))?;
+        let (authority, scope) = (self.authority()?, Scope::of_object(Granted::Table, name));
+        let on = (&Guarded::Object(schema.clone()), &schema.rights);
+        if let Some(lacking) = privileges
+            .iter()
+            .find(|of| !authority.allows_at(&scope, of))
+            && !objects.allows(user, on, Privileges::CREATE)
+        {
+            let (user, table) = (&user.name, &name.name);
+            return fault(
+                1142,
+                format!("{lacking} command denied to user '{user}' for table '{table}'"),
+            );
+        }
+        self.share_object(schema)?;
         let table = self.edit().lock(&name.stored()).or_sql()?;
         Ok(table.is_none() && self.objects()?.named(name).is_none())
     }
@@ -54,7 +69,7 @@ impl Ddl<'_> {
         source: Option<&Source>,
         variables: &Arguments<'_>,
     ) -> Result<Option<u64>> {
-        if !self.claim_name(&name)? {
+        if !self.claim_name(&name, &["CREATE"])? {
             let message = format!("Table '{}' already exists", name.name);
             return self
                 .unless_optional(is_optional, 1050, message)
@@ -105,8 +120,9 @@ impl Ddl<'_> {
             Action::Drop(member, name) => *member == Member::Key && name != "PRIMARY",
             _ => false,
         };
+        let scope = Scope::of_object(Granted::Table, &name);
         let needs_less =
-            actions.iter().all(is_on_key) && self.authority()?.allows_in(&name.database, "INDEX");
+            actions.iter().all(is_on_key) && self.authority()?.allows_at(&scope, "INDEX");
         let table = self.lock_for(&name, if needs_less { "INDEX" } else { "ALTER" })?;
         check_row_type_unused(table.table(), || self.directory_of(&name.database))?;
         if actions
@@ -142,7 +158,7 @@ impl Ddl<'_> {
 
     pub(super) fn rename_relation(&self, old: &FullName, to: &[String]) -> Result<()> {
         let new = self.new_table_name(to, old.is_temporary())?;
-        let claim = || match self.claim_name(&new)? {
+        let claim = || match self.claim_name(&new, &["CREATE", "INSERT"])? {
             true => Ok(()),
             false => fault(1050, format!("Table '{}' already exists", new.name)),
         };

@@ -7,7 +7,7 @@ use aurora_engine::Table;
 
 use super::{fault, is_same_name};
 use crate::catalog::routines::TriggerBody;
-use crate::catalog::{Catalog, FullName, SqlTable, Trigger, TriggerTarget};
+use crate::catalog::{ADMIN, Catalog, FullName, SqlTable, Trigger, TriggerTarget, USER};
 use crate::program::VariableType;
 use crate::schema::Ddl;
 use crate::syntax::Privileges;
@@ -137,8 +137,10 @@ impl Ddl<'_> {
             condition: None,
             function: 0,
             body: Some(Box::new(TriggerBody {
+                // Earlier releases can read the OID, and that role cannot be dropped or renamed.
+                definer: (routine.mysql.as_ref())
+                    .and_then(|of| (of.definer == USER).then_some(ADMIN)),
                 routine,
-                definer: self.definer(new.definer.as_ref())?.owner,
                 position: 0,
             })),
             arguments: Vec::new(),

@@ -17,10 +17,9 @@ use crate::catalog::{
 use crate::error::OrSql;
 use crate::schema::Ddl;
 use crate::schema::objects::{Item, has_dependents};
-use crate::syntax::mysql::AccountName;
 use crate::syntax::mysql::ddl::ViewDefinition;
 use crate::syntax::mysql::{parse_query, with_concat_calls};
-use crate::syntax::{RoleName, refuse};
+use crate::syntax::{Securable, refuse};
 
 impl Ddl<'_> {
     /// Locks the view that has a name, if there is one, for a change that needs a privilege.
@@ -47,7 +46,7 @@ impl Ddl<'_> {
 
     pub(super) fn create_mysql_view(&self, def: &ViewDefinition) -> Result<()> {
         let name = self.full_name(&def.name)?;
-        let is_free = self.claim_name(&name)?;
+        let is_free = self.claim_name(&name, &["CREATE VIEW"])?;
         let old = def
             .may_exist
             .then(|| self.lock_view(&name, "DROP"))
@@ -64,7 +63,8 @@ impl Ddl<'_> {
             (None, false) => return fault(1050, format!("Table '{}' already exists", name.name)),
             _ => {}
         }
-        let (view, rights) = (self.mysql_view(def)?, self.definer(def.definer.as_ref())?);
+        let view = self.mysql_view(def)?;
+        let rights = Rights::defined_by(&self.definer(def.definer.as_ref())?);
         if view.uses.iter().any(|used| used.name == name) {
             return fault(
                 1462,
@@ -75,7 +75,15 @@ impl Ddl<'_> {
             );
         }
         let Some(old) = old else {
-            return self.create_owned(name, rights, |_| Ok(ObjectBody::View(view)));
+            let creator = self.new_rights()?.owner;
+            let rights = Rights {
+                definer: rights.definer,
+                ..self
+                    .first_rights(creator, Securable::Table, &name)?
+                    .transferred(rights.owner)
+            };
+            let object = Object::new(self.new_oid(&name)?, name, ObjectBody::View(view));
+            return self.store(&Object { rights, ..object });
         };
         let directory = self.directory_of(&name.database)?;
         let is_used = has_dependents(&directory, &Item::Object(old.oid));
@@ -83,22 +91,12 @@ impl Ddl<'_> {
         // The new query must not run with the privileges of the old one's owner.
         self.store(&Object {
             body: ObjectBody::View(view),
-            rights: old.rights.transferred(rights.owner),
+            rights: Rights {
+                definer: rights.definer,
+                ..old.rights.transferred(rights.owner)
+            },
             ..Object::clone(&old)
         })
-    }
-
-    /// The owner of a view or a stored program. A dump names the users of its source, which need not exist here.
-    pub(super) fn definer(&self, named: Option<&String>) -> Result<Rights> {
-        let found = named.map_or(Ok(None), |name| self.existing_definer(name))?;
-        if let (Some(name), None) = (named, &found) {
-            let account = AccountName::of_role(name);
-            let message =
-                format!("The definer {account} does not exist; the current user takes its place");
-            self.settings.note(1449, message);
-        }
-        self.first_owner(found.map(RoleName::Named).as_ref())
-            .map_err(|error| error.mysql(1227))
     }
 
     fn mysql_view(&self, def: &ViewDefinition) -> Result<View> {

@@ -109,6 +109,9 @@ impl Ddl<'_> {
                     since_us: Some(self.context.statement_us),
                 };
                 apply(how, grant, on.kind(), &mut rights)?;
+                if how.is_revoke && !how.is_option && grantor == rights.owner {
+                    self.revoke_by_name(&on, privileges, grantee)?;
+                }
             }
             self.store_rights(&on, rights)?;
         }
@@ -253,7 +256,9 @@ impl Ddl<'_> {
         if authority.owns(&on)? {
             return Ok((rights.owner, wanted));
         }
-        let roles = self.objects()?.inherited_on(authority.role, (&on, &rights));
+        let roles = self
+            .objects()?
+            .inherited_on(authority.user(), (&on, &rights));
         let mut candidates = roles
             .iter()
             .map(|role| (*role, rights.options(on.kind(), *role) & wanted));

@@ -127,6 +127,10 @@ impl Ddl<'_> {
         let database_owner = self
             .container(&self.path().name("", ""))
             .map_or(ADMIN, |of| of.rights().owner);
+        for role in &roles {
+            self.revoke_in_database(*role)?;
+            self.revoke_on_extensions(*role)?;
+        }
         for on in self.lock_with_rights(&roles, |rights| {
             roles.iter().any(|role| rights.mentions(*role))
         })? {

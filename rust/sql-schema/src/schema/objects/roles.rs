@@ -249,6 +249,7 @@ impl Ddl<'_> {
         let is_held = |of: &Guarded| {
             of.rights().mentions(object.oid)
                 || matches!(of, Guarded::Table(table) if super::policies::has_policy_for(table, object.oid))
+                || matches!(of, Guarded::Object(of) if of.config.functions.iter().any(|of| of.1.mentions(object.oid)))
                 || matches!(of, Guarded::Object(of) if of.config.default_privileges.iter().any(|of| of.rights.mentions(object.oid)))
         };
         if let Some(held) = self.guarded_by(&[object.oid])?.into_iter().find(is_held) {
@@ -324,7 +325,10 @@ impl Ddl<'_> {
                 (None, true) => continue,
                 (Some(at), true) if how.is_option => role.member_of[at].is_admin = false,
                 (Some(_), true) => role.member_of.retain(|of| of.role != parent.oid),
-                (Some(at), false) => role.member_of[at].is_admin |= how.is_option,
+                (Some(at), false) => {
+                    role.member_of[at].is_admin |= how.is_option;
+                    role.member_of[at].is_dormant &= self.settings.is_mysql();
+                }
                 (None, false) if [parent.oid, member.oid].contains(&DATABASE_OWNER) => {
                     let message = "role \"pg_database_owner\" cannot have or be an explicit member; use ALTER DATABASE ... OWNER TO";
                     return fail(INVALID_GRANT, message);
@@ -341,6 +345,7 @@ impl Ddl<'_> {
                     grantor: grantor.unwrap_or(self.settings.identity.current().oid),
                     is_admin: how.is_option,
                     since_us: Some(self.context.statement_us),
+                    is_dormant: false,
                 }),
             }
             self.store_role(member, role)?;

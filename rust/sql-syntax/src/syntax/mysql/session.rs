@@ -3,6 +3,7 @@
 use aurora_datum::{Datum, Error, Result, SqlState};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
+use super::ddl::{RoleChoice, Words};
 use super::lexer::source;
 use super::session_reader::{
     count_until, folded_name, name, number, rest, text_of, user_variable, variable,
@@ -170,8 +171,15 @@ fn scope(r: &mut Reader<'_>) -> Option<Scope> {
 }
 
 fn set(r: &mut Reader<'_>) -> Result<SessionStatement> {
+    if r.take("role default") {
+        return Ok(SessionStatement::SetRole(RoleChoice::Default));
+    } else if r.take("role") {
+        let mut words = Words(Reader::new(r.text, r.rest));
+        let choice = words.role_choice()?;
+        r.rest = words.rest;
+        return Ok(SessionStatement::SetRole(choice));
+    }
     r.refuse(&[
-        "role",
         "resource group",
         "global transaction",
         "persist",

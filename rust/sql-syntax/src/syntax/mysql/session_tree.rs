@@ -2,6 +2,7 @@
 
 use aurora_datum::Datum;
 
+use super::ddl::RoleChoice;
 use super::load::LoadData;
 use super::variables::Variable;
 use crate::syntax::TransactionModes;
@@ -35,6 +36,7 @@ pub enum SessionStatement {
     },
     Do(String),
     Use(String),
+    SetRole(RoleChoice),
     Load(Box<LoadData>),
     Kill {
         id: String,

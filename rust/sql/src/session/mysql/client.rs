@@ -10,6 +10,7 @@ use crate::catalog::{Identity, SearchPath};
 use crate::client::{Activity, Signal};
 use crate::execute::Host;
 use crate::session::{Session, SqlDatabase};
+use crate::syntax::mysql::ddl::RoleChoice;
 
 impl Session {
     /// A session with MySQL's dialect and defaults. An empty name selects no database.
@@ -41,6 +42,10 @@ impl Session {
         let mut settings = session.settings.for_mysql("");
         settings.set_identity(identity);
         session.settings = Arc::new(settings);
+        if session.settings.identity.is_remote() {
+            session.activate_roles(&RoleChoice::Default, host)?;
+            session.take_read_only_default(name, host)?;
+        }
         if !name.is_empty() {
             session.use_database(name, host)?;
         }
@@ -149,7 +154,7 @@ impl Session {
             return Err(Error::new(SqlState::UNDEFINED_OBJECT, message).mysql(1094));
         };
         let owner = target.progress.lock().user_oid;
-        if owner != self.settings.identity.current().oid && !self.is_superuser() {
+        if owner != self.settings.identity.current().oid && !self.has_super() {
             let message = format!("You are not owner of thread {id}");
             return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message).mysql(1095));
         }

@@ -79,6 +79,7 @@ impl Session {
             S::Load(load) => return self.load_data(request, load),
             S::Program(text) => self.run_as_program(request, text)?,
             S::Use(name) => self.use_database(name, host)?,
+            S::SetRole(choice) => self.activate_roles(choice, host)?,
             S::Kill { id, only_query } => {
                 let [Datum::Int(id)] = self.evaluate_row(request, id)?[..] else {
                     return Err(Error::new(

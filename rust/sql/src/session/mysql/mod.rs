@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `binary_log` | what the server's binary log is asked |
 //! | `client` | the start of a session, `USE` and `KILL` |
+//! | `roles` | `SET ROLE`, and a user's defaults |
 //! | `running` | the transaction in which a statement runs, and what an error undoes |
 //! | `variables` | `SET`, and the values of `@name` and `@@name` |
 //! | `extend` | the schema change before the first partial date of a column |
@@ -26,6 +27,7 @@ mod maintenance;
 mod prepared;
 mod procedures;
 mod records;
+mod roles;
 mod running;
 mod show;
 mod temporary;

@@ -1,5 +1,7 @@
 //! `SHOW` of variables, warnings, connections and the binary log.
 
+use std::sync::Arc;
+
 use aurora_datum::{Datum, Error, Result, Type};
 use aurora_runtime::wall_us;
 
@@ -9,7 +11,7 @@ use crate::execute::Host;
 use crate::plan::OutputColumn;
 use crate::session::{Outcome, Parameter, Request, Session};
 use crate::settings::SystemVariable;
-use crate::syntax::mysql::Shown;
+use crate::syntax::mysql::{BinlogStatement, Shown};
 
 const SECOND_US: i64 = 1_000_000;
 /// The characters of a statement that `SHOW PROCESSLIST` shows without `FULL`.
@@ -74,6 +76,11 @@ impl Session {
             }
             Shown::Binlog(statement) => {
                 self.require_superuser("a statement about replication")?;
+                if matches!(statement, BinlogStatement::Status) {
+                    Arc::make_mut(&mut self.settings)
+                        .mysql
+                        .has_read_log_position = true;
+                }
                 let without = || {
                     Error::unsupported("a statement about replication without a binary log")
                         .mysql(1381)
@@ -159,7 +166,7 @@ impl Session {
     }
 
     fn processes(&self, info_chars: usize) -> TextRows {
-        let (sees_all, reader) = (self.is_superuser(), self.settings.identity.current().oid);
+        let (sees_all, reader) = (self.has_super(), self.settings.identity.current().oid);
         let mut rows = Vec::new();
         for activity in self.connections() {
             let of = activity.progress.lock().clone();

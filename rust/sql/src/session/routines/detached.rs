@@ -12,7 +12,7 @@ use aurora_session::Database;
 use super::backend::not_volatile;
 use super::instances::{Kept, KeptInstances};
 use crate::bind::{Namespace, bind_named};
-use crate::catalog::{Catalog, Objects, SqlTable};
+use crate::catalog::{Catalog, Objects, SqlTable, User};
 use crate::client::Notice;
 use crate::execute::{
     Evaluator, Execution, Invocation, Returned, RowFile, Via, check_routine_depth,
@@ -63,6 +63,13 @@ struct Detached<'a> {
     kept: &'a Kept,
 }
 
+/// The name of the role that the function of an index runs as, and so all that it calls. It reaches nothing that needs a
+/// privilege, so only the name matters.
+fn index_owner(invocation: Invocation<'_>) -> Option<&str> {
+    let inherited = || Some(&*invocation.settings.identity.definer.as_ref()?.name);
+    (invocation.call.object.rights.definer.as_deref()).or_else(inherited)
+}
+
 pub(super) fn run(invocation: Invocation<'_>, arguments: Vec<Datum>) -> Result<Returned> {
     let call = invocation.call;
     let catalog = WithoutTables(
@@ -72,9 +79,17 @@ pub(super) fn run(invocation: Invocation<'_>, arguments: Vec<Datum>) -> Result<R
     );
     // An immutable function must give every writer the same result, even if it was wrongly declared so.
     static SETTINGS: LazyLock<Arc<Settings>> = LazyLock::new(Arc::default);
+    let as_owner = index_owner(invocation).map(|name| {
+        let mut settings = Settings::clone(&SETTINGS);
+        settings.identity.definer = Some(User {
+            name: name.to_owned().into(),
+            ..User::default()
+        });
+        Arc::new(settings)
+    });
     let invocation = Invocation {
         settings: if call.routine().volatility == Volatility::Immutable {
-            &SETTINGS
+            as_owner.as_ref().unwrap_or(&SETTINGS)
         } else {
             invocation.settings
         },

@@ -17,12 +17,14 @@
 //! | `caller_view` | what a stable function reads |
 //! | `loops` | reads the query of a `FOR` loop in parts |
 //! | `detached` | the same for a check or an index, without a session |
+//! | `definer` | the role that a routine runs as |
 //! | `mysql` | what differs for MySQL's stored programs |
 //! | `runner` | the calls from the executor |
 //! | `procedures` | `CALL` and `DO` |
 
 mod backend;
 mod caller_view;
+mod definer;
 mod detached;
 mod inner;
 mod instances;

@@ -118,14 +118,9 @@ impl Session {
             return self.interpret(call, arguments, caller);
         };
         self.check_recursion(call, stored)?;
-        let (outer, owner) = (self.settings.clone(), call.object.rights.owner);
-        if call.routine().is_security_definer && owner != outer.identity.current().oid {
-            let mut identity = outer.identity.clone();
-            identity.definer = Some(
-                self.owner_of(&call.object, host)
-                    .map_err(|error| error.mysql(1449))?,
-            );
-            Arc::make_mut(&mut self.settings).set_identity(identity);
+        let outer = self.settings.clone();
+        if call.routine().is_security_definer {
+            self.become_definer(&call.object, trigger, host)?;
         }
         self.state.mysql.lock().programs.push(call.object.oid);
         let returned = self

@@ -4,7 +4,7 @@ use std::any::Any;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use aurora_datum::{Datum, Result, SqlState, Volatility, interrupt};
+use aurora_datum::{Datum, Result, Volatility, interrupt};
 use aurora_engine::{Attempt, Txn};
 use aurora_session::{Engine, Transaction};
 use parking_lot::Mutex;
@@ -12,8 +12,7 @@ use parking_lot::Mutex;
 use super::backend::Caller;
 use super::detached;
 use super::inner::in_postgres_dialect;
-use crate::catalog::{Object, User, present_objects};
-use crate::error::{OrSql, fail};
+use crate::error::OrSql;
 use crate::execute::{
     Host, Invocation, Returned, RoutineRunner, Timed, Via, install_default_runner,
 };
@@ -179,38 +178,5 @@ impl Session {
             inner.assignments.extend(hidden);
         }
         returned
-    }
-
-    /// A query of the past may call a body that has been replaced since. That must not get its owner's privileges.
-    pub(super) fn owner_of(&self, routine: &Object, host: &dyn Host) -> Result<User> {
-        let is_present = self.settings.read_at.is_empty();
-        let objects = present_objects(
-            &self.database.db,
-            self.begun().filter(|_| is_present),
-            Via(host),
-        )?;
-        let essence = |object: &Object| {
-            let own = object.as_routine()?;
-            Some((
-                object.rights.owner,
-                own.is_security_definer,
-                own.source.clone(),
-                own.settings.clone(),
-            ))
-        };
-        let is_unchanged = is_present
-            || objects
-                .get(routine.oid)
-                .is_some_and(|now| essence(now) == essence(routine));
-        match objects.get(routine.rights.owner).filter(|_| is_unchanged) {
-            Some(owner) => Ok(owner.as_user()),
-            None => {
-                let message = format!(
-                    "permission denied to run {} as its owner, because it has been changed or dropped",
-                    routine.signature()
-                );
-                fail(SqlState::INSUFFICIENT_PRIVILEGE, message)
-            }
-        }
     }
 }

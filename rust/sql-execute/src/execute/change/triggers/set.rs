@@ -11,8 +11,7 @@ use aurora_engine::Timing;
 use super::text_search::update_vector;
 use super::{Firing, SessionCheck, TriggerSupport};
 use crate::catalog::{
-    Catalog, FullName, Object, ObjectBody, Rights, SqlColumn, SqlTable, Trigger, TriggerTarget,
-    missing,
+    Catalog, FullName, Object, ObjectBody, SqlColumn, SqlTable, Trigger, TriggerTarget, missing,
 };
 use crate::error::fail;
 use crate::execute::rows::is_identical;
@@ -156,7 +155,7 @@ impl TriggerSet {
             let own = trigger.body.as_ref().map(|body| {
                 let routine = ObjectBody::Routine(Arc::new(body.routine.clone()));
                 Arc::new(Object {
-                    rights: Rights::owned_by(body.definer),
+                    rights: body.rights(),
                     ..Object::new(trigger.oid, target.name().sibling(&trigger.name), routine)
                 })
             });

@@ -9,7 +9,8 @@ use aurora_session::{LongValues, RowChange, TableHandle};
 
 use super::set::TriggerSet;
 use super::{Events, Firing};
-use crate::catalog::{Catalog, Rights, SqlTable, primary_index};
+use crate::catalog::mysql::is_made_by_mysql;
+use crate::catalog::{ADMIN, Catalog, Rights, SqlTable, primary_index};
 use crate::client::Event;
 use crate::error::OrSql;
 use crate::execute::rows::is_identical;
@@ -101,6 +102,8 @@ impl Events {
         if let Some(owner) = objects
             .get(Rights::of_table(&stored).owner)
             .filter(|owner| owner.oid != settings.path.user.oid)
+            // The superuser only holds a table of MySQL's in place of an owner, and must not lend it any rights.
+            .filter(|owner| owner.oid != ADMIN || !is_made_by_mysql(&stored))
         {
             let mut identity = settings.identity.clone();
             identity.definer = Some(owner.as_user());

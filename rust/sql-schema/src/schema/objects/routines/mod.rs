@@ -6,6 +6,7 @@
 mod aggregates;
 mod body;
 mod create;
+mod extension_grants;
 mod operations;
 mod users;
 
@@ -15,7 +16,9 @@ use aurora_datum::{Error, Field, Result, SqlState};
 
 pub(super) use users::{callers, routines_using};
 
-use crate::catalog::{Object, ObjectBody, ParameterMode, Routine, RoutineKind, is_system_schema};
+use crate::catalog::{
+    Guarded, Object, ObjectBody, ParameterMode, Routine, RoutineKind, is_system_schema,
+};
 use crate::error::fail;
 use crate::schema::Ddl;
 use crate::syntax::routines::{RoutineAction, RoutineStatement, Signature, routine_mark};
@@ -97,13 +100,28 @@ impl Ddl<'_> {
                 schemas,
                 how,
             } => {
-                let mut names: Vec<_> = signatures.iter().map(name).collect::<Result<_>>()?;
+                let mut names = Vec::new();
+                for signature in signatures {
+                    match self.extension_function(kind, signature)? {
+                        Some((of, oid)) => self.change_extension_rights(&of, Some(oid), how)?,
+                        None => names.push(name(signature)?),
+                    }
+                }
                 let objects = self.objects()?;
                 for schema in schemas {
                     if !is_system_schema(schema) {
                         self.container(&self.path().name(schema, ""))?;
                     } else if how.is_revoke {
                         return Err(Error::unsupported("revoking a built-in function"));
+                    }
+                    for of in objects.extensions(&self.path().database) {
+                        // PostgreSQL passes over the functions that are not the user's, with a warning.
+                        if of.name.schema == *schema
+                            && kind != Some(RoutineKind::Procedure)
+                            && self.authority()?.owns(&Guarded::Object(of.clone()))?
+                        {
+                            self.change_extension_rights(of, None, how)?;
+                        }
                     }
                     let within = objects.within(&self.path().database, schema);
                     names.extend(

@@ -3,12 +3,12 @@
 use aurora_datum::{Error, Result};
 use sqlparser::tokenizer::Token;
 
-use super::tree::{Account, AccountStatement, Grantees, Level};
+use super::tree::{Account, AccountStatement, Grantees, Level, RoleChoice};
 use super::words::Words;
 use crate::password::Verifier;
 use crate::syntax::mysql::AccountName;
 use crate::syntax::tokens::is_word;
-use crate::syntax::{RoleOptions, refuse};
+use crate::syntax::{RoleName, RoleOptions, refuse};
 
 impl Words<'_> {
     /// Returns `None` for any other kind of statement.
@@ -16,7 +16,7 @@ impl Words<'_> {
         #[rustfmt::skip]
         let verbs = [
             "create user", "create role", "alter user", "drop user", "drop role", "rename user", "set password", "grant",
-            "revoke",
+            "revoke", "set default role",
         ];
         let Some(verb) = self.take_any(&verbs) else {
             return Ok(None);
@@ -28,7 +28,19 @@ impl Words<'_> {
             }
             "alter user" => {
                 let is_optional = self.take("if exists");
-                AccountStatement::Alter(self.users(None)?, is_optional)
+                let start = self.rest;
+                let account = self.account()?;
+                if self.take("default role") {
+                    AccountStatement::DefaultRoles(self.role_choice()?, vec![account], is_optional)
+                } else {
+                    self.rest = start;
+                    AccountStatement::Alter(self.users(None)?, is_optional)
+                }
+            }
+            "set default role" => {
+                let roles = self.role_choice()?;
+                self.expect_word("to")?;
+                AccountStatement::DefaultRoles(roles, self.list(Words::account)?, false)
             }
             "drop user" | "drop role" => {
                 let is_optional = self.take("if exists");
@@ -50,6 +62,16 @@ impl Words<'_> {
             }
             _ => self.granting(verb == "revoke")?,
         }))
+    }
+
+    /// `NONE`, `ALL`, `ALL EXCEPT` some roles, or a list of roles.
+    pub(in crate::syntax::mysql) fn role_choice(&mut self) -> Result<RoleChoice> {
+        Ok(match self.take_any(&["none", "all except", "all"]) {
+            Some("none") => RoleChoice::Only(Vec::new()),
+            Some("all") => RoleChoice::AllExcept(Vec::new()),
+            Some(_) => RoleChoice::AllExcept(self.list(Words::account)?),
+            None => RoleChoice::Only(self.list(Words::account)?),
+        })
     }
 
     /// A user's name, and the host that follows it.
@@ -90,6 +112,13 @@ impl Words<'_> {
             }
             Ok((account, options))
         })?;
+        if can_log_in == Some(true) && self.take("default role") {
+            let named = |role: Account| role.map_or(RoleName::CurrentUser, RoleName::Named);
+            let roles = Vec::from_iter(self.list(Words::account)?.into_iter().map(named));
+            for (_, options) in &mut users {
+                options.member_of = Some(roles.clone());
+            }
+        }
         self.take("require none");
         self.take("password expire never");
         if let Some(phrase) = self.take_any(&["account lock", "account unlock"]) {

@@ -13,8 +13,8 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 pub use tree::{
     Account, AccountStatement, Action, ColumnDefinition, DefaultClause, Encoding,
-    ForeignKeyDefinition, Grantees, KeyDefinition, Level, Maintenance, Member, Path, Place, Source,
-    Statement, ViewDefinition,
+    ForeignKeyDefinition, Grantees, KeyDefinition, Level, Maintenance, Member, Path, Place,
+    RoleChoice, Source, Statement, ViewDefinition,
 };
 pub(crate) use words::Words;
 pub use words::shown_expression;
@@ -25,9 +25,9 @@ use crate::syntax::roles::without_token;
 use crate::syntax::tokens::begins_with;
 
 #[rustfmt::skip]
-const VERBS: [&str; 13] = [
+const VERBS: [&str; 14] = [
     "create", "alter", "drop", "rename", "truncate", "analyze", "check", "checksum", "optimize", "repair", "grant", "revoke",
-    "set password",
+    "set password", "set default role",
 ];
 
 /// What MySQL can create, alter or drop, and this engine cannot.

@@ -218,6 +218,7 @@ pub type Account = Option<String>;
 
 #[derive(Debug)]
 pub enum AccountStatement {
+    /// The options list the default roles, which are granted too.
     Create(Vec<(Account, RoleOptions)>, bool),
     Alter(Vec<(Account, RoleOptions)>, bool),
     Drop(Vec<Account>, bool),
@@ -227,6 +228,16 @@ pub enum AccountStatement {
     /// The privileges have their names in upper case.
     Privileges(Vec<String>, Level, Grantees),
     RevokeAll(Vec<Account>),
+    /// The default roles of some users. With the flag, a user need not exist.
+    DefaultRoles(RoleChoice, Vec<Account>, bool),
+}
+
+/// Some of the roles that were granted to a user.
+#[derive(Clone, Debug)]
+pub enum RoleChoice {
+    Default,
+    AllExcept(Vec<Account>),
+    Only(Vec<Account>),
 }
 
 #[derive(Debug)]
@@ -278,7 +289,7 @@ impl Statement {
             Statement::Program(statement) => statement.tag(),
             Statement::Account(statement) => match statement {
                 AccountStatement::Create(..) => "CREATE USER",
-                AccountStatement::Alter(..) => "ALTER USER",
+                AccountStatement::Alter(..) | AccountStatement::DefaultRoles(..) => "ALTER USER",
                 AccountStatement::Drop(..) => "DROP USER",
                 AccountStatement::Rename(_) => "RENAME USER",
                 AccountStatement::Membership(_, to) | AccountStatement::Privileges(_, _, to)

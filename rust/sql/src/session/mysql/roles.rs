@@ -1,0 +1,50 @@
+//! The active roles of a session of MySQL, and what its user's settings prescribe.
+
+use std::sync::Arc;
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_session::Thread;
+
+use crate::catalog::mysql::Scope;
+use crate::catalog::{living_role, present_objects};
+use crate::execute::{Host, Via};
+use crate::session::Session;
+use crate::syntax::mysql::ddl::RoleChoice;
+
+impl Session {
+    /// Runs SET ROLE. The user keeps its own privileges, and gains those of the chosen roles.
+    pub(super) fn activate_roles(&mut self, choice: &RoleChoice, host: &dyn Host) -> Result<()> {
+        let mut identity = self.settings.identity.clone();
+        if !self.state.mysql.lock().programs.is_empty() {
+            let message = "SET ROLE is not allowed in stored programs";
+            return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message).mysql(1314));
+        }
+        let objects = present_objects(&self.database.db, None, Via(host))?;
+        let role = living_role(&objects, &identity.session)?;
+        let chosen = objects.chosen_roles((&*identity.session.name, role), choice)?;
+        identity.session.active_roles = Some(chosen.into());
+        Arc::make_mut(&mut self.settings).set_identity(identity);
+        Ok(())
+    }
+
+    /// Whether the user has SUPER, which lets it see and end the connections of others.
+    pub(super) fn has_super(&self) -> bool {
+        let user = self.settings.identity.current();
+        self.settings.identity.is_admin()
+            || present_objects(&self.database.db, None, Thread)
+                .is_ok_and(|objects| objects.allows_at(user, &Scope::default(), "SUPER"))
+    }
+
+    /// Takes the `default_transaction_read_only` that was stored for its user, or for the database that it logs in to.
+    pub(super) fn take_read_only_default(&mut self, database: &str, host: &dyn Host) -> Result<()> {
+        const NAME: &str = "default_transaction_read_only";
+        let objects = present_objects(&self.database.db, None, Via(host))?;
+        let stored = objects.session_settings(database, self.settings.identity.login.oid);
+        if let Some(setting) = stored.filter(|of| of.name == NAME).last() {
+            let settings = Arc::make_mut(&mut self.settings);
+            settings.set(NAME, Some(&setting.value))?;
+            settings.modes.read_only = settings.default_modes.read_only;
+        }
+        Ok(())
+    }
+}
