@@ -33,6 +33,7 @@ from aurora_engine.cluster.drill import Drills
 from aurora_engine.cluster.drill_space import DrillSpace, check_drill_directory, remove_killed_drills
 from aurora_engine.cluster.instance_classes import instance
 from aurora_engine.cluster.shared import Role, close_at_exit, shared_options
+from aurora_engine.cluster.upgrade import upgrade_catalog
 from aurora_engine.exceptions import InvalidOption
 from aurora_engine.status.server import StatusServer
 
@@ -329,6 +330,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         cluster._watch_backup()  # noqa: SLF001
         _log_raised_lease(cluster)
         if not read_only:
+            upgrade_catalog(cluster, only_as_owner=True)
             is_named = sharing is not None and sharing[0] != "worker"
             cluster._start_following(is_named=is_named, only_as_owner=True)  # noqa: SLF001
     except BaseException:

@@ -16,6 +16,7 @@ from aurora_engine._util.urls import is_url
 from aurora_engine.audit import changing_cluster
 from aurora_engine.change_log import POSITION_MAX
 from aurora_engine.cluster.change_log import ChangeLogging
+from aurora_engine.cluster.upgrade import upgrade_catalog
 from aurora_engine.exceptions import (
     ChangeLogOff,
     ChangeLogRewound,
@@ -223,7 +224,9 @@ class Regions(ChangeLogging):
         self._stop_following()
         try:
             with changing_cluster(self, "failover", "promote cluster"):
-                return self._end_replication(at, allow_inexact_keys=allow_inexact_keys)
+                position = self._end_replication(at, allow_inexact_keys=allow_inexact_keys)
+            upgrade_catalog(self)
+            return position
         finally:
             self._start_following(only_as_owner=True)
 

@@ -29,6 +29,7 @@ from aurora_engine.backup import (
 from aurora_engine.backup.alerts import warn_of_doubts
 from aurora_engine.backup.digest import digests
 from aurora_engine.cluster import Cluster
+from aurora_engine.cluster.upgrade import upgrade_catalog
 from aurora_engine.exceptions import InvalidOption, OutsideWindow
 from aurora_engine.history import Moment, plain
 
@@ -210,6 +211,7 @@ def restore_watched(
     if raw is None:
         raise AssertionError("a restored cluster knows what it was restored from")
     cluster.plan = plan_of(url, raw)
+    upgrade_catalog(cluster)
     return cluster
 
 

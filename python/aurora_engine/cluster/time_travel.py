@@ -13,6 +13,7 @@ from aurora_engine._util.urls import is_url
 from aurora_engine.backup import Key, key_of, status_of
 from aurora_engine.backup.digest import digests
 from aurora_engine.cluster.tables import table_name
+from aurora_engine.cluster.upgrade import upgrade_catalog
 from aurora_engine.exceptions import InvalidOption
 from aurora_engine.history import (
     Backtrack,
@@ -54,7 +55,9 @@ class TimeTravel(_engine.Cluster):
                 message = f"backtrack: no target was given; pass {expected}"
                 raise InvalidOption(message, option="to", expected=expected, got="neither")
             to = 0
-        return backtrack_of(self._status()["cluster"], self._backtrack(plain(to), use_earliest))
+        done = backtrack_of(self._status()["cluster"], self._backtrack(plain(to), use_earliest))
+        upgrade_catalog(self)
+        return done
 
     @property
     def backtrack_window(self) -> BacktrackWindow:
@@ -129,7 +132,7 @@ class TimeTravel(_engine.Cluster):
         check_path_or_memory("clone", path, memory=memory)
         check_flag("private", private)
         where, remote = cluster_place(path, self._tls if tls is None and is_url(path) else tls)
-        return type(self)(
+        clone = type(self)(
             where,
             remote=remote,
             cache_bytes=cache_bytes,
@@ -138,6 +141,8 @@ class TimeTravel(_engine.Cluster):
             clone_of=self,
             clone_at=None if at is None else plain(at),
         )
+        upgrade_catalog(clone)
+        return clone
 
     def changes(
         self,

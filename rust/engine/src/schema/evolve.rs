@@ -114,6 +114,13 @@ pub enum Alter {
         /// The column's name.
         name: String,
     },
+    /// Gives a generated column another expression. The stored values stay.
+    SetGeneration {
+        /// The column's name.
+        name: String,
+        /// The new expression.
+        to: crate::Generation,
+    },
 }
 
 impl Alter {
@@ -182,6 +189,9 @@ impl Alter {
             Alter::DropGeneration { name } => {
                 definition.declare(table, name, |of| of.generation = None)
             }
+            Alter::SetGeneration { name, to } => {
+                definition.declare(table, name, |of| of.generation = Some(to.clone()))
+            }
             Alter::RenameKey { to } => {
                 definition.key_name = Some(to.clone());
                 Ok(())
@@ -215,6 +225,7 @@ impl Alter {
             | Alter::SetAuto { .. }
             | Alter::RenameKey { .. }
             | Alter::DropGeneration { .. }
+            | Alter::SetGeneration { .. }
             | Alter::Rename { .. } => Ok(schema.next_version()),
         }
     }

@@ -518,6 +518,13 @@ impl Cluster {
         history::backtracked(py, &done.or_raise(py)?)
     }
 
+    fn _upgrade_catalog(&self, py: Python<'_>, only_as_owner: bool) -> Vec<String> {
+        match only_as_owner && self.db.is_member() {
+            true => Vec::new(),
+            false => self.db.sql.upgrade_catalog(&Gil(py)),
+        }
+    }
+
     fn _find<'py>(&self, to: &Bound<'py, PyAny>) -> PyResult<(u64, Bound<'py, PyAny>)> {
         crate::transaction::time_travel::find(&self.db, to)
     }

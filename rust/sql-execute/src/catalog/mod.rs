@@ -76,7 +76,9 @@ pub use own_range::OwnRange;
 pub use references::table_references;
 pub use rights::{EVERYONE, Grant, Rights, policies};
 pub use role::{Membership, Role};
-pub use routines::{Language, Parameter, ParameterMode, Routine, RoutineKind, is_writing_function};
+pub use routines::{
+    BodyForm, Language, Parameter, ParameterMode, Routine, RoutineKind, is_writing_function,
+};
 pub use sequence::Sequence;
 pub use storage::{declared_type, type_declaration};
 pub use temporary::{PG_TEMP, TemporarySchema};

@@ -150,8 +150,8 @@ pub struct ViewColumn {
     pub default: Option<String>,
 }
 
-/// What a name in a view's query stood for when the view was created. It keeps that meaning under any new name.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+/// What a name in a stored text stood for when that was stored. It keeps that meaning under any new name.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Use {
     pub written: Vec<String>,
     pub name: FullName,
@@ -172,7 +172,7 @@ pub enum Used {
     System,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct UsedColumn {
     pub name: String,
     /// In a view, its position.

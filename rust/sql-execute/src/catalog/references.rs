@@ -60,6 +60,8 @@ impl References {
         routine.types().for_each(|ty| self.add_type(ty));
         self.0.extend(routine.callees());
         self.0.extend(&routine.uses);
+        self.0.extend(routine.named_relations());
+        self.add_uses(routine.body_uses().unwrap_or_default());
     }
 
     fn add_uses(&mut self, uses: &[Use]) {

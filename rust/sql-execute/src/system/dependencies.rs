@@ -13,7 +13,7 @@ use super::policies::PG_POLICY;
 use super::procedures::Defined;
 use super::rows::{Rows, row};
 use super::standard::text_search::{PG_TS_CONFIG, PG_TS_DICT, PG_TS_TEMPLATE};
-use super::view_text::present_name;
+use super::stored_text::present_name;
 use crate::catalog::text_search::UNACCENT;
 use crate::catalog::{FullName, RoutineKind, Used, View};
 use crate::syntax::routines::marked_routines;
@@ -139,6 +139,9 @@ impl Dependencies<'_> {
             .filter(|ty| ty.is_defined() || ty.extension().is_some())
         {
             self.add(own, (PG_TYPE, of.type_oid(Declared::Exact(ty)), 0), NORMAL);
+        }
+        for oid in of.routine.named_relations() {
+            self.add(own, (PG_CLASS, oid, 0), NORMAL);
         }
         for oid in &of.routine.uses {
             let class = if of.d.type_with(*oid).is_some() {

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `oids`, `handlers` | the OIDs of built-in objects, and the functions that the catalog names for types |
 //! | `directory` | all objects of a database with their OIDs |
-//! | `definitions`, `view_text` | objects as SQL text |
+//! | `definitions`, `stored_text`, `view_text` | objects as SQL text |
 //! | `dumps` | what a dump cannot carry |
 //! | `rows` | how a relation is declared |
 //! | `lookup`, `kept` | the rows with a key, and all rows between statements |
@@ -47,6 +47,7 @@ mod rows;
 mod settings;
 mod shared;
 mod standard;
+mod stored_text;
 mod tuning;
 mod types;
 mod user_types;
@@ -76,6 +77,7 @@ pub use rows::Rows;
 pub use settings::settings as setting_rows;
 pub use shared::has_passwords;
 pub use standard::{call_rows, defined_routine_rows, routine_rows};
+pub use stored_text::{StoredText, has_zone, install_renamer, present_name};
 pub use types::default_class_name;
 pub use violations::{
     HIDDEN, about_table, check_violation, contains_nulls, failing_row, in_postgres_words,

@@ -1,13 +1,13 @@
 //! Policies and the privileges on columns, as the catalog shows them.
 
-use aurora_datum::{Array, Datum, quoted};
+use aurora_datum::{Array, Datum};
 
 use super::directory::{Directory, FIRST_VIEW, Relation};
 use super::rows::{Declaration, relation, row};
-use super::view_text::present_name;
+use super::stored_text::StoredText;
 use crate::catalog::policies::{Policy, is_set};
 use crate::catalog::{EVERYONE, Rights, View};
-use crate::syntax::{Privileges, parenthesized, with_column_references, with_usual_case};
+use crate::syntax::{Privileges, parenthesized, with_usual_case};
 
 pub(super) const PG_POLICY: u32 = 3256;
 
@@ -18,13 +18,13 @@ pub(super) const RELATIONS: &[Declaration] = &[
         |d| d.policies().map(|(table, oid, of)| row![
             oid, of.name, table.oid, of.command.map_or("*".to_owned(), |command| command.letters(Privileges::NONE)), of.is_permissive,
             Datum::from(Array::new(of.roles.iter().map(|role| Datum::Int((*role).into())).collect())),
-            d.policy_text(table, of.using.as_ref()), d.policy_text(table, of.check.as_ref()),
+            d.policy_text(of.using.as_ref()), d.policy_text(of.check.as_ref()),
         ]).collect()),
     relation(FIRST_VIEW + 501, "pg_policies",
         "schemaname:name tablename:name policyname:name permissive:text roles:name[] cmd:text qual:text with_check:text",
         |d| d.policies().map(|(table, _, of)| row![
             table.name.schema, table.name.name, of.name, if of.is_permissive { "PERMISSIVE" } else { "RESTRICTIVE" }, role_names(d, &of),
-            of.command.map_or("ALL".to_owned(), Privileges::keywords), d.policy_text(table, of.using.as_ref()), d.policy_text(table, of.check.as_ref()),
+            of.command.map_or("ALL".to_owned(), Privileges::keywords), d.policy_text(of.using.as_ref()), d.policy_text(of.check.as_ref()),
         ]).collect()),
 ];
 
@@ -58,40 +58,11 @@ impl Directory {
         })
     }
 
-    /// A condition with the names that its table and the columns of that have by now.
-    fn policy_text(&self, table: &Relation, condition: Option<&View>) -> Option<String> {
+    fn policy_text(&self, condition: Option<&View>) -> Option<String> {
         let condition = condition?;
-        let (own, others) = condition.uses.split_first()?;
-        let renamed = |old: &String| {
-            let column = own
-                .columns
-                .iter()
-                .find(|of| of.is_read && of.name == *old)?;
-            present_name(table, own, column.id, old)
-        };
-        let is_of_subquery = |name: &String| {
-            others
-                .iter()
-                .flat_map(|of| &of.columns)
-                .any(|of| of.is_read && of.name == *name)
-        };
-        let qualified =
-            |column: &String| format!("{}.{}", quoted(&table.name.name), quoted(column));
-        let text = with_column_references(&condition.query, &|path| match path {
-            [name] if !is_of_subquery(name) => {
-                renamed(name).filter(|new| *new != name).map(|new| {
-                    if others.is_empty() {
-                        quoted(new)
-                    } else {
-                        qualified(new)
-                    }
-                })
-            }
-            [.., relation, name] if *relation == own.name.name => renamed(name).map(qualified),
-            _ => None,
-        });
+        let text = self.with_present_relations(StoredText::Policy(condition));
         Some(parenthesized(&with_usual_case(
-            &self.with_present_names(condition, text),
+            &self.with_present_objects(&condition.uses, text),
         )))
     }
 

@@ -127,7 +127,7 @@ impl Directory {
     }
 
     /// A check or a default with the present names of its types and sequences.
-    pub(super) fn domain_text(&self, expr: &DomainExpr) -> String {
+    pub fn domain_text(&self, expr: &DomainExpr) -> String {
         self.readable(&self.with_type_names(&expr.text, &|written, _| expr.type_named(written)))
     }
 

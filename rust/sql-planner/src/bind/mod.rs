@@ -13,6 +13,7 @@
 //! | `query` | SELECT, its other clauses, and set operations |
 //! | `changing` | INSERT, UPDATE, DELETE and MERGE |
 //! | `user_types` | domains, composite types and ranges |
+//! | `stored` | the stored form of definitions |
 //! | `variables` | the variables of routines |
 //! | `mysql` | the rules that differ in MySQL |
 
@@ -32,6 +33,7 @@ mod query;
 mod routine;
 mod ruled_out;
 mod scope;
+mod stored;
 mod system_columns;
 mod user_types;
 mod variables;
@@ -126,6 +128,13 @@ struct Binder<'a> {
     keeps_text: bool,
     /// Set while the overloads of extensions in a text are looked for.
     overloads: Option<function::overloads::Overloads>,
+    /// Set while the stored form of a text is made, or a stored text gets its present names.
+    rewrite: Option<Box<stored::Rewrite<'a>>>,
+    /// Whether the text will be stored as a statement of an unquoted body.
+    records_body: bool,
+    /// In a stored statement of such a body: what its names stand for, and the relation that it changes.
+    body_uses: Option<Vec<Use>>,
+    stored_target: Option<stored::StoredTarget>,
     /// Set while the calls in a view or a check are listed.
     calls: Option<crate::catalog::Calls>,
     /// Whether `t.*` in a row or in parentheses is one value, as it was for the views of earlier releases.
@@ -161,16 +170,17 @@ pub use changing::trigger_condition::{
     bind_new_trigger_condition, bind_trigger_condition, marked_trigger_condition,
 };
 pub use changing::{columns_of_tables, writable_columns};
-pub use function::overloads::{marked_on_row, marked_query};
+pub use function::overloads::{marked_default, marked_on_row, marked_query};
 pub use names::Namespace;
 pub use partial_index::{conjuncts, stored_form, unproven_parts};
 pub use partitions::{bind_partition_key, bind_partition_tree, comparable_bound};
 pub use policies::bind_policy;
 pub use query::column_name::name_for;
 pub use routine::{
-    BodyStatement, Support, bind_body_statement, bind_parameter_default, bind_row_type,
-    bind_support,
+    Support, bind_body_statement, bind_parameter_default, bind_row_type, bind_support,
+    stored_body_statement,
 };
+pub use stored::{with_present_names, with_stored_constants};
 pub use user_types::{DomainRule, bind_domain_check, bind_domain_default, bind_domain_rules};
 pub use variables::{
     Meaning, ParameterNames, ValueType, bind_conversion, bind_embedded, bind_named,
@@ -268,7 +278,7 @@ pub fn bind_stored_default(
     let mut binder = Binder::new(text, has_routine.then_some(names));
     (binder.dialect, binder.is_statement) = (Dialect::Postgres, has_routine);
     binder.routines = routine::Routines::new(Some(names));
-    default_for(binder, &crate::syntax::parse_expr(text)?, column)
+    default_for(&mut binder, &crate::syntax::parse_expr(text)?, column)
 }
 
 /// The same for a default that is being declared, and may name a type.
@@ -277,11 +287,11 @@ pub fn bind_new_default(
     expr: &ast::Expr,
     column: &SqlColumn,
 ) -> Result<(Expr, usize)> {
-    default_for(Binder::new(text, names), expr, column)
+    default_for(&mut Binder::new(text, names), expr, column)
 }
 
 fn default_for(
-    mut binder: Binder<'_>,
+    binder: &mut Binder<'_>,
     expr: &ast::Expr,
     column: &SqlColumn,
 ) -> Result<(Expr, usize)> {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Error, Extension, Function, Modifier, Result, SqlState, Type};
+use aurora_datum::{Context, Error, Extension, Function, Modifier, Result, SqlState, Type};
 use aurora_engine::Table;
 use sqlparser::ast;
 
@@ -34,6 +34,8 @@ pub struct Namespace<'a> {
     pub objects: Arc<Objects>,
     /// It is not set for a text that is stored.
     pub host_functions: Option<&'a HostFunctions>,
+    /// It is set for a text that is stored, whose literals get their values in it.
+    pub context: Option<&'a Context>,
     /// What a plan that uses these names assumes.
     pub(super) assumed: Vec<Assumed>,
 }
@@ -48,6 +50,7 @@ impl<'a> Namespace<'a> {
         Ok(Namespace {
             catalog,
             host_functions: None,
+            context: None,
             path,
             objects,
             assumed,
@@ -86,10 +89,10 @@ impl<'a> Binder<'a> {
         self.views.last()?.as_view()
     }
 
-    /// What a name meant when the view that is being expanded was created.
+    /// What a name meant when the text that is being bound was stored.
     pub(super) fn recorded(&self, parts: &[String], is_type: bool) -> Option<Use> {
-        let uses = &self.current_view()?.uses;
-        uses.iter()
+        self.recorded_uses()
+            .iter()
             .filter(|used| {
                 !matches!(
                     used.target,
@@ -165,7 +168,7 @@ impl<'a> Binder<'a> {
         names: &Namespace<'_>,
         parts: &[String],
     ) -> Result<&'static TextCollation> {
-        let mut uses = self.current_view().into_iter().flat_map(|view| &view.uses);
+        let mut uses = self.recorded_uses().iter();
         let recorded = uses.find_map(|used| match used.target {
             Used::Collation(oid) if used.written == parts => names.objects.get(oid)?.as_collation(),
             _ => None,
@@ -313,11 +316,18 @@ impl<'a> Binder<'a> {
         {
             return Ok(table);
         }
-        let table = match self.find(&name_parts(name)?) {
+        let (parts, mut view) = (name_parts(name)?, None);
+        let found = match self.recorded(&parts, false) {
+            Some(used) => self.find_used(&used).map(|found| (used.name, found)),
+            None => self.find(&parts),
+        };
+        let table = match found {
             Ok((_, Found::Table(table))) => Ok(table),
-            Ok((_, Found::Object(object))) if object.as_view().is_some() => self
-                .stand_in(&object)?
-                .map_or_else(|| self.change_through(&object), Ok),
+            Ok((_, Found::Object(object))) if object.as_view().is_some() => {
+                view = Some(object.clone());
+                self.stand_in(&object)?
+                    .map_or_else(|| self.change_through(&object), Ok)
+            }
             Ok((name, Found::System(_))) => Err(part_of_catalog(&name.name)),
             Ok((name, _)) => fail(
                 SqlState::WRONG_OBJECT_TYPE,
@@ -326,8 +336,9 @@ impl<'a> Binder<'a> {
             Err(error) => Err(error),
         };
         self.target_event = None;
-
-        table.map_err(|error| self.locate(error, name))
+        let table = table.map_err(|error| self.locate(error, name))?;
+        self.note_target(name, &table, view.as_deref())?;
+        Ok(table)
     }
 
     /// A table is noted with its slots, and a sequence is checked by the function that reads it.

@@ -9,7 +9,7 @@ use aurora_datum::{Error, Result, SqlState};
 use rustc_hash::FxHashMap;
 
 use crate::bind::function::overloads::marked_text;
-use crate::bind::scope::{Clause, Relation, Scope, shape_in_postgres};
+use crate::bind::scope::{Clause, Relation, Scope, row_of, shape_in_postgres};
 use crate::bind::{Binder, Namespace};
 use crate::catalog::policies::{ENABLED, Policy, is_set};
 use crate::catalog::{Actor, FullName, Object, ObjectBody, SqlTable, Used, View};
@@ -48,15 +48,7 @@ type Rule = (Option<String>, Expr);
 pub fn bind_policy(names: &Namespace<'_>, table: &FullName, text: &str) -> Result<View> {
     let bind = |binder: &mut Binder<'_>| -> Result<Plan> {
         (binder.is_statement, binder.keeps_text) = (true, true);
-        let named =
-            binder.relation_rows(&[table.schema.clone(), table.name.clone()], &table.name)?;
-        binder.level.scope = Scope::of(Relation {
-            table: named.table,
-            origin: Some(named.name),
-            ..Relation::new(table.name.clone(), named.rows.columns)
-        });
-        let condition = binder.condition(Clause::Plain("POLICY"), &parse_expr(binder.text)?)?;
-        Ok(named.rows.plan.filtered(vec![condition]))
+        binder.policy_on_table(&[table.schema.clone(), table.name.clone()])
     };
     let mut binder = Binder::new(text, Some(names));
     let plan = bind(&mut binder)?;
@@ -97,6 +89,21 @@ fn checked_rows(action: &ChangeKind, is_merged: bool) -> Vec<(CheckedRow, Privil
 }
 
 impl Binder<'_> {
+    /// Binds the text as a condition on the table with this name.
+    pub(super) fn policy_on_table(&mut self, parts: &[String]) -> Result<Plan> {
+        let named = self.relation_rows(parts, &parts[1])?;
+        let mut relation = Relation {
+            table: named.table,
+            origin: Some(named.name),
+            own_row: named.own_row,
+            ..Relation::new(parts[1].clone(), named.rows.columns)
+        };
+        self.note_policy_table(&mut relation);
+        self.level.scope = Scope::of(relation);
+        let condition = self.condition(Clause::Plain("POLICY"), &parse_expr(self.text)?)?;
+        Ok(named.rows.plan.filtered(vec![condition]))
+    }
+
     pub(super) fn add_policies(&mut self, action: &mut Action) -> Result<()> {
         if self.keeps_text || !self.tables.iter().any(|of| is_set(of.table(), ENABLED)) {
             return Ok(());
@@ -393,7 +400,7 @@ impl Binder<'_> {
             column.shape = shape_in_postgres(&table.columns[position]);
             ids.push(table.table().schema.columns()[position].id);
         }
-        let own = &stored.uses[0];
+        let (own, own_row) = (&stored.uses[0], Some(row_of(&columns)));
         let columns = self.recorded_columns(
             own,
             Used::Table(table.table().stable_id().0),
@@ -403,6 +410,7 @@ impl Binder<'_> {
         Ok(Scope::of(Relation {
             table: Some((table.clone(), slots.to_vec())),
             origin: Some(own.name.clone()),
+            own_row,
             ..Relation::new(own.name.name.clone(), columns)
         }))
     }

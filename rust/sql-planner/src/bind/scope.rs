@@ -9,6 +9,7 @@ use sqlparser::ast;
 use crate::bind::from::presence::Presence;
 use crate::bind::hints::{missing_relation, with_similar_columns};
 use crate::bind::query::locks::Derived;
+use crate::bind::stored::Kept;
 use crate::bind::{Binder, mysql, unsupported};
 use crate::catalog::{FullName, SqlColumn, SqlTable, hashed_oid};
 use crate::error::fail;
@@ -103,6 +104,8 @@ pub(super) struct Relation {
     pub presence: Option<Rc<Presence>>,
     /// Its whole row as the catalog has it now, if an alias or a stored view knows the columns differently.
     pub own_row: Option<Expr>,
+    /// While a stored text gets its present names: what the new text calls it, if that is not `name`.
+    pub present_name: Option<String>,
     /// Set for a view or a subquery in a query that locks rows.
     pub derived: Option<Rc<Derived>>,
     /// In the RETURNING clause of an INSERT: whether the row is new, and was not updated by ON CONFLICT.
@@ -470,6 +473,7 @@ impl Binder<'_> {
             matches!(row, Some(ExprKind::Record(own, _)) if Arc::ptr_eq(own, names))
         };
         let relation = self.visible_relations().find(has_it)?;
+        self.keep_names(Kept::Columns);
         let name = |field: &Expr| {
             let column =
                 (relation.columns.iter()).find(|column| Some(column.slot) == field.as_slot());

@@ -2,9 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{
-    Body, Context, Datum, Error, Modifier, Result, SqlState, Styles, Type, overloads,
-};
+use aurora_datum::{Body, Context, Datum, Error, Modifier, Result, SqlState, Type, overloads};
 use aurora_engine::Table;
 use aurora_page::Value;
 use aurora_scan::infinity::is_infinite;
@@ -13,7 +11,7 @@ use sqlparser::ast;
 
 use super::Ddl;
 use crate::bind::{
-    Namespace, bind_assigned, bind_default, bind_new_default, bind_stored_default, marked_on_row,
+    Namespace, bind_assigned, bind_default, bind_new_default, bind_stored_default, marked_default,
 };
 use crate::catalog::{
     ColumnDefault, EngineCatalog, FullName, OwnRange, SqlColumn, column_subject, note,
@@ -136,15 +134,18 @@ impl Ddl<'_> {
         let (bound, slots) =
             self.binding(|names| bind_new_default((self.text, Some(names)), expr, column))?;
         refuse(&[(bound.has_subquery(), "a subquery in a default")])?;
-        let marked = self.binding(|names| marked_on_row(names, expr, "", &[]))?;
-        let text = marked.as_ref().unwrap_or(expr).to_string();
+        let marked = self.binding(|names| marked_default(names, expr, column))?;
+        let expr = marked.as_ref().unwrap_or(expr);
+        let text = expr.to_string();
         if !marked_routines(&text).is_empty() {
             self.share_routines(&text)?;
             return self
                 .with_oids(&self.with_qualified_types(&text)?)
                 .map(ColumnDefault::Expression);
         }
-        if bound.is_fixed() {
+        // Without a clock, the stored text reads `'now'` at each use.
+        let has_clock = self.context.transaction_us != 0 || marked.is_none();
+        if bound.is_fixed() && has_clock {
             match evaluate_constant(&bound, slots, self.context)? {
                 // It overrides the default of the domain.
                 Datum::Null if column.domain.is_some() => {
@@ -159,37 +160,22 @@ impl Ddl<'_> {
                 }
             }
         }
-        let text = expr.to_string();
         let reads_back = parse_expr(&text).is_ok_and(|again| again == *expr);
         refuse(&[(!reads_back, "this form of a default expression")])?;
         // The stored text is bound without a session, so it can name no type but the column's own range.
         let own = self.with_own_range(text.clone(), column)?;
         let tree = (own != text).then(|| parse_expr(&own)).transpose()?;
-        let (stored, _) =
-            bind_default(self.text, tree.as_ref().unwrap_or(expr), column).map_err(|error| {
-                match error.state() {
-                    SqlState::UNDEFINED_FUNCTION => Error::unsupported(
-                        "the constructor of a type other than the column's in a computed default",
-                    )
-                    .with_hint("give the column a domain that has this default"),
-                    _ => error,
-                }
-            })?;
-        let is_ambiguous = self.path().styles != Styles::default() && stored != bound;
-        refuse(&[(
-            is_ambiguous,
-            "a literal that depends on DateStyle or IntervalStyle in a computed default",
-        )])?;
-        let mut text =
-            self.with_own_range(marked.map_or(text, |marked| marked.to_string()), column)?;
-        if column.ty == Type::RegClass
-            && matches!(expr, ast::Expr::Value(_))
-            && text.starts_with('\'')
-        {
-            // With its cast, the name is stored as an OID.
-            text += "::regclass";
-        }
-        self.with_oids(&text).map(ColumnDefault::Expression)
+        bind_default(self.text, tree.as_ref().unwrap_or(expr), column).map_err(
+            |error| match error.state() {
+                SqlState::UNDEFINED_FUNCTION => Error::unsupported(
+                    "the constructor of a type other than the column's in a computed default",
+                )
+                .with_hint("give the column a domain that has this default"),
+                _ if marked.is_some() => error.without_position(),
+                _ => error,
+            },
+        )?;
+        self.with_oids(&own).map(ColumnDefault::Expression)
     }
 
     /// Binds the stored default of a column. Returns it with the number of slots that it needs.

@@ -28,6 +28,7 @@ mod rewrite;
 mod row_api;
 mod staged;
 mod tables;
+mod upgrade;
 
 use std::sync::Arc;
 
@@ -44,6 +45,7 @@ pub use mysql::ignoring_foreign_keys;
 pub use row_api::{
     check_row_type_unused, claim_table, has_dependents, is_hashed, keyless_spec, sort_key_of,
 };
+pub use upgrade::{Conversion, pending_conversions};
 
 use crate::bind::{Namespace, bind_on_row};
 use crate::catalog::{
@@ -201,7 +203,10 @@ impl<'a> Ddl<'a> {
 
     /// Binds something with the names that the session sees now.
     fn binding<T>(&self, bind: impl FnOnce(&Namespace<'_>) -> Result<T>) -> Result<T> {
-        bind(&Namespace::new(&self.catalog()?, self.path())?)
+        let catalog = self.catalog()?;
+        let mut names = Namespace::new(&catalog, self.path())?;
+        names.context = Some(self.context);
+        bind(&names)
     }
 
     /// The same for a query that is run and not stored, so it may call the functions of the embedding program.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result};
-use aurora_engine::{IndexOn, IndexSpec, ReferenceSpec, TableSpec};
+use aurora_engine::{Alter, IndexOn, IndexSpec, ReferenceSpec, TableSpec};
 use aurora_page::{Schema, Value};
 
 use super::Ddl;
@@ -135,6 +135,13 @@ impl Rewrite {
     pub fn run(self, ddl: &Ddl<'_>) -> Result<()> {
         let (mut spec, columns) = self.spec()?;
         refresh_types(&mut spec, &*ddl.objects()?);
+        // The engine would compute these columns again, with functions that may have been replaced since.
+        let mut generations = Vec::new();
+        for (name, declaration) in &mut spec.declarations {
+            if !ddl.settings.is_mysql() && self.keeps_generated(name) {
+                generations.extend(declaration.generation.take().map(|to| (name.clone(), to)));
+            }
+        }
         let Rewrite {
             table,
             parts,
@@ -142,7 +149,26 @@ impl Rewrite {
             ..
         } = self;
         let sources = parts.into_iter().map(|part| part.source).collect();
-        copy_rows(ddl, &table, (spec, &columns), sources, start)
+        copy_rows(ddl, &table, (spec, &columns), sources, start)?;
+        generations.into_iter().try_for_each(|(name, to)| {
+            ddl.apply_alter(table.name(), Alter::SetGeneration { name, to })
+        })
+    }
+
+    /// Whether the column with a name is generated, and neither it nor its inputs change.
+    fn keeps_generated(&self, name: &str) -> bool {
+        let is_kept = |at: &usize| {
+            let old = &self.table.columns[*at];
+            self.parts.iter().any(|Part { column, source, .. }| {
+                matches!(source, Source::Stored(own) if own == at)
+                    && (column.declared(), &column.generation) == (old.declared(), &old.generation)
+            })
+        };
+        self.table.table().generated.iter().any(|of| {
+            self.table.columns[of.position].name == name
+                && is_kept(&of.position)
+                && of.expr.columns().iter().all(is_kept)
+        })
     }
 
     /// The new table, and its columns with any hidden one.

@@ -6,10 +6,10 @@ mod copy;
 mod cursors;
 mod databases;
 mod dialect;
+mod edits;
 mod explain;
 mod extensions;
 mod faults;
-mod from_items;
 mod identity;
 mod keys;
 mod labels;
@@ -46,9 +46,9 @@ pub use control::{Control, TransactionModes};
 pub use copy::{CopyArgument, CopyClauses, copy_clauses};
 pub use cursors::{CursorOptions, Direction, Named};
 pub use databases::DatabaseOptions;
+pub use edits::{Edit, Mentions, constants, range_of, string_literal, with_constants, with_edits};
 pub use extensions::with_function_names;
 pub use faults::{FaultStatement, Simulated};
-pub use from_items::{Mentions, with_from_items};
 pub use identity::sequence_name;
 pub use keys::text_search;
 pub use keys::{
@@ -74,7 +74,7 @@ pub(crate) use script::token_length;
 pub use script::{first_word, highest_placeholder, split, statements};
 pub use stored::{
     called_function, parenthesized, relation_oids, unparenthesized, with_column_ids,
-    with_column_names, with_column_references, with_relations, with_types, with_usual_case,
+    with_column_names, with_relations, with_types, with_usual_case,
 };
 pub(crate) use tokens::is_word;
 pub use type_marks::{marked_types, renumber_type_marks, with_type_marks, without_type_marks};

@@ -38,7 +38,7 @@ pub struct Overload {
 }
 
 /// Finds a node in the printed text from which it was parsed. Its span may leave out its first and last tokens.
-fn extent(text: &str, tree: &Tree) -> Option<(usize, usize)> {
+pub fn extent(text: &str, tree: &Tree) -> Option<(usize, usize)> {
     let printed = query_text(tree);
     let chars = position(text, tree.span())?.checked_sub(1)?;
     let (within, _) = text.char_indices().nth(chars)?;

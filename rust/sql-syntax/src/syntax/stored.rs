@@ -110,7 +110,7 @@ fn opening(pieces: &[Piece<'_>], at: usize) -> Option<usize> {
 }
 
 /// The type of a cast, if its name begins at a position, and the number of its pieces.
-fn cast_type(pieces: &[Piece<'_>], at: usize) -> Option<(usize, ast::DataType)> {
+pub(super) fn cast_type(pieces: &[Piece<'_>], at: usize) -> Option<(usize, ast::DataType)> {
     const PIECES_MAX: usize = 32;
     let before = at.checked_sub(1);
     let is_in_cast =
@@ -252,17 +252,6 @@ pub fn with_column_ids(mut expr: &ast::Expr, id_of: &dyn Fn(&str) -> Option<u16>
                 matches!(next.token, Token::LParen | Token::SingleQuotedString(_))
             });
         Some((count, format!("${}", id_of(&name).filter(|_| !is_other)?)))
-    })
-}
-
-/// Replaces the names that may stand for columns. `replace` gets the parts of each.
-pub fn with_column_references(text: &str, replace: &dyn Fn(&[String]) -> Option<String>) -> String {
-    edited(text, |pieces, at| {
-        let path = path_at(pieces, at);
-        let count = (2 * path.len()).checked_sub(1)?;
-        let is_other = is_at(pieces, at.checked_sub(1), &[".", "::", "as", "collate"])
-            || is_at(pieces, Some(at + count), &["("]);
-        Some((count, replace(&path).filter(|_| !is_other)?))
     })
 }
 

@@ -215,6 +215,7 @@ impl Instance {
         let mut names = ParameterNames {
             precedence: self.program.precedence,
             is_mysql_expression: self.is_mysql() && sql.is_expression,
+            uses: self.call.routine().body_uses().map(<[_]>::to_vec),
             ..ParameterNames::default()
         };
         for reference in &sql.references {

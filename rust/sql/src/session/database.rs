@@ -50,6 +50,7 @@ impl SqlDatabase {
     /// The SQL interface of an open cluster.
     pub fn new(db: Database) -> Arc<SqlDatabase> {
         super::triggers::SUPPORT.install();
+        crate::system::install_renamer(crate::bind::with_present_names);
         let database = Arc::new_cyclic(|own| SqlDatabase::with_runner(db, own));
         register(&database);
         database

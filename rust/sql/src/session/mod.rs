@@ -60,6 +60,7 @@ mod sharing;
 mod statements;
 mod temporary;
 mod triggers;
+mod upgrade;
 mod usable_indexes;
 mod variables;
 mod violation;

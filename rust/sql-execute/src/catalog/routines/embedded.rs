@@ -98,7 +98,8 @@ impl Objects {
             let named = routine
                 .types()
                 .filter_map(|ty| ty.defined_oid())
-                .chain(routine.callees());
+                .chain(routine.callees())
+                .chain(routine.names.iter().flat_map(|_| routine.uses.clone()));
             pending.extend(
                 named
                     .filter_map(|oid| self.get(oid))

@@ -20,8 +20,9 @@ pub use host::{HostCode, HostFunction, HostFunctions};
 pub use mysql::{StoredProgram, TriggerBody, no_program};
 
 use super::names::SearchPath;
-use super::objects::{Object, ObjectBody, Objects};
+use super::objects::{Object, ObjectBody, Objects, Use};
 use crate::error::fail;
+use crate::syntax::relation_oids;
 pub use crate::syntax::routines::{BodyForm, CAST_NAME, CastContext, ParameterMode, RoutineKind};
 use crate::syntax::routines::{marked_routine, marked_routines};
 
@@ -68,6 +69,14 @@ pub enum Callee {
     Routine(u32),
 }
 
+/// What the names in an unquoted body stood for when it was stored.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct BodyNames {
+    /// The routine's own name, which may stand before those of its parameters.
+    pub label: String,
+    pub uses: Vec<Use>,
+}
+
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Routine {
     pub kind: RoutineKind,
@@ -81,6 +90,9 @@ pub struct Routine {
     pub form: BodyForm,
     /// The OIDs of the relations and types that the body names, unless it is quoted.
     pub uses: Vec<u32>,
+    /// `None` if the body is quoted or has no such names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub names: Option<BodyNames>,
     #[serde(with = "stored::StoredVolatility")]
     pub volatility: Volatility,
     pub is_strict: bool,
@@ -115,6 +127,7 @@ impl Routine {
             source,
             form: BodyForm::Quoted,
             uses: Vec::new(),
+            names: None,
             volatility: Volatility::Volatile,
             is_strict: false,
             is_security_definer: false,
@@ -149,6 +162,20 @@ impl Routine {
             .filter_map(Declared::exact)
     }
 
+    /// The name by which its body refers to it. `name` is its present one.
+    pub fn label<'n>(&'n self, name: &'n str) -> &'n str {
+        self.names.as_ref().map_or(name, |of| &of.label)
+    }
+
+    /// What the names in its body stand for. `None` if each call looks them up: the body is quoted, or is one of an
+    /// earlier release in a cluster that is only read.
+    pub fn body_uses(&self) -> Option<&[Use]> {
+        match &self.names {
+            Some(names) => Some(&names.uses),
+            None => (self.form != BodyForm::Quoted && self.uses.is_empty()).then_some(&[]),
+        }
+    }
+
     /// Its defaults, and its body unless that is quoted. These texts have marks.
     pub fn stored_texts(&self) -> impl Iterator<Item = &String> {
         let body = (self.form != BodyForm::Quoted).then_some(&self.source);
@@ -156,6 +183,12 @@ impl Routine {
             .iter()
             .flat_map(|of| &of.default)
             .chain(body)
+    }
+
+    /// The OIDs of the relations that those texts have in literals.
+    pub fn named_relations(&self) -> Vec<u32> {
+        let texts = self.stored_texts();
+        texts.flat_map(|text| relation_oids(text)).collect()
     }
 
     /// The OIDs of the routines that it depends on. As in PostgreSQL, the calls in a quoted body do not count.

@@ -11,7 +11,7 @@ impl Routine {
     /// `variable_conflict` is the value of the setting `plpgsql.variable_conflict`, if that is set.
     pub fn program(&self, name: &str, variable_conflict: Option<&str>) -> Result<Program> {
         let header = Header {
-            name,
+            name: self.label(name),
             parameters: self
                 .parameters
                 .iter()

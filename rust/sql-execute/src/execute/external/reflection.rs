@@ -45,26 +45,24 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_collation_is_visible pg_opclass_is_visible pg_opfamily_is_visible pg_conversion_is_visible(oid) bool stable", |_, _| Ok(Datum::Bool(true))),
     ("pg_get_userbyid(oid) name stable", |env, a| Ok(Datum::text(env.directory()?.role_name(oid(&a[0]))))),
     ("pg_get_expr(text, oid, bool?) text stable", |env, a| {
-        let text = env.directory()?.readable(text(&a[0]));
+        let directory = env.directory()?;
+        let text = directory.with_session_constants(&directory.readable(text(&a[0])));
         Ok(Datum::text(if flag(a.get(2)) == Some(true) { shown_condition(&text, true, &|_| None) } else { text }))
     }),
     ("pg_get_constraintdef(oid, bool?) text stable", |env, a| {
-        Ok(optional(constraint_definition(&*env.directory()?, oid(&a[0]), flag(a.get(1)) == Some(true))))
+        definition(env, |d| constraint_definition(d, oid(&a[0]), flag(a.get(1)) == Some(true)))
     }),
     ("pg_get_triggerdef(oid, bool?) text stable", |env, a| {
-        Ok(optional(env.directory()?.trigger_definition(oid(&a[0]), flag(a.get(1)) == Some(true))))
+        definition(env, |d| d.trigger_definition(oid(&a[0]), flag(a.get(1)) == Some(true)))
     }),
-    ("pg_get_indexdef(oid) text stable", |env, a| Ok(optional(index_definition(&*env.directory()?, oid(&a[0]), 0, false)))),
+    ("pg_get_indexdef(oid) text stable", |env, a| definition(env, |d| index_definition(d, oid(&a[0]), 0, false))),
     ("pg_get_indexdef(oid, int4, bool) text stable", |env, a| {
         let part = usize::try_from(integer(&a[1])).unwrap_or(usize::MAX);
-        Ok(optional(index_definition(&*env.directory()?, oid(&a[0]), part, flag(a.get(2)) == Some(true))))
+        definition(env, |d| index_definition(d, oid(&a[0]), part, flag(a.get(2)) == Some(true)))
     }),
     ("pg_get_viewdef(oid, bool?) text stable", |env, a| view_definition(env, &a[0])),
     ("pg_get_viewdef(oid, int4) text stable", |env, a| view_definition(env, &a[0])),
-    ("pg_get_ruledef(oid, bool?) text stable", |env, a| {
-        let directory = env.directory()?;
-        Ok(optional(directory.relation(oid(&a[0])).and_then(|view| directory.rule_definition(view))))
-    }),
+    ("pg_get_ruledef(oid, bool?) text stable", |env, a| definition(env, |d| d.rule_definition(d.relation(oid(&a[0]))?))),
     ("pg_get_viewdef(text, bool?) text stable", |env, a| relation_oid(env, text(&a[0])).and_then(|view| view_definition(env, &Datum::Int(view.into())))),
     ("pg_get_serial_sequence(text, text) text stable", serial_sequence),
     ("obj_description(oid, name?) text stable", |env, a| description(env, &a[0], a.get(1).map(text), 0)),
@@ -168,15 +166,20 @@ fn format_type(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
 }
 
 fn view_definition(env: &mut Env<'_, '_>, view: &Datum) -> Result<Datum> {
-    let directory = env.directory()?;
-    if let Some(object) = directory.objects.get(oid(view)) {
+    if let Some(object) = env.directory()?.objects.get(oid(view)) {
         crate::system::check_object_for_dump(&env.run.settings, object)?;
     }
-    Ok(optional(
-        directory
-            .relation(oid(view))
-            .and_then(|view| directory.view_definition(view)),
-    ))
+    definition(env, |d| d.view_definition(d.relation(oid(view))?))
+}
+
+/// The text of a definition as the session sees it, or null.
+fn definition(
+    env: &mut Env<'_, '_>,
+    text_of: impl FnOnce(&Directory) -> Option<String>,
+) -> Result<Datum> {
+    let directory = env.directory()?;
+    let text = text_of(&directory).map(|text| directory.with_session_constants(&text));
+    Ok(optional(text))
 }
 
 fn serial_sequence(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {

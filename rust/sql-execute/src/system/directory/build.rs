@@ -42,7 +42,7 @@ pub(super) fn noted(table: &Table, subject: Subject, label: &str) -> Option<Stri
 }
 
 /// A stored text whose built-in types and functions have their usual names.
-pub(super) fn with_usual_types(stored: &str) -> String {
+pub(in crate::system) fn with_usual_types(stored: &str) -> String {
     with_types(&with_usual_case(stored), &|data_type, _| {
         let (ty, modifier) = type_of(data_type, &|_| Ok(None)).ok()?;
         Some(format_type(ty, modifier))

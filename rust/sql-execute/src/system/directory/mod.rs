@@ -39,6 +39,7 @@ use crate::catalog::{
 };
 use crate::settings::Settings;
 use crate::syntax::ObjectKind;
+pub(super) use build::with_usual_types;
 
 pub(super) const SYSTEM_SCHEMAS: [(u32, &str); 2] =
     [(11, PG_CATALOG), (13_000, INFORMATION_SCHEMA)];
@@ -49,6 +50,7 @@ pub struct Directory {
     pub settings: Arc<Settings>,
     pub objects: Arc<Objects>,
     pub inventory: Arc<Inventory>,
+    pub(super) cluster: Option<aurora_session::Database>,
     /// The schemas that are searched, in order.
     searched: Arc<[String]>,
     /// If it is set, lists have only these families. Searches by a name or an OID still find all.
@@ -60,6 +62,7 @@ impl Directory {
         let inventory = Inventory::of(catalog, &settings.path)?;
         Ok(Directory {
             searched: inventory.objects.schemas(&settings.path, true).into(),
+            cluster: catalog.cluster().ok().cloned(),
             settings: settings.clone(),
             objects: inventory.objects.clone(),
             inventory,
@@ -93,6 +96,7 @@ impl Directory {
             settings: self.settings.clone(),
             objects: self.objects.clone(),
             inventory: self.inventory.clone(),
+            cluster: self.cluster.clone(),
             searched: self.searched.clone(),
             listed: Some(families),
         }

@@ -11,11 +11,12 @@ use crate::syntax::overloads::with_operation_schemas;
 use crate::syntax::routines::with_routine_names;
 use crate::syntax::{ObjectKind, split_names, statements};
 use crate::system::definitions::qualified;
-use crate::system::directory::Directory;
+use crate::system::directory::{Directory, with_usual_types};
 use crate::system::extensions::{PG_PROC, PLPGSQL_LANGUAGE};
 use crate::system::handlers::handler;
 use crate::system::oids::{INTERNAL_LANGUAGE, PG_CAST, PG_OPERATOR};
 use crate::system::rows::row;
+use crate::system::stored_text::StoredText;
 
 pub(in crate::system) const SQL_LANGUAGE: u32 = 14;
 const DEFAULT_COST: f32 = 100.0;
@@ -163,7 +164,7 @@ impl Defined<'_> {
 
     /// As in PostgreSQL, a bare string or NULL is shown with its type.
     pub fn default_text(&self, of: &Parameter) -> Option<String> {
-        let text = self.d.readable(of.default.as_ref()?);
+        let text = self.d.readable(&with_usual_types(of.default.as_ref()?));
         let is_string = text
             .strip_prefix('\'')
             .and_then(|rest| rest.strip_suffix('\''))
@@ -191,7 +192,7 @@ impl Defined<'_> {
             Some(self.type_text(of.ty)),
             self.default_text(of)
                 .filter(|_| with_default)
-                .map(|text| format!("DEFAULT {text}")),
+                .map(|text| format!("DEFAULT {}", self.d.with_session_constants(&text))),
         ];
         Vec::from_iter(words.into_iter().flatten()).join(" ")
     }
@@ -232,13 +233,17 @@ impl Defined<'_> {
     }
 
     pub fn unquoted_body(&self) -> Option<String> {
-        let source = (self.routine.form != BodyForm::Quoted)
-            .then(|| self.d.readable(&self.routine.source))?;
+        let shown = |text: &str| {
+            let stored = StoredText::Statement(self.object, text.trim().trim_end_matches(';'));
+            let text = self.d.with_present_relations(stored);
+            let text = self.d.with_present_objects(stored.uses(), text);
+            self.d.with_session_constants(&text)
+        };
+        let source = (self.routine.form != BodyForm::Quoted).then_some(&self.routine.source)?;
         if self.routine.form == BodyForm::Return {
-            return Some(source.replacen("SELECT", "RETURN", 1));
+            return Some(shown(source).replacen("SELECT", "RETURN", 1));
         }
-        let lines =
-            statements(&source).map(|text| format!(" {};\n", text.trim().trim_end_matches(';')));
+        let lines = statements(source).map(|text| format!(" {};\n", shown(text)));
         Some(format!("BEGIN ATOMIC\n{}END", String::from_iter(lines)))
     }
 

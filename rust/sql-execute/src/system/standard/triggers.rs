@@ -120,7 +120,7 @@ impl Directory {
             .any(|(on, _)| on.oid == relation.oid)
     }
 
-    fn trigger_condition(
+    pub fn trigger_condition(
         &self,
         on: &Relation,
         trigger: &Trigger,
@@ -131,7 +131,7 @@ impl Directory {
             .as_ref()?
             .as_view(&on.as_trigger_target()?);
         Some(condition_text(
-            self.with_present_names(&view, view.query.clone()),
+            self.with_present_objects(&view.uses, view.query),
             is_pretty,
         ))
     }

@@ -8,7 +8,7 @@ use crate::system::directory::{Attribute, ConstraintKind, Directory, FIRST_VIEW,
 use crate::system::information_schema::{has_rows, of_relation};
 use crate::system::rows::{Declaration, Rows, relation, row};
 use crate::system::select;
-use crate::system::view_text::present_name;
+use crate::system::stored_text::present_name;
 
 const FIRST: u32 = FIRST_VIEW + 1440;
 

@@ -283,7 +283,7 @@ impl Binder<'_> {
         value: Option<Expr>,
         assigned: &mut Vec<(Part<'t>, usize, Option<Expr>)>,
     ) -> Result<()> {
-        let position = self.target_position(table, &part.column)?;
+        let position = self.part_position(table, &part)?;
         let column = &table.columns[position];
         if let Some((first, _, whole)) =
             assigned.iter_mut().find(|(_, known, _)| *known == position)

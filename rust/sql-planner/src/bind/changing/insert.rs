@@ -9,7 +9,7 @@ use crate::bind::changing::conflict::conflict_keys;
 use crate::bind::changing::{Part, listed_parts};
 use crate::bind::query::order::Tail;
 use crate::bind::query::select::with_set_calls;
-use crate::bind::scope::{Clause, Relation, Scope};
+use crate::bind::scope::{Clause, Scope};
 use crate::bind::system_columns::is_absent;
 use crate::bind::{Binder, Bound, syntax_error, unsupported};
 use crate::catalog::{SqlColumn, SqlTable};
@@ -245,7 +245,7 @@ impl Binder<'_> {
         for name in names {
             let part = Part::of(name)?;
             let position = self
-                .target_position(table, &part.column)
+                .part_position(table, &part)
                 .map_err(|error| self.locate(error, name))?;
             if let Some(first) = positions.iter().position(|known| *known == position)
                 && (part.is_whole() || Part::of(&names[first])?.is_whole())
@@ -343,6 +343,7 @@ impl Binder<'_> {
             conflict_target,
             action,
         } = clause;
+        self.note_conflict_target(conflict_target.as_ref());
         let columns = self.conflict_columns(table, conflict_target.as_ref())?;
         let aliased = self
             .level
@@ -397,7 +398,7 @@ impl Binder<'_> {
         }
         let (visible, excluded) = self.excluded_columns(table)?;
         let mut scope = self.level.scope.clone();
-        scope.extend(Scope::of(Relation::new("excluded".into(), visible)))?;
+        scope.extend(Scope::of(self.excluded_relation(visible)))?;
         self.nested(scope, |binder| {
             let assignments = binder.assignments(table, assignments)?;
             let condition = binder.where_clause(selection.as_ref())?.pop();

@@ -21,6 +21,8 @@ use crate::syntax::{name_of, name_parts};
 /// What an assignment or the column list of an INSERT names.
 pub(in crate::bind) struct Part<'t> {
     pub column: String,
+    /// The name of the column in the text.
+    pub written: Option<&'t ast::Ident>,
     subscripts: Vec<&'t Subscript>,
     /// The rest after a dot. Its `column` is the name of a field.
     field: Option<Box<Part<'t>>>,
@@ -34,13 +36,20 @@ impl<'t> Part<'t> {
                     .into_iter()
                     .map(|name| (name, Vec::new()))
                     .collect(),
-            );
+            )
+            .map(|part| Part {
+                written: name.0.first().and_then(|first| first.as_ident()),
+                ..part
+            });
         };
         let written = plain_arguments(&marker.args).and_then(|mut trees| trees.pop());
         if let Some(ast::Expr::CompoundFieldAccess { root, access_chain }) = written
             && let ast::Expr::Identifier(column) = &**root
         {
-            return Part::of_chain(name_of(column), access_chain);
+            return Ok(Part {
+                written: Some(column),
+                ..Part::of_chain(name_of(column), access_chain)?
+            });
         }
         syntax_error("the target of an assignment must be a column")
     }
@@ -70,6 +79,7 @@ impl<'t> Part<'t> {
         match steps.rfold(None, |field, (column, subscripts)| {
             Some(Box::new(Part {
                 column,
+                written: None,
                 subscripts,
                 field,
             }))

@@ -367,7 +367,7 @@ impl Binder<'_> {
     ) -> Result<Vec<SqlColumn>> {
         let mut named = table.columns.clone();
         let Some(view) = &self.changed_view else {
-            return Ok(named);
+            return Ok(self.with_recorded_names(named));
         };
         named.iter_mut().for_each(|column| column.name.clear());
         for column in view.columns.iter().rev() {
@@ -379,13 +379,13 @@ impl Binder<'_> {
         if let Some(ast::ConflictTarget::Columns {
             columns,
             predicate: None,
-        }) = target
+        }) = target.filter(|_| self.stored_target.is_none())
         {
             for name in columns {
                 named[self.target_position(table, &name_of(name))?].name = name_of(name);
             }
         }
-        Ok(named)
+        Ok(self.with_recorded_names(named))
     }
 
     /// The columns of `excluded`, and the slots of the table's row that they come from.

@@ -50,14 +50,20 @@ pub(crate) fn depends_on_session(text: &str, ty: Type) -> bool {
             .unwrap_or_default()
             .iter()
             .any(|field| depends_on_session(text, field.ty.base())),
-        Type::Date | Type::Time | Type::Timestamp => {
-            let text = text.to_ascii_lowercase();
-            ["now", "today", "tomorrow", "yesterday"]
-                .iter()
-                .any(|word| text.contains(word))
-        }
+        Type::Date | Type::Time | Type::Timestamp => has_clock_word(text),
         _ => false,
     }
+}
+
+/// Whether a literal can mean another value at another time.
+pub(crate) fn reads_clock(text: &str, ty: Type) -> bool {
+    depends_on_session(text, ty) && has_clock_word(text)
+}
+
+fn has_clock_word(text: &str) -> bool {
+    const WORDS: [&str; 4] = ["now", "today", "tomorrow", "yesterday"];
+    let mut words = text.split(|next: char| !next.is_ascii_alphabetic());
+    words.any(|word| WORDS.iter().any(|own| own.eq_ignore_ascii_case(word)))
 }
 
 fn count_parts(expr: &Expr, parts: &mut usize) {
@@ -84,7 +90,6 @@ impl Binder<'_> {
         if value.ty == to || to == Type::Unknown {
             return Ok(value);
         }
-        let value = self.in_iso_form(&value, to).unwrap_or(value);
         match (&value.kind, value.ty, to) {
             (ExprKind::Constant(Datum::Null), ..) => return Ok(Expr::null(to)),
             (ExprKind::Constant(Datum::Text(name)), Type::Unknown, Type::Name)
@@ -97,7 +102,7 @@ impl Binder<'_> {
             }
             (ExprKind::Constant(Datum::Text(text)), Type::Unknown, _) => {
                 let parsed = self.read_literal(text, to)?;
-                if !depends_on_session(text, to) {
+                if !depends_on_session(text, to) || self.has_constants() && !reads_clock(text, to) {
                     return Ok(Expr::constant(parsed, to).derived(value.shape.collation));
                 }
             }
@@ -116,6 +121,7 @@ impl Binder<'_> {
             (&value.kind, value.ty, to)
         {
             self.check_relation_literal(name)?;
+            self.note_reading(name, to, &|_| Ok(Datum::Text(name.clone())));
         }
         // An index or a generated column can name a built-in configuration, because its OID never changes.
         if let (ExprKind::Constant(Datum::Text(name)), Type::RegConfig) = (&value.kind, to)

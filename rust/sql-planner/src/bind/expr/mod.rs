@@ -14,6 +14,7 @@ use crate::bind::expr::coerce::folded;
 use crate::bind::expr::compare::comparison_of;
 use crate::bind::expr::literal::number;
 use crate::bind::scope::{Clause, Column};
+use crate::bind::stored::Kept;
 use crate::bind::{Binder, syntax_error, unsupported};
 use crate::error::fail;
 use crate::plan::{Comparison, Derivation, Expr, ExprKind, Quantifier, Shape};
@@ -43,6 +44,7 @@ impl Binder<'_> {
             None => self.value(tree),
             Some(_) => self.value_noting_overloads(tree),
         })
+        .inspect(|value| self.note_node(tree, value))
         .and_then(|value| self.with_derivation(value))
         .map_err(|error| self.locate(error, tree))
     }
@@ -60,6 +62,7 @@ impl Binder<'_> {
             ast::Expr::QualifiedWildcard(name, _)
                 if !self.keeps_rows_whole && self.variable_fields(name).is_none() =>
             {
+                self.keep_names(Kept::Columns);
                 Ok(Some(&self.relation(&name_parts(name)?)?.columns))
             }
             _ => Ok(None),
@@ -113,7 +116,8 @@ impl Binder<'_> {
                 value,
                 uses_odbc_syntax: false,
             }) => {
-                let value = self.literal(&value.value)?;
+                let (span, value) = (value.span, self.literal(&value.value)?);
+                self.note_literal(span, &value);
                 match data_type {
                     // Before a literal, `char` and `bit` have no default length.
                     ast::DataType::Char(None) | ast::DataType::Character(None) => {

@@ -16,6 +16,7 @@ use crate::bind::names::Named;
 use crate::bind::query::locks::Derived;
 use crate::bind::query::with::rename;
 use crate::bind::scope::{Clause, Column, Relation, Scope, find_column, row_of};
+use crate::bind::stored::Kept;
 use crate::bind::{Binder, Rows, mysql, syntax_error, unsupported};
 use crate::catalog::{FullName, SqlTable};
 use crate::error::fail;
@@ -159,6 +160,7 @@ impl Binder<'_> {
             }
             JoinConstraint::None => return syntax_error("JOIN needs ON or USING"),
             JoinConstraint::Using(_) | JoinConstraint::UsingAlias(..) | JoinConstraint::Natural => {
+                self.keep_names(Kept::Columns);
                 let mut names = shared_names(self.dialect, constraint, &left.scope, &right.scope)?;
                 let (mut sides, mut keeps) = (
                     (&mut left.scope, &mut right.scope),
@@ -393,6 +395,7 @@ impl Binder<'_> {
                 let source = self.joins(table_with_joins)?;
                 match alias {
                     Some(_) => {
+                        self.keep_names(Kept::Columns);
                         let rows = Rows::new(source.plan, source.scope.columns);
                         aliased(rows, String::new(), alias.as_ref())
                     }
@@ -433,7 +436,9 @@ impl Binder<'_> {
         self.passed_locks.clear();
         let named = named.map_err(|error| self.locate(error, name))?;
         let stored = self.is_mysql().then(|| named.name.clone());
-        Ok(self.with_origins(source_of(named, alias)?, stored))
+        let mut source = source_of(named, alias)?;
+        self.note_relation(name, alias, &mut source.scope.relations[0], false);
+        Ok(self.with_origins(source, stored))
     }
 
     /// `TABLE name`.
@@ -444,7 +449,9 @@ impl Binder<'_> {
             .chain(&table.table_name)
             .cloned()
             .collect();
-        let Source { plan, scope } = self.named_source(&path.into(), None)?;
+        let name = ast::ObjectName::from(path);
+        let Source { plan, scope } = self.named_source(&name, None)?;
+        self.note_whole_table(&name, &scope.relations);
         self.passed
             .extend(scope.columns.iter().map(|column| column.slot));
         Ok(Rows::new(plan, scope.columns))
@@ -456,7 +463,7 @@ impl Binder<'_> {
         alias: Option<&ast::TableAlias>,
     ) -> Result<Source> {
         if let Some(view) = &self.changed_view {
-            return view.source(alias);
+            return Ok(self.as_recorded(view.source(alias)?, alias));
         }
         let name = FullName::of_stored(table.name());
         let (rows, slots) = self.table_rows(
@@ -473,6 +480,7 @@ impl Binder<'_> {
             },
             alias,
         )
+        .map(|source| self.as_recorded(source, alias))
     }
 
     /// A function in FROM. `unnest` of several arrays is one call for each.

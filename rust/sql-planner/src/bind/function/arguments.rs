@@ -39,6 +39,7 @@ impl Binder<'_> {
     pub(crate) fn is_in_stored_text(&self) -> bool {
         self.names.is_none()
             || !self.views.is_empty()
+            || self.body_uses.is_some()
             || self.is_statement && self.level.clause == Clause::Default
     }
 

@@ -200,6 +200,7 @@ impl Binder<'_> {
                         fields.extend(all.into_iter().map(|(_, field)| field));
                         continue;
                     }
+                    self.keep_names(crate::bind::stored::Kept::Columns);
                     let columns = &self.relation(&name_parts(name)?)?.columns;
                     fields.extend(columns.iter().map(Column::expr));
                 }

@@ -6,7 +6,8 @@ use sqlparser::ast;
 
 use crate::bind::expr::without_parentheses;
 use crate::bind::function::resolve;
-use crate::bind::{Binder, Namespace, on_row};
+use crate::bind::stored::with_constants;
+use crate::bind::{Binder, Namespace, default_for, on_row};
 use crate::catalog::SqlColumn;
 use crate::plan::Expr;
 use crate::syntax::overloads::{
@@ -57,6 +58,9 @@ impl Binder<'_> {
 
     /// A key that repeats an output column is not bound again.
     pub(crate) fn note_repeated(&mut self, output: Option<&ast::Expr>, key: &ast::Expr) {
+        if let Some(output) = output {
+            self.repeat_edits(without_parentheses(output), without_parentheses(key));
+        }
         if let (Some(overloads), Some(output), true) =
             (&mut self.overloads, output, self.views.is_empty())
         {
@@ -162,14 +166,18 @@ impl Binder<'_> {
     }
 }
 
-/// The printed text of a tree with marks, unless it needs none. `bind` parses and binds the binder's text.
+/// The printed text of a tree with its constants and marks, unless it needs none. `bind` parses and binds the binder's text.
 pub(crate) fn marked_text(
     names: &Namespace<'_>,
     tree: &impl std::fmt::Display,
-    bind: impl FnOnce(&mut Binder<'_>) -> Result<()>,
+    bind: impl Fn(&mut Binder<'_>) -> Result<()>,
 ) -> Result<Option<String>> {
+    if names.path.dialect != crate::syntax::Dialect::Postgres {
+        return Ok(None);
+    }
     let mut installed = names.objects.extensions(&names.path.database);
-    let text = with_overload_schemas(&query_text(tree), &|_| None);
+    let written = with_overload_schemas(&query_text(tree), &|_| None);
+    let text = with_constants(names, &written, &bind)?;
     let is_routine = |name: &Vec<String>| {
         names
             .objects
@@ -180,16 +188,15 @@ pub(crate) fn marked_text(
         of.as_type().is_some() || Extension::WITHOUT_TYPE.contains(&of.name.name.as_str())
     }) && !called_names(&text).iter().any(is_routine)
         && names.objects.operations().next().is_none()
-        || names.path.dialect != crate::syntax::Dialect::Postgres
     {
-        return Ok(None);
+        return Ok((text != written).then_some(text));
     }
 
     let mut binder = Binder::new(&text, Some(names));
     binder.overloads = Some(Overloads::default());
     bind(&mut binder)?;
     let found = binder.overloads.take().unwrap_or_default().found;
-    Ok((!found.is_empty()).then(|| with_marks(&text, found)))
+    Ok((!found.is_empty() || text != written).then(|| with_marks(&text, found)))
 }
 
 /// The text of a view's query with marks, unless it needs none.
@@ -213,6 +220,19 @@ pub fn marked_on_row(
     let text = marked_text(names, expr, |binder| {
         let tree = parse_expr(binder.text)?;
         on_row(binder, &tree, table, columns, false).map(drop)
+    })?;
+    text.as_deref().map(parse_expr).transpose()
+}
+
+/// The same for the default of a column.
+pub fn marked_default(
+    names: &Namespace<'_>,
+    expr: &ast::Expr,
+    column: &SqlColumn,
+) -> Result<Option<ast::Expr>> {
+    let text = marked_text(names, expr, |binder| {
+        let tree = parse_expr(binder.text)?;
+        default_for(binder, &tree, column).map(drop)
     })?;
     text.as_deref().map(parse_expr).transpose()
 }

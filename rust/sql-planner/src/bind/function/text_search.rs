@@ -64,9 +64,8 @@ impl Binder<'_> {
     fn named_configuration(&mut self, names: &Namespace<'_>, name: &Arc<str>) -> Result<Expr> {
         let written = vec![name.to_string()];
         let recorded = self
-            .current_view()
-            .into_iter()
-            .flat_map(|view| &view.uses)
+            .recorded_uses()
+            .iter()
             .find_map(|used| match used.target {
                 Used::SearchConfiguration(oid) if used.written == written => {
                     names.objects.get(oid).cloned()

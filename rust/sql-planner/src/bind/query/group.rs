@@ -202,6 +202,7 @@ impl Binder<'_> {
         let key = match output {
             Some(position) => {
                 self.note_repeated(outputs[position].tree, tree);
+                self.note_grouped_output(without_parentheses(tree), position);
                 outputs[position].value.clone()
             }
             None => self.expr_in(Clause::GroupBy, tree)?,

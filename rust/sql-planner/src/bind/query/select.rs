@@ -311,6 +311,7 @@ impl Binder<'_> {
                 ast::SelectItem::UnnamedExpr(tree) => (tree, String::new()),
                 ast::SelectItem::ExprWithAlias { expr, alias } => (expr, name_of(alias)),
                 _ => {
+                    self.note_wildcard(item);
                     let columns = self
                         .wildcard(item)
                         .map_err(|error| self.locate(error, item))?;
@@ -323,12 +324,17 @@ impl Binder<'_> {
                     continue;
                 }
             };
+            let renamed = self.renamed_count();
             let value = self.expr(tree)?;
             let name = match item {
                 ast::SelectItem::UnnamedExpr(_) if self.is_mysql() => {
                     self.catalog_name(&value).unwrap_or(name)
                 }
-                ast::SelectItem::UnnamedExpr(_) => self.unaliased_name(tree),
+                ast::SelectItem::UnnamedExpr(_) => {
+                    let name = self.unaliased_name(tree);
+                    self.note_output(tree, &name, renamed);
+                    name
+                }
                 _ => name,
             };
             let value = match expected.get(outputs.len()) {

@@ -23,7 +23,7 @@ const COPYING_TABLES_MAX: usize = 32;
 const COPYING_SLOTS_MAX: usize = 2048;
 
 pub(crate) struct CommonTable {
-    name: String,
+    pub name: String,
     columns: Vec<Column>,
     source: Source,
 }

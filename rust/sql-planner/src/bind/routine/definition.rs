@@ -8,8 +8,9 @@ use sqlparser::ast;
 use crate::bind::function::overloads::marked_text;
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, Namespace, ParameterNames};
-use crate::catalog::Use;
+use crate::catalog::{Guarded, Object, Use, Used};
 use crate::error::fail;
+use crate::plan::{Action, OutputColumn};
 use crate::syntax::{Parsed, parse, parse_expr, query_text};
 
 /// The row type of the relation that a name stands for.
@@ -42,36 +43,87 @@ pub fn bind_parameter_default(
     Ok(marked_text(names, &parse_expr(text)?, bind)?.unwrap_or_else(|| text.to_owned()))
 }
 
-/// A statement in the body of a SQL routine.
-pub struct BodyStatement {
-    /// Its text with marks.
-    pub text: String,
-    pub uses: Vec<Use>,
-    /// The types of its result, if it has one.
-    pub columns: Option<Vec<Type>>,
-}
-
+/// Checks a statement in the body of a SQL routine. Returns the types of its result, if it has one.
 pub fn bind_body_statement(
     names: &Namespace<'_>,
     tree: &ast::Statement,
     routine: &str,
     arguments: &[(String, Type)],
-) -> Result<BodyStatement> {
-    let bind = |binder: &mut Binder<'_>, tree: &ast::Statement| {
-        (binder.is_statement, binder.parameters) =
-            (true, arguments.iter().map(|of| of.1).collect());
-        binder.variables = Some(Arc::new(ParameterNames::of_arguments(routine, arguments)));
-        binder.statement(tree).map(|(_, columns)| columns)
-    };
+) -> Result<Option<Vec<Type>>> {
+    let (_, columns) = Binder::new("", Some(names)).body_statement(tree, routine, arguments)?;
+    Ok(columns.map(|columns| columns.iter().map(|of| of.ty).collect()))
+}
+
+/// The stored text of a statement in an unquoted body, and what its names stand for.
+pub fn stored_body_statement(
+    names: &Namespace<'_>,
+    tree: &ast::Statement,
+    routine: &str,
+    arguments: &[(String, Type)],
+) -> Result<(String, Vec<Use>)> {
     let mut binder = Binder::new("", Some(names));
-    let columns = bind(&mut binder, tree)?;
+    binder.records_body = true;
+    let (action, _) = binder.body_statement(tree, routine, arguments)?;
     let marked = marked_text(names, tree, |binder| match parse(binder.text)? {
-        Parsed::Sql(tree) => bind(binder, &tree).map(drop),
+        Parsed::Sql(tree) => binder.body_statement(&tree, routine, arguments).map(drop),
         _ => Ok(()),
-    });
-    Ok(BodyStatement {
-        text: marked.ok().flatten().unwrap_or_else(|| query_text(tree)),
-        uses: binder.uses.into_iter().map(|(used, _)| used).collect(),
-        columns: columns.map(|columns| columns.iter().map(|of| of.ty).collect()),
-    })
+    })?;
+    Ok((
+        marked.unwrap_or_else(|| query_text(tree)),
+        binder.uses_of(&action),
+    ))
+}
+
+impl Binder<'_> {
+    fn body_statement(
+        &mut self,
+        tree: &ast::Statement,
+        routine: &str,
+        arguments: &[(String, Type)],
+    ) -> Result<(Action, Option<Vec<OutputColumn>>)> {
+        self.is_statement = true;
+        self.name_parameters(&Arc::new(ParameterNames::of_arguments(routine, arguments)));
+        self.statement(tree)
+    }
+
+    /// Prepares for a statement of a routine's stored body.
+    pub(in crate::bind) fn enter_body(&mut self, object: &Object) -> Result<()> {
+        let Some(routine) = object.as_routine() else {
+            return Ok(());
+        };
+        let mut arguments = Vec::new();
+        for input in routine.inputs() {
+            let ty = self.present_type(object, input.ty)?.exact();
+            arguments.extend(ty.map(|ty| (input.name.clone(), ty)));
+        }
+        self.name_parameters(&Arc::new(ParameterNames {
+            uses: routine.body_uses().map(<[_]>::to_vec),
+            ..ParameterNames::of_arguments(routine.label(&object.name.name), &arguments)
+        }));
+        Ok(())
+    }
+
+    /// What a statement names. It depends on each column that it needs a privilege on.
+    fn uses_of(&mut self, action: &Action) -> Vec<Use> {
+        self.note_columns_read(action);
+        let mut uses = self.take_uses(match action {
+            Action::Query(query) => &query.plan,
+            Action::Change(change) => &change.source.plan,
+        });
+        for need in self.needs.privileges.iter().filter(|of| of.view.is_none()) {
+            let Guarded::Table(table) = &need.on else {
+                continue;
+            };
+            let needed = need.columns.iter();
+            let ids =
+                Vec::from_iter(needed.filter_map(|at| Some(table.schema.columns().get(*at)?.id)));
+            let target = Used::Table(table.stable_id().0);
+            for used in uses.iter_mut().filter(|of| of.target == target) {
+                for column in &mut used.columns {
+                    column.is_read |= ids.contains(&column.id);
+                }
+            }
+        }
+        uses
+    }
 }

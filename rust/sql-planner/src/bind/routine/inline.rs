@@ -115,7 +115,9 @@ impl Binder<'_> {
             ..Column::new(&of.name, self.new_slot(&of.name), value.ty)
         }));
         let slots = Vec::from_iter(columns.iter().map(|of| of.slot));
-        self.level.scope = Scope::of(Relation::new(call.object.name.name.clone(), columns));
+        let label = call.routine().label(&call.object.name.name);
+        self.level.scope = Scope::of(Relation::new(label.to_owned(), columns));
+        self.body_uses = call.routine().body_uses().map(<[_]>::to_vec);
         self.parameters = arguments.iter().map(|of| of.ty).collect();
         let value = self.expr_in(Clause::Plain("an inlined function"), tree)?;
         if self.parameters.len() > slots.len()

@@ -27,7 +27,9 @@ use aurora_datum::{Declared, Error, Field, Result, SqlState, Volatility};
 use sqlparser::ast;
 
 pub use aggregate::{Support, bind_support};
-pub use definition::{BodyStatement, bind_body_statement, bind_parameter_default, bind_row_type};
+pub use definition::{
+    bind_body_statement, bind_parameter_default, bind_row_type, stored_body_statement,
+};
 
 use crate::bind::function::Call;
 use crate::bind::scope::Clause;
@@ -188,16 +190,10 @@ impl<'a> Binder<'a> {
         }
     }
 
-    /// `t.f` stands for `f(t)` if the relation has no column of that name. A stored text would have no place for the mark.
+    /// `t.f` stands for `f(t)` if the relation has no column of that name.
     pub(super) fn column_or_call(&mut self, path: &[ast::Ident]) -> Result<Expr> {
         let error = match self.column_or_variable(path) {
-            Err(error)
-                if error.state() == SqlState::UNDEFINED_COLUMN
-                    && self.is_statement
-                    && !self.keeps_text =>
-            {
-                error
-            }
+            Err(error) if error.state() == SqlState::UNDEFINED_COLUMN && self.is_statement => error,
             column => return column,
         };
         let mut relation = Vec::from_iter(path.iter().map(crate::syntax::name_of));
@@ -213,6 +209,7 @@ impl<'a> Binder<'a> {
             Ok(Some(fit))
                 if fit.routine().kind == RoutineKind::Function && !fit.routine().returns_set =>
             {
+                self.note_call_on_row(path);
                 let instance = self.instantiate(fit, given)?;
                 Ok(self.call_or_body(instance))
             }

@@ -248,11 +248,11 @@ impl Binder<'_> {
             return Ok(value);
         }
         let source = self.argument_type(&value).oid();
-        match self
-            .casts_to(None, target, context)?
-            .iter()
-            .find(|of| of.0 == source)
-        {
+        // A statement of an unquoted body may rely on such a cast too, and looks it up at each use.
+        let body = self.body_uses.take();
+        let casts = self.casts_to(None, target, context);
+        self.body_uses = body;
+        match casts?.iter().find(|of| of.0 == source) {
             Some((_, cast)) => self.apply_cast(cast, value, target),
             None => Ok(value),
         }

@@ -120,7 +120,7 @@ impl Binder<'_> {
             .filter(|of| of.target == target)
         {
             *columns = self.recorded_columns(&used, target, columns, &ids)?;
-        } else if self.views.is_empty() && self.keeps_text {
+        } else if self.views.is_empty() && (self.keeps_text || self.records_body) {
             let known = columns.iter().zip(ids).map(|(of, id)| UsedColumn {
                 name: of.name.clone(),
                 id,

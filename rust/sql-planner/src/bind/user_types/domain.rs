@@ -89,8 +89,7 @@ pub fn bind_domain_default(
     text: String,
     base: &SqlColumn,
 ) -> Result<DomainExpr> {
-    let marked =
-        parse_expr(&text).and_then(|tree| crate::bind::marked_on_row(names, &tree, "", &[]));
+    let marked = parse_expr(&text).and_then(|tree| crate::bind::marked_default(names, &tree, base));
     let text = marked.ok().flatten().map_or(text, |tree| tree.to_string());
     new_expr(names, text, |binder, tree| {
         let value = binder.expr_in(Clause::Default, tree)?;

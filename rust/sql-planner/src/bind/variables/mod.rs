@@ -14,7 +14,9 @@ pub use declarations::{bind_conversion, bind_variable_types};
 
 use crate::bind::expr::without_parentheses;
 use crate::bind::mysql::MySqlValue;
+use crate::bind::stored::Kept;
 use crate::bind::{Binder, Namespace};
+use crate::catalog::Use;
 use crate::error::fail;
 use crate::plan::{Expr, ExprKind, Shape, Statement};
 use crate::program::Precedence;
@@ -112,6 +114,8 @@ pub struct ParameterNames {
     pub precedence: Precedence,
     /// Whether the statement stands for an expression of a stored program.
     pub is_mysql_expression: bool,
+    /// In an unquoted body, what the other names stand for.
+    pub uses: Option<Vec<Use>>,
 }
 
 impl Eq for ParameterNames {}
@@ -132,6 +136,7 @@ impl ParameterNames {
             names: names.collect(),
             precedence: Precedence::Column,
             is_mysql_expression: false,
+            uses: None,
         }
     }
 
@@ -204,6 +209,7 @@ impl Binder<'_> {
         let further = self.parameters.iter().skip(variables.types.len());
         self.parameters = variables.base_types().chain(further.copied()).collect();
         self.variables = Some(variables.clone());
+        self.body_uses.clone_from(&variables.uses);
     }
 
     /// The text of a view or of a domain sees no variables.
@@ -229,6 +235,7 @@ impl Binder<'_> {
 
     /// A name in an expression.
     pub(super) fn column_or_variable(&self, path: &[ast::Ident]) -> Result<Expr> {
+        self.note_column(path);
         let column = self.column_reference(path);
         let Some(variables) = self.visible_variables() else {
             return column;
@@ -250,6 +257,7 @@ impl Binder<'_> {
 
     /// `name.*` as one value.
     pub(super) fn starred_row(&self, name: &ast::ObjectName) -> Result<Expr> {
+        self.keep_names(Kept::Relations);
         let path = name_parts(name)?;
         match self.relation(&path) {
             Ok(relation) => relation.whole_row(),

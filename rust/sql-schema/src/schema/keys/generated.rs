@@ -157,16 +157,19 @@ impl Alteration<'_> {
         })
     }
 
-    /// Binds the expression of a generated column again, and rewrites the table if that has changed it.
+    /// Binds the expression of a generated column again. As in PostgreSQL, the stored values stay.
     pub(super) fn regenerate(&mut self, position: usize) -> Result<()> {
-        let mut column = self.table.columns[position].clone();
-        column.generation = self
+        let column = self.table.columns[position].clone();
+        let new = self
             .retyped_generation(position, &column, false)
             .map_err(Error::without_position)?;
-        if column.generation == self.table.columns[position].generation {
-            return Ok(());
+        match new.filter(|new| column.generation.as_ref() != Some(new)) {
+            Some(new) => self.alter(Alter::SetGeneration {
+                name: column.name,
+                to: Arc::unwrap_or_clone(new),
+            }),
+            None => Ok(()),
         }
-        self.rewrite_column(position, column, None)
     }
 
     /// Refuses to give a generated column a default or an identity.

@@ -170,6 +170,9 @@ impl Ddl<'_> {
                     .uses
                     .iter_mut()
                     .for_each(|used| used.name = copied(&used.name, route)),
+                ObjectBody::Routine(routine) => (Arc::make_mut(routine).names.iter_mut())
+                    .flat_map(|names| &mut names.uses)
+                    .for_each(|used| used.name = copied(&used.name, route)),
                 ObjectBody::Sequence(..) => drop(self.copy_table(
                     self.table(&internal_name(old.oid))?.table(),
                     &internal_name(new.oid),

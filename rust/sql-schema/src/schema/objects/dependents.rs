@@ -6,7 +6,7 @@ use aurora_datum::{Definition, DomainExpr, Error, Field, Modifier, Result, SqlSt
 use aurora_engine::Table;
 
 use super::find::{Found, Wanted};
-use super::routines::{callers, routines_using};
+use super::routines::{bodies_that, callers, routines_using};
 use super::types::{is_row_type_used, row_oid};
 use crate::catalog::materialized::{is_materialized, query_of, refuse_materialized};
 use crate::catalog::partitions::parent_id;
@@ -272,16 +272,19 @@ pub(super) fn types_that<'o>(
     items
 }
 
-/// The views that read the column with this id.
+/// The views, policies and routines that depend on the column with this id.
 fn views_reading(directory: &Directory, table: &Table, id: u16) -> Vec<Item> {
     let oid = directory.table(&table.name).map_or(0, |(of, _)| of.oid);
-    views_that(&directory.around(oid), |used| {
+    let reads_it = |used: &Use| {
         used.target == Used::Table(table.stable_id().0)
             && used
                 .columns
                 .iter()
                 .any(|column| column.id == id && column.is_read)
-    })
+    };
+    let mut items = views_that(&directory.around(oid), reads_it);
+    items.extend(bodies_that(directory, oid, reads_it));
+    items
 }
 
 /// The generated columns that read the column with this id.
@@ -398,7 +401,9 @@ fn dependents_but_triggers(directory: &Directory, item: &Item) -> (Vec<Item>, Ve
         .iter()
         .filter(|of| column.is_none_or(|column| of.name == *column))
         .filter_map(|of| of.sequence);
-    let mut others: Vec<Item> = serials.flat_map(|oid| naming(directory, oid)).collect();
+    let mut others: Vec<Item> = serials
+        .flat_map(|oid| [naming(directory, oid), routines_using(directory, oid)].concat())
+        .collect();
     let id = column
         .and_then(|column| table.schema.columns().iter().find(|of| of.name == *column))
         .map(|of| of.id);
@@ -843,6 +848,12 @@ impl Ddl<'_> {
             return fail(
                 SqlState::FEATURE_NOT_SUPPORTED,
                 "cannot alter type of a column used in a policy definition",
+            );
+        }
+        if matches!(view, Item::Object(oid) if directory.routine(*oid).is_some()) {
+            return fail(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                "cannot alter type of a column used by a function or procedure",
             );
         }
         let (ours, theirs) = (

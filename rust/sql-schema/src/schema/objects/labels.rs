@@ -1,23 +1,26 @@
-//! Renames the label of an enum in the views, domains and table definitions that use it.
+//! Renames the label of an enum in the stored definitions that use it.
 //!
 //! Their texts have the label in a string literal, which may as well be a plain text. The binder tells the two apart:
 //! after the rename, a literal of the enum's type is invalid unless it is replaced.
 
 use aurora_datum::{
-    Definition, Domain, DomainCheck, DomainExpr, Error, Modifier, Result, SqlState, Type, UserType,
+    Declared, Definition, Domain, DomainCheck, DomainExpr, Error, Modifier, Result, SqlState, Type,
+    UserType,
 };
 use aurora_engine::Table;
 
-use crate::bind::{bind_domain_rules, bind_trigger_condition};
+use crate::bind::{bind_domain_rules, bind_trigger_condition, with_stored_constants};
 use crate::catalog::materialized::query_of;
+use crate::catalog::policies::Policy;
 use crate::catalog::{
-    ColumnDefault, FullName, Object, ObjectBody, SqlColumn, Trigger, TriggerCondition,
-    TriggerTarget, View, internal_name,
+    BodyForm, ColumnDefault, FullName, Object, ObjectBody, Routine, SqlColumn, Trigger,
+    TriggerCondition, TriggerTarget, View, internal_name,
 };
 use crate::error::OrSql;
 use crate::schema::Ddl;
 use crate::schema::recompute::Member;
-use crate::syntax::{parse_expr, with_literals};
+use crate::syntax::{parse_expr, statements, with_literals};
+use crate::system::StoredText;
 
 /// The old label and the new one.
 type Labels<'a> = (&'a str, &'a str);
@@ -110,7 +113,72 @@ impl Ddl<'_> {
         }
         self.relabel_triggers(labels)?;
         self.relabel_views(labels)?;
-        self.relabel_materialized(labels)
+        self.relabel_materialized(labels)?;
+        self.relabel_policies(labels)?;
+        self.relabel_routines(labels)
+    }
+
+    fn can_bind(&self, stored: StoredText<'_>) -> bool {
+        self.binding(|names| with_stored_constants(names, stored))
+            .is_ok()
+    }
+
+    fn relabel_policies(&self, labels: Labels<'_>) -> Result<()> {
+        let has_it = |of: &Policy| of.conditions().any(|of| has_label(&of.query, labels));
+        let tables = self.lock_all(|table| {
+            FullName::of_stored(&table.name).database == self.path().database
+                && Policy::listed(table).iter().any(has_it)
+        })?;
+        for table in tables {
+            for mut policy in Policy::all(&table)?.into_iter().filter(has_it) {
+                for condition in policy.using.iter_mut().chain(&mut policy.check) {
+                    condition.query =
+                        relabelled(&policy.name, &condition.query, labels, |query| {
+                            Ok(self.can_bind(StoredText::Policy(&View {
+                                query: query.to_owned(),
+                                ..View::clone(condition)
+                            })))
+                        })?;
+                }
+                self.store_policy(&table, &policy)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn relabel_routines(&self, labels: Labels<'_>) -> Result<()> {
+        let objects = self.objects()?;
+        for object in (objects.all()).filter(|of| of.name.database == self.path().database) {
+            let has_it = |of: &&Routine| of.stored_texts().any(|text| has_label(text, labels));
+            let Some(mut routine) = object.as_routine().filter(has_it).cloned() else {
+                continue;
+            };
+            let name = &object.name.name;
+            for parameter in &mut routine.parameters {
+                let ty = match parameter.ty {
+                    Declared::Exact(ty) if ty.is_defined() => {
+                        Declared::Exact(objects.type_with(ty.oid()).unwrap_or(ty))
+                    }
+                    ty => ty,
+                };
+                if let Some(text) = &mut parameter.default {
+                    *text = relabelled(name, text, labels, |text| {
+                        Ok(self.parameter_default(text, ty).is_ok())
+                    })?;
+                }
+            }
+            if routine.form != BodyForm::Quoted && has_label(&routine.source, labels) {
+                let texts = statements(&routine.source).map(|text| {
+                    relabelled(name, text.trim().trim_end_matches(';'), labels, |text| {
+                        Ok(self.can_bind(StoredText::Statement(object, text)))
+                    })
+                });
+                let texts: Vec<String> = texts.collect::<Result<_>>()?;
+                routine.source = texts.join(";\n");
+            }
+            self.store_changed_routine(object, routine)?;
+        }
+        Ok(())
     }
 
     fn relabel_triggers(&self, labels: Labels<'_>) -> Result<()> {
@@ -346,7 +414,7 @@ impl Ddl<'_> {
     }
 
     /// Changes the newest version of a domain. `edit` also gets its name.
-    fn edit_domain(
+    pub(in crate::schema) fn edit_domain(
         &self,
         oid: u32,
         edit: impl FnOnce(&mut Domain, &str) -> Result<()>,

@@ -67,7 +67,11 @@ impl Ddl<'_> {
         Ok(())
     }
 
-    pub(super) fn store_materialized_query(&self, table: &Table, view: &View) -> Result<()> {
+    pub(in crate::schema) fn store_materialized_query(
+        &self,
+        table: &Table,
+        view: &View,
+    ) -> Result<()> {
         self.annotate(&table.name, Subject::Table, QUERY, Some(note_of(view)))
     }
 

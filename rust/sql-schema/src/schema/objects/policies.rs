@@ -185,7 +185,7 @@ impl Ddl<'_> {
         })
     }
 
-    pub(super) fn store_policy(&self, table: &Table, policy: &Policy) -> Result<()> {
+    pub(in crate::schema) fn store_policy(&self, table: &Table, policy: &Policy) -> Result<()> {
         self.allow_format_13()?;
         self.annotate(
             &table.name,

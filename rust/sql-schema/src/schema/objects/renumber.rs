@@ -9,7 +9,7 @@ use rustc_hash::FxHashMap;
 use crate::catalog::materialized::query_of;
 use crate::catalog::partitions::{PARENT, parent_id};
 use crate::catalog::policies::Policy;
-use crate::catalog::routines::{Callee, Routine};
+use crate::catalog::routines::{BodyForm, Callee, Routine};
 use crate::catalog::{
     Object, ObjectBody, TRIGGER_NOTE, TextCollation, Trigger, Use, Used, View, declared_type, note,
     type_declaration,
@@ -150,7 +150,12 @@ impl Renumbering {
             parameter.default = parameter.default.as_ref().map(|text| self.text(text));
         }
         retype(&mut routine.result);
-        routine.source = renumber_routine_marks(&routine.source, &|oid| self.oid(oid));
+        if routine.form != BodyForm::Quoted {
+            routine.source = self.text(&routine.source);
+        }
+        if let Some(names) = &mut routine.names {
+            self.uses(&mut names.uses);
+        }
         routine
             .uses
             .iter_mut()

@@ -77,26 +77,3 @@ pub fn renumber_routine_marks(text: &str, new_oid: &dyn Fn(u32) -> u32) -> Strin
         Some(format!("{}.{name}", routine_mark(new_oid(oid))))
     })
 }
-
-/// Replaces the names of the tables that the statements of a body change.
-/// `replace` is also told whether an alias follows.
-pub fn with_changed_tables(
-    text: &str,
-    replace: &dyn Fn(&[String], bool) -> Option<String>,
-) -> String {
-    const CLAUSES: &str = "cross default full inner join left natural on overriding returning right select set table using values \
-        where with";
-    edited(text, |pieces, at| {
-        let is_target = is_at(pieces, at.checked_sub(1), &["into", "update", "using"])
-            || is_at(pieces, at.checked_sub(2), &["delete"]);
-        let path = is_target.then(|| path_at(pieces, at))?;
-        let count = (2 * path.len()).checked_sub(1)?;
-        let has_alias = pieces
-            .get(at + count)
-            .is_some_and(|next| next.name().is_some())
-            && !CLAUSES
-                .split(' ')
-                .any(|word| is_at(pieces, Some(at + count), &[word]));
-        Some((count, replace(&path, has_alias)?))
-    })
-}

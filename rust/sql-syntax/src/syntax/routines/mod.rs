@@ -10,7 +10,7 @@ use sqlparser::tokenizer::Token;
 
 pub use marks::{
     all_names, called_names, marked_routine, marked_routines, renumber_routine_marks, routine_mark,
-    with_changed_tables, with_routine_names, without_routine_marks,
+    with_routine_names, without_routine_marks,
 };
 pub use tree::{
     BodyForm, CAST_NAME, CastContext, NewAggregate, NewParameter, NewRoutine, ParameterMode,

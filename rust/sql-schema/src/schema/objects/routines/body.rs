@@ -1,16 +1,15 @@
-//! Checks the body of a new routine.
+//! Checks the body of a new routine, and gives an unquoted one its stored form.
 
-use std::cell::{Cell, RefCell};
-use std::sync::Arc;
+use std::cell::Cell;
 
 use aurora_datum::{Coercion, Declared, Error, Result, Type, coercion, quoted};
 
 use super::{INVALID_DEFINITION, invalid};
-use crate::bind::{BodyStatement, Namespace, bind_body_statement};
-use crate::catalog::{FullName, Language, Object, ObjectBody, Routine, Used};
+use crate::bind::{Namespace, bind_body_statement, stored_body_statement};
+use crate::catalog::routines::BodyNames;
+use crate::catalog::{BodyForm, FullName, Language, Object, Routine, Use, Used};
 use crate::schema::{Ddl, is_schema_change};
-use crate::syntax::routines::{BodyForm, with_changed_tables};
-use crate::syntax::{self, Parsed, statements, with_from_items, with_types};
+use crate::syntax::{self, Mentions, Parsed, statements, with_types};
 
 fn qualified(name: &FullName) -> String {
     format!("{}.{}", quoted(&name.schema), quoted(&name.name))
@@ -56,22 +55,10 @@ fn check_result(routine: &Routine, columns: Option<&[Type]>) -> Result<()> {
     .with_detail(detail))
 }
 
-/// A stored text after the rename of a relation or a type. A relation keeps its old name as an alias.
+/// A stored text after the rename of a type.
 fn with_new_name(text: &str, old: &FullName, new: &FullName) -> String {
     let is_old = |parts: &[String]| matches!(parts, [schema, name] if *schema == old.schema && *name == old.name);
-    let relation = |parts: &[String], has_alias: bool| {
-        is_old(parts).then(|| match has_alias || old.name == new.name {
-            true => qualified(new),
-            false => format!("{} AS {}", qualified(new), quoted(&old.name)),
-        })
-    };
-    let statements = statements(text).map(|text| {
-        with_from_items(
-            &with_changed_tables(text.trim().trim_end_matches(';'), &relation),
-            &relation,
-        )
-    });
-    with_types(&Vec::from_iter(statements).join(";\n"), &|written, _| {
+    with_types(text, &|written, _| {
         let is_renamed = Cell::new(false);
         let (ty, _) = syntax::type_of(written, &|parts| {
             is_renamed.set(is_old(parts));
@@ -84,13 +71,39 @@ fn with_new_name(text: &str, old: &FullName, new: &FullName) -> String {
     })
 }
 
+/// The names and types of a routine's inputs, unless it is polymorphic.
+fn arguments_of(routine: &Routine) -> Option<Vec<(String, Type)>> {
+    let argument = |of: &crate::catalog::Parameter| Some((of.name.clone(), of.ty.exact()?));
+    routine.inputs().map(argument).collect()
+}
+
+/// The tree of a statement of a body, unless it is bound only when it runs.
+fn bindable(text: &str) -> Result<Option<Box<sqlparser::ast::Statement>>> {
+    let is_call = syntax::first_word(text).eq_ignore_ascii_case("call");
+    Ok(match syntax::parse(text)? {
+        Parsed::Sql(tree) if !is_schema_change(&tree) && !is_call => Some(tree),
+        _ => None,
+    })
+}
+
+/// Adds what one more statement of a body names.
+fn add_uses(all: &mut Vec<Use>, more: Vec<Use>) {
+    for used in more {
+        let is_same = |of: &&mut Use| (&of.written, of.target) == (&used.written, used.target);
+        match all.iter_mut().find(is_same) {
+            Some(known) => (known.columns.iter_mut().zip(&used.columns))
+                .for_each(|(known, column)| known.is_read |= column.is_read),
+            None => all.push(used),
+        }
+    }
+}
+
 impl Ddl<'_> {
     /// Checks a quoted body. `object` has no OID yet.
     pub(super) fn check_body(&self, object: &Object, routine: &Routine) -> Result<()> {
         match routine.language {
             Language::Sql => self
                 .bind_body(&object.name.name, routine)
-                .map(drop)
                 .map_err(Error::without_position),
             Language::PlPgSql => {
                 let program = routine.program(&object.name.name, None)?;
@@ -125,79 +138,74 @@ impl Ddl<'_> {
         self.path().with_text(text)
     }
 
-    /// Binds the statements of a SQL body. The others, and all those of a polymorphic routine, are only parsed and give `None`.
-    fn bind_body(&self, name: &str, routine: &Routine) -> Result<Vec<Option<BodyStatement>>> {
-        let arguments: Option<Vec<_>> = routine
-            .inputs()
-            .map(|of| Some((of.name.clone(), of.ty.exact()?)))
-            .collect();
-        let own_path = self.own_path(routine);
+    /// Binds the statements of a SQL body. The others, and all those of a polymorphic routine, are only parsed.
+    fn bind_body(&self, name: &str, routine: &Routine) -> Result<()> {
+        let arguments = arguments_of(routine);
+        let own_path = (self.own_path(routine)).filter(|_| routine.form == BodyForm::Quoted);
         let catalog = self.catalog()?;
         let names = Namespace::new(&catalog, own_path.as_ref().unwrap_or(self.path()))?;
-        let mut bound = Vec::new();
+        let mut columns = None;
         for text in statements(&routine.source) {
-            bound.push(match (syntax::parse(text)?, &arguments) {
-                (Parsed::Sql(tree), Some(arguments))
-                    if !is_schema_change(&tree)
-                        && !syntax::first_word(text).eq_ignore_ascii_case("call") =>
-                {
-                    Some(bind_body_statement(&names, &tree, name, arguments)?)
+            columns = match (bindable(text)?, &arguments) {
+                (Some(tree), Some(arguments)) => {
+                    bind_body_statement(&names, &tree, name, arguments)?
+                }
+                (None, _) if routine.form != BodyForm::Quoted => {
+                    return Err(Error::unsupported(
+                        "this statement in an unquoted function body",
+                    ));
                 }
                 _ => None,
-            });
+            };
         }
-        if arguments.is_some() {
-            check_result(
-                routine,
-                bound
-                    .last()
-                    .and_then(|last| last.as_ref()?.columns.as_deref()),
-            )?;
-        }
-        Ok(bound)
+        arguments.map_or(Ok(()), |_| check_result(routine, columns.as_deref()))
     }
 
-    /// Makes the names in an unquoted body independent of the caller's search path, and records what they stand for.
-    pub(super) fn pin_names(&self, name: &str, routine: &mut Routine) -> Result<()> {
-        if routine.inputs().any(|of| of.ty.is_polymorphic()) {
+    /// Checks an unquoted body, and replaces it by its stored form.
+    pub(in crate::schema) fn store_body(&self, name: &str, routine: &mut Routine) -> Result<()> {
+        let Some(arguments) = arguments_of(routine) else {
             return invalid(
                 "SQL function with unquoted function body cannot have polymorphic arguments",
             );
+        };
+        self.bind_body(name, routine)?;
+        let resolve = || -> Result<(Vec<String>, Vec<Use>)> {
+            let (mut texts, mut uses) = (Vec::new(), Vec::new());
+            for text in statements(&routine.source) {
+                if let Some(tree) = bindable(text)? {
+                    let (text, own) = self
+                        .binding(|names| stored_body_statement(names, &tree, name, &arguments))?;
+                    texts.push(self.with_oids(&text)?);
+                    add_uses(&mut uses, own);
+                }
+            }
+            Ok((texts, uses))
+        };
+        // The body is bound again once its tables cannot change any more.
+        for used in resolve()?.1 {
+            if let Used::Table(_) = used.target {
+                self.share(&used.name.stored())?;
+            }
         }
-        let (directory, mut texts) = (self.directory()?, Vec::new());
-        for statement in self.bind_body(name, routine)? {
-            let BodyStatement { text, uses, .. } = statement
-                .ok_or_else(|| Error::unsupported("this statement in an unquoted function body"))?;
-            let named = RefCell::new(Vec::new());
-            let relation = |parts: &[String]| {
-                let found = directory.find(parts).ok()??;
-                named.borrow_mut().push(found.oid);
-                Some(qualified(&found.name))
-            };
-            // Any other item of FROM is a WITH query.
-            let text = with_from_items(&text, &|parts, _| {
-                uses.iter()
-                    .any(|of| of.written == parts)
-                    .then(|| relation(parts))?
-            });
-            texts.push(
-                self.with_qualified_types(&with_changed_tables(&text, &|parts, _| {
-                    relation(parts)
-                }))?,
-            );
-            routine.uses.extend(named.take());
-            routine
-                .uses
-                .extend(uses.iter().filter_map(|of| match of.target {
-                    Used::Type(oid) => Some(oid),
-                    _ => None,
-                }));
+        let ((texts, uses), directory) = (resolve()?, self.directory()?);
+        let oid_of = |used: &Use| match used.target {
+            Used::Type(oid) => Some(oid),
+            Used::System => None,
+            _ => Some(directory.used_relation(used)?.oid),
+        };
+        (routine.source, routine.uses) =
+            (texts.join(";\n"), uses.iter().filter_map(oid_of).collect());
+        let has_label = arguments.iter().any(|of| !of.0.is_empty())
+            && Mentions::of(&routine.source).has_word(name);
+        if has_label || !uses.is_empty() {
+            self.allow_format_17()?;
+            let label = name.to_owned();
+            routine.names = Some(BodyNames { label, uses });
         }
-        routine.source = texts.join(";\n");
         Ok(())
     }
 
-    /// Gives a relation or a type its new name in unquoted bodies, and in the defaults of parameters.
+    /// Gives a type its new name in the defaults of parameters.
     pub(in crate::schema) fn rename_in_routines(
         &self,
         oid: u32,
@@ -205,22 +213,13 @@ impl Ddl<'_> {
         new: &FullName,
     ) -> Result<()> {
         for object in self.objects()?.referring(oid) {
-            let Some(before) = object.as_routine() else {
+            let Some(mut routine) = object.as_routine().cloned() else {
                 continue;
             };
-            let mut routine = before.clone();
-            let body = (routine.form != BodyForm::Quoted).then_some(&mut routine.source);
-            for text in routine
-                .parameters
-                .iter_mut()
-                .flat_map(|of| &mut of.default)
-                .chain(body)
-            {
+            for text in routine.parameters.iter_mut().flat_map(|of| &mut of.default) {
                 *text = with_new_name(text, old, new);
             }
-            if routine.stored_texts().ne(before.stored_texts()) {
-                self.store_routine(&object.with_body(ObjectBody::Routine(Arc::new(routine))))?;
-            }
+            self.store_changed_routine(object, routine)?;
         }
         Ok(())
     }

@@ -237,7 +237,7 @@ impl Ddl<'_> {
                 .transpose()?,
         )?;
         if routine.form != BodyForm::Quoted {
-            self.pin_names(new.name.last().map_or("", String::as_str), &mut routine)
+            self.store_body(new.name.last().map_or("", String::as_str), &mut routine)
                 .map_err(Error::without_position)?;
         }
         Ok(routine)
@@ -245,11 +245,7 @@ impl Ddl<'_> {
 
     pub(super) fn new_parameter(&self, written: &NewParameter) -> Result<Parameter> {
         let ty = self.declared(&written.ty)?;
-        let stored = |text: &String| {
-            self.with_qualified_types(
-                &self.binding(|names| bind_parameter_default(names, text, ty))?,
-            )
-        };
+        let stored = |text: &String| self.parameter_default(text, ty);
         Ok(Parameter {
             name: written.name.clone(),
             mode: written.mode,
@@ -261,6 +257,12 @@ impl Ddl<'_> {
                 .transpose()
                 .map_err(Error::without_position)?,
         })
+    }
+
+    /// The stored text of a parameter's default.
+    pub(in crate::schema) fn parameter_default(&self, text: &str, ty: Declared) -> Result<String> {
+        let text = self.binding(|names| bind_parameter_default(names, text, ty))?;
+        self.with_oids(&self.with_qualified_types(&text)?)
     }
 
     /// The type of a parameter or a result. As in PostgreSQL, a length or a precision is ignored.

@@ -1,8 +1,10 @@
 //! What depends on a routine, and which routines depend on something else.
 
+use std::sync::Arc;
+
 use aurora_datum::{Result, Volatility};
 
-use crate::catalog::{Guarded, Object, Objects};
+use crate::catalog::{Guarded, Object, ObjectBody, Objects, Routine, Use, Used};
 use crate::schema::Ddl;
 use crate::schema::objects::dependents::{Item, expressions_with, tables, types_that, views_where};
 use crate::syntax::Privileges;
@@ -15,8 +17,25 @@ pub(in crate::schema) fn routines_using(directory: &Directory, oid: u32) -> Vec<
         of.as_routine().is_some_and(|of| {
             of.uses.contains(&oid)
                 || of.callees().contains(&oid)
+                || of.named_relations().contains(&oid)
+                || of.body_uses().unwrap_or_default().iter().any(|used| {
+                    [Used::Collation(oid), Used::SearchConfiguration(oid)].contains(&used.target)
+                })
                 || of.types().any(|ty| ty.defined_oid() == Some(oid))
         })
+    });
+    users.map(|of| Item::Object(of.oid)).collect()
+}
+
+/// The routines whose unquoted bodies use the relation with an OID in some way.
+pub(in crate::schema) fn bodies_that(
+    directory: &Directory,
+    oid: u32,
+    uses: impl Fn(&Use) -> bool,
+) -> Vec<Item> {
+    let users = directory.objects.referring(oid).filter(|of| {
+        let own = of.as_routine().and_then(Routine::body_uses);
+        own.unwrap_or_default().iter().any(&uses)
     });
     users.map(|of| Item::Object(of.oid)).collect()
 }
@@ -69,6 +88,19 @@ impl Ddl<'_> {
             return Ok(());
         }
         self.refresh_copies(object, &before)
+    }
+
+    /// The same for a version that may have other texts, and nothing else.
+    pub(in crate::schema) fn store_changed_routine(
+        &self,
+        object: &Object,
+        new: Routine,
+    ) -> Result<()> {
+        let new = object.with_body(ObjectBody::Routine(Arc::new(new)));
+        match new.row() == object.row() {
+            true => Ok(()),
+            false => self.store_routine(&new),
+        }
     }
 
     /// Declares the checks, indexes and generated columns again whose stored calls hold a copy of a changed object.

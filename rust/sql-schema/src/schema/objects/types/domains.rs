@@ -1,6 +1,6 @@
 //! CREATE DOMAIN and ALTER DOMAIN.
 
-use aurora_datum::{Definition, Domain, DomainCheck, Error, Result, SqlState, Type};
+use aurora_datum::{Definition, Domain, DomainCheck, DomainExpr, Error, Result, SqlState, Type};
 use sqlparser::ast;
 
 use crate::bind::{bind_domain_check, bind_domain_default};
@@ -121,12 +121,28 @@ impl Ddl<'_> {
         self.redefine(object, draft.finish(), false)
     }
 
+    /// The stored form of a default for a column of a domain's base.
+    pub(in crate::schema) fn domain_default(
+        &self,
+        text: &str,
+        base: &SqlColumn,
+    ) -> Result<DomainExpr> {
+        let mut expr = self.binding(|names| bind_domain_default(names, text.to_owned(), base))?;
+        expr.text = self.with_oids(&expr.text)?;
+        Ok(expr)
+    }
+
+    /// The same for a check.
+    pub(in crate::schema) fn domain_check(&self, text: &str, base: Type) -> Result<DomainExpr> {
+        let mut expr = self.binding(|names| bind_domain_check(names, text.to_owned(), base))?;
+        expr.text = self.with_oids(&expr.text)?;
+        Ok(expr)
+    }
+
     fn change_domain(&self, draft: &mut Draft<'_>, action: &DomainAction) -> Result<()> {
         match action {
             DomainAction::SetDefault(Some(text)) if text != "NULL" => {
-                let (text, base) = (self.with_oids(text)?, draft.column()?);
-                draft.0.default =
-                    Some(self.binding(|names| bind_domain_default(names, text, &base))?);
+                draft.0.default = Some(self.domain_default(text, &draft.column()?)?);
             }
             DomainAction::SetDefault(_) => draft.0.default = None,
             DomainAction::SetNotNull(not_null) => draft.0.not_null = *not_null,
@@ -135,9 +151,8 @@ impl Ddl<'_> {
                 condition,
                 is_valid,
             } => {
-                let (name, text) = (draft.new_name(name.as_ref())?, self.with_oids(condition)?);
-                let condition =
-                    self.binding(|names| bind_domain_check(names, text, draft.0.base))?;
+                let name = draft.new_name(name.as_ref())?;
+                let condition = self.domain_check(condition, draft.0.base)?;
                 draft.0.checks.push(DomainCheck {
                     oid: self.new_oid(&self.path().name("", ""))?,
                     name,

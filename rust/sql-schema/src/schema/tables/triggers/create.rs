@@ -186,7 +186,7 @@ impl Ddl<'_> {
         target: &TriggerTarget,
         create: &CreateTrigger,
     ) -> Result<TriggerCondition> {
-        let (bound, uses) =
+        let (bound, _) =
             self.binding(|names| bind_new_trigger_condition(self.text, names, target, tree))?;
         let (columns, slots) = (target.columns()?, bound.slots());
         let read_from = |first: usize| {
@@ -206,6 +206,16 @@ impl Ddl<'_> {
             (create.timing == Before && reads_generated, "BEFORE trigger's WHEN condition cannot reference NEW generated columns"),
         ];
         check_rules(SqlState::INVALID_OBJECT_DEFINITION, &rules)?;
+        self.stored_condition(tree, target)
+    }
+
+    pub(in crate::schema) fn stored_condition(
+        &self,
+        tree: &ast::Expr,
+        target: &TriggerTarget,
+    ) -> Result<TriggerCondition> {
+        let (_, uses) =
+            self.binding(|names| bind_new_trigger_condition(self.text, names, target, tree))?;
         let (all, named) = (target.column_ids(), RefCell::new(Vec::new()));
         let marked = self.binding(|names| marked_trigger_condition(names, target, tree))?;
         let text = condition_with_ids(marked.as_ref().unwrap_or(tree), &|name| {

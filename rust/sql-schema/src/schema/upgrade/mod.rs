@@ -1,0 +1,41 @@
+//! Converts what earlier releases have stored in the catalog.
+//!
+//! The catalog has no version. Each step knows an old form by its contents, so it also finds those that a restore or a
+//! backtrack brings back.
+
+mod definitions;
+
+use std::sync::Arc;
+
+use aurora_datum::Result;
+use aurora_engine::{Table, temporary_owner};
+
+use super::Ddl;
+use crate::catalog::{Catalog, Objects};
+
+/// The change of one thing, which gets a transaction of its own.
+pub struct Conversion {
+    pub database: String,
+    /// What it converts, such as `view "public.recent"`.
+    pub subject: String,
+    pub run: Box<Run>,
+}
+
+/// It runs as the built-in superuser, in UTC and without a clock. It must lock what it changes, and read that again.
+/// Returns what the operator should know.
+pub type Run = dyn Fn(&Ddl<'_>) -> Result<Vec<String>>;
+
+/// Finds the old forms of one kind. It runs at each open, so it must be cheap.
+type Step = fn(&[Arc<Table>], &Objects) -> Vec<Conversion>;
+
+const STEPS: &[Step] = &[definitions::pending];
+
+/// The conversions that a catalog needs, in their order.
+pub fn pending_conversions(catalog: &dyn Catalog) -> Result<Vec<Conversion>> {
+    let (mut tables, objects) = (catalog.tables()?, catalog.objects()?.0);
+    tables.retain(|table| temporary_owner(&table.name).is_none());
+    Ok(STEPS
+        .iter()
+        .flat_map(|step| step(&tables, &objects))
+        .collect())
+}

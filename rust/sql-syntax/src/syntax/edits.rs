@@ -1,0 +1,99 @@
+//! Replaces parts of a text that the binder has picked out, and finds the constants of a stored text.
+
+use std::ops::Range;
+
+use rustc_hash::FxHashSet;
+use sqlparser::ast;
+use sqlparser::tokenizer::{Span, Token};
+
+use super::position;
+use super::stored::{Piece, cast_type, edited, pieces};
+
+/// A new text for some bytes. With an empty range, it is an insertion.
+#[derive(Clone)]
+pub struct Edit {
+    pub range: Range<usize>,
+    pub text: String,
+}
+
+/// The bytes of a text that a span covers.
+pub fn range_of(text: &str, span: Span) -> Option<Range<usize>> {
+    let offset = |at| {
+        let chars = position(text, Span::new(at, at))?.checked_sub(1)?;
+        let starts = text.char_indices().map(|(offset, _)| offset);
+        starts.chain([text.len()]).nth(chars)
+    };
+    Some(offset(span.start)?..offset(span.end)?)
+}
+
+/// Applies edits. Of two that overlap, only the first counts.
+pub fn with_edits(text: &str, mut edits: Vec<Edit>) -> String {
+    edits.sort_by_key(|of| (of.range.start, of.range.end));
+    edits.dedup_by(|one, other| one.range == other.range);
+    let (mut out, mut done) = (String::new(), 0);
+    for edit in edits {
+        if edit.range.start >= done {
+            out.extend([&text[done..edit.range.start], &edit.text]);
+            done = edit.range.end;
+        }
+    }
+    out + &text[done..]
+}
+
+/// A value as a string literal.
+pub fn string_literal(value: &str) -> String {
+    format!("'{}'", value.replace('\'', "''"))
+}
+
+fn string_of<'p>(piece: &'p Piece<'_>) -> Option<&'p str> {
+    match &piece.token {
+        Token::SingleQuotedString(value)
+        | Token::EscapedStringLiteral(value)
+        | Token::UnicodeStringLiteral(value) => Some(value),
+        Token::DollarQuotedString(quoted) => Some(&quoted.value),
+        _ => None,
+    }
+}
+
+/// The values of the string literals in a text, each with the type that it is cast to.
+pub fn constants(text: &str) -> Vec<(String, Option<ast::DataType>)> {
+    if !text.contains(['\'', '$']) {
+        return Vec::new();
+    }
+    let pieces = pieces(text);
+    let constant = |at: usize| {
+        let value = string_of(&pieces[at])?.to_owned();
+        Some((value, cast_type(&pieces, at + 2).map(|(_, ty)| ty)))
+    };
+    (0..pieces.len()).filter_map(constant).collect()
+}
+
+/// Replaces the values of the string literals that are cast to a type.
+pub fn with_constants(
+    text: &str,
+    replace: &dyn Fn(&str, &ast::DataType) -> Option<String>,
+) -> String {
+    let (rest, mut is_changed) = (text.trim_start(), false);
+    let new = edited(rest, |pieces, at| {
+        let new = replace(string_of(&pieces[at])?, &cast_type(pieces, at + 2)?.1)?;
+        is_changed = true;
+        Some((1, string_literal(&new)))
+    });
+    match is_changed {
+        true => format!("{}{new}", &text[..text.len() - rest.len()]),
+        false => text.to_owned(),
+    }
+}
+
+/// The names and keywords in a text.
+pub struct Mentions(FxHashSet<String>);
+
+impl Mentions {
+    pub fn of(text: &str) -> Mentions {
+        Mentions(pieces(text).iter().filter_map(Piece::name).collect())
+    }
+
+    pub fn has_word(&self, word: &str) -> bool {
+        self.0.contains(word)
+    }
+}

@@ -1,0 +1,82 @@
+//! Converts what earlier releases have stored in the catalog.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use aurora_datum::{Context, Result, SqlState};
+
+use super::database::{SqlDatabase, commit};
+use crate::catalog::EngineCatalog;
+use crate::error::OrSql;
+use crate::execute::{Host, Timed, Via};
+use crate::schema::{Conversion, Ddl, pending_conversions};
+use crate::settings::Settings;
+use crate::syntax::with_large_stack;
+
+/// Neither an unreachable page nor another transaction may hold up an open for longer.
+const WAIT_MAX: Duration = Duration::from_secs(10);
+
+impl SqlDatabase {
+    /// Converts the old forms in the catalog, and returns what the operator should know. It cannot fail: what is not
+    /// converted stays readable, and is tried again the next time.
+    pub fn upgrade_catalog(&self, host: &dyn Host) -> Vec<String> {
+        let find = || {
+            self.db.cluster().or_sql()?.check_writable().or_sql()?;
+            let timed = Timed::starting(host, Some(WAIT_MAX));
+            pending_conversions(&EngineCatalog::seen_by(&self.db, None, Via(&timed))?)
+        };
+        let mut lines = Vec::new();
+        for conversion in find().unwrap_or_default() {
+            let notes = match with_large_stack(|| self.convert(host, &conversion)) {
+                Ok(notes) => notes,
+                // A replica of another cluster takes no changes of its own.
+                Err(error)
+                    if [
+                        SqlState::READ_ONLY_SQL_TRANSACTION,
+                        SqlState::QUERY_CANCELED,
+                    ]
+                    .contains(&error.state()) =>
+                {
+                    break;
+                }
+                Err(error) => vec![format!(
+                    "it cannot be converted: {error}; replace or drop it"
+                )],
+            };
+            let (subject, database) = (&conversion.subject, &conversion.database);
+            let line = |note| format!("{subject} in database {database}: {note}");
+            lines.extend(notes.into_iter().map(line));
+        }
+        lines
+    }
+
+    fn convert(&self, host: &dyn Host, conversion: &Conversion) -> Result<Vec<String>> {
+        let mut settings = Settings::clone(&self.defaults);
+        Arc::make_mut(&mut settings.path)
+            .database
+            .clone_from(&conversion.database);
+        let (settings, txn) = (
+            &Arc::new(settings),
+            &self.begin(host, &self.defaults, false)?,
+        );
+        let timed = Timed {
+            lock_timeout: Some(WAIT_MAX),
+            ..Timed::starting(host, None)
+        };
+        let ddl = Ddl {
+            txn,
+            is_alone: true,
+            waiter: Via(&timed),
+            text: "",
+            client: None,
+            context: &Context {
+                statement_us: self.now_us()?,
+                ..Context::default()
+            },
+            settings,
+            states: None,
+        };
+        let notes = ddl.isolated(|ddl| (conversion.run)(ddl))?;
+        commit(txn, host, settings).map(|()| notes)
+    }
+}
