@@ -173,6 +173,7 @@ nav:
           - design/sql-execution.md
           - design/batches.md
           - design/sql-catalog.md
+          - design/stored-definitions.md
           - design/calls-and-policies.md
           - design/sql-sessions.md
           - design/routines.md

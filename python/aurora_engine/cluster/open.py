@@ -330,8 +330,9 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         cluster._watch_backup()  # noqa: SLF001
         _log_raised_lease(cluster)
         if not read_only:
-            upgrade_catalog(cluster, only_as_owner=True)
             is_named = sharing is not None and sharing[0] != "worker"
+            # Workers are many and short-lived, so they leave it to the process that has opened the cluster first.
+            upgrade_catalog(cluster, only_as_owner=not is_named)
             cluster._start_following(is_named=is_named, only_as_owner=True)  # noqa: SLF001
     except BaseException:
         # The warning may have been turned into an error.

@@ -518,11 +518,8 @@ impl Cluster {
         history::backtracked(py, &done.or_raise(py)?)
     }
 
-    fn _upgrade_catalog(&self, py: Python<'_>, only_as_owner: bool) -> Vec<String> {
-        match only_as_owner && self.db.is_member() {
-            true => Vec::new(),
-            false => self.db.sql.upgrade_catalog(&Gil(py)),
-        }
+    fn _upgrade_catalog(&self, py: Python<'_>) -> Vec<String> {
+        self.db.sql.upgrade_catalog(&Gil(py))
     }
 
     fn _find<'py>(&self, to: &Bound<'py, PyAny>) -> PyResult<(u64, Bound<'py, PyAny>)> {

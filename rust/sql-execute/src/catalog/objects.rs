@@ -160,6 +160,32 @@ pub struct Use {
     pub columns: Vec<UsedColumn>,
 }
 
+impl Use {
+    /// The use of a row type or a composite type whose fields a text reads. No name is written for it.
+    pub fn of_fields(name: FullName, target: Used, columns: Vec<UsedColumn>) -> Use {
+        Use {
+            written: vec![String::new()],
+            name,
+            target,
+            columns,
+        }
+    }
+
+    pub fn is_of_fields(&self) -> bool {
+        self.written == [""]
+    }
+
+    /// Adds it to the uses of the same text, or only the columns that it reads.
+    pub fn add_to(self, all: &mut Vec<Use>) {
+        let is_same = |of: &Use| (&of.written, of.target) == (&self.written, self.target);
+        match all.iter().position(is_same) {
+            Some(at) => (all[at].columns.iter_mut().zip(&self.columns))
+                .for_each(|(known, column)| known.is_read |= column.is_read),
+            None => all.push(self),
+        }
+    }
+}
+
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum Used {
     /// By stable id.

@@ -14,7 +14,7 @@ use super::routines::Routine;
 use super::storage::declared_type;
 use super::triggers::Trigger;
 use crate::syntax::routines::marked_routines;
-use crate::syntax::{marked_types, relation_oids};
+use crate::syntax::{marked_types, object_oids, relation_oids};
 
 #[derive(Default)]
 struct References(BTreeSet<u32>);
@@ -34,6 +34,7 @@ impl References {
     /// Adds what is marked in the stored text of an expression or a query.
     fn add_text(&mut self, text: &str) {
         self.0.extend(relation_oids(text));
+        self.0.extend(object_oids(text));
         self.0.extend(marked_types(text));
         self.0.extend(marked_routines(text));
     }
@@ -60,7 +61,7 @@ impl References {
         routine.types().for_each(|ty| self.add_type(ty));
         self.0.extend(routine.callees());
         self.0.extend(&routine.uses);
-        self.0.extend(routine.named_relations());
+        routine.stored_texts().for_each(|text| self.add_text(text));
         self.add_uses(routine.body_uses().unwrap_or_default());
     }
 
@@ -168,6 +169,7 @@ pub fn table_references(table: &Table) -> BTreeSet<u32> {
             .and_then(|of| of.default.as_ref())
         {
             all.0.extend(marked_routines(default));
+            all.0.extend(object_oids(default));
         }
         if let Some(generation) = table
             .declaration(position)

@@ -8,7 +8,7 @@ use crate::catalog::{FullName, ObjectBody, OwnRange, PG_CATALOG};
 use crate::plan::SortKey;
 use crate::syntax::{
     called_function, marked_types, parenthesized, shown_condition, type_of, with_function_names,
-    with_relations, with_types, without_type_marks,
+    with_object_literals, with_relations, with_types, without_type_marks,
 };
 
 type FindType<'a> = dyn Fn(&[String], Option<&str>) -> Option<Type> + 'a;
@@ -62,7 +62,9 @@ impl Directory {
 
     /// A stored text, with names in place of OIDs.
     pub fn readable(&self, stored: &str) -> String {
-        let stored = &self.with_extension_names(stored);
+        let stored = &with_object_literals(&self.with_extension_names(stored), &|value, ty| {
+            self.object_literal(value.parse().ok()?, ty)
+        });
         if !stored.contains("::regclass") {
             return stored.to_owned();
         }
@@ -72,6 +74,26 @@ impl Directory {
                 .map_or_else(|_| text.to_owned(), |oid| self.relation_text(oid)))
         };
         with_relations(stored, named).unwrap_or_default()
+    }
+
+    /// The name of a user's type, routine or schema, as a literal of type `ty` has it.
+    fn object_literal(&self, oid: u32, ty: Type) -> Option<String> {
+        let object = self.objects.get(oid)?;
+        let Some(routine) = self.routine(oid) else {
+            return Some(match self.type_with(oid) {
+                Some(named) => self.type_text(named, Modifier::None),
+                None => quoted(object.name.last()),
+            });
+        };
+        let name = match routine.is_visible() {
+            true => quoted(&object.name.name),
+            false => qualified(&object.name),
+        };
+        let inputs = routine.routine.inputs().map(|of| routine.type_text(of.ty));
+        Some(match ty {
+            Type::RegProcedure => format!("{name}({})", Vec::from_iter(inputs).join(",")),
+            _ => name,
+        })
     }
 
     /// A stored text whose types have their usual names, as the search finds them. `defined` finds an enum by the name

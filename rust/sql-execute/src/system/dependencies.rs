@@ -15,9 +15,9 @@ use super::rows::{Rows, row};
 use super::standard::text_search::{PG_TS_CONFIG, PG_TS_DICT, PG_TS_TEMPLATE};
 use super::stored_text::present_name;
 use crate::catalog::text_search::UNACCENT;
-use crate::catalog::{FullName, RoutineKind, Used, View};
+use crate::catalog::{FullName, RoutineKind, Use, Used, View};
 use crate::syntax::routines::marked_routines;
-use crate::syntax::{Mentions, marked_types, relation_oids};
+use crate::syntax::{Mentions, ObjectKind, marked_types, object_oids, relation_oids};
 
 /// The relation of the catalog that lists an object, the object's OID, and the number of its column or 0.
 type Address = (u32, u32, usize);
@@ -87,11 +87,24 @@ impl Dependencies<'_> {
         }
     }
 
-    /// The relations that a stored text has the OIDs of.
+    /// What a stored text has the OIDs of.
     fn add_named(&mut self, own: Address, text: &str) {
         self.add_calls(own, marked_routines(text));
+        self.add_literals(own, text);
+    }
+
+    fn add_literals(&mut self, own: Address, text: &str) {
         for oid in relation_oids(text) {
             self.add(own, (PG_CLASS, oid, 0), NORMAL);
+        }
+        for oid in object_oids(text) {
+            let class = match self.directory.objects.get(oid).map(|of| of.kind()) {
+                Some(ObjectKind::Function) => PG_PROC,
+                Some(ObjectKind::Schema) => PG_NAMESPACE,
+                Some(_) => PG_TYPE,
+                None => continue,
+            };
+            self.add(own, (class, oid, 0), NORMAL);
         }
     }
 
@@ -140,8 +153,11 @@ impl Dependencies<'_> {
         {
             self.add(own, (PG_TYPE, of.type_oid(Declared::Exact(ty)), 0), NORMAL);
         }
-        for oid in of.routine.named_relations() {
-            self.add(own, (PG_CLASS, oid, 0), NORMAL);
+        for text in of.routine.stored_texts() {
+            self.add_literals(own, text);
+        }
+        if let Some(names) = &of.routine.names {
+            return self.add_uses(own, &of.routine.source, &names.uses);
         }
         for oid in &of.routine.uses {
             let class = if of.d.type_with(*oid).is_some() {
@@ -299,9 +315,13 @@ impl Dependencies<'_> {
     }
 
     fn add_rule(&mut self, own: Address, view: &View) {
-        let (directory, is_grouped) = (self.directory, Mentions::of(&view.query).has_word("group"));
         self.add_named(own, &view.query);
-        for used in &view.uses {
+        self.add_uses(own, &view.query, &view.uses);
+    }
+
+    fn add_uses(&mut self, own: Address, text: &str, uses: &[Use]) {
+        let (directory, mentions) = (self.directory, Mentions::of(text));
+        for used in uses {
             if let Used::Type(oid) = used.target {
                 let oid = directory
                     .objects
@@ -326,16 +346,21 @@ impl Dependencies<'_> {
                 });
             let read: Vec<usize> = read.collect();
             self.add_columns(own, relation.oid, &read, NORMAL);
-            // A view that groups by a key may read the other columns too, so the key must be restored first.
-            let key = directory.constraints_near(relation.oid).find(|of| {
-                of.table == relation.oid && matches!(of.kind, ConstraintKind::PrimaryKey)
-            });
-            if let Some(key) = key.filter(|key| {
-                is_grouped
-                    && read.len() > key.columns.len()
+            // A query that groups by a key may read the other columns too, and ON CONFLICT looks for a key. So that must
+            // be restored first.
+            for key in directory.constraints_near(relation.oid) {
+                let is_primary = matches!(key.kind, ConstraintKind::PrimaryKey);
+                let is_grouped =
+                    is_primary && mentions.has_word("group") && read.len() > key.columns.len();
+                let is_arbiter = (is_primary || matches!(key.kind, ConstraintKind::Unique))
+                    && own.0 == PG_PROC
+                    && mentions.has_word("conflict");
+                if key.table == relation.oid
+                    && (is_grouped || is_arbiter)
                     && key.columns.iter().all(|column| read.contains(column))
-            }) {
-                self.add(own, (PG_CONSTRAINT, key.oid, 0), NORMAL);
+                {
+                    self.add(own, (PG_CONSTRAINT, key.oid, 0), NORMAL);
+                }
             }
         }
     }

@@ -10,7 +10,8 @@ use aurora_session::{Database, TableHandle};
 
 use super::directory::{Directory, Relation, RelationKind};
 use crate::catalog::{
-    Assumed, Catalog, Object, Objects, SearchPath, SqlTable, Use, Used, View, column_with_id,
+    Assumed, Catalog, Object, Objects, SearchPath, SqlTable, TriggerTarget, Use, Used, View,
+    column_with_id,
 };
 use crate::syntax::{type_of, with_constants};
 
@@ -20,6 +21,8 @@ pub enum StoredText<'a> {
     /// That of a view or a materialized view.
     Query(&'a View),
     Policy(&'a View),
+    /// The condition of a trigger, and its table.
+    Condition(&'a View, &'a TriggerTarget),
     /// A routine, and one statement of its unquoted body.
     Statement(&'a Object, &'a str),
 }
@@ -27,14 +30,18 @@ pub enum StoredText<'a> {
 impl<'a> StoredText<'a> {
     pub fn text(self) -> &'a str {
         match self {
-            StoredText::Query(view) | StoredText::Policy(view) => &view.query,
+            StoredText::Query(view) | StoredText::Policy(view) | StoredText::Condition(view, _) => {
+                &view.query
+            }
             StoredText::Statement(_, text) => text,
         }
     }
 
     pub fn uses(self) -> &'a [Use] {
         match self {
-            StoredText::Query(view) | StoredText::Policy(view) => &view.uses,
+            StoredText::Query(view) | StoredText::Policy(view) | StoredText::Condition(view, _) => {
+                &view.uses
+            }
             StoredText::Statement(object, _) => {
                 let routine = object.as_routine();
                 routine.and_then(|of| of.body_uses()).unwrap_or_default()

@@ -135,6 +135,8 @@ struct Binder<'a> {
     /// In a stored statement of such a body: what its names stand for, and the relation that it changes.
     body_uses: Option<Vec<Use>>,
     stored_target: Option<stored::StoredTarget>,
+    /// For each field that a text which will be stored reads: what that belongs to.
+    fields_read: RefCell<Vec<Use>>,
     /// Set while the calls in a view or a check are listed.
     calls: Option<crate::catalog::Calls>,
     /// Whether `t.*` in a row or in parentheses is one value, as it was for the views of earlier releases.

@@ -640,6 +640,7 @@ impl<'a> Binder<'a> {
                 .zip(slots)
                 .for_each(|(column, slot)| column.is_read |= read.contains(&slot));
         }
+        (self.fields_read.take().into_iter()).for_each(|used| used.add_to(&mut uses));
         uses
     }
 }

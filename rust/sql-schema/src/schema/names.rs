@@ -314,6 +314,21 @@ impl<'a> Ddl<'a> {
 
     /// A text to be stored, with OIDs in place of the names in its `regclass` literals.
     pub(super) fn with_oids(&self, text: &str) -> Result<String> {
+        let text = &crate::syntax::with_object_literals(text, &|name, ty| {
+            let cast = format!(
+                "{}::{}::oid",
+                crate::syntax::string_literal(name),
+                ty.name()
+            );
+            let tree = crate::syntax::parse_expr(&cast).ok()?;
+            let (value, slots) = self.bind_on_row(&tree, "", &[], false).ok()?;
+            let found = self
+                .evaluating(slots, |evaluate| evaluate(&value, &[]))
+                .ok()?;
+            let oid: u32 = found.to_text(self.context)?.parse().ok()?;
+            // The name of anything built in cannot change.
+            self.objects().ok()?.get(oid).map(|_| oid.to_string())
+        });
         with_relations(text, |name| {
             let find = || {
                 let directory = self.directory()?;

@@ -1,13 +1,15 @@
 //! Replaces parts of a text that the binder has picked out, and finds the constants of a stored text.
 
+use std::cell::RefCell;
 use std::ops::Range;
 
+use aurora_datum::Type;
 use rustc_hash::FxHashSet;
 use sqlparser::ast;
 use sqlparser::tokenizer::{Span, Token};
 
-use super::position;
 use super::stored::{Piece, cast_type, edited, pieces};
+use super::{position, type_of};
 
 /// A new text for some bytes. With an empty range, it is an insertion.
 #[derive(Clone)]
@@ -83,6 +85,35 @@ pub fn with_constants(
         true => format!("{}{new}", &text[..text.len() - rest.len()]),
         false => text.to_owned(),
     }
+}
+
+/// Whether a literal of a type names a type, a routine or a schema. A stored text has the OID of a user's object in it.
+pub fn is_object_literal(ty: Type) -> bool {
+    matches!(
+        ty,
+        Type::RegType | Type::RegProc | Type::RegProcedure | Type::RegNamespace
+    )
+}
+
+/// Replaces the values of such literals.
+pub fn with_object_literals(text: &str, replace: &dyn Fn(&str, Type) -> Option<String>) -> String {
+    if !text.contains('\'') || !text.contains("reg") && !text.contains("REG") {
+        return text.to_owned();
+    }
+    with_constants(text, &|value, data_type| {
+        let (ty, _) = type_of(data_type, &|_| Ok(None)).ok()?;
+        is_object_literal(ty).then(|| replace(value, ty))?
+    })
+}
+
+/// The OIDs in such literals.
+pub fn object_oids(text: &str) -> Vec<u32> {
+    let oids = RefCell::new(Vec::new());
+    with_object_literals(text, &|value, _| {
+        oids.borrow_mut().extend(value.parse::<u32>());
+        None
+    });
+    oids.into_inner()
 }
 
 /// The names and keywords in a text.

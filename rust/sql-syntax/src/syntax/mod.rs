@@ -46,7 +46,10 @@ pub use control::{Control, TransactionModes};
 pub use copy::{CopyArgument, CopyClauses, copy_clauses};
 pub use cursors::{CursorOptions, Direction, Named};
 pub use databases::DatabaseOptions;
-pub use edits::{Edit, Mentions, constants, range_of, string_literal, with_constants, with_edits};
+pub use edits::{
+    Edit, Mentions, constants, is_object_literal, object_oids, range_of, string_literal,
+    with_constants, with_edits, with_object_literals,
+};
 pub use extensions::with_function_names;
 pub use faults::{FaultStatement, Simulated};
 pub use identity::sequence_name;

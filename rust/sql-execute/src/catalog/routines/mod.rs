@@ -22,7 +22,6 @@ pub use mysql::{StoredProgram, TriggerBody, no_program};
 use super::names::SearchPath;
 use super::objects::{Object, ObjectBody, Objects, Use};
 use crate::error::fail;
-use crate::syntax::relation_oids;
 pub use crate::syntax::routines::{BodyForm, CAST_NAME, CastContext, ParameterMode, RoutineKind};
 use crate::syntax::routines::{marked_routine, marked_routines};
 
@@ -183,12 +182,6 @@ impl Routine {
             .iter()
             .flat_map(|of| &of.default)
             .chain(body)
-    }
-
-    /// The OIDs of the relations that those texts have in literals.
-    pub fn named_relations(&self) -> Vec<u32> {
-        let texts = self.stored_texts();
-        texts.flat_map(|text| relation_oids(text)).collect()
     }
 
     /// The OIDs of the routines that it depends on. As in PostgreSQL, the calls in a quoted body do not count.

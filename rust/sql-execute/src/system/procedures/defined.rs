@@ -150,7 +150,7 @@ impl Defined<'_> {
             .fold([0; 2], |[_, last], of| [last, self.type_oid(of.ty)])
     }
 
-    fn type_text(&self, declared: Declared) -> String {
+    pub(in crate::system) fn type_text(&self, declared: Declared) -> String {
         match declared.exact() {
             Some(ty) if ty.is_row_type() && self.d.relation(ty.scalar().oid()).is_some() => {
                 self.d.relation_text(ty.scalar().oid()) + ty.element().map_or("", |_| "[]")

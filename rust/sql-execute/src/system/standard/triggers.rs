@@ -9,6 +9,7 @@ use crate::system::definitions::{condition_text, qualified};
 use crate::system::directory::{Directory, FIRST_VIEW, Relation, RelationKind};
 use crate::system::oids::PG_TRIGGER;
 use crate::system::rows::{Declaration, Rows, relation, row};
+use crate::system::stored_text::StoredText;
 
 #[rustfmt::skip]
 pub(in crate::system) const CATALOG: &[Declaration] = &[
@@ -126,14 +127,11 @@ impl Directory {
         trigger: &Trigger,
         is_pretty: bool,
     ) -> Option<String> {
-        let view = trigger
-            .condition
-            .as_ref()?
-            .as_view(&on.as_trigger_target()?);
-        Some(condition_text(
-            self.with_present_objects(&view.uses, view.query),
-            is_pretty,
-        ))
+        let target = &on.as_trigger_target()?;
+        let view = &trigger.condition.as_ref()?.as_view(target);
+        let text = self.with_present_relations(StoredText::Condition(view, target));
+        let text = self.with_present_objects(&view.uses, text);
+        Some(condition_text(text, is_pretty))
     }
 
     fn trigger_call(&self, trigger: &Trigger) -> String {

@@ -11,7 +11,7 @@ use crate::bind::{Binder, Namespace};
 use crate::catalog::{
     Catalog, Object, ObjectBody, SearchPath, TriggerCondition, TriggerTarget, Use,
 };
-use crate::plan::Expr;
+use crate::plan::{Expr, Plan};
 use crate::syntax::{Dialect, parse_expr, with_large_stack};
 
 /// Binds the condition of a new trigger. Also returns the types that it names.
@@ -24,10 +24,7 @@ pub fn bind_new_trigger_condition(
     let mut binder = Binder::new(text, Some(names));
     binder.keeps_text = true;
     let bound = binder.trigger_condition(target, condition)?;
-    Ok((
-        bound,
-        binder.uses.into_iter().map(|(used, _)| used).collect(),
-    ))
+    Ok((bound, binder.take_uses(&Plan::one_row())))
 }
 
 /// The condition with marks on its calls of user-defined functions, if it has any.
@@ -64,7 +61,11 @@ pub fn bind_trigger_condition(
 }
 
 impl Binder<'_> {
-    fn trigger_condition(&mut self, target: &TriggerTarget, condition: &ast::Expr) -> Result<Expr> {
+    pub(in crate::bind) fn trigger_condition(
+        &mut self,
+        target: &TriggerTarget,
+        condition: &ast::Expr,
+    ) -> Result<Expr> {
         let columns = target.columns()?;
         for row in ["old", "new"] {
             let (visible, _) = self.table_columns(row, &columns);

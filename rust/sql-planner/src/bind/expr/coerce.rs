@@ -121,6 +121,8 @@ impl Binder<'_> {
             (&value.kind, value.ty, to)
         {
             self.check_relation_literal(name)?;
+        }
+        if let (ExprKind::Constant(Datum::Text(name)), Type::Unknown) = (&value.kind, value.ty) {
             self.note_reading(name, to, &|_| Ok(Datum::Text(name.clone())));
         }
         // An index or a generated column can name a built-in configuration, because its OID never changes.

@@ -457,6 +457,7 @@ impl Binder<'_> {
                 ast::AccessExpr::Subscript(subscript) => subscripts.push(subscript),
                 ast::AccessExpr::Dot(ast::Expr::Identifier(name)) => {
                     let row = self.subscripted(value, &std::mem::take(&mut subscripts))?;
+                    self.note_field(row.ty, name);
                     value = self.field(&row, &name_of(name))?;
                 }
                 ast::AccessExpr::Dot(_) => return unsupported("a field of a computed record"),

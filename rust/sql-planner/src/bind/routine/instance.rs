@@ -141,10 +141,13 @@ impl Binder<'_> {
                 .as_ref()
                 .filter(|_| !fit.targets.contains(&at))
             {
-                let value =
-                    self.apart(|binder| binder.expr_in(Clause::Default, &parse_expr(text)?))?;
-                let ty = declared[at].exact().map_or(value.ty, Type::base);
-                values.push((at, self.cast(value, ty)?));
+                let value = self.apart(|binder| {
+                    binder.level.clause = Clause::Default;
+                    let value = binder.expr(&parse_expr(text)?)?;
+                    let ty = declared[at].exact().map_or(value.ty, Type::base);
+                    binder.cast(value, ty)
+                })?;
+                values.push((at, value));
             }
         }
         let wanted = Vec::from_iter(

@@ -5,7 +5,7 @@ use sqlparser::ast;
 
 use super::instance::{Instance, row_oid};
 use crate::bind::from::{Source, aliased};
-use crate::bind::scope::{Clause, Column};
+use crate::bind::scope::{Clause, Column, row_of};
 use crate::bind::{Binder, Rows, syntax_error};
 use crate::catalog::{FullName, RoutineKind, Use, Used, UsedColumn};
 use crate::error::fail;
@@ -69,6 +69,7 @@ impl Binder<'_> {
             ..Column::new(own_name, slot, value.ty)
         };
         let (mut columns, computed) = self.columns_of_fields(&whole, &fields);
+        let present = row_of(&columns);
         self.follow_table_columns(&name, whole.ty, &mut columns)?;
         columns.extend(fields.is_empty().then_some(whole));
         let ordinality = with_ordinality.then(|| self.new_slot("ordinality"));
@@ -81,6 +82,9 @@ impl Binder<'_> {
         let plan = Plan::Functions { calls, ordinality }.computing(computed);
         let mut source = aliased(Rows::new(plan, columns), name, alias.as_ref())?;
         source.scope.relations[0].is_scalar = fields.is_empty();
+        if alias.is_none_or(|alias| alias.columns.is_empty()) {
+            self.note_function_rows(present, &mut source.scope.relations[0]);
+        }
         Ok(Some(source))
     }
 

@@ -17,7 +17,7 @@ use crate::bind::expr::coerce::{depends_on_session, reads_clock};
 use crate::bind::{Binder, Namespace};
 use crate::plan::{Expr, ExprKind};
 use crate::syntax::overloads::extent;
-use crate::syntax::{parse_type, range_of, string_literal};
+use crate::syntax::{is_object_literal, parse_type, range_of, string_literal};
 use crate::system::StoredText;
 
 pub(super) struct Literals {
@@ -204,6 +204,7 @@ impl Binder<'_> {
         } else if depends_on_session(text, ty)
             || matches!(ty.scalar().category_letter(), "D" | "T")
             || ty == Type::RegClass
+            || is_object_literal(ty)
             || read(&Context::default()).ok().as_ref() != Some(&value)
         {
             literal.readings.push((ty, Some(value)));

@@ -15,10 +15,12 @@
 //! | module | contents |
 //! |---|---|
 //! | `constants` | replaces literals by their values |
+//! | `fields` | the fields of row types and composite types |
 //! | `present` | replaces the recorded names by those that things have now |
 //! | `target` | the relation that a stored statement changes |
 
 mod constants;
+mod fields;
 mod present;
 mod target;
 
@@ -94,7 +96,9 @@ impl<'a> Rewrite<'a> {
 fn printed(stored: StoredText<'_>) -> Result<String> {
     Ok(match stored {
         StoredText::Query(view) => query_text(&parse_query(&view.query)?),
-        StoredText::Policy(view) => query_text(&parse_expr(&view.query)?),
+        StoredText::Policy(view) | StoredText::Condition(view, _) => {
+            query_text(&parse_expr(&view.query)?)
+        }
         StoredText::Statement(_, text) => query_text(&statement_tree(text)?),
     })
 }
@@ -141,6 +145,10 @@ impl<'a> Binder<'a> {
                 self.views.push(object(view));
                 self.policy_on_table(&view.uses[0].written).map(drop)
             }
+            StoredText::Condition(view, target) => {
+                self.views.push(object(view));
+                self.trigger_condition(target, &parse_expr(text)?).map(drop)
+            }
             StoredText::Statement(routine, _) => {
                 self.enter_body(routine)?;
                 self.statement(&*statement_tree(text)?).map(drop)
@@ -180,6 +188,17 @@ impl<'a> Binder<'a> {
             && let (Some(from), Some(to)) = (extent(self.text, output), extent(self.text, key))
         {
             rewrite.repeats.borrow_mut().push((from.0..from.1, to.0));
+        }
+    }
+
+    /// Stores the field `r.a` of a parameter as `(r).a`, which only the binder looks up. The first `count` parts of the
+    /// path name the parameter.
+    pub(in crate::bind) fn note_parameter_field(&self, path: &[ast::Ident], count: usize) {
+        if let Some(rewrite) = self.rewriting().filter(|_| count < path.len())
+            && let (Goal::Constants(_), Some(range)) =
+                (&rewrite.goal, self.path_range(&path[..count]))
+        {
+            rewrite.edit(Some(range.clone()), format!("({})", &self.text[range]));
         }
     }
 

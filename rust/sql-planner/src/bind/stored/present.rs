@@ -6,14 +6,14 @@
 
 use std::cell::{Cell, RefCell};
 
-use aurora_datum::{Result, quoted};
+use aurora_datum::{Result, Type, quoted};
 use sqlparser::ast::{self, Spanned};
 
 use super::{Goal, Rewrite, printed};
 use crate::bind::scope::{Clause, Column, Relation};
 use crate::bind::{Binder, Namespace};
-use crate::catalog::{BodyForm, Catalog, Object, SearchPath, Use};
-use crate::plan::ExprKind;
+use crate::catalog::{BodyForm, Catalog, Object, SearchPath, Use, Used, UsedColumn};
+use crate::plan::{Expr, ExprKind};
 use crate::syntax::overloads::extent;
 use crate::syntax::{Dialect, Mentions, name_of, name_parts, range_of, with_large_stack};
 use crate::system::{Directory, StoredText, present_name};
@@ -55,13 +55,24 @@ fn changed_columns<'d>(
     used: &'d Use,
 ) -> Option<Vec<(&'d String, Option<&'d String>)>> {
     let relation = directory.used_relation(used)?;
-    let pair = |old: &'d crate::catalog::UsedColumn| {
-        (&old.name, present_name(relation, used, old.id, &old.name))
-    };
+    let pair = |old: &'d UsedColumn| (&old.name, present_name(relation, used, old.id, &old.name));
     let pairs = Vec::from_iter(used.columns.iter().map(pair));
     let is_same = pairs.len() == relation.attributes.len()
         && pairs.iter().all(|(old, new)| *new == Some(*old));
     (!is_same).then_some(pairs)
+}
+
+/// Whether a field of a composite type has another name by now.
+fn has_other_fields(directory: &Directory, used: &Use) -> bool {
+    let fields = match used.target {
+        Used::Type(oid) => directory.objects.type_with(oid).and_then(|ty| ty.fields()),
+        _ => None,
+    };
+    let is_renamed = |old: &UsedColumn| {
+        let new = fields.and_then(|all| all.get(usize::from(old.id)));
+        new.is_some_and(|new| new.name != old.name)
+    };
+    used.columns.iter().any(is_renamed)
 }
 
 fn is_stale(directory: &Directory, stored: StoredText<'_>) -> bool {
@@ -69,6 +80,7 @@ fn is_stale(directory: &Directory, stored: StoredText<'_>) -> bool {
         directory.used_relation(used).is_some_and(|of| {
             (&of.name.schema, &of.name.name) != (&used.name.schema, &used.name.name)
         }) || changed_columns(directory, used).is_some()
+            || used.is_of_fields() && has_other_fields(directory, used)
     };
     let is_renamed = matches!(stored, StoredText::Statement(object, _)
         if object.as_routine().is_some_and(|of| of.label(&object.name.name) != object.name.name));
@@ -265,12 +277,35 @@ impl<'a> Binder<'a> {
             (None, Some(object)) if self.variable(&path).is_some() => {
                 let own = &object.name.name;
                 let label = object.as_routine().map_or(own.as_str(), |of| of.label(own));
-                let rest = &path[usize::from(path.len() > 1 && path[0] == label)..];
+                let has_label = path.len() > 1 && path[0] == label;
+                // Only a column could capture it.
+                if !has_label && self.visible_relations().next().is_none() {
+                    return;
+                }
+                let rest = &path[usize::from(has_label)..];
                 Vec::from_iter([own].into_iter().chain(rest).map(|of| quoted(of))).join(".")
             }
             _ => return,
         };
         rewrite.edit(self.path_range(written), text);
+    }
+
+    /// Notes the name of a field of a value that has a type.
+    pub(in crate::bind) fn note_field(&self, ty: Type, written: &ast::Ident) {
+        if let Some((_, present)) = self.renaming()
+            && let Some(new) = self.present_field(ty, &name_of(written))
+            && new != name_of(written)
+        {
+            present.renamed.borrow_mut().push(name_of(written));
+            self.note_assigned(Some(written), &new);
+        }
+    }
+
+    /// Notes a function in FROM. `row` has its present columns.
+    pub(in crate::bind) fn note_function_rows(&self, row: Expr, relation: &mut Relation) {
+        if self.renaming().is_some() {
+            relation.own_row = Some(row);
+        }
     }
 
     /// Notes a column that a change assigns to.

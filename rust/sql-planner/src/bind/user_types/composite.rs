@@ -248,7 +248,8 @@ impl Binder<'_> {
         let fields = self
             .named_fields(row)
             .ok_or_else(|| not_composite(row.ty))?;
-        let found = fields.into_iter().find(|(own, _)| own == name);
+        let present = self.present_field(row.ty, name);
+        let found = (fields.into_iter()).find(|(own, _)| own == present.as_deref().unwrap_or(name));
         found
             .map(|(_, field)| field)
             .ok_or_else(|| no_field(row.ty, name))

@@ -240,7 +240,10 @@ impl Binder<'_> {
         let Some(variables) = self.visible_variables() else {
             return column;
         };
-        let path = Vec::from_iter(path.iter().map(name_of));
+        let (written, path) = (path, Vec::from_iter(path.iter().map(name_of)));
+        if let (Err(_), Some((name, _))) = (&column, variables.find(&path)) {
+            self.note_parameter_field(written, name.len());
+        }
         match (column, self.variable(&path), variables.precedence) {
             (_, Some(Ok(variable)), Precedence::Variable) => Ok(variable),
             (Err(error), Some(variable), _) if error.state() != SqlState::AMBIGUOUS_COLUMN => {

@@ -479,6 +479,14 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
                 .collect()
         }
     };
+    if matches!(
+        object.body,
+        ObjectBody::Schema | ObjectBody::Enum(_) | ObjectBody::Type(_)
+    ) {
+        let mut naming = callers(directory, object.oid);
+        naming.retain(|item| !others.contains(item));
+        others.extend(naming);
+    }
     others.extend(routines_using(directory, object.oid));
     let owned = match &object.body {
         ObjectBody::Type(Definition::Range(range)) => vec![Item::Object(range.multirange_oid)],

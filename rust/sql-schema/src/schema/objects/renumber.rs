@@ -17,7 +17,7 @@ use crate::catalog::{
 use crate::schema::Ddl;
 use crate::schema::keys::replace_types;
 use crate::syntax::routines::renumber_routine_marks;
-use crate::syntax::{relation_oids, renumber_type_marks, with_relations};
+use crate::syntax::{relation_oids, renumber_type_marks, with_object_literals, with_relations};
 
 /// New numbers by old ones. What it does not list keeps its number.
 #[derive(Default)]
@@ -38,7 +38,10 @@ impl Renumbering {
 
     /// Changes the `regclass` literals and the calls of a stored text.
     fn text(&self, text: &str) -> String {
-        let text = &*renumber_routine_marks(text, &|oid| self.oid(oid));
+        let text = renumber_routine_marks(text, &|oid| self.oid(oid));
+        let text = &*with_object_literals(&text, &|old, _| {
+            Some(self.oids.get(&old.parse().ok()?)?.to_string())
+        });
         if relation_oids(text)
             .iter()
             .all(|oid| !self.oids.contains_key(oid))

@@ -239,6 +239,8 @@ fn has_old_body(routine: &Routine) -> bool {
     routine.form != BodyForm::Quoted
         && routine.names.is_none()
         && (!routine.uses.is_empty()
+            || routine.source.contains('.')
+                && routine.types().any(|ty| ty.base().fields().is_some())
             || is_loose(&routine.source)
             || names_relation(&routine.source))
 }

@@ -114,11 +114,14 @@ pub fn condition_with_ids(
         if is_at(pieces, at.checked_sub(1), &["."]) {
             return None;
         }
+        // The row may be in parentheses.
+        let closing = usize::from(is_at(pieces, Some(at + 1), &[")"]));
         let column = pieces
-            .get(at + 2)
-            .filter(|_| is_at(pieces, Some(at + 1), &["."]));
+            .get(at + closing + 2)
+            .filter(|_| is_at(pieces, Some(at + closing + 1), &["."]))
+            .filter(|_| closing == 0 || is_at(pieces, at.checked_sub(1), &["("]));
         Some(match column.and_then(|column| id_of(&column.name()?)) {
-            Some(id) => (3, format!("{row}.${id}")),
+            Some(id) => (closing + 3, format!("{row}{}.${id}", ")".repeat(closing))),
             None => (1, row),
         })
     })

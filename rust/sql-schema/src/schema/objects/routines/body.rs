@@ -86,18 +86,6 @@ fn bindable(text: &str) -> Result<Option<Box<sqlparser::ast::Statement>>> {
     })
 }
 
-/// Adds what one more statement of a body names.
-fn add_uses(all: &mut Vec<Use>, more: Vec<Use>) {
-    for used in more {
-        let is_same = |of: &&mut Use| (&of.written, of.target) == (&used.written, used.target);
-        match all.iter_mut().find(is_same) {
-            Some(known) => (known.columns.iter_mut().zip(&used.columns))
-                .for_each(|(known, column)| known.is_read |= column.is_read),
-            None => all.push(used),
-        }
-    }
-}
-
 impl Ddl<'_> {
     /// Checks a quoted body. `object` has no OID yet.
     pub(super) fn check_body(&self, object: &Object, routine: &Routine) -> Result<()> {
@@ -176,7 +164,7 @@ impl Ddl<'_> {
                     let (text, own) = self
                         .binding(|names| stored_body_statement(names, &tree, name, &arguments))?;
                     texts.push(self.with_oids(&text)?);
-                    add_uses(&mut uses, own);
+                    own.into_iter().for_each(|used| used.add_to(&mut uses));
                 }
             }
             Ok((texts, uses))

@@ -7,8 +7,8 @@ use aurora_datum::{Result, Volatility};
 use crate::catalog::{Guarded, Object, ObjectBody, Objects, Routine, Use, Used};
 use crate::schema::Ddl;
 use crate::schema::objects::dependents::{Item, expressions_with, tables, types_that, views_where};
-use crate::syntax::Privileges;
 use crate::syntax::routines::marked_routines;
+use crate::syntax::{Privileges, object_oids, relation_oids};
 use crate::system::Directory;
 
 /// The routines that name the type, the relation or the routine with an OID.
@@ -17,7 +17,12 @@ pub(in crate::schema) fn routines_using(directory: &Directory, oid: u32) -> Vec<
         of.as_routine().is_some_and(|of| {
             of.uses.contains(&oid)
                 || of.callees().contains(&oid)
-                || of.named_relations().contains(&oid)
+                || of
+                    .stored_texts()
+                    .any(|text| relation_oids(text).contains(&oid))
+                || of
+                    .stored_texts()
+                    .any(|text| object_oids(text).contains(&oid))
                 || of.body_uses().unwrap_or_default().iter().any(|used| {
                     [Used::Collation(oid), Used::SearchConfiguration(oid)].contains(&used.target)
                 })
@@ -40,10 +45,11 @@ pub(in crate::schema) fn bodies_that(
     users.map(|of| Item::Object(of.oid)).collect()
 }
 
-/// The views, policies, domains and parts of tables that call the routine with an OID.
+/// The views, policies, domains and parts of tables that call the routine with an OID, or have an object's OID in a
+/// literal.
 pub(in crate::schema) fn callers(directory: &Directory, oid: u32) -> Vec<Item> {
     let (directory, calls_it) = (&directory.mentioning(oid), |text: &str| {
-        marked_routines(text).contains(&oid)
+        marked_routines(text).contains(&oid) || object_oids(text).contains(&oid)
     });
     let mut items = types_that(directory.objects.referring(oid), &|_| false, &|of| {
         calls_it(&of.text)

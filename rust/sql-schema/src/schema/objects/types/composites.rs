@@ -73,6 +73,12 @@ impl Ddl<'_> {
         let mut fields = fields_of(object)?;
         for action in actions {
             let count = fields.len();
+            if let FieldAction::Drop { name, .. } | FieldAction::Retype(name, _) = action
+                && let Some(at) = fields.iter().position(|of| of.name == *name)
+            {
+                let is_dropped = matches!(action, FieldAction::Drop { .. });
+                self.release_field(object, (at as u16, name), is_dropped)?;
+            }
             self.change_fields(&mut fields, action)?;
             object.as_type().map_or(Ok(()), |ty| {
                 self.check_unread(ty, matches!(action, FieldAction::Retype(..)))

@@ -5,6 +5,7 @@
 mod columns;
 mod composites;
 mod domains;
+mod field_users;
 mod ranges;
 mod row_types;
 
