@@ -24,7 +24,8 @@ SETUP = [
     """INSERT INTO t SELECT i, i % 3, i % 5, timestamptz '2024-01-01 08:00+00' + (i % 10) * interval '3 hours'
        + (i / 10) * interval '720 hours', date '2024-01-01' + i * 2, (i - 12) * interval '5 hours'
        FROM generate_series(0, 19) i""",
-    "INSERT INTO u SELECT i * 2, i, timestamptz '2024-01-01 08:00+00' + i * interval '4 hours' FROM generate_series(0, 7) i",
+    """INSERT INTO u SELECT i * 2, i, timestamptz '2024-01-01 08:00+00' + i * interval '4 hours'
+       FROM generate_series(0, 7) i""",
     "CREATE FUNCTION score(n int) RETURNS int IMMUTABLE RETURN n * 2",
     "CREATE TABLE log (kind text, n int)",
     """CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql
@@ -120,7 +121,8 @@ class Generator:
             f"UPDATE t SET a = b + x, at = {instant} WHERE {test}",
             f"UPDATE t AS one SET (a, b) = (c, one.a) FROM u WHERE u.k = one.k AND {test}",
             f"INSERT INTO u SELECT k + 100, a, at FROM t WHERE {test}",
-            f"INSERT INTO u VALUES (2, x, {instant}) ON CONFLICT (k) DO UPDATE SET c = u.c + excluded.c, since = excluded.since",
+            f"""INSERT INTO u VALUES (2, x, {instant})
+                ON CONFLICT (k) DO UPDATE SET c = u.c + excluded.c, since = excluded.since""",
             f"WITH w AS (DELETE FROM t WHERE {test} RETURNING *) INSERT INTO log SELECT 'gone', a * 10 + b FROM w",
             f"""MERGE INTO u USING t ON t.k = u.k WHEN MATCHED AND {test} AND since IS NOT NULL
                 THEN UPDATE SET c = c + a
@@ -131,6 +133,7 @@ class Generator:
         instant = self._typed(INSTANTS, "timestamptz")
         later = f"{instant} + {self._typed(INTERVALS, 'interval')}"
         bound = self._literal(INSTANTS[:2], "timestamptz")
+        part, predicate, generated = (self.condition(is_immutable=True) for _ in range(3))
         return [
             *(f"CREATE VIEW v{number} AS {self.query()}" for number in range(4)),
             f"CREATE VIEW simple AS SELECT * FROM t WHERE {self.condition()}",
@@ -142,10 +145,10 @@ class Generator:
             *(f"CREATE PROCEDURE p{number}(x int) BEGIN ATOMIC {self.change()}; END" for number in range(3)),
             f"CREATE POLICY visible ON t USING ({self.condition()} OR EXISTS (SELECT FROM u WHERE c = b + 3))",
             f"CREATE TRIGGER fired AFTER UPDATE ON t FOR EACH ROW WHEN {self.condition('new.')} EXECUTE FUNCTION note()",
-            f"CREATE INDEX part ON t (a, ({self.condition(is_immutable=True)})) WHERE {self.condition(is_immutable=True)}",
+            f"CREATE INDEX part ON t (a, {part}) WHERE {predicate}",
             f"CREATE DOMAIN moment AS timestamptz DEFAULT {later} CHECK (VALUE <> '2024-01-02 05:00')",
             f"""CREATE TABLE w (k int, a int, b int, at timestamptz, d date, span interval, m moment,
-                computed timestamptz DEFAULT {later}, g boolean GENERATED ALWAYS AS {self.condition(is_immutable=True)} STORED,
+                computed timestamptz DEFAULT {later}, g boolean GENERATED ALWAYS AS {generated} STORED,
                 CHECK {self.condition()})""",
             "CREATE TABLE parted (at timestamptz) PARTITION BY RANGE (at)",
             f"CREATE TABLE early PARTITION OF parted FOR VALUES FROM (MINVALUE) TO ({bound})",
@@ -181,10 +184,12 @@ class Generator:
             ["SELECT public.g()"],
             [f"SELECT {k} FROM {t} WHERE public.h({at})"],
             *([f"CALL public.p{number}(1)", *tables] for number in range(3)),
-            [f"GRANT SELECT ON {t}, {u} TO clerk", f"ALTER TABLE {t} ENABLE ROW LEVEL SECURITY", "SET ROLE clerk", f"TABLE {t}"],
+            [f"GRANT SELECT ON {t}, {u} TO clerk", f"ALTER TABLE {t} ENABLE ROW LEVEL SECURITY",
+             "SET ROLE clerk", f"TABLE {t}"],
             [f"UPDATE {t} SET {k} = {k}", "TABLE public.log"],
             *([f"INSERT INTO public.w {row} WHERE {k} = {key} RETURNING *"] for key in range(0, 20, 3)),
-            ["SELECT ('2024-01-01 20:00+00'::timestamptz + i * interval '30 min')::public.moment FROM generate_series(0, 18) i"],
+            ["""SELECT ('2024-01-01 20:00+00'::timestamptz + i * interval '30 min')::public.moment
+                FROM generate_series(0, 18) i"""],
             [f"INSERT INTO public.parted SELECT {at} FROM {t}", "TABLE public.early"],
         ]  # fmt: skip
 
