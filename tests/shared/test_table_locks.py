@@ -101,7 +101,9 @@ def test_a_deadlock_through_the_read_of_another_process_is_found(processes: Proc
 
 
 def test_the_lock_and_the_wait_for_it_outlast_a_hand_over(processes: Processes) -> None:
-    first, second, reader, locker = (with_session(processes.open(name=f"w{tier}", tier=tier, writers=4)) for tier in range(4))
+    first, second, reader, locker = (
+        with_session(processes.open(name=f"w{tier}", tier=tier, writers=4)) for tier in range(4)
+    )
     sql(reader, "BEGIN", "TABLE accounts")
     locker.start(LOCK)
     assert eventually(lambda: waits(first) == 1)

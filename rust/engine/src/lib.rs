@@ -216,7 +216,7 @@ pub use storage::extents::Run;
 pub use storage::overflow::{OverflowReader, VALUE_BYTES_MAX};
 pub use storage::parts::LoadPart;
 pub use storage::row::RowView;
-pub use txn::conflicts::MovedRows;
+pub use txn::conflicts::{MovedRows, RowPlace};
 pub use txn::deferred::TriggeredAction;
 pub use txn::lock_scopes::LockMark;
 pub use txn::savepoint::Savepoint;

@@ -59,3 +59,6 @@ create table m(a int) partition by list (a) ;; create table m1 partition of m fo
 create table m(a int) partition by list (a) ;; create table m1 partition of m for values in (1) ;; create table m2 partition of m for values in (2) ;; begin ;; lock table m1 ;; b> insert into m values (2) ;; b> select * from m where a = 2 ;; table m2 ;; b> select * from m order by 1 ;; insert into m1 values (1) ;; commit
 -- An update through the parent sees the rows of a partition's holder
 create table m(a int, n int) partition by list (a) ;; create table m1 partition of m for values in (1) ;; begin ;; lock table m1 in share mode ;; insert into m1 values (1, 0) ;; b> update m set n = 1 returning a ;; commit
+
+-- At REPEATABLE READ, the first query after LOCK TABLE takes the snapshot
+create table t(n int) ;; create table u(n int) ;; create view v as table u ;; begin isolation level repeatable read ;; lock table t ;; b> insert into u values (1) ;; table v ;; b> insert into u values (2) ;; lock table u ;; table v

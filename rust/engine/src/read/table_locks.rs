@@ -25,8 +25,17 @@ impl<V: Volume> Engine<V> {
             return Ok(false);
         }
         txn.locks.lock_reads(tables, waiting, || self.published())?;
+        match txn.isolation {
+            Isolation::ReadCommitted => self.lacks_holders_commit(txn),
+            _ => Ok(false),
+        }
+    }
+
+    /// Whether the snapshot may lack the commit of a transaction that has kept readers out. Waits until a new one has it.
+    #[inline]
+    fn lacks_holders_commit(&self, txn: &Txn) -> Attempt<bool> {
         let needed = self.locks.readers.reopened();
-        if needed <= txn.snapshot() || txn.isolation != Isolation::ReadCommitted {
+        if needed <= txn.snapshot() {
             return Ok(false);
         }
         // A failover may have discarded that LSN.
@@ -36,6 +45,15 @@ impl<V: Volume> Engine<V> {
             true => Ok(needed > txn.snapshot()),
             false => Err(Stop::WaitLsn(needed)),
         }
+    }
+
+    /// Moves the snapshot of a transaction that has only locked tables to the newest state, whatever its isolation level.
+    pub fn renew_snapshot(&self, txn: &mut Txn) -> Attempt<()> {
+        if self.is_writer() {
+            self.lacks_holders_commit(txn)?;
+        }
+        self.refresh_snapshot(txn);
+        Ok(())
     }
 
     /// Takes a table lock without advancing the snapshot, and returns whether the lock is new.

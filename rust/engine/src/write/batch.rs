@@ -311,7 +311,13 @@ impl<V: Volume> Engine<V> {
         if let Some(position) = duplicates.into_iter().min() {
             return Err(self.duplicate_row(txn, rows, position).into());
         }
-        self.put_many(txn, &table, rows, &new)
+        let replaced = (0..).zip(&new).filter(|(_, is_new)| !**is_new);
+        let replaced = Vec::from_iter(replaced.map(|(position, _)| rows.key(position).clone()));
+        self.put_many(txn, &table, rows, &new)?;
+        for key in replaced {
+            txn.note_replaced_row(&table, &key);
+        }
+        Ok(())
     }
 
     /// Inserts or replaces rows. If a key repeats, its last row wins. On success, `rows` is left empty. After an error

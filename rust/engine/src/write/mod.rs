@@ -80,7 +80,12 @@ impl<V: Volume> Engine<V> {
         table.generate(&mut row)?;
         let key = self.check_row(table, &row)?;
         let new = self.lock_new_key(txn, table, &key)?;
-        self.put_row(txn, table, key, row, new)
+        let replaced = (!new).then(|| key.clone());
+        self.put_row(txn, table, key, row, new)?;
+        if let Some(key) = replaced {
+            txn.note_replaced_row(table, &key);
+        }
+        Ok(())
     }
 
     /// Inserts a row, or replaces the one with its key.

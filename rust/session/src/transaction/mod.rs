@@ -249,6 +249,15 @@ impl Transaction {
         self.is_single_statement.store(true, Ordering::Relaxed);
     }
 
+    /// Moves the snapshot to the newest state, whatever the isolation level. It must have done nothing but lock tables.
+    pub fn renew_snapshot(&self, waiter: impl Waiter) -> Result<()> {
+        if self.is_view {
+            return Ok(());
+        }
+        self.db.catch_up(waiter)?;
+        self.later_step(waiter, Engine::renew_snapshot)
+    }
+
     /// Releases the table locks of a transaction that only reads. Its snapshot stays readable.
     pub fn end_reads(&self, waiter: impl Waiter) {
         if let Ok(txn) = waiter.lock(&self.state).open(&self.db) {

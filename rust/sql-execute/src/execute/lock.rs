@@ -7,7 +7,7 @@ use aurora_session::ForkSafe;
 use smallvec::SmallVec;
 
 use super::env::{Env, Run};
-use super::moved_rows::{lock_wherever, may_follow};
+use super::moved_rows::lock_wherever;
 use super::operator::{Node, Operator};
 use super::rows::{Rows, is_identical, restore};
 use crate::catalog::SqlTable;
@@ -202,12 +202,8 @@ impl<'p> LockRows<'p> {
                 return Ok(false);
             }
             let is_read = |slot| self.slots.binary_search(&slot).is_ok();
-            let (home, how) = ((table, slots), (*mode, *waiting));
-            let locked = match may_follow(env, self.plan) {
-                true => lock_wherever(env, home, (&key, self.read_at), how, &is_read)?,
-                false => lock_row(env, home, &key, how, &is_read)?,
-            };
-            let Some(at) = locked else {
+            let (read, how) = ((&key[..], self.read_at), (*mode, *waiting));
+            let Some(at) = lock_wherever(env, (table, slots), read, how, &is_read)? else {
                 return Ok(false);
             };
             has_moved |= at != self.read_at || env.reads_xmin(table);

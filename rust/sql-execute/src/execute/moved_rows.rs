@@ -1,15 +1,15 @@
 //! Follows a row whose primary key another transaction has changed since the statement read it.
 //!
-//! Rows are known only by their keys. So the old key may have no row now, or one that has moved there from another key.
+//! Rows are known only by their keys. So the old key may have no row now, or another one.
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{Isolation, LockMode, LockWaitPolicy, MovedRows};
+use aurora_engine::{Isolation, LockMode, LockWaitPolicy, MovedRows, RowPlace};
 use aurora_page::{KeyBuf, Lsn, ObjectId};
 
 use super::env::Env;
 use super::lock::lock_row;
 use crate::catalog::SqlTable;
-use crate::plan::{Plan, Slot};
+use crate::plan::Slot;
 
 /// The moves of some tables between two snapshots.
 #[derive(Default)]
@@ -19,22 +19,19 @@ pub(super) struct KnownMoves {
     tables: Vec<(ObjectId, Option<MovedRows>)>,
 }
 
-/// Whether the rows of a plan are worth following. One that was looked up by its key no longer meets that condition.
+/// What has become of the row that had `key` at `read_at`, if it has left that key since. InnoDB knows rows only by their
+/// keys too, and at the other levels a changed row is an error.
 #[inline]
-pub(super) fn may_follow(env: &Env<'_, '_>, plan: &Plan) -> bool {
-    let settings = &env.run.settings;
-    !matches!(plan, Plan::Scan(scan) if scan.access.is_key_lookup(&scan.table))
-        && settings.modes.isolation == Isolation::ReadCommitted
-        && !settings.is_mysql()
-}
-
-/// The table and the key of the row that had `key` at `read_at`, if it has moved since.
 pub(super) fn place_of(
     env: &mut Env<'_, '_>,
     table: &SqlTable,
     key: &[u8],
     read_at: Lsn,
-) -> Result<Option<(ObjectId, KeyBuf)>> {
+) -> Result<Option<RowPlace>> {
+    let settings = &env.run.settings;
+    if settings.is_mysql() || settings.modes.isolation != Isolation::ReadCommitted {
+        return Ok(None);
+    }
     let (stored, newest) = (table.table(), env.at_newest(|env| env.snapshot())?);
     if newest == read_at {
         return Ok(None);
@@ -67,12 +64,13 @@ pub(super) fn lock_wherever(
             return Ok(locked);
         }
         match place_of(env, table, key, read_at)? {
-            Some((id, _)) if id != table.table().id => {
+            Some(RowPlace::Gone) => return Ok(None),
+            Some(RowPlace::At(id, _)) if id != table.table().id => {
                 let message = "tuple to be locked was already moved to another partition due to concurrent update";
                 let error = Error::new(SqlState::SERIALIZATION_FAILURE, message);
                 return Err(error.with_hint("retry the transaction"));
             }
-            Some((_, place)) if place != tried => tried = place,
+            Some(RowPlace::At(_, place)) if place != tried => tried = place,
             _ => return Ok(locked),
         }
         env.tick()?;

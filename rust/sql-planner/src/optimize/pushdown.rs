@@ -204,9 +204,16 @@ impl Optimizer<'_> {
                 )
             }
             // A row may change before it is locked, so the rows have no order.
-            Plan::Lock { input, .. } => {
+            Plan::Lock { input, locks, .. } => {
+                // A row that a condition rejects is not locked. The condition stays above too, for a row that changes.
+                let locked =
+                    SlotSet::from_iter(locks.iter().flat_map(|lock| lock.slots.iter().copied()));
+                let is_on_locked = |of: &&Expr| {
+                    !of.is_volatile() && !of.has_subquery() && of.slots().is_subset(&locked)
+                };
+                let copied = conditions.iter().filter(is_on_locked).cloned().collect();
                 let goal = self.goal_below(goal, conditions).translated(|_| None);
-                self.below(input, Vec::new(), &goal)?.streamed(SEEK_COST)
+                self.below(input, copied, &goal)?.streamed(SEEK_COST)
             }
             Plan::Join(join) => {
                 let moved = take_independent(conditions, &join.right.slots());

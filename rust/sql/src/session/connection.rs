@@ -51,6 +51,8 @@ pub(super) struct Block {
     pub is_failed: bool,
     /// Whether it only holds the statements of one request together, and has had no `BEGIN`.
     pub is_implicit: bool,
+    /// Whether only `LOCK TABLE` has used its transaction, so that the next statement takes the snapshot.
+    pub has_only_locked: bool,
     pub first_portal: u64,
     pub marks: Vec<Mark>,
     pub after_rollback: Arc<Settings>,
@@ -507,7 +509,12 @@ impl Session {
             Command::SchemaChange(_) => self.protect_cursors(request.host)?,
             _ => Vec::new(),
         };
+        let only_locks = matches!(&command, Command::SchemaChange(change) if change.is_lock())
+            && (self.block.as_ref()).is_some_and(|of| of.txn.is_none() || of.has_only_locked);
         let (txn, context) = (self.transaction(request.host)?.0, self.context()?);
+        if let Some(block) = &mut self.block {
+            block.has_only_locked = only_locks;
+        }
         // A failed statement needs no savepoint of its own: the only way on is a rollback to an earlier one.
         self.lending(|session| {
             session
@@ -535,6 +542,7 @@ impl Session {
             began_us,
             is_failed: false,
             is_implicit,
+            has_only_locked: false,
             first_portal: self.portals.next,
             marks: Vec::new(),
             after_rollback: self.settings.clone(),
@@ -574,6 +582,9 @@ impl Session {
                 block.txn.insert(txn)
             }
         };
+        if std::mem::take(&mut block.has_only_locked) {
+            txn.renew_snapshot(Via(host)).or_sql()?;
+        }
         Ok((txn.clone(), block.began_us))
     }
 }

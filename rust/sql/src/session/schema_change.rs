@@ -36,6 +36,10 @@ impl SchemaChange {
         matches!(self, SchemaChange::Tree(tree) if tree.with(|tree| matches!(tree, ast::Statement::Copy { .. })))
     }
 
+    pub fn is_lock(&self) -> bool {
+        matches!(self, SchemaChange::Tree(tree) if tree.with(|tree| matches!(tree, ast::Statement::Lock(_))))
+    }
+
     fn copies_query(&self) -> bool {
         let has_query = |tree: &ast::Statement| {
             matches!(

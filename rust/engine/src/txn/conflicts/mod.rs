@@ -26,7 +26,7 @@ use aurora_proto::AssignedLsns;
 use rustc_hash::FxHashMap;
 
 pub(crate) use moves::KeyMove;
-pub use moves::MovedRows;
+pub use moves::{MovedRows, RowPlace};
 
 use crate::error::EngineError;
 use crate::txn::changed_keys::ChangedKeys;

@@ -1,4 +1,4 @@
-//! Recent changes of primary keys. They let a statement that has waited tell a moved row from a newly inserted one.
+//! Recent changes of primary keys, and their reuse. They let a statement that has waited tell a moved row from a newly inserted one.
 
 use std::collections::VecDeque;
 
@@ -12,27 +12,51 @@ use crate::{Table, Txn};
 /// The most moves that a transaction lists, and that the conflict index keeps.
 const LISTED_MAX: usize = 1 << 16;
 
-/// A row of `table` has got another key, or has gone to another partition.
+/// A row of `table` has left its key.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct KeyMove {
     table: ObjectId,
-    /// The hash of the old key, and the new table and key. `None` stands for any number of unlisted moves.
-    keys: Option<(u64, ObjectId, Vec<u8>)>,
+    kind: MoveKind,
+}
+
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+enum MoveKind {
+    /// The row with this hash of its key has gone to this table and key.
+    Moved(u64, ObjectId, Vec<u8>),
+    /// The row with this hash of its key was deleted, and a new row has that key.
+    Replaced(u64),
+    /// Stands for any number of moves.
+    Unlisted,
 }
 
 impl Txn {
     /// Notes that a row which the transaction deletes lives on under another key, or in another partition.
     pub fn note_moved_row(&mut self, from: &Table, old_key: &[u8], to: &Table, new_key: &[u8]) {
         let unlisted = self.rekeyed.get(LISTED_MAX..);
-        let keys = unlisted
-            .is_none()
-            .then(|| (key_hash(from.id, old_key), to.id, new_key.to_vec()));
         let moved = KeyMove {
             table: from.id,
-            keys,
+            kind: match unlisted {
+                None => MoveKind::Moved(key_hash(from.id, old_key), to.id, new_key.to_vec()),
+                Some(_) => MoveKind::Unlisted,
+            },
         };
         if !unlisted.is_some_and(|unlisted| unlisted.contains(&moved)) {
             self.rekeyed.push(moved);
+        }
+    }
+
+    /// Notes that the transaction has inserted a row under the key of a stored row that it had deleted.
+    pub(crate) fn note_replaced_row(&mut self, table: &Table, key: &[u8]) {
+        let has_moved_here = matches!(
+            self.rekeyed.last().map(|last| &last.kind),
+            Some(MoveKind::Moved(_, to, new_key)) if *to == table.id && new_key == key
+        );
+        // Half of the list is kept for moves.
+        if !has_moved_here && self.rekeyed.len() < LISTED_MAX / 2 {
+            self.rekeyed.push(KeyMove {
+                table: table.id,
+                kind: MoveKind::Replaced(key_hash(table.id, key)),
+            });
         }
     }
 }
@@ -68,17 +92,21 @@ impl RecentMoves {
         let first = self.listed.partition_point(|(lsn, _)| *lsn <= snapshot);
         let mut rows = MovedRows::default();
         for (_, moved) in self.listed.range(first..) {
-            if tables.contains(&moved.table) {
-                let (old, table, key) = moved.keys.as_ref()?;
-                // A row that was inserted under a key which another had left is not in the snapshot.
-                let unmoved = Some(*old).filter(|old| !rows.places.contains_key(old));
-                let Some(origin) = rows.origins.remove(old).or(unmoved) else {
-                    continue;
-                };
-                rows.origins.insert(key_hash(*table, key), origin);
-                rows.places
-                    .insert(origin, (*table, KeyBuf::from_slice(key)));
-                rows.is_followed.insert(origin, false);
+            match &moved.kind {
+                _ if !tables.contains(&moved.table) => {}
+                MoveKind::Unlisted => return None,
+                MoveKind::Replaced(key) => _ = rows.vacate(*key),
+                MoveKind::Moved(old, table, key) => {
+                    let (origin, new) = (rows.vacate(*old), key_hash(*table, key));
+                    // Any row that still had the new key was deleted.
+                    rows.vacate(new);
+                    if let Some(origin) = origin {
+                        rows.origins.insert(new, origin);
+                        rows.is_followed.insert(origin, false);
+                        let place = RowPlace::At(*table, KeyBuf::from_slice(key));
+                        rows.places.insert(origin, place);
+                    }
+                }
             }
         }
         Some(rows)
@@ -92,13 +120,31 @@ pub struct MovedRows {
     origins: FxHashMap<u64, u64>,
     /// Has an entry for each origin.
     is_followed: FxHashMap<u64, bool>,
-    /// The latest table and key of each origin.
-    places: FxHashMap<u64, (ObjectId, KeyBuf)>,
+    /// What has become of the row of each key that has changed hands.
+    places: FxHashMap<u64, RowPlace>,
+}
+
+/// What has become of a row that has left its key.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum RowPlace {
+    /// It is in this table, under this key.
+    At(ObjectId, KeyBuf),
+    /// It was deleted, and another row may have its key.
+    Gone,
 }
 
 impl MovedRows {
-    /// The table and the key to which the row with this key in the snapshot has moved last.
-    pub fn place_of(&self, table: &Table, key: &[u8]) -> Option<&(ObjectId, KeyBuf)> {
+    /// Counts the row that has a key as gone, and returns its origin. A row that was inserted since the snapshot, under a key
+    /// that another had left, has none.
+    fn vacate(&mut self, key: u64) -> Option<u64> {
+        let unmoved = Some(key).filter(|key| !self.places.contains_key(key));
+        let origin = self.origins.remove(&key).or(unmoved)?;
+        self.places.insert(origin, RowPlace::Gone);
+        Some(origin)
+    }
+
+    /// What has become of the row with this key in the snapshot, if it is known to have left that key.
+    pub fn place_of(&self, table: &Table, key: &[u8]) -> Option<&RowPlace> {
         self.places.get(&key_hash(table.id, key))
     }
 

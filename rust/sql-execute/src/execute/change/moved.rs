@@ -5,14 +5,14 @@
 //! all moves, any row whose key did not exist before counts as moved.
 
 use aurora_datum::{Datum, Result};
-use aurora_engine::{MovedRows, Snapshot};
+use aurora_engine::{MovedRows, RowPlace, Snapshot};
 use aurora_page::Lsn;
 
 use super::Changer;
 use crate::catalog::has_key;
 use crate::execute::env::Env;
 use crate::execute::lock::MAX_REREADS;
-use crate::execute::moved_rows::{may_follow, place_of};
+use crate::execute::moved_rows::place_of;
 use crate::execute::rows::{KeySet, restore};
 use crate::execute::spill::{RowKeys, RowQueue};
 use crate::plan::{ChangeKind, Plan};
@@ -34,7 +34,7 @@ impl<'p> Changer<'p> {
         Ok(())
     }
 
-    /// Whether the locked row is another one, because the row that had its key at `read_at` has moved away.
+    /// Whether the locked row is another one, because the row that had its key at `read_at` has left it.
     #[inline]
     pub(super) fn has_moved(
         &self,
@@ -42,11 +42,8 @@ impl<'p> Changer<'p> {
         key: &[u8],
         read_at: Lsn,
     ) -> Result<bool> {
-        if !may_follow(env, &self.change.source.plan) || !has_key(self.table.table()) {
-            return Ok(false);
-        }
-        let place = place_of(env, self.table, key, read_at)?;
-        Ok(place.is_some_and(|(table, new)| table != self.table.table().id || *new != *key))
+        let is_here = |place| matches!(place, RowPlace::At(table, new) if table == self.table.table().id && *new == *key);
+        Ok(place_of(env, self.table, key, read_at)?.is_some_and(|place| !is_here(place)))
     }
 
     /// Follows the missed rows, which were read at `read_at`. Returns the point at which it has read them again.
