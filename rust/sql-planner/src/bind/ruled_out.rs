@@ -77,31 +77,49 @@ fn decided(expr: &Expr) -> Option<Datum> {
     }
 }
 
-fn simplify(expr: &mut Expr) {
-    expr.each_operand_mut(&mut |operand| recurse(|| simplify(operand)));
-    if let ExprKind::Subquery(subquery) = &mut expr.kind {
-        simplify_plan(&mut subquery.query.plan);
-    } else if let Some(value) = decided(expr) {
-        expr.kind = ExprKind::Constant(value);
+struct Simplifier {
+    /// Whether PostgreSQL plans the statement with the values of its parameters. It does not for a routine's expressions.
+    knows_parameters: bool,
+}
+
+impl Simplifier {
+    /// Whether PostgreSQL's planner would know its value.
+    fn is_known(&self, expr: &Expr) -> bool {
+        !expr.contains(&|part| match part.kind {
+            ExprKind::Parameter(_) => !self.knows_parameters,
+            ExprKind::Slot(_) => true,
+            _ => part.own_volatility() != Volatility::Immutable,
+        })
     }
-}
 
-fn simplify_if_observable(expr: &mut Expr) {
-    if is_observable(expr) {
-        simplify(expr);
+    fn simplify(&self, expr: &mut Expr) {
+        expr.each_operand_mut(&mut |operand| recurse(|| self.simplify(operand)));
+        if let ExprKind::Subquery(subquery) = &mut expr.kind {
+            self.plan(&mut subquery.query.plan);
+        } else if let Some(value) = decided(expr) {
+            expr.kind = ExprKind::Constant(value);
+        } else if let ExprKind::And(operands) | ExprKind::Or(operands) = &mut expr.kind {
+            // A value that is known only at run time can still spare the other operands.
+            operands.sort_by_cached_key(|operand| !self.is_known(operand));
+        }
     }
-}
 
-fn simplify_plan(plan: &mut Plan) {
-    plan.each_expr_mut(&mut simplify_if_observable);
-}
+    fn expr(&self, expr: &mut Expr) {
+        if is_observable(expr) {
+            self.simplify(expr);
+        }
+    }
 
-fn simplify_change(change: &mut Change) {
-    simplify_plan(&mut change.source.plan);
-    change
-        .exprs_mut()
-        .into_iter()
-        .for_each(simplify_if_observable);
+    fn plan(&self, plan: &mut Plan) {
+        plan.each_expr_mut(&mut |expr| self.expr(expr));
+    }
+
+    fn change(&self, change: &mut Change) {
+        self.plan(&mut change.source.plan);
+        for expr in change.exprs_mut() {
+            self.expr(expr);
+        }
+    }
 }
 
 impl Binder<'_> {
@@ -109,13 +127,18 @@ impl Binder<'_> {
         if self.is_mysql() {
             return;
         }
+        let simplifier = Simplifier {
+            knows_parameters: self.variables.is_none(),
+        };
         for query in &mut self.shared {
-            simplify_plan(&mut query.plan);
+            simplifier.plan(&mut query.plan);
         }
-        self.changes.values_mut().for_each(simplify_change);
+        for change in self.changes.values_mut() {
+            simplifier.change(change);
+        }
         match action {
-            Action::Query(query) => simplify_plan(&mut query.plan),
-            Action::Change(change) => simplify_change(change),
+            Action::Query(query) => simplifier.plan(&mut query.plan),
+            Action::Change(change) => simplifier.change(change),
         }
     }
 }

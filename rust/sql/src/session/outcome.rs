@@ -184,7 +184,7 @@ impl Outcome {
         request: Request<'_>,
     ) -> Result<Outcome> {
         let rows_max = if let Reading::First(count) = request.reading {
-            count
+            count.min(BATCH_ROWS)
         } else {
             BATCH_ROWS
         };

@@ -255,7 +255,12 @@ impl Binder<'_> {
             .zip(&*positions)
             .map(store)
             .collect::<Result<_>>()?;
-        Ok((rows.plan, values, scope))
+        // MySQL collects the rows of a derived table that has a limit. The filter keeps its steps from becoming late work.
+        let is_collected = query.limit_clause.is_none()
+            && self.needs.routines.is_some()
+            && matches!(rows.plan, Plan::Limit { .. });
+        let fence = Vec::from_iter(is_collected.then(|| Expr::boolean(true)));
+        Ok((rows.plan.filtered(fence), values, scope))
     }
 
     fn written_rows(

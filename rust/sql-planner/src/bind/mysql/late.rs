@@ -253,26 +253,29 @@ impl Binder<'_> {
         let is_target = |plan: &Plan| matches!(plan, Plan::Scan(scan) if scan.table.table().id == table.table().id);
         // A subquery must not see the statement's writes.
         let reads_target = |expr: &Expr| expr.has_operator(&is_target);
-        let shared = || self.shared.iter().map(|query| &query.plan);
-        if change.exprs().into_iter().any(reads_target)
-            || change.source.plan.contains(&reads_target)
-            || shared().any(|plan| plan.has_operator(&is_target))
-        {
+        let is_read_late = match &change.kind {
+            ChangeKind::Update { assignments, .. } => {
+                assignments.iter().any(|(_, value)| reads_target(value))
+            }
+            _ => false,
+        };
+        let mut shared = self.shared.iter();
+        if is_read_late || shared.any(|query| query.plan.has_operator(&is_target)) {
             return;
         }
         let late = match (&change.kind, &mut change.source.plan) {
+            (ChangeKind::Insert { .. }, plan) if plan.has_operator(&is_target) => None,
             (ChangeKind::Insert { .. }, Plan::Values { rows, slots }) => {
                 (rows.len() > 1 && rows.iter().flatten().any(is_late)).then(|| LateWork {
                     columns: take_values(rows, slots, position),
                     ..LateWork::default()
                 })
             }
-            (ChangeKind::Insert { .. }, plan) if plan.has_operator(&is_target) => None,
             (ChangeKind::Insert { .. }, plan) => of_query(plan, &is_late),
             (kind, _) => {
                 let assigns_late = matches!(kind, ChangeKind::Update { assignments, .. }
                     if assignments.iter().any(|(_, value)| is_late(value)));
-                Some(of_search(change, &is_late))
+                Some(of_search(change, &|of| is_late(of) && !reads_target(of)))
                     .filter(|late| assigns_late || !late.conditions.is_empty())
             }
         };

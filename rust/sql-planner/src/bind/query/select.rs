@@ -619,8 +619,12 @@ impl Binder<'_> {
         // Set-returning functions run side by side, so a key that needs one has all of them run early.
         let are_sets_late =
             is_sorted && !(0..outputs.len()).any(|at| is_set(at) && arrangement.is_key(at));
-        // MySQL assigns variables as it sends a row, unless it needs the values to arrange the rows.
-        let assigns = |at: usize| outputs[at].value.assigns_user_variable();
+        // MySQL assigns variables as it sends a row, unless it needs the values to arrange the rows. So the rows before an
+        // offset call no function either.
+        let assigns = |at: usize| {
+            outputs[at].value.assigns_user_variable()
+                || tail.offset.is_some() && outputs[at].value.contains(&Expr::is_volatile_routine)
+        };
         let assigns_last = self.is_mysql()
             && arrangement.distinct.is_none()
             && (0..outputs.len()).any(assigns)

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState, Type};
 
-use super::running::streamed;
 use crate::execute::Host;
 use crate::session::planning::Command;
 use crate::session::{Outcome, Parameter, PreparedStatement, Request, Session};
@@ -91,7 +90,7 @@ impl Session {
         values: &[Parameter],
         host: &dyn Host,
     ) -> Result<Outcome> {
-        let request = streamed(&statement.text, values, host);
+        let request = self.of_client(&statement.text, values, host);
         match (&statement.control, &statement.path) {
             (Some(control), _) => {
                 let may_defer = self.committing.take_permission();

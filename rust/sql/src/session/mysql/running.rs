@@ -54,11 +54,26 @@ impl Session {
             self.measured([text, shape], |session| {
                 let outcome = session.run_mysql_command(Request {
                     files,
-                    ..streamed(shape, parameters, host)
+                    ..session.of_client(shape, parameters, host)
                 });
                 session.within_select_limit(shape, outcome)
             })
         })
+    }
+
+    /// The request for a client's statement. The rows beyond `sql_select_limit` call no functions and take no locks.
+    #[inline]
+    pub(super) fn of_client<'a>(
+        &self,
+        text: &'a str,
+        parameters: &'a [Parameter],
+        host: &'a dyn Host,
+    ) -> Request<'a> {
+        let limit = (self.settings.mysql.select_limit).filter(|_| is_unlimited_query(text));
+        Request {
+            reading: limit.map_or(Reading::AtOnce, Reading::First),
+            ..Request::new(text, parameters, host)
+        }
     }
 
     /// Applies `sql_select_limit` to the result of a client's statement.
@@ -282,9 +297,9 @@ impl Session {
             Some(_) => check_targets_unused(statement)?,
             None => self.check_table_locks(statement)?,
         }
-        // The writes of a function must all happen within the statement's savepoint.
+        // The writes of a function must all happen within the statement's savepoint. The first rows are computed at once.
         let calls_routine = statement.calls_volatile_routine();
-        let request = match calls_routine {
+        let request = match calls_routine && !matches!(request.reading, Reading::First(_)) {
             true => Request {
                 reading: Reading::Whenever,
                 ..request

@@ -19,8 +19,13 @@ const OF_BINARY_LOG: [&str; 6] = [
     "gtid_purged",
 ];
 
-/// A program runs with its own values of these, and its caller then gets back its own.
-const ENDING_WITH_PROGRAM: [&str; 4] = [
+/// The caller of a function or a trigger gets back its own values of these.
+const ENDING_WITH_PROGRAM: [&str; 9] = [
+    "foreign_key_checks",
+    "unique_checks",
+    "sql_big_selects",
+    "sql_notes",
+    "sql_warnings",
     "sql_mode",
     "character_set_client",
     "character_set_connection",
