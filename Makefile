@@ -355,10 +355,10 @@ sdist: $(VENV)/.dist ## Pack the source distribution, from the files that git tr
 
 # zig links against the symbols of glibc 2.28, whichever version this machine has.
 .PHONY: wheel
-wheel: $(VENV)/.dist ## Build the wheel into dist/ (release profile, stripped, for glibc 2.28 and newer)
+wheel: $(VENV)/.dist ## Build the wheel into dist/ (release profile with link-time optimisation, stripped, for glibc 2.28 and newer)
 	rm -f dist/aurora_engine-*.whl
 	@# A wrapper such as sccache would replace the one that applies the stored profile.
-	unset RUSTC_WRAPPER; $(MATURIN) build --release --zig --compatibility manylinux_2_28 --auditwheel check --out dist
+	unset RUSTC_WRAPPER; CARGO_PROFILE_RELEASE_LTO=thin $(MATURIN) build --release --zig --compatibility manylinux_2_28 --auditwheel check --out dist
 
 .PHONY: check-wheel
 check-wheel: micromamba postgres | $(PY) ## Try the wheel in a clean environment of each Python; PYTHONS="3.11 3.12" for some
@@ -419,7 +419,7 @@ demo-engine: $(VENV)/.package
 	install target/demo/lib_engine.so $(EXTENSION)
 	@rm -f $(VENV)/.engine
 	@printf '\n%s\n%s\n' "This build is only partly optimised, so the rates below are too low and the times too long." \
-		"'make setup demo' uses the release build, which takes more than twice as long to compile."
+		"'make setup demo' uses the release build, which takes longer to compile."
 
 .PHONY: dev-tools
 dev-tools: $(VENV)/.dev $(VENV)/.package
