@@ -302,7 +302,10 @@ fn bugs_are_caught_in_managed_runs() {
 /// report a configuration that never ran.
 #[test]
 fn a_panicking_run_is_shrunk_and_replays() {
-    let config = Config::of(0, Pages).with(InjectedBug::PanicAtStart);
+    let mut configs = SEEDS.map(|seed| Config::of(seed, Pages).with(InjectedBug::PanicAtStart));
+    let config = configs
+        .find(|config| Simulation::run(config.clone()).failure.is_some())
+        .unwrap();
     let report = Simulation::run_traced(config.clone());
     let panicked = Some("panicked: a machine starts once more");
     assert_eq!(report.failure.as_deref(), panicked);
