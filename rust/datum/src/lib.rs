@@ -97,6 +97,7 @@ pub use function::{Accumulator, Body, Declared, Function, RowIter, Volatility};
 pub use identifier::{NAME_BYTES_MAX, quoted, truncated};
 pub use implied::{Implied, row_id};
 pub use json::jsonb::{Jsonb, Node as JsonbNode};
+pub use mysql::json_floats::shown_json;
 pub use numeric::Numeric;
 pub use resolve::{
     Binding, Resolved, choose_overload, no_overload, overload_hint, resolve_among,

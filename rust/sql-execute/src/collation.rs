@@ -32,6 +32,8 @@ pub(crate) static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
             "spelled_as_labels(text, int8, text...) text",
             spelled_as_labels,
         ),
+        ("collated_locate(text, text, int8, int8, bool) int8", locate),
+        ("collated_find_in_set(text, text, int8) int8", find_in_set),
     ])
 });
 
@@ -70,6 +72,16 @@ pub fn encode_function() -> &'static Function {
 /// there is one.
 pub fn convert_function() -> &'static Function {
     &FUNCTIONS[5]
+}
+
+/// `LOCATE` on what is searched for, a text, an order, the first position, and whether lengths count in bytes.
+pub fn locate_function() -> &'static Function {
+    &FUNCTIONS[7]
+}
+
+/// `FIND_IN_SET` on a member, a list and an order.
+pub fn find_in_set_function() -> &'static Function {
+    &FUNCTIONS[8]
 }
 
 fn order(number: &Datum) -> Result<Order> {
@@ -115,7 +127,7 @@ impl CollationKeySink for WatchedKey {
 }
 
 /// As [`Order::key`], but a timeout can stop it.
-fn key_of(value: &Datum, order: Order) -> Result<Vec<u8>> {
+pub(crate) fn key_of(value: &Datum, order: Order) -> Result<Vec<u8>> {
     match text(value) {
         short if short.len() < LONG_BYTES => Ok(order.key(short)),
         long if order == Order::ICU => icu::write_key(long, &mut WatchedKey(Vec::new())),
@@ -191,6 +203,55 @@ fn spelled_as(_: &Context, a: &[Datum]) -> Result<Datum> {
         .map(spell)
         .collect::<Result<String>>()
         .map(Datum::text)
+}
+
+/// Tests whether texts equal one text. Trailing spaces count in every collation.
+fn equality_with(wanted: &str, order: Order) -> impl Fn(&str) -> Result<bool> + '_ {
+    let key = move |text: &str| order.key(&format!("{text}0"));
+    let (is_plain, own) = (wanted.is_ascii(), std::cell::OnceCell::new());
+    move |other| {
+        interrupt::spend(1 + other.len())?;
+        if is_plain && other.is_ascii() {
+            let is_alike = other.eq_ignore_ascii_case(wanted);
+            // In Turkish, `I` is not the capital of `i`.
+            if !is_alike || other == wanted {
+                return Ok(is_alike);
+            }
+        }
+        interrupt::spend(32 * (1 + other.len()))?;
+        Ok(*own.get_or_init(|| key(wanted)) == key(other))
+    }
+}
+
+/// MySQL compares only those parts of the text that are as long as what is searched for.
+fn locate(_: &Context, a: &[Datum]) -> Result<Datum> {
+    let (wanted, text) = (text(&a[0]), text(&a[1]));
+    let Datum::Int(first @ 1..) = a[3] else {
+        return Ok(Datum::Int(0));
+    };
+    let (is_wanted, chars) = (equality_with(wanted, order(&a[2])?), wanted.chars().count());
+    let starts = text.char_indices().map(|(at, _)| at).chain([text.len()]);
+    for (position, start) in (1..).zip(starts).skip(first as usize - 1) {
+        let rest = &text[start..];
+        let bytes = match a[4] {
+            Datum::Bool(true) => wanted.len(),
+            _ => rest.chars().take(chars).map(char::len_utf8).sum(),
+        };
+        if rest.get(..bytes).map_or(Ok(false), &is_wanted)? {
+            return Ok(Datum::Int(position));
+        }
+    }
+    Ok(Datum::Int(0))
+}
+
+fn find_in_set(_: &Context, a: &[Datum]) -> Result<Datum> {
+    let (is_wanted, list) = (equality_with(text(&a[0]), order(&a[2])?), text(&a[1]));
+    for (position, member) in (1..).zip(list.split(',')) {
+        if !list.is_empty() && is_wanted(member)? {
+            return Ok(Datum::Int(position));
+        }
+    }
+    Ok(Datum::Int(0))
 }
 
 fn spelled_as_labels(_: &Context, a: &[Datum]) -> Result<Datum> {

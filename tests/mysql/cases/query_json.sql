@@ -60,3 +60,12 @@ UPDATE docs SET j = JSON_SET(j, '$.age', 3) WHERE id < 3;
 SELECT JSON_ARRAYAGG(id), JSON_OBJECTAGG(id, j->'$.age') FROM docs;
 : JSON_ARRAYAGG(id) json | JSON_OBJECTAGG(id, j->'$.age') json
 | [1, 2, 3, 4] | {"1": 3, "2": 3, "3": null, "4": null}
+SELECT JSON_ARRAY(1 = 1, IF(1, TRUE, FALSE), CASE WHEN 1 THEN 1 = 1 END, COALESCE(TRUE, FALSE), NULLIF(TRUE, FALSE), GREATEST(TRUE, FALSE), (SELECT TRUE), NOT IF(1, TRUE, FALSE)) a, CAST(IF(1, TRUE, FALSE) AS JSON) b;
+: a json | b json
+| [true, 1, 1, 1, 1, 1, true, false] | 1
+SELECT JSON_MERGE_PATCH(NULL, '1') a, JSON_MERGE_PATCH('{}', NULL, '[1]', '{"a": 1}') b, JSON_MERGE_PATCH(NULL, '{"a": 1}') c, JSON_MERGE_PATCH('1', NULL) d, JSON_MERGE_PATCH('{"a": 1}', '{"a": null}') e;
+: a json | b json | c json | d json | e json
+| 1 | {"a": 1} | NULL | NULL | {}
+SELECT CAST('[2]' AS JSON) < CAST('[1, 3]' AS JSON) a, CAST('[1, "a"]' AS JSON) < CAST('[1, 2]' AS JSON) b, CAST('[1]' AS JSON) < CAST('[1, 0]' AS JSON) c, CAST('[]' AS JSON) > CAST('"a"' AS JSON) d, CAST('10' AS JSON) >= 9.5 e, CAST('1' AS JSON) < NULL f;
+: a integer | b integer | c integer | d integer | e integer | f integer
+| 0 | 0 | 1 | 1 | 1 | NULL

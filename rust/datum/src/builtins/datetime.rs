@@ -338,7 +338,7 @@ fn make_time(a: &[Datum]) -> Result<i64> {
         .ok_or_else(|| out_of_range(&format!("time field value {hour}:{minute:02}:{second:02}")))
 }
 
-fn clock_us() -> i64 {
+pub(crate) fn clock_us() -> i64 {
     UNIX_EPOCH.elapsed().unwrap_or_default().as_micros() as i64
 }
 

@@ -1,7 +1,9 @@
 //! JSON documents and paths as MySQL has them.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
+use super::json_floats::marked;
 use super::number::shortest;
 use crate::chunked;
 use crate::error::{Error, Result, SqlState, check_size, ensure};
@@ -42,8 +44,17 @@ pub(crate) enum Step {
 
 pub(crate) struct Path(Vec<Step>);
 
-/// Parses a document. MySQL keeps a number with a fraction as a float.
+/// Parses a document. MySQL keeps any number but an integer of 64 bits as a float.
 pub(crate) fn parse(text: &str) -> Result<Jsonb> {
+    let json = parse_without_exponents(text)?;
+    match marked(text) {
+        Cow::Borrowed(_) => Ok(json),
+        Cow::Owned(text) => parse_without_exponents(&text),
+    }
+}
+
+/// The same, but only a number with a fraction becomes a float.
+pub(crate) fn parse_without_exponents(text: &str) -> Result<Jsonb> {
     let json = reader::parse(text)?;
     if text.contains('.') {
         with_floats(&json)

@@ -4,6 +4,8 @@
 
 pub(crate) mod format;
 pub(crate) mod json;
+pub(crate) mod json_floats;
+pub(crate) mod letters;
 pub(crate) mod moment;
 pub(crate) mod number;
 pub(crate) mod text;

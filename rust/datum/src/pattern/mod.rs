@@ -3,6 +3,7 @@
 mod backtrack;
 mod complexity;
 mod dissect;
+pub(crate) mod icu;
 pub(crate) mod like;
 mod outline;
 pub(crate) mod regex;

@@ -91,6 +91,10 @@ impl RowFormat {
                 let text = value
                     .to_mysql_text(field.decimals, context)
                     .unwrap_or_default();
+                let text = match value {
+                    Datum::Jsonb(_) => aurora_datum::shown_json(&text),
+                    _ => text.as_str().into(),
+                };
                 out.put_lenenc_str(&encoded(&text, field.collation.charset(), self.charset));
             }
         }

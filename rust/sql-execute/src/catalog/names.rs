@@ -167,6 +167,8 @@ pub struct SearchPath {
     pub sql_mode: SqlMode,
     /// The collation of MySQL's literals.
     pub collation: Collation,
+    /// The user variables of the latest statement that has any, if their text is in another collation.
+    pub variable_collations: Vec<(String, Collation)>,
     /// The styles in which literals are read.
     pub styles: Styles,
     /// It changes no meaning, but plans are cached by their path.
@@ -187,6 +189,7 @@ impl Default for SearchPath {
             dialect: Dialect::Postgres,
             sql_mode: SqlMode::default(),
             collation: Collation::DEFAULT,
+            variable_collations: Vec::new(),
             styles: Styles::default(),
             access_paths: AccessPaths::On,
             user: User::default(),

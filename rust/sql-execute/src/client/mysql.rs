@@ -5,6 +5,7 @@ use std::sync::Arc;
 use aurora_datum::{Datum, Error, Result, SqlState, Type};
 use rustc_hash::FxHashMap;
 
+use crate::catalog::mysql::Collation;
 use crate::error::Signaled;
 
 /// The most warnings that are kept of a statement. It is `max_error_count`.
@@ -14,7 +15,7 @@ const BYTES_MAX: usize = 64 << 20;
 const VARIABLE_BYTES: usize = 4 << 10;
 
 /// By their names in lower case. A checkpoint shares them until one changes.
-type UserVariables = Arc<FxHashMap<String, (Datum, Type)>>;
+type UserVariables = Arc<FxHashMap<String, (Datum, Type, Collation)>>;
 
 /// A row of `SHOW WARNINGS`.
 #[derive(Clone, Debug)]
@@ -137,17 +138,19 @@ pub struct Checkpoint {
 }
 
 impl MySqlState {
-    /// Assigns all of these user variables, or none.
-    pub fn assign(&mut self, values: Vec<(&str, Datum)>) -> Result<()> {
+    /// Assigns all of these user variables, or none. The collation is that of a text.
+    pub fn assign(&mut self, values: Vec<(&str, (Datum, Collation))>) -> Result<()> {
         let variables = Arc::make_mut(&mut self.user_variables);
         let bytes_of = |name: &str, value: &Datum| VARIABLE_BYTES + name.len() + value.heap_bytes();
         let old = values
             .iter()
             .filter_map(|(name, _)| Some(bytes_of(name, &variables.get(*name)?.0)));
-        let new = values.iter().map(|(name, value)| bytes_of(name, value));
-        let all = variables
+        let new = values
             .iter()
             .map(|(name, (value, _))| bytes_of(name, value));
+        let all = variables
+            .iter()
+            .map(|(name, (value, ..))| bytes_of(name, value));
         let bytes = all.chain(new).sum::<usize>().saturating_sub(old.sum());
         if bytes > BYTES_MAX {
             let message =
@@ -157,7 +160,7 @@ impl MySqlState {
         if !values.is_empty() {
             aurora_memory::check_holder(bytes, &|| false)?;
         }
-        for (name, value) in values {
+        for (name, (value, collation)) in values {
             let ty = match value {
                 Datum::Null => Type::Unknown,
                 Datum::Int(_) => Type::Int8,
@@ -166,7 +169,7 @@ impl MySqlState {
                 Datum::Bytes(_) => Type::Bytea,
                 _ => Type::Text,
             };
-            variables.insert(name.to_owned(), (value, ty));
+            variables.insert(name.to_owned(), (value, ty, collation));
         }
         Ok(())
     }

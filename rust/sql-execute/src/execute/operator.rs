@@ -330,8 +330,16 @@ fn build<'p>(run: &'p Run, plan: &'p Plan, above: &'p [Expr]) -> Box<dyn Operato
             first,
             step,
             all,
+            collated,
             slots,
-        } => Box::new(Recursion::new(run, *id, [first, step], *all, slots)),
+        } => Box::new(Recursion::new(
+            run,
+            *id,
+            [first, step],
+            *all,
+            collated,
+            slots,
+        )),
         Plan::Lock {
             input,
             locks,

@@ -1,8 +1,10 @@
 //! UNION, INTERSECT, EXCEPT and recursive queries.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
-use aurora_datum::{Datum, Result};
+use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_scan::collation::Order;
 
 use super::batch::{Morsel, Output, Stage, Supply, is_worth_packing};
 use super::env::{Env, Run, internal};
@@ -10,6 +12,7 @@ use super::operator::{Node, Operator};
 use super::parallel_query::key_filter::KeyFilter;
 use super::rows::{KeySet, Rows, gather, restore};
 use super::sort::sorter::{Direction, Sorted, Sorter, compare_rows};
+use crate::collation::key_of;
 use crate::plan::{Plan, Query, SetKind, Slot, SortKey};
 
 /// An input, and the slots of its columns.
@@ -323,7 +326,9 @@ pub(super) struct Recursion<'p> {
     slots: &'p [Slot],
     /// `None` for UNION ALL.
     seen: Option<KeySet<'p>>,
+    collated: &'p [(usize, Order)],
     round: Rows<'p>,
+    round_count: u64,
     row: Vec<Datum>,
 }
 
@@ -333,6 +338,7 @@ impl<'p> Recursion<'p> {
         id: usize,
         [first, step]: [&'p Query; 2],
         all: bool,
+        collated: &'p [(usize, Order)],
         slots: &'p [Slot],
     ) -> Recursion<'p> {
         Recursion {
@@ -342,15 +348,29 @@ impl<'p> Recursion<'p> {
             is_first: true,
             slots,
             seen: (!all).then(|| KeySet::new(&run.memory, slots.len())),
+            collated,
             round: Rows::new(&run.memory, slots.len()),
+            round_count: 0,
             row: Vec::new(),
         }
     }
 }
 
+/// A row with collation keys in place of some texts.
+fn with_keys<'r>(row: &'r [Datum], collated: &[(usize, Order)]) -> Result<Cow<'r, [Datum]>> {
+    let mut row = Cow::Borrowed(row);
+    for &(at, order) in collated {
+        if !row[at].is_null() {
+            let key = key_of(&row[at], order)?;
+            row.to_mut()[at] = Datum::Bytes(key.into());
+        }
+    }
+    Ok(row)
+}
+
 impl<'p> Operator<'p> for Recursion<'p> {
     fn open(&mut self, env: &mut Env<'_, 'p>) -> Result<()> {
-        self.is_first = true;
+        (self.is_first, self.round_count) = (true, 0);
         self.seen.iter_mut().for_each(KeySet::clear);
         self.round.clear();
         self.first.node.open(env)
@@ -365,7 +385,7 @@ impl<'p> Operator<'p> for Recursion<'p> {
             };
             if input.read(env, &mut self.row)? {
                 if let Some(seen) = &mut self.seen
-                    && !seen.insert(&self.row)?.1
+                    && !seen.insert(&with_keys(&self.row, self.collated)?)?.1
                 {
                     continue;
                 }
@@ -375,6 +395,14 @@ impl<'p> Operator<'p> for Recursion<'p> {
             }
             if self.round.len() == 0 {
                 return Ok(false);
+            }
+            self.round_count += 1;
+            if self.round_count > env.run.settings.mysql.recursion_rounds_max {
+                let message = format!(
+                    "Recursive query aborted after {} iterations; raise cte_max_recursion_depth",
+                    self.round_count
+                );
+                return Err(Error::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).mysql(3636));
             }
             let round = std::mem::replace(
                 &mut self.round,

@@ -93,6 +93,8 @@ pub enum Plan {
         first: Box<Query>,
         step: Box<Query>,
         all: bool,
+        /// The positions of the columns that are duplicates by a collation of MySQL, each with its order.
+        collated: Vec<(usize, aurora_scan::collation::Order)>,
         slots: Vec<Slot>,
     },
     /// The rows of the last round of the `Recursive` with this id.

@@ -78,6 +78,8 @@ pub struct Shape {
     pub scale: Option<u8>,
     /// Whether a decimal has other digits than those, until it is shown. A quotient has more.
     pub is_unrounded: bool,
+    /// Whether a decimal may show fewer digits, as the result of a `CASE` does.
+    pub is_unpadded: bool,
     /// Whether a column or a literal is a decimal that may be beyond the range of a `BIGINT`.
     pub is_long: bool,
     /// The digits that a `DOUBLE` shows after the point, if they are fixed. Those of `PI()` are.
@@ -162,6 +164,17 @@ impl OutputColumn {
         match self.shape.is_void && self.ty == Type::Text {
             true => (aurora_datum::Declared::Void.oid(), 4),
             false => (self.ty.oid(), self.ty.length()),
+        }
+    }
+
+    /// The collation of its text in a user variable.
+    pub fn mysql_variable_collation(&self) -> Collation {
+        match self.shape.field_for(self.ty) {
+            FieldType::Json => Collation::JSON,
+            FieldType::Blob | FieldType::VarString | FieldType::String => {
+                self.shape.text_collation.current()
+            }
+            _ => crate::catalog::mysql::Charset::Latin1.default_collation(),
         }
     }
 

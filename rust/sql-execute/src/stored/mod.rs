@@ -16,6 +16,7 @@ use aurora_scan::expr::{DEPTH_MAX, Expr as Stored, SqlCall};
 
 pub use routine::install_sql_calls;
 
+use crate::catalog::mysql::notes::Generated;
 use crate::catalog::{Object, SqlColumn};
 use crate::execute::display_alone;
 use crate::lower::lower;
@@ -134,10 +135,15 @@ impl Translator<'_> {
         self.call(expr, representation(column), false)
     }
 
-    /// The same for a generated column that adjusts an invalid value, unless a strict statement writes the row.
-    pub fn lenient_value_for(&mut self, expr: &Expr, column: &SqlColumn) -> Option<Stored> {
+    /// The same for a generated column of MySQL's dialect.
+    pub fn generated_value(
+        &mut self,
+        expr: &Expr,
+        column: &SqlColumn,
+        generated: &Generated,
+    ) -> Option<Stored> {
         let (mut program, arguments) = self.program(expr, representation(column))?;
-        program.is_lenient = true;
+        (program.is_lenient, program.is_varying) = (generated.is_lenient, generated.is_in_zone);
         self.finish(&program, arguments, false)
     }
 

@@ -59,8 +59,11 @@ fn compile(code: &str) -> Result<SqlRoutine> {
         let mut value = evaluate_alone(&body, &mut row, is_varying.then(writer_context));
         if is_lenient
             && value.is_err()
-            && let Some(context) = lenient_context()
+            && let Some(mut context) = lenient_context()
         {
+            if is_varying {
+                context.0.zone = writer_context().0.zone;
+            }
             value = evaluate_alone(&body, &mut row, Some(context));
         }
         result.to_value(&value?)

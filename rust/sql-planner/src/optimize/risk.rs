@@ -14,7 +14,14 @@ pub(super) enum Risk {
     Any,
 }
 
-const SAFE_FUNCTIONS: [&str; 4] = ["collation_key", "lower", "upper", "starts_with"];
+const SAFE_FUNCTIONS: [&str; 6] = [
+    "collation_key",
+    "mysql__lower_in",
+    "mysql__upper_in",
+    "lower",
+    "upper",
+    "starts_with",
+];
 const GROWING_FUNCTIONS: [&str; 9] = [
     "+", "-", "*", "||", "abs", "ceil", "floor", "round", "trunc",
 ];

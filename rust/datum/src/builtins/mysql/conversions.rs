@@ -124,7 +124,13 @@ pub(super) const FUNCTIONS: &[Declaration] =
         scalar("_json_scalar(any) jsonb", |c, a| {
             json::of_value(c, &a[0]).map(Datum::Jsonb)
         }),
+        // Tables from before feature level 17 have stored it, and their indexes hold its results.
         scalar("_json(text) jsonb", |_, a| {
+            json::parse_without_exponents(a[0].str())
+                .map(Datum::Jsonb)
+                .map_err(|error| error.mysql(3141))
+        }),
+        scalar("_json_document(text) jsonb", |_, a| {
             json::parse(a[0].str())
                 .map(Datum::Jsonb)
                 .map_err(|error| error.mysql(3141))

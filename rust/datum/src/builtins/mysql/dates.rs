@@ -1,5 +1,6 @@
 //! Functions on dates and times.
 
+use crate::builtins::datetime::clock_us;
 use crate::error::{Error, Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::mysql::format;
@@ -43,6 +44,10 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         }))
     }),
     scalar("_now(int8) timestamp stable", |c, a| Ok(cut(now(c), &a[0]))),
+    scalar("_clock(int8) timestamp volatile", |c, a| {
+        let us = clock_us();
+        Ok(cut(us + c.zone.offset_at(us) * SECOND_US, &a[0]))
+    }),
     scalar("_utc_now(int8) timestamp stable", |c, a| {
         Ok(cut(c.statement_us, &a[0]))
     }),

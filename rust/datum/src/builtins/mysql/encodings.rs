@@ -7,6 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use ring::digest;
 
 use crate::builtins::binary::{digest_of, from_base64, md5};
+use crate::builtins::datetime::clock_us;
 use crate::builtins::random::{fill_random, random_bytes};
 use crate::builtins::strings::upper;
 use crate::error::{Error, Result, SqlState, check_size};
@@ -86,23 +87,11 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         }
         Ok(Datum::Int((!sum).into()))
     }),
-    scalar("uuid() text volatile", |c, _| {
-        // Version 1, with a random clock sequence and node. Time counts 100 ns since 1582.
-        const EPOCH: u64 = 0x01b2_1dd2_1381_4000;
-        let time = (c
-            .statement_us
-            .cast_unsigned()
-            .wrapping_mul(10)
-            .wrapping_add(EPOCH)
-            | 1 << 60)
-            .to_be_bytes();
-        let mut uuid = random_bytes()?;
-        uuid[..8].copy_from_slice(&[&time[4..], &time[2..4], &time[..2]].concat());
-        (uuid[8], uuid[10]) = (uuid[8] & 0x3f | 0x80, uuid[10] | 1);
-        Ok(Datum::text(format_uuid(&uuid)))
+    scalar("uuid() text volatile", |_, _| {
+        Ok(Datum::text(format_uuid(&next_uuid()?)))
     }),
-    scalar("uuid_short() numeric volatile", |c, _| {
-        Ok(unsigned(short_uuid(c.statement_us)))
+    scalar("uuid_short() numeric volatile", |_, _| {
+        Ok(unsigned(next_short_uuid()))
     }),
     // The hash of `PARTITION BY KEY`. Each integer is followed by the bytes of its type.
     scalar("aurora_partition_hash(any, any...) int8 nulls", |c, a| {
@@ -160,13 +149,33 @@ fn hashed(algorithm: &'static digest::Algorithm, value: &Datum) -> Result<Datum>
     )))
 }
 
-/// As in MySQL, the top byte tells servers apart, and the next four count seconds.
-fn short_uuid(now_us: i64) -> u64 {
-    static NEXT: AtomicU64 = AtomicU64::new(0);
-    let now_us = now_us.cast_unsigned();
-    let seconds = u64::from((now_us / 1_000_000) as u32);
-    NEXT.fetch_max(seconds << 24 | (now_us % 1_000_000) << 4, Ordering::Relaxed);
-    u64::from(std::process::id() % 127 + 1) << 56 | NEXT.fetch_add(1, Ordering::Relaxed)
+/// A reading of the clock that is later than the last one, even if the clock has not moved.
+fn next_tick(last: &AtomicU64, now: u64) -> u64 {
+    last.fetch_max(now, Ordering::Relaxed);
+    last.fetch_add(1, Ordering::Relaxed)
+}
+
+/// Version 1. The clock sequence and the node are random, because several processes make UUIDs for one server.
+fn next_uuid() -> Result<[u8; 16]> {
+    /// Time counts 100 ns since 1582.
+    const EPOCH: u64 = 0x01b2_1dd2_1381_4000;
+    static LAST: AtomicU64 = AtomicU64::new(0);
+    let time = next_tick(&LAST, EPOCH + 10 * clock_us().cast_unsigned());
+    let (time, mut uuid) = ((time | 1 << 60).to_be_bytes(), random_bytes()?);
+    uuid[..8].copy_from_slice(&[&time[4..], &time[2..4], &time[..2]].concat());
+    (uuid[8], uuid[10]) = (uuid[8] & 0x3f | 0x80, uuid[10] | 1);
+    Ok(uuid)
+}
+
+/// The upper bits count steps of 8 µs, so that values rise across processes and restarts. The lowest seven tell
+/// processes apart.
+fn next_short_uuid() -> u64 {
+    /// Above every value of earlier releases. The count from 2020 on stays within 63 bits until 2091.
+    const FIRST: u64 = 0xff << 55;
+    const YEAR_2020_US: u64 = 1_577_836_800_000_000;
+    static LAST: AtomicU64 = AtomicU64::new(0);
+    let now = clock_us().cast_unsigned().saturating_sub(YEAR_2020_US) / 8;
+    FIRST + (next_tick(&LAST, now) << 7) + u64::from(std::process::id() % 128)
 }
 
 /// MySQL hashes the bytes of a number as a text in `latin1_swedish_ci`, so it ignores case and final spaces.

@@ -1,5 +1,6 @@
 //! Functions on JSON.
 
+use std::cmp::Ordering;
 use std::sync::Arc;
 
 use super::json_search::wants_all;
@@ -159,8 +160,21 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             .try_fold(a[0].jsonb().clone(), remove)
             .map(Datum::Jsonb)
     }),
+    // Tables from before feature level 17 have stored it. The binder calls the next one.
     scalar("json_merge_patch(jsonb, jsonb...) jsonb", |_, a| {
         merge(a, |old, new| patched(Some(old), new))
+    }),
+    // A patch that is no object replaces the document, even an unknown one.
+    scalar("_json_patched(jsonb, jsonb...) jsonb nulls", |_, a| {
+        let replaces = |of: &Datum| !of.is_null() && !matches!(of.jsonb().node(), Node::Object(_));
+        let rest = &a[a.iter().rposition(replaces).unwrap_or(0)..];
+        match rest.iter().any(Datum::is_null) {
+            true => Ok(Datum::Null),
+            false => merge(rest, |old, new| patched(Some(old), new)),
+        }
+    }),
+    scalar("_json_order(jsonb, jsonb) int8", |_, a| {
+        Ok(Datum::Int(order(a[0].jsonb(), a[1].jsonb())? as i64))
     }),
     scalar(
         "json_merge_preserve json_merge(jsonb, jsonb...) jsonb",
@@ -168,18 +182,38 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     ),
     // A value that sorts as MySQL sorts the kinds of JSON.
     scalar("_json_key(jsonb) jsonb", |_, a| {
-        let rank = match a[0].jsonb().node() {
-            Node::Null => 0,
-            Node::Number(_) => 1,
-            Node::String(_) => 2,
-            Node::Object(_) => 3,
-            Node::Array(_) => 4,
-            Node::Bool(_) => 5,
-        };
-        let rank = Jsonb::scalar(Node::Number(Numeric::integer(rank)));
+        let rank = Jsonb::scalar(Node::Number(Numeric::integer(rank_of(a[0].jsonb()))));
         Jsonb::array(vec![rank, a[0].jsonb().clone()]).map(Datum::Jsonb)
     }),
 ];
+
+fn rank_of(json: &Jsonb) -> i64 {
+    match json.node() {
+        Node::Null => 0,
+        Node::Number(_) => 1,
+        Node::String(_) => 2,
+        Node::Object(_) => 3,
+        Node::Array(_) => 4,
+        Node::Bool(_) => 5,
+    }
+}
+
+/// How `<` and `>` compare documents. Unlike a sort, they look at the elements of arrays before their lengths.
+fn order(one: &Jsonb, other: &Jsonb) -> Result<Ordering> {
+    spend(8)?;
+    let (Node::Array(own), Node::Array(others)) = (one.node(), other.node()) else {
+        return Ok(rank_of(one)
+            .cmp(&rank_of(other))
+            .then_with(|| one.cmp(other)));
+    };
+    for (one, other) in own.iter().zip(others) {
+        let found = descend(|| order(one, other))?;
+        if found.is_ne() {
+            return Ok(found);
+        }
+    }
+    Ok(own.len().cmp(&others.len()))
+}
 
 fn pairs(values: &[Datum]) -> Result<&[[Datum; 2]]> {
     match values.as_chunks() {

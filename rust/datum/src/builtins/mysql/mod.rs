@@ -15,6 +15,7 @@ mod json_table;
 mod numbers;
 mod packing;
 mod patterns;
+mod regexps;
 mod stores;
 mod strings;
 mod time_stores;
@@ -41,6 +42,7 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
         numbers::FUNCTIONS,
         packing::FUNCTIONS,
         patterns::FUNCTIONS,
+        regexps::FUNCTIONS,
         stores::FUNCTIONS,
         strings::FUNCTIONS,
         time_stores::FUNCTIONS,

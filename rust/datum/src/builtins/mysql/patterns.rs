@@ -1,4 +1,6 @@
-//! `LIKE` and regular expressions. The first argument of the latter has the flags that the collation implies.
+//! `LIKE`, and the regular expressions that tables from before feature level 17 have stored.
+//!
+//! Those have the syntax of Rust's `regex`. Indexes hold their results, so they must not change. New ones are in `regexps`.
 
 use std::cell::RefCell;
 use std::ops::Range;
@@ -65,7 +67,7 @@ pub(super) fn is_like(text: &[u8], pattern: &str) -> Result<bool> {
     like::matches(text, closed.as_deref().unwrap_or(pattern).as_bytes(), true)
 }
 
-fn number(a: &[Datum], at: usize, default: i64) -> i64 {
+pub(super) fn number(a: &[Datum], at: usize, default: i64) -> i64 {
     a.get(at).map_or(default, Datum::int)
 }
 
@@ -100,16 +102,11 @@ fn compile(pattern: &str, flags: &str) -> Result<Searcher> {
 /// `flags_at` is the position of the argument with further flags.
 fn regex(a: &[Datum], flags_at: usize) -> Result<Rc<Searcher>> {
     const KEPT_MAX: usize = 8;
-    /// The time of a search grows with the product of both lengths.
-    const STEPS_MAX: usize = 1 << 32;
     let (pattern, flags) = (
         a[2].str(),
         [a[0].str(), a.get(flags_at).map_or("", Datum::str)].concat(),
     );
-    if pattern.len().saturating_mul(a[1].str().len()) > STEPS_MAX {
-        return Err(SqlState::PROGRAM_LIMIT_EXCEEDED
-            .error("the regular expression is too complex for this text"));
-    }
+    check_steps(pattern, a[1].str())?;
     let known = COMPILED.with_borrow_mut(|compiled| {
         let at = compiled
             .iter()
@@ -128,15 +125,29 @@ fn regex(a: &[Datum], flags_at: usize) -> Result<Rc<Searcher>> {
     Ok(regex)
 }
 
-/// The text from a position on.
-fn input(text: &str, position: i64) -> Result<Input<'_>> {
+/// The time of a search grows with the product of both lengths.
+pub(super) fn check_steps(pattern: &str, text: &str) -> Result<()> {
+    const STEPS_MAX: usize = 1 << 32;
+    if pattern.len().saturating_mul(text.len()) > STEPS_MAX {
+        return Err(SqlState::PROGRAM_LIMIT_EXCEEDED
+            .error("the regular expression is too complex for this text"));
+    }
+    Ok(())
+}
+
+/// The byte at which a search from a position begins.
+pub(super) fn start_of(text: &str, position: i64) -> Result<usize> {
     if !(1..=length(text) + 1).contains(&position) {
         return Err(
             Error::invalid_parameter("Index out of bounds in regular expression search")
                 .mysql(3686),
         );
     }
-    Ok(Input::new(text).range(text.len() - skip(text, position - 1).len()..))
+    Ok(text.len() - skip(text, position - 1).len())
+}
+
+fn input(text: &str, position: i64) -> Result<Input<'_>> {
+    Ok(Input::new(text).range(start_of(text, position)?..))
 }
 
 /// The matches in turn. An empty one right after another does not count.

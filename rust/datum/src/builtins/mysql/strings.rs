@@ -5,6 +5,7 @@ use crate::chunked;
 use crate::error::{Result, SqlState, check_size};
 use crate::function::{Declaration, scalar};
 use crate::interrupt::paced;
+use crate::mysql::letters::in_case;
 use crate::mysql::number::{to_bits, to_decimal};
 use crate::numeric::Numeric;
 use crate::time::Context;
@@ -46,6 +47,12 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         Ok(Datum::text(
             a.get(2).map_or(rest, |count| take(rest, count.int())),
         ))
+    }),
+    scalar("_upper_in(text, text) text", |_, a| {
+        in_case(a[0].str(), a[1].str(), true).and_then(Datum::long_text)
+    }),
+    scalar("_lower_in(text, text) text", |_, a| {
+        in_case(a[0].str(), a[1].str(), false).and_then(Datum::long_text)
     }),
     scalar("left(text, int8) text", |_, a| {
         Ok(Datum::text(take(a[0].str(), a[1].int())))

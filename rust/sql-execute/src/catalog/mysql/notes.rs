@@ -52,6 +52,9 @@ pub struct Generated {
     /// Whether it was declared without strict mode or by a source's log, and so can adjust invalid values.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_lenient: bool,
+    /// Whether it reads or writes a `TIMESTAMP` in the session's time zone.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_in_zone: bool,
 }
 
 impl Generated {

@@ -565,7 +565,8 @@ impl<'p> Changer<'p> {
                 // MySQL overwrites the row of a table's only key in place, and then counts none that it has left as it was.
                 let is_kept = keys.len() == 1
                     && table.table().definition.referenced.is_empty()
-                    && has_row(env, self.slots, &new);
+                    && has_row(env, self.slots, &new)
+                    && !crate::catalog::mysql::is_like_myisam(table.table());
                 if !self.delete_row(env, key)? {
                     return Ok(());
                 }

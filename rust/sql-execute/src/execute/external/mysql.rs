@@ -37,6 +37,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         (state.last_insert_id, state.current.given_id) = (id, Some(id));
         Ok(a[0].clone())
     }),
+    ("within_group_concat_max_len(text, bool) text stable", cut_concatenation),
     ("mysql_sleep(float8) int8 volatile", |env, a| sleep(env, a).map(|_| Datum::Int(0))),
     ("mysql_get_lock(text, float8) int8 volatile nulls", |env, a| {
         let seconds = if let Datum::Float8(seconds) = a[1] { seconds } else { 0.0 };
@@ -82,6 +83,22 @@ fn user(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {
         "{}@{host}",
         AccountName::of_role(settings.identity.session_user()).user
     )))
+}
+
+/// Cuts the result of `GROUP_CONCAT`. The flag says whether each character stands for one byte.
+fn cut_concatenation(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    let (whole, most) = (text(&a[0]), env.run.settings.mysql.concatenation_bytes_max);
+    let kept = match a[1] {
+        Datum::Bool(true) => (whole.char_indices().nth(most)).map_or(whole, |(at, _)| &whole[..at]),
+        _ => aurora_datum::truncated(whole, most),
+    };
+    if kept.len() == whole.len() || !env.run.settings.is_mysql() {
+        return Ok(a[0].clone());
+    }
+    let message =
+        format!("A row was cut by GROUP_CONCAT() at {most} bytes; raise group_concat_max_len");
+    let fault = Error::new(SqlState::STRING_DATA_RIGHT_TRUNCATION, message).mysql(1260);
+    env.run.context.warn(fault).map(|()| Datum::text(kept))
 }
 
 fn remembered(env: &Env<'_, '_>, what: &str, read: fn(&MySqlState) -> i64) -> Result<Datum> {

@@ -4,6 +4,7 @@ use aurora_datum::{Body, Datum, Result, mysql_function};
 
 use super::call::{Scalar, text};
 use super::session::session;
+use crate::catalog::mysql::Collation;
 use crate::execute::env::Env;
 
 /// A variable may get a value of another type at any row, so each read converts to the type that the plan expects.
@@ -17,11 +18,11 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         value @ (Datum::Null | Datum::Bytes(_)) => value,
         other => Datum::Bytes(text(&as_text(env, &other)).as_bytes().into()),
     })),
-    ("assign_user_variable(text, int8) int8 volatile nulls", assign),
-    ("assign_user_variable(text, numeric) numeric volatile nulls", assign),
-    ("assign_user_variable(text, float8) float8 volatile nulls", assign),
-    ("assign_user_variable(text, text) text volatile nulls", assign),
-    ("assign_user_variable(text, bytea) bytea volatile nulls", assign),
+    ("assign_user_variable(text, int8, text) int8 volatile nulls", assign),
+    ("assign_user_variable(text, numeric, text) numeric volatile nulls", assign),
+    ("assign_user_variable(text, float8, text) float8 volatile nulls", assign),
+    ("assign_user_variable(text, text, text) text volatile nulls", assign),
+    ("assign_user_variable(text, bytea, text) bytea volatile nulls", assign),
 ];
 
 fn read(env: &Env<'_, '_>, name: &Datum) -> Result<Datum> {
@@ -29,7 +30,7 @@ fn read(env: &Env<'_, '_>, name: &Datum) -> Result<Datum> {
     Ok(state
         .user_variables
         .get(text(name))
-        .map_or(Datum::Null, |(value, _)| value.clone()))
+        .map_or(Datum::Null, |(value, ..)| value.clone()))
 }
 
 fn as_text(env: &Env<'_, '_>, value: &Datum) -> Datum {
@@ -48,8 +49,13 @@ fn number(env: &Env<'_, '_>, name: &Datum, conversion: &str) -> Result<Datum> {
     }
 }
 
+/// The last argument names the collation of a text.
 fn assign(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    let collation = match a[1] {
+        Datum::Text(_) => Collation::named(text(&a[2])).unwrap_or_default(),
+        _ => Collation::BINARY,
+    };
     let mut state = session(env, "a user variable")?.mysql.lock();
-    state.assign(vec![(text(&a[0]), a[1].clone())])?;
+    state.assign(vec![(text(&a[0]), (a[1].clone(), collation))])?;
     Ok(a[1].clone())
 }

@@ -111,6 +111,11 @@ impl Settings {
             "sql_select_limit" => {
                 self.mysql.select_limit = (number < u64::MAX).then_some(number as usize)
             }
+            "group_concat_max_len" => {
+                self.mysql.concatenation_bytes_max = number.max(4) as usize;
+                text = number.max(4).to_string();
+            }
+            "cte_max_recursion_depth" => self.mysql.recursion_rounds_max = number,
             "character_set_database" => {
                 self.mysql.file_charset = Some(text.to_ascii_lowercase().into())
             }

@@ -52,6 +52,10 @@ pub struct MySqlSettings {
     pub query_timeout: Option<Duration>,
     /// `sql_select_limit`, unless it has its default.
     pub select_limit: Option<usize>,
+    /// `group_concat_max_len`.
+    pub concatenation_bytes_max: usize,
+    /// `cte_max_recursion_depth`.
+    pub recursion_rounds_max: u64,
     /// `character_set_database`, if the session has set it since `USE`. `LOAD DATA` reads files in it.
     pub file_charset: Option<Arc<str>>,
     /// How long the client may stay silent.
@@ -85,6 +89,8 @@ impl Default for MySqlSettings {
             results_charset: Some(Charset::Utf8mb4),
             query_timeout: None,
             select_limit: None,
+            concatenation_bytes_max: 1024,
+            recursion_rounds_max: u32::MAX.into(),
             file_charset: None,
             idle_timeout: None,
             locked_tables: None,
@@ -115,6 +121,7 @@ impl Settings {
                 dialect: Dialect::MySql,
                 sql_mode: SqlMode::default(),
                 collation: Collation::DEFAULT,
+                variable_collations: Vec::new(),
                 styles: self.path.styles,
                 access_paths: self.path.access_paths,
                 user: self.path.user.clone(),

@@ -414,7 +414,11 @@ impl Binder<'_> {
                 binder.level.set_calls.len() > set_calls,
                 "a set-returning function in CASE",
             )])?;
+            // MySQL looks at the types in the written order, with that of ELSE last.
+            let turns = usize::from(binder.is_mysql());
+            results.rotate_left(turns);
             let (mut results, ty) = binder.unify(results, "CASE")?;
+            results.rotate_right(turns);
             let otherwise = results.remove(0);
             let shape = Shape {
                 collation: Derivation::Inherited,

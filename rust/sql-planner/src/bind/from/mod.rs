@@ -386,6 +386,7 @@ impl Binder<'_> {
                 if self.is_mysql() {
                     mysql::check_derived(alias.is_some(), &source.scope.columns)?;
                 }
+                let source = self.with_kept_digits(source)?;
                 Ok(self.with_origins(source, None))
             }
             TableFactor::NestedJoin {
@@ -418,6 +419,7 @@ impl Binder<'_> {
         {
             let mut source = aliased(rows, only.clone(), alias)?;
             source.scope.relations[0].unlisted = self.traversal_columns_of(only);
+            let source = self.with_kept_digits(source)?;
             return Ok(self.with_origins(source, None));
         }
         if let Some(rows) = self.table_variable(&parts) {
@@ -438,6 +440,7 @@ impl Binder<'_> {
         let stored = self.is_mysql().then(|| named.name.clone());
         let mut source = source_of(named, alias)?;
         self.note_relation(name, alias, &mut source.scope.relations[0], false);
+        let source = self.with_kept_digits(source)?;
         Ok(self.with_origins(source, stored))
     }
 

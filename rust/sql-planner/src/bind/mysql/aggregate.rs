@@ -8,8 +8,11 @@ use super::collations::yielding_to;
 use super::common::collation_of;
 use super::compare::{equality_key, order_key, order_of};
 use super::convert::{call, converted, number, plain, rounded, shared_call, signature, widened_if};
+use super::digits::{as_operand, materialized};
 use super::fault;
-use super::types::{Class, as_computed, decimal_shape, fixed, integer, is_binary, wide};
+use super::types::{
+    Class, as_computed, bit_number, decimal_shape, fixed, integer, is_binary, wide,
+};
 use crate::bind::expr::record;
 use crate::bind::function::window::window_function;
 use crate::bind::function::{Call, resolve};
@@ -135,7 +138,7 @@ impl Binder<'_> {
                 .first()
                 .filter(|_| function != WindowFunction::Ntile)
             {
-                shape = first.shape;
+                shape = as_operand(first.clone()).shape;
             }
             Ok((function, arguments, ty))
         })?;
@@ -174,7 +177,7 @@ impl Binder<'_> {
             ("count", 1..) if written.is_distinct => {
                 let mut keys = arguments
                     .into_iter()
-                    .map(equality_key)
+                    .map(|value| equality_key(materialized(value)?))
                     .collect::<Result<Vec<_>>>()?;
                 if keys.len() > 1 {
                     written.filter = Some(Expr::all(
@@ -187,10 +190,14 @@ impl Binder<'_> {
                 shared(name, keys)?
             }
             ("sum" | "avg", 1) => {
-                return self.sum_or_average(&written, number(arguments.remove(0))?);
+                let value = match written.is_distinct {
+                    true => materialized(arguments.remove(0))?,
+                    false => arguments.remove(0),
+                };
+                return self.sum_or_average(&written, number(value)?);
             }
             ("min" | "max", 1) => {
-                let value = as_computed(plain(arguments.remove(0))?);
+                let value = as_computed(as_operand(plain(arguments.remove(0))?));
                 shape = Shape {
                     labels: None,
                     ..value.shape
@@ -258,11 +265,15 @@ impl Binder<'_> {
     /// GROUP_CONCAT. The last argument is its separator.
     fn concatenation(&mut self, mut written: Written<'_>, mut values: Vec<Expr>) -> Result<Expr> {
         let (separator, shape) = (values.remove(values.len() - 1), collation_of(&values));
-        let values = values
+        let mut values = values
             .into_iter()
-            .map(|value| yielding_to(shape, value))
+            .map(|value| yielding_to(shape, materialized(value)?))
             .collect::<Result<Vec<_>>>()?;
         let is_binary = values.iter().any(is_binary);
+        // Where MySQL sorts the rows, it keeps a `BIT` as a number.
+        if written.is_distinct || !written.order.is_empty() {
+            values = values.into_iter().map(bit_number).collect();
+        }
         let mut keys = Vec::new();
         if std::mem::take(&mut written.is_distinct) {
             keys = values
@@ -280,6 +291,11 @@ impl Binder<'_> {
         let joined = self.add_call(
             &written,
             (function, converted.into_iter().chain(key).collect(), ty),
+        )?;
+        let has_one_byte = is_binary || shape.text_collation.charset().char_bytes_max() == 1;
+        let joined = shared_call(
+            "within_group_concat_max_len",
+            [joined, Expr::boolean(has_one_byte)],
         )?;
         if is_binary {
             call("_narrow", [joined])

@@ -124,7 +124,7 @@ pub(super) fn written_cast(
                 ..Shape::default()
             })
         }
-        ("JSON", []) if Class::of(&value) == Class::Text => call("_json", [value])?,
+        ("JSON", []) if Class::of(&value) == Class::Text => call("_json_document", [value])?,
         ("JSON", []) => converted(value, Class::Json)?,
         _ => return syntax_error(format!("there is no cast to {data_type}")),
     })

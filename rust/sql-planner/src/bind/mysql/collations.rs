@@ -118,6 +118,20 @@ pub(super) fn described(value: &Expr) -> (Collation, u8) {
 }
 
 impl Binder<'_> {
+    /// A text that no other text has given a collation, such as that of `MD5`, gets the connection's.
+    pub(super) fn of_connection_if_implied(&self, mut value: Expr) -> Expr {
+        if Class::of(&value) == Class::Text
+            && (value.shape.text_collation, value.shape.firmness) == Claim::default()
+        {
+            let own = self.of_connection(Expr::null(value.ty), Firmness::Implied);
+            // It may have any character.
+            if own.shape.text_collation.charset() == Charset::Utf8mb4 {
+                value.shape.text_collation = own.shape.text_collation;
+            }
+        }
+        value
+    }
+
     /// Gives a string the collation of the connection. What a view or a table stores does not depend on that.
     pub(super) fn of_connection(&self, mut value: Expr, firmness: Firmness) -> Expr {
         let is_stored = matches!(

@@ -1,14 +1,45 @@
 //! The type that several values have in common.
 
-use aurora_datum::{Datum, Result, Type};
+use aurora_datum::{Datum, Numeric, Result, Type};
 
 pub(super) use super::collations::collation_of;
-use super::convert::{cast, converted, converted_to, plain, rounded};
-use super::types::{Class, bit_number, fixed_digits, is_bit, null, scale_of, wide};
-use crate::plan::{Expr, ExprKind, FieldType, Shape};
+use super::convert::{cast, converted, converted_to, plain, rounded, shared_call};
+use super::digits::as_operand;
+use super::types::{
+    Class, bit_number, decimal_shape, fixed_digits, integer_shape, is_bit, null, scale_of, wide,
+};
+use crate::plan::{Expr, ExprKind, FieldType, Firmness, Shape};
 
 /// The type of a column that holds any of these values.
 pub fn column_type(values: &[Expr]) -> Result<(Type, Shape)> {
+    let (ty, mut shape) = common_type(values)?;
+    shape.is_unrounded = false;
+    if shape.field == Some(FieldType::Year) {
+        shape.firmness = Firmness::Column;
+    }
+    match shape.field {
+        Some(FieldType::Float) => Ok((Type::Float4, shape)),
+        _ => Ok((ty, shape)),
+    }
+}
+
+/// Whether numbers with a float among them make a `FLOAT`. MySQL merges their types from the left, and its rules are
+/// not symmetric.
+fn make_float(values: &[&Expr]) -> bool {
+    use FieldType::{Double, Float, Int24, Long, LongLong, Short, Tiny, Year};
+    let fields = values.iter().map(|of| of.shape.field_for(of.ty));
+    let merged = fields.reduce(|one, other| match (one, other) {
+        (Float, Float | Tiny | Short | Int24 | LongLong | Year)
+        | (Tiny | Short | Int24 | Year, Float) => Float,
+        (Tiny | Short | Int24 | Year, Tiny | Short | Int24 | Year) => Int24,
+        (Tiny | Short | Int24 | Long | LongLong | Year, Long | LongLong) => LongLong,
+        _ => Double,
+    });
+    merged == Some(Float)
+}
+
+/// The type in which an expression gives any of these values.
+pub(super) fn common_type(values: &[Expr]) -> Result<(Type, Shape)> {
     if let Some(row) = values.iter().find(|value| value.ty == Type::Record) {
         plain(row.clone())?;
     }
@@ -32,6 +63,11 @@ pub fn column_type(values: &[Expr]) -> Result<(Type, Shape)> {
             _ if known.iter().copied().any(is_bit) => Class::Bytes,
             _ => Class::Text,
         });
+    let has_sign = known.iter().any(|value| !value.shape.is_unsigned);
+    let class = match class {
+        Class::Int if has_sign && known.iter().copied().any(is_bit) => Class::Decimal,
+        _ => class,
+    };
     let field = first.shape.field.filter(|_| {
         known
             .iter()
@@ -46,12 +82,20 @@ pub fn column_type(values: &[Expr]) -> Result<(Type, Shape)> {
             shape.is_unsigned = is_unsigned && known.iter().any(|value| value.shape.is_unsigned)
         }
         Class::Wide => shape = wide(null()).shape,
-        Class::Double => shape.fixed_digits = fixed_digits(values),
+        Class::Double => {
+            shape.fixed_digits = fixed_digits(values);
+            shape.field = make_float(&known).then_some(FieldType::Float);
+        }
         Class::Decimal | Class::DateTime | Class::Time => {
             shape.field = field.filter(|_| class != Class::Decimal);
             shape.scale = known
                 .iter()
                 .try_fold(0, |scale, value| Some(scale_of(value)?.max(scale)));
+            let differs = |of: &&Expr| {
+                of.shape.is_unrounded || of.shape.is_unpadded || scale_of(of) != shape.scale
+            };
+            shape.is_unrounded =
+                class == Class::Decimal && shape.scale.is_some() && known.iter().any(differs);
         }
         _ => {}
     }
@@ -59,13 +103,10 @@ pub fn column_type(values: &[Expr]) -> Result<(Type, Shape)> {
         shape.field = Some(FieldType::Bit);
         shape.bit_bytes = (known.iter()).fold(0, |most, value| value.shape.bit_bytes.max(most));
     }
-    let all_are = |ty| known.iter().all(|value| value.ty == ty).then_some(ty);
-    Ok((
-        all_are(Type::Float4)
-            .or(all_are(Type::Bool))
-            .unwrap_or(class.ty()),
-        shape,
-    ))
+    match known.iter().all(|value| value.ty == Type::Bool) {
+        true => Ok((Type::Bool, integer_shape())),
+        false => Ok((class.ty(), shape)),
+    }
 }
 
 fn is_natural(value: &Expr) -> bool {
@@ -79,17 +120,21 @@ pub fn conformed(value: Expr, model: &Expr) -> Result<Expr> {
         _ if value.ty == Type::Float4 && model.ty == Type::Float4 => value,
         _ => cast(converted(value, Class::of(model))?, model.ty),
     };
-    let is_decimal = Class::of(model) == Class::Decimal;
-    let is_unrounded =
-        is_decimal && (value.shape.is_unrounded || value.shape.scale != model.shape.scale);
-    let value = match model.shape.scale {
-        Some(_) => value.with_shape(Shape {
-            is_unrounded,
-            ..model.shape
-        }),
-        None => value,
+    // A model whose values may have any digits leaves the rounding for later.
+    let value = match model
+        .shape
+        .scale
+        .filter(|_| Class::of(model) == Class::Decimal)
+    {
+        Some(_) if model.shape.is_unrounded || model.shape.is_unpadded => value,
+        Some(scale) => {
+            let own = as_operand(value);
+            let is_unrounded = own.shape.is_unrounded || own.shape.scale != Some(scale);
+            rounded(own.with_shape(decimal_shape(Some(scale), is_unrounded)))?
+        }
+        None => rounded(value)?,
     };
-    Ok(rounded(value)?.with_shape(model.shape))
+    Ok(value.with_shape(model.shape))
 }
 
 /// As [`conformed`], for a column of a `UNION`. Among strings, a `BIT` gives its digits there.
@@ -97,12 +142,39 @@ pub fn conformed_column(value: Expr, model: &Expr) -> Result<Expr> {
     conformed(bit_number(value), model)
 }
 
+/// Converts the cells of `VALUES` to the type of their column.
+pub fn as_column(values: Vec<Expr>) -> Result<(Vec<Expr>, Type)> {
+    let (ty, shape) = column_type(&values)?;
+    let model = Expr::null(ty).with_shape(shape);
+    let values = values.into_iter().map(|value| conformed(value, &model));
+    Ok((values.collect::<Result<_>>()?, ty))
+}
+
+/// A result of a `CASE` whose decimals have at most `scale` digits. It gets the digits that it shows, but only those
+/// beyond `scale` can be cut later.
+fn with_own_digits(value: Expr, scale: u8) -> Result<Expr> {
+    let shape = value.shape;
+    match shape.scale {
+        _ if !shape.is_unrounded || Class::of(&value) != Class::Decimal => Ok(value),
+        Some(own) if own < scale => rounded(value),
+        _ if shape.is_unpadded => Ok(value),
+        _ => {
+            let zero = Datum::Numeric(Numeric::new(0, scale.into()));
+            Ok(shared_call("+", [value, Expr::constant(zero, Type::Numeric)])?.with_shape(shape))
+        }
+    }
+}
+
 /// Converts the results of a `CASE` to one type. Decimals keep their own digits.
-pub fn unified(values: Vec<Expr>) -> Result<(Vec<Expr>, Type)> {
-    let (ty, mut shape) = column_type(&values)?;
-    let differs = |value: &Expr| Class::of(value) != Class::Null && scale_of(value) != shape.scale;
-    if ty == Type::Numeric && values.iter().any(differs) {
-        shape.scale = None;
+pub fn unified(mut values: Vec<Expr>) -> Result<(Vec<Expr>, Type)> {
+    let (ty, mut shape) = common_type(&values)?;
+    if let Some(scale) = shape.scale.filter(|_| shape.is_unrounded) {
+        values = (values
+            .into_iter()
+            .map(|value| with_own_digits(value, scale)))
+        .collect::<Result<_>>()?;
+        shape.is_unpadded = true;
+        shape.is_unrounded = values.iter().any(|value| value.shape.is_unrounded);
     }
     let model = Expr::null(ty).with_shape(shape);
     let values = values.into_iter().map(|value| conformed(value, &model));

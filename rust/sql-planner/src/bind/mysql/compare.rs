@@ -363,7 +363,7 @@ pub fn compare(comparison: Comparison, left: Expr, right: Expr) -> Result<Expr> 
     let right = in_type_of(&left, &right)?.unwrap_or(right);
     let (mut left, mut right) = in_one_class(left, right)?;
     if left.ty == Type::Jsonb && !matches!(comparison, Eq | Ne) {
-        (left, right) = (order_key(left)?, order_key(right)?);
+        (left, right) = (call("_json_order", [left, right])?, integer(0));
     }
     // A condition on the column itself lets an index serve the comparison.
     let mut conditions = Vec::new();

@@ -5,10 +5,12 @@ use aurora_datum::{
     mysql_function,
 };
 
+pub(super) use super::digits::rounded;
+use super::digits::{as_operand, is_wide_float};
 use super::fault;
 use super::types::{
-    Class, ENUM_FROM_ZERO, FRACTION_MAX, SET, decimal_shape, integer, is_binary, is_bit, is_column,
-    null, scale_of, scaled, wide,
+    Class, ENUM_FROM_ZERO, FRACTION_MAX, SET, decimal_shape, integer, integer_shape, is_binary,
+    is_bit, is_column, null, scale_of, scaled, wide,
 };
 use crate::bind::expr::coerce::folded;
 use crate::bind::expr::literal::text_constant;
@@ -127,22 +129,6 @@ pub(super) fn plain(value: Expr) -> Result<Expr> {
     }
 }
 
-/// A decimal with the digits that it shows.
-pub fn rounded(value: Expr) -> Result<Expr> {
-    match value.shape {
-        _ if value.ty == Type::Record => plain(value),
-        Shape {
-            is_unrounded: true,
-            scale: Some(scale),
-            ..
-        } => {
-            let digits = Expr::constant(Datum::Int(scale.into()), Type::Int4);
-            Ok(scaled(shared_call("round", [value, digits])?, Some(scale)))
-        }
-        _ => Ok(value),
-    }
-}
-
 /// The number of a `SET`, with a bit for each of its labels.
 pub(super) fn set_bits(value: Expr, labels: &EnumType) -> Result<Expr> {
     let labels = labels.texts().map(|label| text_constant(label));
@@ -154,7 +140,7 @@ pub(super) fn set_bits(value: Expr, labels: &EnumType) -> Result<Expr> {
 
 /// A value in the class in which arithmetic sees it.
 pub(super) fn number(value: Expr) -> Result<Expr> {
-    let (scale, mut value) = (scale_of(&value), plain(value)?);
+    let (scale, mut value) = (scale_of(&value), as_operand(plain(value)?));
     value.shape.zero_fill = 0;
     if let Some(labels) = value.shape.labels {
         let place = |value| cast(cast(value, Type::Enum(labels)), Type::Int8);
@@ -167,7 +153,10 @@ pub(super) fn number(value: Expr) -> Result<Expr> {
     }
     Ok(match Class::of(&value) {
         Class::Int if value.ty == Type::Bool => cast(cast(value, Type::Int4), Type::Int8),
-        Class::Double => cast(value, Type::Float8),
+        Class::Double => {
+            value.shape.field = None;
+            cast(value, Type::Float8)
+        }
         Class::Int | Class::Wide | Class::Decimal => value,
         Class::Bytes if value.shape.is_bits => wide(call("_bits_of", [value])?),
         Class::Date | Class::DateTime | Class::Time if scale == Some(0) => {
@@ -206,9 +195,12 @@ pub(super) fn bit_string(value: Expr) -> Result<Expr> {
     }
 }
 
-/// A `BIT` as the string that JSON shows for it. Other values stay as they are.
-fn bit_for_json(value: Expr) -> Result<Expr> {
+/// A `BIT` as the string that JSON shows for it, and a truth value as a number unless it is a condition itself.
+fn for_json(value: Expr) -> Result<Expr> {
     match is_bit(&value) {
+        false if value.ty == Type::Bool && value.shape.field == integer_shape().field => {
+            number(value)
+        }
         true => call(
             "concat",
             [text_constant("base64:type16:"), call("to_base64", [value])?],
@@ -258,7 +250,7 @@ pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
             let scale = scale.filter(|_| to == Class::Decimal);
             value.with_shape(decimal_shape(scale, is_unrounded && scale.is_some()))
         }
-        (_, Class::Json) if is_bit(&value) => converted(bit_for_json(value)?, to)?,
+        (_, Class::Json) => call("_json_scalar", [for_json(value)?])?,
         _ if is_bit(&value) => converted(bit_string(value)?, to)?,
         (Class::Date, Class::DateTime) => scaled(cast(value, Type::Timestamp), scale),
         (Class::DateTime, Class::Date) => scaled(cast(value, Type::Date), None),
@@ -273,7 +265,6 @@ pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
             };
             scaled(call(name, [value])?, Some(digits))
         }
-        (_, Class::Json) => call("_json_scalar", [rounded(value)?])?,
         (_, Class::Text | Class::Bytes) if is_year => converted(
             call("lpad", [scaled(value, None), integer(4), integer(0)])?,
             to,
@@ -287,6 +278,9 @@ pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
         }
         (_, Class::Bytes) => call("_bytes", [value])?,
         (Class::Bytes, Class::Text) => call("_utf8", [value])?,
+        (_, Class::Text) if is_wide_float(&value) && matches!(value.kind, ExprKind::Case(_)) => {
+            text_of_results(value)?
+        }
         (_, Class::Text) => {
             let text = match value.shape.fixed_digits {
                 Some(digits) => call("_fixed_text", [value, integer(digits)])?,
@@ -298,6 +292,23 @@ pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
             })
         }
     })
+}
+
+/// The text of a `CASE` is that of the result which it has chosen, so a `FLOAT` shows only its own digits.
+fn text_of_results(case: Expr) -> Result<Expr> {
+    let ExprKind::Case(parts) = case.kind else {
+        return Ok(case);
+    };
+    let last = parts.len() - 1;
+    let parts = parts
+        .into_iter()
+        .enumerate()
+        .map(|(at, part)| match part.kind {
+            _ if at % 2 == 0 && at < last => Ok(part),
+            ExprKind::Cast(own) => converted(*own, Class::Text),
+            _ => converted(part, Class::Text),
+        });
+    Ok(Expr::case(parts.collect::<Result<_>>()?, Type::Text))
 }
 
 /// A value as text in a character set. Bytes keep their values, and text its characters. `column` is the name of the
@@ -342,8 +353,8 @@ pub fn converted_to(value: Expr, ty: Type) -> Result<Expr> {
             Some(condition) => Ok(condition),
             None => compare_with_zero(number(value)?),
         },
-        (Type::Json, _) => call("_json_value", [rounded(bit_for_json(value)?)?]),
-        (Type::Jsonb, Class::Text) => call("_json", [value]),
+        (Type::Json, _) => call("_json_value", [for_json(value)?]),
+        (Type::Jsonb, Class::Text) => call("_json_document", [value]),
         (Type::Jsonb, Class::Null | Class::Json) => converted(value, Class::Json),
         (Type::Jsonb, Class::Bytes) => fault(
             SqlState::DATATYPE_MISMATCH,

@@ -83,11 +83,12 @@ impl Binder<'_> {
                 let value = self
                     .program_variable(&path)
                     .unwrap_or_else(|| self.mysql_column(&path))?;
+                let value = self.in_session_zone(value)?;
                 self.with_padding(value)
             }
             Tree::Value(value) => {
-                let value = self.mysql_literal(&value.value)?;
-                self.of_connection(value, Firmness::Literal)
+                let literal = self.mysql_literal(&value.value)?;
+                self.in_own_collation(&value.value, literal)
             }
             Tree::Interval(_) => {
                 return syntax_error("an INTERVAL must be added to a date or subtracted from one");

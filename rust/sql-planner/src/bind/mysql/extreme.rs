@@ -2,7 +2,7 @@
 
 use aurora_datum::{Result, Type};
 
-use super::common::{column_type, conformed};
+use super::common::{common_type, conformed};
 use super::compare::order_of;
 use super::convert::{apply, call, converted};
 use super::types::{Class, FRACTION_MAX, bit_number, scale_of};
@@ -10,7 +10,7 @@ use crate::collation::extreme_function;
 use crate::plan::{Expr, Shape};
 
 pub(super) fn extreme(name: &str, values: Vec<Expr>) -> Result<Expr> {
-    let (ty, shape) = column_type(&values)?;
+    let (ty, shape) = common_type(&values)?;
     let model = bit_number(Expr::null(ty).with_shape(shape));
     let has_date = |value: &Expr| matches!(Class::of(value), Class::Date | Class::DateTime);
     match values.iter().any(has_date) && !has_date(&model) {
@@ -39,7 +39,7 @@ fn like(name: &str, values: Vec<Expr>, model: &Expr) -> Result<Expr> {
 /// values are compared as texts.
 fn among_dates(name: &str, values: Vec<Expr>, text: &Expr) -> Result<Expr> {
     let is_temporal = |value: &&Expr| Class::of(value).is_temporal();
-    let (ty, mut shape) = column_type(&Vec::from_iter(values.iter().filter(is_temporal).cloned()))?;
+    let (ty, mut shape) = common_type(&Vec::from_iter(values.iter().filter(is_temporal).cloned()))?;
     if ty != Type::Date {
         let numbers = values.iter().filter(|value| Class::of(value).is_number());
         let digits = numbers.map(|number| scale_of(number).unwrap_or(u8::MAX).min(FRACTION_MAX));

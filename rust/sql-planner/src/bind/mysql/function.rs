@@ -4,14 +4,16 @@ use aurora_datum::{Datum, Result, SqlState, Type, mysql_function};
 use sqlparser::ast::{self, FunctionArgumentClause};
 
 use super::collations::{described, yielding_to};
-use super::common::{collation_of, column_type, conformed, unified};
+use super::common::{collation_of, common_type, conformed, unified};
 use super::compare::{collated_as, comparands, keys_of};
 use super::convert::{
-    apply, bit_string, call, converted, converted_to, plain, rounded, shared_call, widened_if,
-    wrong_count,
+    apply, bit_string, call, converted, converted_to, plain, shared_call, widened_if, wrong_count,
 };
+use super::digits::as_operand;
 use super::extreme::extreme;
-use super::types::{Class, as_computed, bit_number, fixed, integer, is_binary, wide};
+use super::types::{
+    Class, as_computed, bit_number, fixed, integer, integer_shape, is_binary, wide,
+};
 use super::{arithmetic, cast, fault, temporal};
 use crate::bind::expr::literal::text_constant;
 use crate::bind::function::Call;
@@ -128,7 +130,7 @@ fn regexp(name: &str, arguments: Vec<Expr>) -> Result<Expr> {
             .any(|of| Class::of(of) != Class::Text && is_binary(of));
     let flags = text_constant(if is_exact { "c" } else { "i" });
     let arguments: Vec<Expr> = std::iter::once(flags).chain(arguments).collect();
-    Ok(call(&format!("_{name}"), arguments)?.with_shape(shape))
+    Ok(call(&name.replace("regexp", "_icu"), arguments)?.with_shape(shape))
 }
 
 impl Binder<'_> {
@@ -174,7 +176,8 @@ impl Binder<'_> {
             ("default", [column]) => self.default_value(column),
             _ => {
                 let arguments = self.exprs(trees)?;
-                self.built_in_or_stored(&name_parts(&function.name)?, arguments)
+                let value = self.built_in_or_stored(&name_parts(&function.name)?, arguments)?;
+                Ok(self.of_connection_if_implied(value))
             }
         }
     }
@@ -192,7 +195,7 @@ impl Binder<'_> {
         }
         match (name, arguments.len()) {
             ("coalesce", 1..) | ("ifnull", 2) => {
-                let (ty, shape) = column_type(&arguments)?;
+                let (ty, shape) = common_type(&arguments)?;
                 let model = bit_number(Expr::null(ty).with_shape(shape));
                 let shape = model.shape;
                 let values = arguments.into_iter().map(|value| conformed(value, &model));
@@ -226,9 +229,7 @@ impl Binder<'_> {
                         arguments.remove(0),
                     ],
                 );
-                self.searching(pair, |[wanted, text]| {
-                    call("_locate", [wanted, text, first])
-                })
+                self.position_in(pair, Some(first))
             }
             ("bin" | "oct" | "conv", _) => {
                 declared(name, arguments.into_iter().map(bit_number).collect())
@@ -245,6 +246,7 @@ impl Binder<'_> {
                 }
                 call("_rand", arguments)
             }
+            ("json_merge_patch", 2..) => call("_json_patched", arguments),
             ("uuid_short", 0) => Ok(wide(call(name, arguments)?)),
             ("json_search", 3..)
                 if arguments[..3].iter().any(|of| {
@@ -254,6 +256,11 @@ impl Binder<'_> {
             {
                 unsupported("JSON_SEARCH in a case-insensitive collation")
             }
+            ("lower" | "lcase" | "upper" | "ucase", 1) => match arguments.remove(0) {
+                value if is_binary(&value) => bit_string(value),
+                value if name.starts_with('l') => self.in_case("lower", value),
+                value => self.in_case("upper", value),
+            },
             (_, 1) => unary(name, arguments.remove(0)),
             (_, 2) => self.binary_call(name, [arguments.remove(0), arguments.remove(0)]),
             _ => otherwise(name, arguments),
@@ -264,21 +271,20 @@ impl Binder<'_> {
         match (name, &second.kind) {
             ("nullif", _) => self.sharing(plain(first)?, |binder, value| {
                 let is_equal = binder.compare(Comparison::Eq, value.clone(), second)?;
-                Ok(value.clone().null_when(is_equal).with_shape(value.shape))
+                let result = value.clone().null_when(is_equal).with_shape(value.shape);
+                match Class::of(value).is_temporal() {
+                    true => converted(result, Class::Text).map(temporal::moment_text),
+                    false if result.ty == Type::Bool => Ok(result.with_shape(integer_shape())),
+                    false => Ok(result),
+                }
             }),
             ("convert", ExprKind::Constant(Datum::Text(set))) => cast::to_charset(first, set),
             ("introduced literal", ExprKind::Constant(Datum::Text(set))) => {
                 cast::introduced(first, set)
             }
-            ("locate", _) => self.searching([collated_as(first, &second)?, second], |pair| {
-                call("_locate", pair)
-            }),
-            ("instr", _) => self.searching([collated_as(second, &first)?, first], |pair| {
-                call("_locate", pair)
-            }),
-            ("find_in_set", _) => {
-                self.searching([first, second], |pair| call("_find_in_set", pair))
-            }
+            ("locate", _) => self.mysql_locate([collated_as(first, &second)?, second]),
+            ("instr", _) => self.mysql_locate([collated_as(second, &first)?, first]),
+            ("find_in_set", _) => self.position_in([first, second], None),
             ("strcmp", _) => {
                 let string = |value: Expr| {
                     if is_binary(&value) {
@@ -334,13 +340,10 @@ fn unary(name: &str, value: Expr) -> Result<Expr> {
         }
         ("isnull", _) => Ok(plain(value)?.tested_for_null()),
         ("any_value", _) => {
-            let (value, function) = (plain(rounded(value)?)?, super::group::any_value_marker());
+            let (value, function) = (plain(as_operand(value))?, super::group::any_value_marker());
             let (ty, shape) = (value.ty, value.shape);
             Ok(apply(function, vec![value], ty).with_shape(shape))
         }
-        ("lower" | "lcase" | "upper" | "ucase", _) if is_binary(&value) => bit_string(value),
-        ("lower" | "lcase", _) => Ok(on_text("lower", value)?.with_shape(collation)),
-        ("upper" | "ucase", _) => Ok(on_text("upper", value)?.with_shape(collation)),
         ("char_length" | "character_length", _) if is_binary(&value) => call("length", [value]),
         ("char_length" | "character_length", _) => on_text("char_length", value),
         ("length" | "octet_length", Class::Text) => on_text("octet_length", value),

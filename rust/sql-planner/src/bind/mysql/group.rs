@@ -3,8 +3,10 @@
 use aurora_datum::{Function, Result, SqlMode, SqlState, Type, mysql_function};
 
 use super::fault;
+use super::types::integer;
 use crate::bind::Binder;
 use crate::bind::changing::insert::unique_keys;
+use crate::bind::function::resolve;
 use crate::bind::query::group::Groups;
 use crate::catalog::{SqlTable, collated_column};
 use crate::plan::{
@@ -200,7 +202,28 @@ impl Binder<'_> {
     }
 
     /// Adds the sets of WITH ROLLUP. Returns the order in which each total follows its groups.
-    pub(in crate::bind) fn roll_up(&mut self, groups: &mut Groups) -> Vec<SortKey> {
+    pub(in crate::bind) fn roll_up(
+        &mut self,
+        groups: &mut Groups,
+        having: &mut Option<Expr>,
+    ) -> Result<Vec<SortKey>> {
+        // Without rows there is no total.
+        let count = AggregateCall {
+            slot: 0,
+            function: resolve("count", &[])?.function,
+            arguments: Vec::new(),
+            distinct: false,
+            filter: None,
+            order: Vec::new(),
+        };
+        let has_rows = Expr::compare(
+            Comparison::Gt,
+            self.add_aggregate(count, Type::Int8),
+            integer(0),
+        );
+        *having = Some(Expr::all(
+            std::iter::once(has_rows).chain(having.take()).collect(),
+        ));
         groups.sets = (0..=groups.keys.len())
             .rev()
             .map(|count| (0..count).collect())
@@ -216,6 +239,6 @@ impl Binder<'_> {
             ];
             order.extend(values.map(SortKey::ascending_from_null));
         }
-        order
+        Ok(order)
     }
 }

@@ -8,10 +8,12 @@
 //! | `types`, `convert`, `common` | the classes of values, the conversions between them, and common types |
 //! | `collations`, `compare` | common collations, comparisons and `LIKE` |
 //! | `arithmetic` | operators and functions whose type follows that of a number |
+//! | `digits` | the digits that a computed number shows |
+//! | `letters` | functions that follow a collation's letters |
 //! | `temporal` | the same for dates and times |
 //! | `cast`, `function`, `extreme`, `aggregate`, `fulltext`, `json_value` | the other calls |
 //! | `user_variables` | `@name := value` |
-//! | `names`, `expr` | columns, literals, and the dispatch over the syntax |
+//! | `names`, `virtual_columns`, `expr` | columns, literals, and the dispatch over the syntax |
 //! | `modes` | what the SQL modes change in an expression |
 //! | `group`, `query` | `GROUP BY`, `DISTINCT`, set operations and results |
 //! | `store`, `change`, `insert` | data changes |
@@ -27,6 +29,7 @@ mod collations;
 mod common;
 mod compare;
 mod convert;
+mod digits;
 mod expr;
 mod extreme;
 mod fulltext;
@@ -36,6 +39,7 @@ mod insert;
 mod json_table;
 mod json_value;
 mod late;
+mod letters;
 mod modes;
 mod names;
 mod partitions;
@@ -45,15 +49,17 @@ mod store;
 mod temporal;
 mod types;
 mod user_variables;
+mod virtual_columns;
 
 use aurora_datum::{Error, Result, SqlState};
 
-pub(super) use common::{column_type, conformed_column, unified};
+pub(super) use common::{as_column, column_type, conformed_column, unified};
 pub(super) use compare::{
     between_operand, collated_with, comparands, compare, constant_for, equality_key, order_key,
     order_of,
 };
-pub(super) use convert::{converted_to, rounded};
+pub(super) use convert::converted_to;
+pub(super) use digits::materialized;
 pub(super) use fulltext::relevance_order;
 pub(super) use group::determined_by;
 pub(super) use names::{Names, named};

@@ -4,6 +4,7 @@ use aurora_datum::{Result, SqlState, Type};
 use sqlparser::ast;
 
 use super::convert::{converted, number, plain};
+use super::digits::shown;
 use super::fault;
 use super::types::{Class, integer};
 use crate::bind::expr::record;
@@ -15,7 +16,7 @@ use crate::plan::{
     Query, SetKind, Slot, Window, WindowCall, WindowFunction,
 };
 use crate::syntax::Dialect;
-use crate::syntax::mysql::asks_for_found_rows;
+use crate::syntax::mysql::{asks_for_found_rows, is_for_variables};
 
 /// A greater count stands for this one, so that an offset can be added to it.
 const ROWS_MAX: i64 = i64::MAX / 2;
@@ -88,9 +89,18 @@ impl Binder<'_> {
     }
 
     /// Gives the columns the types in which they leave a query.
-    pub(in crate::bind) fn mysql_result(
+    pub(in crate::bind) fn mysql_result(&mut self, rows: Rows) -> Result<Rows> {
+        match is_for_variables(self.text) {
+            true => self.mysql_rows(rows, Ok),
+            false => self.mysql_rows(rows, shown),
+        }
+    }
+
+    /// The same, where `cut` gives a number the digits that it keeps.
+    pub(in crate::bind) fn mysql_rows(
         &mut self,
         Rows { plan, mut columns }: Rows,
+        cut: fn(Expr) -> Result<Expr>,
     ) -> Result<Rows> {
         let mut computed = Vec::new();
         for column in &mut columns {
@@ -98,6 +108,11 @@ impl Binder<'_> {
                 _ if column.shape.bit_bytes > 0 => converted(column.expr(), Class::Bytes)?,
                 Type::Int2 | Type::Int4 | Type::Varchar => continue,
                 Type::Bool => number(column.expr())?,
+                Type::Numeric | Type::Float8 => {
+                    let value = cut(column.expr())?;
+                    column.shape = value.shape;
+                    value
+                }
                 _ => plain(self.with_padding(column.expr()))?,
             };
             column.ty = value.ty;

@@ -235,7 +235,12 @@ impl Binder<'_> {
                 } else if class == Class::Bytes {
                     value
                 } else {
-                    converted(value, Class::Text)?
+                    // A quotient is stored with all its digits.
+                    let shape = Shape {
+                        is_unrounded: false,
+                        ..value.shape
+                    };
+                    converted(value.with_shape(shape), Class::Text)?
                 };
                 let (length, any) = (integer(ty.length().unwrap_or(u32::MAX)), integer(u32::MAX));
                 let [chars, bytes] = if ty.is_lob() && charset.char_bytes_max() > 1 {

@@ -70,7 +70,7 @@ fn added(start: Expr, count: Expr, unit: &str, times: i64) -> Result<Expr> {
     }
 }
 
-fn moment_text(text: Expr) -> Expr {
+pub(super) fn moment_text(text: Expr) -> Expr {
     text.with_shape(Shape {
         is_moment: true,
         ..Shape::default()
@@ -124,8 +124,11 @@ fn clock(name: &str, arguments: &[Expr]) -> Result<Expr> {
         ] => precision(*digits)?,
         _ => return syntax_error(format!("{name} takes a number of digits, or nothing")),
     };
-    let is_utc = name.starts_with("utc");
-    let function = if is_utc { "_utc_now" } else { "_now" };
+    let function = match name {
+        "sysdate" => "_clock",
+        _ if name.starts_with("utc") => "_utc_now",
+        _ => "_now",
+    };
     let now = scaled(call(function, [integer(digits)])?, Some(digits));
     match name {
         "curdate" | "current_date" | "utc_date" => converted(now, Class::Date),
@@ -256,6 +259,14 @@ pub(super) fn function(name: &str, arguments: &[Expr]) -> Result<Option<Expr>> {
         ("from_unixtime" | "sec_to_time", [value])
         | ("convert_tz", [value, _, _])
         | ("maketime", [_, _, value]) => with_digits_of(fraction_digits(value)),
+        ("timediff", [end, start])
+            if matches!(
+                [Class::of(end), Class::of(start)],
+                [Class::Date, Class::DateTime] | [Class::DateTime, Class::Date]
+            ) =>
+        {
+            Ok(scaled(Expr::null(Class::Time.ty()), Some(0)))
+        }
         ("timediff", [end, start]) => {
             with_digits_of(fraction_digits(end).max(fraction_digits(start)))
         }

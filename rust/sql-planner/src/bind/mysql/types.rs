@@ -228,6 +228,14 @@ pub(super) fn is_binary(value: &Expr) -> bool {
     }
 }
 
+/// That of a truth value which has passed through `IF` or the like. JSON takes it for 0 or 1.
+pub(super) fn integer_shape() -> Shape {
+    Shape {
+        field: Some(FieldType::LongLong),
+        ..Shape::default()
+    }
+}
+
 pub(super) fn decimal_shape(scale: Option<u8>, is_unrounded: bool) -> Shape {
     Shape {
         scale,

@@ -9,12 +9,12 @@ use rustc_hash::FxHashMap;
 use sqlparser::ast;
 use sqlparser::tokenizer::Token;
 
-use super::convert::{converted, rounded, shared_call};
+use super::convert::{converted, plain, shared_call};
 use super::types::Class;
 use crate::bind::expr::literal::text_constant;
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, Rows, syntax_error};
-use crate::plan::{Expr, Plan, Shape};
+use crate::plan::{Expr, Firmness, Plan, Shape};
 use crate::syntax::mysql::ddl::programs::ProgramKind;
 use crate::syntax::mysql::{Scope, is_assignment, placeholder_count, tokens, variables_in};
 
@@ -122,6 +122,19 @@ impl Binder<'_> {
         }
     }
 
+    /// Gives a literal or a parameter the connection's collation. A variable keeps that of the text which it was given.
+    pub(super) fn in_own_collation(&self, written: &ast::Value, value: Expr) -> Expr {
+        let (Some(name), Some(names)) = (self.user_variable_name(written), self.names) else {
+            return self.of_connection(value, Firmness::Literal);
+        };
+        let mut value = self.of_connection(value, Firmness::Column);
+        let mut all = names.path.variable_collations.iter();
+        if let Some((_, collation)) = all.find(|(own, _)| own == name) {
+            value.shape.text_collation = *collation;
+        }
+        value
+    }
+
     /// Replaces the parameter of a variable that may change. As in MySQL, a condition does not see what programs assign.
     pub(super) fn with_current_value(&self, written: &ast::Value, parameter: Expr) -> Result<Expr> {
         let Some(name) = self.user_variable_name(written) else {
@@ -153,7 +166,7 @@ impl Binder<'_> {
         };
         // The session passes a parameter for it too.
         self.expr(variable)?;
-        let value = rounded(self.expr(value)?)?;
+        let value = plain(self.expr(value)?)?;
         let class = match Class::of(&value) {
             class if class.is_number() || class == Class::Bytes => class,
             _ => Class::Text,
@@ -163,6 +176,7 @@ impl Binder<'_> {
             labels: None,
             ..value.shape
         };
-        Ok(shared_call("assign_user_variable", [name, value])?.with_shape(shape))
+        let collation = text_constant(shape.text_collation.name());
+        Ok(shared_call("assign_user_variable", [name, value, collation])?.with_shape(shape))
     }
 }

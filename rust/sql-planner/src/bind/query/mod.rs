@@ -153,7 +153,10 @@ impl Binder<'_> {
         let (mut rows, mut columns) = (vec![Vec::new(); written.len()], Vec::new());
         for position in 0..width {
             let cells = bound.iter_mut().filter_map(Iterator::next).collect();
-            let (cells, ty) = self.unify(cells, "VALUES")?;
+            let (cells, ty) = match self.is_mysql() {
+                true => mysql::as_column(cells)?,
+                false => self.unify(cells, "VALUES")?,
+            };
             let shape = Shape {
                 collation: checked(Derivation::of_all(&cells))?,
                 ..cells[0].shape

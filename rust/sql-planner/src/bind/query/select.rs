@@ -181,6 +181,10 @@ impl Binder<'_> {
         let mut plan = from.filtered(conditions);
         self.define_windows(&select.named_window)?;
         let mut outputs = self.outputs(&select.projection, expected)?;
+        if self.is_mysql() {
+            let is_distinct = !matches!(select.distinct, None | Some(ast::Distinct::All));
+            self.mysql_outputs(&mut outputs, is_distinct, !group_by.is_empty())?;
+        }
         if self.is_mysql()
             && (!group_by.is_empty() || select.having.is_some() || !tail.order.is_empty())
         {
@@ -222,7 +226,7 @@ impl Binder<'_> {
         }
         if is_grouped {
             let order = if has_rollup {
-                self.roll_up(&mut groups)
+                self.roll_up(&mut groups, &mut having)?
             } else {
                 Vec::new()
             };
@@ -338,7 +342,7 @@ impl Binder<'_> {
                 _ => name,
             };
             let value = match expected.get(outputs.len()) {
-                _ if self.is_mysql() => mysql::rounded(value)?,
+                _ if self.is_mysql() => value,
                 Some(&(ty, modifier)) if value.ty == Type::Unknown => {
                     let value = self.with_fields(value, ty, modifier)?;
                     self.cast(value, ty)?

@@ -7,7 +7,7 @@ use crate::bind::expr::compare::check_comparable;
 use crate::bind::query::order::Tail;
 use crate::bind::query::{change_in, is_all};
 use crate::bind::scope::{Column, Scope};
-use crate::bind::{Binder, Rows, unsupported};
+use crate::bind::{Binder, Rows, mysql, unsupported};
 use crate::error::fail;
 use crate::plan::{Action, Expr, ExprKind, JoinKind, Plan, Query, SetKind, Slot};
 use crate::syntax::queries::Traversal;
@@ -410,7 +410,7 @@ impl Binder<'_> {
         self.with(query.with.as_ref(), |binder| {
             let mut first = binder.body(left, Tail::default(), &[])?;
             if binder.is_mysql() {
-                first = binder.mysql_result(first)?;
+                first = binder.mysql_rows(first, mysql::materialized)?;
             }
             let mut columns = binder.fresh_columns(&first.columns);
             rename(&mut columns, alias)?;
@@ -443,7 +443,9 @@ impl Binder<'_> {
             }
             let (first, step) = (Box::new(first.into_query()), Box::new(binder.conformed(step, &columns)?));
             let slots = columns.iter().map(|column| column.slot).collect();
-            Ok(Rows { plan: Plan::Recursive { id, first, step, all, slots }, columns })
+            let order = |(at, column): (usize, &Column)| Some((at, mysql::order_of(&column.expr())?));
+            let collated = columns.iter().enumerate().filter(|_| binder.is_mysql()).filter_map(order).collect();
+            Ok(Rows { plan: Plan::Recursive { id, first, step, all, collated, slots }, columns })
         })
     }
 

@@ -234,7 +234,10 @@ impl Optimizer<'_> {
     pub(in crate::optimize) fn distinct(&self, expr: &Expr) -> f64 {
         let column = match &expr.kind {
             ExprKind::Call(function, text)
-                if matches!(function.name, "lower" | "upper" | "collation_key") =>
+                if matches!(
+                    function.name,
+                    "lower" | "upper" | "mysql__lower_in" | "mysql__upper_in" | "collation_key"
+                ) =>
             {
                 &text[0]
             }

@@ -85,6 +85,7 @@ impl Ddl<'_> {
                 let parent =
                     self.in_database(&design.name.database, |ddl| ddl.full_name(&def.parent))?;
                 design.add_foreign_key(def, parent)?;
+                self.ignore_without_innodb(design);
             }
             Action::AddCheck {
                 name,
@@ -141,8 +142,7 @@ impl Ddl<'_> {
                 }
             }
             Action::SetEngine(name) => {
-                self.substitute_engine(name, &design.name.name)?;
-                design.engine = Some(name.to_ascii_lowercase()).filter(|name| name != "innodb");
+                self.set_engine(design, name)?;
             }
             Action::Partitions(action) => self.change_partitions(design, action)?,
             Action::SetComment(comment) => design.comment.clone_from(comment),

@@ -187,7 +187,6 @@ fn stored_default(shown: &str) -> Option<String> {
         }
         ("utc_timestamp", ..=6) => format!("({}) AT TIME ZONE 'UTC'", now_expression(digits)),
         ("curdate" | "current_date", 0) => "current_date".to_owned(),
-        ("uuid", 0) => "gen_random_uuid()".to_owned(),
         ("rand", 0) if arguments == ")" => "random()".to_owned(),
         _ => return None,
     })

@@ -10,6 +10,7 @@ use sqlparser::tokenizer::Token;
 
 use super::design::Design;
 use super::fault;
+use super::members::Members;
 use crate::catalog::SqlColumn;
 use crate::catalog::mysql::{KeyKind, KeySource, MySqlKey, MySqlKeyPart, RowText};
 use crate::plan::{self, KeyRule};
@@ -40,7 +41,44 @@ const LEVEL_16_TEXTS: [&str; 15] = [
     "aurora_partition_hash(",
 ];
 
+/// What the names of the functions begin with that feature level 16 lacks, as a stored call has them.
+const LEVEL_17_CALLS: [&str; 8] = [
+    "\"mysql__icu_",
+    "\"mysql__upper_in",
+    "\"mysql__lower_in",
+    "\"mysql__json_document",
+    "\"mysql__json_order",
+    "\"mysql__json_patched",
+    "\"collated_locate",
+    "\"collated_find_in_set",
+];
+
 impl Design {
+    /// Whether a release before feature level 17 could not write to the table, or would misread it.
+    pub fn needs_format_17(&self, members: &Members) -> bool {
+        let parts = members.indexes.iter().flat_map(|index| &index.parts);
+        let keys = parts.filter_map(|(on, _)| match on {
+            IndexOn::Expr(expr) => Some(expr.encode()),
+            _ => None,
+        });
+        let generations = self
+            .columns
+            .iter()
+            .filter_map(|of| of.sql.generation.as_ref());
+        let mut stored = keys
+            .chain(members.checks.iter().map(|of| of.condition.encode()))
+            .chain(generations.map(|of| of.expr.clone()));
+        let mut generated = self
+            .columns
+            .iter()
+            .filter_map(|of| of.sql.mysql_generated());
+        generated.any(|of| of.is_in_zone)
+            || stored.any(|bytes| {
+                let code = String::from_utf8_lossy(&bytes);
+                LEVEL_17_CALLS.iter().any(|name| code.contains(name))
+            })
+    }
+
     /// Whether a release before feature level 16 would misread the table, or could not write to it.
     pub fn needs_format_16(&self) -> bool {
         let is_new = |text: &str| {

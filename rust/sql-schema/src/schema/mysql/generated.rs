@@ -128,6 +128,7 @@ impl Ddl<'_> {
                 text: design.row_text(&self.with_logged_literals(text)?)?,
                 is_stored: def.is_stored,
                 is_lenient: !self.settings.mysql.is_strict || self.logged().is_some(),
+                is_in_zone: false,
             };
             if let Some(column) = design
                 .columns
@@ -157,10 +158,18 @@ impl Ddl<'_> {
             });
             let (value, slots) = bound.map_err(Error::without_position)?;
             let is_in_zone = self.stored_expr(&columns, &value, slots).is_none();
+            let follows_reader = |of: &Column| {
+                of.is_virtual() && of.sql.mysql_generated().is_some_and(|of| of.is_in_zone)
+            };
+            let generated = Generated {
+                is_in_zone: is_in_zone
+                    || (generated.text.columns())
+                        .any(|id| design.column(id).is_some_and(follows_reader)),
+                ..generated.clone()
+            };
             let stored = self
-                .translating(&columns, slots, |to| match generated.is_lenient {
-                    true => to.lenient_value_for(&value, column),
-                    false => to.value_for(&value, column),
+                .translating(&columns, slots, |to| {
+                    to.generated_value(&value, column, &generated)
                 })
                 .filter(|_| !is_in_zone || !value.contains(&varies_beyond_zone));
             let Some(stored) = stored else {
@@ -173,9 +182,6 @@ impl Ddl<'_> {
             if is_in_zone && generated.is_stored && is_altered {
                 self.check_logged_zone(&column.name)?;
             }
-            if is_in_zone && column.generation.is_none() {
-                self.settings.warn(1105, format!("Generated column '{}' is computed in UTC, whatever the time zone of a session", column.name));
-            }
             let generation = Generation {
                 expr: design
                     .with_plain_inputs(&design.with_ids(&stored)?)?
@@ -184,6 +190,7 @@ impl Ddl<'_> {
                 text: format!("mysql_expression('{}')", text.replace('\'', "''")),
             };
             design.columns[at].sql.generation = Some(Arc::new(generation));
+            design.columns[at].declare(|of| of.generated = Some(generated));
         }
         Ok(())
     }

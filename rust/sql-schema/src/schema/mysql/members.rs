@@ -218,6 +218,9 @@ impl Ddl<'_> {
         plan.point_to_own_keys(own_targets);
         plan.add_checks(current)?;
         self.add_partitioning(plan.design, current, &mut plan.new)?;
+        if plan.design.needs_format_17(&plan.new) {
+            self.allow_format_17()?;
+        }
         Ok(plan.new)
     }
 }

@@ -9,6 +9,7 @@ use super::{fault, is_same_name};
 use crate::catalog::mysql::MySqlType;
 use crate::catalog::{Catalog, SqlColumn, SqlTable, position_of_id};
 use crate::schema::Ddl;
+use crate::settings::SystemVariable;
 
 /// The engines that store their own rows, so that an ordinary table can stand for theirs.
 const REPLACED_ENGINES: [&str; 6] = ["myisam", "memory", "heap", "archive", "csv", "aria"];
@@ -21,8 +22,48 @@ impl Column {
     }
 }
 
+impl Design {
+    /// Whether it was declared with an engine that has no foreign keys.
+    fn lacks_foreign_keys(&self) -> bool {
+        (self.engine.as_deref()).is_some_and(|name| REPLACED_ENGINES.contains(&name))
+    }
+}
+
 impl Ddl<'_> {
-    pub(super) fn substitute_engine(&self, engine: &str, table: &str) -> Result<()> {
+    pub(super) fn set_engine(&self, design: &mut Design, engine: &str) -> Result<()> {
+        self.substitute_engine(engine, &design.name.name)?;
+        let was_innodb = !design.lacks_foreign_keys();
+        design.engine = Some(engine.to_ascii_lowercase()).filter(|name| name != "innodb");
+        if was_innodb && design.lacks_foreign_keys() && !design.foreign_keys.is_empty() {
+            return fault(
+                3776,
+                "Cannot change the storage engine of a table that has a foreign key; drop that first",
+            );
+        }
+        Ok(())
+    }
+
+    /// Gives a new table the session's `default_storage_engine`.
+    pub(super) fn with_default_engine(&self, mut design: Design) -> Result<Design> {
+        let variable = SystemVariable::named("default_storage_engine")?;
+        let name = self.settings.show_mysql(variable)?.to_ascii_lowercase();
+        design.engine = REPLACED_ENGINES.contains(&&*name).then_some(name);
+        Ok(design)
+    }
+
+    /// Of the foreign key that was added last, other engines keep only the index.
+    pub(super) fn ignore_without_innodb(&self, design: &mut Design) {
+        if design.lacks_foreign_keys() {
+            design.foreign_keys.pop();
+            let name = &design.name.name;
+            self.settings.note(
+                1105,
+                format!("The engine of table '{name}' ignores foreign keys; declare it with ENGINE=InnoDB"),
+            );
+        }
+    }
+
+    fn substitute_engine(&self, engine: &str, table: &str) -> Result<()> {
         let name = engine.to_ascii_lowercase();
         if name == "innodb" {
             return Ok(());

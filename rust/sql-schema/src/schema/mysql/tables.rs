@@ -76,7 +76,7 @@ impl Ddl<'_> {
                 .map(|()| None);
         }
         let collation = self.objects()?.collation_of(&name.database);
-        let mut design = Design::new(name, collation);
+        let mut design = self.with_default_engine(Design::new(name, collation))?;
         match source {
             Some(Source::Query(query)) => {
                 return self

@@ -5,7 +5,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::{Operation, Parser, Receiver, fault, leading_path};
 use crate::program::{Action, Label, Program, SqlId, Step, VariableId, VariableType};
-use crate::syntax::mysql::{SessionStatement, count_until};
+use crate::syntax::mysql::{SessionStatement, count_until, for_variables};
 use crate::syntax::tables::TriggerTiming;
 use crate::syntax::{Control, Dialect, Parsed, is_word};
 
@@ -242,7 +242,7 @@ impl<'a> Parser<'a> {
 
             let (receivers, after) = (self.receivers()?, self.rest_of_statement());
             return Ok(Operation::SelectInto(
-                self.add_statement(format!("{before} {after}"))?,
+                self.add_statement(for_variables(&format!("{before} {after}")))?,
                 receivers,
             ));
         }

@@ -41,7 +41,9 @@ pub use modes::{
 pub use outline::Outline;
 pub(crate) use session_reader::{count_until, text_of, user_variable};
 pub use session_tree::{BinlogStatement, Given, SessionStatement, Shown};
-pub use variables::{Scope, Variable, is_assignment, variables_in};
+pub use variables::{
+    Scope, Variable, for_variables, is_assignment, is_for_variables, variables_in,
+};
 
 use super::tokens::is_word;
 use super::{Parsed, limits, run_parser, unexpected};

@@ -136,3 +136,16 @@ pub(super) fn as_parameters(text: &str, tokens: Vec<TokenWithSpan>) -> Result<Ve
     replaced.extend(tokens);
     Ok(replaced)
 }
+
+/// Ends a query whose result is assigned to variables.
+const FOR_VARIABLES: &str = "\n/* INTO variables */";
+
+/// Marks the query of `SET` or `SELECT ... INTO`. Its numbers keep the digits that a result does not show.
+pub fn for_variables(query: &str) -> String {
+    [query, FOR_VARIABLES].concat()
+}
+
+/// Whether [`for_variables`] has marked a query.
+pub fn is_for_variables(query: &str) -> bool {
+    query.ends_with(FOR_VARIABLES)
+}

@@ -295,7 +295,10 @@ impl Session {
         let last_field = |at| {
             Some((
                 variable_at(at)?,
-                insert.parameter(last_line.as_ref()?, at).value,
+                (
+                    insert.parameter(last_line.as_ref()?, at).value,
+                    self.settings.path.collation.current(),
+                ),
             ))
         };
         self.assign_user_variables((0..width).filter_map(last_field).collect())?;

@@ -4,11 +4,14 @@ use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState, Type};
 
+use crate::catalog::mysql::Collation;
 use crate::client::MySqlState;
 use crate::execute::Host;
 use crate::session::{Outcome, Parameter, Request, Session};
 use crate::settings::{Settings, SystemVariable, unsigned};
-use crate::syntax::mysql::{Given, Scope, Variable, placeholder_count, variables_in};
+use crate::syntax::mysql::{
+    Given, Scope, Variable, for_variables, placeholder_count, variables_in,
+};
 
 const OF_BINARY_LOG: [&str; 6] = [
     "log_bin",
@@ -42,16 +45,41 @@ impl Parameter {
 impl Session {
     /// The parameters with the values of the statement's variables after them. `None` if it has no variables.
     #[inline]
-    pub(super) fn with_variables(&self, request: Request<'_>) -> Result<Option<Vec<Parameter>>> {
+    pub(super) fn with_variables(
+        &mut self,
+        request: Request<'_>,
+    ) -> Result<Option<Vec<Parameter>>> {
         let variables = variables_in(request.text);
         if variables.is_empty() {
             return Ok(None);
         }
+        self.note_collations(variables.iter().map(|(variable, _)| variable));
         let values = variables
             .iter()
             .map(|(variable, _)| self.value_of(variable, request.host));
         let all = request.parameters.iter().cloned().map(Ok).chain(values);
         all.collect::<Result<_>>().map(Some)
+    }
+
+    /// Tells the binder which of these variables have a collation of their own. Plans are cached by their path.
+    fn note_collations<'v>(&mut self, variables: impl Iterator<Item = &'v Variable>) {
+        let (state, usual) = (
+            self.state.mysql.lock(),
+            self.settings.path.collation.current(),
+        );
+        let own = Vec::from_iter(
+            variables
+                .filter(|of| of.scope == Scope::User)
+                .filter_map(|of| {
+                    let (_, ty, collation) = state.user_variables.get(&of.name)?;
+                    (*ty == Type::Text && *collation != usual)
+                        .then(|| (of.name.clone(), *collation))
+                }),
+        );
+        drop(state);
+        if own != self.settings.path.variable_collations {
+            Arc::make_mut(&mut Arc::make_mut(&mut self.settings).path).variable_collations = own;
+        }
     }
 
     fn value_of(&self, Variable { scope, name }: &Variable, host: &dyn Host) -> Result<Parameter> {
@@ -69,7 +97,10 @@ impl Session {
 
     pub(super) fn user_value(&self, name: &str) -> Parameter {
         let found = self.state.mysql.lock().user_variables.get(name).cloned();
-        found.map_or(Parameter::null(Type::Unknown), Parameter::from)
+        found.map_or(Parameter::null(Type::Unknown), |(value, ty, _)| Parameter {
+            value,
+            ty,
+        })
     }
 
     /// The text of a user variable, unless it is null. The name is in lower case.
@@ -119,7 +150,8 @@ impl Session {
 
     /// The same for a query with one row. Its values have the types that a user variable can have.
     pub(super) fn evaluate_row(&mut self, request: Request<'_>, text: &str) -> Result<Vec<Datum>> {
-        first_row(&self.evaluate(request, text)?)
+        let row = first_row(&self.evaluate(request, text)?)?;
+        Ok(row.into_iter().map(|(value, _)| value).collect())
     }
 
     /// Runs `SET`. It computes all values first, and assigns none unless all are valid.
@@ -130,7 +162,7 @@ impl Session {
         query: Option<&str>,
     ) -> Result<()> {
         let computed = query
-            .map(|query| self.evaluate_row(request, query))
+            .map(|query| first_row(&self.evaluate(request, &for_variables(query))?))
             .transpose()?;
         let mut computed = computed.unwrap_or_default().into_iter();
         let (mut settings, mut of_user) = (Settings::clone(&self.settings), Vec::new());
@@ -138,7 +170,9 @@ impl Session {
         for (Variable { scope, name }, given) in assignments {
             let value = match given {
                 Given::Default => None,
-                Given::Value(value) => Some(value.clone()),
+                Given::Value(value) => {
+                    Some((value.clone(), self.settings.path.collation.current()))
+                }
                 Given::Computed => computed.next(),
             };
             if *scope == Scope::User {
@@ -150,7 +184,7 @@ impl Session {
                 return Err(Error::unsupported(format!("SET GLOBAL {name}")));
             }
             let variable = SystemVariable::named(name)?;
-            let text = variable.checked(value.as_ref())?;
+            let text = variable.checked(value.as_ref().map(|(value, _)| value))?;
             match variable.name {
                 "autocommit" => autocommit = text == "ON",
                 "identity" | "last_insert_id" => insert_id = text.parse().ok(),
@@ -214,7 +248,7 @@ impl Session {
         query: &str,
         names: &[String],
     ) -> Result<Outcome> {
-        let outcome = self.evaluate(request, query)?;
+        let outcome = self.evaluate(request, &for_variables(query))?;
         let refusal = |number, message| {
             Err(Error::new(SqlState::CARDINALITY_VIOLATION, message).mysql(number))
         };
@@ -234,7 +268,10 @@ impl Session {
         Ok(Outcome::command(format!("SELECT {}", outcome.fetched())))
     }
 
-    pub(super) fn assign_user_variables(&self, values: Vec<(&String, Datum)>) -> Result<()> {
+    pub(super) fn assign_user_variables(
+        &self,
+        values: Vec<(&String, (Datum, Collation))>,
+    ) -> Result<()> {
         let values = values
             .into_iter()
             .map(|(name, value)| (name.as_str(), value));
@@ -242,7 +279,8 @@ impl Session {
     }
 }
 
-pub(super) fn first_row(outcome: &Outcome) -> Result<Vec<Datum>> {
+/// Its values as user variables hold them.
+pub(super) fn first_row(outcome: &Outcome) -> Result<Vec<(Datum, Collation)>> {
     let (row, columns) = (
         outcome.row(0)?.unwrap_or_default(),
         outcome.columns().unwrap_or_default(),
@@ -256,5 +294,6 @@ pub(super) fn first_row(outcome: &Outcome) -> Result<Vec<Datum>> {
         _ => (value.to_mysql_text(column.mysql_field().decimals, outcome.context()))
             .map_or(Datum::Null, Datum::text),
     });
-    Ok(values.collect())
+    let collations = columns.iter().map(|of| of.mysql_variable_collation());
+    Ok(values.zip(collations).collect())
 }
