@@ -98,6 +98,7 @@ nav:
       - reference/server.md
       - reference/console-api.md
       - reference/mysql.md
+      - reference/mysql/differences.md
       - reference/mysql/schema.md
       - reference/mysql/programs.md
       - reference/mysql/collations.md

@@ -175,3 +175,20 @@ CREATE PROCEDURE divide() BEGIN DECLARE t text; DECLARE d decimal(20,9); SET t =
 CALL divide();
 : t text | d decimal
 | 0.333333333 | 0.333333333
+CREATE TABLE measured (n int PRIMARY KEY, d decimal(8,3));
+= 0
+INSERT INTO measured VALUES (1, 1.5), (2, -2.555), (3, NULL), (4, 0.1), (5, 77.7);
+= 5
+SELECT STD(d), VARIANCE(d), STDDEV_SAMP(d), VAR_SAMP(d) FROM measured;
+: STD(d) double | VARIANCE(d) double | STDDEV_SAMP(d) double | VAR_SAMP(d) double
+| 33.81430639814308 | 1143.4073171875 | 39.04539780285678 | 1524.5430895833333
+SELECT STD(d), VAR_SAMP(d) FROM measured WHERE n < 3;
+: STD(d) double | VAR_SAMP(d) double
+| 2.0275000000000003 | 8.221512500000001
+SELECT n, STDDEV_POP(d) OVER (ORDER BY n ROWS 1 PRECEDING) a, VAR_SAMP(d) OVER (ORDER BY n) b FROM measured;
+: n integer | a double | b double
+| 1 | 0 | NULL
+| 2 | 2.0275000000000003 | 8.221512500000001
+| 3 | 0 | 8.221512500000001
+| 4 | 0 | 4.242008333333334
+| 5 | 38.8 | 1524.5430895833333

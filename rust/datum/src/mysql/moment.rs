@@ -403,7 +403,15 @@ pub(crate) fn to_interval(c: &Context, value: &Datum, unit: &str) -> Result<Opti
 /// Adds an interval so many times. A day beyond the end of its month becomes the last.
 pub(crate) fn moved(us: i64, interval: Interval, times: i64) -> Option<i64> {
     let (days, time) = split(us);
-    let date = Civil::from_days(days);
+    moved_from(Civil::from_days(days), time, interval, times)
+}
+
+/// The same from a date that may be beyond the end of its month, and a time of day.
+pub(crate) fn moved_from(date: Civil, time: i64, interval: Interval, times: i64) -> Option<i64> {
+    let date = match interval.months {
+        0 if !date.is_valid() => Civil::from_days(date.days()),
+        _ => date,
+    };
     let months = (date.year * 12 + date.month - 1)
         .checked_add(i64::from(interval.months).checked_mul(times)?)?;
     let mut date = Civil::new(months.div_euclid(12), months.rem_euclid(12) + 1, date.day);

@@ -3,6 +3,7 @@
 use rustc_hash::FxHashSet;
 
 use super::json::member;
+use super::numbers::finite;
 use crate::error::{Result, check_size};
 use crate::function::{Accumulator, Declaration, aggregate};
 use crate::json::jsonb::Jsonb;
@@ -26,6 +27,8 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     }),
     aggregate("_bit_or(any) numeric", || Box::new(Bits(0, |a, b| a | b))),
     aggregate("_bit_xor(any) numeric", || Box::new(Bits(0, |a, b| a ^ b))),
+    aggregate("_var_pop(float8) float8", || Box::new(Variance::less(0))),
+    aggregate("_var_samp(float8) float8", || Box::new(Variance::less(1))),
     // The value, the separator, and for DISTINCT a key.
     aggregate("_concat_agg(text, text, any?) text", || {
         Box::<Concatenation>::default()
@@ -68,6 +71,42 @@ impl Accumulator for Bits {
 
     fn result(&self, _: &Context) -> Result<Datum> {
         Ok(unsigned(self.0))
+    }
+}
+
+/// Welford's recurrence. Another formula would differ from MySQL in the last digit.
+#[derive(Default)]
+struct Variance {
+    /// The divisor is the count without so many.
+    lost: u64,
+    count: u64,
+    mean: f64,
+    squares: f64,
+}
+
+impl Variance {
+    fn less(lost: u64) -> Variance {
+        Variance {
+            lost,
+            ..Variance::default()
+        }
+    }
+}
+
+impl Accumulator for Variance {
+    fn add(&mut self, _: &Context, arguments: &[Datum]) -> Result<()> {
+        let (value, before) = (arguments[0].float(), self.mean);
+        self.count += 1;
+        self.mean += (value - before) / self.count as f64;
+        self.squares += (value - before) * (value - self.mean);
+        Ok(())
+    }
+
+    fn result(&self, _: &Context) -> Result<Datum> {
+        match self.count.saturating_sub(self.lost) {
+            0 => Ok(Datum::Null),
+            divisor => finite(self.squares / divisor as f64),
+        }
     }
 }
 

@@ -5,9 +5,9 @@ use crate::error::{Error, Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::mysql::format;
 use crate::mysql::moment::{
-    DATETIME_US, clamped_time, fraction_unit, full_year, is_allowed, is_irregular, moved, now,
-    read_offset, read_time, read_value, time_value, to_datetime, to_interval, to_parts, to_time,
-    unit_fields, week,
+    DATETIME_US, clamped_time, fraction_unit, full_year, is_allowed, is_irregular, moved,
+    moved_from, now, read_irregular, read_offset, read_time, read_value, time_value, to_datetime,
+    to_interval, to_parts, to_time, unit_fields, week,
 };
 use crate::mysql::number::micros_of;
 use crate::numeric::Numeric;
@@ -392,10 +392,21 @@ fn is_datetime(c: &Context, value: &Datum) -> bool {
 
 /// The sum, and whether the first argument has a time of day.
 fn add(c: &Context, a: &[Datum]) -> Result<Option<(i64, bool)>> {
-    let Some(start) = to_datetime(c, &a[0])? else {
+    let (interval, times) = (a[1].interval(), a[2].int());
+    let (start, sum) = if c.sql_mode.has(SqlMode::ALLOW_INVALID_DATES)
+        && let Some(start) = read_irregular(c, &a[0])
+        && let ([year @ 1..=9999, month @ 1..=12, day @ 1..=31], time) = datetime_fields(start.us)
+    {
+        (
+            start,
+            moved_from(Civil::new(year, month, day), time, interval, times),
+        )
+    } else if let Some(start) = to_datetime(c, &a[0])? {
+        let sum = moved(start.us, interval, times);
+        (start, sum)
+    } else {
         return Ok(None);
     };
-    let sum = moved(start.us, a[1].interval(), a[2].int());
     if sum.is_none() {
         c.warn(
             SqlState::DATETIME_FIELD_OVERFLOW

@@ -169,7 +169,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     }),
 ];
 
-fn finite(value: f64) -> Result<Datum> {
+pub(super) fn finite(value: f64) -> Result<Datum> {
     match value.is_finite() {
         true => Ok(Datum::Float8(value)),
         false => Err(Error::out_of_range("DOUBLE value is")),

@@ -218,12 +218,15 @@ impl Binder<'_> {
                 | "var_samp",
                 1,
             ) => {
-                let name = match name {
-                    "std" | "stddev" => "stddev_pop",
-                    "variance" => "var_pop",
-                    name => name,
+                let function = match name.ends_with("samp") {
+                    true => "_var_samp",
+                    false => "_var_pop",
                 };
-                shared(name, vec![converted(arguments.remove(0), Class::Double)?])?
+                let variance = self.add_call(&written, signature(function, arguments)?)?;
+                return match name.starts_with("std") {
+                    true => call("sqrt", [variance]),
+                    false => Ok(variance),
+                };
             }
             _ => {
                 return syntax_error(format!(
