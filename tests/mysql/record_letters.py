@@ -23,7 +23,7 @@ CHARACTERS = [chr(code) for code in range(0x80, 0x1F000) if not 0xD800 <= code <
 
 def changes(cursor, function: str, collation: str) -> list[tuple[int, int]]:
     """The characters beyond ASCII that a function changes, each with the distance to its result."""
-    text = f"CONVERT(c USING {collation.split('_')[0]}) COLLATE {collation}"
+    text = f"CONVERT(c USING {collation.split('_', maxsplit=1)[0]}) COLLATE {collation}"
     # MySQL drops a letter that grows, unless the text has bytes to spare.
     cursor.execute(
         f"SELECT c, LEFT({function}(CONCAT({text}, '  ')), 1)"
@@ -39,7 +39,7 @@ def runs(changed: list[tuple[int, int]]) -> Iterator[str]:
     for code, distance in changed:
         if found and found[-1][3] == distance:
             first, last, step, _ = found[-1]
-            if code - last == step or first == last and code - last == 2:
+            if code - last == step or (first == last and code - last == 2):
                 found[-1][1:3] = code, code - last
                 continue
         found.append([code, code, 1, distance])

@@ -3,6 +3,7 @@
 import pytest
 
 import aurora_engine as au
+from aurora_engine import exceptions as ex
 from tests.compat.releases import FORMAT_14, FORMAT_15, unpack
 
 SAMPLE = "mysql_functions"
@@ -61,14 +62,16 @@ def test_a_stored_table_computes_what_it_holds(tmp_path, release, computed):
 def test_a_foreign_key_that_an_earlier_release_has_enforced_stays(tmp_path):
     with au.open(unpack(FORMAT_14, SAMPLE, tmp_path), create=False) as db:
         db.sql("alter table child add n int", dialect="mysql")
-        with pytest.raises(au.ConstraintViolation):
+        with pytest.raises(ex.ForeignKeyViolation):
             db.sql("insert into child (id) values (1)", dialect="mysql")
 
 
 @pytest.mark.parametrize("shared", [False, True])
 def test_a_large_insert_computes_in_the_sessions_zone(tmp_path, shared):
     with au.open(tmp_path / "db", shared=shared) as db, db.sql_session(dialect="mysql") as session:
-        db.sql("create table source as select n, '2024-01-01 18:00Z'::timestamptz as at from generate_series(1, 30000) n")
+        db.sql(
+            "create table source as select n, '2024-01-01 18:00Z'::timestamptz as at from generate_series(1, 30000) n"
+        )
         session.sql("set time_zone = '+09:00'")
         session.sql("create table t (n int primary key, at timestamp, hour int as (hour(at)) stored)")
         session.sql("insert into t (n, at) select n, at from source")

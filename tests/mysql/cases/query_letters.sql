@@ -95,3 +95,14 @@ SET NAMES utf8mb4 COLLATE utf8mb4_bin;
 SELECT MD5('a') = UPPER(MD5('a')) a, COLLATION(HEX(255)) b;
 : a integer | b text
 | 0 | utf8mb4_bin
+-- A view keeps the collation of the connection that made it.
+CREATE VIEW exact AS SELECT 'a' = 'A' x, 'a' y;
+= 0
+SET NAMES utf8mb4;
+= 0
+SELECT x, y = 'A', COLLATION(y) FROM exact;
+: x integer | y = 'A' integer | COLLATION(y) text
+| 0 | 0 | utf8mb4_bin
+SELECT collation_connection c FROM information_schema.views WHERE table_schema = 'cases';
+: c text
+| utf8mb4_bin

@@ -411,13 +411,7 @@ impl<V: Volume> Engine<V> {
                     .map(|_| txn.count_action(child, true));
             }
             (ReferenceAction::Cascade, Some(new)) => {
-                // In MySQL, a child keeps its own spelling in the columns that have not changed.
-                let is_set =
-                    |at: &usize| !reference.is_collated() || parent_change.old[*at] != new[*at];
-                let all = columns.zip(parent_change.cascaded(new)?).enumerate();
-                all.filter(|(at, _)| is_set(at))
-                    .map(|(_, change)| change)
-                    .collect()
+                columns.zip(parent_change.cascaded(new)?).collect()
             }
             (ReferenceAction::SetDefault, _) => columns
                 .map(|column| (column, child.default_of(column.into())))

@@ -81,6 +81,9 @@ pub struct View {
     /// `*` lists the columns of a join with USING in MySQL's order, and not in the standard's.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_mysql_join_order: bool,
+    /// That of the connection which made it, for its literals. Without one, they take any collation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mysql_collation: Option<Collation>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check_option: Option<CheckOption>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -252,7 +252,7 @@ pub(super) fn view(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
                 definer,
                 security_of(view),
                 "utf8mb4",
-                Collation::DEFAULT.name()
+                view.mysql_collation.unwrap_or_default().name()
             ],
         )
     });
@@ -336,7 +336,7 @@ pub(super) fn create_view(listing: &Listing<'_>) -> Result<Rows> {
         of.name.name,
         text,
         "utf8mb4",
-        Collation::DEFAULT.name()
+        view.mysql_collation.unwrap_or_default().name()
     ]])
 }
 

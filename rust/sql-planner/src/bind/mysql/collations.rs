@@ -132,17 +132,19 @@ impl Binder<'_> {
         value
     }
 
-    /// Gives a string the collation of the connection. What a view or a table stores does not depend on that.
+    /// Gives a string the collation of the connection. In a view, that is the connection which made it.
     pub(super) fn of_connection(&self, mut value: Expr, firmness: Firmness) -> Expr {
         let is_stored = matches!(
             self.level.clause,
             Clause::Plain("CHECK" | "index expressions")
         );
-        let names = self.names.filter(|_| self.views.is_empty() && !is_stored);
-        match (Class::of(&value), names) {
-            (Class::Text, Some(names)) => {
-                value.shape = Shape::of_text(names.path.collation, firmness)
-            }
+        let collation = match self.current_view() {
+            _ if is_stored => None,
+            Some(view) => view.mysql_collation,
+            None => (self.names.filter(|_| self.views.is_empty())).map(|of| of.path.collation),
+        };
+        match (Class::of(&value), collation) {
+            (Class::Text, Some(collation)) => value.shape = Shape::of_text(collation, firmness),
             (Class::Text, None) => value.shape = Shape::default(),
             (Class::Bytes, _) => value.shape.firmness = firmness,
             _ => {}

@@ -9,7 +9,7 @@ use aurora_datum::Result;
 use super::create_as::result_columns;
 use super::{fault, is_same_name};
 use crate::bind::columns_of_tables;
-use crate::catalog::mysql::no_table;
+use crate::catalog::mysql::{Collation, no_table};
 use crate::catalog::{
     CheckOption, FullName, Guarded, Object, ObjectBody, Rights, View, ViewColumn, internal_name,
     type_declaration,
@@ -64,6 +64,12 @@ impl Ddl<'_> {
             _ => {}
         }
         let view = self.mysql_view(def)?;
+        if view
+            .mysql_collation
+            .is_some_and(|of| of != Collation::DEFAULT)
+        {
+            self.allow_format_17()?;
+        }
         let rights = Rights::defined_by(&self.definer(def.definer.as_ref())?);
         if view.uses.iter().any(|used| used.name == name) {
             return fault(
@@ -153,6 +159,8 @@ impl Ddl<'_> {
             uses,
             is_mysql: true,
             has_mysql_join_order: true,
+            mysql_collation: Some(self.path().collation)
+                .filter(|of| !of.is_legacy() && *of != Collation::BINARY),
             check_option: def.cascades_check.map(|cascades| {
                 if cascades {
                     CheckOption::Cascaded
