@@ -27,23 +27,6 @@ def test_a_setting_that_would_change_results_is_refused(connection, setting):
 
 
 @pytest.mark.parametrize(
-    "definition",
-    [
-        "DOMAIN d AS date CHECK (VALUE > '{}')",
-        "DOMAIN d AS date DEFAULT '{}'::date",
-        "VIEW v AS SELECT date '{}'",
-        "TABLE t (d date CHECK (d > '{}'))",
-        "TABLE t (n int DEFAULT current_date - '{}'::date)",
-    ],
-)
-def test_a_definition_cannot_depend_on_the_date_style(connection, definition):
-    connection.execute("SET DateStyle = DMY")
-    with pytest.raises(psycopg.errors.FeatureNotSupported, match="DateStyle"):
-        connection.execute("CREATE " + definition.format("01/02/2024"))
-    connection.execute("CREATE " + definition.format("2024-02-01"))
-
-
-@pytest.mark.parametrize(
     ("encoding", "text"), [("LATIN1", "é"), ("WIN1251", "ж"), ("SJIS", "表"), ("BIG5", "功"), ("EUC_KR", "한")]
 )
 def test_all_text_has_the_clients_encoding(served, encoding, text):

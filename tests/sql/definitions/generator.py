@@ -144,7 +144,7 @@ class Generator:
             f"CREATE FUNCTION h(n timestamptz) RETURNS boolean RETURN n < {self._literal(INSTANTS, 'timestamptz')}",
             *(f"CREATE PROCEDURE p{number}(x int) BEGIN ATOMIC {self.change()}; END" for number in range(3)),
             f"CREATE POLICY visible ON t USING ({self.condition()} OR EXISTS (SELECT FROM u WHERE c = b + 3))",
-            f"CREATE TRIGGER fired AFTER UPDATE ON t FOR EACH ROW WHEN {self.condition('new.')} EXECUTE FUNCTION note()",
+            f"CREATE TRIGGER fire AFTER UPDATE ON t FOR EACH ROW WHEN {self.condition('new.')} EXECUTE FUNCTION note()",
             f"CREATE INDEX part ON t (a, {part}) WHERE {predicate}",
             f"CREATE DOMAIN moment AS timestamptz DEFAULT {later} CHECK (VALUE <> '2024-01-02 05:00')",
             f"""CREATE TABLE w (k int, a int, b int, at timestamptz, d date, span interval, m moment,

@@ -267,8 +267,19 @@ impl<'a> Binder<'a> {
                 if new != name {
                     present.renamed.borrow_mut().push(name.clone());
                 }
+                // An inner relation may have the same name.
+                let found = self.relation(std::slice::from_ref(&relation.name));
+                let is_hidden = table.is_empty()
+                    && !relation.name.is_empty()
+                    && relation.present_name.is_none()
+                    && !found.is_ok_and(|of| std::ptr::eq(of, relation));
+                if is_hidden {
+                    self.keep_names(Kept::Columns);
+                }
                 // Outside its subqueries, a policy sees only its own table.
-                match matches!(present.stored, StoredText::Policy(_)) && self.outer.is_empty() {
+                let is_alone =
+                    matches!(present.stored, StoredText::Policy(_)) && self.outer.is_empty();
+                match is_alone || is_hidden {
                     true => quoted(new),
                     false => qualified(relation, new),
                 }
