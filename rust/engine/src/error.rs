@@ -16,7 +16,7 @@ use aurora_scan::expr::EvalError;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
-use crate::catalog::numbering::AutoValueCall;
+use crate::draw::AutoValueCall;
 use crate::lock_wait::{LockWait, TxnId, WaitsFor, describe_lock_target};
 
 /// One value of a key or a row.

@@ -81,6 +81,7 @@
 //! |---|---|
 //! | `sync` | locks and atomics, which the concurrency tests replace with those of the `shuttle` crate |
 //! | `lock_wait` | identifiers of transactions, locks and lock waits |
+//! | `draw` | requests for auto-increment values |
 //! | `error` | errors, and the requests that stop a step |
 //! | `naming` | the kinds of names in the catalog |
 //! | `pool` | the buffer pool: page versions by read point |
@@ -113,6 +114,7 @@ mod catalog;
 mod changes;
 mod constraint_build;
 mod ddl;
+mod draw;
 mod engine;
 mod error;
 mod failover;
@@ -133,9 +135,8 @@ mod write;
 
 pub use analyze::{Analysis, TableSize};
 pub use catalog::intervals::Intervals;
-pub use catalog::numbering::{AutoValueCall, Numbering};
+pub use catalog::numbering::Numbering;
 pub use catalog::reclaim::SweepProgress;
-pub use catalog::sequence::{AutoValueRequest, Draw, Drawn};
 pub use catalog::spec::TableSpec;
 pub use catalog::temporary::TemporaryLease;
 pub use changes::format::{
@@ -151,6 +152,7 @@ pub use ddl::{
     AnnotationChange, EncodedRows, PostingSorter, RowScan, SchemaChange, SortedPostings,
     UncheckedWrites,
 };
+pub use draw::{AutoValueCall, AutoValueRequest, Draw, Drawn};
 pub use engine::feed::{BranchUpdate, MtrUpdate, Subscriber, Update};
 pub use engine::replica::{HandOver, Role};
 pub use engine::shared_ranges::{SHARED_RANGE_WORDS, SharedWords};

@@ -10,7 +10,7 @@ use aurora_page::Value;
 use aurora_proto::Volume;
 
 use crate::catalog::numbering::{Numbering, checked_value};
-use crate::catalog::sequence::Draw;
+use crate::draw::Draw;
 use crate::engine::Engine;
 use crate::error::Attempt;
 use crate::schema::table::Table;

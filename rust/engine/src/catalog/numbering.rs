@@ -11,7 +11,7 @@ use aurora_page::{ObjectId, Value};
 use aurora_proto::Volume;
 
 use crate::catalog::intervals::Intervals;
-use crate::catalog::sequence::{AutoValueRequest, Draw, Drawn, RANGE};
+use crate::draw::{AutoValueCall, AutoValueRequest, Draw, Drawn, RANGE};
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::table::Table;
@@ -24,21 +24,6 @@ const BULK_RANGE_DIVISOR: u64 = 8;
 const DRAW_GROWTH: i64 = 4;
 /// A batch is at most this fraction of a column's values, so that it does not exhaust a small type for other writers.
 const DRAW_DIVISOR: i64 = 1000;
-
-/// What a follower must send to [`Engine::serve_auto_values`] at the sequencer.
-#[derive(Clone, PartialEq, Debug)]
-pub struct AutoValueCall {
-    /// The request.
-    pub request: AutoValueRequest,
-    answer: Arc<OnceLock<Drawn>>,
-}
-
-impl AutoValueCall {
-    /// Passes the sequencer's answer to the statement.
-    pub fn answer(&self, drawn: Drawn) {
-        let _ = self.answer.set(drawn);
-    }
-}
 
 /// The state of a statement that numbers rows. A step that stops must be retried with the same one.
 #[derive(Default)]

@@ -8,13 +8,12 @@
 //! the rest is skipped. A statement that inserts many rows reserves longer ranges. When it ends, it keeps at most
 //! `RANGE` unused values and returns the others.
 
-use std::ops::Range;
 use std::sync::Arc;
 
 use aurora_page::{LeafRef, Lsn, ObjectId, Value, ValueRef, encode_changes, encode_row};
 use aurora_proto::Volume;
-use serde::{Deserialize, Serialize};
 
+use crate::draw::{AutoValueRequest, Draw, Drawn, RANGE};
 use crate::engine::Engine;
 use crate::engine::claims::MtrConcurrency;
 use crate::engine::ranges::Reserved;
@@ -26,8 +25,6 @@ use crate::storage::btree::{Pages, descend};
 use crate::storage::edit::Edit;
 use crate::txn::Commit;
 
-/// The size of an ordinary range: the most values that one MTR reserves for single-row inserts.
-pub(super) const RANGE: i64 = 1000;
 /// The size limit of a bulk range.
 const BULK_RANGE_MAX: i64 = 100_000;
 
@@ -39,88 +36,6 @@ const NEXT: usize = 1;
 /// releases ignore the row, and it does not affect the generated values.
 fn uncalled_row(id: ObjectId) -> ObjectId {
     ObjectId(id.0.wrapping_neg())
-}
-
-/// A request that takes values from a counter, or moves it past an explicit one.
-#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
-pub struct Draw {
-    pub(super) table: ObjectId,
-    /// The counter first skips the values below this one.
-    pub(super) least: i64,
-    /// The fewest values to take, unless the counter ends before.
-    needed: i64,
-    /// The most values to take.
-    pub(super) wanted: i64,
-    /// The most further values to take for later rows.
-    pub(super) ahead: i64,
-    /// The size of a new reservation.
-    pub(super) count: i64,
-}
-
-impl Draw {
-    pub(super) fn of_values(table: ObjectId, wanted: i64, count: i64) -> Draw {
-        Draw {
-            table,
-            least: 1,
-            needed: wanted.min(1),
-            wanted,
-            ahead: 0,
-            count,
-        }
-    }
-
-    pub(super) fn of_interval(table: ObjectId, length: i64) -> Draw {
-        Draw {
-            needed: length,
-            ..Draw::of_values(table, length, RANGE + length - 1)
-        }
-    }
-
-    /// The same draw for a single value.
-    pub(super) fn first(self) -> Draw {
-        Draw::of_values(self.table, 1, self.count)
-    }
-
-    pub(super) fn past(table: ObjectId, value: i64, count: i64) -> Draw {
-        Draw {
-            least: value.saturating_add(1),
-            ..Draw::of_values(table, 0, count)
-        }
-    }
-
-    /// The values that it takes from `unused`, which continues at their end. `None` if it needs later ones.
-    #[inline]
-    pub(super) fn within(&self, unused: &Range<i64>) -> Option<Range<i64>> {
-        let first = unused.start.max(self.least);
-        let needed = first.saturating_add(self.needed);
-        // Explicit values that are below the counter give no reason to expect higher ones.
-        let ahead = match self.wanted > 0 || first > unused.start {
-            true => self.ahead,
-            false => 0,
-        };
-        let end = first.saturating_add(self.wanted).saturating_add(ahead);
-        (needed <= unused.end).then(|| first..end.clamp(first, unused.end))
-    }
-}
-
-/// Values that the sequencer has given to one statement of a follower.
-#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
-pub struct Drawn {
-    pub(super) table: ObjectId,
-    pub(super) next: i64,
-    pub(super) end: i64,
-    /// The LSN of their reservation. Together with the ticket, it identifies the draw.
-    pub(super) reserved: Lsn,
-    ticket: u64,
-}
-
-/// A follower's request to the sequencer. Repeating one can only skip values.
-#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
-pub enum AutoValueRequest {
-    /// Draws from a counter.
-    Draw(Draw),
-    /// Returns a statement's unused values, and shortens the table's range to the ordinary size.
-    Return(ObjectId, Option<Drawn>),
 }
 
 impl<V: Volume> Engine<V> {

@@ -23,6 +23,8 @@ mod catalog;
 mod changes;
 #[path = "../../../../engine/src/constraint_build.rs"]
 mod constraint_build;
+#[path = "../../../../engine/src/draw.rs"]
+mod draw;
 #[path = "../../../../engine/src/engine/mod.rs"]
 mod engine;
 #[path = "../../../../engine/src/error.rs"]
