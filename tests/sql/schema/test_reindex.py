@@ -1,11 +1,14 @@
 """REINDEX builds new trees, and keeps all else about an index."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
 from tests.changes.workload import catch_up
 from tests.spilling import check_verifies
+from tests.support import eventually
 
 SCHEMA = (
     "CREATE TABLE parent (code numeric PRIMARY KEY, name text, tags int[], span int4range)",
@@ -42,9 +45,18 @@ def check_constraints(db):
     assert db.sql("SELECT count(*) FROM parent WHERE tags @> '{3}'").to_list() == [(7,)]
 
 
-@pytest.mark.parametrize(
-    "target", ["INDEX one_name", "INDEX child_id_key", "TABLE CONCURRENTLY parent", "TABLE child", "DATABASE aurora"]
-)
+TARGETS = [
+    "INDEX one_name",
+    "INDEX child_id_key",
+    "INDEX CONCURRENTLY child_id_key",
+    "TABLE CONCURRENTLY parent",
+    "TABLE child",
+    "SCHEMA CONCURRENTLY public",
+    "DATABASE aurora",
+]
+
+
+@pytest.mark.parametrize("target", TARGETS)
 def test_definitions_and_constraints_remain(members, target):
     first, second = members
     create(first)
@@ -76,10 +88,27 @@ def test_it_is_part_of_its_transaction(tmp_path, end):
     check_verifies(tmp_path / "db")
 
 
-def test_a_region_replica_follows(tmp_path):
+def test_a_concurrent_rebuild_keeps_the_rows_of_an_open_writer(tmp_path):
+    twins = "SELECT count(*) FROM pg_index JOIN pg_class c ON c.oid = indexrelid AND indisvalid AND relname ~ 'ccnew'"
+    with au.open(tmp_path / "db") as db, ThreadPoolExecutor(1) as pool:
+        create(db)
+        with db.transaction() as tx:
+            tx.sql("INSERT INTO parent VALUES (60, 'before')")
+            rebuild = pool.submit(db.sql, "REINDEX INDEX CONCURRENTLY one_name")
+            assert eventually(lambda: db.sql(twins).to_list() == [(1,)])
+            tx.sql("INSERT INTO parent VALUES (61, 'during')")
+        rebuild.result()
+        assert db.sql(twins).to_list() == [(0,)]
+        with db.transaction() as tx:
+            index = db.table("parent").index("one_name")
+            assert [tx.get(index, name).name for name in ("before", "during")] == ["before", "during"]
+
+
+@pytest.mark.parametrize("option", ["", "CONCURRENTLY"])
+def test_a_region_replica_follows(tmp_path, option):
     with au.open(tmp_path / "us", region="us") as db, db.create_region_replica(tmp_path / "eu", region="eu") as replica:
         create(db)
-        db.sql("REINDEX DATABASE aurora")
+        db.sql(f"REINDEX DATABASE {option} aurora")
         db.sql("UPDATE parent SET name = 'new' WHERE code = 5")
         catch_up(replica, db)
         replica.promote()

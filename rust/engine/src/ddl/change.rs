@@ -27,6 +27,8 @@ pub enum SchemaChange {
     DropConstraint(String),
     /// Drops an index.
     DropIndex(String),
+    /// Gives the index with the first name the tree of the second, which must be equal to it and is dropped.
+    SwapIndex(String, String),
     /// Renames an index or a constraint from the first name to the second.
     RenameMember(String, String),
     /// Sets or removes the annotation with this subject and label.
@@ -107,6 +109,17 @@ impl<V: Volume> Engine<V> {
                 let children = children(&table).map(|child| self.latest_table_for_txn(txn, child));
                 table.check_unused(index, &children.collect::<Attempt<Vec<_>>>()?)?;
                 table.redefined(|of| of.indexes.retain(|def| def.name != *index))?
+            }
+            SchemaChange::SwapIndex(index, twin) => {
+                let missing = || table.unknown_index(twin, txn.snapshot(), "does not exist");
+                let mut new = table.index(twin).ok_or_else(missing)?.def.clone();
+                new.name.clone_from(index);
+                table.redefined(|of| {
+                    of.indexes.retain(|def| def.name != *twin);
+                    if let Some(old) = of.indexes.iter_mut().find(|def| def.name == *index) {
+                        *old = new;
+                    }
+                })?
             }
             SchemaChange::RenameMember(member, to) => {
                 let follow = |definition: &mut Definition| {

@@ -32,7 +32,9 @@ impl Ddl<'_> {
                 }
                 self.analyze_tables(if *analyzes { &tables } else { &[] })
             }
-            MaintenanceWork::Reindex(kind, name) => self.reindex(*kind, name),
+            MaintenanceWork::Reindex(kind, name, is_concurrent) => {
+                self.reindex(*kind, name, *is_concurrent)
+            }
             MaintenanceWork::ReindexSystem(name) => self.check_reindexed_database(name),
             MaintenanceWork::Cluster(Some((table, index))) => self.cluster(table, index.as_ref()),
             MaintenanceWork::Cluster(None) => Ok(()),

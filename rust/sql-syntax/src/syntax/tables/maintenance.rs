@@ -25,7 +25,8 @@ pub enum MaintenanceWork {
         analyzes: bool,
         vacuums: bool,
     },
-    Reindex(ObjectKind, Path),
+    /// The flag is CONCURRENTLY.
+    Reindex(ObjectKind, Path, bool),
     /// It names the database.
     ReindexSystem(Path),
     /// The table, and the index if one is named.
@@ -141,10 +142,9 @@ impl Reader<'_> {
             return Ok((true, MaintenanceWork::ReindexSystem(self.path()?)));
         }
         let kind = self.expect_choice(kinds)?;
-        let runs_alone = self.take("concurrently")
-            || options.contains(&"concurrently")
-            || matches!(kind, Schema | Database);
-        Ok((runs_alone, MaintenanceWork::Reindex(kind, self.path()?)))
+        let is_concurrent = self.take("concurrently") || options.contains(&"concurrently");
+        let work = MaintenanceWork::Reindex(kind, self.path()?, is_concurrent);
+        Ok((is_concurrent || matches!(kind, Schema | Database), work))
     }
 
     fn clustered_table(&mut self) -> Result<Option<(Path, Option<String>)>> {
