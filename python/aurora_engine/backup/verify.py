@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
-from aurora_engine._engine import bounded, index_key_lists
+from aurora_engine._engine import bounded, has_rule_versions, index_key_lists
 from aurora_engine._util.paths import location
 from aurora_engine._util.progress import is_shown
 from aurora_engine.backup import key_of
@@ -69,14 +69,16 @@ def verify(
     """
     try:
         from aurora_engine.verifier.run import Verification  # noqa: PLC0415 - of the extra "verify"
+        from aurora_engine.verifier.tables.inverted import Evaluator  # noqa: PLC0415
     except ModuleNotFoundError as error:
         expected = f"{error.name}: pip install crcmod lz4 numpy"
         raise MissingExtra(f"missing library {expected}", expected=expected) from error
     names = None if tables is None else bounded("tables", tables)
     cluster_key = key_of(encryption_key, "encryption_key")
+    evaluate = Evaluator(index_key_lists, has_rule_versions)
     with _told(progress) as told:
         return Verification(
-            location(url), key, at, names, told, evaluate=index_key_lists, cluster=cluster, encryption_key=cluster_key
+            location(url), key, at, names, told, evaluate=evaluate, cluster=cluster, encryption_key=cluster_key
         ).run()
 
 

@@ -69,7 +69,8 @@ class Rebuild:
                 raise UnknownTable(f'table "{name}" does not exist; available tables: {existing}', table=name)
 
     def _rebuild_table(self, table: Table, recorded: tuple[int, str] | None) -> TableReport:
-        ready = [index for index in table.indexes if index.ready]
+        # The entries of an index with other rules cannot be derived. The next writer rebuilds it.
+        ready = [of for of in table.indexes if of.ready and (not of.stamp or self._evaluate.has_versions(of.stamp))]
         indexes = [index for index in ready if not index.vectors]
         vector_checks = [VectorCheck(table, index, index.vectors) for index in ready if index.vectors]
         rows = Digest([column.type for column in table.schema.columns])

@@ -99,6 +99,7 @@ mod _engine {
         event_loop::ready::Ready,
         expr::expression::{_case, Agg, Expr, coalesce, col, count, lit},
         expr::functions::{TextFunctions, TimeFunctions},
+        expr::stored::has_rule_versions,
         expr::stored::index_key_lists,
         files::{Cells, CsvSplitter, TextStyle, TypeGuess, arrow_columns},
         interpreter::hooks::register_hooks,

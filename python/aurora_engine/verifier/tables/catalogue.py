@@ -12,10 +12,11 @@
                     | per part: column id u16 | flags u8: 1 descending, 2 has a null indicator byte,
                     4 an expression, which follows: length u32 | bytes
                     unique: 0 no, 1 yes, 2 yes, and nulls are equal
+    tag 9           an annotation; that of an index is 2 u8 | its name | label: a name | text: length u32 | UTF-8
     tag 10          an index as in tag 1 | timing u8 | condition: length u32 | bytes, empty unless the index is partial
     tag 13          an index as in tag 10 | kind u8 | the options of a vector index; the other kinds are inverted
     other tags      checks, the auto-increment column, foreign keys, defaults, SQL declarations, original table id,
-                    annotations, collations, generated columns, statistics: not needed to decode rows
+                    collations, generated columns, statistics: not needed to decode rows
     name            length u16 | UTF-8
 
 An index is a separate tree. Its key is the indexed columns, followed by the remaining primary key columns. Such an
@@ -43,6 +44,7 @@ TABLES: Final = 1
 FIRST_USER_OBJECT: Final = 16
 _LIVE: Final = 1
 _INDEX, _EXTENDED_INDEX, _OTHER_INDEX = 1, 10, 13
+_ANNOTATION, _OF_MEMBER = 9, 2
 _EXCLUSION_KIND: Final = 3
 _BYTES: Final = DataType(13)
 _UUID: Final = DataType(14)
@@ -89,6 +91,8 @@ class Index:
     key_lists: KeyLists | None = None
     """Set for an inverted index, whose first column is not in ``columns``."""
     vectors: VectorSource | None = None
+    stamp: str = ""
+    """The versions of the rules that its keys depend on."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,7 +147,7 @@ def _value(volume: Volume, cell: Cell) -> bytes:
 
 
 def _indexes(schema: Schema, stored_schema: bytes, data: bytes) -> tuple[Index, ...]:
-    cursor, found = Cursor(data, "a definition"), []
+    cursor, found, stamps = Cursor(data, "a definition"), [], {}
     form = cursor.u8()
     check(form == 1, "definition format 1", form, 0)
     while cursor:
@@ -154,7 +158,11 @@ def _indexes(schema: Schema, stored_schema: bytes, data: bytes) -> tuple[Index, 
             found.append(index)
         if tag == _OTHER_INDEX:
             found.append(_search_index(schema, stored_schema, Cursor(content, "an index")))
-    return tuple(found)
+        if tag == _ANNOTATION and (note := Cursor(content, "an annotation")).u8() == _OF_MEMBER:
+            name, label = note.name(2), note.name(2)
+            if label == "rule versions":
+                stamps[name] = note.name(4)
+    return tuple(replace(index, stamp=stamps.get(index.name, "")) for index in found)
 
 
 def _search_index(schema: Schema, stored_schema: bytes, cursor: Cursor) -> Index:

@@ -15,6 +15,7 @@ functions, so its caller supplies the engine's evaluator.
 from __future__ import annotations
 
 from collections.abc import Callable
+from typing import NamedTuple
 
 from aurora_engine.verifier.damage import damaged
 from aurora_engine.verifier.encoding.cursor import Cursor
@@ -24,8 +25,14 @@ from aurora_engine.verifier.tables.catalogue import Index, KeyLists, Table
 from aurora_engine.verifier.tables.claims import split_claim
 from aurora_engine.verifier.tables.rows import Batch
 
-Evaluator = Callable[[bytes, bytes, bytes, list[bytes]], list[bytes]]
-"""Takes a schema, an expression, a condition and rows, all as stored. Returns the expression's value for each row."""
+
+class Evaluator(NamedTuple):
+    """The functions of the engine that the verifier needs for SQL's expressions."""
+
+    values: Callable[[bytes, bytes, bytes, list[bytes]], list[bytes]]
+    """Takes a schema, an expression, a condition and rows, all as stored. Returns the value for each row."""
+    has_versions: Callable[[str], bool]
+    """Whether it computes them with the rules that an index names."""
 
 
 def computed_values(
@@ -35,7 +42,7 @@ def computed_values(
     kinds = [column.type for column in table.schema.columns]
     rows = [write_row(cells, kinds) for cells in zip(*batch, strict=True)]
     try:
-        return [evaluate(lists.schema, part, lists.condition, rows) for part in lists.parts]
+        return [evaluate.values(lists.schema, part, lists.condition, rows) for part in lists.parts]
     except ValueError as error:
         raise damaged("rows that can be indexed", error, None, f"index {table.name}.{index.name}") from error
 

@@ -1,7 +1,7 @@
 //! Evaluates the stored expressions of an inverted index for the verifier, which has no SQL functions of its own.
 
 use aurora_page::{DataType, Schema, Value, decode_row};
-use aurora_scan::expr::{BoundExpr, Expr};
+use aurora_scan::expr::{BoundExpr, Expr, Rules};
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
@@ -10,6 +10,12 @@ use crate::interpreter::exit::protect_thread;
 
 fn invalid(error: impl ToString) -> PyErr {
     PyValueError::new_err(error.to_string())
+}
+
+/// Whether this release has the versions of Unicode, ICU and the time zones that an index has stored.
+#[pyfunction]
+pub fn has_rule_versions(stamp: &str) -> bool {
+    Rules::has_versions(stamp)
 }
 
 /// Returns the key list of one part of an inverted index for each row. All arguments have their stored form, and an empty

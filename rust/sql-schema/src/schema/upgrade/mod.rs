@@ -4,6 +4,7 @@
 //! backtrack brings back.
 
 mod definitions;
+mod indexes;
 
 use std::sync::Arc;
 
@@ -28,7 +29,8 @@ pub type Run = dyn Fn(&Ddl<'_>) -> Result<Vec<String>>;
 /// Finds the old forms of one kind. It runs at each open, so it must be cheap.
 type Step = fn(&[Arc<Table>], &Objects) -> Vec<Conversion>;
 
-const STEPS: &[Step] = &[definitions::pending];
+// The indexes come first, because other steps may write to their tables.
+const STEPS: &[Step] = &[indexes::pending, definitions::pending];
 
 /// The conversions that a catalog needs, in their order.
 pub fn pending_conversions(catalog: &dyn Catalog) -> Result<Vec<Conversion>> {
