@@ -78,6 +78,27 @@ def test_four_writers_read_each_others_writes_and_share_locks(cluster: Deploymen
     assert keys(reader) == list(range(14))
 
 
+def test_lock_table_waits_for_the_readers_of_writers_only(cluster: Deployment) -> None:
+    owner, writer = (cluster.open(shared=True, writers=2) for _ in range(2))
+    replica = cluster.open(shared=True, role="replica")
+    owner.sql("CREATE TABLE locked (n int)")
+    assert eventually(lambda: replica.sql("SELECT to_regclass('locked') IS NOT NULL").to_list() == [(True,)])
+    with owner.sql_session() as locker, writer.sql_session() as reader, replica.sql_session() as other:
+        for session in (reader, other):
+            session.sql("BEGIN READ ONLY")
+            session.sql("TABLE locked")
+        locker.sql("BEGIN")
+        with pytest.raises(ex.LockNotAvailable):
+            locker.sql("LOCK TABLE locked NOWAIT")
+        for text in ("ROLLBACK", "BEGIN"):
+            locker.sql(text)
+        reader.sql("COMMIT")
+        locker.sql("LOCK TABLE locked")
+        reader.sql("SET lock_timeout = '20ms'")
+        with pytest.raises(ex.LockTimeout):
+            reader.sql("TABLE locked")
+
+
 def test_a_member_reads_its_pages_from_the_nodes(cluster: Deployment) -> None:
     owner = cluster.open(shared=True, segment_bytes=4 << 20)
     fill_wide(owner)

@@ -331,3 +331,26 @@ def test_a_cascade_waits_for_a_child_whose_key_is_changing(sessions):
     assert sessions.step(1, "BEGIN; DELETE FROM parent WHERE id = 2; COMMIT") == {1: WAITS}
     assert sessions.step(0, "COMMIT") == {0: "COMMIT", 1: "COMMIT"}
     assert sessions.monitor.execute("TABLE part").fetchall() == []
+
+
+def test_no_row_is_lost_or_misplaced_while_partitions_are_attached(served, sessions):
+    sessions.monitor.execute(
+        "DROP TABLE IF EXISTS m; CREATE TABLE m (a int) PARTITION BY LIST (a); CREATE TABLE m0 PARTITION OF m DEFAULT"
+    )
+
+    def insert(client: int) -> None:
+        with served.connect() as connection:
+            for _ in range(40):
+                connection.execute("INSERT INTO m VALUES (%s), (0)", [client])
+
+    with ThreadPoolExecutor(3) as pool:
+        inserts = [pool.submit(insert, client) for client in (1, 2, 3)]
+        for key in range(1, 12):
+            sessions.monitor.execute(f"CREATE TABLE m{key} (a int)")
+            # The default partition may have a row with this key already.
+            with contextlib.suppress(psycopg.errors.CheckViolation):
+                sessions.monitor.execute(f"ALTER TABLE m ATTACH PARTITION m{key} FOR VALUES IN ({key})")
+        for done in inserts:
+            done.result()
+    counts = [sessions.monitor.execute(f"SELECT count(*) FROM m WHERE a = {key}").fetchone()[0] for key in range(4)]
+    assert counts == [120, 40, 40, 40]

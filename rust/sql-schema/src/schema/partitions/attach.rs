@@ -61,6 +61,10 @@ impl Ddl<'_> {
         if self.is_referenced(seen.clone())? {
             return Ok(false);
         }
+        // A default partition may have no bound whose removal would stop a writer.
+        if bound.is_none() && self.inventory()?.default_partition(&seen).is_some() {
+            return Ok(false);
+        }
         let locked = self.edit().lock_partition_list(&seen.name).or_sql()?;
         if locked.is_none_or(|locked| locked.stable_id() != seen.stable_id()) {
             return Ok(false);
