@@ -4,6 +4,7 @@ use aurora_datum::Type;
 
 use crate::bind::Binder;
 use crate::catalog::{FullName, Use, Used, UsedColumn, hashed_oid};
+use crate::plan::Expr;
 
 impl Binder<'_> {
     /// The table, the view or the composite type behind a type, with its present fields.
@@ -39,25 +40,50 @@ impl Binder<'_> {
         Some(Use::of_fields(name, target, columns.collect()))
     }
 
-    /// The present name of the field that a stored text means by a name. In a new text, it records that field.
-    pub(in crate::bind) fn present_field(&self, ty: Type, name: &str) -> Option<String> {
-        if self.in_domain.stored.is_some() {
-            return None;
-        }
-        if self.views.is_empty() && (self.keeps_text || self.records_body) {
-            let mut used = self.fields_use(ty)?;
-            used.columns.iter_mut().find(|of| of.name == name)?.is_read = true;
+    /// In a new text, records that it reads some fields of a type.
+    fn record_fields(&self, ty: Type, is_read: impl Fn(&str) -> bool) {
+        if self.views.is_empty()
+            && self.in_domain.stored.is_none()
+            && (self.keeps_text || self.records_body)
+            && let Some(mut used) = self.fields_use(ty)
+        {
+            (used.columns.iter_mut()).for_each(|of| of.is_read = is_read(&of.name));
             self.fields_read.borrow_mut().push(used);
+        }
+    }
+
+    /// In a stored text, the recorded name and the present name of each field that a type had and still has.
+    fn field_names(&self, ty: Type) -> Option<Vec<(String, String)>> {
+        let uses = self.recorded_uses();
+        if self.in_domain.stored.is_some() || !uses.iter().any(Use::is_of_fields) {
             return None;
         }
-        let mut recorded = self
-            .recorded_uses()
-            .iter()
-            .filter(|of| of.is_of_fields())
-            .peekable();
-        let present = recorded.peek().and_then(|_| self.fields_use(ty))?;
-        let used = recorded.find(|of| of.target == present.target)?;
-        let id = used.columns.iter().find(|of| of.name == name)?.id;
-        Some(present.columns.into_iter().find(|of| of.id == id)?.name)
+        let present = self.fields_use(ty)?;
+        let used = (uses.iter()).find(|of| of.is_of_fields() && of.target == present.target)?;
+        let pair = |old: &UsedColumn| {
+            let new = present.columns.iter().find(|of| of.id == old.id)?;
+            Some((old.name.clone(), new.name.clone()))
+        };
+        Some(used.columns.iter().filter_map(pair).collect())
+    }
+
+    /// The present name of the field that a stored text means by a name.
+    pub(in crate::bind) fn present_field(&self, ty: Type, name: &str) -> Option<String> {
+        self.record_fields(ty, |own| own == name);
+        let mut names = self.field_names(ty)?.into_iter();
+        names.find(|of| of.0 == name).map(|of| of.1)
+    }
+
+    /// What `.*` stands for after a row. In a stored text, those are the recorded fields.
+    pub(in crate::bind) fn starred_fields(&self, row: &Expr) -> Option<Vec<(String, Expr)>> {
+        self.record_fields(row.ty, |_| true);
+        let fields = self.named_fields(row)?;
+        let Some(names) = self.field_names(row.ty) else {
+            return Some(fields);
+        };
+        let recorded = |(old, new): (String, String)| {
+            Some((old, fields.iter().find(|of| of.0 == new)?.1.clone()))
+        };
+        names.into_iter().map(recorded).collect()
     }
 }

@@ -172,7 +172,7 @@ impl Binder<'_> {
             _ => return Ok(None),
         };
         let fields = self
-            .named_fields(&row)
+            .starred_fields(&row)
             .ok_or_else(|| not_composite(row.ty))?;
         fields
             .iter()

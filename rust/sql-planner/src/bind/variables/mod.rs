@@ -274,7 +274,7 @@ impl Binder<'_> {
         let path = name_parts(name)
             .ok()
             .filter(|path| self.relation(path).is_err())?;
-        self.named_fields(&self.variable(&path)?.ok()?)
+        self.starred_fields(&self.variable(&path)?.ok()?)
     }
 
     /// The rows of VALUES with each `variable.*` spelled out; `None` if they have none.
