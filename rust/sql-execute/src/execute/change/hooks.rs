@@ -54,7 +54,7 @@ impl<'p> Changer<'p> {
         kind: &'p ChangeKind,
     ) -> Result<()> {
         match self.table.has_triggers() {
-            true => self.fire_before_statement(env, kind),
+            true => env.at_newest(|env| self.fire_before_statement(env, kind)),
             false if self.target.routes.is_some() => {
                 self.note_updated_columns(kind);
                 Ok(())

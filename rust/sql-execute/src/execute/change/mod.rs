@@ -93,22 +93,12 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<(u64,
         return Ok((append::run(env, change, values)?, changer.returned));
     }
     changer.hold_partitions(env)?;
-    changer.before_statement(env, &change.kind)?;
-    match changer.needs_view(env) {
-        _ if source::is_read_in_step(&env.run.statement, change) => {
-            env.holding_view(|env| changer.change_in_step(env))?
-        }
-        true if changer.inserts_without_reading(env) => {
-            let (read_at, mut rows) = (
-                env.snapshot()?,
-                env.holding_view(|env| RowQueue::of_query(env, &change.source))?,
-            );
-            if !changer.insert_in_batches(env, &mut rows)? {
-                changer.change_rows(env, &mut rows, read_at)?;
-            }
-        }
-        true => env.holding_view(|env| changer.change_source(env))?,
-        false => changer.change_source(env)?,
+    let is_in_step = source::is_read_in_step(&env.run.statement, change);
+    if is_in_step || changer.needs_view(env) {
+        changer.change_in_view(env, is_in_step)?;
+    } else {
+        changer.before_statement(env, &change.kind)?;
+        changer.change_source(env)?;
     }
     end_statement(env, std::slice::from_mut(&mut changer))?;
     Ok((changer.count, changer.returned))
@@ -169,6 +159,28 @@ impl<'p> Changer<'p> {
             overwritten: 0,
             returned: RowQueue::new(run, change.returning.len()),
         }
+    }
+
+    /// Runs the change in a view. That begins before the BEFORE STATEMENT triggers, whose writes the source must not see.
+    fn change_in_view(&mut self, env: &mut Env<'_, 'p>, is_in_step: bool) -> Result<()> {
+        let change = self.change;
+        let unwritten = env.holding_view(|env| {
+            self.before_statement(env, &change.kind)?;
+            if is_in_step {
+                self.change_in_step(env).map(|()| None)
+            } else if self.inserts_without_reading(env) {
+                let read_at = env.snapshot()?;
+                RowQueue::of_query(env, &change.source).map(|rows| Some((rows, read_at)))
+            } else {
+                self.change_source(env).map(|()| None)
+            }
+        })?;
+        if let Some((mut rows, read_at)) = unwritten
+            && !self.insert_in_batches(env, &mut rows)?
+        {
+            self.change_rows(env, &mut rows, read_at)?;
+        }
+        Ok(())
     }
 
     /// Reads the source, and changes its rows.

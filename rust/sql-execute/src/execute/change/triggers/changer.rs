@@ -179,12 +179,12 @@ impl<'p> Changer<'p> {
         let table = &*self.target.table;
         // After a schema change the statement is planned again, which must happen before any trigger fires.
         if table.view.is_none() {
-            env.at_newest(|env| env.step(|engine, txn| engine.begin_writing(txn, table.table())))?;
+            env.step(|engine, txn| engine.begin_writing(txn, table.table()))?;
         }
-        env.with_events(|env, firing, events| {
+        env.with_events(|_, firing, events| {
             self.intent.events.iter().try_for_each(|event| {
                 let operation = events.operation(firing, table, *event, &self.intent.updated)?;
-                env.at_newest(|_| events.begin(firing, operation))
+                events.begin(firing, operation)
             })
         })
     }
