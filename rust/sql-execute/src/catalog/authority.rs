@@ -209,6 +209,24 @@ impl<'a, W: Waiter> Authority<'a, W> {
         }
     }
 
+    /// MySQL's LOCK TABLES needs that privilege and SELECT, or else one of PostgreSQL's grants that changes the table.
+    pub fn require_table_lock(&self, on: Guarded) -> Result<()> {
+        let changes = Privileges::INSERT | Privileges::UPDATE | Privileges::DELETE;
+        let database = on.schema().database;
+        if self
+            .objects
+            .allows(self.user(), (&on, &on.rights()), changes)
+        {
+            return Ok(());
+        }
+        permit_if(
+            self.allows_in(&database, "LOCK TABLES"),
+            format_args!("Access denied to database '{database}'; you need LOCK TABLES"),
+        )
+        .map_err(|error| error.mysql(1044))?;
+        self.require(on, Privileges::SELECT)
+    }
+
     pub fn is_limited_by_policies(&self, table: &Table) -> bool {
         self.objects.is_limited_by_policies(self.user(), table)
     }

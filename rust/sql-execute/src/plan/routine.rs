@@ -88,6 +88,9 @@ impl PartialEq for RoutineCall {
     fn eq(&self, other: &RoutineCall) -> bool {
         (self.object.oid, &self.parameters, &self.columns)
             == (other.object.oid, &other.parameters, &other.columns)
+            // A view of MySQL's can call a function as another role.
+            && self.object.rights.definer == other.object.rights.definer
+            && self.routine().is_security_definer == other.routine().is_security_definer
     }
 }
 

@@ -2,23 +2,28 @@
 
 use aurora_datum::{Function, Volatility};
 use std::cell::RefCell;
+use std::sync::Arc;
 
 use crate::bind::{Binder, Rows};
-use crate::catalog::{ExtensionCall, FullName, Guarded, Need, Serial, SqlTable};
+use crate::catalog::{ExtensionCall, FullName, Guarded, Need, Object, Serial, SqlTable, View};
 use crate::plan::{
     Action, Change, ChangeKind, ConflictAction, Expr, OnConflict, Plan, Slot, SlotSet,
 };
 use crate::syntax::Privileges;
 
 impl Binder<'_> {
-    /// The view whose query is being bound, if its owner's privileges count.
-    fn view(&self) -> Option<u32> {
+    /// The view whose owner's privileges count for the query that is being bound. MySQL's invoker may be a view's definer.
+    pub(crate) fn acting_view(&self) -> Option<&Arc<Object>> {
+        let is_invoker = |object: &Object| object.as_view().is_some_and(View::is_invoker);
+        let passes_on =
+            |object: &Object| is_invoker(object) && object.as_view().is_some_and(|of| of.is_mysql);
         // The condition of a policy is bound as a view with OID 0, unless a real view leads to its table.
-        self.views
-            .last()
-            .filter(|object| !object.as_view().is_some_and(|view| view.is_invoker()))
-            .map(|view| view.oid)
-            .filter(|oid| *oid != 0)
+        let found = self.views.iter().rfind(|object| !passes_on(object));
+        found.filter(|object| !is_invoker(object) && object.oid != 0)
+    }
+
+    fn view(&self) -> Option<u32> {
+        self.acting_view().map(|view| view.oid)
     }
 
     pub(super) fn need(&mut self, on: Guarded, any_of: Privileges) {

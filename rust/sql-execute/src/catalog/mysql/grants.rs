@@ -5,6 +5,15 @@ use serde::{Deserialize, Serialize};
 use crate::catalog::rights::Since;
 use crate::catalog::{FullName, Guarded, PUBLIC, RoutineKind};
 
+/// Privileges, each with another that earlier releases did not ask for beside it.
+const ONCE_INCLUDED: [(&str, &str); 5] = [
+    ("CREATE", "CREATE VIEW"),
+    ("SELECT", "SHOW VIEW"),
+    ("INSERT", "LOCK TABLES"),
+    ("UPDATE", "LOCK TABLES"),
+    ("DELETE", "LOCK TABLES"),
+];
+
 /// The kinds of objects that a grant can name.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub enum Granted {
@@ -80,7 +89,7 @@ pub struct MySqlGrant {
     /// When SELECT was granted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since_us: Since,
-    /// Unset by the releases in which CREATE included CREATE VIEW, and SELECT included SHOW VIEW.
+    /// Unset by the releases in which some privileges [included others](ONCE_INCLUDED).
     #[serde(default)]
     is_exact: bool,
 }
@@ -99,7 +108,7 @@ pub struct MySqlGrants(Vec<MySqlGrant>);
 impl From<Vec<MySqlGrant>> for MySqlGrants {
     fn from(mut all: Vec<MySqlGrant>) -> MySqlGrants {
         for grant in all.iter_mut().filter(|grant| !grant.is_exact) {
-            for (held, included) in [("CREATE", "CREATE VIEW"), ("SELECT", "SHOW VIEW")] {
+            for (held, included) in ONCE_INCLUDED {
                 if grant.has(held) && !grant.has(included) {
                     grant.privileges.push(included.to_owned());
                 }

@@ -209,6 +209,16 @@ impl Objects {
         found.map(|(object, _)| &**object)
     }
 
+    /// The name of the role that a view or a stored program with these rights runs as.
+    pub fn definer_name<'r>(&'r self, rights: &'r Rights) -> &'r str {
+        let owner = || Some(&self.get(rights.owner)?.name.name);
+        rights
+            .definer
+            .as_ref()
+            .or_else(owner)
+            .map_or("", String::as_str)
+    }
+
     /// The role whose privileges a view or a routine has: its definer, or else its owner. A missing one has none.
     pub fn runs_as(&self, object: &Object) -> u32 {
         match &object.rights.definer {

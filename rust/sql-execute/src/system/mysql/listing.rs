@@ -10,11 +10,12 @@ use crate::catalog::mysql::{
     Collation, MySqlColumn, MySqlDefault, MySqlGrant, MySqlTable, MySqlType, Scope, no_table,
 };
 use crate::catalog::{
-    Actor, Catalog, FullName, Guarded, INFORMATION_SCHEMA, MYSQL_DATABASE, Object, ObjectBody,
-    Objects, PUBLIC, Rights, View, declared_type,
+    Actor, Catalog, DEFAULT_DATABASE, FullName, Guarded, INFORMATION_SCHEMA, MYSQL_DATABASE,
+    Object, Objects, PUBLIC, View, declared_type,
 };
 use crate::settings::Settings;
-use crate::syntax::Privileges;
+use crate::syntax::mysql::AccountName;
+use crate::syntax::{ObjectKind, Privileges};
 use crate::system::{Family, Sought};
 
 /// What the rows of a relation are made from.
@@ -159,29 +160,58 @@ impl Listing<'_> {
                 ))
     }
 
+    /// Whether the user has any privilege within a database.
+    fn has_part_in(&self, database: &str) -> Result<bool> {
+        let (role, objects) = (self.role(), &self.objects);
+        let roles = objects.inherited(role);
+        let has_grant = |place| {
+            objects
+                .with_grants_on(place)
+                .any(|of| roles.contains(&of.oid))
+        };
+        let container = |schema| {
+            objects
+                .schema(database, schema)
+                .cloned()
+                .map(Guarded::Object)
+        };
+        if objects.is_superuser(role)
+            || has_grant(None)
+            || has_grant(Some(database))
+            || container("").is_some_and(|on| objects.owns(role, &on))
+            || container(PUBLIC).is_some_and(|on| self.allows(&on, Privileges::CREATE))
+        {
+            return Ok(true);
+        }
+        let others = objects
+            .within(database, PUBLIC)
+            .filter(|of| of.as_view().is_some() || of.as_routine().is_some());
+        let tables = self.catalog.tables()?.into_iter().map(Guarded::Table);
+        let mut parts = tables.chain(others.cloned().map(Guarded::Object));
+        let has_column = |on: &Guarded| on.rights().covers(&roles, &[], &|_, _| true);
+        Ok(parts
+            .any(|on| on.schema().database == database && (self.may_see(&on) || has_column(&on))))
+    }
+
+    /// Refuses a user who has no privilege within a database. Anyone may use the default one, which clients name unasked.
+    pub fn check_access(&self, database: &str) -> Result<()> {
+        let is_open = database == DEFAULT_DATABASE || self.objects.schema(database, "").is_none();
+        if is_open || self.has_part_in(database)? {
+            return Ok(());
+        }
+        let user = AccountName::of_role(self.settings.identity.current_user());
+        let message = format!("Access denied for user {user} to database '{database}'");
+        Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message).mysql(1044))
+    }
+
     /// In the order of their names.
     pub(super) fn databases(&self) -> Result<Vec<String>> {
-        let (role, tables) = (self.role(), self.catalog.tables()?);
-        let has_part = |name: &String| {
-            let views = self
-                .objects
-                .all()
-                .filter(|of| of.as_view().is_some())
-                .cloned()
-                .map(Guarded::Object);
-            let mut parts = tables.iter().cloned().map(Guarded::Table).chain(views);
-            parts.any(|on| on.schema().database == *name && self.may_see(&on))
-        };
-        let visible = self.objects.non_relations().filter(|object| {
-            let name = &object.name.database;
-            matches!(object.body, ObjectBody::Database)
-                && (self.objects.has_privileges_of(role, object.rights.owner)
-                    || self
-                        .objects
-                        .has_grant(role, &Scope::of_database(name), |_| true)
-                    || has_part(name))
-        });
-        let mut names = Vec::from_iter(visible.map(|object| object.name.database.clone()));
+        let (role, mut names) = (self.role(), Vec::new());
+        for object in self.objects.of_kind(ObjectKind::Database) {
+            if self.has_part_in(&object.name.database)? {
+                names.push(object.name.database.clone());
+            }
+        }
         names.push(INFORMATION_SCHEMA.to_owned());
         if self
             .objects
@@ -256,7 +286,9 @@ impl Listing<'_> {
 
     /// Those of the database that a SHOW is about.
     pub(super) fn shown_relations(&self) -> Result<Vec<Listed>> {
-        self.relations(Some(&self.subject()?.database))
+        let database = self.subject()?.database;
+        self.check_access(&database)?;
+        self.relations(Some(&database))
     }
 
     /// The one that a SHOW names.
@@ -297,15 +329,5 @@ impl Listing<'_> {
         numbered
             .map(|table| (self.next_auto_value)(table))
             .transpose()
-    }
-
-    /// The name of the role that a view or a stored program with these rights runs as.
-    pub(super) fn definer_name<'r>(&'r self, rights: &'r Rights) -> &'r str {
-        let owner = || Some(&self.objects.get(rights.owner)?.name.name);
-        rights
-            .definer
-            .as_ref()
-            .or_else(owner)
-            .map_or("", String::as_str)
     }
 }

@@ -160,7 +160,7 @@ pub(super) fn routines(listing: &Listing<'_>, kind: Option<ProgramKind>) -> Rows
                 "SQL", of.is_open.then(|| in_syntax_of(&routine.source, mode_of(stored))), (), "SQL", "SQL", yes(stored.is_deterministic),
                 stored.data_access, (), if routine.is_security_definer { "DEFINER" } else { "INVOKER" },
                 moment(stored.created_us), moment(stored.altered_us), stored.sql_mode,
-                object.comment.as_deref().unwrap_or_default(), AccountName::of_role(listing.definer_name(&object.rights)).unquoted(),
+                object.comment.as_deref().unwrap_or_default(), AccountName::of_role(listing.objects.definer_name(&object.rights)).unquoted(),
             ],
             encodings(stored),
         ].concat()
@@ -204,7 +204,7 @@ pub(super) fn create_routine(listing: &Listing<'_>, kind: ProgramKind) -> Result
         .ok_or_else(|| no_program(kind, &name))?;
     let text = of
         .is_open
-        .then(|| of.definition(listing.definer_name(&of.object.rights)));
+        .then(|| of.definition(listing.objects.definer_name(&of.object.rights)));
     Ok(vec![
         [
             row![of.stored.name, of.stored.sql_mode, text],
@@ -274,7 +274,7 @@ fn visible_triggers(listing: &Listing<'_>, database: Option<&str>) -> Result<Vec
             continue;
         }
         all.extend(ShownTrigger::all_of(stored, &|body| {
-            Some(listing.definer_name(&body.rights()).to_owned())
+            Some(listing.objects.definer_name(&body.rights()).to_owned())
         })?);
     }
     all.sort_by_cached_key(|of| {

@@ -236,7 +236,7 @@ fn may_show(listing: &Listing<'_>, of: &Listed) -> bool {
 
 pub(super) fn view(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
     let row = of.view().map(|(object, view)| {
-        let definer = AccountName::of_role(listing.definer_name(&object.rights)).unquoted();
+        let definer = AccountName::of_role(listing.objects.definer_name(&object.rights)).unquoted();
         named(
             of,
             row![
@@ -328,7 +328,7 @@ pub(super) fn create_view(listing: &Listing<'_>) -> Result<Rows> {
     let (option, security) = (option.unwrap_or_default(), security_of(view));
     let text = format!(
         "CREATE ALGORITHM=UNDEFINED DEFINER={} SQL SECURITY {security} VIEW {} ({}) AS {query}{option}",
-        AccountName::of_role(listing.definer_name(&object.rights)).in_backticks(),
+        AccountName::of_role(listing.objects.definer_name(&object.rights)).in_backticks(),
         mysql_name(&of.name.name),
         columns.join(","),
     );

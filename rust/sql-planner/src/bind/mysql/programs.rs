@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Result, SqlState, Type};
+use aurora_datum::{Datum, Result, SqlState, Type};
 use sqlparser::ast;
 
 use super::convert::{cast, converted_to, plain, rounded};
@@ -12,11 +12,12 @@ use super::types::{Class, as_computed, shape_of};
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, Bound, ValueType, syntax_error, unsupported};
 use crate::catalog::routines::no_program;
-use crate::catalog::{FullName, Guarded, Object, Routine, SqlColumn};
+use crate::catalog::{FullName, Guarded, Object, ObjectBody, Routine, SqlColumn};
 use crate::plan::{
     Action, Expr, ExprKind, OutputColumn, Plan, ProcedureCall, Query, RoutineCall, Shape, Statement,
 };
 use crate::program::mysql::ASSIGNED_VARIABLE;
+use crate::syntax::mysql::AccountName;
 use crate::syntax::mysql::ddl::programs::ProgramKind;
 use crate::syntax::queries::plain_arguments;
 use crate::syntax::{Privileges, name_parts, refuse};
@@ -194,7 +195,35 @@ impl Binder<'_> {
             .filter_map(|object| Some((object, object.as_routine()?)));
         match overloads.max_by_key(|(_, routine)| fitness(routine, &arguments)) {
             Some((object, routine)) => self.stored_function(object, routine, arguments),
+            None if name == "current_user" => self.current_account(arguments),
             None => self.scalar_call(&name, arguments),
+        }
+    }
+
+    /// Within a view, `CURRENT_USER()` is the definer.
+    fn current_account(&mut self, arguments: Vec<Expr>) -> Result<Expr> {
+        let mut call = self.scalar_call("current_user", arguments)?;
+        if let (Some(view), Some(names)) = (self.acting_view(), self.names) {
+            let account = AccountName::of_role(names.objects.definer_name(&view.rights));
+            call.kind = ExprKind::Constant(Datum::text(account.unquoted()));
+        }
+        Ok(call)
+    }
+
+    /// A function as it runs here. Within a view, its invoker is the view's definer.
+    fn as_invoked(&self, function: &Arc<Object>, routine: &Routine) -> Arc<Object> {
+        match self.acting_view() {
+            Some(view) if routine.mysql.is_some() && !routine.is_security_definer => {
+                let body = ObjectBody::Routine(Arc::new(Routine {
+                    is_security_definer: true,
+                    ..routine.clone()
+                }));
+                let mut copy = function.with_body(body);
+                (copy.rights.owner, copy.rights.definer) =
+                    (view.rights.owner, view.rights.definer.clone());
+                Arc::new(copy)
+            }
+            _ => function.clone(),
         }
     }
 
@@ -229,7 +258,7 @@ impl Binder<'_> {
                 _ => plain(rounded(value)?)?,
             });
         }
-        let Some(call) = self.positional_call(object.clone(), values)? else {
+        let Some(call) = self.positional_call(self.as_invoked(object, routine), values)? else {
             return wrong_count(ProgramKind::Function, object, count);
         };
         let Some(stored) = &routine.mysql else {

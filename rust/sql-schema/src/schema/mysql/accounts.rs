@@ -6,6 +6,7 @@ use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::Table;
 
 use super::{error, fault};
+use crate::catalog::mysql::Scope;
 use crate::catalog::{ADMIN, Guarded, Membership, Rights};
 use crate::schema::Ddl;
 use crate::syntax::mysql::AccountName;
@@ -63,6 +64,7 @@ impl Ddl<'_> {
                             self.check_not_definer(&name, "CREATE")?;
                             for role in options.member_of.iter().flatten() {
                                 self.user(role).map_err(|error| error.mysql(3162))?;
+                                self.require_role_admin(role)?;
                             }
                             self.create_role(&name, options)
                         }
@@ -110,6 +112,9 @@ impl Ddl<'_> {
                     cascade: false,
                 };
                 let (before, roles) = (self.newest_objects()?, named(roles)?);
+                roles
+                    .iter()
+                    .try_for_each(|role| self.require_role_admin(role))?;
                 self.run_on_roles(&RoleStatement::Membership(roles, how))?;
                 to.accounts
                     .iter()
@@ -144,6 +149,20 @@ impl Ddl<'_> {
             SqlState::INSUFFICIENT_PRIVILEGE => error.mysql(1227),
             _ => error,
         })
+    }
+
+    /// CREATE USER does not allow granting a role, as PostgreSQL's CREATEROLE does.
+    fn require_role_admin(&self, role: &RoleName) -> Result<()> {
+        let authority = self.authority()?;
+        match authority.has_admin_option(self.user(role)?.oid)
+            || authority.allows_at(&Scope::default(), "SUPER")
+        {
+            true => Ok(()),
+            false => fault(
+                1227,
+                "Access denied; granting a role needs its admin option or SUPER",
+            ),
+        }
     }
 
     fn set_default_roles(&self, name: &str, choice: &RoleChoice) -> Result<()> {

@@ -63,14 +63,24 @@ impl Ddl<'_> {
             (None, false) => return fault(1050, format!("Table '{}' already exists", name.name)),
             _ => {}
         }
-        let view = self.mysql_view(def)?;
+        let altered = old.as_deref().filter(|_| def.must_exist);
+        let was_invoker = altered
+            .and_then(Object::as_view)
+            .is_some_and(View::is_invoker);
+        let view = View {
+            security_invoker: def.is_invoker.unwrap_or(was_invoker).then_some(true),
+            ..self.mysql_view(def)?
+        };
         if view
             .mysql_collation
             .is_some_and(|of| of != Collation::DEFAULT)
         {
             self.allow_format_17()?;
         }
-        let rights = Rights::defined_by(&self.definer(def.definer.as_ref())?);
+        let objects = self.objects()?;
+        let kept = || altered.map(|of| objects.definer_name(&of.rights).to_owned());
+        let definer = def.definer.clone().unwrap_or_else(kept);
+        let rights = Rights::defined_by(&self.definer(definer.as_ref())?);
         if view.uses.iter().any(|used| used.name == name) {
             return fault(
                 1462,
@@ -169,7 +179,7 @@ impl Ddl<'_> {
                 }
             }),
             security_barrier: None,
-            security_invoker: def.is_invoker.then_some(true),
+            security_invoker: None,
             writable,
         })
     }

@@ -100,6 +100,7 @@ impl Session {
         self.database
             .check_connect(&self.settings.identity, name, host)?;
         self.database.check_database(host, &path)?;
+        self.check_access(name, host)?;
         self.enter(path);
         Ok(())
     }

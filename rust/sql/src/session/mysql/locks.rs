@@ -17,7 +17,6 @@ use crate::plan::{Action, Statement};
 use crate::session::planning::Command;
 use crate::session::{Request, Session};
 use crate::settings::TableLock;
-use crate::syntax::Privileges;
 
 /// How long new writers are held back at first, and at most, while the running ones finish.
 const DRAIN_MIN: Duration = Duration::from_millis(250);
@@ -66,14 +65,7 @@ impl Session {
                 if temporary_owner(table.name()).is_some() {
                     continue;
                 }
-                // Any lock stops the writers, so a user who may only read needs a privilege of its own for it.
-                let on = Guarded::Table(table.table().clone());
-                let any_of = match authority.allows_in(&on.schema().database, "LOCK TABLES") {
-                    true => Privileges::SELECT,
-                    false => Privileges::NONE,
-                };
-                let changes = Privileges::INSERT | Privileges::UPDATE | Privileges::DELETE;
-                authority.require(on, any_of | changes)?;
+                authority.require_table_lock(Guarded::Table(table.table().clone()))?;
                 *modes.entry(table.name().to_owned()).or_default() |= allows_writes;
             }
         }

@@ -1,4 +1,4 @@
-//! The active roles of a session of MySQL, and what its user's settings prescribe.
+//! The active roles of a session of MySQL, and what its user may do with the session.
 
 use std::sync::Arc;
 
@@ -6,10 +6,11 @@ use aurora_datum::{Error, Result, SqlState};
 use aurora_session::Thread;
 
 use crate::catalog::mysql::Scope;
-use crate::catalog::{living_role, present_objects};
+use crate::catalog::{Catalog, EngineCatalog, living_role, present_objects};
 use crate::execute::{Host, Via};
 use crate::session::Session;
 use crate::syntax::mysql::ddl::RoleChoice;
+use crate::system::mysql::Listing;
 
 impl Session {
     /// Runs SET ROLE. The user keeps its own privileges, and gains those of the chosen roles.
@@ -25,6 +26,24 @@ impl Session {
         identity.session.active_roles = Some(chosen.into());
         Arc::make_mut(&mut self.settings).set_identity(identity);
         Ok(())
+    }
+
+    /// Refuses a user who has no privilege within a database.
+    pub(super) fn check_access(&self, database: &str, host: &dyn Host) -> Result<()> {
+        if self.settings.identity.is_admin() {
+            return Ok(());
+        }
+        let catalog = EngineCatalog::seen_by(&self.database.db, None, Via(host))?;
+        let listing = Listing {
+            objects: catalog.objects()?.0,
+            catalog: &catalog,
+            settings: &self.settings,
+            database: None,
+            name: None,
+            among: None,
+            next_auto_value: &|_| Ok(0),
+        };
+        listing.check_access(database)
     }
 
     /// Whether the user has SUPER, which lets it see and end the connections of others.

@@ -189,11 +189,13 @@ impl Words<'_> {
         }
         if self.take("definer") {
             self.expect(&Token::Eq)?;
-            definer = self.account()?;
+            definer = Some(self.account()?);
         }
         self.refuse(REFUSED)?;
-        let is_invoker =
-            self.take("sql security") && self.expect_any(&["definer", "invoker"])? == "invoker";
+        let security = self
+            .take("sql security")
+            .then(|| self.expect_any(&["definer", "invoker"]));
+        let is_invoker = security.transpose()?.map(|word| word == "invoker");
         self.expect_word("view")?;
         let name = self.path()?;
         let columns = self.is_at_paren().then(|| self.enclosed(Words::identifier));

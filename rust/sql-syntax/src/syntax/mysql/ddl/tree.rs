@@ -84,8 +84,9 @@ pub struct ViewDefinition {
     pub name: Path,
     pub may_exist: bool,
     pub must_exist: bool,
-    pub definer: Option<String>,
-    pub is_invoker: bool,
+    /// ALTER VIEW keeps this and the next, unless it gives them.
+    pub definer: Option<Account>,
+    pub is_invoker: Option<bool>,
     /// Set for WITH CHECK OPTION: whether that is CASCADED.
     pub cascades_check: Option<bool>,
     pub columns: Vec<String>,
