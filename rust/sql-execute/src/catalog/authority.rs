@@ -212,19 +212,18 @@ impl<'a, W: Waiter> Authority<'a, W> {
     /// MySQL's LOCK TABLES needs that privilege and SELECT, or else one of PostgreSQL's grants that changes the table.
     pub fn require_table_lock(&self, on: Guarded) -> Result<()> {
         let changes = Privileges::INSERT | Privileges::UPDATE | Privileges::DELETE;
-        let database = on.schema().database;
-        if self
-            .objects
-            .allows(self.user(), (&on, &on.rights()), changes)
-        {
-            return Ok(());
+        let (database, rights) = (on.schema().database, on.rights());
+        let holds = |any_of: Privileges| self.objects.allows(self.user(), (&on, &rights), any_of);
+        if holds(changes) {
+            Ok(())
+        } else if self.allows_in(&database, "LOCK TABLES") {
+            self.require(on.clone(), Privileges::SELECT)
+        } else if holds(Privileges::SELECT) {
+            Err(denied(&on, changes))
+        } else {
+            let message = format!("Access denied to database '{database}'; you need LOCK TABLES");
+            Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message).mysql(1044))
         }
-        permit_if(
-            self.allows_in(&database, "LOCK TABLES"),
-            format_args!("Access denied to database '{database}'; you need LOCK TABLES"),
-        )
-        .map_err(|error| error.mysql(1044))?;
-        self.require(on, Privileges::SELECT)
     }
 
     pub fn is_limited_by_policies(&self, table: &Table) -> bool {

@@ -86,11 +86,13 @@ impl Expr {
 
 impl PartialEq for RoutineCall {
     fn eq(&self, other: &RoutineCall) -> bool {
+        let is_definers =
+            |call: &RoutineCall| call.object.as_routine().map(|of| of.is_security_definer);
         (self.object.oid, &self.parameters, &self.columns)
             == (other.object.oid, &other.parameters, &other.columns)
             // A view of MySQL's can call a function as another role.
             && self.object.rights.definer == other.object.rights.definer
-            && self.routine().is_security_definer == other.routine().is_security_definer
+            && is_definers(self) == is_definers(other)
     }
 }
 

@@ -5,6 +5,7 @@
 
 mod definitions;
 mod indexes;
+mod mysql_rights;
 
 use std::sync::Arc;
 
@@ -30,7 +31,11 @@ pub type Run = dyn Fn(&Ddl<'_>) -> Result<Vec<String>>;
 type Step = fn(&[Arc<Table>], &Objects) -> Vec<Conversion>;
 
 // The indexes come first, because other steps may write to their tables.
-const STEPS: &[Step] = &[indexes::pending, definitions::pending];
+const STEPS: &[Step] = &[
+    indexes::pending,
+    definitions::pending,
+    mysql_rights::pending,
+];
 
 /// The conversions that a catalog needs, in their order.
 pub fn pending_conversions(catalog: &dyn Catalog) -> Result<Vec<Conversion>> {
