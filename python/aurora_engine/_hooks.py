@@ -16,6 +16,7 @@ from aurora_engine._schema.native import NumberEncoder, address_text, decoders, 
 from aurora_engine._schema.rows import part_class, row_class
 from aurora_engine._schema.types import stored_type
 from aurora_engine._util.deep_json import load_deep_json
+from aurora_engine._util.exact_json import dump_json, load_exact_json
 from aurora_engine._util.progress import late_bar
 from aurora_engine.aio._loop import cancelable_future, operation_future
 from aurora_engine.aio.reads import change_schema_in, restore_in, scan_in, sql_in_transaction
@@ -60,5 +61,7 @@ _engine.register_hooks(
         "sql_to_polars": to_polars,
         "partitions": Partitions,
         "load_deep_json": load_deep_json,
+        "load_exact_json": load_exact_json,
+        "dump_json": dump_json,
     }
 )

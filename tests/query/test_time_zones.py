@@ -108,3 +108,13 @@ def test_refusals(db):
         db.create_index("events", "by_day", BERLIN.dt.date())
     with pytest.raises(ex.SchemaError, match="rules can change"):
         db.add_check("events", "weekdays", BERLIN.dt.weekday() < 6)
+
+
+def test_a_scan_has_the_zone_rules_of_sql(db):
+    db.insert_many(
+        "events", [(year, dt.datetime(year, 12, 1, 7, 30, tzinfo=dt.UTC)) for year in (1975, 2024, 2027, 9999)]
+    )
+    for (zone,) in db.sql("SELECT name FROM pg_timezone_names WHERE name LIKE '%/%'").to_list():
+        local = db.scan("events").select(at=col("at").dt.convert_time_zone(zone).cast(dt.datetime))
+        expected = db.sql("SELECT at AT TIME ZONE $1 FROM events ORDER BY id", [zone]).to_list()
+        assert [(row["at"],) for row in local] == expected, zone

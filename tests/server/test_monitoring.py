@@ -149,4 +149,4 @@ def test_locks_show_the_id_that_a_transaction_has_asked_for(served, connection):
         seen = connection.execute("select pid, backend_xid from pg_stat_activity where backend_xid is not null")
         assert len(rows) == 1
         assert seen.fetchall() == rows
-        assert connection.execute("select max(age(backend_xid)) from pg_stat_activity").fetchone() == (None,)
+        assert connection.execute("select max(age(backend_xid)) from pg_stat_activity").fetchone() == (1,)

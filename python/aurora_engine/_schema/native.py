@@ -51,7 +51,7 @@ class Encoder:
 
     def __init__(self, column: str, annotation: Any, sql_type: str | None) -> None:
         self._column, self._annotation, self._sql_type = column, annotation, sql_type
-        # Earlier releases stored any text in an array or interval column.
+        # The handle validates text.
         self._keeps_text = annotation is Any and not str(sql_type).startswith(_ADDRESS_TYPES)
 
     def __call__(self, value: Any) -> Any:

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Callable
 from typing import Any
 
 _TOKEN = re.compile(r"""[\[\]{}]|"(?:[^"\\]++|\\.)*+"|[^\s\[\]{},:"]+""")
 
 
-def load_deep_json(text: str) -> Any:
+def load_deep_json(text: str, load_scalar: Callable[[str], Any] = json.loads) -> Any:
     """Returns the value of a valid document, without recursion."""
     # The items of each open container. An object alternates keys and values.
     levels: list[list[Any]] = [[]]
@@ -21,5 +22,5 @@ def load_deep_json(text: str) -> Any:
             items = levels.pop()
             levels[-1].append(items if token == "]" else dict(zip(items[::2], items[1::2], strict=True)))
         else:
-            levels[-1].append(json.loads(token))
+            levels[-1].append(load_scalar(token))
     return levels[0][0]

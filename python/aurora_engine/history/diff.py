@@ -14,6 +14,7 @@ from aurora_engine import _engine
 from aurora_engine._engine import Expr
 from aurora_engine._schema.rows import Row, astuple, is_model
 from aurora_engine._util.arguments import describe, invalid_option
+from aurora_engine._util.exact_json import JSON_NULL, JsonFloat
 from aurora_engine._util.urls import is_url
 from aurora_engine.exceptions import (
     InvalidOption,
@@ -104,6 +105,26 @@ class _State:
         types = {name: kind for name, kind, _ in schema.columns}
         self.key_types = [(name, types[name]) for name, _ in schema.key]
         self.before_batch: Callable[[], None] = lambda: None
+        self._json = [name for name, kind in types.items() if kind == "json"]
+        self._json_nulls: dict[str, set[str]] = {}
+
+    def find_json_nulls(self, lo: Any, hi: Any) -> None:
+        """Notes where a range has JSON's null, which its rows show as they do SQL's."""
+        for name in self._json:
+            is_null = _engine.col(name).cast(str).str.strip_chars() == "null"
+            for rows in self.batches(lo, hi, is_null):
+                for row in rows:
+                    self._json_nulls.setdefault(repr(self.key(row)), set()).add(name)
+
+    def json_nulls(self, row: Any) -> set[str]:
+        """The columns of a row in which ``find_json_nulls`` has found one."""
+        return self._json_nulls.get(repr(self.key(row)), set()) if self._json_nulls else set()
+
+    def to_write(self, row: Any) -> Any:
+        """A row in the form that stores its JSON nulls."""
+        if not (nulls := self.json_nulls(row)):
+            return row
+        return dict(zip(self._names, self.values(row), strict=True)) | dict.fromkeys(nulls, JSON_NULL)
 
     def batches(self, lo: Any, hi: Any, where: Expr | None) -> Iterator[list[Any]]:
         """The rows of a range, some at a time."""
@@ -126,6 +147,10 @@ class _State:
             return tuple([row[name] for name in self._names])
         return tuple([getattr(row, name) for name in self._names])
 
+    def value(self, row: Any, name: str) -> Any:
+        """The value of one column of a row."""
+        return self.values(row)[self._names.index(name)]
+
     def key(self, row: Any) -> Any:
         """The key of a row, as ``get`` takes it."""
         values = self.values(row)
@@ -133,7 +158,8 @@ class _State:
 
     def differs(self, row: Any, other: _State, there: Any) -> bool:
         """Whether a row is another one in another state; where the columns are others, each is."""
-        return self._names != other._names or not _is_same(self.values(row), other.values(there))
+        is_alike = self._names == other._names and self.json_nulls(row) == other.json_nulls(there)
+        return not (is_alike and _is_same(self.values(row), other.values(there)))
 
     def _made(self, row: Any) -> Any:
         if row is None or self._kind is None:
@@ -266,13 +292,21 @@ def restoration(
         return asked is None or any(asked(row) for row in (change.before, change.after) if row is not None)
 
     with then:
-        now = _State(tx, table)
-        found = differences(now, _as_it_was(then, there or table, table), *bounds, where=condition)
-        changes = [change for change in found if meant(change)]
+        now, past = _State(tx, table), _as_it_was(then, there or table, table)
+        now.find_json_nulls(*bounds)
+        past.find_json_nulls(*bounds)
+        changes = [change for change in differences(now, past, *bounds, where=condition) if meant(change)]
+    updates = [change for change in changes if change.kind == "update"]
     return Restoration(
         table,
-        back=[change.after for change in changes if change.after is not None],
-        changed=[now.key(change.before) for change in changes if change.kind == "update"],
+        back=[past.to_write(change.after) for change in changes if change.after is not None],
+        changed=[now.key(change.before) for change in updates],
+        nulled=[
+            (now.key(change.before), name)
+            for change in updates
+            for name in now.json_nulls(change.before) - past.json_nulls(change.after)
+            if past.value(change.after, name) is None
+        ],
         gone=[now.key(change.before) for change in changes if change.kind == "delete"],
     )
 
@@ -339,6 +373,10 @@ def _is_same(a: Any, b: Any) -> bool:
             if len(a) != len(b):
                 return False
             pairs += zip(a, b, strict=True)
-        elif repr(a) != repr(b) if isinstance(a, float) else a != b:
+        elif _digits(a) != _digits(b) if isinstance(a, float) else a != b:
             return False
     return True
+
+
+def _digits(number: float) -> str:
+    return number.text if isinstance(number, JsonFloat) else repr(number)

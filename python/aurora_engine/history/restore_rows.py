@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from operator import methodcaller
 from typing import TYPE_CHECKING, Any
 
+from aurora_engine._engine import lit
 from aurora_engine._schema.constraints import ForeignKey
 from aurora_engine.exceptions import DuplicateKey, ForeignKeyViolation, UsageError
 
@@ -23,6 +24,8 @@ class Restoration:
     """The earlier versions of the rows to write."""
     changed: list[Any]
     """The keys of those rows that still exist with different values."""
+    nulled: list[tuple[Any, str]]
+    """The keys and columns that have JSON's null and had SQL's. An upsert would keep the former."""
     gone: list[Any]
     """The keys of rows to delete, because they did not exist then."""
 
@@ -60,10 +63,11 @@ class Restoration:
         # All at once, for they may refer to each other.
         upsert = methodcaller("upsert_many", self.table, self.back)
         deletes = [methodcaller("delete", self.table, key) for key in self.gone]
-        yield [upsert, *deletes]
+        nulls = [methodcaller("update", self.table, key, **{name: lit(None)}) for key, name in self.nulled]
+        yield [upsert, *nulls, *deletes]
         # A row that goes has a unique value of one that comes back, or another one that goes refers to it.
         if isinstance(refusals[0], (DuplicateKey, ForeignKeyViolation)) and (unlinks := self._unlinks()) is not None:
-            yield [*unlinks, *deletes, upsert]
+            yield [*unlinks, *deletes, upsert, *nulls]
 
     def _unlinks(self) -> list[methodcaller] | None:
         """What has the rows refer to none of their own table; ``None`` where a delete would take others along."""

@@ -95,10 +95,11 @@ pub use error::{Error, Field, Result, SqlState};
 pub use extension::Extension;
 pub use function::{Accumulator, Body, Declared, Function, RowIter, Volatility};
 pub use identifier::{NAME_BYTES_MAX, quoted, truncated};
-pub use implied::{Implied, row_id};
+pub use implied::{Implied, ROWS_PER_BLOCK, key_limit, row_id};
 pub use json::jsonb::{Jsonb, Node as JsonbNode};
 pub use mysql::json_floats::shown_json;
 pub use numeric::Numeric;
+pub use pattern::ASCII_PATTERN;
 pub use resolve::{
     Binding, Resolved, choose_overload, no_overload, overload_hint, resolve_among,
     resolve_function, resolve_operator,

@@ -51,6 +51,7 @@
 //! | `audit` | what a handle records, and in whose log |
 //! | `tokens` | commit tokens |
 //! | `table` | table handles that follow schema changes; column defaults |
+//! | `typing` | the order of the SQL types that are stored as text |
 //! | `statement` | reads and writes of rows |
 //! | `transaction` | begin, statements, savepoints and commit |
 //! | `retry` | the retry policy and its blocking driver |
@@ -81,6 +82,7 @@ mod step;
 mod table;
 mod tokens;
 mod transaction;
+mod typing;
 mod waiting;
 
 pub use audit_log::{Actor, AuditLog, Record};
@@ -124,4 +126,5 @@ pub use transaction::before_commit::{CommitStage, CommitWork};
 pub use transaction::commit::Submitted;
 pub use transaction::execute::Call;
 pub use transaction::{Options, Phase, Transaction};
+pub use typing::{Form, TextType, TextTypeFinder, Typing, install_text_types};
 pub use waiting::{Awaited, WaitSlot, Waiting};

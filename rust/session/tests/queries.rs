@@ -229,7 +229,7 @@ fn a_condition_bounds_the_first_key_column() {
         compare("id", Comparison::Gt, 2),
         compare("id", Comparison::Le, 5),
     );
-    let range = KeyRange::of(&Expr::And(above.into(), up_to.into()), &bank.table.schema);
+    let range = KeyRange::of(&Expr::And(above.into(), up_to.into()), &bank.table);
     assert_eq!(
         (range.lo, range.hi),
         (Some(KeyBound::Int(3)), Some(KeyBound::Int(6)))

@@ -27,6 +27,7 @@ use aurora_sql_planner::{bind, optimize};
 use aurora_sql_schema::schema;
 use aurora_sql_syntax::{error, password, program, recurse, syntax};
 
+pub use aurora_sql_execute::stored::TextColumn;
 pub use catalog::mysql::{
     Charset, Collation, IntSize, KeyKind, KeySource, LobSize, MySqlCheck, MySqlColumn,
     MySqlDefault, MySqlForeignKey, MySqlKey, MySqlKeyPart, MySqlTable, MySqlType, RowText,
@@ -45,8 +46,8 @@ pub use execute::{Host, RowFile, RowsWritten};
 pub use password::{MySqlVerifier, Verifier};
 pub use plan::{BaseColumn, ColumnOrigin, FieldType, MySqlField, OutputColumn};
 pub use schema::{
-    ComputedDefault, check_row_type_unused, claim_table, computed_default, has_dependents,
-    is_hashed, keyless_spec, sort_key_of,
+    ComputedDefault, DomainGuard, check_row_type_unused, claim_table, computed_default,
+    has_dependents, is_hashed, keyless_spec,
 };
 pub use session::install_sql_calls;
 pub use session::{BinaryLog, CallResult, ClientFiles, Summary, TextRows};

@@ -1,5 +1,7 @@
 """What the recorded cases cannot show about ``ctid`` and ``xmax``."""
 
+import itertools
+
 import pytest
 
 import aurora_engine as au
@@ -13,18 +15,57 @@ def test_a_users_column_hides_the_system_column_of_its_name():
         assert db.sql("SELECT (SELECT ctid FROM other WHERE n = xmax) FROM boxes").to_list() == [("a",)]
 
 
+def rows_read(db, statement):
+    def most(plan):
+        own = (plan["Actual Rows"] + plan.get("Rows Removed by Filter", 0)) * plan["Actual Loops"]
+        return max([own, *map(most, plan.get("Plans", []))])
+
+    [([explained],)] = db.sql(f"EXPLAIN (ANALYZE, FORMAT JSON) {statement}").to_list()
+    return most(explained["Plan"])
+
+
 @pytest.mark.parametrize(
     ("key", "test"),
-    [("", "IN ({})"), ("", "= ANY (ARRAY({}))"), (", PRIMARY KEY (b)", "IN ({})"), (", PRIMARY KEY (a, b)", "IN ({})")],
+    [
+        ("", "IN ({})"),
+        ("", "= ANY (ARRAY({}))"),
+        ("", "= ANY (ARRAY({} FOR UPDATE SKIP LOCKED))"),
+        (", PRIMARY KEY (b)", "IN ({})"),
+        (", PRIMARY KEY (a, b)", "IN ({})"),
+    ],
 )
 def test_a_batch_is_deleted_without_reading_the_table(key, test):
-    def rows_read(plan):
-        own = (plan["Actual Rows"] + plan.get("Rows Removed by Filter", 0)) * plan["Actual Loops"]
-        return max([own, *map(rows_read, plan.get("Plans", []))])
-
     with au.open(memory=True) as db:
         db.sql(f"CREATE TABLE t (a int, b text{key})")
         db.sql("INSERT INTO t SELECT n, n FROM generate_series(1, 3000) n")
         delete = "DELETE FROM t WHERE ctid " + test.format("SELECT ctid FROM t LIMIT 5")
-        [([explained],)] = db.sql(f"EXPLAIN (ANALYZE, FORMAT JSON) {delete}").to_list()
-        assert rows_read(explained["Plan"]) == 5
+        assert rows_read(db, delete) == 5
+
+
+@pytest.mark.parametrize("key", ["", ", PRIMARY KEY (a)", ", PRIMARY KEY (b)", ", PRIMARY KEY (a, b)"])
+@pytest.mark.parametrize("bounds", ["'({},0)' AND '({},0)'", "format('(%s,0)', {})::tid AND format('(%s,0)', {})::tid"])
+def test_ranges_of_ctid_read_each_row_once(db, key, bounds):
+    db.sql(f"CREATE TABLE t (a int, b text{key})")
+    db.sql("INSERT INTO t SELECT n, n FROM generate_series(1, 3000) n")
+    db.sql("ANALYZE t")
+    [(pages,)] = db.sql("SELECT relpages FROM pg_class WHERE relname = 't'").to_list()
+
+    found, read = [], 0
+    for ends in itertools.pairwise([*range(0, pages, 5), 2**32 - 1]):
+        query = "SELECT a FROM t WHERE ctid BETWEEN " + bounds.format(*ends)
+        found += db.sql(query).to_list()
+        read += rows_read(db, query)
+    assert sorted(found) == [(n,) for n in range(1, 3001)]
+    assert read < 3100
+
+
+def test_a_ctid_changes_with_each_step_of_a_counter(db):
+    db.sql("CREATE TABLE t (id int PRIMARY KEY, n int, note text)")
+    seen = db.sql("INSERT INTO t VALUES (1000, 0, 'a') RETURNING ctid").to_list()
+    for _ in range(100):
+        seen += db.sql("UPDATE t SET n = n + 1 WHERE ctid = $1::tid RETURNING ctid", seen[-1]).to_list()
+    assert len(set(seen)) == 101
+    assert (
+        db.sql("DELETE FROM t WHERE ctid = ANY ($1::tid[]) RETURNING n", [[old for (old,) in seen[:-1]]]).to_list()
+        == []
+    )

@@ -57,12 +57,20 @@ pub static XID: CustomType = CustomType {
 /// A value of `tid`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Tid {
-    /// A row's primary key, if the two numbers cannot hold it. They are then 0.
-    pub key: Vec<u8>,
     /// The first number.
     pub block: u32,
     /// The second number.
     pub offset: u16,
+    /// A row's primary key and checksum, if the two numbers cannot hold them.
+    pub key: Vec<u8>,
+}
+
+impl Tid {
+    /// It sorts after the values of its block that have no key.
+    pub(crate) fn with_key(block: u32, key: Vec<u8>) -> Tid {
+        let offset = u16::MAX;
+        Tid { block, offset, key }
+    }
 }
 
 /// A value of `xid`.
@@ -72,15 +80,23 @@ pub struct Xid(pub u32);
 impl Xid {
     /// What the catalog shows as the oldest id in a table. No row needs freezing, so it never ages. Lower ids are special.
     pub const FROZEN: Xid = Xid(3);
+
+    /// The age of an ID that no transaction has.
+    pub fn special_age(self) -> Option<i64> {
+        (self <= Xid::FROZEN).then_some(if self == Xid::FROZEN {
+            0
+        } else {
+            i32::MAX.into()
+        })
+    }
 }
 
+/// The binder leaves the age of a transaction's ID to the session, and no multixact has an ID.
 fn age(_: &Context, a: &[Datum]) -> Result<Datum> {
-    match *a[0].get::<Xid>() {
-        Xid::FROZEN => Ok(Datum::Int(0)),
-        id if id < Xid::FROZEN => Ok(Datum::Int(i32::MAX.into())),
-        // Most transactions take no ID, so the age is unknown. Monitoring tools ask for that of each `backend_xid`.
-        _ => Ok(Datum::Null),
-    }
+    Ok(a[0]
+        .get::<Xid>()
+        .special_age()
+        .map_or(Datum::Null, Datum::Int))
 }
 
 /// A negative number stands for the unsigned one with the same bits.
@@ -91,7 +107,8 @@ fn unsigned(text: &str) -> Option<u32> {
         .ok()
 }
 
-/// Begins the first number of a `tid` with a key, and puts it beyond all others. Three digits follow for each byte.
+/// Begins the first number of a `tid` with a key. Three digits follow for each byte. The second number is the block plus
+/// one, so 0 puts the value beyond all blocks, where earlier releases had it.
 const KEY_PREFIX: &str = "9999999999";
 
 fn parse_tid(_: &Context, text: &str, ty: Type) -> Result<Datum> {
@@ -102,16 +119,13 @@ fn parse_tid(_: &Context, text: &str, ty: Type) -> Result<Datum> {
             .split_once(',')?;
         if let Some(digits) = block
             .strip_prefix(KEY_PREFIX)
-            .filter(|digits| !digits.is_empty() && offset == "0")
+            .filter(|digits| !digits.is_empty())
         {
             let bytes = (0..digits.len())
                 .step_by(3)
                 .map(|at| digits.get(at..at + 3)?.parse::<u8>().ok());
-            return Some(Tid {
-                key: bytes.collect::<Option<_>>()?,
-                block: 0,
-                offset: 0,
-            });
+            let block = offset.parse::<u32>().ok()?.wrapping_sub(1);
+            return Some(Tid::with_key(block, bytes.collect::<Option<_>>()?));
         }
         Some(Tid {
             key: Vec::new(),
@@ -147,7 +161,10 @@ impl CustomValue for Tid {
             .iter()
             .flat_map(|byte| [byte / 100, byte / 10 % 10, byte % 10]);
         let digits: String = digits.map(|digit| char::from(b'0' + digit)).collect();
-        Ok(format!("({KEY_PREFIX}{digits},0)"))
+        Ok(format!(
+            "({KEY_PREFIX}{digits},{})",
+            self.block.wrapping_add(1)
+        ))
     }
 
     fn send(&self, _: &Context, out: &mut Vec<u8>) -> Result<()> {
@@ -165,13 +182,8 @@ impl CustomValue for Tid {
     }
 
     fn sort_key(&self, out: &mut Vec<u8>) -> Result<()> {
-        let (block, offset) = if self.key.is_empty() {
-            (self.block, self.offset)
-        } else {
-            (u32::MAX, u16::MAX)
-        };
-        out.extend(block.to_be_bytes());
-        out.extend(offset.to_be_bytes());
+        out.extend(self.block.to_be_bytes());
+        out.extend(self.offset.to_be_bytes());
         out.extend_from_slice(&self.key);
         Ok(())
     }

@@ -12,9 +12,10 @@ mod sample;
 
 use std::sync::LazyLock;
 
-pub use row_ids::row_id;
+pub use row_ids::{ROWS_PER_BLOCK, key_limit, row_id};
 
 use crate::function::{Declaration, Function, scalar};
+use crate::value::Datum;
 
 /// A function that syntax implies.
 #[derive(Clone, Copy, Debug)]
@@ -25,8 +26,10 @@ pub enum Implied {
     SetSlice,
     /// Takes a `jsonb` value, the new part and its subscripts.
     SetJson,
-    /// Gives the `ctid` for the values of a primary key.
+    /// Takes a row's place, the number of its key's columns, their values, and the row's other values. Gives its `ctid`.
     RowId,
+    /// Computes [`key_limit`].
+    KeyLimit,
     /// Takes a `ctid`, a position and the number of a key's columns. Gives the text of that column, if it has such a key.
     KeyPart,
     /// Gives the texts of the keys in an array of `ctid`, for a key of one column.
@@ -38,11 +41,17 @@ pub enum Implied {
 }
 
 /// In the order of [`Implied`]. None is declared immutable, so that no stored or pushed-down expression names one.
-const DECLARATIONS: [Declaration; 8] = [
+const DECLARATIONS: [Declaration; 9] = [
     scalar("set_element(any...) any stable nulls", parts::set_element),
     scalar("set_slice(any...) any stable nulls", parts::set_slice),
     scalar("set_json(any...) jsonb stable nulls", parts::set_json),
-    scalar("ctid(any...) tid stable", |_, key| row_id(key)),
+    scalar("ctid(any...) tid stable nulls", row_ids::ctid),
+    scalar("key_limit(tid, bool) int8 stable", |_, a| {
+        Ok(Datum::Int(key_limit(
+            a[0].get(),
+            matches!(a[1], Datum::Bool(true)),
+        )))
+    }),
     scalar("key_part(tid, int4, int4) text stable", |_, a| {
         Ok(row_ids::key_part(
             &a[0],

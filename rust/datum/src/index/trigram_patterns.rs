@@ -71,6 +71,7 @@ pub(super) fn of_like(pattern: &str, has_wildcards: bool) -> KeyCondition {
 
 /// For `~` and `~*`.
 pub(super) fn of_regex(pattern: &str) -> KeyCondition {
+    let pattern = pattern.trim_start_matches(crate::pattern::ASCII_PATTERN);
     let found = (pattern.len() <= REGEX_BYTES_MAX).then(|| alternatives(&mut pattern.chars(), 0));
     found.flatten().unwrap_or(KeyCondition::All)
 }

@@ -9,3 +9,5 @@ mod outline;
 pub(crate) mod regex;
 pub(crate) mod search;
 mod translate;
+
+pub use translate::ASCII_PATTERN;

@@ -12,6 +12,10 @@ use crate::scanner::Scanner;
 
 const NESTING_MAX: usize = 250;
 
+/// Begins a pattern for which only the characters of ASCII have a class and a case, as in the collation `C`. No valid
+/// pattern of PostgreSQL begins so. Stored expressions hold it.
+pub const ASCII_PATTERN: &str = "***C";
+
 /// The options that flags or a leading `(?flags)` set.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Options {
@@ -22,6 +26,8 @@ pub(crate) struct Options {
     anchor_at_newline: bool,
     expanded: bool,
     literal: bool,
+    /// See [`ASCII_PATTERN`].
+    is_ascii: bool,
 }
 
 impl Options {
@@ -62,6 +68,7 @@ pub(super) struct Translated {
 
 pub(super) fn translate(pattern: &str, mut options: Options) -> Result<Translated> {
     let mut scanner = Scanner::new(pattern);
+    options.is_ascii = scanner.eat(ASCII_PATTERN);
     options.literal = options.literal || scanner.eat("***=");
     if !options.literal {
         scanner.eat("***:");
@@ -84,7 +91,7 @@ pub(super) fn translate(pattern: &str, mut options: Options) -> Result<Translate
     let flag = |is_set, letter| if is_set { letter } else { "" };
     let out = format!(
         "(?u{}{}{})",
-        flag(options.ignore_case, "i"),
+        flag(options.ignore_case && !options.is_ascii, "i"),
         flag(!options.stop_at_newline, "s"),
         flag(options.anchor_at_newline, "m")
     );
@@ -183,8 +190,48 @@ impl Translator<'_> {
         }
     }
 
-    fn literal(&mut self, c: char) {
+    /// Whether the translation spells out both cases of a letter, because the automaton would fold all of Unicode.
+    fn spells_cases(&self) -> bool {
+        self.options.is_ascii && self.options.ignore_case
+    }
+
+    fn code_point(&mut self, c: char) {
         _ = write!(self.out, "\\x{{{:x}}}", c as u32);
+    }
+
+    fn literal(&mut self, c: char) {
+        match self.spells_cases() && c.is_ascii_alphabetic() {
+            true => _ = write!(self.out, "[{c}{}]", other_case(c)),
+            false => self.code_point(c),
+        }
+    }
+
+    /// A range within brackets.
+    fn range(&mut self, first: char, last: char) {
+        self.code_point(first);
+        self.out.push('-');
+        self.code_point(last);
+        if self.spells_cases() {
+            let letters = (first..=last.min('z')).filter(char::is_ascii_alphabetic);
+            self.out.extend(letters.map(other_case));
+        }
+    }
+
+    /// One of two translations: that for Unicode, or that for ASCII.
+    fn either(&self, unicode: &'static str, ascii: &'static str) -> &'static str {
+        if self.options.is_ascii {
+            ascii
+        } else {
+            unicode
+        }
+    }
+
+    fn word_start(&self) -> &'static str {
+        self.either(r"\b{start}", r"(?-u:\b{start})")
+    }
+
+    fn word_end(&self) -> &'static str {
+        self.either(r"\b{end}", r"(?-u:\b{end})")
     }
 
     fn step(&mut self, c: char) -> Result<()> {
@@ -215,8 +262,8 @@ impl Translator<'_> {
             '*' | '+' | '?' => return self.quantifier(c),
             '{' if self.scanner.sees(|c| c.is_ascii_digit()) => return self.quantifier(c),
             '.' => self.out.push(c),
-            '[' if self.scanner.eat("[:<:]]") => self.out.push_str(r"\b{start}"),
-            '[' if self.scanner.eat("[:>:]]") => self.out.push_str(r"\b{end}"),
+            '[' if self.scanner.eat("[:<:]]") => self.out.push_str(self.word_start()),
+            '[' if self.scanner.eat("[:>:]]") => self.out.push_str(self.word_end()),
             '[' => self.brackets()?,
             '\\' => match self.escape()? {
                 Escape::Char(c) => self.literal(c),
@@ -402,16 +449,16 @@ impl Translator<'_> {
             )?,
             'd' => Escape::Class("[0-9]"),
             'D' => Escape::Class("[^0-9]"),
-            's' => Escape::Class(r"\s"),
-            'S' => Escape::Class(r"\S"),
-            'w' => Escape::Class(r"[\p{Alphabetic}\d_]"),
-            'W' => Escape::Class(r"[^\p{Alphabetic}\d_]"),
+            's' => Escape::Class(self.either(r"\s", "[[:space:]]")),
+            'S' => Escape::Class(self.either(r"\S", "[[:^space:]]")),
+            'w' => Escape::Class(self.either(r"[\p{Alphabetic}\d_]", "[[:word:]]")),
+            'W' => Escape::Class(self.either(r"[^\p{Alphabetic}\d_]", "[[:^word:]]")),
             'A' => Escape::Constraint(r"\A"),
             'Z' => Escape::Constraint(r"\z"),
-            'm' => Escape::Constraint(r"\b{start}"),
-            'M' => Escape::Constraint(r"\b{end}"),
-            'y' => Escape::Constraint(r"\b"),
-            'Y' => Escape::Constraint(r"\B"),
+            'm' => Escape::Constraint(self.word_start()),
+            'M' => Escape::Constraint(self.word_end()),
+            'y' => Escape::Constraint(self.either(r"\b", r"(?-u:\b)")),
+            'Y' => Escape::Constraint(self.either(r"\B", r"(?-u:\B)")),
             _ if c.is_ascii_alphabetic() => return Err(bad()),
             _ => Escape::Char(c),
         })
@@ -433,9 +480,7 @@ impl Translator<'_> {
                 (Escape::Char(c), None) => self.literal(c),
                 (Escape::Class(class), None) => self.out.push_str(class),
                 (Escape::Char(first), Some(Escape::Char(last))) if first <= last => {
-                    self.literal(first);
-                    self.out.push('-');
-                    self.literal(last);
+                    self.range(first, last);
                 }
                 _ => return Err(invalid("invalid character range")),
             }
@@ -462,8 +507,13 @@ impl Translator<'_> {
                 }
             }
             '[' if self.scanner.eat(":") => {
-                let class = named_class(self.scanner.letters()).filter(|_| self.scanner.eat(":]"));
+                let class = match (self.scanner.letters(), self.options.is_ascii) {
+                    ("upper" | "lower", true) if self.options.ignore_case => ascii_class("alpha"),
+                    (name, true) => ascii_class(name),
+                    (name, false) => named_class(name),
+                };
                 class
+                    .filter(|_| self.scanner.eat(":]"))
                     .map(Escape::Class)
                     .ok_or_else(|| invalid("invalid character class"))
             }
@@ -490,4 +540,27 @@ fn named_class(name: &str) -> Option<&'static str> {
         "ascii" => "[:ascii:]",
         _ => return None,
     })
+}
+
+fn ascii_class(name: &str) -> Option<&'static str> {
+    Some(match name {
+        "alpha" => "[:alpha:]",
+        "alnum" => "[:alnum:]",
+        "word" => "[:word:]",
+        "upper" => "[:upper:]",
+        "lower" => "[:lower:]",
+        "space" => "[:space:]",
+        "punct" => "[:punct:]",
+        "graph" => "[:graph:]",
+        "print" => "[:print:]",
+        _ => return named_class(name),
+    })
+}
+
+/// The other case of a letter of ASCII.
+fn other_case(letter: char) -> char {
+    match letter.is_ascii_lowercase() {
+        true => letter.to_ascii_uppercase(),
+        false => letter.to_ascii_lowercase(),
+    }
 }

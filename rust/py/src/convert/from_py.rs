@@ -43,7 +43,7 @@ pub fn to_value(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<Value> {
 }
 
 /// Whether an object is an address, an interface or a network of `ipaddress`.
-pub fn is_address(object: &Bound<'_, PyAny>) -> bool {
+fn is_address(object: &Bound<'_, PyAny>) -> bool {
     object
         .get_type()
         .module()
@@ -384,10 +384,14 @@ fn json(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<String> {
         let got = format!("about {bytes}");
         return Err(too_large(py, column, VALUE_LIMIT, got));
     }
-    let expected = match types(py)?.json_dumps.bind(py).call1((object,)) {
+    let expected = match hooks(py)?.dump_json.bind(py).call1((object,)) {
         Ok(text) => {
             check_length(column, &text, VALUE_LIMIT)?;
-            return Ok(text.cast::<PyString>()?.to_str()?.to_owned());
+            let text = text.cast::<PyString>()?.to_str()?;
+            if !has_null_escape(text) {
+                return Ok(text.to_owned());
+            }
+            "JSON without a null character, which SQL could not read"
         }
         Err(error) if error.is_instance_of::<PyRecursionError>(py) => {
             "JSON that is nested less deeply than Python's recursion limit"
@@ -399,6 +403,14 @@ fn json(column: &Column, object: &Bound<'_, PyAny>) -> PyResult<String> {
         Err(_) => return Err(mismatch(column, object, "a JSON-serializable value")),
     };
     Err(out_of_range(column, object, expected))
+}
+
+/// Whether a document has the escape of a null character, which `jsonb` refuses.
+fn has_null_escape(text: &str) -> bool {
+    text.match_indices("\\u0000").any(|(at, _)| {
+        let backslashes = text[..at].bytes().rev().take_while(|byte| *byte == b'\\');
+        backslashes.count() % 2 == 0
+    })
 }
 
 fn null(column: &Column, object: &Bound<'_, PyAny>) -> PyErr {
@@ -422,6 +434,23 @@ fn mismatch(column: &Column, object: &Bound<'_, PyAny>, expected: &str) -> PyErr
 
 fn out_of_range(column: &Column, object: &Bound<'_, PyAny>, expected: &str) -> PyErr {
     refuse("ValueOutOfRange", column, object, expected)
+}
+
+/// The exception for a text that is not a value of the column's SQL type.
+pub fn invalid_text(
+    py: Python<'_>,
+    column: &Column,
+    (sql_type, text): (&str, &str),
+    fault: &aurora_datum::Error,
+) -> PyErr {
+    let (name, got) = (&column.name, describe(PyString::new(py, text).as_any()));
+    let fault = fault.message();
+    let message = format!("column {name:?}: expected {sql_type}, got {got}: {fault:.200}");
+    Raise::new(py, "ValueOutOfRange", message)
+        .with("column", name)
+        .with("expected", sql_type)
+        .with("got", got)
+        .err()
 }
 
 fn refuse(

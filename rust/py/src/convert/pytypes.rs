@@ -3,7 +3,7 @@
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
-use pyo3::types::{PyDateTime, PyDict, PyTzInfo};
+use pyo3::types::{PyDateTime, PyTzInfo};
 
 use crate::interpreter::exit::protect_thread;
 
@@ -19,7 +19,6 @@ pub struct PyTypes {
     pub epoch_utc: Py<PyAny>,
     pub uuid: Py<PyAny>,
     pub enumeration: Py<PyAny>,
-    pub json_dumps: Py<PyAny>,
     pub json_loads: Py<PyAny>,
 }
 
@@ -29,15 +28,6 @@ static TYPES: PyOnceLock<PyTypes> = PyOnceLock::new();
 pub fn types(py: Python<'_>) -> PyResult<&'static PyTypes> {
     protect_thread();
     TYPES.get_or_try_init(py, || PyTypes::load(py))
-}
-
-/// `json.dumps` that refuses what no JSON can say: NaN and the infinities.
-fn json_encoder(py: Python<'_>) -> PyResult<Py<PyAny>> {
-    let options = PyDict::new(py);
-    options.set_item("allow_nan", false)?;
-    let class = py.import("json")?.getattr("JSONEncoder")?;
-    let encoder = class.call((), Some(&options))?;
-    encoder.getattr("encode").map(Bound::unbind)
 }
 
 impl PyTypes {
@@ -60,7 +50,6 @@ impl PyTypes {
                 .unbind(),
             uuid: get("uuid", "UUID")?,
             enumeration: get("enum", "Enum")?,
-            json_dumps: json_encoder(py)?,
             json_loads: get("json", "loads")?,
         })
     }

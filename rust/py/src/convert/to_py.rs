@@ -50,7 +50,7 @@ pub fn to_py<'py>(
         ValueRef::Time(v) => time_to_py(py, v)?,
         ValueRef::Timestamp(v) => timestamp_to_py(py, v, data_type)?,
         ValueRef::Uuid(v) => uuid_to_py(py, v)?,
-        ValueRef::Json(v) => json_to_py(&PyString::new(py, v))?,
+        ValueRef::Json(v) => stored_json_to_py(&PyString::new(py, v))?,
         ValueRef::Overflow(v) => {
             return Err(PyValueError::new_err(format!(
                 "a value of {} bytes was not fetched",
@@ -60,7 +60,34 @@ pub fn to_py<'py>(
     })
 }
 
-/// The value of a stored JSON document, however deeply it is nested.
+/// The value of a column's JSON document. A number that a float would change keeps its digits, for a later write.
+pub fn stored_json_to_py<'py>(text: &Bound<'py, PyString>) -> PyResult<Bound<'py, PyAny>> {
+    match has_only_plain_floats(text.to_str()?) {
+        true => json_to_py(text),
+        false => hooks(text.py())?
+            .load_exact_json
+            .bind(text.py())
+            .call1((text,)),
+    }
+}
+
+/// True only if Python prints each number with a fraction as the document has it. It may take a string for a number.
+fn has_only_plain_floats(text: &str) -> bool {
+    let is_plain = |word: &str| {
+        let is_float = word.contains(['.', 'e', 'E']);
+        match is_float.then(|| word.parse::<f64>().ok()).flatten() {
+            Some(number) => !word.contains(['e', 'E']) && format!("{number:?}") == word,
+            None => true,
+        }
+    };
+    // A number follows a space or one of these signs, and so does little of a string.
+    let words = text.split([',', ':', '[', ']', '}', ' ', '\t', '\n', '\r']);
+    words
+        .filter(|word| word.starts_with(|first: char| first == '-' || first.is_ascii_digit()))
+        .all(is_plain)
+}
+
+/// The value of a JSON document, however deeply it is nested.
 pub fn json_to_py<'py>(text: &Bound<'py, PyString>) -> PyResult<Bound<'py, PyAny>> {
     let py = text.py();
     match types(py)?.json_loads.bind(py).call1((text,)) {

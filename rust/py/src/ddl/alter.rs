@@ -11,6 +11,7 @@ use crate::convert::schema::column_type;
 use crate::ddl::scope::Scope;
 use crate::exceptions::in_table;
 use crate::session::OrRaise;
+use crate::table::encoders::{assigned, checked_type};
 
 /// Appends a column.
 #[pyfunction]
@@ -53,11 +54,17 @@ pub fn set_default(
     column: &str,
     default: &Bound<'_, PyAny>,
 ) -> PyResult<()> {
-    let schema = &scope.definition(py, table)?.schema;
+    let definition = scope.definition(py, table)?;
+    let schema = &definition.schema;
     let index = usize::from(column_position(table, schema, column).or_raise(py)?);
+    let check = |value| match checked_type(&definition, index) {
+        Some(ty) => assigned(py, &ty, &schema.columns()[index], value),
+        None => Ok(value),
+    };
     let to = match is_null(default) {
         true => Value::Null,
         false => to_value(&schema.columns()[index], default)
+            .and_then(check)
             .map_err(|error| in_table(py, error, table, None))?,
     };
     let (name, value_type) = (column.to_owned(), schema.columns()[index].data_type);

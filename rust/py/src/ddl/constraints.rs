@@ -1,6 +1,7 @@
 //! Adds and drops indexes and constraints.
 
 use aurora_engine::{Alter, CheckSpec, NewConstraint, ReferenceSpec, SchemaChange};
+use aurora_session::Typing;
 use pyo3::prelude::*;
 
 use crate::ddl::scope::Scope;
@@ -30,14 +31,16 @@ pub fn create_index(
 ) -> PyResult<PyIndex> {
     let (py, table) = (table.py(), scope.handle(table)?);
     let of = &table.get().table;
-    let sql_type = |name: &str| table.get().sql_type(of.schema.column_index(name)?);
     let existing = exist_ok
         .then(|| scope.definition(py, &of.name))
         .transpose()?;
     let spec = match index {
-        NewIndex::Declared(index) => {
-            index.spec(py, (&of.name, &of.schema), sql_type, existing.as_deref())?
-        }
+        NewIndex::Declared(index) => index.spec(
+            py,
+            (&of.name, &of.schema),
+            Typing::of(of),
+            existing.as_deref(),
+        )?,
         NewIndex::Of(reference) => reference_spec(&scope, &table, &reference)?.index(),
     };
     let index = match scope.editor(py) {
@@ -83,7 +86,10 @@ pub fn add_check(
     condition: &Bound<'_, Expr>,
     report: &Bound<'_, PyAny>,
 ) -> PyResult<()> {
-    let condition = (*condition.get().tree).clone();
+    let (typing, context) = (Typing::of(&table.get().table), format!("check {name}"));
+    let condition = condition
+        .get()
+        .to_store(table.py(), typing, &context, None)?;
     add(
         &scope,
         table,

@@ -61,7 +61,7 @@ pub fn create_table(
         true => keyless(&scope, name, schema, extras.auto.as_deref())?,
         false => TableSpec::new((*schema.get().stored).clone()),
     };
-    let existing = match exist_ok && extras.may_have_sort_keys() {
+    let existing = match exist_ok && extras.may_compare_sql_types() {
         true => TableHandle::named(&scope.db.session, Gil(py), name, None).or_raise(py)?,
         false => None,
     };

@@ -3,22 +3,23 @@
 //! The language is [`aurora_scan::expr`]; here are its operators and methods. One tree serves updates, filters and
 //! aggregates.
 
-use aurora_session::EXPR_PARTS_MAX;
 use std::sync::Arc;
 
-use aurora_page::{Column, DataType, Schema};
+use aurora_engine::Table;
+use aurora_page::{Column, DataType};
 use aurora_scan::decimal::parse_decimal;
 use aurora_scan::expr::{
     Arithmetic, BoundExpr, COMPUTED_BYTES_MAX, Comparison, DEPTH_MAX, EvalError, Expr as Tree,
-    ExprError, Function, Literal, POW10_MAX,
+    ExprError, Function, Literal, POW10_MAX, SqlCall,
 };
 use aurora_scan::{Aggregate, AggregateFunction, Fraction, Interpolation};
+use aurora_session::{EXPR_PARTS_MAX, Typing};
 use pyo3::basic::CompareOp;
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyBytes, PyFloat, PyInt, PyString};
 
-use crate::convert::from_py::{datetime_us, is_address, stored_form};
+use crate::convert::from_py::{datetime_us, stored_form};
 use crate::convert::iterable::bounded;
 use crate::convert::pytypes::types;
 use crate::convert::scalars::{
@@ -222,10 +223,6 @@ impl Expr {
         let comparison = match op {
             CompareOp::Eq => Comparison::Eq,
             CompareOp::Ne => Comparison::Ne,
-            _ if is_address(other) => {
-                let expected = "== or != with an IP address (use SQL to compare their order)";
-                return Err(refuse_literal(other, "TypeMismatch", expected));
-            }
             CompareOp::Lt => Comparison::Lt,
             CompareOp::Le => Comparison::Le,
             CompareOp::Gt => Comparison::Gt,
@@ -619,16 +616,36 @@ impl Expr {
         })
     }
 
-    /// The expression over the rows of a table, for a column that is set to it.
+    /// The tree for a check or an index. `old` is what an existing one of the same name has in its place.
+    pub fn to_store(
+        &self,
+        py: Python<'_>,
+        typing: Typing<'_>,
+        context: &str,
+        old: Option<&Tree>,
+    ) -> PyResult<Tree> {
+        // `exist_ok` must still find what an earlier release has declared on the stored texts.
+        if old.is_some_and(|old| !old.has_sql_call()) {
+            return Ok(Tree::clone(&self.tree));
+        }
+        let typed = typing.compared(&self.tree);
+        typed.map_err(|error| raise_expr(py, context, None, error))
+    }
+
+    /// The expression over the rows of a table, for a column that is set to it. `check` validates each result.
     pub fn bind_for(
         &self,
         py: Python<'_>,
-        schema: &Schema,
-        column: &Column,
+        (table, column): (&Table, &Column),
+        check: Option<Arc<SqlCall>>,
     ) -> PyResult<Arc<BoundExpr>> {
-        let bound = self.tree.bind(schema).and_then(|bound| {
+        let bound = Typing::of(table).compared(&self.tree).and_then(|tree| {
+            let bound = tree.bind(&table.schema)?;
             bound.expect_assignable(column)?;
-            Ok(bound)
+            match check {
+                Some(call) => Tree::Sql(call, [tree].into()).bind(&table.schema),
+                None => Ok(bound),
+            }
         });
         bound.map(Arc::new).map_err(|error| {
             let context = format!("column {:?} = {}", column.name, self.tree);

@@ -49,6 +49,8 @@ pub struct Hooks {
     pub sql_to_polars: Py<PyAny>,
     pub partitions: Py<PyAny>,
     pub load_deep_json: Py<PyAny>,
+    pub load_exact_json: Py<PyAny>,
+    pub dump_json: Py<PyAny>,
 }
 
 static HOOKS: PyOnceLock<Hooks> = PyOnceLock::new();

@@ -56,6 +56,7 @@ impl Scan {
             ));
         }
         let (table, order, range) = args.resolve(core, of, None, false)?;
+        let (range, further) = args.in_parts((table.get(), of), range)?;
         keep_a_while();
         let start_bar = move |table: &str| {
             let title = format!("scan {table}");
@@ -63,6 +64,7 @@ impl Scan {
             Ok(Box::new(move |done, total| bar.tell(done, total)) as ScanProgress)
         };
         let scan = aurora_session::Scan::new(core.txn.clone(), table.get(), order, range)
+            .followed_by(further)
             .parallel_query(mode)
             .on_progress(start_bar)
             .memory_bytes(memory_bytes);

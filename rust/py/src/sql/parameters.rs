@@ -17,6 +17,7 @@ use crate::convert::scalars::{
 };
 use crate::convert::to_py::EPOCH_ORDINAL;
 use crate::exceptions::{describe, invalid_argument};
+use crate::interpreter::hooks::hooks;
 use crate::session::{OrRaise, raise_sql};
 
 /// As in PostgreSQL. It also ends the conversion of a list that contains itself.
@@ -74,8 +75,8 @@ pub fn parameter(object: &Bound<'_, PyAny>, depth: usize) -> PyResult<Parameter>
     } else if object.is_instance_of::<PyList>() || object.is_instance_of::<PyTuple>() {
         array(object, depth)?
     } else if object.is_instance_of::<PyDict>() {
-        let text = types(py)?
-            .json_dumps
+        let text = hooks(py)?
+            .dump_json
             .bind(py)
             .call1((object,))
             .map_err(|error| {

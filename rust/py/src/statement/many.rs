@@ -69,6 +69,7 @@ fn take_objects(
         }
         _ => return Err(no_rows(table, objects)),
     };
+    write.statement.takes_objects();
     for (index, object) in iterator.enumerate() {
         let at = |error| located(py, table, error, index as u64);
         let object = object?;

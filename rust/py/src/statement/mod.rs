@@ -2,6 +2,7 @@
 
 pub(crate) mod commit;
 pub(crate) mod control;
+mod label_order;
 pub(crate) mod load;
 pub(crate) mod lookup;
 pub(crate) mod many;

@@ -12,7 +12,7 @@ use smallvec::SmallVec;
 
 use crate::convert::errors::raise_engine;
 use crate::convert::row_shape::RowShape;
-use crate::convert::to_py::{json_to_py, to_py};
+use crate::convert::to_py::{stored_json_to_py, to_py};
 use crate::exceptions::in_table;
 use crate::session::{Gil, Halt, OrRaise, Tried};
 use crate::statement::txn::Core;
@@ -450,7 +450,7 @@ fn long_value<'py>(
 ) -> PyResult<Bound<'py, PyAny>> {
     match data_type {
         DataType::Bytes => Ok(PyBytes::new(py, bytes).into_any()),
-        DataType::Json => json_to_py(&PyString::from_bytes(py, bytes)?),
+        DataType::Json => stored_json_to_py(&PyString::from_bytes(py, bytes)?),
         _ => Ok(PyString::from_bytes(py, bytes)?.into_any()),
     }
 }

@@ -15,6 +15,7 @@ use crate::exceptions::{both_given, in_table, invalid_argument, invalid_option, 
 use crate::expr::expression::Expr;
 use crate::interpreter::lock::lock;
 use crate::session::{Gil, Halt, OrRaise, Tried};
+use crate::statement::label_order::by_labels;
 use crate::statement::ops::{Operation, make_row};
 use crate::statement::txn::Core;
 use crate::table::arguments::{check_not_partitioned, wrong_type};
@@ -87,16 +88,17 @@ impl<'a, 'py> RangeArgs<'a, 'py> {
         Ok((table, Order::Key, spec))
     }
 
-    /// Splits the range of an index with its nulls last into the parts that give that order.
-    fn in_parts(
+    /// Splits the range of an index into a first part and further ones, if that gives the order of an enum or puts the
+    /// nulls last.
+    pub fn in_parts(
         &self,
-        of: &Bound<'py, PyAny>,
+        (table, of): (&PyTable, &Bound<'py, PyAny>),
         range: RangeSpec,
-    ) -> PyResult<(RangeSpec, Option<RangeSpec>)> {
-        let Some(index) = with_nulls_last(of) else {
-            return Ok((range, None));
+    ) -> PyResult<(RangeSpec, Vec<RangeSpec>)> {
+        let Ok(index) = of.cast::<PyIndex>().map(Bound::get) else {
+            return Ok((range, Vec::new()));
         };
-        if self.lo.is_some() || self.hi.is_some() {
+        if index.has_nulls_last && (self.lo.is_some() || self.hi.is_some()) {
             return Err(misused_option(
                 of.py(),
                 "range",
@@ -105,8 +107,14 @@ impl<'a, 'py> RangeArgs<'a, 'py> {
                 "lo or hi",
             ));
         }
-        let Some(null) = index.leading_nulls(of.py(), self.prefix)? else {
-            return Ok((range, None));
+        if let Some(mut parts) = by_labels(of.py(), (&table.table, index), self, &range)? {
+            return Ok((parts.remove(0), parts));
+        }
+        let null = index
+            .has_nulls_last
+            .then(|| index.leading_nulls(of.py(), self.prefix));
+        let Some(null) = null.transpose()?.flatten() else {
+            return Ok((range, Vec::new()));
         };
         let nulls = RangeSpec {
             reverse: range.reverse,
@@ -118,9 +126,9 @@ impl<'a, 'py> RangeArgs<'a, 'py> {
             ..range
         };
         Ok(if self.reverse {
-            (nulls, Some(others))
+            (nulls, vec![others])
         } else {
-            (others, Some(nulls))
+            (others, vec![nulls])
         })
     }
 
@@ -177,7 +185,7 @@ fn filter_of(table: &PyTable, given: &Bound<'_, PyAny>) -> PyResult<Filter> {
         let expected = "a condition, such as col(\"n\") > 3";
         return Err(wrong_type("where", expected, given));
     };
-    Filter::bind(&table.table.schema, &expr.get().tree).or_raise(given.py())
+    Filter::bind(&table.table, &expr.get().tree).or_raise(given.py())
 }
 
 /// The rows of a range. Close it, or read it to its end, before its transaction ends.
@@ -203,9 +211,9 @@ impl RowIterator {
         let table = handle.get();
         let part = table.part(columns)?;
         let filter = condition.map(|given| filter_of(table, given));
-        let (range, second) = args.in_parts(of, range)?;
+        let (range, further) = args.in_parts((table, of), range)?;
         let cursor = RowCursor::new(table.table.clone(), order, range, filter.transpose()?)
-            .followed_by(second);
+            .followed_by(further);
         Ok(RowIterator::of(
             core.txn.clone(),
             handle.unbind(),

@@ -35,7 +35,7 @@ impl<'t> LeftOut<'t> {
 
     /// Whether [`LeftOut::fill`] has something to do.
     pub fn needs_fill(&self) -> bool {
-        !self.defaulted.is_empty() || !self.table.encoders.is_empty()
+        !self.defaulted.is_empty() || !self.table.takes_stored_values()
     }
 
     /// The schema by which the batch is read: what is left out is null at first.
@@ -62,6 +62,11 @@ impl<'t> LeftOut<'t> {
             .map_err(located)?;
         for &index in &self.defaulted {
             row[index] = table.default(py, index).map_err(located)?;
+        }
+        for (index, value) in row.iter().enumerate() {
+            if !(value.is_null() && table.is_filled(index)) {
+                table.test_domain(py, index, value).map_err(located)?;
+            }
         }
         Ok(())
     }

@@ -1,14 +1,18 @@
-//! The functions that turn native values, such as lists and enums, into what their columns store.
+//! The functions that turn native values, such as lists and enums, into what their columns store, and validate text as
+//! SQL does.
+
+use std::sync::Arc;
 
 use aurora_datum::{Type, format_type};
 use aurora_engine::Table;
 use aurora_page::{Column, DataType, Value};
-use aurora_sql::declared_type;
+use aurora_scan::expr::SqlCall;
+use aurora_sql::{TextColumn, declared_type};
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString, PyType};
 
-use crate::convert::from_py::to_value;
+use crate::convert::from_py::{invalid_text, to_value};
 use crate::convert::scalars::is_null;
 use crate::interpreter::hooks::hooks;
 
@@ -19,12 +23,28 @@ fn numeric_base(declared: &str) -> Option<String> {
     (ty == Type::Numeric).then(|| format_type(ty, modifier))
 }
 
-/// Both lists are empty for most tables.
+/// The type of a column, if only some texts are values of it.
+pub fn checked_type(table: &Table, position: usize) -> Option<TextColumn> {
+    TextColumn::of(table.declaration(position)?).filter(TextColumn::needs_check)
+}
+
+/// What SQL stores when it assigns a value, which is null or a text, to a column of that type.
+pub fn assigned(py: Python<'_>, ty: &TextColumn, column: &Column, value: Value) -> PyResult<Value> {
+    match value {
+        Value::Text(text) => (ty.assigned(&text))
+            .map_err(|error| invalid_text(py, column, (&ty.type_name(), &text), &error)),
+        other => Ok(other),
+    }
+}
+
+/// The lists are empty for most tables.
 pub struct Encoders {
     /// The function of each column that has one.
     native: Vec<Option<Py<PyAny>>>,
-    /// The position and the function of each `numeric` that is stored as text. Text is stored without a call.
+    /// The position and the function of each `numeric` that is stored as text. Text needs no call.
     numbers: Vec<(usize, Py<PyAny>)>,
+    /// The position and the type of each column whose texts are validated.
+    checked: Vec<(usize, TextColumn)>,
 }
 
 impl Encoders {
@@ -49,20 +69,47 @@ impl Encoders {
                 ));
             }
         }
+        let positions = 0..table.schema.columns().len();
+        let checked = positions.filter_map(|at| Some((at, checked_type(table, at)?)));
         Ok(Encoders {
             native: all,
             numbers,
+            checked: checked.collect(),
         })
     }
 
     /// Whether values in their stored form need no function.
     pub fn is_empty(&self) -> bool {
-        self.native.is_empty()
+        self.native.is_empty() && self.checked.is_empty()
+    }
+
+    fn checked(&self, position: usize) -> Option<&TextColumn> {
+        let found = self.checked.iter().find(|(own, _)| *own == position);
+        found.map(|(_, ty)| ty)
+    }
+
+    /// The call that validates what an expression assigns to the column at `position`, if it needs one.
+    pub fn assignment(&self, position: usize) -> Option<Arc<SqlCall>> {
+        self.checked(position)?.assignment()
     }
 
     /// The value of an object in the column at `position`.
     #[inline]
     pub fn value(
+        &self,
+        position: usize,
+        column: &Column,
+        object: &Bound<'_, PyAny>,
+    ) -> PyResult<Value> {
+        let value = self.unchecked_value(position, column, object)?;
+        match self.checked(position) {
+            Some(ty) => assigned(object.py(), ty, column, value),
+            None => Ok(value),
+        }
+    }
+
+    #[inline]
+    fn unchecked_value(
         &self,
         position: usize,
         column: &Column,
@@ -83,7 +130,7 @@ impl Encoders {
 
     /// Validates the values that a row of Arrow data has in their stored form.
     pub fn check(&self, py: Python<'_>, columns: &[Column], row: &mut [Value]) -> PyResult<()> {
-        for ((encoder, column), value) in self.native.iter().zip(columns).zip(row) {
+        for ((encoder, column), value) in self.native.iter().zip(columns).zip(&mut *row) {
             let checked = match (encoder, &*value) {
                 (Some(encoder), Value::Text(text)) => {
                     encoder.call_method1(py, intern!(py, "check"), (text,))?
@@ -94,6 +141,10 @@ impl Encoders {
                 _ => continue,
             };
             *value = to_value(column, checked.bind(py))?;
+        }
+        for (at, ty) in &self.checked {
+            let value = std::mem::replace(&mut row[*at], Value::Null);
+            row[*at] = assigned(py, ty, &columns[*at], value)?;
         }
         Ok(())
     }

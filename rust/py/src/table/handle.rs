@@ -6,6 +6,7 @@ use std::sync::{Arc, Weak};
 use aurora_engine::{Index, Stop, Table};
 use aurora_page::{Column, DataType, KEY_BYTES_MAX, KeyBuf, Value};
 use aurora_session::{Changes, Defaults, Error, Scan, TableHandle, Transaction};
+use aurora_sql::DomainGuard;
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyString, PyTuple, PyType};
@@ -44,6 +45,8 @@ pub struct PyTable {
     pub declared: Py<PyType>,
     defaults: Defaults<Maker>,
     pub encoders: Encoders,
+    /// The columns with a domain that the table's checks do not enforce in full. Few tables have one.
+    guards: Vec<(usize, DomainGuard)>,
     /// Handles like this one for definitions that came later.
     pub successors: Mutex<Vec<Py<PyTable>>>,
     /// Shapes of some of the columns, as they were asked for lately.
@@ -195,6 +198,9 @@ impl PyTable {
             declared: declared.clone().unbind(),
             defaults: defaults::of_columns(declared, &handle.table)?,
             encoders: Encoders::new(declared, &handle.table)?,
+            guards: (0..handle.table.schema.columns().len())
+                .filter_map(|at| Some((at, DomainGuard::of(&handle.table, at)?)))
+                .collect(),
             db,
             handle,
             successors: Mutex::default(),
@@ -343,6 +349,11 @@ impl PyTable {
         self.table.filled_columns().any(|at| at == index)
     }
 
+    /// Whether None may stand for a stored JSON null, which a write then keeps even if the column is not nullable.
+    fn may_hold_json_null(&self, index: usize) -> bool {
+        self.columns()[index].data_type == DataType::Json && !self.table.is_key(index as u16)
+    }
+
     /// The value of an object for a column. None in an auto-increment column stands for the next number.
     pub fn value(
         &self,
@@ -350,10 +361,28 @@ impl PyTable {
         column: &Column,
         object: &Bound<'_, PyAny>,
     ) -> PyResult<Value> {
-        if self.is_filled(index) && is_null(object) {
+        if (self.is_filled(index) || self.may_hold_json_null(index)) && is_null(object) {
             Ok(Value::Null)
         } else {
-            self.encoders.value(index, column, object)
+            let value = self.encoders.value(index, column, object)?;
+            self.test_domain(object.py(), index, &value)?;
+            Ok(value)
+        }
+    }
+
+    /// Whether the engine's own tests are all that a value in its stored form needs.
+    pub fn takes_stored_values(&self) -> bool {
+        self.encoders.is_empty() && self.guards.is_empty()
+    }
+
+    /// Tests a value for a column against those constraints of its domain that the engine does not test.
+    #[inline]
+    pub fn test_domain(&self, py: Python<'_>, index: usize, value: &Value) -> PyResult<()> {
+        match self.guards.iter().find(|(at, _)| *at == index) {
+            Some((_, guard)) => guard
+                .test(&self.db.session, &self.table, value, &Gil(py))
+                .or_raise(py),
+            None => Ok(()),
         }
     }
 
@@ -435,7 +464,7 @@ impl PyTable {
     }
 
     /// The SQL type of a column that stores its values as text.
-    pub fn sql_type(&self, position: usize) -> Option<&str> {
+    fn sql_type(&self, position: usize) -> Option<&str> {
         let declared = &self.table.declaration(position)?.sql_type;
         let is_text = self.columns()[position].data_type == DataType::Text;
         (is_text && !declared.is_empty()).then_some(declared.as_str())
@@ -450,7 +479,11 @@ impl PyTable {
             .sql_type(position)
             .is_some_and(|of| of.starts_with("numeric"));
         if value.is_err() && is_numeric && object.hasattr("__float__")? {
-            return Ok(Value::Text(object.str()?.to_string()));
+            return self.encoders.value(
+                position,
+                &self.columns()[position],
+                &object.str()?.into_any(),
+            );
         }
         value
     }
@@ -527,11 +560,16 @@ impl PyTable {
             let column = &self.columns()[index];
             match object.cast::<Expr>() {
                 Ok(expr) => {
-                    let bound = expr.get().bind_for(py, &self.table.schema, column)?;
+                    let check = self.encoders.assignment(index);
+                    let bound = expr.get().bind_for(py, (&self.table, column), check)?;
                     changes.expressions.push((index as u16, bound));
+                }
+                Err(_) if object.is_none() && self.may_hold_json_null(index) => {
+                    changes.values.push((index as u16, Value::Null));
                 }
                 Err(_) => {
                     let value = self.encoders.value(index, column, &object)?;
+                    self.test_domain(py, index, &value)?;
                     changes.values.push((index as u16, value));
                 }
             }

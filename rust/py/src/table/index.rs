@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use aurora_datum::Type;
 use aurora_engine::{Index, IndexSource, Table};
 use aurora_page::{KEY_BYTES_MAX, KeyBuf, Value, encode_part};
 use aurora_runtime::plural;
@@ -115,6 +116,28 @@ impl PyIndex {
     /// Whether its entries have the order of their values.
     pub fn is_ordered(&self) -> bool {
         !aurora_sql::is_hashed(&self.index)
+    }
+
+    /// False only if no part holds the labels of an enum.
+    #[inline]
+    pub fn may_hold_labels(&self, table: &Table) -> bool {
+        let mut declarations = table.definition.declarations.values();
+        declarations.any(|of| !of.sql_type.is_empty() && of.chars_max.is_none())
+            && self.is_ordered()
+    }
+
+    /// If a part holds the texts of an enum, its labels in their order, and whether the part descends.
+    pub fn labels(&self, table: &Table, part: usize) -> Option<(Vec<String>, bool)> {
+        let index = table.index(self.name()).unwrap_or(&self.index);
+        let (IndexSource::Column(position), descending) = index.parts().nth(part)? else {
+            return None;
+        };
+        let declared = &table.declaration(usize::from(*position))?.sql_type;
+        let Type::Enum(of) = aurora_sql::declared_type(declared)?.0.base() else {
+            return None;
+        };
+        let labels = of.labels.iter().map(|label| label.text.clone());
+        Some((labels.collect(), descending))
     }
 
     /// The handle of its table.

@@ -73,7 +73,7 @@ pub fn push_row(
     row: &Bound<'_, PyAny>,
     rows: &mut NewRows,
 ) -> PyResult<Result<(), EngineError>> {
-    if table.hidden.is_some() || !table.encoders.is_empty() {
+    if table.hidden.is_some() || !table.takes_stored_values() {
         return Ok(rows.push(row_values(table, row)?));
     }
     let columns = table.columns();

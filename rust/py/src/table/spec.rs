@@ -9,7 +9,7 @@ use aurora_engine::{
 use aurora_page::Schema;
 use aurora_scan::collation::Order;
 use aurora_scan::expr::{ColumnName, Expr as Tree};
-use aurora_session::column_position;
+use aurora_session::{Typing, column_position};
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
 
@@ -60,35 +60,44 @@ pub struct IndexArgs(
 );
 
 impl IndexArgs {
-    /// A named column is ordered as its SQL type is, which `sql_type` gives by the column's name.
-    pub fn spec<'t>(
+    /// A column is ordered as its SQL type is.
+    pub fn spec(
         &self,
         py: Python<'_>,
         (table, schema): (&str, &Schema),
-        sql_type: impl Fn(&str) -> Option<&'t str>,
+        typing: Typing<'_>,
         existing: Option<&Table>,
     ) -> PyResult<IndexSpec> {
         let IndexArgs(name, columns, unique, filter, timing) = self;
-        let part = |(column, descending): &(IndexColumn, bool)| match column {
-            IndexColumn::Name(name) => (Tree::column(name.clone()), *descending),
-            IndexColumn::Expr(expr) => (Tree::clone(&expr.get().tree), *descending),
+        // `exist_ok` must still find an index that SQL or an earlier release has built on the texts.
+        let old = existing.and_then(|of| of.index(name)).map(|of| of.spec());
+        let old_part = |at: usize| Some(&old.as_ref()?.parts.get(at)?.0);
+        let context = format!("index {name}");
+        let part = |(at, (column, descending)): (usize, &(IndexColumn, bool))| {
+            let tree = match (column, old_part(at)) {
+                (IndexColumn::Name(name), _) => Tree::column(name.clone()),
+                (IndexColumn::Expr(expr), Some(IndexOn::Expr(old))) => {
+                    expr.get().to_store(py, typing, &context, Some(old))?
+                }
+                (IndexColumn::Expr(expr), _) => expr.get().to_store(py, typing, &context, None)?,
+            };
+            Ok((tree, *descending))
         };
-        let parts = columns.iter().map(part).collect();
+        let parts = columns.iter().enumerate().map(part);
+        let parts = parts.collect::<PyResult<_>>()?;
+        let old_filter = old.as_ref().and_then(|of| of.filter.as_ref());
+        let filter = filter.as_ref();
+        let filter = filter.map(|of| of.get().to_store(py, typing, &context, old_filter));
         let mut spec = IndexSpec {
-            filter: filter
-                .as_ref()
-                .map(|filter| Tree::clone(&filter.get().tree)),
+            filter: filter.transpose()?,
             timing: choice(py, "timing", &TIMINGS, timing)?,
             ..aurora_session::index_spec(table, schema, name, parts, *unique).or_raise(py)?
         };
-        // `exist_ok` must still find an index that an earlier release built on the text.
-        if existing.is_some_and(|of| of.indexes.iter().any(|index| index.matches_spec(of, &spec))) {
-            return Ok(spec);
-        }
-        for ((column, _), (on, _)) in columns.iter().zip(&mut spec.parts) {
-            if let IndexColumn::Name(name) = column
-                && let Some(key) =
-                    sql_type(name).and_then(|declared| aurora_sql::sort_key_of(name, declared))
+        for (at, (on, _)) in spec.parts.iter_mut().enumerate() {
+            if let IndexOn::Column(position) = *on
+                && old_part(at) != Some(&*on)
+                && let name = &schema.columns()[usize::from(position)].name
+                && let Some(key) = typing.sort_key(&Tree::column(name.clone()))
             {
                 *on = IndexOn::Expr(key);
             }
@@ -234,9 +243,9 @@ pub struct Extras {
 }
 
 impl Extras {
-    /// Whether an index may be on a column that stores a SQL type as text.
-    pub fn may_have_sort_keys(&self) -> bool {
-        !self.indexes.is_empty() && !self.sql_types.is_empty()
+    /// Whether an index or a check may be on a column that stores a SQL type as text.
+    pub fn may_compare_sql_types(&self) -> bool {
+        !(self.indexes.is_empty() && self.checks.is_empty() || self.sql_types.is_empty())
     }
 
     /// The complete table definition. `bare` has the columns and the key.
@@ -257,18 +266,19 @@ impl Extras {
                 },
             )
         };
-        bare.declarations
-            .splice(..0, self.sql_types.iter().cloned().map(declare));
+        let declared = Vec::from_iter(self.sql_types.iter().cloned().map(declare));
+        let typing = Typing::of_declared(&declared);
+        bare.declarations.splice(..0, declared.iter().cloned());
         let schema = &bare.schema.clone();
         let place = |column: &String| column_position(table, schema, column).or_raise(py);
-        let sql_type = |name: &str| {
-            let found = self.sql_types.iter().find(|(column, _)| column == name);
-            found.map(|(_, sql_type)| sql_type.as_str())
-        };
-        let index = |index: &IndexArgs| index.spec(py, (table, schema), sql_type, existing);
-        let check = |(name, condition): &(String, Py<Expr>)| CheckSpec {
-            name: name.clone(),
-            condition: (*condition.get().tree).clone(),
+        let index = |index: &IndexArgs| index.spec(py, (table, schema), typing, existing);
+        let check = |(name, condition): &(String, Py<Expr>)| {
+            let old = existing.and_then(|of| of.checks.iter().find(|check| check.name == *name));
+            let (old, context) = (old.map(|of| of.condition.expr()), format!("check {name}"));
+            Ok(CheckSpec {
+                name: name.clone(),
+                condition: condition.get().to_store(py, typing, &context, old)?,
+            })
         };
         let indexes: Vec<_> = self.indexes.iter().map(index).collect::<PyResult<_>>()?;
         let reference =
@@ -283,7 +293,7 @@ impl Extras {
         };
         Ok(TableSpec {
             defaults: self.defaults.iter().map(default).collect::<PyResult<_>>()?,
-            checks: self.checks.iter().map(check).collect(),
+            checks: self.checks.iter().map(check).collect::<PyResult<_>>()?,
             references: self
                 .references
                 .iter()

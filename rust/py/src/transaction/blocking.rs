@@ -216,7 +216,7 @@ fn bounds_of<'py>(
     let (py, schema) = (table.py(), &table.get().table.schema);
     let given = condition.and_then(|given| given.cast::<Expr>().ok());
     let range = given.map_or_else(KeyRange::default, |given| {
-        KeyRange::of(&given.get().tree, schema)
+        KeyRange::of(&given.get().tree, &table.get().table)
     });
     let as_key = |bound: KeyBound| -> PyResult<Bound<'py, PyAny>> {
         let value = match bound {

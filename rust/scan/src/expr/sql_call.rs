@@ -2,7 +2,7 @@
 //!
 //! The engine enforces CHECK constraints and computes index entries for every interface, but does not know SQL's types
 //! and functions. It stores such a part as opaque code, and the SQL layer installs a [`SqlCompiler`] at startup.
-//! Only table definitions hold SQL calls. The planner sends none to a storage node.
+//! Table definitions hold SQL calls, and so do the Python API's queries on the types that are stored as text.
 
 use std::fmt;
 use std::sync::OnceLock;

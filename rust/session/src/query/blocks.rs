@@ -10,7 +10,8 @@ use crate::transaction::Transaction;
 
 enum Source {
     Table(Cursor),
-    Index(Box<IndexCursor>),
+    /// The next one is the last.
+    Index(Vec<IndexCursor>),
 }
 
 /// Blocks of rows, with the read point of the last one.
@@ -26,9 +27,9 @@ impl BlockSource {
         BlockSource { source, at }
     }
 
-    /// The rows in the order of an index. The transaction must stay open while they are read.
-    pub fn index(cursor: IndexCursor, at: Lsn) -> BlockSource {
-        let source = ForkSafe::new(Source::Index(Box::new(cursor)));
+    /// The rows of ranges of an index, beginning with the last cursor. The transaction must stay open while they are read.
+    pub fn index(cursors: Vec<IndexCursor>, at: Lsn) -> BlockSource {
+        let source = ForkSafe::new(Source::Index(cursors));
         BlockSource { source, at }
     }
 
@@ -56,10 +57,15 @@ impl BlockSource {
     ) -> Result<Option<Block>, Error> {
         match self.source.get_mut() {
             Source::Table(cursor) => txn.scan_step(interrupt, |engine| cursor.next_block(engine)),
-            Source::Index(cursor) => {
+            Source::Index(cursors) => {
                 let next = txn.scan_step_within(waiter, interrupt, |engine, txn| {
-                    let block = cursor.next_block(engine, txn)?;
-                    Ok(block.map(|block| (block, txn.snapshot())))
+                    while let Some(cursor) = cursors.last_mut() {
+                        if let Some(block) = cursor.next_block(engine, txn)? {
+                            return Ok(Some((block, txn.snapshot())));
+                        }
+                        cursors.pop();
+                    }
+                    Ok(None)
                 })?;
                 Ok(next.map(|(block, at)| {
                     self.at = at;

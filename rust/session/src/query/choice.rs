@@ -42,12 +42,8 @@ impl Scan {
         let mut range = self.range_for(&self.prepare()?.job);
         range.limit = self.query.limit;
         let (table, order) = (self.table.table.clone(), self.order.clone());
-        Ok(Some(RowCursor::new(
-            table,
-            order,
-            range,
-            filter.transpose()?,
-        )))
+        let cursor = RowCursor::new(table, order, range, filter.transpose()?);
+        Ok(Some(cursor.followed_by(self.further.clone())))
     }
 
     /// Runs the query within the current statement.
@@ -155,8 +151,11 @@ impl Scan {
                 }
                 Order::Index(index) => {
                     let index = engine.matching_index(txn, table, index)?;
-                    let cursor = engine.index_range(txn, table, &index, range.clone())?;
-                    BlockSource::index(cursor, txn.snapshot())
+                    let mut cursors = Vec::with_capacity(1 + self.further.len());
+                    for part in self.further.iter().rev().chain([&range]) {
+                        cursors.push(engine.index_range(txn, table, &index, part.clone())?);
+                    }
+                    BlockSource::index(cursors, txn.snapshot())
                 }
             })
         })
@@ -202,7 +201,7 @@ impl Scan {
         let job = (!self.is_plain()).then(|| prepared.job.clone());
         let schema = job
             .as_ref()
-            .map_or(self.schema(), |job| job.plan().output())
+            .map_or(self.schema(), |_| &prepared.output)
             .clone();
         let (source, is_pushed) = (choice.source, choice.not_chosen.is_none());
         let cluster = db.cluster()?;
@@ -222,7 +221,7 @@ impl Scan {
             return Ok(Answer::new(schema, Rows::Collected(Box::new(collected))));
         }
         if is_pushed && cluster.is_distributed() && self.may_return_few() {
-            let keyed = (self.query).keyed_job(self.schema(), prepared.joins.clone())?;
+            let keyed = (self.query).keyed_job(self.definition(), prepared.joins.clone())?;
             let few = block(waiter, |interrupt| {
                 collect_few(
                     cluster,

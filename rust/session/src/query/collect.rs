@@ -78,10 +78,8 @@ pub(super) fn collect_few(
     let Some((Scanned::Whole(partial), report)) = done else {
         return Ok(None);
     };
-    let (mut rows, width) = (partial.finish()?, prepared.job.types().len());
-    rows.iter_mut().for_each(|row| row.truncate(width));
     Ok(Some(Collected {
-        source: Source::InMemory(Some(rows)),
+        source: Source::InMemory(Some(partial.finish()?)),
         prepared: prepared.clone(),
         left: usize::MAX,
         report,
@@ -215,6 +213,8 @@ impl Collected {
         Ok(rows.map(|mut rows| {
             rows.truncate(self.left);
             self.left -= rows.len();
+            let width = self.prepared.output.columns().len();
+            rows.iter_mut().for_each(|row| row.truncate(width));
             rows
         }))
     }
@@ -227,7 +227,7 @@ impl Collected {
         let Some(rows) = self.next_rows(interrupt)? else {
             return Ok(None);
         };
-        let schema = self.prepared.job.plan().output();
+        let schema = &self.prepared.output;
         let mut builder =
             BatchBuilder::new(schema, None, rows.len().min(BATCH_ROWS)).map_err(Error::internal)?;
         let mut batches = Vec::new();

@@ -14,14 +14,18 @@ use crate::fork::ForkSafe;
 use crate::query::scan::Order;
 use crate::statement::long_values::LongValues;
 use crate::step::{Engine, Tried, Waiter};
+use crate::typing::Typing;
 
 /// Conditions that are bound to the columns of a table.
 pub struct Filter(Vec<BoundExpr>);
 
 impl Filter {
     /// Binds a condition and checks its type.
-    pub fn bind(schema: &Schema, condition: &Expr) -> Result<Filter> {
-        Filter::bind_all(schema, std::slice::from_ref(condition))
+    pub fn bind(table: &Table, condition: &Expr) -> Result<Filter> {
+        let typed = Typing::of(table).compared(condition);
+        let typed =
+            typed.map_err(|error| Error::expression(format!("where={condition}"), error))?;
+        Filter::bind_all(&table.schema, &[typed])
     }
 
     /// Binds conditions that must all be true. They stay a list: joined by AND, many would nest too deeply.
@@ -79,9 +83,10 @@ pub struct RowCursor {
     filter: Option<Filter>,
     locking: Option<(LockMode, LockWaitPolicy)>,
     source: Option<ForkSafe<Source>>,
-    /// A second range, which is opened with the first and read after it.
-    second_range: Option<RangeSpec>,
-    second: Option<ForkSafe<Source>>,
+    /// Further ranges, which are opened with the first and read after it.
+    further_ranges: Vec<RangeSpec>,
+    /// Their cursors. The next one is the last.
+    further: Vec<ForkSafe<Source>>,
     /// The fetched rows after `current`.
     rows: ForkSafe<IntoIter<RowView>>,
     current: Option<RowView>,
@@ -109,8 +114,8 @@ impl RowCursor {
             filter,
             locking: None,
             source: None,
-            second_range: None,
-            second: None,
+            further_ranges: Vec::new(),
+            further: Vec::new(),
             rows: ForkSafe::new(Vec::new().into_iter()),
             current: None,
             at: Lsn::NONE,
@@ -119,14 +124,14 @@ impl RowCursor {
         }
     }
 
-    /// Makes it go on with another range. The limit of the first counts the rows of both.
+    /// Makes it go on with other ranges. The limit of the first counts the rows of all.
     #[must_use]
-    pub fn followed_by(mut self, range: Option<RangeSpec>) -> RowCursor {
-        if range.is_some() {
+    pub fn followed_by(mut self, ranges: Vec<RangeSpec>) -> RowCursor {
+        if !ranges.is_empty() {
             self.left = self.range.limit.unwrap_or(self.left);
         }
         RowCursor {
-            second_range: range,
+            further_ranges: ranges,
             ..self
         }
     }
@@ -183,7 +188,7 @@ impl RowCursor {
     /// Ends the iteration and releases its pages.
     pub fn close(&mut self) {
         self.discard();
-        (self.source, self.second) = (None, None);
+        (self.source, self.further) = (None, Vec::new());
         self.rows = ForkSafe::new(Vec::new().into_iter());
         self.left = 0;
     }
@@ -203,11 +208,9 @@ impl RowCursor {
             None => {
                 engine.begin_statement(txn);
                 let source = self.open(engine, txn, &self.range)?;
-                let second = self
-                    .second_range
-                    .as_ref()
-                    .map(|range| self.open(engine, txn, range));
-                self.second = second.transpose()?.map(ForkSafe::new);
+                let further = self.further_ranges.iter().rev();
+                let further = further.map(|range| self.open(engine, txn, range).map(ForkSafe::new));
+                self.further = further.collect::<Tried<Vec<_>>>()?;
                 self.source.insert(ForkSafe::new(source))
             }
         };
@@ -236,7 +239,7 @@ impl RowCursor {
         };
         match fetched {
             Some((rows, at)) => (self.rows, self.at) = (ForkSafe::new(rows.into_iter()), at),
-            None if self.second.is_some() => self.source = self.second.take(),
+            None if !self.further.is_empty() => self.source = self.further.pop(),
             None => self.left = 0,
         }
         Ok(())

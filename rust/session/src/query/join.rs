@@ -8,14 +8,15 @@ use std::sync::Arc;
 use arrow_array::cast::AsArray;
 use arrow_array::{Array, ArrayRef};
 use arrow_schema::{ArrowError, DataType as Arrow, FieldRef};
-use aurora_page::{DataType, Schema};
+use aurora_page::{DataType, Schema, ValueRef};
 use aurora_runtime::plural;
-use aurora_scan::expr::{ColumnName, Expr, ExprError, Kind};
+use aurora_scan::expr::{ColumnName, Datum, Expr, ExprError, Kind};
 use aurora_scan::{KeySet, KeySetBuilder, SemiJoin, each_row, from_arrow_field, join_key};
 
 use crate::error::{Error, Result, comma_separated};
 use crate::query::scan::{Grouped, Scan};
 use crate::step::{Waiter, block};
+use crate::typing::Typing;
 
 /// A key set larger than this fraction of the memory limit stays at the instance, and only a Bloom
 /// filter of it is pushed down.
@@ -133,7 +134,7 @@ impl Scan {
         let keys = block(waiter, |_| {
             for array in arrays {
                 add_array(
-                    &mut builder,
+                    (&mut builder, &left),
                     &array.map_err(unreadable)?,
                     columns.as_deref(),
                     &types,
@@ -183,7 +184,7 @@ impl Scan {
             return Err(Error::invalid("join", expected, join.chain));
         }
         let query = self.query.without_conditions();
-        query.prepare(self.schema(), vec![join.unread()])?;
+        query.prepare(self.definition(), vec![join.unread()])?;
         self.joins.push(Arc::new(join));
         Ok(self)
     }
@@ -257,7 +258,13 @@ impl Scan {
             return Err(Error::invalid("join", expected, right.len()));
         }
         let bind = |(left, right): (&Expr, &Kind)| {
-            let left = self.query.resolve(self.schema(), left)?;
+            let left = self.query.resolve(self.definition(), left)?;
+            // `add_keys` gives the other side's texts the same form.
+            if let Some(call) = Typing::of(self.definition()).equality_call(&left)
+                && *right == Kind::Text
+            {
+                return Ok((Expr::Sql(call, [left].into()), (Kind::Bytes, Kind::Bytes)));
+            }
             let (key, kind) = join_key(&left, self.schema(), *right)
                 .map_err(|error| Error::expression(format!("join: {left}"), error))?;
             Ok((key, (*right, kind)))
@@ -275,7 +282,7 @@ impl Scan {
         let resolve = |(index, key)| {
             Ok((
                 format!("key{index}"),
-                self.query.resolve(self.schema(), key)?,
+                self.query.resolve(self.definition(), key)?,
             ))
         };
         let keys: Vec<_> = keys
@@ -392,12 +399,13 @@ impl Join {
             return Ok(self.unread());
         };
         let mut answer =
-            scan.answer_prepared(waiter, &scan.query.prepare(scan.schema(), inner)?)?;
+            scan.answer_prepared(waiter, &scan.query.prepare(scan.definition(), inner)?)?;
         let mut builder = KeySetBuilder::new(self.kinds.clone(), memory);
         while let Some(rows) = answer.next_rows(waiter)? {
             block(waiter, |_| {
                 for row in &rows {
-                    builder.add(columns.iter().map(|column| row[*column].as_ref()))?;
+                    let values = columns.iter().map(|column| row[*column].as_ref());
+                    add_keys(&mut builder, &self.on, values)?;
                 }
                 Ok(())
             })?;
@@ -478,8 +486,32 @@ impl From<String> for Unreadable {
     }
 }
 
-fn add_array(
+/// Adds a row of the other side. Where the key in `on` is a sort key, it adds the sort key of the value.
+fn add_keys<'v>(
     builder: &mut KeySetBuilder,
+    on: &[Expr],
+    values: impl Iterator<Item = ValueRef<'v>>,
+) -> Result<()> {
+    if on.iter().all(|key| key.as_key().is_none()) {
+        return Ok(builder.add(values)?);
+    }
+    let convert = |(key, value): (&Expr, ValueRef<'v>)| match (key.as_key(), value) {
+        (Some((call, _)), ValueRef::Text(text)) => {
+            let key = call.apply(vec![Datum::Text(text.into())]);
+            key.and_then(|key| key.into_value(DataType::Bytes))
+        }
+        _ => Ok(value.to_owned()),
+    };
+    let keys: Result<Vec<_>, _> = on.iter().zip(values).map(convert).collect();
+    let keys = keys.map_err(|source| Error::Evaluation {
+        context: "join: the other side".to_owned(),
+        source,
+    })?;
+    Ok(builder.add(keys.iter().map(|key| key.as_ref()))?)
+}
+
+fn add_array(
+    (builder, on): (&mut KeySetBuilder, &[Expr]),
     array: &ArrayRef,
     columns: Option<&[usize]>,
     types: &[DataType],
@@ -496,8 +528,7 @@ fn add_array(
     };
     let columns: Vec<(DataType, &dyn Array)> = types.iter().copied().zip(arrays).collect();
     let added = each_row(&columns, |values| {
-        let added = builder.add(values.iter().copied());
-        added.map_err(|error| Unreadable(error.into()))
+        add_keys(builder, on, values.iter().copied()).map_err(Unreadable)
     });
     added.map_err(|Unreadable(error)| error)
 }

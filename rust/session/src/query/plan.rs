@@ -4,11 +4,13 @@ use std::convert::Infallible;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-use aurora_page::Schema;
+use aurora_engine::Table;
+use aurora_page::{DataType, Schema};
 use aurora_scan::expr::{ColumnName, Expr, ExprError};
 use aurora_scan::{Aggregate, AggregateFunction, Job, Output, Plan, RowOrder, SemiJoin};
 
-use crate::error::{Error, Result, column_names, comma_separated};
+use crate::error::{Error, Result, comma_separated};
+use crate::typing::Typing;
 
 /// The most columns, constants and operations in one expression. More would take too long per row.
 pub const EXPR_PARTS_MAX: usize = 20_000;
@@ -95,7 +97,9 @@ fn plain_columns<'n>(names: impl Iterator<Item = &'n String>) -> Vec<Named> {
 
 /// A query that is bound to its table.
 pub(super) struct Prepared {
+    /// Its rows have the columns of `output`, and then the sort keys that stand for some of those.
     pub job: Arc<Job>,
+    pub output: Schema,
     pub joins: Vec<SemiJoin>,
     pub limit: Option<usize>,
 }
@@ -125,9 +129,10 @@ impl Query {
 
     /// Rewrites an expression over the current columns into one over the table's columns or, after
     /// grouping, over keys and aggregates.
-    pub fn resolve(&self, schema: &Schema, expr: &Expr) -> Result<Expr> {
+    pub fn resolve(&self, table: &Table, expr: &Expr) -> Result<Expr> {
+        let invalid = |error| Error::expression(format!("scan: {expr}"), error);
         let Some(columns) = self.projection() else {
-            return Ok(expr.clone());
+            return self.typing(table).compared(expr).map_err(invalid);
         };
         let resolved = expr.replace(&mut |part| {
             let name = match part {
@@ -148,26 +153,31 @@ impl Query {
         });
         let resolved = resolved.map_err(|error| Error::expression("scan", error))?;
         check_size(&resolved)?;
+        let resolved = self.typing(table).compared(&resolved).map_err(invalid)?;
         // Report a type error at the step that caused it. For groups, `prepare` does.
         if self.groups.is_none() {
-            let bound = resolved.bind(schema);
-            bound.map_err(|error| Error::expression(format!("scan: {expr}"), error))?;
+            resolved.bind(&table.schema).map_err(invalid)?;
         }
         Ok(resolved)
+    }
+
+    /// The types in the expressions that [`Query::resolve`] gives.
+    fn typing<'a>(&'a self, table: &'a Table) -> Typing<'a> {
+        Typing::of(table).over(self.groups.as_ref().map(|groups| &groups.keys[..]))
     }
 
     /// Rewrites a column of `aggregate` into an expression over key names and aggregates of the
     /// table's columns.
     pub fn resolve_aggregate(
         &self,
-        schema: &Schema,
+        table: &Table,
         keys: &[Named],
         (name, expr): &Named,
     ) -> Result<Expr> {
         let resolved = expr.replace(&mut |part| match part {
             Expr::Aggregate(aggregate) => {
                 let of = aggregate.of.as_ref();
-                let of = of.map(|of| self.resolve(schema, of)).transpose()?;
+                let of = of.map(|of| self.resolve(table, of)).transpose()?;
                 let function = aggregate.function;
                 Ok(Some(Expr::Aggregate(Arc::new(Aggregate { function, of }))))
             }
@@ -183,7 +193,8 @@ impl Query {
             _ => Ok(None),
         })?;
         check_size(&resolved)?;
-        Ok(resolved)
+        let compared = Typing::of(table).over(Some(keys)).compared(&resolved);
+        compared.map_err(|error| Error::expression(format!("agg: {name} = {expr}"), error))
     }
 
     /// Adds a condition on groups, split at each AND, so that a part which would fail on a group
@@ -227,13 +238,20 @@ impl Query {
     }
 
     /// The job whose rows end with the table's key and are sorted by it. Nodes return rows in no order.
-    pub fn keyed_job(&self, schema: &Schema, joins: Vec<SemiJoin>) -> Result<Arc<Job>> {
+    pub fn keyed_job(&self, table: &Table, joins: Vec<SemiJoin>) -> Result<Arc<Job>> {
+        let schema = &table.schema;
         let own = self.current_columns(schema).into_iter();
         let mut columns: Vec<Expr> = own.map(|(_, expr)| expr).collect();
         let mut sort = Vec::new();
         for part in schema.key() {
             sort.push((columns.len().to_string(), part.descending));
-            columns.push(Expr::column(schema.key_column(*part).name.clone()));
+            let column = schema.key_column(*part);
+            let value = Expr::column(column.name.clone());
+            // The rows are stored in the order of the text, whatever its SQL type.
+            columns.push(match column.data_type {
+                DataType::Text => Expr::Cast(Arc::new(value), DataType::Text),
+                _ => value,
+            });
         }
         let names = (0_usize..).map(|number| number.to_string());
         let keyed = Query {
@@ -241,18 +259,40 @@ impl Query {
             sort,
             ..self.clone()
         };
-        Ok(keyed.prepare(schema, joins)?.job.clone())
+        Ok(keyed.prepare(table, joins)?.job.clone())
     }
 
     /// Binds the query and checks its types.
-    pub fn prepare(&self, schema: &Schema, joins: Vec<SemiJoin>) -> Result<Arc<Prepared>> {
+    pub fn prepare(&self, table: &Table, joins: Vec<SemiJoin>) -> Result<Arc<Prepared>> {
+        let (schema, typing) = (&table.schema, self.typing(table));
+        let mut columns = self.current_columns(schema);
+        let (width, mut by) = (columns.len(), Vec::new());
+        for (name, descending) in &self.sort {
+            let shown = &columns[..width];
+            let mut index = shown.iter().position(|of| of.0 == *name).ok_or_else(|| {
+                let (name, expected) = (name.clone(), names(shown));
+                Error::expression("sort", ExprError::UnknownColumn { name, expected })
+            })?;
+            if let Some(key) = typing.sort_key(&columns[index].1) {
+                index = columns.len();
+                columns.push((format!("\u{1}sort key {index}"), key));
+            }
+            by.push((index, *descending));
+        }
+        let having = Vec::from_iter(self.having.iter().map(|of| typing.aggregated(of)));
         let output = match &self.groups {
-            Some(groups) => Output::Computed {
-                keys: groups.keys.clone(),
-                aggregates: self.aggregates(),
-                columns: groups.columns.clone(),
-            },
-            None => Output::Rows(self.current_columns(schema)),
+            Some(groups) => {
+                let key = |(name, key): &Named| (name.clone(), typing.over(None).equality_key(key));
+                for (_, column) in &mut columns {
+                    *column = typing.aggregated(column);
+                }
+                Output::Computed {
+                    keys: groups.keys.iter().map(key).collect(),
+                    aggregates: Aggregate::all_in(columns.iter().map(|of| &of.1).chain(&having)),
+                    columns,
+                }
+            }
+            None => Output::Rows(columns),
         };
         let plan = Plan {
             filter: self.filter.clone(),
@@ -267,23 +307,20 @@ impl Query {
             Error::expression(context, error)
         };
         let mut bound = plan.bind(schema).map_err(invalid)?;
-        for condition in &self.having {
+        for condition in &having {
             bound
                 .having
                 .push(bound.on_groups(condition).map_err(invalid)?);
         }
-        let mut by = Vec::new();
-        for (name, descending) in &self.sort {
-            let index = bound.output().column_index(name).ok_or_else(|| {
-                let (name, expected) = (name.clone(), column_names(bound.output()));
-                Error::expression("sort", ExprError::UnknownColumn { name, expected })
-            })?;
-            by.push((index, *descending));
-        }
+        let output = match bound.output().columns().split_at(width) {
+            (_, []) => bound.output().clone(),
+            (shown, _) => Schema::keyed_by_first(0, shown.to_vec()).map_err(Error::internal)?,
+        };
         let limit = self.limit;
         let order = (!by.is_empty()).then_some(RowOrder { by, limit });
         Ok(Arc::new(Prepared {
             job: Arc::new(Job::new(bound, order, self.memory_bytes())),
+            output,
             joins,
             limit,
         }))

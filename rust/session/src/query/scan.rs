@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_engine::{Declaration, Index, RangeSpec, Stop, Txn};
+use aurora_engine::{Declaration, Index, RangeSpec, Stop, Table, Txn};
 use aurora_page::{Schema, Value};
 use aurora_runtime::PqMode;
 use aurora_scan::expr::{ColumnName, Expr};
@@ -47,6 +47,8 @@ pub struct Scan {
     pub(super) table: Arc<TableHandle>,
     pub(super) order: Order,
     pub(super) range: RangeSpec,
+    /// Ranges of the index that are read after `range`.
+    pub(super) further: Vec<RangeSpec>,
     pub(super) query: Query,
     pub(super) joins: Vec<Arc<Join>>,
     pub(super) mode: Option<PqMode>,
@@ -64,12 +66,19 @@ impl Scan {
             table: Arc::new(table.clone()),
             order,
             range,
+            further: Vec::new(),
             query: Query::default(),
             joins: Vec::new(),
             mode: None,
             progress: None,
             floats: false,
         }
+    }
+
+    /// Makes a scan of an index go on with other ranges of it.
+    pub fn followed_by(mut self, ranges: Vec<RangeSpec>) -> Scan {
+        self.further = ranges;
+        self
     }
 
     /// Overrides the parallel query mode of the transaction and the cluster.
@@ -118,6 +127,11 @@ impl Scan {
         &self.table.table.name
     }
 
+    /// The definition of its table.
+    pub(super) fn definition(&self) -> &Table {
+        &self.table.table
+    }
+
     /// The columns of its table.
     pub(super) fn schema(&self) -> &Schema {
         &self.table.table.schema
@@ -128,7 +142,7 @@ impl Scan {
         if self.is_plain() {
             return Ok(self.schema().clone());
         }
-        Ok(self.prepare()?.job.plan().output().clone())
+        Ok(self.prepare()?.output.clone())
     }
 
     /// For each column of the result that is a column of the table, its SQL declaration.
@@ -160,7 +174,7 @@ impl Scan {
             return Err(Error::invalid("filter", expected, "a longer one"));
         }
         for condition in conditions {
-            let resolved = self.query.resolve(self.schema(), condition)?;
+            let resolved = self.query.resolve(self.definition(), condition)?;
             if self.query.groups.is_some() {
                 self.query.push_having(resolved);
                 continue;
@@ -174,7 +188,7 @@ impl Scan {
         if self.query.groups.is_some() {
             let mut added = self.query.without_conditions();
             added.having = self.query.having[checked..].to_vec();
-            added.prepare(self.schema(), Vec::new())?;
+            added.prepare(self.definition(), Vec::new())?;
         }
         Ok(self)
     }
@@ -292,19 +306,20 @@ impl Scan {
     /// Binds the query without reading the other sides of its joins.
     pub(super) fn prepare(&self) -> Result<Arc<Prepared>> {
         let joins = self.joins.iter().map(|join| join.unread()).collect();
-        self.query.prepare(self.schema(), joins)
+        self.query.prepare(self.definition(), joins)
     }
 
     /// Reads the other sides of the joins and binds the query.
     pub(super) fn prepare_to_run(&self, waiter: impl Waiter) -> Result<Arc<Prepared>> {
-        self.query.prepare(self.schema(), self.read_joins(waiter)?)
+        self.query
+            .prepare(self.definition(), self.read_joins(waiter)?)
     }
 
     /// Checks the result's columns and order. Conditions and joins were checked when they were
     /// added: to bind them again at each step would take quadratic time.
     fn checked(self) -> Result<Scan> {
         let query = self.query.without_conditions();
-        query.prepare(self.schema(), Vec::new())?;
+        query.prepare(self.definition(), Vec::new())?;
         Ok(self)
     }
 
@@ -320,7 +335,7 @@ impl Scan {
 
     fn resolve_columns(&self, step: &str, columns: &[Named]) -> Result<Vec<Named>> {
         let resolve = |(name, expr): &Named| {
-            let expr = self.query.resolve(self.schema(), expr)?;
+            let expr = self.query.resolve(self.definition(), expr)?;
             // Expressions over groups are bound by `prepare`.
             if self.query.groups.is_none() {
                 let bound = expr.bind(self.schema());
@@ -395,7 +410,9 @@ impl Grouped {
         }
         let mut computed = Vec::with_capacity(aggregates.len());
         for column in aggregates {
-            let expr = scan.query.resolve_aggregate(scan.schema(), &keys, column)?;
+            let expr = scan
+                .query
+                .resolve_aggregate(scan.definition(), &keys, column)?;
             computed.push((column.0.clone(), expr));
         }
         let mut groups = Groups::new(keys, computed);

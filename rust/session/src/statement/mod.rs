@@ -1,5 +1,6 @@
 //! Statements: reads and writes of rows. Each owns its arguments and is tried until it finishes.
 
+mod json;
 pub(crate) mod long_values;
 pub(crate) mod lookup;
 pub(crate) mod read;

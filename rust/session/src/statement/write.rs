@@ -9,6 +9,7 @@ use aurora_scan::expr::BoundExpr;
 use crate::database::Database;
 use crate::error::Error;
 use crate::statement::Statement;
+use crate::statement::json::{is_ambiguous, keep_documents, keep_documents_of_row};
 use crate::statement::long_values::LongValues;
 use crate::statement::row_change::{ChangeList, RowChange, RowChanges};
 use crate::statement::row_key::{RowIds, RowKey};
@@ -144,6 +145,7 @@ impl Statement for Upsert {
         if let Some(row_ids) = &mut self.row_ids {
             row_ids.assign(engine, txn, &self.table, &mut self.row, number.is_some())?;
         }
+        keep_documents_of_row(engine, txn, &self.table, &mut self.row, &mut self.long)?;
         let row = (&mut self.row[..], &self.kept[..]);
         keep_stored(engine, txn, &self.table, row, &mut self.long)?;
         Ok(engine.upsert(txn, &self.table, self.row.clone())?)
@@ -176,6 +178,20 @@ impl Update {
             changes,
             long: LongValues::default(),
         }
+    }
+
+    /// The constants to assign, with the stored text of each JSON document that is written back.
+    fn constants(&mut self, engine: &Engine, txn: &mut Txn) -> Tried<Vec<(u16, Value)>> {
+        let (table, mut values) = (&self.table, self.changes.values.clone());
+        if (values.iter()).any(|(at, value)| is_ambiguous(table, usize::from(*at), value))
+            && let Some(key) = self.key.stored(engine, txn, table)?
+        {
+            let each = values
+                .iter_mut()
+                .map(|(at, value)| (usize::from(*at), value));
+            keep_documents(engine, txn, (table, key), each, &mut self.long)?;
+        }
+        Ok(values)
     }
 
     /// Appends the values of the expressions on a row that was read at `at`.
@@ -215,7 +231,7 @@ impl Statement for Update {
     type Output = ();
 
     fn attempt(&mut self, _: &Database, engine: &Engine, txn: &mut Txn) -> Tried<()> {
-        let mut values = self.changes.values.clone();
+        let mut values = self.constants(engine, txn)?;
         if !self.changes.expressions.is_empty() {
             // The lock keeps the row unchanged from this read until the commit.
             let (_, row) = lock_existing(engine, txn, &self.table, &mut self.key)?;
@@ -305,7 +321,8 @@ impl RowChanges for Insert {
 }
 
 impl RowChanges for Upsert {
-    fn changes(&mut self, _: &Engine, _: &mut Txn) -> Tried<ChangeList> {
+    fn changes(&mut self, engine: &Engine, txn: &mut Txn) -> Tried<ChangeList> {
+        keep_documents_of_row(engine, txn, &self.table, &mut self.row, &mut self.long)?;
         Ok(RowChange::Upsert(self.row.clone(), self.kept.clone()).alone())
     }
 
@@ -330,7 +347,7 @@ fn lock_existing(
 impl RowChanges for Update {
     fn changes(&mut self, engine: &Engine, txn: &mut Txn) -> Tried<ChangeList> {
         let (key, row) = lock_existing(engine, txn, &self.table, &mut self.key)?;
-        let mut values = self.changes.values.clone();
+        let mut values = self.constants(engine, txn)?;
         self.evaluate(engine, txn.snapshot(), &row, &mut values)?;
         if let Some((column, _)) = values.iter().find(|(column, _)| self.table.is_key(*column)) {
             let (table, column) = (

@@ -7,6 +7,7 @@ use aurora_page::Value;
 
 use crate::database::Database;
 use crate::statement::Statement;
+use crate::statement::json::{has_json, is_ambiguous, keep_documents_of_row};
 use crate::statement::long_values::LongValues;
 use crate::statement::row_change::{ChangeList, RowChange, RowChanges};
 use crate::statement::row_key::RowIds;
@@ -24,6 +25,8 @@ pub struct WriteMany {
     incomplete_bytes: usize,
     long: LongValues,
     upsert: bool,
+    /// Whether rows that replace others may have JSON documents that a program has read from those.
+    keeps_documents: bool,
     row_ids: Option<Box<RowIds>>,
     numbering: Numbering,
     /// The number of rows in the batches that are written.
@@ -40,6 +43,7 @@ impl WriteMany {
             long: LongValues::default(),
             incomplete_bytes: 0,
             upsert,
+            keeps_documents: false,
             row_ids: None,
             numbering: Numbering::default(),
             written: 0,
@@ -52,6 +56,11 @@ impl WriteMany {
         WriteMany { row_ids, ..self }
     }
 
+    /// Says that the rows are a program's objects, in which a null may stand for JSON's. Arrow data tells them apart.
+    pub fn takes_objects(&mut self) {
+        self.keeps_documents = self.upsert && has_json(&self.table);
+    }
+
     /// Adds a row. Null in an auto-increment column asks for the next number.
     pub fn push(&mut self, row: Vec<Value>) -> Result<(), EngineError> {
         self.push_keeping(row, Vec::new())
@@ -59,7 +68,8 @@ impl WriteMany {
 
     /// Adds a row that leaves the columns `kept` of an existing row unchanged.
     pub fn push_keeping(&mut self, row: Vec<Value>, kept: Vec<u16>) -> Result<(), EngineError> {
-        if kept.is_empty() && self.takes_encoded() {
+        let is_unclear = |(at, value)| self.keeps_documents && is_ambiguous(&self.table, at, value);
+        if kept.is_empty() && self.needs_no_queue() && !row.iter().enumerate().any(is_unclear) {
             return self.rows.push(row);
         }
         if !self.incomplete.is_spilled() {
@@ -80,6 +90,10 @@ impl WriteMany {
 
     /// Whether the next row may be added through [`WriteMany::encoded`].
     pub fn takes_encoded(&self) -> bool {
+        !self.keeps_documents && self.needs_no_queue()
+    }
+
+    fn needs_no_queue(&self) -> bool {
         self.table.filled_columns().next().is_none()
             && self.incomplete.is_empty()
             && self.row_ids.is_none()
@@ -126,6 +140,9 @@ impl Statement for WriteMany {
                     }
                     assigned => assigned?,
                 }
+            }
+            if self.keeps_documents {
+                keep_documents_of_row(engine, txn, &self.table, values, &mut self.long)?;
             }
             if !kept.is_empty() {
                 self.table.key_of(values).map_err(at_row)?;

@@ -31,10 +31,15 @@ pub(super) struct RowVersions {
     unknown: Option<i64>,
 }
 
-fn refuse_on_replica(error: Error) -> Error {
-    if error.state() != SqlState::READ_ONLY_SQL_TRANSACTION {
-        return error;
+/// Explains the error of a read-only instance.
+fn refused(error: Error, on_replica: fn() -> Error) -> Error {
+    match error.state() == SqlState::READ_ONLY_SQL_TRANSACTION {
+        true => on_replica(),
+        false => error,
     }
+}
+
+fn first_use() -> Error {
     Error::unsupported("the first use of a table's xmin on a read-only instance")
         .with_hint("select xmin from the table on the writer, then start a new transaction here")
 }
@@ -54,7 +59,9 @@ impl Env<'_, '_> {
         }
         for tree in trees {
             let tracked = self.run.transaction()?.track_writers(self.waiter, *tree);
-            self.waiter.finish(tracked).map_err(refuse_on_replica)?;
+            self.waiter
+                .finish(tracked)
+                .map_err(|error| refused(error, first_use))?;
         }
         let snapshot = self.step(|_, txn| Ok(txn.hold_snapshot()))?;
         *self.run.versions.lock() = RowVersions {
@@ -134,17 +141,38 @@ impl Env<'_, '_> {
         let id = match writer {
             RowWriter::Own => self.transaction_id()?,
             RowWriter::Committed(id) => id,
-            RowWriter::Unknown => self.unknown_writer()?,
+            RowWriter::Unknown => self.unused_id(first_use)?,
         };
         Ok(Datum::custom(Xid(id as u32)))
     }
 
-    fn unknown_writer(&self) -> Result<i64> {
+    /// How many IDs were assigned between this one and the transaction's own, or else the statement's start.
+    pub fn age(&self, id: Xid) -> Result<Datum> {
+        if let Some(age) = id.special_age() {
+            return Ok(Datum::Int(age));
+        }
+        let now = match self.run.transaction()?.has_number() {
+            true => self.transaction_id()?,
+            false => self.unused_id(|| {
+                Error::unsupported("the age of a transaction ID on a read-only instance")
+                    .with_hint("ask the writer")
+            })?,
+        };
+        Ok(Datum::Int(
+            (now as u32).wrapping_sub(id.0).cast_signed().into(),
+        ))
+    }
+
+    /// An ID that no transaction has. It is the same throughout the statement.
+    fn unused_id(&self, on_replica: fn() -> Error) -> Result<i64> {
         if let Some(id) = self.run.versions.lock().unknown {
             return Ok(id);
         }
         let drawn = self.run.transaction()?.unused_number(self.waiter);
-        let id = self.waiter.finish(drawn).map_err(refuse_on_replica)?;
+        let id = self
+            .waiter
+            .finish(drawn)
+            .map_err(|error| refused(error, on_replica))?;
         Ok(*self.run.versions.lock().unknown.get_or_insert(id))
     }
 }

@@ -28,6 +28,8 @@ pub static KEY_FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
         ("sort_key(any, text) bytea", sort_key),
         ("sort_keys(anyarray, text) bytea[]", sort_keys),
         ("with_sort_key(any, text) record", with_sort_key),
+        ("sort_key_and_text(any, text) bytea", sort_key_and_text),
+        ("text_after_sort_key(bytea) text", text_after_sort_key),
     ])
 });
 
@@ -107,6 +109,16 @@ impl KeyRule {
     /// A record of a value's key and the value; null if the value is.
     pub fn pair(&self, value: Expr) -> Expr {
         self.call(2, value, Type::Record)
+    }
+
+    /// Bytes that sort as a value's key does, and also hold its text.
+    pub fn key_and_text(&self, value: Expr) -> Expr {
+        self.call(3, value, Type::Bytea)
+    }
+
+    /// The text in a result of [`KeyRule::key_and_text`].
+    pub fn text_after_key(bytes: Expr) -> Expr {
+        Expr::call(&KEY_FUNCTIONS[4], vec![bytes], Type::Text)
     }
 }
 
@@ -230,4 +242,32 @@ fn with_sort_key(_: &Context, a: &[Datum]) -> Result<Datum> {
         names: NAMES.clone(),
         values,
     })))
+}
+
+/// Ends the key in a result of [`sort_key_and_text`]. UTF-8 has no such byte.
+const TEXT_MARK: u8 = 0xFF;
+
+/// No key is the beginning of another, so the text only orders equal values.
+fn sort_key_and_text(context: &Context, a: &[Datum]) -> Result<Datum> {
+    let (Datum::Bytes(key), Some(text)) = (key_of(&a[0], &a[1])?, a[0].try_text(context)?) else {
+        return Ok(Datum::Null);
+    };
+    // A column stores no padding.
+    let text = match a[0] {
+        Datum::Char(_) => text.trim_end_matches(' '),
+        _ => &text,
+    };
+    Ok(Datum::Bytes(
+        [&key[..], &[TEXT_MARK], text.as_bytes()].concat().into(),
+    ))
+}
+
+fn text_after_sort_key(_: &Context, a: &[Datum]) -> Result<Datum> {
+    let Datum::Bytes(bytes) = &a[0] else {
+        return Ok(Datum::Null);
+    };
+    let text = bytes.rsplit(|byte| *byte == TEXT_MARK).next();
+    Ok(Datum::text(&*String::from_utf8_lossy(
+        text.unwrap_or_default(),
+    )))
 }

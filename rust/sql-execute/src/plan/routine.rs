@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use aurora_datum::{CompositeField, Declared, Type};
 
-use crate::catalog::{Object, Objects, Routine};
+use crate::catalog::{Object, Objects, Routine, TextCollation};
 use crate::plan::{Expr, ExprKind, Slot};
 
 /// A routine with the types that it has in one call.
@@ -17,6 +17,8 @@ pub struct RoutineCall {
     pub result: Type,
     /// The fields of a result that is a row, if they are known.
     pub columns: Vec<CompositeField>,
+    /// The collation of the arguments, which the texts in the body have too. `None` for the database's.
+    pub collation: Option<&'static TextCollation>,
     /// Set if a check or an index may store the call: all the objects that the routine can name there, without a session.
     pub embedded: Option<Arc<Objects>>,
     /// Set for an aggregate.
@@ -60,6 +62,7 @@ impl RoutineCall {
             parameters: Vec::new(),
             result: if is_trigger { Type::Record } else { Type::Text },
             columns: Vec::new(),
+            collation: None,
             embedded: None,
             fold: None,
         }
@@ -93,6 +96,7 @@ impl PartialEq for RoutineCall {
             // A view of MySQL's can call a function as another role.
             && self.object.rights.definer == other.object.rights.definer
             && is_definers(self) == is_definers(other)
+            && self.collation == other.collation
     }
 }
 

@@ -9,7 +9,7 @@ use aurora_datum::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::catalog::{Object, Objects, declared_type, type_declaration};
+use crate::catalog::{Object, Objects, TextCollation, declared_type, type_declaration};
 use crate::execute::session_functions;
 use crate::plan::{
     CASE_FUNCTIONS, Comparison, Expr, ExprKind, KEY_FUNCTIONS, Quantifier, RoutineCall, Slot,
@@ -94,6 +94,9 @@ enum Step {
         result: String,
         columns: Vec<(String, String)>,
         objects: Vec<Object>,
+        /// That of the arguments, unless it is the database's.
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        collation: String,
     },
 }
 
@@ -177,6 +180,7 @@ impl Code {
                 result,
                 columns,
                 objects,
+                ..
             } = step
             {
                 parameters
@@ -190,6 +194,15 @@ impl Code {
                 *objects = stored_copies(objects.iter().map(replace_copy));
             }
         }
+    }
+
+    /// See [`super::has_collated_call`].
+    pub fn has_collated_call(&self) -> bool {
+        self.steps.iter().any(|(step, ..)| match step {
+            Step::Constant(Some(text)) => text.starts_with(aurora_datum::ASCII_PATTERN),
+            Step::Routine { collation, .. } => !collation.is_empty(),
+            _ => false,
+        })
     }
 
     fn add_type(&mut self, (ty, modifier): (Type, Modifier)) -> usize {
@@ -289,6 +302,10 @@ impl Step {
             ExprKind::Setting(_) => Step::Setting,
             ExprKind::Routine(call, _) => Step::Routine {
                 oid: call.object.oid,
+                collation: call
+                    .collation
+                    .map(TextCollation::declaration)
+                    .unwrap_or_default(),
                 parameters: call
                     .parameters
                     .iter()
@@ -386,6 +403,7 @@ impl Step {
                 result,
                 columns,
                 objects,
+                collation,
             } => {
                 let objects = Arc::new(Objects::of_copies(objects));
                 let call = RoutineCall {
@@ -402,6 +420,7 @@ impl Step {
                         .into_iter()
                         .map(|(name, ty)| Some(CompositeField::new(name, declared_type(&ty)?)))
                         .collect::<Option<_>>()?,
+                    collation: TextCollation::declared(&collation),
                     embedded: Some(objects),
                     fold: None,
                 };

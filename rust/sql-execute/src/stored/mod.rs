@@ -7,6 +7,7 @@ mod code;
 mod routine;
 mod rules;
 mod session_check;
+mod text_types;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -15,6 +16,7 @@ use aurora_datum::{Datum, Modifier, Type, Volatility};
 use aurora_scan::expr::{DEPTH_MAX, Expr as Stored, SqlCall};
 
 pub use routine::install_sql_calls;
+pub use text_types::TextColumn;
 
 use crate::catalog::mysql::notes::Generated;
 use crate::catalog::{Object, SqlColumn};
@@ -289,4 +291,16 @@ pub fn with_types(
     };
     let Ok(expr) = expr.replace::<Infallible>(&mut |part| Ok(retyped(part)));
     expr
+}
+
+/// Whether an expression has a pattern in the collation `C`, or calls a routine with a collation. Storing it needs feature
+/// level 17.
+pub fn has_collated_call(expr: &Stored) -> bool {
+    let mut found = false;
+    expr.walk(&mut |part| {
+        if let Stored::Sql(call, _) = part {
+            found |= Code::parse(&call.code).is_some_and(|code| code.has_collated_call());
+        }
+    });
+    found
 }

@@ -13,6 +13,7 @@ use crate::execute::{SessionCheck, evaluate_alone, lenient_context, within_limit
 pub fn install_sql_calls() {
     aurora_engine::install_padding_rule(notes::pads);
     aurora_scan::expr::install_sql_rules(super::rules::rules_of);
+    aurora_session::install_text_types(super::text_types::text_type);
     install_sql_compiler(|code| within_limit(|| compile(code)).map_err(|error| for_engine(&error)));
 }
 

@@ -183,7 +183,9 @@ pub use routine::{
     stored_body_statement,
 };
 pub use stored::{with_present_names, with_stored_constants};
-pub use user_types::{DomainRule, bind_domain_check, bind_domain_default, bind_domain_rules};
+pub use user_types::{
+    DomainRule, bind_domain_check, bind_domain_default, bind_domain_guard, bind_domain_rules,
+};
 pub use variables::{
     Meaning, ParameterNames, ValueType, bind_conversion, bind_embedded, bind_named,
     bind_variable_types,

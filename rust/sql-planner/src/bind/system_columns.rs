@@ -1,20 +1,25 @@
 //! The system columns of a table, and WHERE CURRENT OF.
 //!
-//! No row stores them. `ctid` is computed from the primary key, so a search for a `ctid` becomes a search for that key.
-//! `xmin` is looked up by that key.
+//! No row stores them. `ctid` is computed from the primary key and the row's values, so a search for a `ctid`, or for a
+//! range of them, becomes a search for that key. `xmin` is looked up by that key.
 
-use aurora_datum::custom::{TID, XID, Xid};
-use aurora_datum::{Datum, Implied, Result, SqlState, Type};
+use aurora_datum::custom::{TID, Tid, XID, Xid};
+use aurora_datum::{Datum, Implied, Result, SqlState, Type, key_limit, resolve_function};
 use sqlparser::ast;
 
+use crate::bind::expr::coerce::folded;
 use crate::bind::expr::literal::{array_of, text_constant};
+use crate::bind::expr::subquery::subquery;
 use crate::bind::partitions::{in_partition, partition_oid};
 use crate::bind::scope::Relation;
 use crate::bind::{Binder, unsupported};
 use crate::catalog::{SqlTable, hashed_oid};
 use crate::error::fail;
 use crate::execute::resolve_external;
-use crate::plan::{Comparison, Expr, ExprKind, Slot, Target, XMIN_FUNCTION};
+use crate::plan::{
+    Comparison, Expr, ExprKind, Plan, Quantifier, Query, SetCall, Slot, SubqueryKind, Target,
+    XMIN_FUNCTION,
+};
 use crate::syntax::queries::{CURRENT_OF, arguments_of};
 use crate::syntax::{name_of, refuse};
 
@@ -35,16 +40,79 @@ pub(super) fn is_absent(table: &SqlTable, slots: &[Slot]) -> Expr {
     key_of(table, slots).swap_remove(0).tested_for_null()
 }
 
+fn int8(number: i64) -> Expr {
+    Expr::constant(Datum::Int(number), Type::Int8)
+}
+
+fn address(place: Expr, key: Vec<Expr>, values: impl Iterator<Item = Expr>) -> Expr {
+    let head = [place, int8(key.len() as i64)].into_iter();
+    implied(
+        Implied::RowId,
+        head.chain(key).chain(values).collect(),
+        TID.ty(),
+    )
+}
+
 fn ctid(table: &SqlTable, slots: &[Slot]) -> Expr {
-    implied(Implied::RowId, key_of(table, slots), TID.ty())
+    let (key, positions) = (key_of(table, slots), table.key());
+    let place = if key[0].ty.is_integer() {
+        key[0].clone()
+    } else {
+        int8(0)
+    };
+    let others = (0..table.columns.len()).filter(|at| !positions.contains(at));
+    address(
+        place,
+        key,
+        others.map(|at| Expr::slot(slots[at], table.columns[at].ty)),
+    )
+}
+
+/// The arguments of [`Implied::RowId`], if the value is a table's `ctid`.
+fn arguments_in(value: &Expr) -> Option<&[Expr]> {
+    match &value.kind {
+        ExprKind::Call(function, all) if *function == Implied::RowId.function() => Some(&all[..]),
+        _ => None,
+    }
 }
 
 /// The columns of the key, if the value is a table's `ctid`.
-fn key_in(value: &Expr) -> Option<&[Expr]> {
-    match &value.kind {
-        ExprKind::Call(function, key) if *function == Implied::RowId.function() => Some(&key[..]),
+pub(super) fn key_in(value: &Expr) -> Option<&[Expr]> {
+    let [_, count, rest @ ..] = arguments_in(value)? else {
+        return None;
+    };
+    match &count.kind {
+        ExprKind::Constant(Datum::Int(count)) => rest.get(..*count as usize),
         _ => None,
     }
+}
+
+/// `ctid < value` or the like, as a condition on the first column of the key.
+fn range_of(comparison: Comparison, own: &Expr, value: &Expr) -> Option<Expr> {
+    if value.has_subquery() || value.is_volatile() {
+        return None;
+    }
+    let place = arguments_in(own)?.first()?.clone();
+    let is_upper = matches!(comparison, Comparison::Lt | Comparison::Le);
+    let side = if is_upper {
+        Comparison::Le
+    } else {
+        Comparison::Ge
+    };
+    // At the start of a block the key alone decides, and the row's other columns need not be read.
+    if let ExprKind::Constant(id) = &value.kind
+        && let Some(id) = id.downcast::<Tid>().filter(|id| id.offset == 0)
+        && id.block != if is_upper { 0 } else { u32::MAX }
+    {
+        let limit = int8(key_limit(id, is_upper));
+        return Some(folded(Expr::compare(side, place, limit).kind, Type::Bool));
+    }
+    let arguments = vec![value.clone(), Expr::boolean(is_upper)];
+    let limit = implied(Implied::KeyLimit, arguments, Type::Int8);
+    Some(Expr::all(vec![
+        Expr::compare(side, place, limit),
+        Expr::compare(comparison, own.clone(), value.clone()),
+    ]))
 }
 
 /// The type in which a column of a key is searched. A `ctid` may have a number beyond the column's range.
@@ -121,8 +189,7 @@ impl Binder<'_> {
         self.xmin_of.borrow_mut().insert(tree);
         let call =
             resolve_external(XMIN_FUNCTION, &[Type::Int8; 2]).expect("the executor declares it")?;
-        let number = |number| Expr::constant(Datum::Int(number), Type::Int8);
-        let mut arguments = vec![number(tree.0 as i64), number(slots[0] as i64)];
+        let mut arguments = vec![int8(tree.0 as i64), int8(slots[0] as i64)];
         arguments.extend(key_of(table, slots));
         Ok(Expr::new(
             ExprKind::Call(call.function, arguments),
@@ -149,17 +216,31 @@ impl Binder<'_> {
         Ok(found)
     }
 
-    /// `ctid = value` as a condition that can use the primary key, if one side is a `ctid`.
-    pub(super) fn search_by_ctid(&mut self, left: &Expr, right: &Expr) -> Result<Option<Expr>> {
-        let (own, key, value) = match (key_in(left), key_in(right)) {
-            (Some(key), None) => (left, key, right),
-            (None, Some(key)) => (right, key, left),
+    /// A comparison as a condition that can use the primary key, if one side is a `ctid`.
+    pub(super) fn search_by_ctid(
+        &mut self,
+        comparison: Comparison,
+        left: &Expr,
+        right: &Expr,
+    ) -> Result<Option<Expr>> {
+        let (comparison, own, key, value) = match (key_in(left), key_in(right)) {
+            (Some(key), None) => (comparison, left, key, right),
+            (None, Some(key)) => (comparison.mirrored(), right, key, left),
             _ => return Ok(None),
         };
-        // The conditions below would compute the value several times.
-        if value.has_subquery() || value.is_volatile() {
-            let array = Expr::new(ExprKind::Array(vec![value.clone()]), array_of(TID.ty())?);
-            return self.search_by_ctids(own, &array);
+        match comparison {
+            Comparison::Eq => {}
+            Comparison::Ne => return Ok(None),
+            _ => return Ok(range_of(comparison, own, value)),
+        }
+        if value.is_volatile() && !value.has_subquery() {
+            return Ok(None);
+        }
+        // The conditions below would run the subquery several times.
+        if value.has_subquery() {
+            let slot = self.new_slot("ctid");
+            let row = Plan::one_row().computing(vec![(slot, value.clone())]);
+            return self.search_in(own, Query::new(row, vec![slot]));
         }
         let number = |number: usize| Expr::constant(Datum::Int(number as i64), Type::Int4);
         let mut conditions = Vec::new();
@@ -179,14 +260,40 @@ impl Binder<'_> {
         Ok(Some(Expr::all(conditions)))
     }
 
-    /// `value = ANY (array)` as such a condition, if the value is a `ctid` whose key has one column.
+    /// `own IN (query)` as such a condition.
+    fn search_in(&mut self, own: &Expr, query: Query) -> Result<Option<Expr>> {
+        let wanted = Expr::slot(query.slots[0], TID.ty());
+        let test = self.search_by_ctid(Comparison::Eq, own, &wanted)?;
+        Ok(test.map(|test| subquery(SubqueryKind::Test(Quantifier::Any, test), query, Type::Bool)))
+    }
+
+    /// `value = ANY (array)` as such a condition, if the value is a `ctid`.
     pub(super) fn search_by_ctids(&mut self, value: &Expr, array: &Expr) -> Result<Option<Expr>> {
-        let Some([column]) = key_in(value) else {
+        let Some(key) = key_in(value) else {
+            return Ok(None);
+        };
+        if let ExprKind::Subquery(rows) = &array.kind
+            && matches!(rows.kind, SubqueryKind::Array)
+        {
+            return self.search_in(value, rows.query.clone());
+        }
+        if array.has_subquery() {
+            let (slot, unnest) = (
+                self.new_slot("ctid"),
+                resolve_function("unnest", &[array.ty])?,
+            );
+            let call = SetCall::new(unnest.function, vec![array.clone()], vec![slot]);
+            return self.search_in(value, Query::new(Plan::functions(vec![call]), vec![slot]));
+        }
+        let ([column], false) = (key, array.is_volatile()) else {
             return Ok(None);
         };
         let texts = implied(Implied::Keys, vec![array.clone()], array_of(Type::Text)?);
         let keys = self.cast(texts, array_of(searched_type(column))?)?;
-        Ok(Some(column.clone().equal_to_any(keys)))
+        Ok(Some(Expr::all(vec![
+            column.clone().equal_to_any(keys),
+            value.clone().equal_to_any(array.clone()),
+        ])))
     }
 
     /// The WHERE clause of an update or a delete, which may name a cursor.
@@ -214,10 +321,12 @@ impl Binder<'_> {
         };
         let arguments = vec![name, text_constant(target.table.name())];
         let row = self.call("aurora_cursor_row", arguments)?;
-        Ok(vec![self.compare(
-            Comparison::Eq,
-            ctid(&target.table, &target.slots),
-            row,
-        )?])
+        // The cursor stays on its row when that is updated, so only the key counts.
+        let own = address(
+            int8(0),
+            key_of(&target.table, &target.slots),
+            std::iter::empty(),
+        );
+        Ok(vec![self.compare(Comparison::Eq, own, row)?])
     }
 }

@@ -12,6 +12,7 @@ mod copy;
 mod create;
 mod create_as;
 mod defaults;
+mod domain_guard;
 mod drop;
 mod faults;
 mod foreign_keys;
@@ -40,11 +41,10 @@ use sqlparser::ast::{self, Statement};
 pub use constraint_modes::set_constraints;
 pub use create_as::Arguments;
 pub use defaults::{ComputedDefault, computed_default};
+pub use domain_guard::DomainGuard;
 pub use faults::inject_fault;
 pub use mysql::ignoring_foreign_keys;
-pub use row_api::{
-    check_row_type_unused, claim_table, has_dependents, is_hashed, keyless_spec, sort_key_of,
-};
+pub use row_api::{check_row_type_unused, claim_table, has_dependents, is_hashed, keyless_spec};
 pub use upgrade::{Conversion, pending_conversions};
 
 use crate::bind::{Namespace, bind_on_row};

@@ -5,17 +5,16 @@ use std::sync::Arc;
 use aurora_datum::{Context, Error, Result, SqlState};
 use aurora_engine::{Index, IndexSource, TableSpec};
 use aurora_page::{Column, KeyPart, Schema};
-use aurora_scan::expr::Expr as Stored;
 use aurora_session::{Database, Transaction};
 
 use super::Ddl;
 use super::create::row_id;
 use super::objects::{self, Item};
-use crate::catalog::{EngineCatalog, FullName, SqlColumn, declared_type};
+use crate::catalog::{EngineCatalog, FullName};
 use crate::execute::{Host, Via};
-use crate::plan::{Expr, KeyRule};
+use crate::plan::KeyRule;
 use crate::settings::Settings;
-use crate::stored::{KeyForm, Translator};
+use crate::stored::KeyForm;
 use crate::system::Directory;
 
 /// A table with these columns and a hidden key after them. `auto` is the position of its auto-increment column.
@@ -39,21 +38,6 @@ pub fn keyless_spec(schema: &Schema, auto: Option<u16>) -> Result<TableSpec> {
         declarations: vec![(hidden.name.clone(), hidden.declaration())],
         ..TableSpec::new(schema)
     })
-}
-
-/// The sort key by which an index orders a column of a declared type, unless the stored values have that order.
-pub fn sort_key_of(column: &str, declared: &str) -> Option<Stored> {
-    let (ty, modifier) = declared_type(declared)?;
-    let column = SqlColumn::new(column.to_owned(), ty, modifier).ok()?;
-    if column.is_searchable() || !column.ty.is_comparable() {
-        return None;
-    }
-    let mut translator = Translator {
-        column: &|_| Some(column.clone()),
-        constant: &mut |_| None,
-        is_declared: true,
-    };
-    translator.column_key(Expr::slot(0, column.ty), &KeyRule::default())
 }
 
 /// Whether an index holds hashes, which have no order.

@@ -76,13 +76,9 @@ impl Answer {
         let field = |of: &OutputColumn| {
             CompositeField::new(of.name.clone(), of.shape.declared(of.ty, of.modifier))
         };
-        ValueType::of_record(
-            self.columns()
-                .unwrap_or_default()
-                .iter()
-                .map(field)
-                .collect(),
-        )
+        let columns = self.columns().unwrap_or_default().iter();
+        ValueType::of_record(columns.clone().map(field).collect())
+            .with_field_collations(columns.map(|of| of.shape.collation.collation()))
     }
 
     /// Its first row, or else no values.

@@ -9,7 +9,7 @@ use super::call_stack::{Title, statement_line};
 use super::mysql::TriggerRow;
 use super::simple::{Simple, Source};
 use crate::bind::{Meaning, Namespace, ParameterNames, ValueType, bind_variable_types};
-use crate::catalog::RoutineKind;
+use crate::catalog::{RoutineKind, TextCollation};
 use crate::execute::TriggerData;
 use crate::plan::{RoutineCall, Statement};
 use crate::program::{Program, SqlId, VariableId};
@@ -48,7 +48,7 @@ pub(super) struct Variant {
 
 enum Assumption {
     Type(ValueType),
-    Field(usize, CompositeField),
+    Field(usize, CompositeField, Option<&'static TextCollation>),
 }
 
 impl Variant {
@@ -58,8 +58,9 @@ impl Variant {
             .iter()
             .all(|(variable, assumption)| match assumption {
                 Assumption::Type(ty) => types[*variable] == *ty,
-                Assumption::Field(position, field) => {
+                Assumption::Field(position, field, collation) => {
                     types[*variable].fields().and_then(|all| all.get(*position)) == Some(field)
+                        && types[*variable].field_collation(*position) == *collation
                 }
             })
     }
@@ -68,6 +69,14 @@ impl Variant {
     pub fn fits_any_types(&self) -> bool {
         self.assumptions.is_empty()
     }
+}
+
+/// The collation of each field of a trigger's rows.
+fn collations_of<'a>(
+    trigger: &TriggerData<'a>,
+) -> impl Iterator<Item = Option<&'static TextCollation>> + Clone + use<'a> {
+    let visible = trigger.columns.iter().filter(|column| !column.hidden);
+    visible.map(|column| column.collation)
 }
 
 impl Instance {
@@ -95,7 +104,9 @@ impl Instance {
             )
         };
         let result = match trigger {
-            Some(trigger) => trigger.row_type.into(),
+            Some(trigger) => {
+                ValueType::from(trigger.row_type).with_field_collations(collations_of(trigger))
+            }
             None if routine.kind == RoutineKind::Procedure => {
                 ValueType::of_record(outputs.iter().map(output).collect())
             }
@@ -105,7 +116,7 @@ impl Instance {
             None => ValueType::from(call.result),
         };
         let (mut types, statement) =
-            bind_variable_types(names, &program, (&call.parameters, result.ty))?;
+            bind_variable_types(names, &program, (&call.parameters, &result), call.collation)?;
         let row = match &routine.mysql {
             Some(stored) => TriggerRow::resolve(stored, &program, trigger, &mut types)?,
             None => TriggerRow::default(),
@@ -140,6 +151,8 @@ impl Instance {
             && trigger.is_none_or(|of| {
                 of.row_type == self.result.ty
                     && self.row.fits(of.columns)
+                    && (collations_of(of).enumerate())
+                        .all(|(at, own)| self.result.field_collation(at) == own)
                     && of
                         .transition_tables
                         .iter()
@@ -232,7 +245,11 @@ impl Instance {
                 .transpose();
             assumptions.extend(self.is_dynamic(variable).then(|| match &field {
                 Ok(Some((position, field))) => {
-                    (variable, Assumption::Field(*position, (*field).clone()))
+                    let collation = types[variable].field_collation(*position);
+                    (
+                        variable,
+                        Assumption::Field(*position, (*field).clone(), collation),
+                    )
                 }
                 _ => (variable, Assumption::Type(types[variable].clone())),
             }));
@@ -248,7 +265,10 @@ impl Instance {
                                 sources.push(source);
                                 names.types.push(field.map_or_else(
                                     || types[variable].clone(),
-                                    |(_, field)| field.into(),
+                                    |(at, field)| {
+                                        ValueType::from(field)
+                                            .collated(types[variable].field_collation(at))
+                                    },
                                 ));
                                 sources.len() - 1
                             }),
@@ -277,9 +297,7 @@ impl Instance {
             names
                 .names
                 .push((vec![name.clone()], Meaning::Table(names.types.len())));
-            names
-                .types
-                .extend(self.result.ty.array().map(ValueType::from));
+            names.types.extend(self.result.array());
         }
         Arc::new(names)
     }

@@ -151,14 +151,21 @@ pub(super) fn live_rows(env: &Env<'_, '_>, table: &Table) -> Result<Option<u64>>
 
 /// Sets `relpages` in the rows of `pg_class`. As in PostgreSQL, a table has none until it is analyzed.
 pub(super) fn add_pages(env: &Env<'_, '_>, directory: &Directory, rows: &mut Rows) -> Result<()> {
-    let [pages, tuples] = ["relpages", "reltuples"].map(|name| system::position("pg_class", name));
+    let [pages, tuples, kind] =
+        ["relpages", "reltuples", "relkind"].map(|name| system::position("pg_class", name));
     for row in rows {
-        if matches!(row[tuples], Datum::Float4(count) if count > 0.0)
+        if let Datum::Float4(count) = row[tuples]
+            && count > 0.0
             && let Some(relation) = directory.relation(oid(&row[0]))
         {
             let bytes = super::introspection::bytes_of(env, directory, relation, |own, _| own);
             let blocks = unless_unreadable(bytes)?.unwrap_or(0) / BLOCK_BYTES;
-            row[pages] = Datum::Int(blocks.cast_signed().clamp(1, i32::MAX.into()));
+            // Tools divide the pages into ranges of `ctid`, so a table has at least as many as its rows have blocks.
+            let least = match row[kind].to_text(&Context::default()).as_deref() {
+                Some("r" | "m") => count as i64 / aurora_datum::ROWS_PER_BLOCK + 1,
+                _ => 1,
+            };
+            row[pages] = Datum::Int(blocks.cast_signed().max(least).min(i32::MAX.into()));
         }
     }
     Ok(())

@@ -1,6 +1,6 @@
 //! The functions that give the IDs of transactions.
 
-use aurora_datum::custom::FullXid;
+use aurora_datum::custom::{FullXid, Xid};
 use aurora_datum::{Datum, Result};
 
 use super::call::Scalar;
@@ -13,6 +13,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("txid_current_if_assigned() int8 stable", |env, _| Ok(id_if_assigned(env)?.map_or(Datum::Null, Datum::Int))),
     ("pg_current_xact_id_if_assigned() xid8 stable", |env, _| Ok(id_if_assigned(env)?.map_or(Datum::Null, full_xid))),
     ("aurora_row_xmin(int8, int8) xid stable", |env, a| env.xmin(a)),
+    ("aurora_xid_age(xid) int4 stable", |env, a| a[0].downcast::<Xid>().map_or(Ok(Datum::Null), |id| env.age(*id))),
 ];
 
 fn full_xid(id: i64) -> Datum {

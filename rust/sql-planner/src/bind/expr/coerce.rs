@@ -262,8 +262,9 @@ impl Binder<'_> {
         let mut parts = 0;
         count_parts(&value, &mut parts);
         let is_small = parts <= REPEATED_PARTS_MAX && !value.has_subquery() && !value.is_volatile();
-        // Rows are compared field by field, so they must stay visible.
+        // Rows are compared field by field, and a `ctid` by its key, so they must stay visible.
         if is_small
+            || crate::bind::system_columns::key_in(&value).is_some()
             || matches!(value.kind, ExprKind::Record(..))
                 && !value.ty.is_defined()
                 && !value.has_subquery()

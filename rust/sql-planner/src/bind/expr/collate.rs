@@ -2,7 +2,9 @@
 //!
 //! The executor compares text by code point. So where a collation has another order, the binder compares its keys.
 
-use aurora_datum::{Datum, Error, Function, Result, SqlState, Type, quoted, resolve_function};
+use aurora_datum::{
+    ASCII_PATTERN, Datum, Error, Function, Result, SqlState, Type, quoted, resolve_function,
+};
 use sqlparser::ast;
 
 use crate::bind::expr::coerce::folded;
@@ -87,6 +89,17 @@ fn search_of(function: &str) -> Option<&'static str> {
         | "array_replace" => "searches in arrays",
         _ => return None,
     })
+}
+
+/// False if a regular expression surely means the same in every collation.
+fn may_depend_on_collation(pattern: &Expr) -> bool {
+    let ExprKind::Constant(Datum::Text(text)) = &pattern.kind else {
+        return true;
+    };
+    let mut escapes = text.split('\\').skip(1);
+    !text.is_ascii()
+        || text.contains("[:")
+        || escapes.any(|rest| rest.starts_with(|c: char| "sSwWmMyYuUx0123".contains(c)))
 }
 
 /// One of [`CASE_FUNCTIONS`] on a text.
@@ -249,7 +262,31 @@ impl Binder<'_> {
                 _ => {}
             }
         }
+        let arguments = self.with_collated_pattern(function, arguments)?;
         Ok(folded(ExprKind::Call(function, arguments), ty))
+    }
+
+    /// The arguments of a function. In the collation `C`, a regular expression knows only the letters of ASCII.
+    pub(crate) fn with_collated_pattern(
+        &mut self,
+        function: &Function,
+        mut arguments: Vec<Expr>,
+    ) -> Result<Vec<Expr>> {
+        let takes_pattern = search_of(function.name) == Some("regular expressions")
+            || function.name == "substring" && arguments.len() == 2;
+        if let [text, pattern, ..] = &arguments[..]
+            && takes_pattern
+            && TextCollation::applies_to(text.ty)
+            && pattern.ty == Type::Text
+            && may_depend_on_collation(pattern)
+            && let Some(collation) = self.collation_for(&arguments)?
+            && collation.locale.case_language().as_deref() == Some("")
+        {
+            let (mark, derivation) = (Datum::text(ASCII_PATTERN), pattern.derivation());
+            let parts = vec![Expr::constant(mark, Type::Text), pattern.clone()];
+            arguments[1] = self.operator("||", parts)?.derived(derivation);
+        }
+        Ok(arguments)
     }
 
     /// GREATEST or LEAST.

@@ -133,9 +133,7 @@ impl Binder<'_> {
         }
         let (left, right) = self.with_implicit_cast(left, right)?;
         let (left, right) = self.comparands(left, comparison, right)?;
-        if comparison == Comparison::Eq
-            && let Some(search) = self.search_by_ctid(&left, &right)?
-        {
+        if let Some(search) = self.search_by_ctid(comparison, &left, &right)? {
             return Ok(search);
         }
         Ok(folded(

@@ -422,8 +422,10 @@ impl Binder<'_> {
             let source = self.with_kept_digits(source)?;
             return Ok(self.with_origins(source, None));
         }
-        if let Some(rows) = self.table_variable(&parts) {
+        if let Some((rows, ty)) = self.table_variable(&parts) {
             let mut source = self.functions("unnest".into(), vec![rows], false, alias)?;
+            ty.collate(&mut source.scope.columns);
+            ty.collate(&mut source.scope.relations[0].columns);
             if alias.is_none() {
                 source.scope.relations[0].name = parts.concat();
             }
@@ -531,6 +533,7 @@ impl Binder<'_> {
                     .collect(),
             };
             let (function, arguments) = self.configured_call(&resolved, arguments)?;
+            let arguments = self.with_collated_pattern(function, arguments)?;
             calls.push(SetCall::new(function, arguments, slots));
         }
         let ordinality =

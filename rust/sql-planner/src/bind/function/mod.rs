@@ -60,6 +60,12 @@ impl Call<'_> {
 
 pub(super) fn resolve(name: &str, arguments: &[Expr]) -> Result<Resolved> {
     let types: Vec<Type> = arguments.iter().map(|argument| argument.ty).collect();
+    // Only this overload needs the session.
+    let name = if name == "age" && types == [aurora_datum::custom::XID.ty()] {
+        "aurora_xid_age"
+    } else {
+        name
+    };
     resolve_external(name, &types).unwrap_or_else(|| resolve_function(name, &types))
 }
 
@@ -472,6 +478,7 @@ impl Binder<'_> {
             ));
         }
         let arguments = self.arguments(resolved, arguments)?;
+        let arguments = self.with_collated_pattern(function, arguments)?;
         let known = self
             .level
             .set_calls

@@ -156,6 +156,7 @@ impl Binder<'_> {
             return generated_always(column, true);
         }
         let value = self.mysql_store(value, column)?;
+        let value = self.guarded_beyond_checks(value, column)?;
         if ignores {
             self.forgiving_null(value, column)
         } else {

@@ -10,7 +10,7 @@ use super::convert::{
 };
 use super::types::{Class, SET, bit_number, integer, is_binary, is_bit, shape_of};
 use crate::bind::Binder;
-use crate::bind::expr::coerce::folded;
+use crate::bind::expr::coerce::{folded, modified};
 use crate::bind::expr::literal::text_constant;
 use crate::bind::scope::Clause;
 use crate::catalog::mysql::{Charset, MySqlType};
@@ -302,6 +302,12 @@ impl Binder<'_> {
                 );
                 folded(padded, Type::Char)
             }
+            // A type of PostgreSQL that MySQL sees as text, such as `bit(2)` or `varchar(2)[]`.
+            (Type::Text, _) if !column.is_native() => modified(
+                cast(stored, column.ty),
+                column.modifier,
+                aurora_datum::Coercion::Assignment,
+            ),
             _ => cast(stored, column.ty),
         })
     }

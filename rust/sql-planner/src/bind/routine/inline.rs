@@ -10,7 +10,7 @@ use super::instance::Instance;
 use crate::bind::scope::{Clause, Column, Relation, Scope};
 use crate::bind::{Binder, unsupported};
 use crate::catalog::Language;
-use crate::plan::{Expr, ExprKind, RoutineCall, Slot, SlotSet, is_null_with};
+use crate::plan::{Derivation, Expr, ExprKind, RoutineCall, Shape, Slot, SlotSet, is_null_with};
 use crate::syntax::parse_query;
 
 /// Arguments are copied to each use, so nested calls could grow exponentially.
@@ -55,6 +55,8 @@ impl Binder<'_> {
             && routine.result != Declared::Void
             && call.result != Type::Record
             && call.columns.is_empty()
+            // Here only a name has the collation of the call, and `$1` would not.
+            && !(call.collation.is_some() && routine.source.contains('$'))
             && arguments
                 .iter()
                 .all(|of| !of.is_volatile() && !of.has_subquery());
@@ -110,9 +112,16 @@ impl Binder<'_> {
             return unsupported("inlining a query");
         };
         let inputs = call.routine().inputs().zip(arguments);
-        let columns = Vec::from_iter(inputs.map(|(of, value)| Column {
-            shape: value.shape,
-            ..Column::new(&of.name, self.new_slot(&of.name), value.ty)
+        let columns = Vec::from_iter(inputs.map(|(of, value)| {
+            Column {
+                shape: Shape {
+                    collation: call
+                        .collation
+                        .map_or(Derivation::Database, Derivation::Implicit),
+                    ..value.shape
+                },
+                ..Column::new(&of.name, self.new_slot(&of.name), value.ty)
+            }
         }));
         let slots = Vec::from_iter(columns.iter().map(|of| of.slot));
         let label = call.routine().label(&call.object.name.name);

@@ -9,12 +9,14 @@ use aurora_engine::Table;
 use super::choice::{Fit, Given, without_domain};
 use crate::bind::Binder;
 use crate::bind::expr::coerce::modified;
+use crate::bind::expr::collate::checked;
 use crate::bind::scope::Clause;
 use crate::catalog::{
     Guarded, Language, Need, Object, ParameterMode, RoutineKind, SqlTable, hashed_oid,
 };
 use crate::error::fail;
-use crate::plan::{Expr, ExprKind, RoutineCall};
+use crate::plan::{Derivation, Expr, ExprKind, RoutineCall};
+use crate::syntax::routines::BodyForm;
 use crate::syntax::{Privileges, parse_expr};
 
 pub(super) struct Instance {
@@ -23,7 +25,7 @@ pub(super) struct Instance {
     pub arguments: Vec<Expr>,
 }
 
-pub(super) fn row_oid(table: &Table) -> u32 {
+pub(in crate::bind) fn row_oid(table: &Table) -> u32 {
     hashed_oid(table, "table", "")
 }
 
@@ -183,7 +185,10 @@ impl Binder<'_> {
             }
         }
         let result = binding.concrete(self.present_type(object, routine.result)?, Type::Unknown)?;
+        // A body in the standard's form was bound when it was created.
+        let collation = checked(Derivation::of_all(&arguments))?.collation();
         let mut call = RoutineCall {
+            collation: collation.filter(|_| routine.form == BodyForm::Quoted && !self.is_mysql()),
             parameters,
             result,
             ..RoutineCall::plain(object.clone())

@@ -30,6 +30,7 @@ pub use aggregate::{Support, bind_support};
 pub use definition::{
     bind_body_statement, bind_parameter_default, bind_row_type, stored_body_statement,
 };
+pub(super) use instance::row_oid;
 
 use crate::bind::function::Call;
 use crate::bind::scope::Clause;

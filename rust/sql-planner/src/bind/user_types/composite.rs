@@ -145,7 +145,13 @@ impl Binder<'_> {
             fields
                 .iter()
                 .enumerate()
-                .map(|(at, field)| (field.name.clone(), field_at(row, at, field)))
+                .map(|(at, field)| {
+                    let mut value = field_at(row, at, field);
+                    if let Some(collation) = self.variable_field_collation(row, at) {
+                        value = value.derived(crate::plan::Derivation::Implicit(collation));
+                    }
+                    (field.name.clone(), value)
+                })
                 .collect(),
         )
     }

@@ -64,6 +64,18 @@ pub fn bind_domain_rules(
     Ok(rules)
 }
 
+/// An expression that fails if the value in slot 0 violates a domain of a column. Returns it with its number of slots.
+pub fn bind_domain_guard(
+    names: Option<&Namespace<'_>>,
+    column: &SqlColumn,
+) -> Result<(Expr, usize)> {
+    let mut binder = Binder::new("", names);
+    binder.is_statement = true;
+    let value = Expr::slot(binder.new_slot("value"), column.ty);
+    let guard = DomainRule::guard(binder.rules(&value, column.declared().0)?, value)?;
+    Ok((guard, binder.slot_names.len()))
+}
+
 /// Validates a new check on values of a type.
 pub fn bind_domain_check(names: &Namespace<'_>, text: String, base: Type) -> Result<DomainExpr> {
     let bind = |binder: &mut Binder<'_>, tree: &sqlparser::ast::Expr| {
@@ -154,6 +166,33 @@ impl Binder<'_> {
             _ => guarded,
         }
         .with_shape(shape))
+    }
+
+    /// Tests a value for a column against those constraints of its domains that the table has no check for.
+    pub(in crate::bind) fn guarded_beyond_checks(
+        &mut self,
+        value: Expr,
+        column: &SqlColumn,
+    ) -> Result<Expr> {
+        let declared = column.declared().0;
+        if !declared.is_constrained() {
+            return Ok(value);
+        }
+        let slot = self.new_slot("value");
+        let own = Expr::slot(slot, column.ty);
+        let may_vary = |part: &Expr| part.own_volatility() != Volatility::Immutable;
+        let mut rules = self.rules(&own, declared)?;
+        rules.retain(|rule| {
+            (rule.check).is_some_and(|check| !check.is_valid || rule.holds.contains(&may_vary))
+        });
+        if rules.is_empty() {
+            return Ok(value);
+        }
+        let guard = Box::new(DomainRule::guard(rules, own)?);
+        Ok(Expr::new(
+            ExprKind::Let(slot, Box::new(value), guard),
+            column.ty,
+        ))
     }
 
     fn database_collation(&self) -> Option<&'static TextCollation> {

@@ -4,29 +4,30 @@ use aurora_datum::{Error, Result, SqlState, Type};
 
 use super::ValueType;
 use crate::bind::{Binder, Namespace};
-use crate::catalog::no_relation;
+use crate::catalog::{TextCollation, no_relation};
 use crate::error::{fail, syntax_error};
 use crate::plan::{Action, Expr, ExprKind, Plan, Query, Statement};
 use crate::program::{Program, Reference, TriggerVariable, VariableType};
 use crate::syntax::{parse_type, split_names};
 
-/// The type of each variable. `result` is that of the routine, or of a trigger's rows.
+/// The type of each variable. `result` is that of the routine, or of a trigger's rows. `collation` is that of the call.
 ///
 /// The statement has no effect. The types are right for as long as it is valid.
 pub fn bind_variable_types(
     names: &Namespace<'_>,
     program: &Program,
-    (parameters, result): (&[Type], Type),
+    (parameters, result): (&[Type], &ValueType),
+    collation: Option<&'static TextCollation>,
 ) -> Result<(Vec<ValueType>, Statement)> {
     let (mut binder, mut types) = (
         Binder::of_statement("", names, &[]),
         Vec::<ValueType>::new(),
     );
     for variable in &program.variables {
-        types.push(match &variable.ty {
+        let ty = match &variable.ty {
             VariableType::Parameter => parameters[types.len()].into(),
-            VariableType::Result => result.into(),
-            VariableType::Trigger(which) => trigger_type(*which, result).into(),
+            VariableType::Result => result.ty.into(),
+            VariableType::Trigger(which) => trigger_type(*which, result),
             VariableType::BuiltIn(ty) => (*ty).into(),
             VariableType::Any | VariableType::MySql(_) | VariableType::Column { .. } => {
                 Type::Unknown.into()
@@ -50,22 +51,26 @@ pub fn bind_variable_types(
                     declared => ValueType::new(declared),
                 }
             }
+        };
+        types.push(match variable.ty {
+            VariableType::Trigger(_) | VariableType::Like(_) => ty,
+            _ => binder.with_table_collations(ty).collated(collation),
         });
     }
     let nothing = Action::Query(Query::new(Plan::one_row(), Vec::new()));
     Ok((types, binder.finish(nothing, None)?))
 }
 
-fn trigger_type(variable: TriggerVariable, row: Type) -> Type {
+fn trigger_type(variable: TriggerVariable, row: &ValueType) -> ValueType {
     use TriggerVariable as V;
-    match variable {
-        V::New | V::Old => row,
+    ValueType::from(match variable {
+        V::New | V::Old => return row.clone(),
         V::Name | V::Relation | V::Schema => Type::Name,
         V::When | V::Level | V::Operation => Type::Text,
         V::RelationOid => Type::Oid,
         V::ArgumentCount => Type::Int4,
         V::Arguments => Type::Array(&Type::Text),
-    }
+    })
 }
 
 /// A query that casts its parameter to a type like `regclass`, or tests it against the constraints of a domain.
@@ -106,8 +111,11 @@ impl Binder<'_> {
         {
             let row = self.row_or_composite(relation)?;
             let fields = row.and_then(Type::fields).unwrap_or_default();
-            if let Some(field) = fields.iter().find(|field| field.name == *column) {
-                return Ok(field.into());
+            if let Some(row) = row
+                && let Some(at) = fields.iter().position(|field| field.name == *column)
+            {
+                let collation = self.with_table_collations(row.into()).field_collation(at);
+                return Ok(ValueType::from(&fields[at]).collated(collation));
             }
         }
         syntax_error(format!(

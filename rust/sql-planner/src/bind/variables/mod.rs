@@ -3,6 +3,7 @@
 //! In `UPDATE t SET n = total WHERE id = r.id`, the variable `total` and the field `r.id` are one parameter each. So the
 //! statement is planned and cached like one that a client has prepared.
 
+mod collations;
 mod declarations;
 
 use std::sync::Arc;
@@ -16,9 +17,9 @@ use crate::bind::expr::without_parentheses;
 use crate::bind::mysql::MySqlValue;
 use crate::bind::stored::Kept;
 use crate::bind::{Binder, Namespace};
-use crate::catalog::Use;
+use crate::catalog::{TextCollation, Use};
 use crate::error::fail;
-use crate::plan::{Expr, ExprKind, Shape, Statement};
+use crate::plan::{Derivation, Expr, ExprKind, Shape, Statement};
 use crate::program::Precedence;
 use crate::syntax::{name_of, name_parts};
 
@@ -30,6 +31,10 @@ pub struct ValueType {
     pub modifier: Modifier,
     /// The fields of an anonymous record, if they are known.
     record: Option<Arc<RecordType>>,
+    /// That of a text, unless it is the database's.
+    collation: Option<&'static TextCollation>,
+    /// Those of a row's fields, if any has one.
+    field_collations: Option<Arc<[Option<&'static TextCollation>]>>,
     /// Set in a stored program of MySQL.
     pub(in crate::bind) mysql: Option<Arc<MySqlValue>>,
 }
@@ -50,6 +55,8 @@ impl ValueType {
             ty,
             modifier,
             record: None,
+            collation: None,
+            field_collations: None,
             mysql: None,
         }
     }
@@ -166,6 +173,8 @@ impl ParameterNames {
         let ty = self.types[index].ty;
         let shape = Shape {
             domain: ty.scalar_domain(),
+            collation: (self.types[index].collation)
+                .map_or(Derivation::Inherited, Derivation::Implicit),
             ..Shape::default()
         };
         let shape = self.types[index]
@@ -311,6 +320,22 @@ impl Binder<'_> {
         Some(values)
     }
 
+    /// The collation of a field, if the row is a variable and the field has one.
+    pub(super) fn variable_field_collation(
+        &self,
+        row: &Expr,
+        position: usize,
+    ) -> Option<&'static TextCollation> {
+        let ExprKind::Parameter(index) = row.kind else {
+            return None;
+        };
+        self.variables
+            .as_ref()?
+            .types
+            .get(index)?
+            .field_collation(position)
+    }
+
     /// The names and types of the fields of a parameter that is an anonymous record.
     pub(super) fn parameter_fields(&self, index: usize) -> Option<Vec<(String, Type)>> {
         let fields = self.variables.as_ref()?.types.get(index)?.fields()?;
@@ -322,14 +347,16 @@ impl Binder<'_> {
         )
     }
 
-    /// The array of rows that a name in FROM stands for, if any.
-    pub(super) fn table_variable(&self, path: &[String]) -> Option<Expr> {
+    /// The array of rows that a name in FROM stands for, if any, and its type.
+    pub(super) fn table_variable(&self, path: &[String]) -> Option<(Expr, ValueType)> {
         let variables = self.visible_variables()?;
         variables
             .names
             .iter()
             .find_map(|(name, meaning)| match meaning {
-                Meaning::Table(index) if name == path => Some(variables.parameter(*index)),
+                Meaning::Table(index) if name == path => {
+                    Some((variables.parameter(*index), variables.types[*index].clone()))
+                }
                 _ => None,
             })
     }

@@ -163,6 +163,7 @@ fn like_start(pattern: &str) -> String {
 }
 
 fn regex_start(pattern: &str) -> String {
+    let pattern = pattern.trim_start_matches(aurora_datum::ASCII_PATTERN);
     let anchored = pattern.strip_prefix('^').filter(|rest| !rest.contains('|'));
     // SIMILAR TO puts its whole pattern into one group.
     let group = anchored.and_then(|rest| rest.strip_prefix('(')?.strip_suffix(")$"));

@@ -117,6 +117,7 @@ impl Ddl<'_> {
     ) -> Option<Stored> {
         (!bound.contains(&may_vary))
             .then(|| self.translating(columns, slots, |to| to.translate(bound)))?
+            .filter(|stored| self.allow_stored(stored).is_ok())
     }
 
     /// The same for a check that may also depend on the time, the settings or the user.
@@ -128,6 +129,15 @@ impl Ddl<'_> {
     ) -> Option<Stored> {
         (!bound.contains(&needs_session))
             .then(|| self.translating(columns, slots, |to| to.varying_condition(bound)))?
+            .filter(|stored| self.allow_stored(stored).is_ok())
+    }
+
+    /// Raises the feature level if an earlier release would compute a stored expression differently.
+    fn allow_stored(&self, stored: &Stored) -> Result<()> {
+        match crate::stored::has_collated_call(stored) {
+            true => self.allow_format_17(),
+            false => Ok(()),
+        }
     }
 
     /// The result of a translation, with its columns by id.
@@ -141,6 +151,7 @@ impl Ddl<'_> {
         let stored = self
             .translating(table.columns, slots, translate)
             .ok_or_else(unstorable)?;
+        self.allow_stored(&stored)?;
         self.running_as_owner(table.name, stored)?
             .replace_columns(&mut |name| {
                 let position = table

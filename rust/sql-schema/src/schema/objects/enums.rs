@@ -1,7 +1,7 @@
 //! CREATE TYPE ... AS ENUM and ALTER TYPE. Each column of the type has a copy of its name and its labels.
 
 use aurora_datum::{Context, Result, SqlState, Type, cast};
-use aurora_engine::Table;
+use aurora_engine::{Index, IndexSource, Table};
 
 use super::find::Found;
 use crate::catalog::{ColumnDefault, FullName, Object, ObjectBody, SqlColumn, is_domain_check};
@@ -37,6 +37,18 @@ fn labels_of(found: &Found) -> Result<(&Object, Vec<String>)> {
     }
 }
 
+/// Whether an index computes something from a column. The Python API's sort key of an enum does not count: it follows the
+/// labels, and SQL could not declare it again.
+pub(super) fn computes_from(table: &Table, index: &Index, position: usize) -> bool {
+    let is_enum = || SqlColumn::of(table, position).is_ok_and(|of| matches!(of.ty, Type::Enum(_)));
+    let is_column = |(source, _): (&IndexSource, bool)| match source {
+        IndexSource::Expr(part) => part.expr().keyed_column().is_some(),
+        IndexSource::Column(_) => true,
+    };
+    index.computes_from(position)
+        && !(index.filter().is_none() && index.parts().all(is_column) && is_enum())
+}
+
 /// Whether a check, an index or a generated column computes something from a column, or it is generated itself.
 pub(super) fn is_computed_from(table: &Table, position: usize) -> bool {
     table
@@ -46,7 +58,7 @@ pub(super) fn is_computed_from(table: &Table, position: usize) -> bool {
         || table
             .indexes
             .iter()
-            .any(|index| index.computes_from(position))
+            .any(|index| computes_from(table, index, position))
         || table
             .generated
             .iter()

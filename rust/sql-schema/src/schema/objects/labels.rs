@@ -451,7 +451,7 @@ impl Ddl<'_> {
                     || table
                         .indexes
                         .iter()
-                        .any(|index| index.computes_from(position));
+                        .any(|index| super::enums::computes_from(&table, index, position));
                 for member in alteration.members_on(position, rekeys)? {
                     if members.iter().all(|known| {
                         (&known.table.name, &known.name) != (&member.table.name, &member.name)

@@ -104,7 +104,12 @@ impl Ddl<'_> {
                 );
                 let (catalog, own_path) = (self.catalog()?, self.own_path(routine));
                 let names = Namespace::new(&catalog, own_path.as_ref().unwrap_or(self.path()))?;
-                crate::bind::bind_variable_types(&names, &program, (&parameters, Type::Record))?;
+                crate::bind::bind_variable_types(
+                    &names,
+                    &program,
+                    (&parameters, &Type::Record.into()),
+                    None,
+                )?;
                 for name in &program.shadowing {
                     let message =
                         format!("variable \"{name}\" shadows a previously defined variable");

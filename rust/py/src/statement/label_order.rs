@@ -1,0 +1,119 @@
+//! Reads an index in the order of an enum, although it holds the texts of the labels.
+//!
+//! SQL stores an enum so, because a new label then changes no index. The range is read as one range for each label. That
+//! works if the enum is the first column on which the bounds do not agree.
+
+use std::ops::Bound::{Excluded, Included, Unbounded};
+
+use aurora_engine::{RangeSpec, Table};
+use aurora_page::KeyBuf;
+use pyo3::prelude::*;
+use pyo3::types::{PyString, PyTuple};
+
+use crate::exceptions::invalid_argument;
+use crate::statement::range::RangeArgs;
+use crate::table::index::PyIndex;
+
+fn values_of<'py>(bound: Option<&Bound<'py, PyAny>>) -> Vec<Bound<'py, PyAny>> {
+    match bound.map(|bound| (bound, bound.cast::<PyTuple>())) {
+        Some((_, Ok(values))) => values.iter().collect(),
+        Some((value, Err(_))) => vec![value.clone()],
+        None => Vec::new(),
+    }
+}
+
+/// The ranges that together read `range` in the order of an enum. `None` if the index has that order by itself.
+pub fn by_labels<'py>(
+    py: Python<'py>,
+    (table, index): (&Table, &PyIndex),
+    args: &RangeArgs<'_, 'py>,
+    range: &RangeSpec,
+) -> PyResult<Option<Vec<RangeSpec>>> {
+    if !index.may_hold_labels(table) {
+        return Ok(None);
+    }
+    let encode = |values: &[Bound<'py, PyAny>]| index.bound(PyTuple::new(py, values)?.as_any());
+    let (lo, hi) = (
+        values_of(args.prefix.or(args.lo)),
+        values_of(args.prefix.or(args.hi)),
+    );
+    let mut fixed = 0;
+    while fixed < lo.len().min(hi.len()) && encode(&lo[..=fixed])? == encode(&hi[..=fixed])? {
+        fixed += 1;
+    }
+    let is_empty = args.hi.is_some() && hi.len() == fixed;
+    let Some((labels, descending)) = index.labels(table, fixed).filter(|_| !is_empty) else {
+        return Ok(None);
+    };
+    let key_of = |label: Option<&str>| {
+        let label = label.map_or_else(
+            || py.None().into_bound(py),
+            |of| PyString::new(py, of).into_any(),
+        );
+        encode(&[&lo[..fixed], &[label][..]].concat())
+    };
+    let keys = labels.iter().map(|label| key_of(Some(label.as_str())));
+    let mut keys: Vec<KeyBuf> = keys.collect::<PyResult<_>>()?;
+    if descending {
+        keys.reverse();
+    }
+    // A column that is not nullable has no key for a null.
+    if let Ok(null) = key_of(None) {
+        let is_last = descending || index.has_nulls_last;
+        keys.insert(if is_last { keys.len() } else { 0 }, null);
+    }
+    let place = |name: &str, values: &[Bound<'py, PyAny>]| -> PyResult<Option<usize>> {
+        let Some(label) = values.get(fixed) else {
+            return Ok(None);
+        };
+        let key = encode(&values[..=fixed])?;
+        let found = keys.iter().position(|own| *own == key);
+        found
+            .map(Some)
+            .ok_or_else(|| invalid_argument(name, "a label of the enum", label))
+    };
+    let (first, last) = (place("lo", &lo)?, place("hi", &hi)?);
+    let between = |low, high| RangeSpec {
+        low,
+        high,
+        ..range.clone()
+    };
+    let mut parts = Vec::new();
+    for at in first.unwrap_or(0)..last.map_or(keys.len(), |last| last + 1) {
+        let own = || Included(keys[at].clone());
+        let low = if Some(at) == first {
+            range.low.clone()
+        } else {
+            own()
+        };
+        let high = if Some(at) == last {
+            range.high.clone()
+        } else {
+            own()
+        };
+        parts.push(between(low, high));
+    }
+    if last.is_none() {
+        // Earlier releases stored any text. Such rows come last.
+        let end = if fixed == 0 {
+            Unbounded
+        } else {
+            Included(encode(&lo[..fixed])?)
+        };
+        keys.sort();
+        let inner = keys.iter().cloned().map(Excluded);
+        let lows = std::iter::once(end.clone()).chain(inner.clone());
+        parts.extend(
+            lows.zip(inner.chain([end]))
+                .map(|(low, high)| between(low, high)),
+        );
+    }
+    if parts.is_empty() {
+        // `lo` comes after `hi`.
+        parts.push(between(range.low.clone(), Excluded(encode(&lo)?)));
+    }
+    if range.reverse {
+        parts.reverse();
+    }
+    Ok(Some(parts))
+}

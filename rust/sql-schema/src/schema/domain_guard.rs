@@ -1,0 +1,89 @@
+//! Tests the values that the Python API writes against the constraints of a domain.
+//!
+//! A table has most of them as hidden checks. It lacks those that its stored rows may violate: a check that is
+//! `NOT VALID`, or that depends on the time or on other tables.
+
+use std::sync::Arc;
+
+use aurora_datum::{Body, Context, Result, Type};
+use aurora_engine::Table;
+use aurora_page::Value;
+use aurora_session::{Database, Transaction};
+
+use crate::bind::{Namespace, bind_domain_guard};
+use crate::catalog::{EngineCatalog, FullName, SqlColumn, is_domain_check};
+use crate::error::OrSql;
+use crate::execute::{Host, Via, evaluating};
+use crate::plan::{Expr, ExprKind};
+use crate::settings::Settings;
+use crate::syntax::with_large_stack;
+
+/// The constraints of a column's domain.
+pub struct DomainGuard {
+    column: SqlColumn,
+    /// The test and its number of slots, unless it needs the catalog or a session.
+    bound: Option<(Expr, usize)>,
+}
+
+/// The number of constraints on a type, its elements and its fields.
+fn rule_count(ty: Type) -> usize {
+    match ty.scalar().as_domain() {
+        Some(domain) => {
+            usize::from(domain.not_null) + domain.checks.len() + rule_count(domain.base)
+        }
+        None => {
+            let fields = ty.scalar().fields().unwrap_or_default();
+            fields.iter().map(|field| rule_count(field.ty)).sum()
+        }
+    }
+}
+
+fn needs_session(part: &Expr) -> bool {
+    match &part.kind {
+        ExprKind::Call(function, _) => matches!(function.body, Body::External(_)),
+        kind => matches!(kind, ExprKind::Routine(..) | ExprKind::Setting(_)),
+    }
+}
+
+impl DomainGuard {
+    /// `None` if the table's checks cover all constraints of the column's type.
+    pub fn of(table: &Table, position: usize) -> Option<DomainGuard> {
+        table.declaration(position)?;
+        let column = SqlColumn::of(table, position).ok()?;
+        let checks = table.checks.iter().filter(|check| {
+            is_domain_check(&check.name) && check.condition.columns().contains(&position)
+        });
+        if checks.count() >= rule_count(column.declared().0) {
+            return None;
+        }
+        let bound = with_large_stack(|| bind_domain_guard(None, &column)).ok();
+        let bound = bound.filter(|(test, _)| !test.contains(&needs_session));
+        Some(DomainGuard { column, bound })
+    }
+
+    /// Fails if a value for the column of `table` violates one. The time zone is UTC.
+    pub fn test(&self, db: &Database, table: &Table, value: &Value, host: &dyn Host) -> Result<()> {
+        let row = [self.column.to_datum(value.as_ref())?];
+        let now_us = db.cluster().or_sql()?.now_us();
+        let context = Context {
+            transaction_us: now_us,
+            statement_us: now_us,
+            ..Context::default()
+        };
+        if let Some((test, slots)) = &self.bound {
+            return evaluating(*slots, &context, None, |evaluate| evaluate(test, &row)).map(drop);
+        }
+        // A view takes no locks, so it cannot wait for the caller's own transaction.
+        let view = Transaction::view(db.clone(), Via(host), None, None);
+        let view = Arc::new(view.or_sql()?.0);
+        let database = FullName::of_stored(&table.name).database;
+        let settings = Arc::new(Settings::in_database(&database));
+        let catalog = EngineCatalog::of(&view, Via(host))?;
+        let (test, slots) = &with_large_stack(|| {
+            let names = Namespace::new(&catalog, &settings.path)?;
+            bind_domain_guard(Some(&names), &self.column)
+        })?;
+        let within = Some((&view, &settings, host));
+        evaluating(*slots, &context, within, |evaluate| evaluate(test, &row)).map(drop)
+    }
+}
