@@ -2,6 +2,7 @@
 
 import contextlib
 import re
+import time
 
 import psycopg
 import pymysql
@@ -57,7 +58,7 @@ class Postgres:
 
 class MySql:
     def __init__(self, server: servers.Server) -> None:
-        self._server = server
+        self._server, self._listed_at = server, 0.0
         self._monitor = server.connect()
         servers.ask(self._monitor, f"CREATE DATABASE {DATABASE}")
 
@@ -75,13 +76,19 @@ class MySql:
             return Failure(error.args[0], str(error.args[-1]))
 
     def all_wait(self, connections: set[pymysql.Connection]) -> bool:
-        # information_schema.innodb_trx is a cache, which may be out of date.
         ((_, _, status),) = servers.ask(self._monitor, "SHOW ENGINE INNODB STATUS")
         transactions = status.partition("LIST OF TRANSACTIONS")[2]
         waiting = {int(found) for found in re.findall(r"^LOCK WAIT .*\nMySQL thread id (\d+)", transactions, re.M)}
         states = servers.ask(self._monitor, "SHOW PROCESSLIST")
         waiting |= {row[0] for row in states if re.fullmatch("Waiting for .* lock|User lock", row[6] or "")}
-        return {connection.thread_id() for connection in connections} <= waiting
+        ids = {connection.thread_id() for connection in connections}
+        if not ids <= waiting:
+            # The status lacks the transactions that have only read. This table is a cache, which a pause renews.
+            time.sleep(max(0.0, self._listed_at + 0.11 - time.monotonic()))
+            query = "SELECT trx_mysql_thread_id FROM information_schema.innodb_trx WHERE trx_state = 'LOCK WAIT'"
+            waiting |= {id_ for (id_,) in servers.ask(self._monitor, query)}
+            self._listed_at = time.monotonic()
+        return ids <= waiting
 
     def clear(self) -> None:
         for id_, *_ in servers.ask(self._monitor, "SHOW PROCESSLIST"):

@@ -183,6 +183,7 @@ pub use pool::excerpts::{Excerpt, ExcerptSource};
 pub use pool::{CacheStats, PageReads};
 pub use read::cursor::{Block, Cursor, RangeSpec};
 pub use read::leaf_walk::{LeafInRange, LeafWalk};
+pub use read::range_locking::{RangeLocker, SearchedRange};
 pub use read::row_walk::RowWalk;
 pub use remote::admission::{Admission, FeedStart, LockClaims};
 pub use remote::follower::OldestReadPoints;

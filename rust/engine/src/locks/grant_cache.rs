@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::mode::ModeSet;
 use super::packed::{PackedLocks, PackingLimits};
+use super::ranges::RangeLock;
 use super::spec::{Grant, Grants, LockId, LockSpec, RequestContext, Target};
 
 /// The size of one generation of [`GrantCache::recent`]. It exceeds the locks of several batches of rows.
@@ -20,11 +21,15 @@ pub(crate) struct TxnGrants {
     pub(super) context: RequestContext,
     pub(super) grants: Grants,
     pub(super) packed: PackedLocks,
+    /// The keys of the range locks among `grants`.
+    pub(super) ranges: Vec<RangeLock>,
 }
 
 #[derive(Default)]
 pub(super) struct GrantCache {
     pub held: TxnGrants,
+    /// The range lock that the transaction has last asked for.
+    pub offered: Option<RangeLock>,
     /// An index of `held.grants`.
     listed: FxHashMap<LockId, ModeSet>,
     /// The most recent locks that did not fit in the bitmaps of `held.packed`, in a newer and an older generation. A
@@ -45,6 +50,12 @@ impl GrantCache {
             | modes_in(&self.recent[1])
     }
 
+    /// The keys that belong to a request, if it is for a range lock.
+    #[inline]
+    pub fn offered_for(&self, spec: LockSpec) -> Option<RangeLock> {
+        (self.offered.as_ref().filter(|lock| lock.spec == spec)).cloned()
+    }
+
     pub fn record(&mut self, specs: &[LockSpec], context: RequestContext, limits: PackingLimits) {
         self.held.context = context;
         if self.listed.is_empty() {
@@ -58,6 +69,8 @@ impl GrantCache {
                 && self.held.grants.is_full(context.scope, limits.grants);
             let map = if !is_packed {
                 self.held.grants.push(*spec, context.scope);
+                let ranges = self.offered_for(*spec);
+                self.held.ranges.extend(ranges);
                 &mut self.listed
             } else if self.held.packed.insert(spec, context.scope, limits.bitmaps) {
                 continue;
@@ -83,7 +96,13 @@ impl GrantCache {
 
     /// Updates the index after these grants were removed from `held`.
     pub fn unlist(&mut self, released: &[Grant]) {
-        for grant in released {
+        for grant in released.iter().rev() {
+            let is_meant = |lock: &RangeLock| lock.spec.lock_id == grant.lock_id;
+            if grant.is_range
+                && let Some(at) = self.held.ranges.iter().rposition(is_meant)
+            {
+                self.held.ranges.remove(at);
+            }
             let modes = self
                 .listed
                 .remove(&grant.lock_id)

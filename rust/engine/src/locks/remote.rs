@@ -20,7 +20,7 @@ use crate::lock_wait::{LockName, LockWait, TxnId};
 use crate::locks::grant_cache::{GrantCache, TxnGrants};
 use crate::locks::packed::PackingLimits;
 use crate::locks::spec::{Grant, LockId, RequestContext, Target};
-use crate::locks::{Acquisition, LockSpec, LockWaitPolicy, ReaderAction};
+use crate::locks::{Acquisition, LockSpec, LockWaitPolicy, RangeLock, ReaderAction};
 use crate::sync::Mutex;
 
 /// The most locks that one request acquires in advance.
@@ -42,7 +42,9 @@ pub trait LockChannel: Send + Sync {
 pub struct DirectRequest {
     pub(crate) txn: TxnId,
     pub(crate) context: RequestContext,
-    pub(crate) specs: SmallVec<[LockSpec; 2]>,
+    pub(crate) specs: SmallVec<[LockSpec; 3]>,
+    /// The keys of the range lock among `specs`.
+    pub(crate) ranges: Option<RangeLock>,
 }
 
 /// A request from a follower's transaction to the lock table.
@@ -89,6 +91,8 @@ pub(crate) struct Take {
     pub name: LockName,
     /// Locks that the statement needs next. They are taken in order for as long as they are free.
     pub ahead: Vec<LockSpec>,
+    /// The keys, if `spec` is a range lock.
+    pub ranges: Option<RangeLock>,
 }
 
 /// The sequencer's reply to a request for a lock.
@@ -251,7 +255,7 @@ impl RemoteLocks {
         locks.scope_max = context.scope;
         // Attach the expected row locks only to a row request, because rows must not be locked before their table.
         let mut ahead = match spec.target {
-            Target::Key(..) => std::mem::take(&mut locks.expected),
+            Target::Key(..) | Target::Ranges => std::mem::take(&mut locks.expected),
             _ => Vec::new(),
         };
         ahead.retain(|other| *other != spec);
@@ -265,6 +269,7 @@ impl RemoteLocks {
                 txn,
                 context,
                 specs,
+                ranges: locks.granted.offered_for(spec),
             };
             if self.channel.take_directly(&direct) {
                 locks.granted.record(&direct.specs, context, self.limits);
@@ -286,6 +291,7 @@ impl RemoteLocks {
             waiting,
             name,
             ahead,
+            ranges: locks.granted.offered_for(spec),
         };
         self.send(txn, LockAction::Take(take.clone()));
         locks.open = Some(OpenRequest {
@@ -314,6 +320,22 @@ impl RemoteLocks {
             .take(ADVANCE_LOCKS_MAX)
             .collect();
         held
+    }
+
+    /// Supplies the keys for the next request, which is for this range lock. It then also asks for the locks `ahead`.
+    pub(super) fn offer(
+        &self,
+        txn: TxnId,
+        lock: &RangeLock,
+        ahead: &mut dyn Iterator<Item = LockSpec>,
+    ) {
+        let mut txns = self.txns.lock();
+        let locks = txns.entry(txn).or_default();
+        locks.granted.offered = Some(lock.clone());
+        if let Some(first) = ahead.next() {
+            locks.expected =
+                (std::iter::once(first).chain(ahead).take(ADVANCE_LOCKS_MAX)).collect();
+        }
     }
 
     /// Records a reply from the sequencer. Returns true if a transaction is waiting for it and must be woken.

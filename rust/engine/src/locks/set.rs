@@ -8,6 +8,7 @@ use smallvec::SmallVec;
 use super::gates::{COMMIT_GATE_ID, READS_GATE_ID, WRITERS_GATE_ID, is_behind_commit_gate};
 use super::grant_cache::TxnGrants;
 use super::mode::{LockMode, ModeSet};
+use super::ranges::RangeLock;
 use super::spec::{Grant, Grants, LockId, LockSpec, RequestContext};
 use super::table::{LockTable, RequestOutcome};
 use super::{Acquisition, LOCK_BATCH_MAX, LockWaitPolicy, Locks};
@@ -23,6 +24,26 @@ struct Intention {
     table: TableVersion,
     mode: LockMode,
     scope: u64,
+}
+
+/// What a transaction knows of its insert locks, which saves it requests (`write::insert_locks`).
+#[derive(Default)]
+pub(crate) struct InsertLocks {
+    /// The latest one, while it is held.
+    pub last: Option<RangeLock>,
+    /// The tables of which it holds all keys.
+    pub whole_tables: Vec<ObjectId>,
+    /// The number of rows that it has locked singly, and that number when a whole table was last refused.
+    pub rows: usize,
+    pub refused_at: usize,
+}
+
+impl InsertLocks {
+    /// Called when some locks are released.
+    fn forget(&mut self) {
+        self.last = None;
+        self.whole_tables.clear();
+    }
 }
 
 /// The locks of one transaction, which are released on drop.
@@ -43,6 +64,11 @@ pub(crate) struct TxnLockSet {
     has_new_grant: bool,
     /// Whether the transaction has state in [`Locks::remote`], which must be released too.
     is_remote: bool,
+    /// The keys for a request for a range lock.
+    pub offered: Option<RangeLock>,
+    pub inserts: InsertLocks,
+    /// The number of ranges whose gaps it has locked.
+    pub gaps: usize,
 }
 
 impl TxnLockSet {
@@ -67,6 +93,9 @@ impl TxnLockSet {
             awaited: None,
             has_new_grant: false,
             is_remote: false,
+            offered: None,
+            inserts: InsertLocks::default(),
+            gaps: 0,
         }
     }
 
@@ -80,6 +109,12 @@ impl TxnLockSet {
             .lock()
             .restore(txn, &held.grants.0, &held.packed);
         is_restored.then(|| {
+            let mut table = locks.table.lock();
+            for lock in &held.ranges {
+                table.ranges.offer(txn, lock);
+                table.ranges.grant(lock.spec.lock_id);
+            }
+            drop(table);
             (set.grants, set.has_packed) = (held.grants.clone(), !held.packed.is_empty());
             set.release_with(|table, newest, woken| {
                 table.update_closings(&held.grants.0, (&locks.readers, newest), woken)
@@ -173,6 +208,37 @@ impl TxnLockSet {
         self.take_named(row, policy, name)
     }
 
+    /// Supplies the keys for the next request, which is for this range lock. A follower then also asks for the locks
+    /// `ahead`.
+    pub fn offer(&mut self, lock: &RangeLock, mut ahead: impl Iterator<Item = LockSpec>) {
+        match &self.locks.remote {
+            Some(remote) => {
+                self.is_remote = true;
+                remote.offer(self.txn, lock, &mut ahead);
+            }
+            None => self.offered = Some(lock.clone()),
+        }
+    }
+
+    /// Makes a request, with its keys if it is for a range lock.
+    #[inline]
+    fn with_keys(
+        &self,
+        table: &mut LockTable,
+        spec: LockSpec,
+        request: impl FnOnce(&mut LockTable) -> RequestOutcome,
+    ) -> RequestOutcome {
+        let Some(lock) = self.offered.as_ref().filter(|lock| lock.spec == spec) else {
+            return request(table);
+        };
+        table.ranges.offer(self.txn, lock);
+        let outcome = request(table);
+        if outcome != RequestOutcome::Queued {
+            table.ranges.withdraw(spec.lock_id);
+        }
+        outcome
+    }
+
     /// Takes a lock, or joins its queue.
     #[inline]
     pub fn take(
@@ -237,7 +303,9 @@ impl TxnLockSet {
                 Acquisition::AlreadyHeld
             });
         } else {
-            table.request(txn, spec, queue_as, &mut woken)
+            self.with_keys(&mut table, spec, |table| {
+                table.request(txn, spec, queue_as, &mut woken)
+            })
         };
         drop(table);
         self.locks.wake(&woken);
@@ -322,7 +390,9 @@ impl TxnLockSet {
                     self.has_packed |= is_new;
                     has_new |= is_new;
                 } else {
-                    match table.request(txn, spec, None, &mut Vec::new()) {
+                    let request =
+                        |table: &mut LockTable| table.request(txn, spec, None, &mut Vec::new());
+                    match self.with_keys(&mut table, spec, request) {
                         RequestOutcome::AlreadyHeld => {}
                         RequestOutcome::Granted => {
                             self.grants.push(spec, scope);
@@ -351,6 +421,7 @@ impl TxnLockSet {
     pub fn release_since(&mut self, scope: u64) {
         self.intentions.retain(|held| held.scope < scope);
         self.end_reads(scope);
+        self.inserts.forget();
         if let Some(remote) = &self.locks.remote {
             return remote.release_since(self.txn, scope);
         }
@@ -368,6 +439,7 @@ impl TxnLockSet {
 
     /// Releases the key locks among the grants from index `from` on. If `only` is set, releases only that lock.
     pub fn unlock_keys(&mut self, from: usize, only: Option<LockId>) {
+        self.inserts.forget();
         if let Some(remote) = &self.locks.remote {
             return remote.unlock_keys(self.txn, from, only);
         }
@@ -390,6 +462,7 @@ impl TxnLockSet {
     pub fn release(&mut self) {
         self.intentions.clear();
         self.end_reads(0);
+        self.inserts.forget();
         if let Some(remote) = &self.locks.remote {
             if std::mem::take(&mut self.is_remote) {
                 remote.release(self.txn);

@@ -32,6 +32,8 @@ pub(crate) enum Target {
     Key(ObjectId, KeyPrefix),
     /// The values that a row claims under an exclusion constraint.
     Span(Span),
+    /// Ranges of keys, which the transaction has offered with the request (`ranges`).
+    Ranges,
 }
 
 /// A lock and the requested mode.
@@ -129,6 +131,7 @@ pub(crate) struct Grant {
     pub mode: LockMode,
     scope: u64,
     is_key: bool,
+    pub is_range: bool,
     survives_rollback: bool,
 }
 
@@ -152,7 +155,8 @@ impl Grants {
             lock_id,
             mode,
             scope,
-            is_key: matches!(target, Target::Key(..) | Target::Span(_)),
+            is_key: matches!(target, Target::Key(..) | Target::Span(_) | Target::Ranges),
+            is_range: target == Target::Ranges,
             survives_rollback,
         });
     }

@@ -20,6 +20,7 @@ use super::closings::Closings;
 use super::gates::READS_GATE_ID;
 use super::mode::{LockMode, ModeSet};
 use super::packed::PackedLocks;
+use super::ranges::RangeLocks;
 use super::releases::ReleaseLsns;
 use super::spans::SpanLocks;
 use super::spec::{Grant, LockId, LockSpec, Target};
@@ -109,6 +110,7 @@ pub(crate) struct LockTable {
     pub(super) groups: FxHashMap<TxnId, TxnId>,
     pub(super) closings: Closings,
     spans: SpanLocks,
+    pub(super) ranges: RangeLocks,
     releases: ReleaseLsns,
 }
 
@@ -123,7 +125,7 @@ impl LockTable {
         woken: &mut Vec<TxnId>,
     ) -> RequestOutcome {
         if self.packed.is_empty()
-            && !matches!(spec.target, Target::Span(_))
+            && !matches!(spec.target, Target::Span(_) | Target::Ranges)
             && let Entry::Vacant(free) = self.locks.entry(spec.lock_id)
         {
             free.insert(Lock::default()).grant(txn, spec.mode);
@@ -165,6 +167,10 @@ impl LockTable {
                 gate: None,
             },
         );
+        // A gap lock ignores the insert lock of a transaction that waits for the requester's row.
+        if matches!(spec.target, Target::Key(..)) {
+            self.serve_range_queues(woken);
+        }
         if let Err(cycle) = self.resolve_cycles(txn, woken) {
             self.cancel_wait(txn, woken);
             return RequestOutcome::Deadlock(cycle);
@@ -182,8 +188,10 @@ impl LockTable {
             .entry(spec.lock_id)
             .or_default()
             .grant(txn, spec.mode);
-        if let Target::Span(span) = spec.target {
-            self.spans.insert(span, txn);
+        match spec.target {
+            Target::Span(span) => self.spans.insert(span, txn),
+            Target::Ranges => self.ranges.grant(spec.lock_id),
+            _ => {}
         }
     }
 
@@ -277,6 +285,7 @@ impl LockTable {
         });
         let overlapping = match spec.target {
             Target::Span(span) => self.spans.holders(span),
+            Target::Ranges => self.range_blockers(spec.lock_id),
             _ => Vec::new(),
         };
         let overlapping = overlapping.into_iter().map(|txn| Holder {
@@ -288,6 +297,24 @@ impl LockTable {
             .copied()
             .chain(packed)
             .chain(overlapping)
+    }
+
+    fn range_blockers(&self, lock_id: LockId) -> Vec<TxnId> {
+        self.ranges.blockers(lock_id, |waiter, holder| {
+            let spec = self.waits.get(&waiter)?.spec;
+            let is_held = matches!(spec.target, Target::Key(..))
+                && self.certain_modes(holder, spec.lock_id).blocks(spec.mode);
+            is_held.then_some(spec.lock_id)
+        })
+    }
+
+    #[inline]
+    fn serve_range_queues(&mut self, woken: &mut Vec<TxnId>) {
+        if self.ranges.has_offers() {
+            for lock_id in self.ranges.offered() {
+                self.serve_queue(lock_id, woken);
+            }
+        }
     }
 
     /// Whether the two are one transaction, or belong to one lock group.
@@ -413,6 +440,10 @@ impl LockTable {
             lock.queue.retain(|waiter| waiter.txn != txn);
         }
         self.serve_queue(wait.spec.lock_id, woken);
+        if wait.spec.target == Target::Ranges {
+            self.ranges.withdraw(wait.spec.lock_id);
+            self.serve_range_queues(woken);
+        }
         Some((wait.name, blocker.unwrap_or(txn)))
     }
 
@@ -487,6 +518,15 @@ impl LockTable {
         {
             self.serve_all_queues(woken);
         }
+        let mut has_ranges = false;
+        for grant in grants.iter().rev().filter(|grant| grant.is_range) {
+            self.ranges
+                .release(txn, (grant.lock_id, grant.mode), newest);
+            has_ranges = true;
+        }
+        if has_ranges {
+            self.serve_range_queues(woken);
+        }
         if !self.gate_waiters.is_empty() {
             self.admit_gate_waiters(woken);
         }
@@ -522,7 +562,11 @@ impl LockTable {
     /// Returns an upper bound on the commit LSNs of the lock's earlier holders that would have blocked the request.
     #[inline]
     pub fn released_at(&self, spec: &LockSpec) -> Lsn {
-        self.releases.of(spec)
+        match (spec.target, spec.mode) {
+            (Target::Ranges, LockMode::Insert) => Lsn::NONE,
+            (Target::Ranges, _) => self.ranges.inserts_released,
+            _ => self.releases.of(spec),
+        }
     }
 
     /// Lists the holders of these tables' locks, and all waiting transactions, for monitoring. The caller supplies the
@@ -559,8 +603,8 @@ impl LockTable {
         entries
     }
 
-    /// The number of locks that are held. The packed locks of a transaction count as one.
+    /// The number of locks that are held. The packed locks of a transaction count as one, and range locks as none.
     pub fn len(&self) -> usize {
-        self.locks.len() + self.packed.len()
+        self.locks.len().saturating_sub(self.ranges.count) + self.packed.len()
     }
 }

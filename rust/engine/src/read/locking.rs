@@ -223,20 +223,30 @@ impl<V: Volume> Engine<V> {
         key: &[u8],
         (mode, waiting): (LockMode, LockWaitPolicy),
     ) -> Attempt<Acquisition> {
+        let (row, name) = row_lock(table, key, mode);
+        self.lock_in(txn, table, (mode.intention(), row), waiting, &name)
+    }
+
+    /// Takes a lock on keys of a table, after the table's own lock in the mode `intention`.
+    #[inline]
+    pub(crate) fn lock_in(
+        &self,
+        txn: &mut Txn,
+        table: &Table,
+        (intention, spec): (LockMode, LockSpec),
+        waiting: LockWaitPolicy,
+        name: &dyn Fn() -> LockName,
+    ) -> Attempt<Acquisition> {
         self.check_keeps_locks(txn)?;
         if txn.has_drafted_exclusively(table) {
             return Ok(Acquisition::AlreadyHeld);
         }
-        let (row, name) = row_lock(table, key, mode);
-        let taken = match txn.may_lock_keys_of(table, mode) {
-            true => txn.locks.take(row, waiting, name)?,
+        let taken = match txn.may_lock_keys_of(table, intention) {
+            true => txn.locks.take(spec, waiting, name)?,
             false => {
-                let table_intention = (
-                    (table.id, table.since),
-                    table_lock(&table.name, mode.intention()),
-                );
+                let table_intention = ((table.id, table.since), table_lock(&table.name, intention));
                 txn.locks
-                    .take_with_table(table_intention, row, waiting, &name)?
+                    .take_with_table(table_intention, spec, waiting, name)?
             }
         };
         self.refresh_after_lock(txn, taken);
@@ -275,7 +285,18 @@ impl<V: Volume> Engine<V> {
             return keys.len();
         }
         let specs = keys.map(|key| key_lock(table.id, key, mode));
-        if !txn.may_lock_keys_of(table, mode) {
+        self.lock_free_keys(txn, table, mode.intention(), specs)
+    }
+
+    /// As [`Engine::lock_uncontended`], for locks that need the table's lock in the mode `intention`.
+    pub(crate) fn lock_free_keys(
+        &self,
+        txn: &mut Txn,
+        table: &Table,
+        intention: LockMode,
+        specs: impl Iterator<Item = LockSpec>,
+    ) -> usize {
+        if !txn.may_lock_keys_of(table, intention) {
             txn.locks.expect(specs);
             return 0;
         }
@@ -422,14 +443,12 @@ impl<V: Volume> Engine<V> {
 }
 
 impl Txn {
-    /// Whether the transaction has the table lock that it needs to lock keys of `tree` in `mode`. An index needs none,
+    /// Whether the transaction has the table lock in the mode `intention`, which it needs to lock keys. An index needs none,
     /// because locking the entry's row has already taken one.
     #[inline]
-    fn may_lock_keys_of(&self, tree: &Table, mode: LockMode) -> bool {
+    fn may_lock_keys_of(&self, tree: &Table, intention: LockMode) -> bool {
         tree.index_of.is_some()
-            || self
-                .locks
-                .has_intention((tree.id, tree.since), mode.intention())
+            || self.locks.has_intention((tree.id, tree.since), intention)
             || self.borrowed.contains(&tree.name)
     }
 }

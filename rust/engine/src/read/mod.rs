@@ -6,6 +6,7 @@ pub(crate) mod leaf_walk;
 pub(crate) mod locking;
 mod own_changes;
 pub(crate) mod prefetch;
+pub(crate) mod range_locking;
 pub(crate) mod row_walk;
 mod table_locks;
 mod versions;

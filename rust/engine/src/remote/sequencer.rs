@@ -167,6 +167,7 @@ impl Guest {
             .entry(txn)
             .or_insert_with(|| TxnLockSet::of(&self.locks, txn));
         held.set_context(request.context);
+        held.offered.clone_from(&request.ranges);
         let has_all = held.try_acquire(specs.iter().copied()).0 == specs.len();
         // Check after acquiring: once the locks are held, no conflicting holder can still release them.
         let table = self.locks.table.lock();
@@ -181,6 +182,7 @@ impl Guest {
             .entry(txn)
             .or_insert_with(|| TxnLockSet::of(&self.locks, txn));
         held.set_context(take.context);
+        held.offered.clone_from(&take.ranges);
         let name = || take.name.clone();
         let has_table = (take.table).is_none_or(|table| {
             held.take(table, LockWaitPolicy::Skip, name) != Ok(Acquisition::Skipped)

@@ -73,6 +73,8 @@ struct Progress {
     first_duplicate: Option<u32>,
     /// For each row, whether no later one has its key.
     is_last: Vec<bool>,
+    /// Whether the insert lock for the rows is held.
+    has_insert_lock: bool,
     /// The length of the prefix of `order` that is locked.
     locked: usize,
     /// The number of rows whose locks on unique values and parent rows are held, or are queued in `wanted_locks`.
@@ -369,6 +371,10 @@ impl<V: Volume> Engine<V> {
         if rows.len() > ROWS_AHEAD {
             txn.spares.get_or_insert_default();
         }
+        if !rows.progress.has_insert_lock {
+            self.lock_new_rows(txn, table, rows, mode)?;
+            rows.progress.has_insert_lock = true;
+        }
         while rows.progress.locked < rows.len() {
             let keys = rows.progress.order[rows.progress.locked..].iter();
             let keys = keys.map(|position| &rows.rows[*position as usize].key);
@@ -415,6 +421,29 @@ impl<V: Volume> Engine<V> {
         }
         let fetched = self.fetch_index_pages(txn, table, rows);
         fetched.inspect_err(|stop| self.pin_missing_page(txn, stop))
+    }
+
+    /// The batch form of [`Engine::lock_new_row`].
+    fn lock_new_rows(
+        &self,
+        txn: &mut Txn,
+        table: &Table,
+        rows: &NewRows,
+        mode: LockMode,
+    ) -> Attempt<()> {
+        if rows.is_empty() || self.may_add_any_key(txn, table, rows.len())? {
+            return Ok(());
+        }
+        let mut keys = Vec::with_capacity(rows.len() * (1 + table.indexes.len()));
+        for NewRow { key, row } in &rows.rows {
+            let values = match table.indexes.is_empty() {
+                true => Vec::new(),
+                false => row_values(table, row)?,
+            };
+            self.list_keys(table, key, &values, &mut keys)?;
+        }
+        let in_order = rows.progress.order.iter().map(|at| rows.key(*at));
+        self.take_insert_lock(txn, table, keys, (in_order, mode))
     }
 
     fn prefetch_leaves(&self, txn: &Txn, table: &Table, rows: &mut NewRows, missed: PageId) {

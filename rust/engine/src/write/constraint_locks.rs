@@ -17,7 +17,7 @@ use aurora_proto::Volume;
 use super::duplicate;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
-use crate::locks::{LockMode, LockWaitPolicy};
+use crate::locks::{KeyRange, LockMode, LockWaitPolicy};
 use crate::schema::constraints::Reference;
 use crate::schema::definition::Timing;
 use crate::schema::index::{Entry, Index};
@@ -94,7 +94,8 @@ impl<V: Volume> Engine<V> {
         &self,
         txn: &mut Txn,
         table: &Arc<Table>,
-        key: &[u8],
+        key: &KeyBuf,
+        row: &[Value],
     ) -> Attempt<bool> {
         match txn.writes.get(table, key)?.as_deref() {
             Some(Write::Delete) => return Ok(false),
@@ -131,6 +132,7 @@ impl<V: Volume> Engine<V> {
             free_at = (txn.isolation == Isolation::ReadCommitted).then(|| txn.snapshot());
         }
         let mode = txn.insert_mode(1);
+        self.lock_new_row(txn, table, (key, row), mode)?;
         self.lock_as(txn, table, key, (mode, LockWaitPolicy::Wait))?;
         if free_at != Some(txn.snapshot()) {
             check_free(txn)?;
@@ -235,7 +237,9 @@ impl<V: Volume> Engine<V> {
             if before.is_some() && index.filter().is_none() {
                 self.lock(txn, table, key, LockWaitPolicy::Wait)?;
             }
-            if let Some(value) = value {
+            if let (Some(value), Some(entry)) = (value, &added) {
+                let new_key = KeyRange::of_key(index.tree.id, &entry.key);
+                self.lock_new_keys(txn, table, std::iter::once(new_key))?;
                 let mode = txn.insert_mode(1);
                 self.lock_as(txn, &index.tree, value, (mode, LockWaitPolicy::Wait))?;
                 all.extend(added.map(|entry| (&**index, entry)));

@@ -8,6 +8,7 @@ mod constraint_locks;
 mod delete_locked;
 pub(crate) mod for_update;
 pub(crate) mod foreign_keys;
+mod insert_locks;
 mod large;
 pub(crate) mod marks;
 pub(crate) mod publish;
@@ -27,7 +28,7 @@ use aurora_proto::Volume;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::index::maintain::long_value;
-use crate::locks::LockWaitPolicy;
+use crate::locks::{LockMode, LockWaitPolicy};
 use crate::read::row_values;
 use crate::schema::constraints::{Check, check_values, constraint_fault};
 use crate::schema::table::{Table, same_definition};
@@ -79,7 +80,7 @@ impl<V: Volume> Engine<V> {
         let table = &self.prepare(txn, table, "insert")?;
         table.generate(&mut row)?;
         let key = self.check_row(table, &row)?;
-        let new = self.lock_new_key(txn, table, &key)?;
+        let new = self.lock_new_key(txn, table, &key, &row)?;
         let replaced = (!new).then(|| key.clone());
         self.put_row(txn, table, key, row, new)?;
         if let Some(key) = replaced {
@@ -93,6 +94,7 @@ impl<V: Volume> Engine<V> {
         let table = &self.prepare(txn, table, "upsert")?;
         table.generate(&mut row)?;
         let key = self.check_row(table, &row)?;
+        self.lock_new_row(txn, table, (&key, &row), LockMode::Exclusive)?;
         self.lock(txn, table, &key, LockWaitPolicy::Wait)?;
         if self.is_referred_by_index(txn, table)? && self.current(txn, table, &key)?.is_some() {
             return self
@@ -376,6 +378,7 @@ impl<V: Volume> Engine<V> {
             return Ok(txn.writes.put(table, key, write, limits)?);
         }
         let entries = self.lock_and_check(txn, table, &key, &write, unchanged)?;
+        self.lock_added_keys(txn, table, &entries)?;
         if table.has_exclusions {
             self.check_exclusions(txn, table, &key, &write)?;
         }

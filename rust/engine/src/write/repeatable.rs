@@ -43,6 +43,22 @@ impl<V: Volume> Engine<V> {
         Ok(())
     }
 
+    /// Reads a table. If the transaction has created it since the snapshot of its plain reads, its pages exist only at a
+    /// later one. Nobody else can have changed it.
+    #[inline]
+    pub fn read_in_view<T>(&self, txn: &mut Txn, table: &Table, read: impl FnOnce(&Txn) -> T) -> T {
+        let needs_newest = txn.repeatable_point.is_some() && table.is_draft();
+        let snapshot = needs_newest.then(|| txn.point.clone());
+        if needs_newest {
+            self.refresh_snapshot(txn);
+        }
+        let found = read(txn);
+        if let Some(snapshot) = snapshot {
+            txn.point = snapshot;
+        }
+        found
+    }
+
     /// Reconciles the changes in `unreconciled`, and removes them from it. A retry resumes where it stopped.
     fn reconcile_all(
         &self,

@@ -15,13 +15,13 @@ use rustc_hash::FxHashMap;
 use super::Inputs;
 use super::assignments::Reassigned;
 use super::batch::Memo;
-use super::change::read_locks::ReadLocks;
 use super::change::triggers::Events;
 use super::change::{Compound, View};
 use super::expression::subquery::SubqueryState;
 use super::host::Timed;
 use super::large_values::reserve_copies;
 use super::rows::{KeySet, Memory, Reservation, Rows};
+use super::scan::searched::ReadLocks;
 use super::shared::SharedRows;
 use super::spool::Spool;
 use super::work::{Counts, Usage};
@@ -71,7 +71,7 @@ impl Run {
         self.reassigned = Reassigned::default();
     }
 
-    /// Where a scan notes its rows, if they are to be locked.
+    /// Where a scan notes what it reads, if that is to be locked.
     #[inline]
     pub fn read_locks_of(&self, scan: &Scan) -> Option<&ReadLocks> {
         self.read_locks.as_ref().filter(|locks| locks.covers(scan))

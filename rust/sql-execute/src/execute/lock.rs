@@ -10,6 +10,7 @@ use super::env::{Env, Run};
 use super::moved_rows::lock_wherever;
 use super::operator::{Node, Operator};
 use super::rows::{Rows, is_identical, restore};
+use super::scan::searched::ReadLocks;
 use crate::catalog::SqlTable;
 use crate::error::OrSql;
 use crate::plan::{Expr, Plan, RowLock, Slot};
@@ -116,6 +117,8 @@ pub(super) struct LockRows<'p> {
     next: usize,
     /// MySQL reads the newest rows, so a move of the snapshot before the first row starts the read again.
     rereads_left: usize,
+    /// Set if the statement locks the rows later, in the order of its search.
+    notes: Option<&'p ReadLocks>,
 }
 
 impl<'p> LockRows<'p> {
@@ -125,9 +128,7 @@ impl<'p> LockRows<'p> {
         locks: &'p [RowLock],
         recheck: &'p [Expr],
     ) -> LockRows<'p> {
-        if let Some(implied) = &run.read_locks {
-            locks.iter().for_each(|lock| implied.exempt(&lock.slots));
-        }
+        let notes = (run.read_locks.as_ref()).filter(|notes| notes.add_clause(locks, input));
         let (slots, rows) = (
             input.slots().into_iter().collect(),
             Rows::new(&run.memory, 0),
@@ -143,6 +144,7 @@ impl<'p> LockRows<'p> {
             unread: None,
             next: 0,
             rereads_left: 0,
+            notes,
         }
     }
 
@@ -184,13 +186,13 @@ impl<'p> LockRows<'p> {
     fn lock(&self, env: &mut Env<'_, 'p>, row: &[Datum]) -> Result<bool> {
         restore(env.slots, &self.slots, row);
         let mut has_moved = false;
-        for RowLock {
-            table,
-            slots,
-            mode,
-            waiting,
-        } in self.locks
-        {
+        for lock in self.locks {
+            let RowLock {
+                table,
+                slots,
+                mode,
+                waiting,
+            } = lock;
             let (table, slots) = env.home_of(table, slots)?;
             let slots = &*slots;
             let Some(key) = key_in_slots(env, table, slots)? else {
@@ -200,6 +202,9 @@ impl<'p> LockRows<'p> {
             // As in PostgreSQL, a row is left out if this transaction has changed it since the statement began.
             if env.is_written_since_view(table, &key)? {
                 return Ok(false);
+            }
+            if (self.notes).is_some_and(|notes| notes.note_locked(table.table(), lock, &key)) {
+                continue;
             }
             let is_read = |slot| self.slots.binary_search(&slot).is_ok();
             let (read, how) = ((&key[..], self.read_at), (*mode, *waiting));

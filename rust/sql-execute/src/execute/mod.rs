@@ -401,7 +401,14 @@ impl<'p> State<'p> {
             let calls_reader = |expr: &Expr| {
                 matches!(expr.kind, ExprKind::Routine(..)) && !expr.is_volatile_routine()
             };
-            *output = if may_write
+            *output = if run.read_locks.is_some() {
+                let first_rows = |env: &mut Env<'_, 'p>| RowQueue::first_of(env, query, rows_max);
+                let rows = change::read_locks::with_locks(env, |env| match may_write {
+                    true => env.holding_view(first_rows),
+                    false => first_rows(env),
+                });
+                Output::Stored(rows?, 0)
+            } else if may_write
                 && (!run.statement.tables.is_empty() || query.plan.contains(&calls_reader))
             {
                 // It must not see what its functions write.

@@ -115,6 +115,10 @@ pub struct Modes {
     pub is_uncommitted: bool,
     /// MySQL's REPEATABLE READ: writes are at READ COMMITTED, and plain reads keep one snapshot.
     pub keeps_snapshot: bool,
+    /// MySQL's REPEATABLE READ and SERIALIZABLE: changes and locking reads lock the ranges that they search.
+    pub locks_ranges: bool,
+    /// MySQL's SERIALIZABLE: in a transaction that may write, every read is a locking read.
+    pub locks_all_reads: bool,
     pub read_only: bool,
     /// It changes nothing: a read-only transaction never has a serialization failure.
     pub is_deferrable: bool,
@@ -129,6 +133,8 @@ impl Default for Settings {
             isolation: Isolation::ReadCommitted,
             is_uncommitted: false,
             keeps_snapshot: false,
+            locks_ranges: false,
+            locks_all_reads: false,
             read_only: false,
             is_deferrable: false,
         };
@@ -279,7 +285,8 @@ impl Modes {
     fn level(self) -> &'static str {
         match self.isolation {
             Isolation::ReadCommitted if self.is_uncommitted => "read uncommitted",
-            Isolation::ReadCommitted if self.keeps_snapshot => "repeatable read",
+            Isolation::ReadCommitted if self.locks_all_reads => "serializable",
+            Isolation::ReadCommitted if self.locks_ranges => "repeatable read",
             Isolation::ReadCommitted => "read committed",
             Isolation::Snapshot => "repeatable read",
             Isolation::Serializable => "serializable",

@@ -245,22 +245,6 @@ impl SqlDatabase {
         txn.begin_repeatable_read(Via(request.host)).or_sql()?;
         let plan = || Data::Planned(planned.clone());
         self.valid_plan(request, plan(), txn, context, path, true)
-            .and_then(|valid| {
-                // The snapshot may be older than the pages of a temporary table that the transaction has created.
-                match path.temporary.is_some()
-                    && valid
-                        .0
-                        .statement
-                        .tables
-                        .iter()
-                        .any(|of| of.table().is_draft())
-                {
-                    true => {
-                        self.begin_statement(request, Data::Planned(valid.0), txn, context, path)
-                    }
-                    false => Ok(valid),
-                }
-            })
             .or_else(|error| {
                 if ![SqlState::UNDEFINED_TABLE, SqlState::UNDEFINED_COLUMN].contains(&error.state())
                 {

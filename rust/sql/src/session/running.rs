@@ -170,6 +170,8 @@ impl SqlDatabase {
                 isolation,
                 is_uncommitted: false,
                 keeps_snapshot: false,
+                locks_ranges: false,
+                locks_all_reads: false,
                 is_deferrable: false,
                 read_only,
             },
@@ -195,9 +197,11 @@ impl SqlDatabase {
             }
             Command::Empty | Command::Control(_) => unreachable!("the caller runs these"),
         };
+        let is_repeatable = settings.modes.keeps_snapshot
+            && (txn.options.read_only || !settings.modes.locks_all_reads);
         let mut replans = RETRIES_MAX;
         loop {
-            let begin = |data| match settings.modes.keeps_snapshot {
+            let begin = |data| match is_repeatable {
                 true => self.begin_repeatable(request, data, txn, &context, &settings.path),
                 false => self.begin_statement(request, data, txn, &context, &settings.path),
             };

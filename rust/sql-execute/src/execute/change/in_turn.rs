@@ -10,7 +10,7 @@ use aurora_page::{KeyBuf, Value};
 use super::append::append;
 use super::hooks::RowEvent;
 use super::late::Late;
-use super::read_locks::{Pass, ReadLocks};
+use super::read_locks::Pass;
 use super::row::Assigned;
 use super::write::{Write, assign_auto_increment, stored_value};
 use super::{Changer, end_statement, has_row};
@@ -158,13 +158,7 @@ fn lock_targets<'p>(
             early: changer.assign_early(env, assignments, &mut rows)?,
         });
     }
-    // An application that names its tables in the order in which it locks them must get no deadlock.
-    if run
-        .read_locks
-        .as_ref()
-        .is_some_and(ReadLocks::precedes_targets)
-        && pass.lock_reads(env)?
-    {
+    if pass.lock_reads(env)? {
         return Ok(None);
     }
     for number in 0..rows.len() {
@@ -194,7 +188,8 @@ fn lock_targets<'p>(
     }
     let has_changed = pass.lock_reads(env)?;
     // Locking a row reads only that row again, so what a join or a subquery gave may be stale.
-    let is_stale = pass.rereads < MAX_REREADS && pass.has_moved(env)? && {
+    let is_all_locked = run.read_locks.as_ref().is_some_and(|of| of.locks_ranges);
+    let is_stale = !is_all_locked && pass.rereads < MAX_REREADS && pass.has_moved(env)? && {
         let mut reads_more = targets.iter().any(|locked| locked.early.is_some());
         source.plan.walk(&mut |plan| {
             reads_more |=
@@ -219,7 +214,7 @@ fn insert<'p>(
     let (source, table) = (&change.source, &*change.target.table);
     let may_stream =
         !rules.skips_violations && pass.writes.is_none() && changer.appended_values(env).is_some();
-    let Some(mut rows) = locked_source(env, source, may_stream, pass)? else {
+    let Some(mut rows) = locked_source(env, (source, table), may_stream, pass)? else {
         changer.count = append(env, change, &|env| {
             let (row, is_generated) = new_row(env, table, values, false)?;
             note_id(env, table, &row, is_generated);
@@ -266,7 +261,7 @@ fn datums_of(table: &SqlTable, row: &[Value]) -> Result<Vec<Datum>> {
 /// Locks what the source of an insert reads, and returns its rows. Gives `None` if they are to be streamed.
 fn locked_source<'p>(
     env: &mut Env<'_, 'p>,
-    source: &'p Query,
+    (source, target): (&'p Query, &SqlTable),
     may_stream: bool,
     mut pass: Pass,
 ) -> Result<Option<RowQueue<'p>>> {
@@ -275,20 +270,20 @@ fn locked_source<'p>(
         let read = || RowQueue::of_query(env, source);
         return (!may_stream).then(read).transpose();
     };
+    let tables = run.statement.tables.iter().map(|of| of.table());
+    let sources = tables.filter(|of| of.id != target.table().id);
     loop {
         let mut input = Node::new(run, &source.plan);
         let mut rows = Some(RowQueue::new(run, source.slots.len()));
         input.open(env)?;
-        while (rows.is_some() || locks.has_rows()) && input.next(env)? {
+        while (rows.is_some() || !locks.has_whole(sources.clone())) && input.next(env)? {
             if let Some(kept) = &mut rows {
                 kept.push_slots(env.slots, &source.slots)?;
             }
             rows.take_if(|kept| may_stream && kept.memory_bytes() > KEPT_BYTES_MAX);
         }
         drop(input);
-        // A stream reads again, and would find rows without a lock in any newer snapshot.
-        let needs_same_snapshot = rows.is_none() && locks.has_rows();
-        let is_stale = pass.lock_reads(env)? || needs_same_snapshot && pass.has_moved(env)?;
+        let is_stale = pass.lock_reads(env)?;
         if is_stale || rows.is_none() {
             pass.repeat(env)?;
         }

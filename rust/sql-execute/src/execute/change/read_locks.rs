@@ -1,123 +1,32 @@
-//! The shared locks that a change of MySQL's dialect takes at REPEATABLE READ on the rows that it only reads.
+//! Locks what a statement of MySQL's dialect has searched (`scan::searched`).
 //!
-//! A lock may move the snapshot, so scans only note what they read. The change locks all of it afterwards, and reads
-//! again if any of it has changed meanwhile.
-
-use std::collections::BTreeSet;
-use std::sync::Arc;
+//! A lock may move the snapshot, so scans only note what they read. The statement locks all of it afterwards, and reads
+//! again if any of it has changed meanwhile. It keeps its locks, so it comes to an end.
 
 use aurora_datum::Result;
-use aurora_engine::{Attempt, LockMode, LockWaitPolicy, RowView, Savepoint, Snapshot, Table};
-use aurora_page::{KeyBuf, ObjectId};
-use parking_lot::Mutex;
+use aurora_engine::{LockMode, LockWaitPolicy, RangeLocker, Savepoint, SearchedRange, Snapshot};
 
 use crate::client::Checkpoint;
-use crate::execute::Inputs;
 use crate::execute::env::Env;
 use crate::execute::lock::MAX_REREADS;
-use crate::execute::scan::key_of;
-use crate::plan::{Action, Scan, Slot, SlotSet};
+use crate::execute::scan::searched::{Read, ReadLocks};
 
-/// Beyond this many rows of a table, one lock of the table takes their place.
-const ROWS_MAX: usize = 100_000;
+/// At READ COMMITTED a search keeps no locks, so its ranges may never stop changing. It waits for writers in so many passes.
+const WAITING_PASSES: usize = 2;
 
-pub(crate) struct ReadLocks(Mutex<Noted>);
-
-#[derive(Default)]
-struct Noted {
-    /// Slots of the tables whose rows get another lock: the targets, and those with a locking clause.
-    exempt: SlotSet,
-    /// The lowest slot of a target. Slots are numbered in the order in which the statement names its tables.
-    first_target: Slot,
-    precedes_targets: bool,
-    /// The keys that were read of each table; `None` for the whole table.
-    tables: Vec<(Arc<Table>, Option<BTreeSet<KeyBuf>>)>,
-    locked_tables: Vec<ObjectId>,
-}
-
-impl Noted {
-    /// `None` if the whole table is locked already.
-    fn keys_of(&mut self, scan: &Scan) -> Option<&mut Option<BTreeSet<KeyBuf>>> {
-        let table = scan.table.table();
-        if self.locked_tables.contains(&table.id) {
-            return None;
+/// Reads the rows of a query, and again until all that it has searched is locked and unchanged.
+pub(crate) fn with_locks<'p, T>(
+    env: &mut Env<'_, 'p>,
+    mut read: impl FnMut(&mut Env<'_, 'p>) -> Result<T>,
+) -> Result<T> {
+    let mut pass = Pass::begin(env)?;
+    loop {
+        let rows = read(env)?;
+        if !pass.lock_reads(env)? {
+            return Pass::keep(env, pass.writes).map(|()| rows);
         }
-        self.precedes_targets |= scan
-            .columns
-            .iter()
-            .any(|(_, slot)| *slot < self.first_target);
-        let known = self.tables.iter().position(|(of, _)| of.id == table.id);
-        let at = known.unwrap_or_else(|| {
-            self.tables.push((table.clone(), Some(BTreeSet::new())));
-            self.tables.len() - 1
-        });
-        Some(&mut self.tables[at].1)
-    }
-}
-
-impl ReadLocks {
-    /// `None` for a statement that takes no such locks. Under `LOCK TABLES` nobody else can change what it reads.
-    pub fn of(inputs: &Inputs) -> Option<ReadLocks> {
-        let (Action::Change(change), settings) = (&inputs.statement.action, &inputs.settings)
-        else {
-            return None;
-        };
-        let is_wanted = change.in_turn.is_some()
-            && settings.modes.keeps_snapshot
-            && settings.mysql.locked_tables.is_none();
-        is_wanted.then(|| {
-            // Each scan of a target reads its key.
-            let targets = change.targets().filter_map(|(target, _)| {
-                let part = target.table.table().schema.key().first()?;
-                Some(target.slots[usize::from(part.column)])
-            });
-            let exempt: SlotSet = targets.collect();
-            ReadLocks(Mutex::new(Noted {
-                first_target: exempt.first().copied().unwrap_or_default(),
-                exempt,
-                ..Noted::default()
-            }))
-        })
-    }
-
-    /// Leaves out the scan that fills these slots.
-    pub fn exempt(&self, slots: &[Slot]) {
-        self.0.lock().exempt.extend(slots);
-    }
-
-    /// Whether the rows of a scan are to be noted.
-    pub fn covers(&self, scan: &Scan) -> bool {
-        let noted = self.0.lock();
-        !scan
-            .columns
-            .iter()
-            .any(|(_, slot)| noted.exempt.contains(slot))
-    }
-
-    pub fn note_table(&self, scan: &Scan) {
-        if let Some(keys) = self.0.lock().keys_of(scan) {
-            *keys = None;
-        }
-    }
-
-    pub fn note_row(&self, scan: &Scan, row: &RowView) -> Attempt<()> {
-        let key = key_of(scan.table.table(), row)?;
-        match self.0.lock().keys_of(scan) {
-            Some(Some(keys)) if keys.len() < ROWS_MAX => _ = keys.insert(key),
-            Some(keys) => *keys = None,
-            None => {}
-        }
-        Ok(())
-    }
-
-    /// Whether single rows are noted, so that reading on may add locks.
-    pub fn has_rows(&self) -> bool {
-        self.0.lock().tables.iter().any(|(_, keys)| keys.is_some())
-    }
-
-    /// Whether the statement names a noted table before its targets.
-    pub fn precedes_targets(&self) -> bool {
-        self.0.lock().precedes_targets
+        drop(rows);
+        pass.repeat(env)?;
     }
 }
 
@@ -133,6 +42,7 @@ pub(crate) struct Pass {
 
 impl Pass {
     pub fn begin(env: &Env<'_, '_>) -> Result<Pass> {
+        Pass::forget_reads(env);
         let session = env.run.settings.session.as_ref();
         let may_write = env.run.statement.calls_volatile_routine();
         Ok(Pass {
@@ -155,6 +65,7 @@ impl Pass {
     /// Forgets the rows, the writes and the warnings of this pass, and begins the next.
     pub fn repeat(&mut self, env: &mut Env<'_, '_>) -> Result<()> {
         env.caches.release();
+        Pass::forget_reads(env);
         if let Some(savepoint) = self.writes {
             env.step(|_, txn| Ok(txn.rollback_to(savepoint)?))?;
         }
@@ -164,34 +75,149 @@ impl Pass {
         Ok(())
     }
 
+    fn forget_reads(env: &Env<'_, '_>) {
+        if let Some(locks) = &env.run.read_locks {
+            locks.take();
+        }
+    }
+
     pub fn has_moved(&self, env: &Env<'_, '_>) -> Result<bool> {
         Ok(env.snapshot()? != self.snapshot.at())
     }
 
     /// Locks what was read since the last call. Returns whether any of it may have changed since the pass began.
-    ///
-    /// After some rereads it locks whole tables, so that rows which keep arriving cannot keep a statement from ending.
     pub fn lock_reads(&self, env: &mut Env<'_, '_>) -> Result<bool> {
-        let Some(locks) = &env.run.read_locks else {
+        let run = env.run;
+        let Some(locks) = &run.read_locks else {
             return Ok(false);
         };
-        let (tables, mut has_changed) = (std::mem::take(&mut locks.0.lock().tables), false);
-        for (table, keys) in &tables {
-            let Some(keys) = keys.as_ref().filter(|_| self.rereads < MAX_REREADS) else {
-                let (mode, waiting) = (LockMode::Share, LockWaitPolicy::Wait);
-                env.step(|engine, txn| engine.lock_table(txn, &table.name, mode, waiting))?;
-                locks.0.lock().locked_tables.push(table.id);
-                has_changed |= self.has_moved(env)?;
-                continue;
-            };
-            for key in keys {
-                env.tick()?;
-                has_changed |= env.step(|engine, txn| {
-                    engine.share_row(txn, table, key)?;
-                    engine.may_have_changed(txn, table, key, &self.snapshot)
-                })?;
+        let reads = locks.take();
+        match reads.is_empty() {
+            true => Ok(false),
+            false => env.at_newest(|env| self.lock_all(env, locks, reads)),
+        }
+    }
+
+    fn lock_all(&self, env: &mut Env<'_, '_>, locks: &ReadLocks, reads: Vec<Read>) -> Result<bool> {
+        let ranges = reads.iter().map(|read| searched_ranges(env, read));
+        let ranges = ranges.collect::<Result<Vec<_>>>()?;
+        let (mut lockers, mut has_changed) = (Vec::new(), false);
+        for (read, (ranges, has_rejected)) in reads.into_iter().zip(ranges) {
+            let (table, role) = (&read.table, read.role);
+            let skips = role.waiting == LockWaitPolicy::Skip;
+            let mut locker = RangeLocker::new(table.clone(), ranges, Vec::new(), role.waiting);
+            if !locks.locks_ranges {
+                if !skips && self.rereads < WAITING_PASSES {
+                    has_changed |= self.await_writers(env, locker, has_rejected)?;
+                }
+            } else if skips {
+                locker.skip_rows();
+                lockers.push((locker, false));
+            } else if read.is_whole {
+                has_changed |= self.lock_table(env, &read)?;
+                locks.note_table_lock(&read);
+            } else {
+                self.lock_rows(env, &mut locker, role.mode)?;
+                has_changed |= locker.has_changed;
+                lockers.push((locker, true));
             }
+            if !read.keys.is_empty() {
+                let mut locker = RangeLocker::new(read.table, Vec::new(), read.keys, role.waiting);
+                self.lock_rows(env, &mut locker, role.mode)?;
+                has_changed |= locker.has_changed;
+            }
+        }
+        // The next pass may wait for a row whose holder then inserts into the range. So it keeps no gaps, unless rows that
+        // keep arriving would keep it from ending.
+        let keeps_gaps = self.rereads >= MAX_REREADS;
+        if has_changed && !keeps_gaps {
+            return Ok(true);
+        }
+        let mark = env.step(|_, txn| Ok(txn.mark_locks()))?;
+        for (locker, is_compared) in &mut lockers {
+            env.step(|engine, txn| locker.lock_gaps(engine, txn, true))?;
+            if *is_compared {
+                env.step(|engine, txn| locker.compare_gaps(engine, txn, &self.snapshot))?;
+                has_changed |= locker.has_changed;
+            }
+        }
+        if has_changed && !keeps_gaps {
+            env.step(|_, txn| {
+                txn.unlock_keys_since(mark);
+                Ok(())
+            })?;
         }
         Ok(has_changed)
     }
+
+    fn lock_rows(&self, env: &mut Env<'_, '_>, of: &mut RangeLocker, mode: LockMode) -> Result<()> {
+        while env.step(|engine, txn| of.lock_rows(engine, txn, mode, &self.snapshot))? {
+            env.tick()?;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the table may have changed.
+    fn lock_table(&self, env: &Env<'_, '_>, read: &Read) -> Result<bool> {
+        let mode = match read.role.mode {
+            LockMode::Share => LockMode::Share,
+            _ => LockMode::ShareRowExclusive,
+        };
+        env.step(|engine, txn| {
+            engine.lock_table(txn, &read.table.name, mode, read.role.waiting)?;
+            Ok(!engine.is_table_unchanged(txn, &read.table, self.snapshot.at()))
+        })
+    }
+
+    /// Waits for the transactions that have added keys to the ranges, or that have changed a row which may then pass. Returns
+    /// whether the ranges have changed.
+    fn await_writers(
+        &self,
+        env: &mut Env<'_, '_>,
+        mut locker: RangeLocker,
+        has_rejected: bool,
+    ) -> Result<bool> {
+        if !has_rejected {
+            locker.skip_rows();
+        }
+        let (since, mark) = (&self.snapshot, env.step(|_, txn| Ok(txn.mark_locks()))?);
+        while env.step(|engine, txn| {
+            let has_more = locker.lock_rows(engine, txn, LockMode::AwaitWriter, since)?;
+            if !has_more {
+                locker.lock_gaps(engine, txn, false)?;
+            }
+            txn.unlock_keys_since(mark);
+            Ok(has_more)
+        })? {
+            env.tick()?;
+        }
+        env.step(|engine, txn| locker.compare_gaps(engine, txn, since))?;
+        Ok(locker.has_changed)
+    }
+}
+
+/// The ranges as far as they were read, and whether a row in them has failed its scan's conditions.
+fn searched_ranges(env: &Env<'_, '_>, read: &Read) -> Result<(Vec<SearchedRange>, bool)> {
+    let (mut all, mut has_rejected) = (Vec::new(), false);
+    for searched in &read.searches {
+        let stopped_at = {
+            let mut progress = searched.progress.lock();
+            progress.is_noted = false;
+            has_rejected |= progress.has_rejected;
+            progress.stopped_at.clone()
+        };
+        for (position, ranges) in searched.ranges.iter().enumerate() {
+            let mut ranges = ranges.clone();
+            let last_row = stopped_at.as_ref().filter(|(at, _)| *at == position);
+            if let Some((_, row)) = last_row {
+                env.step(|engine, txn| engine.stop_ranges_at(txn, &read.table, &mut ranges, row))?;
+            }
+            all.append(&mut ranges);
+            if last_row.is_some() {
+                break;
+            }
+        }
+    }
+    all.dedup_by(|next, last| next.is_same(last));
+    Ok((all, has_rejected))
 }

@@ -69,19 +69,20 @@ impl<'p> Operator<'p> for KeyLookup<'p> {
         let Some(key) = whole_key(table, values) else {
             return Ok(false);
         };
-        let (Some(row), at) =
-            env.step(|engine, txn| Ok((engine.get(txn, table, &key)?, txn.snapshot())))?
-        else {
-            return Ok(false);
-        };
-        self.tally.rows += 1;
-        env.decode(&scan.table, (&row, at), scan.columns.iter().copied())?;
-        if !env.passes(&scan.conditions)? {
-            return Ok(false);
+        let (row, at) = env.step(|engine, txn| {
+            engine.read_in_view(txn, table, |txn| {
+                Ok((engine.get(txn, table, &key)?, txn.snapshot()))
+            })
+        })?;
+        let mut passes = None;
+        if let Some(row) = row {
+            self.tally.rows += 1;
+            env.decode(&scan.table, (&row, at), scan.columns.iter().copied())?;
+            passes = Some(env.passes(&scan.conditions)?);
         }
-        if let Some(locks) = run.read_locks_of(scan) {
-            env.step(|_, _| locks.note_row(scan, &row))?;
+        if let Some(locks) = &run.read_locks {
+            locks.note_lookup(scan, key, passes);
         }
-        Ok(true)
+        Ok(passes == Some(true))
     }
 }

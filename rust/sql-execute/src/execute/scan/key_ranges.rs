@@ -43,6 +43,14 @@ impl Interval {
         }
     }
 
+    /// The interval of a whole primary key.
+    pub(super) fn of_key(key: KeyBuf) -> Interval {
+        Interval {
+            is_key: true,
+            ..Interval::with_expected_rows(key)
+        }
+    }
+
     fn is_empty(&self) -> bool {
         self.high.as_ref().is_some_and(|high| *high <= self.low)
     }

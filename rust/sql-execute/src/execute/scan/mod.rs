@@ -7,6 +7,7 @@ pub(super) mod key_search;
 pub(super) mod nearest;
 pub(super) mod probe_scan;
 pub(super) mod scan_method;
+pub(super) mod searched;
 mod settled;
 pub(super) mod tally;
 
@@ -29,6 +30,7 @@ use super::rows::{KeySet, Reservation};
 use super::scan::intersection::rows_of;
 use super::scan::key_ranges::{Interval, group_of, intervals, pieces_of};
 use super::scan::scan_method::starts_pushed;
+use super::scan::searched::Searched;
 use super::scan::settled::{RowTests, entry_tests, key_tests};
 use super::scan::tally::Tally;
 use crate::error::is_avoidable;
@@ -73,6 +75,8 @@ struct Reader {
     at: Lsn,
     /// The rows of the intersection's second index, which are the same in every run.
     wanted: Option<Arc<RowSet>>,
+    /// Set if what this run reads is to be locked.
+    searched: Option<Arc<Searched>>,
 }
 
 struct Unread {
@@ -117,6 +121,7 @@ impl<'p> TableScan<'p> {
         loop {
             reader.advance(env, scan)?;
             let Some(row) = reader.rows.current() else {
+                reader.note_progress(env, scan, self.rejected > 0);
                 return Ok(false);
             };
             self.tally.rows += 1;
@@ -161,9 +166,7 @@ impl<'p> TableScan<'p> {
                     given.insert(&key)?;
                 }
             }
-            if let Some(locks) = env.run.read_locks_of(scan) {
-                env.step(|_, _| locks.note_row(scan, row))?;
-            }
+            reader.note_progress(env, scan, self.rejected > 0);
             return Ok(true);
         }
     }
@@ -262,8 +265,8 @@ impl Reader {
     fn start<'p>(&mut self, env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<()> {
         let access = &scan.access;
         (self.cursor, self.rows) = (None, Default::default());
-        self.may_give_entries =
-            access.entry_columns.is_some() && env.run.read_locks_of(scan).is_none();
+        let locks = env.run.read_locks_of(scan);
+        self.may_give_entries = access.entry_columns.is_some() && locks.is_none();
         self.intervals.clear();
         let compute = &mut |expr| env.tick().and_then(|()| env.value(expr));
         for (position, search) in access.searches.iter().enumerate() {
@@ -275,10 +278,20 @@ impl Reader {
             });
             self.intervals.extend(found);
         }
+        let found = self.intervals.iter().map(|of| (of.search, &of.interval));
+        self.searched = locks.map(|locks| locks.begin_search(scan, found));
         if !access.reverse {
             self.intervals.reverse();
         }
         Ok(())
+    }
+
+    #[inline]
+    fn note_progress(&self, env: &Env<'_, '_>, scan: &Scan, has_rejected: bool) {
+        if let (Some(searched), Some(locks)) = (&self.searched, &env.run.read_locks) {
+            let row = self.rows.current().map(|row| (self.search, row));
+            locks.note_progress(scan, searched, row, has_rejected);
+        }
     }
 
     /// Writes some of the scan's columns of the last row to their slots.
@@ -313,7 +326,9 @@ impl Reader {
         self.rows.advance();
         while self.rows.current().is_none() && (self.cursor.is_some() || !self.intervals.is_empty())
         {
-            self.rows = env.step(|engine, txn| self.fetch(engine, txn, scan))?;
+            self.rows = env.step(|engine, txn| {
+                engine.read_in_view(txn, scan.table.table(), |txn| self.fetch(engine, txn, scan))
+            })?;
             env.tick()?;
         }
         Ok(())

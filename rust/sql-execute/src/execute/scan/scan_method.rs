@@ -6,8 +6,9 @@ use aurora_runtime::PqMode;
 
 use crate::catalog::SqlColumn;
 use crate::execute::env::{Env, address};
-use crate::execute::scan::intersection::each_block;
+use crate::execute::scan::intersection::{each_block, is_newer_than_snapshot};
 use crate::execute::scan::key_ranges::intervals;
+use crate::execute::scan::searched::note_pushed;
 use crate::plan::Scan;
 
 /// Up to this size, a table is read faster by rows.
@@ -17,8 +18,7 @@ const SMALL_TABLE_LEAVES: usize = 4;
 const SHORT_RANGE_LEAVES: usize = 32;
 const USES_KEY: &str = "the scan uses a key or an index";
 
-/// Decides whether a scan that is about to start runs as a parallel query. That gives no keys, so a change that locks
-/// what it reads locks the whole table.
+/// Decides whether a scan that is about to start runs as a parallel query.
 pub(crate) fn starts_pushed<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<bool> {
     let found = present_obstacle(env, scan)?;
     if env.run.notes_choices() {
@@ -30,8 +30,8 @@ pub(crate) fn starts_pushed<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result
             .or_insert(found);
     }
     let is_pushed = found.is_none();
-    if is_pushed && let Some(locks) = env.run.read_locks_of(scan) {
-        locks.note_table(scan);
+    if is_pushed {
+        note_pushed(env, scan)?;
     }
     Ok(is_pushed)
 }
@@ -58,8 +58,8 @@ fn present_obstacle<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<Option<
     if scan.reads_first.is_some() {
         return Ok(Some("few rows are read"));
     }
-    if is_restricted && env.run.read_locks_of(scan).is_some() {
-        return Ok(Some("the rows of the range are locked"));
+    if is_newer_than_snapshot(env, scan) {
+        return Ok(Some("the table is newer than the snapshot"));
     }
     Ok(match parallel_query_mode(env)? {
         PqMode::Off => Some("aurora_parallel_query is off"),

@@ -73,10 +73,10 @@ impl Modes {
     /// Returns `None` if no isolation level has this name.
     pub fn set_mysql_level(&mut self, name: &str) -> Option<()> {
         self.set_level(&name.to_ascii_lowercase().replace('-', " "))?;
-        self.keeps_snapshot = self.isolation == Isolation::Snapshot;
-        if self.keeps_snapshot {
-            self.isolation = Isolation::ReadCommitted;
-        }
+        let level = std::mem::replace(&mut self.isolation, Isolation::ReadCommitted);
+        self.locks_ranges = level != Isolation::ReadCommitted;
+        self.keeps_snapshot = self.locks_ranges;
+        self.locks_all_reads = level == Isolation::Serializable;
         Some(())
     }
 

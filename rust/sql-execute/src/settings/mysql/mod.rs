@@ -113,6 +113,7 @@ impl Settings {
     pub fn for_mysql(&self, database: &str) -> Settings {
         let modes = Modes {
             keeps_snapshot: true,
+            locks_ranges: true,
             ..self.default_modes
         };
         Settings {

@@ -135,7 +135,11 @@ impl Session {
         if let Some(read_only) = read_only {
             Arc::make_mut(&mut self.settings).modes.read_only = read_only;
         }
-        if takes_snapshot && self.settings.modes.keeps_snapshot && self.settings.read_at.is_empty()
+        let modes = self.settings.modes;
+        if takes_snapshot
+            && modes.keeps_snapshot
+            && !modes.locks_all_reads
+            && self.settings.read_at.is_empty()
         {
             self.transaction(host)?
                 .0
