@@ -336,7 +336,8 @@ def test_a_table_lock_stops_the_writers_until_it_is_released(connect, lock):
 
 
 @pytest.mark.parametrize("lock", ["flush tables with read lock", "lock tables s read, t read, u write"])
-def test_many_tables_are_locked_while_transactions_write_them_in_any_order(connect, lock, request):
+@pytest.mark.parametrize("first", ["select 1", "select count(*) from u"])
+def test_many_tables_are_locked_while_transactions_write_them_in_any_order(connect, lock, first, request):
     if request.node.callspec.params["server"] == "mysql" and lock.startswith("lock"):
         pytest.skip("MySQL takes these locks one by one, and a writer may lose a deadlock with it")
     holder, stop, commits = connect(), threading.Event(), []
@@ -346,6 +347,7 @@ def test_many_tables_are_locked_while_transactions_write_them_in_any_order(conne
     def write(key, tables):
         connection = connect(autocommit=False)
         while not stop.is_set():
+            ask(connection, first)
             for name in tables:
                 ask(connection, f"insert into {name} (id) values ({key}) on duplicate key update v = v + 1")
             connection.commit()
@@ -475,7 +477,7 @@ def test_the_global_read_lock_outlasts_a_change_of_owner(tmp_path):
             committed = pool.submit(ask, writer, "commit")
             assert eventually(lambda: is_running(other, writer))
             owner.close()
-            ask(other, "set innodb_lock_wait_timeout = 1")
+            ask(other, "set lock_wait_timeout = 1")
             assert refusal(other, "insert into t values (2)") == 1205
             assert (ask(holder, "select * from t"), committed.done()) == ([], False)
         committed.result()
@@ -495,10 +497,10 @@ def test_the_global_read_lock_stops_the_commits_of_another_instance(tmp_path, wr
             ask(holder, "flush tables with read lock")
             committed = pool.submit(ask, writer, "commit")
             assert eventually(lambda: is_running(other, writer))
-            ask(other, "set innodb_lock_wait_timeout = 1")
+            ask(other, "set lock_wait_timeout = 1")
             assert refusal(other, "insert into t values (2)") == 1205
             assert (ask(holder, "select * from t"), committed.done()) == ([], False)
-            ask(other, "set innodb_lock_wait_timeout = default")
+            ask(other, "set lock_wait_timeout = default")
             inserted = pool.submit(ask, other, "insert into t values (3)")
         committed.result()
         inserted.result()

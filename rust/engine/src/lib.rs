@@ -173,7 +173,8 @@ pub use locks::remote::{
     DirectRequest, HeldLocks, LockChannel, LockReply, LockRequest, RemoteLocks,
 };
 pub use locks::{
-    ADVISORY_PREFIX, COMMIT_GATE, LockEntry, LockMode, LockWaitPolicy, LockWaker, WRITERS_GATE,
+    ADVISORY_PREFIX, COMMIT_GATE, LockEntry, LockMode, LockWaitPolicy, LockWaker, WRITERS_ENTRY,
+    WRITERS_GATE,
 };
 pub use naming::{
     INTERNAL_PREFIX, INTERNAL_TEMPORARY_PREFIX, LOG_STATE, QUALIFIED_PREFIX, TABLE_NAME_BYTES_MAX,

@@ -23,6 +23,11 @@ pub const COMMIT_GATE: &str = "aurora.internal.commit_gate";
 /// tables.
 pub const WRITERS_GATE: &str = "aurora.internal.writers_gate";
 
+/// The table name that a session announces before it closes the writers' gate, if it also waits for readers. A transaction
+/// that waited at the gate after a read would hold that session up. So each now passes the gate by locking this name:
+/// before its first read, or else without waiting.
+pub const WRITERS_ENTRY: &str = "aurora.internal.writers_entry";
+
 pub(super) const WRITERS_GATE_ID: LockId = LockId::MAX;
 pub(super) const COMMIT_GATE_ID: LockId = LockId::MAX - 1;
 /// The gate at which a request waits until all reads of its table are known (`closings`). Nobody holds it.

@@ -37,7 +37,7 @@ use crate::sync::atomic::AtomicU64;
 
 pub(crate) use closings::ReaderAction;
 pub(crate) use gates::COMMIT_GATE_LOCK;
-pub use gates::{COMMIT_GATE, WRITERS_GATE};
+pub use gates::{COMMIT_GATE, WRITERS_ENTRY, WRITERS_GATE};
 pub use mode::LockMode;
 pub(crate) use packed::PackingLimits;
 pub(crate) use ranges::{KeyRange, RangeLock};

@@ -42,6 +42,12 @@ impl TxnLockSet {
         Ok(())
     }
 
+    /// Whether the transaction has called [`TxnLockSet::lock_reads`].
+    #[inline]
+    pub fn has_reads(&self) -> bool {
+        self.has_reads
+    }
+
     /// Ends the reads since the savepoint `scope`, or all if it is 0.
     #[inline]
     pub fn end_reads(&mut self, scope: u64) {

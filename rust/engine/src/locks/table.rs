@@ -326,10 +326,12 @@ impl LockTable {
                 .is_some_and(|group| self.groups.get(&other) == Some(group))
     }
 
-    /// Whether a lock of `holder` counts as the requester's own.
+    /// Whether a lock of `holder` counts as the requester's own. A session may change a table that it holds with MySQL's
+    /// `LOCK TABLES`.
     #[inline]
     fn is_own(&self, txn: TxnId, target: Target, holder: TxnId) -> bool {
-        txn == holder || matches!(target, Target::Advisory) && self.are_grouped(txn, holder)
+        txn == holder
+            || matches!(target, Target::Advisory | Target::Table) && self.are_grouped(txn, holder)
     }
 
     #[inline]

@@ -5,7 +5,7 @@ use aurora_proto::Volume;
 use crate::engine::Engine;
 use crate::error::{Attempt, Stop};
 use crate::lock_wait::LockName;
-use crate::locks::{Acquisition, LockMode, LockWaitPolicy, announcement_lock};
+use crate::locks::{Acquisition, LockMode, LockWaitPolicy, WRITERS_ENTRY, announcement_lock};
 use crate::txn::{Isolation, Txn};
 
 impl<V: Volume> Engine<V> {
@@ -67,6 +67,16 @@ impl<V: Volume> Engine<V> {
     pub fn announce_table_lock(&self, txn: &mut Txn, name: &str) -> Attempt<()> {
         let (spec, name) = (announcement_lock(name), || LockName::of_table(name));
         txn.locks.take(spec, LockWaitPolicy::Wait, name).map(drop)
+    }
+
+    /// The mode in which a transaction must lock [`WRITERS_ENTRY`] before its next statement, if in any.
+    #[inline]
+    pub fn entry_mode(&self, txn: &Txn) -> Option<LockMode> {
+        let mode = match txn.locks.has_reads() {
+            true => LockMode::RowShare,
+            false => LockMode::Write,
+        };
+        (txn.writable && self.is_table_lock_announced(WRITERS_ENTRY)).then_some(mode)
     }
 
     /// Whether this process has heard of an [`Engine::announce_table_lock`] that still holds.

@@ -220,6 +220,8 @@ pub(crate) struct Deferred {
     pub has_ignored_foreign_keys: bool,
     /// Whether single-row writes take shared locks on the rows that their foreign key checks depend on.
     pub waits_for_foreign_keys: bool,
+    /// Whether a write keeps a lock on a row that it finds to be a duplicate.
+    pub locks_duplicates: bool,
     /// Whether constraint checks take locks, and so wait for concurrent writers, instead of leaving conflicts to the
     /// commit. Set by [`Txn::wait_for_constraints`].
     pub waits_for_constraints: bool,
@@ -287,6 +289,12 @@ impl Txn {
     /// depend on, as InnoDB does. Unlike the usual key-share locks, these block every update of those rows.
     pub fn wait_for_foreign_keys(&mut self) {
         self.deferred.waits_for_foreign_keys = self.isolation == Isolation::ReadCommitted;
+    }
+
+    /// Chooses whether a write that finds a duplicate keeps that row from going away, as in InnoDB. An upsert does not: it
+    /// goes on to lock the row exclusively, and two such upgrades would deadlock.
+    pub fn lock_duplicates(&mut self, locks: bool) {
+        self.deferred.locks_duplicates = locks && self.isolation == Isolation::ReadCommitted;
     }
 
     /// Whether a write of a single row of the table locks the rows that it refers to.

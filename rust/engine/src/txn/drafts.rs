@@ -121,6 +121,13 @@ impl Txn {
         drafts.any(|draft| draft.is_of(id) && draft.mode == LockMode::Exclusive)
     }
 
+    /// The names of the committed tables that the transaction has altered or dropped.
+    pub fn redefined_tables(&self) -> Vec<String> {
+        let changed = self.writes.drafts.iter().filter(|draft| draft.is_changed());
+        let bases = changed.filter_map(|draft| draft.base.as_ref());
+        bases.map(|table| table.name.clone()).collect()
+    }
+
     /// Generates a unique pseudo-LSN for a new draft's `Table::since`, by which caches distinguish definitions.
     pub(crate) fn next_draft_since(&mut self) -> Lsn {
         self.draft_count += 1;

@@ -54,6 +54,14 @@ impl Txn {
         }
     }
 
+    /// The mode in which to wait for the writer of a duplicate. It is `lasting` after [`Txn::lock_duplicates`].
+    fn duplicate_mode(&self, lasting: LockMode) -> LockMode {
+        match self.deferred.locks_duplicates {
+            true => lasting,
+            false => LockMode::AwaitWriter,
+        }
+    }
+
     fn needs_parent_locks(&self, table: &Table) -> bool {
         !table.references.is_empty()
             && table.enforces_foreign_keys
@@ -121,12 +129,8 @@ impl<V: Volume> Engine<V> {
         let mut free_at = None;
         if txn.waits_for_constraints() && table.since <= txn.snapshot() {
             if self.check_at_newest(txn, is_taken)? {
-                self.lock_as(
-                    txn,
-                    table,
-                    key,
-                    (LockMode::AwaitWriter, LockWaitPolicy::Wait),
-                )?;
+                let mode = txn.duplicate_mode(LockMode::Share);
+                self.lock_as(txn, table, key, (mode, LockWaitPolicy::Wait))?;
                 check_free(txn)?;
             }
             free_at = (txn.isolation == Isolation::ReadCommitted).then(|| txn.snapshot());
@@ -264,12 +268,8 @@ impl<V: Volume> Engine<V> {
         for key in
             self.check_at_newest(txn, |txn| self.first_rows(txn, (table, index), value, 2))?
         {
-            self.lock_as(
-                txn,
-                table,
-                &key,
-                (LockMode::AwaitWriter, LockWaitPolicy::Wait),
-            )?;
+            let mode = txn.duplicate_mode(LockMode::KeyShare);
+            self.lock_as(txn, table, &key, (mode, LockWaitPolicy::Wait))?;
         }
         Ok(())
     }

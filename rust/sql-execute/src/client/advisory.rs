@@ -182,6 +182,20 @@ impl AdvisoryLocks {
         count
     }
 
+    /// Lets the session's transactions pass its lock of a table, and tells all writers of that lock.
+    pub fn share_table(&self, name: &str, group: Option<TxnId>, waiter: impl Waiter) -> Result<()> {
+        for (_, held) in self.of_session.iter().filter(|((own, _), _)| own == name) {
+            let shared = held.holder.later_step(waiter, |engine, txn| {
+                if let Some(group) = group {
+                    txn.join_lock_group(group);
+                }
+                engine.announce_table_lock(txn, name)
+            });
+            shared.or_sql()?;
+        }
+        Ok(())
+    }
+
     pub fn holds(&self, name: &str) -> bool {
         self.of_session.keys().any(|(held, _)| held == name)
     }

@@ -8,7 +8,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use aurora_datum::Result;
-use aurora_engine::{Attempt, Isolation, LockMode, LockWaitPolicy};
+use aurora_engine::{Attempt, COMMIT_GATE, Isolation, LockMode, LockWaitPolicy, WRITERS_ENTRY};
 use aurora_session::Transaction;
 
 use super::env::Env;
@@ -196,20 +196,29 @@ impl TableLocks {
         }
         let query_timeout = settings.mysql.query_timeout.filter(|_| !writes);
         let waiter = Timed {
-            lock_timeout: settings.lock_timeout,
+            lock_timeout: settings.table_lock_timeout(),
             ..Timed::starting(host, query_timeout.or(settings.statement_timeout))
         };
-        let written = match writes && locks_before_snapshot(txn, settings) {
+        // MySQL's changes read again after a wait. They lock their tables here only so that `lock_wait_timeout` applies.
+        let is_mysql = settings.is_mysql() && !(settings.modes.read_only || txn.options.read_only);
+        let written = match writes && (is_mysql || locks_before_snapshot(txn, settings)) {
             true => &self.written[..],
             false => &[],
         };
         let (mut is_stale, mut next, mut is_asked) = (false, 0, false);
+        let mut entry = None;
         waiter.finish(txn.later_step(waiter, |engine, txn| {
+            if let Some(mode) = *entry.get_or_insert_with(|| engine.entry_mode(txn)) {
+                is_stale |= engine.hold_table_as(txn, WRITERS_ENTRY, mode)?;
+                entry = Some(None);
+            }
             is_stale |= engine.lock_for_reading(txn, &self.read, LockWaitPolicy::Wait)?;
             while let Some(table) = written.get(next) {
                 // A retry must take the answer to its request, although the announcement has ended.
-                is_asked =
-                    is_asked || !table.is_late || engine.is_table_lock_announced(&table.name);
+                is_asked = is_asked
+                    || !(table.is_late || is_mysql)
+                    || engine.is_table_lock_announced(&table.name)
+                    || is_mysql && engine.is_table_lock_announced(COMMIT_GATE);
                 if is_asked {
                     is_stale |= engine.hold_table_as(txn, &table.name, table.mode)?;
                 }

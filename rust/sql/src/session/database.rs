@@ -268,7 +268,7 @@ fn commit_host<'a>(host: &'a dyn Host, settings: &Settings) -> Timed<'a> {
     Timed {
         host,
         deadline: None,
-        lock_timeout: settings.lock_timeout,
+        lock_timeout: settings.table_lock_timeout(),
     }
 }
 

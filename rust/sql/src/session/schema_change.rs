@@ -158,7 +158,7 @@ fn apply(
         return fail(SqlState::ACTIVE_SQL_TRANSACTION, message);
     }
     let timed = Timed {
-        lock_timeout: settings.lock_timeout,
+        lock_timeout: settings.table_lock_timeout(),
         ..Timed::starting(request.host, settings.statement_timeout)
     };
     let ddl = Ddl {

@@ -31,8 +31,11 @@ const KEPT_BYTES_MAX: usize = 256 << 10;
 
 /// Returns the affected rows, as MySQL counts them.
 pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change, rules: &InTurn) -> Result<u64> {
+    let is_upsert =
+        matches!(&change.kind, ChangeKind::Insert { on_conflict, .. } if on_conflict.is_some());
     env.step(|_, txn| {
         txn.wait_for_foreign_keys();
+        txn.lock_duplicates(!is_upsert);
         Ok(())
     })?;
     let mut changers = Vec::new();

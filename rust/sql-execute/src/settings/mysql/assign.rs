@@ -122,6 +122,7 @@ impl Settings {
             "sql_generate_invisible_primary_key" => self.mysql.generates_primary_key = is_on,
             "sql_require_primary_key" => self.mysql.requires_primary_key = is_on,
             "sql_notes" => self.mysql.keeps_notes = is_on,
+            "lock_wait_timeout" => self.mysql.table_lock_timeout = Duration::from_secs(number),
             "innodb_lock_wait_timeout" => self.lock_timeout = Some(Duration::from_secs(number)),
             "wait_timeout" => self.mysql.idle_timeout = Some(Duration::from_secs(number)),
             "max_execution_time" => {

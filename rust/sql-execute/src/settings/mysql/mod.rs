@@ -50,6 +50,8 @@ pub struct MySqlSettings {
     pub results_charset: Option<Charset>,
     /// The time limit of a statement that only reads.
     pub query_timeout: Option<Duration>,
+    /// `lock_wait_timeout`, the limit of a wait for a table.
+    pub table_lock_timeout: Duration,
     /// `sql_select_limit`, unless it has its default.
     pub select_limit: Option<usize>,
     /// `group_concat_max_len`.
@@ -88,6 +90,7 @@ impl Default for MySqlSettings {
             client_charset: Charset::Utf8mb4,
             results_charset: Some(Charset::Utf8mb4),
             query_timeout: None,
+            table_lock_timeout: Duration::from_secs(365 * 24 * 3600),
             select_limit: None,
             concatenation_bytes_max: 1024,
             recursion_rounds_max: u32::MAX.into(),
@@ -109,6 +112,14 @@ impl MySqlSettings {
 }
 
 impl Settings {
+    /// The limit of a wait for a table. In MySQL's dialect, `lock_timeout` is that for rows and gaps.
+    pub fn table_lock_timeout(&self) -> Option<Duration> {
+        match self.is_mysql() && self.mysql.logged.is_none() {
+            true => Some(self.mysql.table_lock_timeout),
+            false => self.lock_timeout,
+        }
+    }
+
     /// The same with MySQL's dialect and defaults. An empty name selects no database.
     pub fn for_mysql(&self, database: &str) -> Settings {
         let modes = Modes {

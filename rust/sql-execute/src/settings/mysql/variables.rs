@@ -129,7 +129,7 @@ static ALL: &[SystemVariable] = {
         of("lc_time_names", Text, Fixed, "en_US"),
         of("license", Text, Global, "MIT OR Apache-2.0"),
         of("local_infile", Flag, Global, "ON"),
-        of("lock_wait_timeout", SECONDS, WithoutEffect, "31536000"),
+        of("lock_wait_timeout", SECONDS, Free, "31536000"),
         of("log_bin", Flag, Global, "OFF"),
         of("log_bin_trust_function_creators", Flag, Global, "ON"),
         of("long_query_time", Text, WithoutEffect, "10.000000"),

@@ -66,7 +66,7 @@ impl Design {
     }
 
     /// Whether the stored rows of a table can stay.
-    fn keeps_rows_of(&self, old: &SqlTable, ddl: &Ddl<'_>) -> bool {
+    pub(super) fn keeps_rows_of(&self, old: &SqlTable, ddl: &Ddl<'_>) -> bool {
         let table = old.table();
         let id_at = |at: u16| table.schema.columns()[usize::from(at)].id;
         let key = table.schema.key().iter().filter(|_| has_key(table));

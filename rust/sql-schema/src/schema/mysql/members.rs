@@ -149,7 +149,7 @@ impl Ddl<'_> {
     }
 
     /// Raises the feature level if an earlier release would misread the table.
-    fn allow_format_for(&self, design: &Design) -> Result<()> {
+    pub(super) fn allow_format_for(&self, design: &Design) -> Result<()> {
         if design.needs_format_16() {
             self.allow_format_16()?;
         }

@@ -12,6 +12,7 @@
 //! | `references` | the parents and children of a table |
 //! | `expressions`, `members` | the indexes, checks and annotations that a design needs |
 //! | `logged`, `logged_labels`, `logged_method`, `logged_values` | what a statement from another server's binary log needs |
+//! | `methods` | `ALGORITHM`, `LOCK`, and the wait for readers |
 //! | `modes` | extended columns, and other storage engines |
 //! | `numbering` | the values of a new auto-increment column |
 //! | `partitions`, `partition_rows` | the partitions of a design, and the actions on their rows |
@@ -36,6 +37,7 @@ mod logged_labels;
 mod logged_method;
 mod logged_values;
 mod members;
+mod methods;
 mod modes;
 mod numbering;
 mod partition_rows;
@@ -152,7 +154,9 @@ impl Ddl<'_> {
                 Some(rows) => return Ok(format!("SELECT {rows}")),
                 None => Ok(()),
             },
-            Statement::AlterTable(name, actions) => self.alter_mysql_table(name, actions),
+            Statement::AlterTable(name, actions, methods) => {
+                self.alter_mysql_table(name, actions, methods)
+            }
             Statement::RenameTables(pairs) => pairs
                 .iter()
                 .try_for_each(|(old, new)| self.rename_relation(&self.full_name(old)?, new)),
@@ -175,6 +179,9 @@ impl Ddl<'_> {
             Statement::View(view) => self.create_mysql_view(view),
             Statement::Account(statement) => self.run_on_accounts(statement),
         }?;
+        if statement.awaits_readers() {
+            self.await_readers()?;
+        }
         Ok(statement.tag().to_owned())
     }
 
@@ -242,7 +249,9 @@ impl Ddl<'_> {
             });
         }
         self.lock_checked(&stored, |table| {
-            self.require_mysql(&Guarded::Table(table.clone()), privilege)
+            self.require_mysql(&Guarded::Table(table.clone()), privilege)?;
+            // Writers then wait at their start, where `lock_wait_timeout` applies.
+            self.step(|engine, txn| engine.announce_table_lock(txn, &stored))
         })
     }
 

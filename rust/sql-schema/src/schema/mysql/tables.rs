@@ -14,7 +14,7 @@ use crate::catalog::{Catalog, FullName, Guarded, SqlColumn, SqlTable, short_name
 use crate::error::{OrSql, mysql_code};
 use crate::schema::objects::{Item, check_row_type_unused, has_dependents};
 use crate::schema::{Arguments, Ddl};
-use crate::syntax::mysql::ddl::{Action, Maintenance, Member, Path, Source};
+use crate::syntax::mysql::ddl::{Action, Maintenance, Member, Methods, Path, Source};
 use crate::syntax::{Privileges, refuse};
 
 /// Whether a column relies on a user-defined type or a sequence.
@@ -113,7 +113,13 @@ impl Ddl<'_> {
         Ok(design)
     }
 
-    pub(super) fn alter_mysql_table(&self, path: &[String], actions: &[Action]) -> Result<()> {
+    pub(super) fn alter_mysql_table(
+        &self,
+        path: &[String],
+        actions: &[Action],
+        methods: &Methods,
+    ) -> Result<()> {
+        let methods = &self.checked_methods(methods, actions)?;
         let name = self.existing_name(path)?;
         let is_on_key = |action: &Action| match action {
             Action::AddKey(key) => !key.is_primary,
@@ -123,20 +129,31 @@ impl Ddl<'_> {
         let scope = Scope::of_object(Granted::Table, &name);
         let needs_less =
             actions.iter().all(is_on_key) && self.authority()?.allows_at(&scope, "INDEX");
-        let table = self.lock_for(&name, if needs_less { "INDEX" } else { "ALTER" })?;
+        let privilege = if needs_less { "INDEX" } else { "ALTER" };
+        let (table, is_online) = self.lock_to_alter(&name, privilege, (methods, actions))?;
         check_row_type_unused(table.table(), || self.directory_of(&name.database))?;
         if actions
             .iter()
-            .any(|action| !matches!(action, Action::Rename(_)))
+            .all(|action| matches!(action, Action::Rename(_)))
         {
+            if methods.rebuilds || methods.sorts {
+                let design = self.design_of(table.table())?;
+                self.check_methods((methods, actions), (&design, &design), (&table, false))?;
+            }
+        } else {
             let mut design = self.design_of(table.table())?;
             let old = design.clone();
             self.edit_design(&mut design, actions, |_| Ok(()))?;
             design.source_method = self.source_method(actions, &old, &design);
             self.require_primary_key(&design)?;
+            self.check_methods((methods, actions), (&old, &design), (&table, is_online))?;
             let may_read = self.require_on(table.table(), Privileges::SELECT).is_ok()
                 && !self.authority()?.is_limited_by_policies(table.table());
-            self.change_to(design).map_err(|error| {
+            let changed = match is_online {
+                true => self.add_keys_online(design, &table),
+                false => self.change_to(design),
+            };
+            changed.map_err(|error| {
                 // The message of a data exception shows a stored value.
                 match !may_read && error.state().0.starts_with("22") {
                     true => Error::new(error.state(), "a stored value cannot be converted")

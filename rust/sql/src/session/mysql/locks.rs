@@ -7,7 +7,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::{COMMIT_GATE, LockMode, LockWaitPolicy, Mode, WRITERS_GATE, temporary_owner};
+use aurora_engine::{
+    COMMIT_GATE, LockMode, LockWaitPolicy, Mode, TxnId, WRITERS_ENTRY, WRITERS_GATE,
+    temporary_owner,
+};
 use aurora_session::Waiter;
 
 use crate::catalog::{Authority, Guarded, short_name};
@@ -22,6 +25,8 @@ use crate::settings::TableLock;
 const DRAIN_MIN: Duration = Duration::from_millis(250);
 const DRAIN_MAX: Duration = Duration::from_secs(2);
 const DRAIN_CHECK: Duration = Duration::from_millis(2);
+/// How long a further table's running queries may take. Without any wait, a steady stream of them would never leave it free.
+const READERS_WAIT: Duration = Duration::from_millis(50);
 
 fn refusal(number: u16, message: impl Into<String>) -> Error {
     Error::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).mysql(number)
@@ -52,6 +57,9 @@ impl Session {
         self.release_table_locks();
         let txn = self.database.begin(host, &self.settings, true)?;
         let authority = Authority::of(&self.settings.identity, &txn, Via(host), None)?;
+        if let Some(id) = txn.id() {
+            self.state.lock_group.get_or_init(|| TxnId(id));
+        }
         let mut modes = BTreeMap::<String, bool>::new();
         for (query, allows_writes) in wanted {
             let request = Request::new(query, &[], host);
@@ -87,7 +95,7 @@ impl Session {
                 "the session has locked tables; run UNLOCK TABLES first",
             ));
         }
-        let limit = self.settings.lock_timeout.unwrap_or(Duration::MAX);
+        let limit = self.settings.table_lock_timeout().unwrap_or(Duration::MAX);
         if !self.try_lock(COMMIT_GATE, LockMode::Share, Some(limit), host)? {
             return Err(timed_out("another session is committing"));
         }
@@ -113,12 +121,15 @@ impl Session {
 
     /// Takes all of the locks, or none.
     ///
-    /// It never waits while it has one of them, because a writer that has the next may be about to ask for that.
+    /// It waits only briefly while it has one of them, because a writer that has the next may be about to ask for that.
     fn take_table_locks(&mut self, locks: Arc<[TableLock]>, host: &dyn Host) -> Result<()> {
         let (began, mut patience) = (Instant::now(), DRAIN_MIN);
-        let limit = self.settings.lock_timeout.unwrap_or(Duration::MAX);
+        let limit = self.settings.table_lock_timeout().unwrap_or(Duration::MAX);
         let left = || limit.saturating_sub(began.elapsed());
-        let wait = self.settings.lock_timeout.filter(|_| locks.len() == 1);
+        let wait = self
+            .settings
+            .table_lock_timeout()
+            .filter(|_| locks.len() == 1);
         let mut busy = self.try_table_locks(&locks, 0, wait, host)?;
         while let Some(first) = busy {
             if left().is_zero() {
@@ -138,9 +149,16 @@ impl Session {
     }
 
     fn keep_table_locks(&mut self, locks: Arc<[TableLock]>, host: &dyn Host) -> Result<()> {
-        Arc::make_mut(&mut self.settings).mysql.locked_tables = Some(locks);
-        self.await_earlier_commits(host)
-            .inspect_err(|_| self.release_table_locks())
+        Arc::make_mut(&mut self.settings).mysql.locked_tables = Some(locks.clone());
+        let share = |lock: &TableLock| {
+            let group =
+                (self.state.lock_group.get().copied()).filter(|_| lock.table != COMMIT_GATE);
+            let held = self.state.advisory_locks.lock();
+            held.share_table(&lock.table, group, Via(host))
+        };
+        let kept =
+            (locks.iter().try_for_each(share)).and_then(|()| self.await_earlier_commits(host));
+        kept.inspect_err(|_| self.release_table_locks())
     }
 
     /// Holds new writers back for some time, and takes the locks once they are free. Else it returns a busy one's
@@ -153,21 +171,32 @@ impl Session {
         host: &dyn Host,
     ) -> Result<Option<usize>> {
         let (began, waiter) = (Instant::now(), Via(host));
-        self.try_lock(WRITERS_GATE, LockMode::Share, None, host)?;
-        let mut take = || loop {
-            match self.try_table_locks(locks, first, None, host)? {
-                Some(busy) if began.elapsed() < patience => first = busy,
-                outcome => return Ok(outcome),
-            }
+        let pause = || {
             waiter.check_interrupt().or_sql()?;
-            let pause = waiter.block(|_| {
+            let paused = waiter.block(|_| {
                 std::thread::sleep(DRAIN_CHECK);
                 Ok(())
             });
-            pause.or_sql()?;
+            paused.or_sql()
+        };
+        let mut take = || {
+            if locks.iter().any(|lock| lock.allows_writes) {
+                self.try_lock(WRITERS_ENTRY, LockMode::AccessShare, None, host)?;
+                (self.state.advisory_locks.lock()).share_table(WRITERS_ENTRY, None, waiter)?;
+                pause()?;
+            }
+            self.try_lock(WRITERS_GATE, LockMode::Share, None, host)?;
+            loop {
+                match self.try_table_locks(locks, first, None, host)? {
+                    Some(busy) if began.elapsed() < patience => first = busy,
+                    outcome => return Ok(outcome),
+                }
+                pause()?;
+            }
         };
         let outcome = take();
         let mut held = self.state.advisory_locks.lock();
+        held.unlock(WRITERS_ENTRY, LockMode::AccessShare);
         held.unlock(WRITERS_GATE, LockMode::Share);
         outcome
     }
@@ -183,10 +212,11 @@ impl Session {
     ) -> Result<Option<usize>> {
         for at in (first..locks.len()).chain(0..first) {
             let mode = match locks[at].allows_writes {
-                true => LockMode::Exclusive,
+                true => LockMode::AccessExclusive,
                 false => LockMode::Share,
             };
-            let taken = self.try_lock(&locks[at].table, mode, wait.take(), host);
+            let for_readers = locks[at].allows_writes.then_some(READERS_WAIT);
+            let taken = self.try_lock(&locks[at].table, mode, wait.take().or(for_readers), host);
             if !matches!(taken, Ok(true)) {
                 let mut held = self.state.advisory_locks.lock();
                 held.unlock_where(|name| find(locks, name).is_some());
@@ -235,21 +265,12 @@ impl Session {
         }
     }
 
-    /// Runs a schema change. It must hold the locks of its tables itself, so the session gives its own up meanwhile.
-    pub(super) fn without_table_locks<T>(
-        &mut self,
-        host: &dyn Host,
-        change: impl FnOnce(&Session) -> Result<T>,
-    ) -> Result<T> {
-        let Some(locks) = self.settings.mysql.locked_tables.clone() else {
-            return change(self);
-        };
-        if self.mysql.locks_all {
-            return Err(read_locked());
+    /// Refuses a schema change under the global read lock. The session's other locks stay, and its transaction passes them.
+    pub(super) fn check_not_read_locked(&self) -> Result<()> {
+        match self.mysql.locks_all {
+            true => Err(read_locked()),
+            false => Ok(()),
         }
-        self.release_table_locks();
-        let outcome = change(self);
-        self.take_table_locks(locks, host).and(outcome)
     }
 
     /// Refuses a statement that the session's table locks do not cover.

@@ -276,11 +276,8 @@ impl Session {
         }
         self.commit(request.host)?;
         self.mysql.temporary_changes.clear();
-        let outcome = self.without_table_locks(request.host, |session| {
-            session
-                .source()
-                .autocommit_schema(request, change, &session.settings)
-        })?;
+        self.check_not_read_locked()?;
+        let outcome = (self.source()).autocommit_schema(request, change, &self.settings)?;
         self.confirm_database(request.host);
         Ok(outcome)
     }

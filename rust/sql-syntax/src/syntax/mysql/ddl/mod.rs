@@ -13,8 +13,8 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 pub use tree::{
     Account, AccountStatement, Action, ColumnDefinition, DefaultClause, Encoding,
-    ForeignKeyDefinition, Grantees, KeyDefinition, Level, Maintenance, Member, Path, Place,
-    RoleChoice, Source, Statement, ViewDefinition,
+    ForeignKeyDefinition, Grantees, KeyDefinition, Level, Maintenance, Member, Methods, Path,
+    Place, RoleChoice, Source, Statement, ViewDefinition,
 };
 pub(crate) use words::Words;
 pub use words::shown_expression;

@@ -5,7 +5,8 @@ use aurora_engine::ReferenceAction;
 use sqlparser::tokenizer::Token;
 
 use super::tree::{
-    Action, Encoding, ForeignKeyDefinition, KeyDefinition, KeyPart, Member, Source, Statement,
+    Action, Encoding, ForeignKeyDefinition, KeyDefinition, KeyPart, Member, Methods, Source,
+    Statement,
 };
 use super::words::Words;
 use crate::syntax::refuse;
@@ -275,11 +276,15 @@ impl Words<'_> {
     }
 
     /// Takes the clauses that say how MySQL is to make a change.
-    fn methods(&mut self) -> Result<bool> {
+    fn methods(&mut self, methods: &mut Methods) -> Result<bool> {
         let mut found = false;
-        while self.take_any(&["algorithm", "lock"]).is_some() {
+        while let Some(clause) = self.take_any(&["algorithm", "lock"]) {
             self.take_token(&Token::Eq);
-            self.word()?;
+            let word = Some(self.word()?.to_ascii_uppercase()).filter(|word| word != "DEFAULT");
+            match clause {
+                "algorithm" => methods.algorithm = word,
+                _ => methods.lock = word,
+            }
             found = true;
         }
         Ok(found)
@@ -295,16 +300,18 @@ impl Words<'_> {
         self.key_options(&mut key)?;
         self.expect_word("on")?;
         let (table, action) = (self.path()?, self.key_parts(key)?);
-        self.methods()?;
-        Ok(Statement::AlterTable(table, vec![action]))
+        let mut methods = Methods::default();
+        self.methods(&mut methods)?;
+        Ok(Statement::AlterTable(table, vec![action], methods))
     }
 
     pub(super) fn drop_index(&mut self) -> Result<Statement> {
         let action = Action::Drop(Member::Key, self.identifier()?);
         self.expect_word("on")?;
         let table = self.path()?;
-        self.methods()?;
-        Ok(Statement::AlterTable(table, vec![action]))
+        let mut methods = Methods::default();
+        self.methods(&mut methods)?;
+        Ok(Statement::AlterTable(table, vec![action], methods))
     }
 
     pub(super) fn alter_table(&mut self) -> Result<Statement> {
@@ -312,17 +319,19 @@ impl Words<'_> {
         if let Some(operation) = self.partition_maintenance()? {
             return Ok(Statement::Maintain(operation, vec![name]));
         }
+        let mut methods = Methods::default();
         if !self.rest.is_empty() {
-            self.list(|words| words.alteration(&mut actions))?;
+            self.list(|words| words.alteration(&mut actions, &mut methods))?;
             actions.extend(self.partition_action()?.map(Action::Partitions));
         }
-        Ok(Statement::AlterTable(name, actions))
+        Ok(Statement::AlterTable(name, actions, methods))
     }
 
-    fn alteration(&mut self, actions: &mut Vec<Action>) -> Result<()> {
+    fn alteration(&mut self, actions: &mut Vec<Action>, methods: &mut Methods) -> Result<()> {
         self.refuse(&["discard", "import"])?;
         // InnoDB keeps the order of the primary key too.
         if self.take("order by") {
+            methods.sorts = true;
             return self
                 .list(|words| {
                     words.identifier()?;
@@ -366,9 +375,12 @@ impl Words<'_> {
                 Action::Convert(encoding)
             }
             // These change nothing that can be seen in InnoDB either.
-            Some(_) => return Ok(()),
+            Some(verb) => {
+                methods.rebuilds |= verb == "force";
+                return Ok(());
+            }
             None => {
-                let mut found = self.methods()?;
+                let mut found = self.methods(methods)?;
                 while self.table_option(actions)? {
                     found = true;
                 }

@@ -27,7 +27,7 @@ pub enum Statement {
         actions: Vec<Action>,
         source: Option<Source>,
     },
-    AlterTable(Path, Vec<Action>),
+    AlterTable(Path, Vec<Action>, Methods),
     RenameTables(Vec<(Path, Path)>),
     Truncate(Path),
     /// Extends a column of the table that has this name in the engine. No text is parsed into it.
@@ -129,6 +129,18 @@ pub enum Action {
     SetRowFormat(Option<String>),
     SetNextNumber(u64),
     Partitions(PartitionAction),
+}
+
+/// The clauses of ALTER TABLE that say how MySQL is to make the change.
+#[derive(Clone, Debug, Default)]
+pub struct Methods {
+    /// The words after ALGORITHM and LOCK in upper case, unless they are DEFAULT.
+    pub algorithm: Option<String>,
+    pub lock: Option<String>,
+    /// FORCE
+    pub rebuilds: bool,
+    /// ORDER BY
+    pub sorts: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -260,6 +272,18 @@ pub enum Level {
 }
 
 impl Statement {
+    /// Whether it waits for the open transactions that have read its tables.
+    pub fn awaits_readers(&self) -> bool {
+        matches!(
+            self,
+            Statement::AlterTable(..)
+                | Statement::RenameTables(_)
+                | Statement::Truncate(_)
+                | Statement::Drop { .. }
+                | Statement::DropDatabase { .. }
+        )
+    }
+
     /// Whether it is `CREATE TABLE ... SELECT`, the only schema change that takes parameters.
     pub fn runs_query(&self) -> bool {
         matches!(
