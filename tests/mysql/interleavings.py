@@ -24,7 +24,8 @@ SCHEMA = (
 RESET = (
     "DELETE FROM log",
     "DELETE FROM t",
-    "INSERT INTO t VALUES (10, 1, 10, 0), (20, 1, 20, 1), (30, 3, 30, 0), (40, 5, 40, 0), (50, 7, 50, 0), (60, 9, 60, 0)",
+    "INSERT INTO t VALUES (10, 1, 10, 0), (20, 1, 20, 1), (30, 3, 30, 0)",
+    "INSERT INTO t VALUES (40, 5, 40, 0), (50, 7, 50, 0), (60, 9, 60, 0)",
 )
 
 # In a statement, {n} is a number that no other step uses, and {where} is one of the searches.
@@ -128,7 +129,7 @@ class Sessions:
         return run
 
     def _settle(self, running: dict, last: Step | None, run: Run) -> None:
-        """Waits until each statement has ended or waits for a lock. The last one precedes those that it has released."""
+        """Waits until each statement has ended or waits for a lock. The last one precedes those that it released."""
         deadline, looks, ended = time.monotonic() + PATIENCE_S, 0, []
         # A server may show a wait just before it finds that the wait is a deadlock.
         while running and looks < 3:

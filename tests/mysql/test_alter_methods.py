@@ -3,8 +3,6 @@
 import contextlib
 import itertools
 
-import pytest
-
 from tests.mysql import servers
 from tests.mysql.servers import ask, refusal
 

@@ -1,4 +1,4 @@
-"""Range locks against other interfaces and processes, and under load. `tests/scenarios` compares single cases with MySQL."""
+"""Range locks against other interfaces and processes, and under load. `tests/scenarios` has single cases."""
 
 import contextlib
 from concurrent.futures import ThreadPoolExecutor

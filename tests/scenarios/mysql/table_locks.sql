@@ -22,3 +22,5 @@ create table t(id int primary key, n int) ;; insert into t values (1,0) ;; begin
 create table t(id int primary key, n varchar(9)) ;; alter table t modify n int, algorithm = instant
 -- A key that is built beside writers is an ordinary key
 create table t(id int primary key, s varchar(9), n int) ;; insert into t values (1,'a',1),(2,'B',1) ;; alter table t add unique k (s), add key (n, s(2)), lock = none ;; show create table t ;; insert into t values (3,'b',1) ;; alter table t add key j (id, n), add unique (n), algorithm = inplace, lock = none ;; show create table t ;; select id from t where s = 'A' ;; drop index k on t lock none ;; create index k on t (n) algorithm = inplace lock = none ;; show create table t
+-- A rollback to a savepoint ends the reads since, as mysqldump needs
+create table t(n int) ;; start transaction with consistent snapshot ;; savepoint s ;; select * from t ;; rollback to savepoint s ;; b> alter table t add m int ;; c> select count(m) from t

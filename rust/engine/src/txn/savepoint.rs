@@ -67,6 +67,11 @@ impl Txn {
         }
     }
 
+    /// As [`Txn::scope_locks`], but the rollback ends only the reads of tables, as in MySQL.
+    pub fn scope_reads(&mut self, savepoint: Savepoint) {
+        self.locks.begin_scope(savepoint.0);
+    }
+
     /// The newest savepoint of this name.
     pub fn savepoint_named(&self, name: &str) -> Result<Savepoint, EngineError> {
         let savepoint_stack = &self.writes.savepoint_stack;
@@ -107,6 +112,7 @@ impl Txn {
             truncated.inspect_err(|_| self.close())?;
             self.deferred.seen = self.deferred.seen.min(self.deferred.pending.lock().len());
         }
+        self.locks.end_reads(savepoint.0);
         self.deferred.action_progress = None;
         self.rekeyed.truncate(self.writes.savepoint_stack[at].moves);
         self.attached

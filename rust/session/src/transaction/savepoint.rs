@@ -11,8 +11,9 @@ impl Transaction {
     pub fn sql_savepoint(&self, waiter: impl Waiter, releases_locks: bool) -> Result<Savepoint> {
         self.edit(waiter, |txn| {
             let savepoint = txn.savepoint(None)?;
-            if releases_locks {
-                txn.scope_locks(savepoint);
+            match releases_locks {
+                true => txn.scope_locks(savepoint),
+                false => txn.scope_reads(savepoint),
             }
             Ok(savepoint)
         })

@@ -2,7 +2,7 @@
 
 use aurora_datum::Result;
 
-use super::read_locks::Pass;
+use super::read_locks::with_locks;
 use crate::execute::env::Env;
 use crate::execute::expression::integer_of;
 use crate::plan::{Change, LateWork};
@@ -53,19 +53,5 @@ impl<'p> Late<'p> {
         };
         self.left -= u64::from(computed.is_some());
         Ok(computed)
-    }
-}
-
-fn with_locks<'p, T>(
-    env: &mut Env<'_, 'p>,
-    mut read: impl FnMut(&mut Env<'_, 'p>) -> Result<T>,
-) -> Result<T> {
-    let mut pass = Pass::begin(env)?;
-    loop {
-        let rows = read(env)?;
-        if !pass.lock_reads(env)? {
-            return Pass::keep(env, pass.writes).map(|()| rows);
-        }
-        pass.repeat(env)?;
     }
 }

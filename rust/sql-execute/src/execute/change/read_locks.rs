@@ -14,7 +14,7 @@ use crate::execute::scan::searched::{Read, ReadLocks};
 /// At READ COMMITTED a search keeps no locks, so its ranges may never stop changing. It waits for writers in so many passes.
 const WAITING_PASSES: usize = 2;
 
-/// Reads the rows of a query, and again until all that it has searched is locked and unchanged.
+/// Reads something, and again until all that it has searched is locked and unchanged.
 pub(crate) fn with_locks<'p, T>(
     env: &mut Env<'_, 'p>,
     mut read: impl FnMut(&mut Env<'_, 'p>) -> Result<T>,
