@@ -4,6 +4,8 @@ create user ann ;; select current_user, set_config('role', 'ann', false), curren
 create user ann password 'secret' ;; create user bob ;; create table t(who text) ;; grant all on t to ann ;; ann> insert into t select set_config('role', 'bob', true) || current_user ;; select count(*) from t
 -- It changes the time zone and the styles too
 create table e(at timestamptz) ;; insert into e values ('2024-01-01 20:00+00') ;; select set_config('timezone', 'Asia/Tokyo', true), at::date, at::text from e ;; select set_config('datestyle', 'German', true), at::text from e ;; select at::text from e
+-- The result is written in the new time zone
+create table e(at timestamptz) ;; insert into e values ('2024-01-01 20:00+00') ;; select set_config('timezone', 'Asia/Tokyo', false), at from e
 -- A function sees the new search path
 create schema s ;; create table s.t as select 1 n ;; create table t as select 2 n ;; create function f() returns int language plpgsql as $$ begin return (select n from t); end $$ ;; select f(), set_config('search_path', 's, public', true), f(), current_schema
 -- The statement sees what a function has set
@@ -24,3 +26,6 @@ create temp table t(n serial, m int) ;; create table u(n int) ;; begin read only
 create temp table t(n int) ;; create sequence s ;; create function f() returns int language sql as 'select nextval(''s'')::int' ;; begin read only ;; insert into t values (nextval('s')) ;; rollback ;; begin read only ;; insert into t values (f()) ;; rollback ;; begin read only ;; select (select setval('s', 5)) ;; rollback ;; select nextval('s')
 -- It may notify, and take advisory locks
 begin read only ;; notify c ;; select pg_notify('c', 'x'), pg_advisory_xact_lock(1) ;; b> select pg_try_advisory_xact_lock(1) ;; commit ;; b> select pg_try_advisory_xact_lock(1)
+
+-- FETCH writes its rows in the present time zone
+begin ;; declare c cursor for select timestamptz '2024-01-01 20:00+00' from generate_series(1, 2) ;; fetch 1 from c ;; set timezone = 'Asia/Tokyo' ;; fetch 1 from c ;; commit

@@ -229,6 +229,14 @@ impl Execution {
         matches!(self.state.output, Output::Ended)
     }
 
+    /// Gives a context the changes of settings that the statement has made so far.
+    #[inline]
+    pub fn update_context(&self, context: &mut Context) {
+        if let Some(inputs) = self.state.run.reassigned.latest() {
+            context.clone_from(&inputs.context);
+        }
+    }
+
     /// The bytes that its operators have written to temporary files.
     #[inline]
     pub fn spilled_bytes(&self) -> u64 {

@@ -204,6 +204,7 @@ impl Outcome {
             };
         }
         outcome.spilled_bytes = execution.spilled_bytes();
+        execution.update_context(&mut outcome.context);
         if has_rows && !execution.has_ended() {
             outcome.rest = Rest::Unread(Box::new(execution));
         }
@@ -486,6 +487,7 @@ impl Outcome {
             locked.push(execution.locked_row_ids()?);
         }
         self.spilled_bytes = self.spilled_bytes.max(execution.spilled_bytes());
+        execution.update_context(&mut self.context);
         match fetched {
             Ok(_) if !execution.has_ended() => {}
             Ok(_) => self.rest = Rest::None,

@@ -610,6 +610,8 @@ impl Session {
             reading: Reading::InParts,
             ..Request::new("", &[], host)
         };
+        // The rows are written in the present zone and styles, which may have changed since DECLARE.
+        let context = self.context()?;
         // A portal may itself be a FETCH.
         crate::recurse(|| {
             let started = self.start_portal(name, request)?;
@@ -622,7 +624,7 @@ impl Session {
                         format!("FETCH {count}").into(),
                         columns,
                         (values, count),
-                        cursor.outcome.context().clone(),
+                        context,
                     ),
                 };
                 outcome.is_binary = cursor.options.is_binary;

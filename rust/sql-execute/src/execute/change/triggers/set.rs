@@ -8,7 +8,7 @@ use aurora_datum::{
 };
 use aurora_engine::Timing;
 
-use super::text_search::update_vector;
+use super::text_search::{keeps_vector, update_vector};
 use super::{Firing, SessionCheck, TriggerSupport};
 use crate::catalog::{
     Catalog, FullName, Object, ObjectBody, SqlColumn, SqlTable, Trigger, TriggerTarget, missing,
@@ -119,6 +119,7 @@ impl Ready {
         };
         let has_columns = event == TriggerEvent::Update && !self.columns.is_empty();
         is_enabled
+            && !(event == TriggerEvent::Update && keeps_vector(&self.trigger, updated))
             && firing.settings.mysql.logged.is_none()
             && self.trigger.events.contains(&event)
             && (!has_columns || self.columns.iter().any(|column| updated.contains(column)))
@@ -304,7 +305,7 @@ impl TriggerSet {
         let Some(call) = call else {
             return match trigger.built_in() {
                 Some(name) if name.starts_with("tsvector") => {
-                    update_vector(firing, trigger, self.row_type, [old, new])
+                    update_vector(firing, trigger, self.row_type, new)
                 }
                 _ => suppress_redundant_update(trigger, event, &old, new),
             };

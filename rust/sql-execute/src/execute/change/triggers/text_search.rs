@@ -10,12 +10,21 @@ use crate::catalog::{Catalog, Trigger};
 use crate::error::fail;
 use crate::syntax::tables::TriggerTiming;
 
+/// Whether it is such a trigger, and an update assigns no column of its document.
+pub(super) fn keeps_vector(trigger: &Trigger, updated: &[String]) -> bool {
+    let mut document = trigger.arguments.iter().skip(2);
+    trigger
+        .built_in()
+        .is_some_and(|name| name.starts_with("tsvector"))
+        && !document.any(|column| updated.contains(column))
+}
+
 /// The trigger's arguments name the vector's column, the configuration or its column, and the columns of the document.
 pub(super) fn update_vector(
     firing: Firing<'_>,
     trigger: &Trigger,
     row_type: Type,
-    [old, new]: [Datum; 2],
+    new: Datum,
 ) -> Result<Datum> {
     let function = trigger.built_in().unwrap_or_default();
     let (Datum::Record(mut new), TriggerTiming::Before) = (new, trigger.timing) else {
@@ -51,7 +60,7 @@ pub(super) fn update_vector(
         }
     };
     let target = column(target, TSVECTOR.ty())?;
-    let mut read: Vec<usize> = sources
+    let read: Vec<usize> = sources
         .iter()
         .map(|name| column(name, Type::Text))
         .collect::<Result<_>>()?;
@@ -72,7 +81,6 @@ pub(super) fn update_vector(
                 format!("configuration column \"{configuration}\" must not be null"),
             );
         }
-        read.push(at);
         argument_for(firing, &new.values[at])?
     } else if !configuration.contains('.') {
         return fail(
@@ -85,11 +93,7 @@ pub(super) fn update_vector(
             |of| Ok(of.value()),
         )?
     };
-    // An update that sets only the vector keeps it. One that changes nothing computes it, which fills a new column.
-    let sets_only_vector = matches!(&old, Datum::Record(old) if old.values[target] != new.values[target] && read.iter().all(|at| old.values[*at] == new.values[*at]));
-    if !sets_only_vector {
-        Arc::make_mut(&mut new).values[target] = vector_of_texts(&configuration, &texts)?;
-    }
+    Arc::make_mut(&mut new).values[target] = vector_of_texts(&configuration, &texts)?;
     Ok(Datum::Record(new))
 }
 
