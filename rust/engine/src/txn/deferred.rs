@@ -106,6 +106,8 @@ pub(crate) struct ParentChange {
     pub new: Option<Vec<Value>>,
     /// If `new` is only another spelling of `old`: the keys of the child rows that already had the new spelling.
     pub respelled: Vec<KeyBuf>,
+    /// The positions in `new` that a cascade leaves alone, so that a child keeps its spelling as in MySQL.
+    pub kept: Vec<usize>,
 }
 
 /// An action, with the number of savepoints created before it.
@@ -117,6 +119,7 @@ impl Spillable for QueuedAction {
         Vec<Value>,
         Option<Vec<Value>>,
         Vec<Vec<u8>>,
+        Vec<usize>,
         u64,
     );
 
@@ -125,11 +128,18 @@ impl Spillable for QueuedAction {
         let (parent, child) = (number_of(&change.parent), number_of(&change.link.child));
         let respelled = change.respelled.into_iter().map(KeyBuf::into_vec).collect();
         let link = [parent, child, change.link.position];
-        (link, change.old, change.new, respelled, savepoints)
+        (
+            link,
+            change.old,
+            change.new,
+            respelled,
+            change.kept,
+            savepoints,
+        )
     }
 
     fn load(stored: Self::Stored, tables: &[Arc<Table>]) -> QueuedAction {
-        let ([parent, child, position], old, new, respelled, savepoints) = stored;
+        let ([parent, child, position], old, new, respelled, kept, savepoints) = stored;
         let (parent, child) = (tables[parent].clone(), tables[child].clone());
         let respelled = respelled.into_iter().map(KeyBuf::from_vec).collect();
         let link = Link { child, position };
@@ -140,6 +150,7 @@ impl Spillable for QueuedAction {
                 old,
                 new,
                 respelled,
+                kept,
             },
             savepoints,
         )

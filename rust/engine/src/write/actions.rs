@@ -411,7 +411,9 @@ impl<V: Volume> Engine<V> {
                     .map(|_| txn.count_action(child, true));
             }
             (ReferenceAction::Cascade, Some(new)) => {
-                columns.zip(parent_change.cascaded(new)?).collect()
+                let all = columns.zip(parent_change.cascaded(new)?).enumerate();
+                let changed = all.filter(|(at, _)| !parent_change.kept.contains(at));
+                changed.map(|(_, change)| change).collect()
             }
             (ReferenceAction::SetDefault, _) => columns
                 .map(|column| (column, child.default_of(column.into())))
@@ -508,6 +510,13 @@ impl<V: Volume> Engine<V> {
                 Some(new) => *new != values_of(before)?,
             };
             if is_old_key_removed {
+                let mut kept = Vec::new();
+                if let Some(new) = &new
+                    && link.reference().is_collated()
+                {
+                    let spelled = values_of(before)?;
+                    kept.extend((0..new.len()).filter(|at| new[*at] == spelled[*at]));
+                }
                 if !self.hold_child_table(txn, parent, &link.child)? {
                     return self.queue_actions(txn, parent, (before, after));
                 }
@@ -521,6 +530,7 @@ impl<V: Volume> Engine<V> {
                     old,
                     new,
                     respelled,
+                    kept,
                 };
                 changes.push((parent_change, txn.writes.savepoints));
             }

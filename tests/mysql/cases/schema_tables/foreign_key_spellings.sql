@@ -188,3 +188,22 @@ SELECT * FROM uses ORDER BY id;
 : id integer | nulled text | restricted text | plain text | cascaded text
 | 1 | NULL | b | c | d
 | 2 | NULL | NULL | NULL | d
+-- A cascade sets only the columns that have changed.
+CREATE TABLE pair_parent (a varchar(5), b int, PRIMARY KEY (a, b));
+= 0
+CREATE TABLE pair_child (a varchar(5), b int, FOREIGN KEY (a, b) REFERENCES pair_parent (a, b) ON UPDATE CASCADE);
+= 0
+INSERT INTO pair_parent VALUES ('a', 1);
+= 1
+INSERT INTO pair_child VALUES ('A', 1);
+= 1
+UPDATE pair_parent SET b = 2;
+= 1
+SELECT * FROM pair_child;
+: a text | b integer
+| A | 2
+UPDATE pair_parent SET a = 'á';
+= 1
+SELECT * FROM pair_child;
+: a text | b integer
+| á | 2
