@@ -106,3 +106,9 @@ SELECT x, y = 'A', COLLATION(y) FROM exact;
 SELECT collation_connection c FROM information_schema.views WHERE table_schema = 'cases';
 : c text
 | utf8mb4_bin
+-- A null and the server's own texts conflict with no column's collation.
+SET @n = UUID(), @o = DATABASE(), @p = @@time_zone, @q = NULL;
+= 0
+SELECT COUNT(*) n, COLLATION(@n) a, COLLATION(@p) b FROM tokens WHERE loose IN (@n, @o) OR loose = @p OR loose = @q OR loose = @unset;
+: n integer | a text | b text
+| 0 | utf8mb3_general_ci | utf8mb3_general_ci

@@ -167,7 +167,8 @@ pub struct SearchPath {
     pub sql_mode: SqlMode,
     /// The collation of MySQL's literals.
     pub collation: Collation,
-    /// The user variables of the latest statement that has any, if their text is in another collation.
+    /// The user variables of the latest statement that has any, if their text is in another collation. A null has
+    /// `binary`.
     pub variable_collations: Vec<(String, Collation)>,
     /// The styles in which literals are read.
     pub styles: Styles,

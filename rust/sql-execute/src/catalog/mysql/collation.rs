@@ -95,6 +95,8 @@ impl Collation {
     pub const BINARY: Collation = Collation::at(2);
     /// `utf8mb4_bin`, that of the text in JSON.
     pub const JSON: Collation = Collation::at(3);
+    /// `utf8mb3_general_ci`, that of the server's own texts, such as `DATABASE()`.
+    pub const SYSTEM: Collation = Collation::at(8);
     /// That of the catalog's text. As a legacy collation, it can be compared with any other.
     pub const CATALOG: Collation = Collation::at(8).legacy();
     /// That of the names of databases and tables in the catalog.

@@ -106,6 +106,14 @@ pub(super) fn yielding([one, other]: [Expr; 2]) -> Result<[Expr; 2]> {
     Ok([yielding_to(common, one)?, yielding_to(common, other)?])
 }
 
+/// Marks a text as one of the server's own. It yields to any other, but a variable keeps its collation.
+pub(super) fn of_system(mut value: Expr) -> Expr {
+    if Class::of(&value) == Class::Text {
+        value.shape = Shape::of_text(Collation::SYSTEM, Firmness::Implied);
+    }
+    value
+}
+
 /// What `COLLATION` and `COERCIBILITY` say about a value.
 pub(super) fn described(value: &Expr) -> (Collation, u8) {
     match (claim_of(value), Class::of(value)) {

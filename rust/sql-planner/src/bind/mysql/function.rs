@@ -3,7 +3,7 @@
 use aurora_datum::{Datum, Result, SqlState, Type, mysql_function};
 use sqlparser::ast::{self, FunctionArgumentClause};
 
-use super::collations::{described, yielding_to};
+use super::collations::{described, of_system, yielding_to};
 use super::common::{collation_of, common_type, conformed, unified};
 use super::compare::{collated_as, comparands, keys_of};
 use super::convert::{
@@ -191,7 +191,7 @@ impl Binder<'_> {
         }
         if let Some(value) = external(name, &mut arguments)? {
             self.uses_insert_id |= name == "last_insert_id";
-            return Ok(value);
+            return Ok(of_system(value));
         }
         match (name, arguments.len()) {
             ("coalesce", 1..) | ("ifnull", 2) => {
@@ -247,6 +247,7 @@ impl Binder<'_> {
                 call("_rand", arguments)
             }
             ("json_merge_patch", 2..) => call("_json_patched", arguments),
+            ("uuid", 0) => Ok(of_system(call(name, arguments)?)),
             ("uuid_short", 0) => Ok(wide(call(name, arguments)?)),
             ("json_search", 3..)
                 if arguments[..3].iter().any(|of| {

@@ -9,11 +9,13 @@ use rustc_hash::FxHashMap;
 use sqlparser::ast;
 use sqlparser::tokenizer::Token;
 
+use super::collations::of_system;
 use super::convert::{converted, plain, shared_call};
 use super::types::Class;
 use crate::bind::expr::literal::text_constant;
 use crate::bind::scope::Clause;
 use crate::bind::{Binder, Rows, syntax_error};
+use crate::catalog::mysql::Collation;
 use crate::plan::{Expr, Firmness, Plan, Shape};
 use crate::syntax::mysql::ddl::programs::ProgramKind;
 use crate::syntax::mysql::{Scope, is_assignment, placeholder_count, tokens, variables_in};
@@ -24,6 +26,8 @@ pub struct UserVariables {
     /// By the placeholders that have replaced them.
     names: FxHashMap<String, String>,
     assigned: BTreeSet<String>,
+    /// The placeholders of the system variables.
+    system: BTreeSet<String>,
     /// Whether the statement calls a stored function that may assign any of them.
     calls_function: bool,
 }
@@ -77,6 +81,8 @@ impl Binder<'_> {
                         is_assignment(&self.text[place.end..]).then(|| variable.name.clone()),
                     );
                     found.names.insert(format!("${number}"), variable.name);
+                } else {
+                    found.system.insert(format!("${number}"));
                 }
             }
             found.calls_function = self.calls_volatile_function();
@@ -125,14 +131,18 @@ impl Binder<'_> {
     /// Gives a literal or a parameter the connection's collation. A variable keeps that of the text which it was given.
     pub(super) fn in_own_collation(&self, written: &ast::Value, value: Expr) -> Expr {
         let (Some(name), Some(names)) = (self.user_variable_name(written), self.names) else {
-            return self.of_connection(value, Firmness::Literal);
+            let is_system = matches!(written, ast::Value::Placeholder(number) if self.user_variables().system.contains(number));
+            return match is_system {
+                true => of_system(value),
+                false => self.of_connection(value, Firmness::Literal),
+            };
         };
-        let mut value = self.of_connection(value, Firmness::Column);
         let mut all = names.path.variable_collations.iter();
-        if let Some((_, collation)) = all.find(|(own, _)| own == name) {
-            value.shape.text_collation = *collation;
+        match all.find(|(own, _)| own == name).map(|(_, of)| *of) {
+            Some(Collation::BINARY) => self.of_connection(value, Firmness::Literal),
+            Some(collation) => value.with_shape(Shape::of_text(collation, Firmness::Column)),
+            None => self.of_connection(value, Firmness::Column),
         }
-        value
     }
 
     /// Replaces the parameter of a variable that may change. As in MySQL, a condition does not see what programs assign.

@@ -71,9 +71,12 @@ impl Session {
             variables
                 .filter(|of| of.scope == Scope::User)
                 .filter_map(|of| {
-                    let (_, ty, collation) = state.user_variables.get(&of.name)?;
-                    (*ty == Type::Text && *collation != usual)
-                        .then(|| (of.name.clone(), *collation))
+                    let collation = match state.user_variables.get(&of.name) {
+                        Some((_, Type::Text, collation)) => *collation,
+                        None | Some((_, Type::Unknown, _)) => Collation::BINARY,
+                        Some(_) => usual,
+                    };
+                    (collation != usual).then(|| (of.name.clone(), collation))
                 }),
         );
         drop(state);
