@@ -118,8 +118,10 @@ def listed(caplog):
     def listed():
         lines = [line.removeprefix("upgrade: ") for line in caplog.messages if line.startswith("upgrade: ")]
         caplog.clear()
-        subjects = [(line.partition(" in database aurora: ")[0], "cannot be converted" in line) for line in lines]
-        return tuple({subject for subject, has_failed in subjects if has_failed == wanted} for wanted in (False, True))
+        return tuple(
+            {line.partition(" in database aurora: ")[0] for line in lines if words in line}
+            for words in ("had no time zone", "cannot be converted")
+        )
 
     return listed
 
