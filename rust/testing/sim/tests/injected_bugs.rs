@@ -223,6 +223,26 @@ const EXPECTED: &[Expected] = &[
     (In(Bug::BlobOverwritten), Backup, "[backup]"),
 ];
 
+/// Seeds that have caught the rare bugs. A search tries these first, to save minutes. A stale one only costs that time.
+const HINTS: &[(InjectedBug, u64)] = &[
+    (In(Bug::EpochConfirmedByOne), 35),
+    (In(Bug::IncompleteCopyServes), 31),
+    (In(Bug::FirstManifestTaken), 29),
+    (In(Bug::LostRangeLeftOut), 303),
+    (InjectedBug::RecoveryFromTwo, 134),
+    (In(Bug::ManifestOverwritten), 46),
+    (InjectedBug::SplitInTwoParts, 39),
+    (In(Bug::ConflictFloorIgnored), 319),
+    (In(Bug::SweepTakesLoads), 22),
+    (In(Bug::LoadsForgotten), 102),
+    (In(Bug::CrcIgnored), 96),
+    (In(Bug::TornTailAccepted), 21),
+    (In(Bug::DeletedAtOnce), 61),
+    (In(Bug::BaseUsedForAnyTimeline), 481),
+    (In(Bug::PartialTimelineCountsAsComplete), 481),
+    (In(Bug::BlobOverwritten), 42),
+];
+
 /// Replaces run-specific numbers with `#`. Keeps those that name an invariant or an anomaly.
 fn without_numbers(text: &str) -> String {
     let mut out = String::new();
@@ -246,8 +266,13 @@ fn without_numbers(text: &str) -> String {
 fn are_caught<'a>(expected: impl IntoIterator<Item = &'a Expected>) {
     let mut missed = Vec::new();
     for &(bug, kind, checker) in expected {
-        let mut failures =
-            SEEDS.filter_map(|seed| Simulation::run(Config::of(seed, kind).with(bug)).failure);
+        let hints = HINTS
+            .iter()
+            .filter(|(of, _)| *of == bug)
+            .map(|(_, seed)| *seed);
+        let mut failures = hints
+            .chain(SEEDS)
+            .filter_map(|seed| Simulation::run(Config::of(seed, kind).with(bug)).failure);
         let mut other = None;
         let is_caught =
             failures.any(|failure| without_numbers(other.insert(failure)).starts_with(checker));

@@ -25,7 +25,7 @@ pub struct NetConfig {
 }
 
 /// The direction of a message relative to the storage node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Direction {
     /// To the node.
     In,
@@ -36,9 +36,7 @@ pub enum Direction {
 /// The network.
 #[derive(Debug)]
 pub struct Net {
-    seed: u64,
-    /// How many messages each link has carried.
-    sent: BTreeMap<(NodeId, Direction), u64>,
+    rng: Rng,
     config: NetConfig,
     cut_in: NodeSet,
     cut_out: NodeSet,
@@ -50,10 +48,9 @@ pub struct Net {
 
 impl Net {
     /// Creates a network without partitions.
-    pub fn new(mut rng: Rng, config: NetConfig) -> Net {
+    pub fn new(rng: Rng, config: NetConfig) -> Net {
         Net {
-            seed: rng.bits(),
-            sent: BTreeMap::new(),
+            rng,
             config,
             cut_in: NodeSet::EMPTY,
             cut_out: NodeSet::EMPTY,
@@ -121,34 +118,31 @@ impl Net {
     }
 
     /// The delay of each delivery of a message to or from `node`: none if it is lost, two if it is duplicated.
-    ///
-    /// The fate of a message depends only on the seed, its link and its number there. So one more message on a link
-    /// does not change what happens on the others.
     pub fn arrivals(&mut self, node: NodeId, way: Direction) -> impl Iterator<Item = u64> + use<> {
         let cut = match way {
             Direction::In => self.cut_in,
             Direction::Out => self.cut_out,
         };
-        let number = self.sent.entry((node, way)).or_default();
-        *number += 1;
-        let link = u64::from(node.0) << 1 | way as u64;
-        let rng = &mut Rng::new(self.seed ^ (link << 40) ^ *number);
         let first =
-            (!cut.contains(node) && !rng.chance(self.config.loss)).then(|| self.delay(rng, node));
+            (!cut.contains(node) && !self.rng.chance(self.config.loss)).then(|| self.delay(node));
         let second =
-            (first.is_some() && rng.chance(self.config.duplicates)).then(|| self.delay(rng, node));
+            (first.is_some() && self.rng.chance(self.config.duplicates)).then(|| self.delay(node));
         first.into_iter().chain(second)
     }
 
-    fn delay(&self, rng: &mut Rng, node: NodeId) -> u64 {
+    fn delay(&mut self, node: NodeId) -> u64 {
         let NetConfig {
             delay_us_min,
             delay_us_max,
             ..
         } = self.config;
-        let delay = rng.between(delay_us_min, delay_us_max);
+        let delay = self.rng.between(delay_us_min, delay_us_max);
         let delay = delay * self.slow.get(&node).copied().unwrap_or(1);
-        if rng.chance(20) { delay * 10 } else { delay }
+        if self.rng.chance(20) {
+            delay * 10
+        } else {
+            delay
+        }
     }
 }
 
