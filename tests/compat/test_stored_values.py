@@ -13,7 +13,8 @@ from tests.sql.schema.test_schema import level
 
 COLLATED = (
     "CREATE FUNCTION early(a text) RETURNS bool IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN a < ''B''; END'",
-    """CREATE TABLE t (name text COLLATE "en-x-icu" CHECK (early(name)), login text COLLATE "C" CHECK (login ~ '^\\w+$'))""",
+    """CREATE TABLE t (name text COLLATE "en-x-icu" CHECK (early(name)),
+       login text COLLATE "C" CHECK (login ~ '^\\w+$'))""",
     "INSERT INTO t VALUES ('apple', 'ann')",
 )
 

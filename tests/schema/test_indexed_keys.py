@@ -114,11 +114,11 @@ def test_an_index_has_the_order_of_native_values(db):
     assert "(term)" in str(db.sql("SELECT indexdef FROM pg_indexes WHERE tablename = 'leases'").to_list())
 
 
-def test_an_index_on_the_stored_text_stays(db):
+def test_an_index_on_a_column_expression_is_one_on_the_column(db):
     table = table_of(db, "k int PRIMARY KEY, n numeric")
     db.insert_many(table, [(9, "9"), (10, "10")])
-    db.create_index(table, "by_text", col("n"))
-    assert [k for k, _ in db.scan(db.create_index(table, "by_text", "n", exist_ok=True))] == [10, 9]
+    db.create_index(table, "by_n", col("n"))
+    assert [k for k, _ in db.scan(db.create_index(table, "by_n", "n", exist_ok=True))] == [9, 10]
     leases = db.create_table("leases", Lease)
     db.drop_index(leases, "by_term")
     db.create_index(leases, "by_term", col("term"))

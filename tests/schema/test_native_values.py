@@ -172,9 +172,9 @@ def test_a_load_checks_the_text_of_native_columns(db, jobs, tmp_path, column, te
     assert list(db.scan(jobs)) == [JOB]
 
 
-def test_addresses_are_not_ordered_by_their_text():
-    with pytest.raises(InvalidValue, match="use SQL"):
-        col("host").is_between(IPv4Address("9.0.0.0"), IPv4Address("10.0.0.0"))
+def test_addresses_are_not_ordered_by_their_text(db, jobs):
+    db.run(lambda tx: tx.update(jobs, JOB.id, host=IPv4Address("9.5.0.0")))
+    assert db.scan(jobs).filter(col("host").is_between(IPv4Address("9.0.0.0"), IPv4Address("10.0.0.0"))).count() == 1
 
 
 @pytest.mark.parametrize("frame", [pd.DataFrame, pl.DataFrame, dict])

@@ -3,6 +3,7 @@
 use std::ops::Deref;
 use std::sync::{Arc, Weak};
 
+use aurora_datum::{Field, SqlState};
 use aurora_engine::{Index, Stop, Table};
 use aurora_page::{Column, DataType, KEY_BYTES_MAX, KeyBuf, Value};
 use aurora_session::{Changes, Defaults, Error, Scan, TableHandle, Transaction};
@@ -378,11 +379,18 @@ impl PyTable {
     /// Tests a value for a column against those constraints of its domain that the engine does not test.
     #[inline]
     pub fn test_domain(&self, py: Python<'_>, index: usize, value: &Value) -> PyResult<()> {
-        match self.guards.iter().find(|(at, _)| *at == index) {
-            Some((_, guard)) => guard
-                .test(&self.db.session, &self.table, value, &Gil(py))
-                .or_raise(py),
-            None => Ok(()),
+        let Some((_, guard)) = self.guards.iter().find(|(at, _)| *at == index) else {
+            return Ok(());
+        };
+        match guard.test(&self.db.session, &self.table, value, &Gil(py)) {
+            Err(error) if error.state() == SqlState::CHECK_VIOLATION => {
+                let constraint = error.field(Field::Constraint).unwrap_or_default();
+                Err(Raise::new(py, "CheckViolation", error.message().to_owned())
+                    .with("table", &self.table.name)
+                    .with("constraint", constraint)
+                    .err())
+            }
+            tested => tested.or_raise(py),
         }
     }
 

@@ -198,11 +198,13 @@ impl Scan {
             Some(start) => start(self.table_name())?,
             None => Box::new(|_, _| ()),
         };
-        let job = (!self.is_plain()).then(|| prepared.job.clone());
-        let schema = job
-            .as_ref()
-            .map_or(self.schema(), |_| &prepared.output)
-            .clone();
+        // Without a job, only the cursor applies the limit, which it does for its own range.
+        let counts_rows = self.query.limit.is_some() && !self.further.is_empty();
+        let job = (!self.is_plain() || counts_rows).then(|| prepared.job.clone());
+        let schema = match self.is_plain() {
+            true => self.schema().clone(),
+            false => prepared.output.clone(),
+        };
         let (source, is_pushed) = (choice.source, choice.not_chosen.is_none());
         let cluster = db.cluster()?;
         let extents = choice.estimate.and_then(|estimate| estimate.extents);

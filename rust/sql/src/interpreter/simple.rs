@@ -99,8 +99,13 @@ fn type_of(expr: &Expr, names: &ParameterNames) -> ValueType {
     };
     match &expr.kind {
         _ if names.is_mysql_expression => ValueType::shaped(expr.ty, expr.shape),
+        // A row keeps the collations of its fields.
+        ExprKind::Parameter(index)
+            if expr.ty == Type::Record || names.types[*index].ty.is_row_type() =>
+        {
+            names.types[*index].clone()
+        }
         _ if expr.ty != Type::Record => expr.ty.into(),
-        ExprKind::Parameter(index) => names.types[*index].clone(),
         ExprKind::Record(names, values) => {
             ValueType::of_record(names.iter().zip(values).map(field).collect())
         }
