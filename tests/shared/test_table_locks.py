@@ -72,6 +72,14 @@ def test_a_replica_neither_blocks_nor_waits(processes: Processes, options) -> No
     assert replica.run(READ) == 0
 
 
+def test_a_read_only_handle_asks_for_no_lock(processes: Processes) -> None:
+    writer, reader = with_session(processes.open()), with_session(processes.open(read_only=True))
+    with pytest.raises(au.exceptions.ReadOnlyCluster):
+        reader.run("db.sql('DELETE FROM accounts')")
+    sql(reader, "BEGIN", "LOCK TABLE accounts IN ACCESS SHARE MODE")
+    assert can_lock(writer)
+
+
 def test_a_view_and_an_unread_result_hold_no_lock(processes: Processes) -> None:
     owner = with_session(processes.open())
     sql(owner, "INSERT INTO accounts SELECT g, 0 FROM generate_series(1, 5000) g")

@@ -5,7 +5,7 @@ use aurora_engine::{LockMode, LockWaitPolicy};
 use sqlparser::ast::{self, LockTableMode};
 
 use super::Ddl;
-use crate::error::fail;
+use crate::error::{OrSql, fail};
 use crate::execute::TableLocks;
 use crate::plan::Statement;
 use crate::syntax::Privileges;
@@ -71,7 +71,7 @@ impl Ddl<'_> {
             return Ok(());
         }
         // A transaction that only reads keeps its tables through its snapshot, so schema changes need not wait for it.
-        if self.txn.options.read_only {
+        if self.txn.options.read_only || self.db().cluster().or_sql()?.check_writable().is_err() {
             if let Some((activity, id)) = self.settings.activity().zip(self.txn.id()) {
                 activity.begin_locking(id);
             }
