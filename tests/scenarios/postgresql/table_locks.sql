@@ -62,3 +62,10 @@ create table m(a int, n int) partition by list (a) ;; create table m1 partition 
 
 -- At REPEATABLE READ, the first query after LOCK TABLE takes the snapshot
 create table t(n int) ;; create table u(n int) ;; create view v as table u ;; begin isolation level repeatable read ;; lock table t ;; b> insert into u values (1) ;; table v ;; b> insert into u values (2) ;; lock table u ;; table v
+
+-- A cursor's function reads a table that its own transaction has locked
+create table t(n int) ;; insert into t values (1) ;; create function f() returns bigint stable language plpgsql as $$ begin return (select count(*) from t); end $$ ;; set lock_timeout = '20s' ;; begin ;; lock table t ;; declare c cursor for select n, f() from t ;; fetch 1 from c ;; commit
+-- A transaction locks a table that its cursor's function has read
+create table t(n int) ;; create function f() returns bigint stable language plpgsql as $$ begin return (select count(*) from t); end $$ ;; begin ;; declare c cursor for select g, f() from generate_series(1, 3000) g ;; fetch 1 from c ;; lock table t nowait ;; commit
+-- A cursor WITH HOLD keeps no lock beyond its transaction
+create table t as select generate_series(1, 3000) n ;; declare c cursor with hold for select n from t order by n ;; fetch 1 from c ;; begin ;; lock table t nowait ;; commit ;; fetch 1 from c

@@ -96,6 +96,8 @@ impl SqlDatabase {
             let mut outcome = self.start(request, &prepared, &txn, settings, context)?;
             if request.reading == Reading::Whenever {
                 outcome.fill_first_batch(request.host)?;
+            }
+            if matches!(request.reading, Reading::Whenever | Reading::Declared) {
                 // The caller may keep the other rows for ever, and may itself be the next to lock their table.
                 txn.end_reads(Via(request.host));
             }

@@ -209,6 +209,8 @@ impl SqlDatabase {
             if matches!(request.reading, Reading::InParts | Reading::Declared)
                 && edits == 0
                 && !prepared.may_write()
+                // A routine locks the tables that it reads, and those locks must be the block's.
+                && prepared.statement.needs.routines.is_none()
                 && !request.keeps_snapshot()
                 && let Some(outcome) =
                     self.start_apart(request, &prepared, txn, settings, &context)?
