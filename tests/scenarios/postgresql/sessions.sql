@@ -29,3 +29,5 @@ begin read only ;; notify c ;; select pg_notify('c', 'x'), pg_advisory_xact_lock
 
 -- FETCH writes its rows in the present time zone
 begin ;; declare c cursor for select timestamptz '2024-01-01 20:00+00' from generate_series(1, 2) ;; fetch 1 from c ;; set timezone = 'Asia/Tokyo' ;; fetch 1 from c ;; commit
+-- A read-only transaction moves no sequence and locks no row through a change of a temporary table
+create sequence s ;; create table u(n int) ;; insert into u values (1) ;; create temp table t(n int default nextval('s')) ;; insert into t values (0) ;; begin read only ;; insert into t default values ;; rollback ;; begin read only ;; update t set n = nextval('s') ;; rollback ;; begin read only ;; delete from t returning setval('s', 9) ;; rollback ;; begin read only ;; delete from t returning (select n from u for update) ;; rollback ;; select nextval('s')

@@ -221,7 +221,10 @@ impl Prepared {
         };
         let sources = changes().map(|change| &change.source);
         let mut queries = statement.shared.iter().chain(sources).chain([query]);
-        changes().any(is_lasting) || queries.any(|query| query.plan.has_operator(&writes))
+        let mut exprs = changes().flat_map(Change::exprs);
+        changes().any(is_lasting)
+            || queries.any(|query| query.plan.has_operator(&writes))
+            || exprs.any(|expr| expr.contains(&draws) || expr.has_operator(&writes))
     }
 
     /// The name of its kind, if it changes or locks rows itself.
