@@ -81,7 +81,7 @@ def test_nobody_is_locked_out(old):
         with server.connect(user="bob") as bob:
             ask(bob, "INSERT INTO pay (n) VALUES (5)")
             assert ask(bob, "SELECT n, most(), current_role() FROM total") == [(12, 10, "`reader`@`%`")]
-        assert errors(server, "bob", "TABLE shared", "TABLE pay") == [None, 1142]
+        assert errors(server, "bob", "TABLE shared", "SHOW CREATE VIEW total", "TABLE pay") == [None, None, 1142]
         statements = [
             "TABLE pay",
             "ALTER TABLE pay ADD m int",

@@ -98,10 +98,13 @@ fn convert(ddl: &Ddl<'_>, seen: &Guarded) -> Result<()> {
 
     let mut new = old.transferred(ADMIN);
     let mut moved = Vec::new();
+    let is_view = matches!(&on, Guarded::Object(of) if of.as_view().is_some());
     for grant in new.grants.iter_mut().flatten().filter(|of| has_a_name(of)) {
         // DROP would allow more than TRUNCATE does.
         let taken = grant.privileges - Privileges::TRUNCATE;
         let names = all().filter(|of| taken.intersects(equivalent(kind, of)));
+        let shows = (is_view && taken.intersects(Privileges::SELECT)).then_some("SHOW VIEW");
+        let names = names.chain(shows);
         let option = (!grant.options.is_empty()).then_some(GRANT_OPTION);
         give(grant.grantee, names.chain(option).collect(), grant.since_us)?;
         (grant.privileges, grant.options) = (grant.privileges - taken, grant.options - taken);
