@@ -18,3 +18,5 @@ create table t(id bigint primary key) ;; insert into t select generate_series(-3
 create table t(n int) ;; insert into t select 0 from generate_series(1, 3000) ;; analyze t ;; select count(*) from t where ctid < (select format('(%s,0)', relpages)::tid from pg_class where relname = 't')
 -- A later write has a smaller age
 create table t(n int) ;; select xmin from t ;; insert into t values (1) ;; insert into t values (2) ;; select n from t order by age(xmin) ;; begin ;; insert into t values (3) returning age(xmin) ;; select n from t where age(xmin) = 0
+-- Text around a tid is ignored
+select '''(1,2)'''::tid, ' (3,4) x'::tid ;; select '(1,2'::tid ;; select '(1)'::tid

@@ -113,10 +113,9 @@ const KEY_PREFIX: &str = "9999999999";
 
 fn parse_tid(_: &Context, text: &str, ty: Type) -> Result<Datum> {
     let read = || {
-        let (block, offset) = trim(text)
-            .strip_prefix('(')?
-            .strip_suffix(')')?
-            .split_once(',')?;
+        // As in PostgreSQL, the text around the parentheses is ignored. Some clients leave quotes there.
+        let (numbers, _) = text.split_once('(')?.1.split_once(')')?;
+        let (block, offset) = numbers.split_once(',')?;
         if let Some(digits) = block
             .strip_prefix(KEY_PREFIX)
             .filter(|digits| !digits.is_empty())
