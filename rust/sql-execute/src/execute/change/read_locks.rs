@@ -3,16 +3,21 @@
 //! A lock may move the snapshot, so scans only note what they read. The statement locks all of it afterwards, and reads
 //! again if any of it has changed meanwhile. It keeps its locks, so it comes to an end.
 
+use std::cell::RefCell;
+use std::sync::Arc;
+
 use aurora_datum::Result;
-use aurora_engine::{LockMode, LockWaitPolicy, RangeLocker, Savepoint, SearchedRange, Snapshot};
+use aurora_engine::{
+    LockMode, LockWaitPolicy, RangeLocker, Savepoint, SearchedRange, Snapshot, Table,
+};
 
 use crate::client::Checkpoint;
 use crate::execute::env::Env;
 use crate::execute::lock::MAX_REREADS;
 use crate::execute::scan::searched::{Read, ReadLocks};
 
-/// At READ COMMITTED a search keeps no locks, so its ranges may never stop changing. It waits for writers in so many passes.
-const WAITING_PASSES: usize = 2;
+/// At READ COMMITTED a search keeps no locks on its ranges, so they may never stop changing. It reads again at most so often.
+const WAITING_PASSES: usize = 3;
 
 /// Reads something, and again until all that it has searched is locked and unchanged.
 pub(crate) fn with_locks<'p, T>(
@@ -38,6 +43,9 @@ pub(crate) struct Pass {
     session: Option<Checkpoint>,
     /// Set if it calls a routine, whose writes must not be repeated. See [`Pass::keep`].
     pub writes: Option<Savepoint>,
+    /// At READ COMMITTED: the ranges that were searched. InnoDB reads on after a wait for a row, and finds what has been
+    /// committed meanwhile. So these are compared again after the locks of the rows.
+    unlocked: RefCell<Vec<(Arc<Table>, Vec<SearchedRange>)>>,
 }
 
 impl Pass {
@@ -51,6 +59,7 @@ impl Pass {
                 .transpose()?,
             snapshot: env.step(|_, txn| Ok(txn.hold_snapshot()))?,
             rereads: 0,
+            unlocked: RefCell::default(),
             session: session.map(|session| session.mysql.lock().checkpoint()),
         })
     }
@@ -72,6 +81,7 @@ impl Pass {
         env.run.settings.return_to(self.session.as_ref());
         self.snapshot = env.step(|_, txn| Ok(txn.hold_snapshot()))?;
         self.rereads += 1;
+        self.unlocked.get_mut().clear();
         Ok(())
     }
 
@@ -92,10 +102,24 @@ impl Pass {
             return Ok(false);
         };
         let reads = locks.take();
-        match reads.is_empty() {
-            true => Ok(false),
-            false => env.at_newest(|env| self.lock_all(env, locks, reads)),
+        if reads.is_empty() && self.unlocked.borrow().is_empty() {
+            return Ok(false);
         }
+        env.at_newest(|env| Ok(self.lock_all(env, locks, reads)? || self.has_newer_rows(env)?))
+    }
+
+    /// Whether a range in [`Pass::unlocked`] has changed.
+    fn has_newer_rows(&self, env: &Env<'_, '_>) -> Result<bool> {
+        for (table, ranges) in self.unlocked.borrow().iter() {
+            let waiting = LockWaitPolicy::Wait;
+            let mut locker = RangeLocker::new(table.clone(), ranges.clone(), Vec::new(), waiting);
+            locker.skip_rows();
+            env.step(|engine, txn| locker.compare_gaps(engine, txn, &self.snapshot))?;
+            if locker.has_changed {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     fn lock_all(&self, env: &mut Env<'_, '_>, locks: &ReadLocks, reads: Vec<Read>) -> Result<bool> {
@@ -105,9 +129,13 @@ impl Pass {
         for (read, (ranges, has_rejected)) in reads.into_iter().zip(ranges) {
             let (table, role) = (&read.table, read.role);
             let skips = role.waiting == LockWaitPolicy::Skip;
+            let is_compared = !locks.locks_ranges && !skips && self.rereads < WAITING_PASSES;
+            if is_compared {
+                (self.unlocked.borrow_mut()).push((table.clone(), ranges.clone()));
+            }
             let mut locker = RangeLocker::new(table.clone(), ranges, Vec::new(), role.waiting);
             if !locks.locks_ranges {
-                if !skips && self.rereads < WAITING_PASSES {
+                if is_compared && read.searches.iter().any(|of| of.awaits_writers) {
                     has_changed |= self.await_writers(env, locker, has_rejected)?;
                 }
             } else if skips {
@@ -170,7 +198,7 @@ impl Pass {
     }
 
     /// Waits for the transactions that have added keys to the ranges, or that have changed a row which may then pass. Returns
-    /// whether the ranges have changed.
+    /// whether such a row has changed.
     fn await_writers(
         &self,
         env: &mut Env<'_, '_>,
@@ -191,7 +219,6 @@ impl Pass {
         })? {
             env.tick()?;
         }
-        env.step(|engine, txn| locker.compare_gaps(engine, txn, since))?;
         Ok(locker.has_changed)
     }
 }

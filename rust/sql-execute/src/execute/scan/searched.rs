@@ -50,6 +50,8 @@ impl Role {
 pub(crate) struct Searched {
     /// The ranges of each of its searches, in the order in which they are read.
     pub ranges: Vec<Vec<SearchedRange>>,
+    /// False for a semi-consistent search.
+    pub awaits_writers: bool,
     pub progress: Mutex<Progress>,
 }
 
@@ -218,22 +220,23 @@ impl ReadLocks {
     ) -> Arc<Searched> {
         let (access, role) = (&scan.access, self.role_in(&self.noted.lock(), scan));
         let mut ranges = vec![Vec::new(); access.searches.len()];
+        let mut awaits_writers = !role.is_some_and(|of| of.is_semi_consistent);
         for (search, interval) in found {
             let index = access.searches[search].index.clone();
-            if index.is_some() || interval.is_key || !role.is_some_and(|of| of.is_semi_consistent) {
-                ranges[search].push(SearchedRange {
-                    index,
-                    low: interval.low.clone(),
-                    high: interval.high.clone(),
-                    reverse: access.reverse,
-                });
-            }
+            awaits_writers |= index.is_some() || interval.is_key;
+            ranges[search].push(SearchedRange {
+                index,
+                low: interval.low.clone(),
+                high: interval.high.clone(),
+                reverse: access.reverse,
+            });
         }
         if access.reverse {
             ranges.iter_mut().for_each(|ranges| ranges.reverse());
         }
         Arc::new(Searched {
             ranges,
+            awaits_writers,
             progress: Mutex::default(),
         })
     }
