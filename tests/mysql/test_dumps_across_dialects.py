@@ -51,6 +51,7 @@ ONLY_IN_POSTGRESQL = {
 ONLY_IN_MYSQL = {
     "a collation that ignores case": "CREATE TABLE odd (s varchar(9))",
     "a collation that pads": "CREATE TABLE odd (s varchar(9) COLLATE utf8mb4_bin)",
+    "AUTO_INCREMENT": "CREATE TABLE odd (id int AUTO_INCREMENT KEY)",
     "ON UPDATE": "CREATE TABLE odd (at datetime ON UPDATE CURRENT_TIMESTAMP)",
     "an invisible column": "CREATE TABLE odd (n int, m int INVISIBLE)",
     "a generated column": "CREATE TABLE odd (n int, m int AS (n + 1))",
@@ -114,6 +115,28 @@ def test_pg_dump_stops_at(served_module, kind):
     assert "odd" in succeeds(served_module.run("mysqldump", "--routines", name))
 
 
+@pytest.mark.parametrize(
+    ("query", "change", "stops"),
+    [
+        ("SELECT * FROM t", "ADD c int", True),
+        ("SELECT t.* FROM t", "MODIFY b int FIRST", True),
+        ("SELECT * FROM t", "MODIFY b bigint", False),
+        ("SELECT count(*) AS n FROM t WHERE EXISTS (SELECT * FROM t)", "ADD c int", False),
+    ],
+)
+def test_mysqldump_stops_at_a_star_whose_columns_have_changed(served_module, query, change, stops):
+    script = f"CREATE TABLE t (a int, b int) ;; CREATE VIEW odd AS {query} ;; ALTER TABLE t {change}"
+    done = served_module.run("mysqldump", database(served_module, "mysql", script))
+    assert (done.returncode != 0, "odd cannot be dumped" in done.stderr) == (stops, stops)
+
+
+def test_mysqldump_stops_at_a_view_whose_text_lacks_a_database(served_module):
+    name = database(served_module)
+    database(served_module, "mysql", f"CREATE TABLE t (a int) ;; CREATE VIEW {name}.odd AS SELECT a FROM t")
+    done = served_module.run("mysqldump", name)
+    assert (done.returncode != 0, "odd cannot be dumped" in done.stderr) == (True, True)
+
+
 def test_a_dump_can_leave_the_object_out(served_module):
     script = "CREATE TABLE plain (n int) ;; CREATE SCHEMA s ;; CREATE TABLE s.odd (n int) ;; CREATE SEQUENCE odd"
     name = database(served_module, script=script)
@@ -136,9 +159,9 @@ def test_a_dump_of_all_databases_stops_at_schemas_and_accounts(served):
 
 def test_pg_dump_carries_a_table_of_mysql_that_it_can_describe(served_module):
     script = """
-        CREATE TABLE t (id int AUTO_INCREMENT KEY, n int unsigned CHECK (n <> 7), up int, j json, b varbinary(3),
+        CREATE TABLE t (id int UNIQUE DEFAULT 2, n int unsigned CHECK (n <> 7), up int, j json, b varbinary(3),
             s varchar(3) COLLATE utf8mb4_0900_bin UNIQUE, at datetime DEFAULT CURRENT_TIMESTAMP,
-            FOREIGN KEY (up) REFERENCES t (id)) ;; INSERT INTO t (n, s) VALUES (1, 'a')"""
+            FOREIGN KEY (up) REFERENCES t (id)) ;; INSERT INTO t (id, n, s) VALUES (1, 1, 'a')"""
     source, target = database(served_module, "mysql", script), database(served_module)
     dump = succeeds(on_postgres(served_module, "pg_dump", source))
     succeeds(on_postgres(served_module, "psql", target, "--no-psqlrc", "--set=ON_ERROR_STOP=1", script=dump))
@@ -147,6 +170,7 @@ def test_pg_dump_carries_a_table_of_mysql_that_it_can_describe(served_module):
         with served_module.connect(name) as connection:
             ask(connection, "INSERT INTO t (s) VALUES ('A')")
             assert ask(connection, "SELECT id, at IS NULL FROM t WHERE s = 'A'") == [(2, 0)]
+            ask(connection, "DELETE FROM t WHERE id = 2")
             assert all(refusal(connection, f"INSERT INTO t {values}") for values in refused)
 
 

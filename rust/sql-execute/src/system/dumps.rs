@@ -15,7 +15,7 @@ use super::directory::Relation;
 use crate::catalog::mysql::notes::{self, CheckNote, ReferenceNote, TableNote};
 use crate::catalog::mysql::partitions::Partitioning;
 use crate::catalog::mysql::{IntSize, MySqlType, undescribed};
-use crate::catalog::{FullName, Object, SqlColumn, Trigger};
+use crate::catalog::{ColumnDefault, FullName, Object, SqlColumn, Trigger};
 use crate::settings::Settings;
 
 /// The catalog shows an expression that PostgreSQL lacks as a call of this function.
@@ -109,6 +109,7 @@ fn column_lack(column: &SqlColumn) -> Option<String> {
         {
             return Some(format!("the collation {}", declared.collation.name()));
         }
+        _ if matches!(column.default, ColumnDefault::Auto { .. }) => "the AUTO_INCREMENT",
         _ if declared.sets_on_update => "the ON UPDATE clause",
         _ if declared.is_invisible => "the attribute INVISIBLE",
         _ if declared.generated.is_some() => "the generation expression",

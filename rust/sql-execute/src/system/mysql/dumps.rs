@@ -11,7 +11,7 @@
 //!
 //! The list cannot fail by itself, because a client may take a failed list for an empty one.
 
-use aurora_datum::{Result, Type};
+use aurora_datum::{Error, Result, SqlState, Type};
 use aurora_engine::{Table, Timing};
 
 use super::listing::Listing;
@@ -26,7 +26,7 @@ use crate::catalog::policies::{self, Policy};
 use crate::catalog::predefined::is_predefined;
 use crate::catalog::{
     ADMIN, ColumnDefault, FullName, Guarded, MYSQL_DATABASE, Object, ObjectBody, PUBLIC, SqlColumn,
-    Trigger, note, position_of_id,
+    Trigger, Use, Used, note, position_of_id,
 };
 use crate::syntax::mysql::ddl::programs::ProgramKind;
 
@@ -91,9 +91,48 @@ impl Listing<'_> {
                 "the language of its text".to_owned()
             }
             Some(trigger) => format!("trigger \"{}\"", trigger.name),
-            None => return Ok(()),
+            None => return self.check_view_text(view),
         };
         Err(not_in_mysql("view", &view.name, &lack))
+    }
+
+    /// A view shows its query as it was written. Refuses one whose text would mean something else in a restore.
+    fn check_view_text(&self, object: &Object) -> Result<()> {
+        let Some(view) = object.as_view() else {
+            return Ok(());
+        };
+        let has_star = selects_all_columns(&view.query);
+        for used in &view.uses {
+            let is_relation = matches!(used.target, Used::Table(_) | Used::Relation(_));
+            if !is_relation || used.written.first().is_none_or(String::is_empty) {
+                continue;
+            }
+            let fault = if used.written.len() == 1 && used.name.database != object.name.database {
+                "lacks the database of"
+            } else if has_star && self.has_other_columns(used)? {
+                "has a * for the earlier columns of"
+            } else {
+                continue;
+            };
+            let (own, other) = (&object.name, &used.name);
+            let message = format!(
+                "view {}.{} cannot be dumped, because its text {fault} {}.{}; name that in ALTER VIEW, or copy the cluster with a backup",
+                own.database, own.name, other.database, other.name
+            );
+            return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        }
+        Ok(())
+    }
+
+    /// Whether a relation now has other columns than when a view named it, or has them in another order.
+    fn has_other_columns(&self, used: &Use) -> Result<bool> {
+        let earlier = used.columns.iter().map(|of| &of.name);
+        if let Some(table) = self.catalog.table(&used.name.stored())? {
+            let present = table.columns.iter().filter(|of| !of.hidden);
+            return Ok(!present.map(|of| &of.name).eq(earlier));
+        }
+        let view = self.objects.named(&used.name).and_then(|of| of.as_view());
+        Ok(view.is_some_and(|view| !view.columns.iter().map(|of| &of.name).eq(earlier)))
     }
 
     /// The same for the list of routines of a kind, if the current database has one that the list would omit.
@@ -140,6 +179,14 @@ impl Listing<'_> {
             ))
         })
     }
+}
+
+/// Whether a query may take all columns of a relation. Those within `EXISTS` do not matter.
+fn selects_all_columns(query: &str) -> bool {
+    let text = String::from_iter(query.split_whitespace()).to_ascii_lowercase();
+    let text = text.replace("exists(select*", "");
+    let forms = [".*", ",*", "select*", "distinct*", "all*"];
+    text.starts_with("table") || forms.into_iter().any(|form| text.contains(form))
 }
 
 fn table_lack(table: &Table, shown: &MySqlTable) -> Result<Option<String>> {
