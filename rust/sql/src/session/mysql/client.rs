@@ -163,12 +163,12 @@ impl Session {
         Ok(())
     }
 
-    /// Refuses a user who is not a superuser.
+    /// Refuses a user who neither is a superuser nor has SUPER.
     pub fn require_superuser(&self, what: &str) -> Result<()> {
-        if self.is_superuser() {
+        if self.has_super() {
             return Ok(());
         }
-        let message = format!("Access denied; {what} needs a superuser");
+        let message = format!("Access denied; {what} needs a superuser, or SUPER");
         Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message).mysql(1227))
     }
 }

@@ -46,7 +46,7 @@ impl Session {
         listing.check_access(database)
     }
 
-    /// Whether the user has SUPER, which lets it see and end the connections of others.
+    /// Whether the user has SUPER, which lets it manage connections and replication.
     pub(super) fn has_super(&self) -> bool {
         let user = self.settings.identity.current();
         self.settings.identity.is_admin()
