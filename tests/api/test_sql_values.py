@@ -273,7 +273,8 @@ def test_restored_rows_have_the_json_that_they_had(db, documents):
     before, then = documents(), db.vdl
     run(
         db,
-        "DELETE FROM t WHERE id = 0; UPDATE t SET a = 'null' WHERE id = 1; UPDATE t SET a = a::float::text::jsonb WHERE id = 2",
+        "DELETE FROM t WHERE id = 0; UPDATE t SET a = 'null' WHERE id = 1; "
+        "UPDATE t SET a = a::float::text::jsonb WHERE id = 2",
     )
     write(db, "restore_rows", db.table("t"), from_=then)
     assert documents() == before
