@@ -149,8 +149,10 @@ def compare(ours: Sessions, theirs: Sessions, level: str, seed: int) -> tuple[st
     level = level.replace("UNCOMMITTED", "COMMITTED")
     real = theirs.play(level, steps)
     story = f"seed {seed}: {steps}\nours:\n{own}\nMySQL:\n{real}"
-    # Of three sessions, two may be released at once and then race.
-    if seed % 2 == 0 and own.waits == real.waits and not own.victims() | real.victims():
+    # Of three sessions, two may be released at once and then race. At READ COMMITTED, a statement that has waited
+    # reads again as if it had begun later, whereas InnoDB's reads on. Only the replay can confirm such a run.
+    is_exact = seed % 2 == 0 and (level != "READ COMMITTED" or not any(own.waits))
+    if is_exact and own.waits == real.waits and not own.victims() | real.victims():
         assert (own.ended, own.rows) == (real.ended, real.rows), story
     if own.rows == real.rows:
         return "same schedule", own
