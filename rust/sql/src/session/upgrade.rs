@@ -30,14 +30,16 @@ impl SqlDatabase {
             let notes = match with_large_stack(|| self.convert(host, &conversion)) {
                 Ok(notes) => notes,
                 // A replica of another cluster takes no changes of its own.
-                Err(error)
-                    if [
-                        SqlState::READ_ONLY_SQL_TRANSACTION,
-                        SqlState::QUERY_CANCELED,
-                    ]
-                    .contains(&error.state()) =>
-                {
+                Err(error) if error.state() == SqlState::READ_ONLY_SQL_TRANSACTION => break,
+                Err(error) if error.state() == SqlState::QUERY_CANCELED => {
+                    lines.push(format!("the conversion of the catalog has stopped: {error}; the next open continues it"));
                     break;
+                }
+                // Only a fault of the statement, in SQL's classes 0A, 22 and 42, comes again.
+                Err(error) if !["0A", "22", "42"].contains(&&error.state().0[..2]) => {
+                    vec![format!(
+                        "it was not converted: {error}; the next open tries again"
+                    )]
                 }
                 Err(error) => vec![format!(
                     "it cannot be converted: {error}; replace or drop it"
