@@ -2,13 +2,14 @@
 
 InnoDB locks the gaps up to the neighbouring rows, and chooses the victim of a deadlock by its own rule. So one schedule
 may leave other rows here than there. MySQL must then leave our rows when it runs the transactions that have committed
-here: either statement by statement in the order in which those ended, or one transaction after the other.
+here: in the order in which their statements ended, one after the other, or with one statement moved.
 """
 
 import concurrent.futures
 import contextlib
 import random
 import time
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from tests.scenarios.sides import Failure, MySql
@@ -141,6 +142,20 @@ class Sessions:
         run.ended += sorted(ended, key=lambda of: of[0] != last)
 
 
+def _with_one_step_moved(steps: list[Step]) -> Iterator[list[Step]]:
+    """The orders in which one step comes earlier or later. It may so avoid a lock that only InnoDB takes."""
+    for at, step in enumerate(steps):
+        for to in range(at - 1, -1, -1):
+            if steps[to][0] == step[0]:
+                break
+            yield [*steps[:to], step, *steps[to:at], *steps[at + 1 :]]
+    for at, step in enumerate(steps):
+        for to in range(at + 1, len(steps)):
+            if steps[to][0] == step[0]:
+                break
+            yield [*steps[:at], *steps[at + 1 : to + 1], step, *steps[to + 1 :]]
+
+
 def compare(ours: Sessions, theirs: Sessions, level: str, seed: int) -> tuple[str, Run]:
     """Returns how MySQL has come to the rows of our run, and that run."""
     steps = schedule(level, seed)
@@ -158,7 +173,8 @@ def compare(ours: Sessions, theirs: Sessions, level: str, seed: int) -> tuple[st
         return "same schedule", own
     kept = [step for step, _ in own.ended if step[0] in own.committed()]
     serial = sorted(kept, key=lambda step: own.committed().index(step[0]))
-    for name, replayed in (("our order", kept), ("serial order", serial)):
+    others = [("other order", order) for order in (serial, *_with_one_step_moved(kept))]
+    for name, replayed in (("our order", kept), *others):
         if theirs.play(level, replayed).rows == own.rows:
             return name, own
     raise AssertionError(f"MySQL cannot leave these rows; {story}")

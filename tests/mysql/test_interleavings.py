@@ -40,5 +40,5 @@ def test_many_interleavings(tmp_path, theirs, level):
     seeds = range(100, 300)
     with au.open(tmp_path / "db") as db:
         counts = compare(db, theirs, level, seeds)
-    # A missing wait often leaves rows that some serial order explains.
-    assert counts["serial order"] <= len(seeds) // 20, counts
+    # A missing wait often leaves rows that some other order explains.
+    assert counts["other order"] <= len(seeds) // 20, counts
