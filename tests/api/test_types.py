@@ -63,6 +63,8 @@ def round_trip(db: au.Cluster, row: Value) -> Value:
 
 
 int64 = st.integers(-(2**63), 2**63 - 1)
+# SQL cannot read a null character in JSON, so the column refuses one.
+JSON_TEXTS = st.text().map(lambda text: text.replace("\0", ""))
 ROWS = st.builds(
     Value,
     id=int64,
@@ -82,7 +84,7 @@ ROWS = st.builds(
     text=st.none() | st.text(),
     raw=st.none() | st.binary(),
     uid=st.none() | st.uuids(),
-    doc=st.none() | st.recursive(st.booleans() | st.integers() | st.text(), lambda x: st.lists(x, max_size=3)),
+    doc=st.none() | st.recursive(st.booleans() | st.integers() | JSON_TEXTS, lambda x: st.lists(x, max_size=3)),
 )
 
 
@@ -163,6 +165,7 @@ def test_nan_is_kept(db: au.Cluster) -> None:
         ("raw", "x", ex.TypeMismatch, "expected bytes"),
         ("uid", "00000000-0000-0000-0000-000000000000", ex.TypeMismatch, "expected uuid.UUID"),
         ("doc", object(), ex.TypeMismatch, "a JSON-serializable value"),
+        ("doc", ["a\0"], ex.ValueOutOfRange, "JSON without a null character"),
         ("id", None, ex.NullViolation, "expected int64, got None"),
     ],
 )

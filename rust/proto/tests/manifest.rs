@@ -102,13 +102,13 @@ fn invalid_bytes_are_rejected() {
     assert_eq!(
         newer,
         ManifestError::NewerFormat {
-            expected: 16,
+            expected: 17,
             got: 99
         }
     );
     assert_eq!(
         newer.to_string(),
-        "the manifest has format 99, but this release reads formats up to 16; upgrade aurora-engine"
+        "the manifest has format 99, but this release reads formats up to 17; upgrade aurora-engine"
     );
 }
 

@@ -299,11 +299,11 @@ def test_the_python_api_cannot_hide_a_view_or_a_sequence(db):
         tx.schema.rename_table("t", "q")
 
 
-def test_an_invalid_default_fails_only_the_inserts_that_use_it(db):
-    run(db, "CREATE TABLE t (id int, every interval)", "CREATE TABLE other (a int)")
-    db.set_default("t", "every", "often")
-    assert run(db, "DROP TABLE other", "SELECT count(*) FROM pg_tables WHERE tablename = 't'") == [(1,)]
-    assert state(db, "INSERT INTO t VALUES (1)") == "22007"
+def test_an_invalid_default_is_refused(db):
+    run(db, "CREATE TABLE t (id int, every interval)")
+    with pytest.raises(au.exceptions.ValueOutOfRange, match="expected interval"):
+        db.set_default("t", "every", "often")
+    assert run(db, "INSERT INTO t VALUES (1) RETURNING every") == [(None,)]
 
 
 @pytest.mark.parametrize("literal", ["CAST('q' AS regclass)", "'q'::pg_catalog.regclass"])
