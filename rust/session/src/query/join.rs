@@ -16,7 +16,6 @@ use aurora_scan::{KeySet, KeySetBuilder, SemiJoin, each_row, from_arrow_field, j
 use crate::error::{Error, Result, comma_separated};
 use crate::query::scan::{Grouped, Scan};
 use crate::step::{Waiter, block};
-use crate::typing::Typing;
 
 /// A key set larger than this fraction of the memory limit stays at the instance, and only a Bloom
 /// filter of it is pushed down.
@@ -260,7 +259,10 @@ impl Scan {
         let bind = |(left, right): (&Expr, &Kind)| {
             let left = self.query.resolve(self.definition(), left)?;
             // `add_keys` gives the other side's texts the same form.
-            if let Some(call) = Typing::of(self.definition()).equality_call(&left)
+            if let Some(call) = self
+                .query
+                .row_typing(self.definition())
+                .equality_call(&left)
                 && *right == Kind::Text
             {
                 return Ok((Expr::Sql(call, [left].into()), (Kind::Bytes, Kind::Bytes)));

@@ -34,6 +34,8 @@ pub(super) struct Query {
     pub sort: Vec<(String, bool)>,
     pub limit: Option<usize>,
     pub memory: Option<usize>,
+    /// Whether a column that SQL stores as text means that text, and not a value of its SQL type.
+    pub reads_stored_texts: bool,
 }
 
 /// The group keys, and the result's columns as expressions over key names and aggregates.
@@ -163,7 +165,16 @@ impl Query {
 
     /// The types in the expressions that [`Query::resolve`] gives.
     fn typing<'a>(&'a self, table: &'a Table) -> Typing<'a> {
-        Typing::of(table).over(self.groups.as_ref().map(|groups| &groups.keys[..]))
+        let keys = self.groups.as_ref().map(|groups| &groups.keys[..]);
+        self.row_typing(table).over(keys)
+    }
+
+    /// The types in expressions over the table's columns.
+    pub fn row_typing<'a>(&self, table: &'a Table) -> Typing<'a> {
+        match self.reads_stored_texts {
+            true => Typing::of_declared(&[]),
+            false => Typing::of(table),
+        }
     }
 
     /// Rewrites a column of `aggregate` into an expression over key names and aggregates of the
@@ -193,7 +204,7 @@ impl Query {
             _ => Ok(None),
         })?;
         check_size(&resolved)?;
-        let compared = Typing::of(table).over(Some(keys)).compared(&resolved);
+        let compared = self.row_typing(table).over(Some(keys)).compared(&resolved);
         compared.map_err(|error| Error::expression(format!("agg: {name} = {expr}"), error))
     }
 

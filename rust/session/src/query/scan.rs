@@ -75,6 +75,13 @@ impl Scan {
         }
     }
 
+    /// Makes its expressions work on the stored texts of SQL's types. The binder of SQL has made every conversion and
+    /// collation explicit, so they must not be applied a second time.
+    pub fn of_stored_texts(mut self) -> Scan {
+        self.query.reads_stored_texts = true;
+        self
+    }
+
     /// Makes a scan of an index go on with other ranges of it.
     pub fn followed_by(mut self, ranges: Vec<RangeSpec>) -> Scan {
         self.further = ranges;

@@ -115,7 +115,8 @@ impl<'e, 'a, 'p> Lowering<'e, 'a, 'p> {
             &scan.table.handle,
             Order::Key,
             range,
-        );
+        )
+        .of_stored_texts();
         let limited = whole.memory_bytes(Some(run.memory.for_pushed().max(MEMORY_BYTES_MIN)));
         let (mut pushed, mut remaining) = (
             self.env
