@@ -59,7 +59,12 @@ impl<V: Volume> Engine<V> {
     /// Takes a table lock without advancing the snapshot, and returns whether the lock is new.
     pub fn hold_table_as(&self, txn: &mut Txn, name: &str, mode: LockMode) -> Attempt<bool> {
         // The follower of a read-only handle has no id, and must send no request. Its caller refuses the write.
-        if self.remote_locks().is_some_and(|own| own.follower == 0) {
+        if self
+            .locks
+            .remote
+            .as_ref()
+            .is_some_and(|own| own.follower == 0)
+        {
             return Ok(false);
         }
         let taken = self.take_table_lock(txn, name, mode, LockWaitPolicy::Wait)?;

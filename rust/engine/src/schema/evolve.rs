@@ -119,7 +119,7 @@ pub enum Alter {
         /// The column's name.
         name: String,
         /// The new expression.
-        to: crate::Generation,
+        to: crate::schema::generated::Generation,
     },
 }
 

@@ -79,8 +79,9 @@ pub fn by_labels<'py>(
         ..range.clone()
     };
     let mut parts = Vec::new();
-    for at in first.unwrap_or(0)..last.map_or(keys.len(), |last| last + 1) {
-        let own = || Included(keys[at].clone());
+    let end = last.map_or(keys.len(), |last| last + 1);
+    for (at, key) in keys.iter().enumerate().take(end).skip(first.unwrap_or(0)) {
+        let own = || Included(key.clone());
         let low = if Some(at) == first {
             range.low.clone()
         } else {

@@ -35,8 +35,8 @@ impl SqlDatabase {
                     lines.push(format!("the conversion of the catalog has stopped: {error}; the next open continues it"));
                     break;
                 }
-                // Only a fault of the statement, in SQL's classes 0A, 22 and 42, comes again.
-                Err(error) if !["0A", "22", "42"].contains(&&error.state().0[..2]) => {
+                // Only a fault of the statement, in SQL's classes 0A, 22, 23 and 42, comes again.
+                Err(error) if !["0A", "22", "23", "42"].contains(&&error.state().0[..2]) => {
                     vec![format!(
                         "it was not converted: {error}; the next open tries again"
                     )]

@@ -61,7 +61,6 @@ fn database(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {
     Ok(optional((!name.is_empty()).then(|| name.clone())))
 }
 
-#[expect(clippy::unnecessary_wraps, reason = "it is the body of a function")]
 fn current_role(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {
     let objects = env.objects()?;
     let active = objects.active_roles(env.run.settings.identity.current().into());
