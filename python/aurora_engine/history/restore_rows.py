@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from operator import methodcaller
 from typing import TYPE_CHECKING, Any
@@ -24,10 +24,10 @@ class Restoration:
     """The earlier versions of the rows to write."""
     changed: list[Any]
     """The keys of those rows that still exist with different values."""
-    nulled: list[tuple[Any, str]]
-    """The keys and columns that have JSON's null and had SQL's. An upsert would keep the former."""
     gone: list[Any]
     """The keys of rows to delete, because they did not exist then."""
+    nulled: Sequence[tuple[Any, str]] = ()
+    """The keys and columns that have JSON's null and had SQL's. An upsert would keep the former."""
 
     def apply(self, tx: Transaction) -> dict[str, int]:
         """Applies the writes atomically, and returns the numbers of inserts, updates and deletes."""
