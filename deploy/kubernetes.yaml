@@ -50,7 +50,7 @@ spec:
       securityContext: {runAsNonRoot: true, fsGroup: 10001, fsGroupChangePolicy: OnRootMismatch}
       containers:
         - name: node
-          image: aurora-engine:0.3.0
+          image: aurora-engine:0.4.0
           command: [aurora-engine, node, /data/node, --zone=zone-a, --etcd=$(AURORA_URL), "--listen=$(POD_IP):7400"]
           envFrom: [configMapRef: {name: aurora}]
           env: [{name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}]
@@ -95,7 +95,7 @@ spec:
       securityContext: {runAsNonRoot: true, fsGroup: 10001, fsGroupChangePolicy: OnRootMismatch}
       containers:
         - name: node
-          image: aurora-engine:0.3.0
+          image: aurora-engine:0.4.0
           command: [aurora-engine, node, /data/node, --zone=zone-b, --etcd=$(AURORA_URL), "--listen=$(POD_IP):7400"]
           envFrom: [configMapRef: {name: aurora}]
           env: [{name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}]
@@ -139,7 +139,7 @@ spec:
       securityContext: {runAsNonRoot: true, fsGroup: 10001, fsGroupChangePolicy: OnRootMismatch}
       containers:
         - name: node
-          image: aurora-engine:0.3.0
+          image: aurora-engine:0.4.0
           command: [aurora-engine, node, /data/node, --zone=zone-c, --etcd=$(AURORA_URL), "--listen=$(POD_IP):7400"]
           envFrom: [configMapRef: {name: aurora}]
           env: [{name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}]
@@ -183,7 +183,7 @@ spec:
       securityContext: {runAsNonRoot: true, fsGroup: 10001, fsGroupChangePolicy: OnRootMismatch}
       containers:
         - name: instance
-          image: aurora-engine:0.3.0
+          image: aurora-engine:0.4.0
           command: [aurora-engine, serve, $(AURORA_URL), --host=0.0.0.0, --http-host=0.0.0.0, --http-port=9187]
           args: ["--listen=$(POD_IP):7401", --tls-cert=/etc/aurora/sql/server.crt, --tls-key=/etc/aurora/sql/server.key]
           envFrom: [configMapRef: {name: aurora}]

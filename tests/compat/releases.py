@@ -1,7 +1,7 @@
-"""Finds and unpacks the stored releases. Release 0.1 is commit 6fd96ab, and 0.2 is dcfaccb2.
+"""Finds and unpacks the stored releases. Release 0.1 is commit 6fd96ab, 0.2 is dcfaccb2, and 0.3 is 45c3b278.
 
-Release 0.2 has only its API and flags, which come from its Python source and its extension's stub. The samples of
-formats 2 to 6 cover what it stores.
+Releases 0.2 and 0.3 have only their API and flags. Those of 0.2 come from its Python source and its extension's stub.
+The samples of formats 2 to 14 cover what they store.
 """
 
 import tarfile
@@ -11,7 +11,7 @@ import pytest
 
 ALL_RELEASES = sorted((Path(__file__).parents[1] / "data" / "releases").iterdir())
 # The releases that have clusters, backups and pickles.
-RELEASES = [release for release in ALL_RELEASES if release.name != "0.2"]
+RELEASES = [release for release in ALL_RELEASES if (release / "objects.pickle").exists()]
 # Clusters of format version 2, which has a WAL for each zone.
 FORMAT_2 = Path(__file__).parents[1] / "data" / "formats" / "2"
 # A cluster and its backup of format version 3, which stores loaded rows in column runs.
