@@ -63,54 +63,36 @@ nav:
       - reference/guarantees.md
       - reference/limits.md
       - reference/memory.md
-      - reference/temporary-files.md
       - reference/options.md
-      - reference/types.md
-      - reference/files.md
-      - reference/expressions.md
-      - reference/sql.md
-      - reference/sql/locks.md
-      - reference/sql/differences.md
-      - reference/sql/roles.md
-      - reference/sql/row-security.md
-      - reference/sql/functions.md
-      - reference/sql/routines.md
-      - reference/sql/extensions.md
-      - reference/sql/changes.md
-      - reference/sql/types.md
-      - reference/keys.md
-      - reference/sql/collations.md
-      - reference/sql/tables.md
-      - reference/sql/text-search.md
-      - reference/sql/gin.md
-      - reference/sql/gist.md
-      - reference/sql/vectors.md
-      - reference/sql/partitions.md
-      - reference/sql/views.md
-      - reference/sql/plpgsql.md
-      - reference/sql/triggers.md
-      - reference/sql/catalog.md
-      - reference/compatibility.md
-      - reference/sql/explain.md
-      - reference/sql/statement-statistics.md
-      - reference/sql/settings.md
-      - reference/sql/copy.md
+      - reference/cli-and-verify.md
       - reference/server.md
-      - reference/console-api.md
-      - reference/mysql.md
-      - reference/mysql/differences.md
-      - reference/mysql/schema.md
-      - reference/mysql/programs.md
-      - reference/mysql/collations.md
-      - reference/mysql/modes.md
-      - reference/mysql/fulltext.md
-      - reference/mysql/sessions.md
-      - reference/mysql/replication.md
-      - reference/s3.md
+      - reference/compatibility.md
+      - PostgreSQL's dialect:
+          - reference/sql.md
+          - reference/sql/differences.md
+          - reference/sql/types.md
+          - reference/sql/tables.md
+          - reference/sql/changes.md
+          - reference/sql/locks.md
+          - reference/sql/roles.md
+          - reference/sql/routines.md
+          - reference/sql/search.md
+          - reference/sql/settings.md
+          - reference/sql/monitoring.md
+      - MySQL's dialect:
+          - reference/mysql.md
+          - reference/mysql/differences.md
+          - reference/mysql/schema.md
+          - reference/mysql/sessions.md
+          - reference/mysql/replication.md
+      - reference/types.md
+      - reference/expressions.md
+      - reference/files.md
       - reference/errors.md
+      - reference/s3.md
       - reference/status-events-metrics.md
       - reference/audit-log.md
-      - reference/cli-and-verify.md
+      - reference/console-api.md
       - reference/benchmarks.md
       - reference/upgrading.md
       - reference/glossary.md
