@@ -40,8 +40,6 @@ INPUTS ?= 10000000
 ORDERS ?= 20000
 CASES ?= 5000
 PYTHONS ?=
-# The last commit without storage servers.
-BASELINE ?= 7155f46f
 # An installation of MySQL 8, with its programs in bin/. The tests read it too.
 export MYSQL_DIR ?= $(CURDIR)/.mysql
 # An installation of PostgreSQL with pgvector, likewise.
@@ -203,15 +201,8 @@ asan: | $(PROTOC) ## The Rust tests under AddressSanitizer (needs a nightly tool
 
 ##@ Measure it
 .PHONY: bench
-bench: setup $(if $(ONLY),$(if $(findstring mysql,$(ONLY))$(findstring serve,$(ONLY)),mariadb) $(findstring baseline,$(ONLY)) $(if $(findstring serve,$(ONLY)),postgres go-tpc) $(if $(findstring vectors,$(ONLY)),pgvector),mariadb baseline postgres pgvector go-tpc) $(VENV)/.peers $(VENV)/.probe ## Compare with other engines; a full run rewrites the published figures; ONLY=commit for one group
+bench: setup $(if $(ONLY),$(if $(findstring mysql,$(ONLY))$(findstring serve,$(ONLY)),mariadb) $(if $(findstring serve,$(ONLY)),postgres go-tpc) $(if $(findstring vectors,$(ONLY)),pgvector),mariadb postgres pgvector go-tpc) $(VENV)/.peers $(VENV)/.probe ## Compare with other engines; a full run rewrites the published figures; ONLY=commit for one group
 	$(PY) -m benches.run $(if $(ONLY),--only $(ONLY)) $(BENCH_ARGS)
-
-.PHONY: baseline
-baseline: | $(PY) ## Build the commit BASELINE, with which `make bench ONLY=baseline` compares embedded commits
-	@test "$$(cat .baseline/commit 2>/dev/null)" != $(BASELINE) || exit 0; set -x; \
-	rm -rf .baseline; mkdir .baseline; git archive $(BASELINE) | tar -x -C .baseline; cd .baseline; \
-	CARGO_TARGET_DIR=target cargo build --release --locked -p aurora-py; \
-	install target/release/lib_engine.so $(EXTENSION); rm -r target; echo $(BASELINE) > commit
 
 .PHONY: go-tpc
 go-tpc: ## Install go-tpc, which runs TPC-C for the benchmarks, into .go-tpc (needs Go)
@@ -335,7 +326,7 @@ lock: $(VENV)/.lock ## Resolve requirements/*.in into exact versions
 
 .PHONY: clean
 clean: ## Remove everything that was built or installed here
-	rm -rf target .venv .apps .mysql .pgvector .promtool dist site demo-data .baseline .go-tpc .bench-data .benchmarks .pytest_cache .mypy_cache .ruff_cache .hypothesis
+	rm -rf target .venv .apps .mysql .pgvector .promtool dist site demo-data .go-tpc .bench-data .benchmarks .pytest_cache .mypy_cache .ruff_cache .hypothesis
 	rm -f bench-report.json python/aurora_engine/*.so
 	find $(PYTHON_PATHS) -name __pycache__ -type d -prune -exec rm -rf {} +
 

@@ -1,7 +1,7 @@
 """Processes of their own: one to be killed while it commits, one whose memory is measured, and others.
 
-Run `python -m benches.children` with `hold PATH`, `rss PATH CACHE_BYTES ROWS`, `idle PATH` or
-`commit PATH THREADS MILLISECONDS`. None imports more than it needs, so that the memory is ours.
+Run `python -m benches.children` with `hold PATH`, `rss PATH CACHE_BYTES ROWS` or `idle PATH`.
+None imports more than it needs, so that the memory is ours.
 """
 
 from __future__ import annotations
@@ -97,21 +97,10 @@ def idle(path: Path) -> None:
         threading.Event().wait()
 
 
-def commit(path: Path, threads: int, milliseconds: int) -> None:
-    """Commit from some threads. Print the rate, and where the engine was imported from."""
-    from benches.measure import run_threads  # noqa: PLC0415 - an idle worker does not have it
-
-    ours = Ours(path)
-    steps = [ours.committer(thread, threads) for thread in range(threads)]
-    run_threads(steps, milliseconds / 2e3)
-    print(run_threads(steps, milliseconds / 1e3).rate, au.__file__)
-    ours.close()
-
-
 def main() -> None:
     """Do what the command line says."""
     what, path, *rest = sys.argv[1:]
-    {"hold": hold, "rss": rss, "idle": idle, "commit": commit}[what](Path(path), *map(int, rest))
+    {"hold": hold, "rss": rss, "idle": idle}[what](Path(path), *map(int, rest))
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 """Writes a run into the benchmark page, and derives the page's summary, its chart and the README's figures from it.
 
-A run replaces the sections of the page in which it has a group, so each section names its own machine and command.
+A run replaces the sections of the page in which it has a group. The page names the machine and the command of the last
+run that replaced them all, and a section names its own only if they differ.
 `python -m benches.publish [REPORT]` publishes a saved `bench-report.json`, without measuring again.
 """
 
@@ -19,7 +20,8 @@ from benches.report import HEADER, ROOT, Row
 PAGE = Path("docs/reference/benchmarks.md")
 CHART = PAGE.with_suffix(".svg")
 README = Path("README.md")
-VERDICTS = {"NO": "**missed**", "noisy": "(noisy)"}
+COLUMNS = HEADER.index("Target")
+"""The page shows the columns before this one. Targets are for whoever runs the benchmarks, and stay in the report."""
 
 
 @dataclass(frozen=True)
@@ -34,16 +36,21 @@ class Part:
     def marks(self) -> tuple[str, str]:
         return f"<!-- {self.name} -->\n", f"<!-- /{self.name} -->"
 
+    def text_in(self, document: str) -> str:
+        """Return what the document has between the marks."""
+        return document.partition(self.marks[0])[2].partition(self.marks[1])[0]
+
 
 PARTS = tuple(Part(f"bench-{groups[0]}", groups, title) for title, groups in SECTIONS.items())
 SUMMARY = Part("bench-summary", GROUPS)
+RUN = Part("bench-run", GROUPS)
 
 
 def _lines(rows: list[Row]) -> list[list[str]]:
     """Return the cells of the rows. A measurement that is compared with several peers is named once."""
     lines, previous = [], list[str]()
     for row in rows:
-        cells = row.cells()
+        cells = row.cells()[:COLUMNS]
         if cells[:2] != previous:
             lines.append(cells)
         elif row.peer is not None:
@@ -53,37 +60,36 @@ def _lines(rows: list[Row]) -> list[list[str]]:
 
 
 def _page_table(lines: list[list[str]]) -> str:
-    """Format a table of the benchmark page. The header names the usual peer, and only unmet targets are marked."""
-    header = HEADER[:-1]
+    """Format a table of the benchmark page. The header names the usual peer."""
+    header = HEADER[:COLUMNS]
     peers = Counter(line[2].rpartition(": ")[0] for line in lines if line[2] != "-")
     usual = next((peer for peer, count in peers.items() if 2 * count > peers.total()), None)
     if usual:
         header[2] = usual if len(peers) == 1 else f"{usual}, or as named"
     body = []
-    for what, ours, peer, ratio, target, verdict in lines:
-        cells = [what, ours, peer.removeprefix(f"{usual}: "), ratio, target]
-        cells = ["" if cell == "-" else cell for cell in cells]
-        cells[-1] = f"{cells[-1]} {VERDICTS.get(verdict, '')}".strip()
-        body.append(cells)
+    for what, ours, peer, ratio in lines:
+        body.append(["" if cell == "-" else cell for cell in (what, ours, peer.removeprefix(f"{usual}: "), ratio)])
     used = [column for column in range(len(header)) if any(cells[column] for cells in body)]
     table = [header, ["---"] * len(header), *body]
     return "\n".join(f"|{'|'.join(cells[column] for column in used)}|" for cells in table)
 
 
-def _machine(env: dict[str, Any]) -> str:
-    return f"{env['cores']} cores of {env['cpu']}, with all files on one {env['filesystem']} file system"
-
-
-def results(part: Part, rows: list[Row], env: dict[str, Any], command: str) -> str:
-    """Return a section of the benchmark page."""
+def _describe_run(env: dict[str, Any], command: str) -> str:
+    machine = f"{env['cores']} cores of {env['cpu']}, with all files on one {env['filesystem']} file system"
     names = {"kernel": "Linux", "python": "Python", "sqlite": "SQLite", "duckdb": "DuckDB"}
     versions = ", ".join(f"{name} {env[key]}" for key, name in names.items() if env.get(key))
+    return f"Measured on {machine}{f' ({versions})' if versions else ''}, by `{command}`."
+
+
+def results(part: Part, rows: list[Row], own_run: str | None = None) -> str:
+    """Return a section of the benchmark page. `own_run` describes its run, if that is not the page's."""
     measured = {row.group for row in rows}
     included = ", ".join(f"`{group}`" for group in part.groups if group in measured)
     paragraphs = [f"### {part.title}", f"Groups: {included}."]
     if absent := [f"`{group}`" for group in part.groups if group not in measured]:
         paragraphs.append(f"The run did not include {', '.join(absent)}.")
-    paragraphs.append(f"Measured on {_machine(env)}{f' ({versions})' if versions else ''}, by `{command}`.")
+    if own_run:
+        paragraphs.append(own_run)
     return "\n\n".join([*paragraphs, _page_table(_lines(rows))])
 
 
@@ -110,7 +116,8 @@ def check_headlines(groups: set[str], with_headlines: set[str]) -> None:
 
 def highlights(page: str) -> list[summary.Highlight]:
     """Return the summary's rows, from the detailed tables of all parts."""
-    return summary.highlights("".join(page.partition(part.marks[0])[2].partition(part.marks[1])[0] for part in PARTS))
+    # A section's own run comes after the page's, and so overrides it.
+    return summary.highlights("".join(RUN.text_in(page) + part.text_in(page) for part in PARTS))
 
 
 def summarised(page: str, readme: str) -> dict[Path, str]:
@@ -119,7 +126,7 @@ def summarised(page: str, readme: str) -> dict[Path, str]:
 
     rows = highlights(page)
     return {
-        PAGE: put_into(page, SUMMARY, summary.tables(rows) + "\n"),
+        PAGE: put_into(page, SUMMARY, summary.tables(rows, summary.machine_of(RUN.text_in(page))) + "\n"),
         CHART: chart.svg(rows),
         README: put_into(readme, SUMMARY, summary.tables([row for row in rows if row.choice.in_readme]) + "\n"),
     }
@@ -132,9 +139,13 @@ def publish(saved: Path, root: Path = ROOT) -> None:
         raise ValueError("the documents show default settings; measure without --shared")
     page = (root / PAGE).read_text()
     groups = {row.group for row in rows}
+    run = _describe_run(env, options["command"])
+    if len(parts_of(groups)) == len(PARTS):
+        page = put_into(page, RUN, run)
+    own_run = None if run == RUN.text_in(page).strip() else run
     for part in parts_of(groups):
         own = [row for row in rows if row.group in part.groups]
-        page = put_into(page, part, results(part, own, env, options["command"]))
+        page = put_into(page, part, results(part, own, own_run))
     check_headlines(groups, {row.choice.group for row in highlights(page) if row.choice.in_readme})
     for path, text in summarised(page, (root / README).read_text()).items():
         (root / path).write_text(text)

@@ -83,14 +83,20 @@ class Highlight:
     comparison: Comparison
 
 
+def machine_of(text: str) -> str | None:
+    """Return the machine that the description of a run names."""
+    found = re.search("Measured on (.* file system)", text)
+    return found[1] if found else None
+
+
 def comparisons(results: str) -> Iterator[Comparison]:
     """Read the rows that have two figures back from the text that `publish.results` wrote."""
     machine = usual_peer = what = ours = ""
     groups: tuple[str, ...] = ()
     for line in results.splitlines():
         cells = line.split("|")[1:-1]
-        if found := re.search("Measured on (.* file system)", line):
-            machine = found[1]
+        if named := machine_of(line):
+            machine = named
         elif line.startswith("Groups: "):
             groups = tuple(re.findall(r"`(\w+)`", line))
         elif line.startswith("|Measurement|"):
@@ -119,13 +125,16 @@ def highlights(results: str) -> list[Highlight]:
     return chosen
 
 
-def tables(rows: list[Highlight]) -> str:
-    """Format the rows as one Markdown table for each machine."""
+def tables(rows: list[Highlight], stated_machine: str | None = None) -> str:
+    """Format the rows as one Markdown table for each machine. A sole machine that is already stated gets no caption."""
     parts = []
-    for machine in dict.fromkeys(row.comparison.machine for row in rows):
+    machines = list(dict.fromkeys(row.comparison.machine for row in rows))
+    for machine in machines:
         lines = ["| Measurement | aurora-engine | Compared with | Result |", "|---|---|---|---|"]
         for row in (row for row in rows if row.comparison.machine == machine):
             it = row.comparison
             lines.append(f"| {row.label} | {it.ours} | {it.peer_name}: {it.peer} | {it.result} |")
-        parts += [f"On {machine}:", "\n".join(lines)]
+        if machines != [stated_machine]:
+            parts.append(f"On {machine}:")
+        parts.append("\n".join(lines))
     return "\n\n".join(parts)

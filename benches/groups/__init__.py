@@ -28,7 +28,6 @@ SECTIONS = {
     "The change log and region replicas": ("change_log",),
     "Several processes": ("shared",),
     "Distributed clusters": ("distributed",),
-    "Embedded commits against an earlier version": ("baseline",),
     "Idle servers": ("idle",),
     "Lost nodes": ("az_lost", "reprotect"),
     "Backtrack, clones and backups": ("backtrack", "clone", "backup", "restore"),

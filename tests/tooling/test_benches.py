@@ -132,14 +132,13 @@ def test_a_published_run_replaces_every_figure_and_names_the_groups_it_lacks(che
 
 
 def test_a_section_is_published_alone_and_names_its_own_run(checkout, monkeypatch):
-    def section(page, part):
-        return page.partition(part.marks[0])[2].partition(part.marks[1])[0]
-
     before, _ = publish_run(checkout, monkeypatch, "--rounds", "2")
     after, _ = publish_run(checkout, monkeypatch, "--only", "sql")
-    [changed] = [section(after, part) for part in publish.PARTS if section(after, part) != section(before, part)]
+    [changed] = [part.text_in(after) for part in publish.PARTS if part.text_in(after) != part.text_in(before)]
     assert [name for name in GROUPS if f"|{name} row|" in changed] == ["sql_lookups", "sql_tpch"]
     assert "`make bench ONLY=sql`" in changed
+    assert "--rounds 2" in publish.RUN.text_in(after)
+    assert (before.count(" cores of "), after.count(" cores of ")) == (1, 2)
     assert "did not include" not in after
 
 
@@ -197,7 +196,7 @@ def test_a_resumed_run_repeats_only_what_failed_and_says_so(checkout, monkeypatc
         publish_run(checkout, monkeypatch, "--resume", "--rounds", "1")
 
 
-def test_a_table_of_the_page_names_its_usual_peer_once_and_marks_unmet_targets():
+def test_a_table_of_the_page_names_its_usual_peer_once_and_leaves_out_the_targets():
     rows = [
         row(group="reads", what="a", budget=Budget("<=", 0.6)),
         row(group="reads", what="a", peer_name="q"),
@@ -206,15 +205,15 @@ def test_a_table_of_the_page_names_its_usual_peer_once_and_marks_unmet_targets()
         row(group="reads", what="d", ours=None, peer=None),
     ]
     [part] = publish.parts_of({"reads"})
-    page = publish.results(part, rows, {"cores": 2, "cpu": "x", "filesystem": "ext4"}, "make bench")
+    page = publish.results(part, rows)
     assert page.splitlines()[-7:] == [
-        "|Measurement|aurora-engine|p, or as named|Ratio|Target|",
-        "|---|---|---|---|---|",
-        "|a|50 us|100 us|0.50 x|<= 0.6 x|",
-        "|||q: 100 us|0.50 x||",
-        "|b|50 us|100 us|0.50 x|<= 0.4 x **missed**|",
-        "|c|50 us|100 us|0.50 x|<= 0.6 x (noisy)|",
-        "|d|failed|||**missed**|",
+        "|Measurement|aurora-engine|p, or as named|Ratio|",
+        "|---|---|---|---|",
+        "|a|50 us|100 us|0.50 x|",
+        "|||q: 100 us|0.50 x|",
+        "|b|50 us|100 us|0.50 x|",
+        "|c|50 us|100 us|0.50 x|",
+        "|d|failed|||",
     ]
 
 
