@@ -96,18 +96,7 @@ nav:
       - reference/benchmarks.md
       - reference/upgrading.md
       - reference/glossary.md
-      - Python API:
-          - reference/api/cluster.md
-          - reference/api/tables.md
-          - reference/api/transactions.md
-          - reference/api/queries.md
-          - reference/api/sql.md
-          - reference/api/asyncio.md
-          - reference/api/backup.md
-          - reference/api/changes.md
-          - reference/api/status.md
-          - reference/api/faults.md
-          - reference/api/exceptions.md
+      - reference/api.md
       - File formats:
           - reference/formats/page.md
           - reference/formats/redo.md

@@ -1,7 +1,8 @@
-"""The manual's examples run, and its reference pages list the whole API."""
+"""The manual's examples run, and its reference pages cover the whole API."""
 
 from __future__ import annotations
 
+import ast
 import inspect
 import re
 import subprocess
@@ -92,7 +93,14 @@ def test_every_group_of_exceptions_is_documented() -> None:
     assert {name for name, kind in classes if au.AuroraError in kind.__bases__} <= quoted("errors.md")
 
 
-def test_every_public_name_is_on_an_api_page() -> None:
-    pages = "".join(page.read_text() for page in (REFERENCE / "api").glob("*.md"))
-    listed = {name.rpartition(".")[2] for name in re.findall(r"^::: (\S+)", pages, re.MULTILINE)}
-    assert set(au.__all__) - set(dir(au.exceptions)) - {"__version__"} <= listed
+def test_every_public_name_has_a_docstring_for_the_api_page() -> None:
+    assert "\n::: aurora_engine\n" in (REFERENCE / "api.md").read_text(), "the page renders the package's exports"
+    # The page is generated from the sources, so a compiled object needs its docstring in the stub.
+    stub = ast.parse((Path(au.__file__).parent / "_engine.pyi").read_text())
+    stubs = [node for node in stub.body if isinstance(node, ast.ClassDef | ast.FunctionDef)]
+    documented = {node.name for node in stubs if ast.get_docstring(node)}
+    for name in set(au.__all__) - documented:
+        value = getattr(au, name)
+        if inspect.isroutine(value) or inspect.isclass(value) or inspect.ismodule(value):
+            assert all(node.name != name for node in stubs), f"{name} has no docstring in the stub"
+            assert value.__doc__, f"{name} has no docstring"
