@@ -31,34 +31,39 @@ plugins:
             show_source: false
 nav:
   - Start: index.md
+  - when-to-use.md
   - Tutorial: tutorial.md
-  - PostgreSQL clients:
+  - Connect an application:
       - how-to/serve.md
-      - how-to/console.md
       - how-to/django-and-sqlalchemy.md
       - how-to/move-from-postgresql.md
       - how-to/move-from-mysql.md
-  - How-to guides:
+  - Embed it in Python:
+      - how-to/sql.md
       - how-to/schema.md
       - how-to/transactions.md
       - how-to/queries.md
-      - how-to/sql.md
       - how-to/bulk-load.md
       - how-to/asyncio.md
       - how-to/web-services.md
       - how-to/replicas-and-failover.md
-      - how-to/backup-and-restore.md
-      - how-to/encryption.md
-      - how-to/time-travel.md
+      - how-to/search.md
       - how-to/change-data-capture.md
       - how-to/notifications.md
-      - how-to/search.md
-      - how-to/disaster-recovery.md
+      - how-to/test-with-faults.md
+  - Run it in production:
+      - how-to/production.md
+      - how-to/security.md
+      - how-to/troubleshooting.md
+      - how-to/backup-and-restore.md
+      - how-to/time-travel.md
+      - how-to/console.md
+      - how-to/encryption.md
       - how-to/operate-nodes.md
       - how-to/run-on-several-machines.md
       - how-to/deploy.md
       - how-to/rotate-certificates.md
-      - how-to/test-with-faults.md
+      - how-to/disaster-recovery.md
   - Reference:
       - reference/guarantees.md
       - reference/limits.md

@@ -175,7 +175,13 @@ class Schema:
 class Table(Generic[_R_co]):
     """A handle to a table, with a row class. It works only with the cluster that created or opened it.
 
-    Every method that takes a handle also takes the table's name, which stands for ``db.table(name)``.
+    Every method that takes a handle also takes the table's name, which stands for ``db.table(name)``. A view or a
+    transaction resolves the name at its snapshot.
+
+    After a change of the columns, a handle with dicts or a generated class keeps working. One with your own class
+    survives new nullable columns: inserts give them their defaults, upserts leave them unchanged, and ``load`` rejects
+    ``on_conflict="replace"``, which would erase them. Any other change that a row cannot hold raises
+    ``SchemaMismatch``.
     """
 
     @property
@@ -995,6 +1001,16 @@ class Transaction:
     Leaving the ``with`` block commits, and waits until the commit is durable. An exception rolls the transaction back.
     Other transactions see its changes after it commits, and its isolation level determines what it sees of theirs. A
     write locks its row until the commit has been assigned an LSN. Use a transaction from one thread at a time.
+
+    Waiters for a lock are served in arrival order. A locking range, or a locking read through an index, locks only the
+    rows that it finds.
+
+    Two transactions can violate a unique index or a foreign key in combination. At read committed the second one
+    waits, because a write also locks its unique values and its parent row. At the other levels it gets
+    ``WriteConflict`` when it commits.
+
+    A serializable transaction that writes nothing never fails to serialize. One that reads very many keys remembers
+    ranges instead, so a change between two of those keys can fail its commit.
     """
 
     def __enter__(self) -> Self: ...
@@ -1082,7 +1098,9 @@ class Transaction:
     def insert_many(self, table: Table[_R] | str, rows: Iterable[_R | RowInput] | ArrowRows) -> int:
         """Inserts all rows or none, and returns their number. This is much faster than one call per row.
 
-        All keys are locked first, in key order. The rows may refer to each other.
+        All keys are locked first, in key order. The rows may refer to each other. An input beyond 64 MiB or 1,000,000
+        rows spills to a file, and is locked batch by batch. Its foreign keys are checked at the end, so those errors
+        have no ``row``.
 
         Args:
             table: The table.

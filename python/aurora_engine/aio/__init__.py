@@ -2,6 +2,13 @@
 
 An operation whose data is in memory completes without yielding to the event loop. Commits wait for durability without a
 thread: one wake-up of the loop completes all the commits that one WAL write made durable.
+
+The first use of a table's name reads the catalog on the loop's thread. A handle from ``await db.aio.table(name)``
+avoids that.
+
+A transaction belongs to the loop on which it was entered, and runs its operations in the order of the calls.
+``asyncio.gather`` accepts operations directly, but ``create_task`` needs an ``async def`` around them. While a
+savepoint block is open, only its task and the tasks that it started may use the transaction.
 """
 
 from __future__ import annotations

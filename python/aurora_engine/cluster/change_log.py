@@ -68,6 +68,12 @@ class ChangeLogging(_engine.Cluster):
     ) -> Listener:
         """Returns an iterator over the notifications that any process of the cluster commits from now on.
 
+        A payload has at most 7,999 bytes, and the notifications of a transaction at most 32 MiB. A listener fails with
+        SQLSTATE 54000 if its unread notifications exceed 64 MiB or an eighth of the memory budget. It also fails if its
+        process lags by a minute, or by 32,768 batches of 2 KiB or one transaction. It does not survive a fork.
+
+        A cluster's first notification creates the queue, which is a schema change.
+
         Args:
             channels: Their exact names. SQL turns an unquoted name into lower case.
             database: The SQL database of the channels, if it is not the default one.
