@@ -137,6 +137,17 @@ tests:
           - exp_labels: {severity: warning}
             exp_annotations:
               summary: The volume has reached 90% of its largest size. Delete data, or split the database.
+  - name: a backup is paused
+    interval: 1m
+    input_series:
+      - {series: 'aurora_engine_backup_state{state="paused"}', values: 1x15}
+    alert_rule_test:
+      - alertname: AuroraBackupNotRunning
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: The backup does not upload. The status has its last error.
   - name: a backup fails
     interval: 1m
     input_series:

@@ -85,7 +85,7 @@ groups:
   - name: aurora-backup
     rules:
       - alert: AuroraBackupNotRunning
-        expr: sum without (state) (aurora_engine_backup_state{state=~"failing|refused|stopped"}) > 0
+        expr: sum without (state) (aurora_engine_backup_state{state=~"failing|refused|paused|stopped"}) > 0
         for: 10m
         labels: {severity: critical}
         annotations:
