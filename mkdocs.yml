@@ -114,46 +114,34 @@ nav:
           - reference/formats/change-log.md
   - Design:
       - design/overview.md
-      - design/invariants.md
       - Storage:
           - design/commit.md
-          - design/recovery.md
           - design/replication.md
-          - design/storage-node.md
-          - design/repair-and-membership.md
+          - design/recovery.md
           - design/timelines.md
+          - design/storage-node.md
+          - design/encodings.md
+          - design/repair-and-membership.md
           - design/backup.md
           - design/encryption.md
-          - design/encodings.md
-      - Engine:
+      - Transactions:
           - design/engine.md
           - design/locks.md
-          - design/write-buffer.md
           - design/large-transactions.md
-          - design/loads-and-schema.md
           - design/change-log.md
           - design/runtime.md
-          - design/memory.md
-          - design/binding.md
-          - design/performance.md
       - Processes and machines:
-          - design/replicas-and-failover.md
           - design/shared-mode.md
           - design/distributed.md
-          - design/distributed-manifest.md
-      - Queries and SQL:
-          - design/query.md
+      - SQL:
           - design/sql.md
           - design/planner.md
-          - design/inverted-indexes.md
-          - design/vectors.md
           - design/sql-execution.md
-          - design/batches.md
+          - design/query.md
           - design/sql-catalog.md
-          - design/stored-definitions.md
-          - design/calls-and-policies.md
-          - design/sql-sessions.md
-          - design/routines.md
+          - design/search-indexes.md
+      - design/performance.md
+      - design/invariants.md
   - Contributing:
       - contributing/development.md
       - contributing/releasing.md

@@ -188,7 +188,7 @@ def run(context: Context) -> Iterator[Row]:
     with our_command("up", str(context.folder / "storage"), "--no-writer") as (up, _):
         yield from _latencies(context, up)
         gap = median([_gap_ms(up) for _ in range(context.rounds)])
-        what = f"gap in commits after the writer falls silent, beyond its lease of {LEASE_S} s"
+        what = f"gap in commits after the writer hangs, beyond its lease of {LEASE_S} s"
         yield Row(GROUP, what, gap, "ms", budget=Budget("<=", 1000, "ours"))
         yield _commit_paths(context, up)
         yield from _queries(context, up)
