@@ -97,7 +97,6 @@ nav:
       - reference/s3.md
       - reference/status-events-metrics.md
       - reference/audit-log.md
-      - reference/console-api.md
       - reference/benchmarks.md
       - reference/upgrading.md
       - reference/glossary.md

@@ -2,6 +2,41 @@
 
 The engine writes most records itself. This module gives a handle its file, says who acts in a thread, and records what
 only Python knows.
+
+A record is one line of JSON. A field that does not apply is left out. Any record can have these:
+
+- ``time``: in UTC.
+- ``event`` and ``outcome``: see below.
+- ``interface``: ``postgresql``, ``mysql``, ``console``, ``python``, ``command``, ``replication``, or ``cluster`` for
+  what the cluster does itself.
+- ``user``: the role that logged in, or tried to. Programs and commands act as ``admin``.
+- ``role``: the role whose privileges applied, if ``SET ROLE`` or ``SECURITY DEFINER`` made that another.
+- ``address`` and ``connection``: a client's address, and its ``pid`` in ``pg_stat_activity``.
+- ``os_user``: the operating system's user, for a program or a command.
+- ``database``: the session's database.
+- ``host`` and ``pid``: the machine and the process that made the record.
+
+| Event | Outcome | Further fields |
+|---|---|---|
+| login | accepted, refused, abandoned | tls, reason, sqlstate |
+| statement | refused | statement, reason, sqlstate, mysql_error |
+| role, grant, schema | That of a change | action, statement; from the Python API: table, column, name |
+| fault, by ``ALTER SYSTEM`` | That of a change | action, statement |
+| fault, by the console | succeeded | action, target, seconds, fault |
+| request | refused, succeeded | action, reason, target |
+| snapshot | succeeded, failed, unknown | action (create, delete or copy), snapshot, lsn |
+| backtrack | succeeded, failed, unknown | from_lsn, to_lsn, to_time, snapshot |
+| failover | succeeded, failed, unknown | action, from, to, detail |
+| restore | succeeded, failed | backup, to, to_lsn, to_time |
+| gap | lost | records |
+
+A change is recorded once, when its outcome is known: ``committed``, ``rolled back``, ``failed`` or ``unknown``. If it
+failed, ``sqlstate`` or ``error`` says why. It is ``unknown`` if the wait for its commit was interrupted.
+
+The new writer records every failover with the action ``promote``. Whoever asked for a planned one also records
+``request``. A region replica or its source that changes its role records ``promote cluster`` or ``demote cluster``.
+
+A statement is cut after 64 KiB. Its constants and comments are removed, and its names stay.
 """
 
 from __future__ import annotations

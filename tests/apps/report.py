@@ -9,7 +9,6 @@ from pathlib import Path
 
 from tests.apps.application import Application
 from tests.apps.install import CACHE
-from tests.apps.run import LONG_MIGRATION_S
 
 PAGE = Path(__file__).parents[2] / "docs/reference/compatibility.md"
 
@@ -31,12 +30,9 @@ _RESULTS = """
 _TIMES = """
 ## Migration time
 
-Measured on {cores} cores ({machine}), with durable commits on both servers.
-The times include the application's startup.
-Each is the median of three runs on new servers, or one run if the reference takes more than {long_s} s.
-
-| Application | Reference | Its time | aurora-engine | Ratio |
-|---|---|---|---|---|"""
+In {count} applications, the migrations took {least:.1f} to {most:.1f} times as long as on the reference server. \
+That is a rough figure from {cores} cores
+({machine}), with durable commits on both servers. It includes the application's startup."""
 
 
 @dataclass
@@ -79,13 +75,17 @@ def verdict(app: Application, results: list[Result]) -> str:
 
 def write_page(apps: Iterable[Application]) -> None:
     lines = [_INTRODUCTION]
-    times = [_TIMES.format(cores=os.cpu_count(), machine=platform.machine(), long_s=LONG_MIGRATION_S)]
+    ratios = []
     for app in sorted(apps, key=lambda app: app.server != "postgres"):
         if (heading := _RESULTS.format(reference=app.reference)) not in lines:
             lines.append(heading)
         results = _saved(app)
         lines.append(f"| {app.title} | {app.version} | {app.summary} | {verdict(app, results)} |")
         if results and results[0].reference_s:
-            theirs, ours = results[0].reference_s, results[0].aurora_s
-            times.append(f"| {app.title} | {app.reference} | {theirs:.1f} s | {ours:.1f} s | {ours / theirs:.1f} |")
-    PAGE.write_text("\n".join(lines + times if len(times) > 1 else lines) + "\n")
+            ratios.append(results[0].aurora_s / results[0].reference_s)
+    if ratios:
+        cores, machine = os.cpu_count(), platform.machine()
+        lines.append(
+            _TIMES.format(count=len(ratios), least=min(ratios), most=max(ratios), cores=cores, machine=machine)
+        )
+    PAGE.write_text("\n".join(lines) + "\n")

@@ -13,6 +13,7 @@ from urllib.parse import urlsplit
 import pytest
 
 import aurora_engine as au
+from aurora_engine import console
 from aurora_engine._util.reload import reload_all
 from aurora_engine.cli import main
 from aurora_engine.console import web
@@ -75,8 +76,7 @@ def test_only_the_pages_own_files_are_served(visitor: Client) -> None:
 
 
 def test_the_reference_describes_every_route() -> None:
-    reference = (Path(__file__).parents[2] / "docs" / "reference" / "console-api.md").read_text()
-    described = set(re.findall(r"`(GET|POST) (/api/[a-z/]+)`", reference))
+    described = set(re.findall(r"`(GET|POST) (/api/[a-z/]+)`", console.__doc__))
     assert described == {*Api.ROUTES, ("GET", "/api/login"), ("POST", "/api/login")}
 
 

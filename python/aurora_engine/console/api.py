@@ -1,4 +1,4 @@
-"""The routes of the JSON API, and who may call each. docs/reference/console-api.md describes them."""
+"""The routes of the JSON API, and who may call each. The package's docstring describes them."""
 
 from __future__ import annotations
 
