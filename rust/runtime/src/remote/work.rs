@@ -213,7 +213,12 @@ impl Remote {
         let mut sent = None::<Instant>;
         while results.iter().any(Option::is_none) {
             let is_late = |sent: Instant| sent.elapsed() >= REPEAT_AFTER + (sent - begun);
-            let is_due = sent.is_none_or(|it| is_repeatable && is_late(it));
+            let is_due = match sent {
+                // A link drops what it gets before it is connected, and the log lane, which has the heartbeats, may
+                // connect first.
+                None => nodes.iter().all(|it| it.is_up(Lane::Bulk)),
+                Some(sent) => is_repeatable && is_late(sent),
+            };
             for at in (0..nodes.len()).filter(|at| results[*at].is_none()) {
                 let (route, link) = (&nodes[at], nodes[at].endpoint.link(Lane::Bulk));
                 // Ignore missing heartbeats during a non-idempotent request, because it blocks the whole server.
