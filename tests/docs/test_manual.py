@@ -97,10 +97,13 @@ def test_every_public_name_has_a_docstring_for_the_api_page() -> None:
     assert "\n::: aurora_engine\n" in (REFERENCE / "api.md").read_text(), "the page renders the package's exports"
     # The page is generated from the sources, so a compiled object needs its docstring in the stub.
     stub = ast.parse((Path(au.__file__).parent / "_engine.pyi").read_text())
-    stubs = [node for node in stub.body if isinstance(node, ast.ClassDef | ast.FunctionDef)]
-    documented = {node.name for node in stubs if ast.get_docstring(node)}
-    for name in set(au.__all__) - documented:
+    definitions = [node for node in stub.body if isinstance(node, ast.ClassDef | ast.FunctionDef)]
+    in_stub = {node.name for node in definitions if ast.get_docstring(node)}
+    undocumented = []
+    for name in au.__all__:
         value = getattr(au, name)
         if inspect.isroutine(value) or inspect.isclass(value) or inspect.ismodule(value):
-            assert all(node.name != name for node in stubs), f"{name} has no docstring in the stub"
-            assert value.__doc__, f"{name} has no docstring"
+            is_compiled = getattr(au._engine, name, None) is value
+            if not (name in in_stub if is_compiled else value.__doc__):
+                undocumented.append(name)
+    assert undocumented == []
