@@ -3,6 +3,9 @@
 //! Checksums find bytes that changed on a disk. They miss a page that was already wrong when its source computed the
 //! checksum, and a refill would spread that page. Nodes in one process compare the pages themselves. Storage servers
 //! send a [`PartDigest`].
+//!
+//! The comparison skips free pages, pages that the witness cannot read, and a transfer whose LSN is below the GC
+//! horizon. A restart or a new epoch forgets a dispute.
 
 use aurora_page::{Lsn, Page, PageId, canonical, crc32c};
 use aurora_redo::{BlobId, History, Op, PgId};

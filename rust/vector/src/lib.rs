@@ -1,4 +1,4 @@
-//! Distances between vectors, and indexes that find the nearest ones. `docs/design/vectors.md` has the design.
+//! Distances between vectors, and indexes that find the nearest ones. `docs/design/search-indexes.md` has the design.
 //!
 //! The crate does no I/O. An index is a set of records, which it reads from a [`Store`] and writes to a [`Sink`].
 //!

@@ -1,4 +1,7 @@
 //! Reads the list of all tables from the catalog.
+//!
+//! A [`TableList`] keeps the definitions of each catalog leaf, so after a schema change only the leaves whose LSN has
+//! changed are read again.
 
 use std::sync::Arc;
 

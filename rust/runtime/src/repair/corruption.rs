@@ -1,5 +1,8 @@
 //! Repairs corrupt layers, pages and blobs of the nodes in this process from their peers, as [`CorruptionRepair`]
 //! directs. A node whose disk keeps failing is marked as lost.
+//!
+//! If no suitable peer answers for several passes, the manifest stops counting on the node for abandoned timelines, so
+//! that any complete peer may answer.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;

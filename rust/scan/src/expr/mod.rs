@@ -18,6 +18,10 @@
 //! - Subtracting dates gives days, and subtracting timestamps gives microseconds. Such numbers can be added back, and a
 //!   duration constant is converted to one. A result outside the years 1 to 9999 is an error.
 //! - AND, OR, CASE and COALESCE evaluate from left to right and short-circuit: a skipped operand cannot raise an error.
+//!
+//! Less common functions use Arrow's kernels, unless those round, format or match differently: stored indexes depend on
+//! the exact meaning. An expression's size is limited because a computed column is inlined at each use, so a chain of
+//! steps could grow exponentially.
 
 mod aggregate;
 mod array;

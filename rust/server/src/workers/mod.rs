@@ -21,6 +21,9 @@
 //! | `stack` | a worker's large stack |
 //! | `gathering` | the size of a group commit |
 //! | `schedule` | the queues and the seats, without threads or I/O |
+//!
+//! A commit with more to do waits on its own thread instead: that of a schema change, a volatile routine, several
+//! statements, deferred triggers or notifications, and one that another process runs.
 
 mod gathering;
 mod schedule;

@@ -1,4 +1,7 @@
 //! A query whose rows are fetched while its transaction runs other statements.
+//!
+//! Its unread rows are computed and spilled at a commit that it outlives, and at a schema change. If they would lock
+//! rows or call volatile functions, they stay unread, and a schema change of their tables fails with `55006`.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Stores the records of vector indexes. `docs/design/vectors.md` has the design.
+//! Stores the records of vector indexes. `docs/design/search-indexes.md` has the design.
 //!
 //! A commit only queues the nodes that it adds and removes. The driver's linker works off the queue in MTRs of its own,
 //! and a search reads both the queue and the linked nodes. So at every LSN, each row is in at least one of the two.

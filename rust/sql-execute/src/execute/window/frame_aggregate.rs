@@ -1,4 +1,7 @@
 //! An aggregate over one frame after another, for both the row path and the batch path.
+//!
+//! The aggregate adds the rows that enter the frame, and takes back those that leave. It reads the whole frame again if
+//! it cannot take a row back: for the minimum or the maximum, for a sum of floats, and for a frame with `EXCLUDE`.
 
 use std::ops::Range;
 
