@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import inspect
 import re
+import shlex
 import subprocess
 import sys
 from pathlib import Path
@@ -13,6 +14,7 @@ from typing import Any
 import pytest
 
 import aurora_engine as au
+from aurora_engine.cli import build_parser
 
 ROOT = Path(__file__).parents[2]
 DOCS = ROOT / "docs"
@@ -76,6 +78,16 @@ def test_the_tutorial_prints_what_its_comments_say(capsys: pytest.CaptureFixture
     expected = re.findall(r"print\(.*# (.*)", TUTORIAL.read_text())
     # The status, which the tutorial prints first, varies.
     assert capsys.readouterr().out.splitlines()[-len(expected) :] == expected
+
+
+def test_the_commands_in_the_guides_have_valid_arguments() -> None:
+    pages = [ROOT / "README.md", *DOCS.glob("*.md"), *DOCS.glob("how-to/*.md")]
+    text = "".join(page.read_text() for page in pages).replace("\\\n", "")
+    commands = re.findall(r"^\w*\$ (?:\w+=\S+ )*aurora-engine (.*)", text, re.MULTILINE)
+    assert commands
+    for command in commands:
+        # A usage error exits, which fails the test.
+        build_parser().parse_args(shlex.split(command, comments=True))
 
 
 def quoted(page: str) -> set[str]:
