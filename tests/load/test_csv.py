@@ -109,7 +109,8 @@ SAME_ROWS = {
     "day first": with_dates("02/04/2023", "19/04/2023", "01/12/2023"),
     "month first": with_dates("4/2/2023", "4/19/2023", "12/1/2023"),
     "other dates": with_dates("2 Apr 2023", "2023/04/19 00:00", '"December 1, 2023"'),
-    **{name: CLEAN.encode(name) for name in ("utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32", "cp1252")},
+    **{name: CLEAN.encode(name) for name in ("utf-8-sig", "utf-16", "utf-32")},
+    "big-endian mark": ("\ufeff" + CLEAN).encode("utf-16-be"),
 }
 
 
@@ -132,7 +133,7 @@ def test_a_new_table_gets_the_same_rows(cluster, write, content):
     [
         (CLEAN.replace(",", "~"), {"delimiter": "~"}),
         (CLEAN.replace("Sam", "'Sam'"), {"quote": "'"}),
-        (CLEAN.encode("mac_roman"), {"encoding": "mac_roman"}),
+        *((CLEAN.encode(name), {"encoding": name}) for name in ("mac_roman", "cp1252", "utf-16-le", "utf-16-be")),
         (BODY + CLEAN, {"skip_rows": 3}),
         (BODY.replace(",", ";"), {"header": False}),
         ("a,b,c,d,e,f\n" + BODY, {"header": list(Order.__match_args__), "skip_rows": 1}),
@@ -182,8 +183,10 @@ def test_the_format_can_be_given(load):
         (CLEAN.replace("\n", ",\n").replace("twice,", "twice,x"), 4, None, "columns"),
         (CLEAN.replace("note", "buyer"), 1, "buyer", "columns"),
         (CLEAN.replace("Jörg Weiß", "Al").replace("Inès", "Ирина").encode("cp1251"), 3, None, "encoding"),
-        (CLEAN.replace("Inès", "Michał Dąb").encode("cp1250"), 3, None, "encoding"),
-        (CLEAN.replace("Inès", "Jiří").encode("cp1250"), 3, None, "encoding"),
+        (CLEAN.replace("Jörg Weiß", "Al").replace("Inès", "Michał Dąb").encode("cp1250"), 3, None, "encoding"),
+        (CLEAN.replace("Jörg Weiß", "Al").replace("Inès", "Erdős").encode("cp1250"), 3, None, "encoding"),
+        (CLEAN.encode("cp1252"), 2, None, "encoding"),
+        *((CLEAN.encode(name), 1, None, "encoding") for name in ("utf-16-le", "utf-16-be", "utf-32-be")),
         (CLEAN.replace("Jörg Weiß", "Al").replace("Inès", "王").encode("gbk"), 3, None, "encoding"),
         (CLEAN.encode() + "4,Zoé,1,2023-01-01,,\n".encode("cp1252"), 5, None, "encoding"),
         ("\n", 1, None, None),
@@ -219,9 +222,9 @@ def test_text_is_kept_as_it_is(column):
     assert column(bytes, "abc", "") == [b"abc", None]
 
 
-def test_western_text_is_not_taken_for_another_code_page(load):
+def test_a_named_code_page_is_decoded(load):
     text = "Conceição – “5 €” à 20°C, più, où, 1ère, cœur, ¿Señor?, Ærø, ääni, «à», 3 m³"  # noqa: RUF001
-    assert load(f"id;text\n1;{text}\n".encode("cp1252"), Note) == [Note(1, text)]
+    assert load(f"id;text\n1;{text}\n".encode("cp1252"), Note, encoding="cp1252") == [Note(1, text)]
 
 
 def test_bytes_that_are_no_text_reach_a_column_of_bytes(load):
@@ -282,7 +285,8 @@ def test_a_late_row_or_another_column_settles_a_convention(load, column, monkeyp
     assert column(dt.date, *["01/02/2023"] * 50, "01/13/2023")[0] == dt.date(2023, 1, 2)
     assert column(float, *["1.500"] * 50, '"2,5"', delimiter=",")[0] == 1500
     assert load("id,first,last\n1,01/02/2023,13/02/2023\n", Stay)[0].first == dt.date(2023, 2, 1)
-    assert load(("id,text\n" + "\n" * 200 + "1,café\n").encode("cp1252"), Note) == [Note(1, "café")]
+    with pytest.raises(ex.StreamFailed, match="line 202: the text is not valid UTF-8"):
+        load(("id,text\n" + "\n" * 200 + "1,café\n").encode("cp1252"), Note)
 
 
 def test_plain_tsv_has_no_quoting(load):

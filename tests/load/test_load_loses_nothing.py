@@ -137,6 +137,24 @@ def test_a_folder_load_refuses_data_that_it_cannot_decompress(db, file):
     assert db.load("t", folder, key="id") == 2
 
 
+@pytest.mark.parametrize(
+    "name", ["a.csv.1", "a.csv.2.gz", "b.csv.part", "part-2.txt", "part-2.json", "000000_0", "more.xlsx", "x/a.CSV.old"]
+)
+def test_a_folder_load_names_the_data_that_it_would_skip(db, file, name):
+    folder = file("id\n1\n", "part-1.csv").parent
+    file("id\n2\n", name)
+    with pytest.raises(ex.InvalidOption, match=f"would be skipped: .*{name}; name the files"):
+        db.load("t", folder, key="id")
+    assert db.load("t", folder / "*.csv", key="id") == 1
+
+
+def test_a_folder_load_skips_files_that_describe_the_data(db, file):
+    folder = file("id\n1\n", "sales.csv").parent
+    for name in ("README", "notes.txt", "_SUCCESS", ".sales.csv.crc", "sales.csv.md5", "sales.json", "sales.xlsx"):
+        file("no rows", name)
+    assert db.load("t", folder, key="id") == 1
+
+
 @pytest.mark.parametrize(("kind", "limit"), [(pa.float64(), 2**53), (pa.float32(), 2**24)])
 def test_an_integer_is_not_rounded_to_a_float(db, file, kind, limit):
     db.create_table("t", pa.schema({"id": pa.int64(), "x": kind}), key="id")

@@ -141,10 +141,3 @@ def test_only_a_csv_file_is_told_about_delimiters(db, write):
         db.load("made", pd.DataFrame({"n": [1]}), key="id")
     with pytest.raises(ex.SchemaError, match="delimiter="):
         db.load("made", write("n\n1\n"), key="id")
-
-
-def test_each_load_warns_once_of_a_guessed_encoding(db, write, caplog):
-    path = write("id,name\n1,café\n".encode("cp1252"))
-    for loads, name in enumerate(["one", "two"], 1):
-        db.load(name, path, key="id")
-        assert caplog.text.count("Windows-1252") == loads

@@ -24,11 +24,7 @@ class FileOptions(TypedDict, total=False):
     By default names match whatever their case, spaces, hyphens and underscores, and an unknown column is an error.
     """
     encoding: str
-    """The name of a Python codec.
-
-    UTF-8, UTF-16 and UTF-32 are detected. Other text is read as Windows-1252 if it looks Western European, with a
-    warning in the log.
-    """
+    """The name of a Python codec. A file needs it unless it is UTF-8 or begins with a byte order mark."""
     delimiter: str
     """The ASCII character between the fields of a CSV file.
 

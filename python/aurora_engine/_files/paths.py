@@ -5,8 +5,9 @@ from __future__ import annotations
 import glob
 import itertools
 import os
+import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import unquote
 
@@ -29,6 +30,9 @@ _FORMATS: dict[str, Format] = {
 DECOMPRESSORS = {".gz": "gzip", ".bz2": "bz2", ".xz": "lzma"}
 """The module of the standard library for each suffix."""
 _OTHER_COMPRESSIONS = (".zst", ".zstd", ".lz4", ".lzo", ".snappy", ".br", ".deflate", ".zip", ".7z")
+_OTHER_FORMATS = (".tab", ".psv", ".dat", ".xls", ".xlsx", ".ods", ".avro", ".orc", ".arrow", ".feather")
+_CHECKSUMS = (".crc", ".md5", ".sha1", ".sha256", ".sha512", ".sig", ".asc")
+_NAMED_MAX = 5
 _PARQUET_MAGIC = b"PAR1"
 _HIVE_NULL = "__HIVE_DEFAULT_PARTITION__"
 
@@ -41,8 +45,6 @@ class File:
     format: Format
     outer_folders: int
     """How many leading parts of the path lie above the data set, and so are no partitions."""
-    warnings: set[str] = field(default_factory=set, compare=False)
-    """What this load has logged about the file, which it reads more than once."""
 
     @property
     def partitions(self) -> dict[str, str | None]:
@@ -79,12 +81,60 @@ def _matching(source: Path, options: FileOptions) -> list[Path]:
     matches = map(Path, sorted(names))
     # A pattern with ** matches a folder and also the files in it.
     found = dict.fromkeys(
-        path for match in matches for path in (_in_folder(match, options) if match.is_dir() else [match])
+        path for match in matches for path in (_data_in(match, options) if match.is_dir() else [match])
     )
     if not found:
         expected = "a file, a folder of files, or a pattern that matches files"
         raise InvalidOption(f"load: no files found at {source}", option="source", expected=expected, got=str(source))
     return list(found)
+
+
+def _data_in(folder: Path, options: FileOptions) -> list[Path]:
+    """The files of a folder that a load reads. Fails if that would leave out rows."""
+    is_read = {path: _is_data(path, options) for path in _in_folder(folder, options)}
+    read = [path for path in is_read if is_read[path]]
+    stems = {_stem(path) for path in read}
+    series = set(map(_series, stems))
+    skipped = [str(path) for path in is_read if not is_read[path] and _may_have_rows(path, options, stems, series)]
+    if skipped:
+        more = f" and {len(skipped) - _NAMED_MAX} more" if len(skipped) > _NAMED_MAX else ""
+        message = (
+            f"load: the folder has files that may hold rows, but would be skipped: {', '.join(skipped[:_NAMED_MAX])}"
+            f"{more}; name the files to load with a pattern such as {folder / '*.csv'}, and their format= if they lack "
+            "its suffix"
+        )
+        raise InvalidOption(message, option="source", expected="a folder of files with known suffixes", got=str(folder))
+    return read
+
+
+def _may_have_rows(path: Path, options: FileOptions, stems: set[str], series: set[str]) -> bool:
+    """Whether a file that is not read looks like data. ``stems`` and ``series`` describe the files that are read."""
+    suffixes = [suffix.lower() for suffix in path.suffixes]
+    if path.name.startswith(("_", ".", "~$")) or path.suffix.lower() in _CHECKSUMS:
+        return False
+    if path.suffix.lower() in _OTHER_COMPRESSIONS and path.with_suffix("").exists():
+        return False
+    # The caller has chosen among the formats.
+    if "format" in options and (_suffix(path) in _FORMATS or _suffix(path) in _OTHER_FORMATS):
+        return False
+    # A rotated log, a copy or an unfinished download, such as a.csv.1 or a.csv.part.
+    if any(suffix in _FORMATS for suffix in suffixes[:-1]) and _suffix(path) != ".json":
+        return True
+    # sales.json or sales.xlsx beside sales.csv describes it, or is its origin.
+    stem = _stem(path)
+    if stem in stems:
+        return False
+    is_numbered = _series(stem) != stem
+    return _suffix(path) in _OTHER_FORMATS or (is_numbered and (not _suffix(path) or _series(stem) in series))
+
+
+def _stem(path: Path) -> str:
+    return path.name.partition(".")[0]
+
+
+def _series(stem: str) -> str:
+    """What the names of numbered parts have in common: ``part-#`` for ``part-17``."""
+    return re.sub(r"\d+", "#", stem)
 
 
 def _in_folder(folder: Path, options: FileOptions, above: tuple[Path, ...] = ()) -> Iterator[Path]:
@@ -93,8 +143,7 @@ def _in_folder(folder: Path, options: FileOptions, above: tuple[Path, ...] = ())
         return  # a symbolic link to an enclosing folder
     for path in sorted(folder.iterdir()):
         if not path.is_dir():
-            if _is_data(path, options):
-                yield path
+            yield path
         # Writers keep unfinished output and metadata in folders such as _temporary.
         elif options.get("recursive", True) and ("=" in path.name or not path.name.startswith(("_", "."))):
             yield from _in_folder(path, options, (*above, real))
