@@ -162,6 +162,14 @@ def test_options_that_cannot_be(options: dict[str, Any], option: str) -> None:
     assert caught.value.expected
 
 
+def test_a_url_is_no_directory_of_a_node(cluster_dir: Path) -> None:
+    with pytest.raises(ex.InvalidOption, match=r"option nodes: .* backup="):
+        au.open(cluster_dir, nodes=[(f"az{n // 2 + 1}", f"s3://bucket/{n}") for n in range(6)])
+    with au.open(cluster_dir) as db, pytest.raises(ex.InvalidOption, match="a directory on this machine"):
+        db.add_node("az1", "s3://bucket/7")
+    assert not (cluster_dir / "s3:").exists()
+
+
 def test_nodes_are_fixed_when_the_cluster_is_made(cluster_dir: Path) -> None:
     nodes = [(f"az{number // 2}", f"disk{number}") for number in range(6)]
     with au.open(cluster_dir, nodes=nodes):

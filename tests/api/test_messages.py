@@ -83,3 +83,11 @@ def test_a_restore_says_what_it_lacks(tmp_path: Path) -> None:
 
 def test_one_of_a_kind_is_singular(db: au.Cluster) -> None:
     assert " 1 segment of " in repr(db.status())
+
+
+@pytest.mark.parametrize(("name", "column"), [("a\udce9", "n"), ("a", "n\udce9")], ids=["index", "column"])
+def test_a_lone_surrogate_in_an_index_is_named(name, column):
+    with au.open(memory=True) as db:
+        db.sql("create table t (id int primary key, n int)")
+        with pytest.raises(au.exceptions.SchemaError, match="has a lone surrogate"):
+            db.create_index("t", name, column)

@@ -106,6 +106,7 @@ IndexArguments = tuple[str, Sequence[tuple[str | Expr, bool]], bool, Expr | None
 def index_arguments(declared: IndexOn) -> IndexArguments:
     """Converts the declaration of an index for the binding."""
     parts = index_parts(declared.columns, f"index {declared.name}")
+    _check_unicode("index", declared.name, *(part for part, _ in parts))
     return declared.name, parts, declared.unique, declared.where, declared.timing
 
 
@@ -185,6 +186,8 @@ def extras(
     for rule in constraints:
         if not isinstance(rule, Constraint):
             raise _wrong(of, "constraints", "a result of au.check() or au.foreign_key()", rule)
+        others = (*rule.columns, rule.parent, rule.parent_index) if isinstance(rule, ForeignKey) else ()
+        _check_unicode("constraint", rule.name, *others)
     return {
         "indexes": [index_arguments(one) for one in indexes],
         "checks": [(one.name, one.condition) for one in constraints if isinstance(one, Check)],
@@ -192,6 +195,14 @@ def extras(
         "auto": auto,
         "defaults": list(defaults.items()),
     }
+
+
+def _check_unicode(of: str, *names: object) -> None:
+    """Rejects a lone surrogate, as ``os.fsdecode`` makes of a bad byte. The binding's error would not say that."""
+    for name in names:
+        if isinstance(name, str) and any("\ud800" <= char <= "\udfff" for char in name):
+            message = f"{of}: the name {name!a} has a lone surrogate; use valid Unicode"
+            raise SchemaError(message, expected="valid Unicode", got=ascii(name))
 
 
 def _wrong(of: str, option: str, expected: str, got: object) -> SchemaError:

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any, SupportsFloat
 
 from aurora_engine._util.keys import MEMBER_KEY, warn_of_readable_key
-from aurora_engine._util.paths import holds_data, location
+from aurora_engine._util.paths import holds_data, location, node_path
 from aurora_engine._util.urls import is_mistyped_url, is_url, tls_directory
 from aurora_engine.exceptions import InvalidOption
 
@@ -74,6 +74,16 @@ def cluster_path(path: str | os.PathLike[str] | None) -> str | None:
         )
     if text == ":memory:" and not holds_data(Path(text)):
         raise invalid_option("path", "a directory (pass memory=True for a cluster in memory)", repr(text))
+    return text
+
+
+def node_directory(option: str, home: str | None, path: str | os.PathLike[str]) -> str:
+    """The directory of a storage node. A URL would become a local folder such as ``s3:``."""
+    text = node_path(home, path)
+    # The node of an earlier release may be in such a folder.
+    if is_mistyped_url(text) and not Path(home or "", text).is_dir():
+        expected = "a directory on this machine (object storage holds only backups; pass its URL as backup=)"
+        raise invalid_option(option, expected, repr(f"{text.partition('/')[0]}/..."))
     return text
 
 

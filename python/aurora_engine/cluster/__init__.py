@@ -15,8 +15,7 @@ from typing import Any, Literal, Self
 
 from aurora_engine import audit
 from aurora_engine._engine import change_encryption_key
-from aurora_engine._util.arguments import check_name, check_number, invalid_option
-from aurora_engine._util.paths import node_path
+from aurora_engine._util.arguments import check_name, check_number, invalid_option, node_directory
 from aurora_engine.aio import Aio
 from aurora_engine.backup import Key, key_of
 from aurora_engine.cluster.backups import BackupControl
@@ -210,7 +209,7 @@ class Cluster(
         Raises:
             InvalidOption: The zone does not exist, the directory is in use, or the cluster already has 60 nodes.
         """
-        number = self._add_node(az, node_path(self.path, path))
+        number = self._add_node(az, node_directory("path", self.path, path))
         return next(node for node in self.status().nodes if node.id == number)
 
     @property

@@ -23,9 +23,9 @@ from aurora_engine._util.arguments import (
     cluster_place,
     describe,
     invalid_option,
+    node_directory,
     seconds_of,
 )
-from aurora_engine._util.paths import node_path
 from aurora_engine.backup import BYTES_PER_S, RETENTION_DAYS, Place, key_of, place_of, rest_of
 from aurora_engine.backup import Key as BackupKey
 from aurora_engine.cluster import Cluster
@@ -389,7 +389,7 @@ def _placements(directory: str | None, nodes: Any) -> list[tuple[str, str]]:
         pair = node if isinstance(node, (tuple, list)) else ()
         if len(pair) != 2 or not isinstance(pair[0], str) or not isinstance(pair[1], (str, os.PathLike)):
             raise invalid_option("nodes", '(zone, directory) pairs such as ("az1", "/disk1")', repr(node))
-        placed.append((pair[0], node_path(directory, pair[1])))
+        placed.append((pair[0], node_directory("nodes", directory, pair[1])))
     return placed
 
 
