@@ -1,6 +1,7 @@
 """Region replicas: they end equal to their source, refuse writes, and take over."""
 
 import json
+import shutil
 import socket
 import subprocess
 import sys
@@ -68,6 +69,43 @@ def test_everything_arrives_and_a_promoted_replica_continues_it(source, replica)
     assert rows_of(replica, "select nextval('tickets') > 500") == [(True,)]
     assert rows_of(replica, "insert into t (body) values ('new') returning id > 2") == [(True,)]
     assert rows_of(replica, "insert into moods (m) values ('low') returning id > 1") == [(True,)]
+
+
+@pytest.mark.parametrize("is_open", [True, False], ids=["open source", "closed source"])
+def test_a_promotion_first_applies_what_the_source_has(source, replica, is_open):
+    place = replica.path
+    replica.close()
+    for _ in range(3):
+        source.sql("insert into t (body) values ('late')")
+    if not is_open:
+        source.close()
+    assert main(["promote", place]) == 0
+    with au.open(place) as promoted:
+        assert promoted.replication() is None
+        assert rows_of(promoted, "select count(*) from t where body = 'late'") == [(3,)]
+
+
+def test_a_promotion_without_its_source_must_be_confirmed(source, replica, capsys):
+    place = replica.path
+    with socket.socket() as unused:
+        unused.bind(("127.0.0.1", 0))
+        replica.follow(f"postgresql://admin@127.0.0.1:{unused.getsockname()[1]}/aurora")
+        with pytest.raises(ex.ReplicationStopped, match="catch_up=False"):
+            replica.promote()
+        assert replica.replication() is not None
+        replica.close()
+        assert main(["promote", place]) != 0
+        assert "--no-catch-up" in capsys.readouterr().err
+        assert main(["promote", place, "--no-catch-up"]) == 0
+
+
+def test_a_promotion_warns_of_a_source_that_is_gone(source, replica, caplog):
+    place = source.path
+    source.close()
+    shutil.rmtree(place)
+    replica.promote()
+    assert "is gone, so its commits after position" in caplog.text
+    assert replica.replication() is None
 
 
 def test_a_session_learns_whether_its_cluster_follows_another(source, replica):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import contextlib
 import datetime as dt
 import sys
 from dataclasses import asdict
@@ -28,7 +29,7 @@ from aurora_engine.cli.common import (
     shows_progress,
 )
 from aurora_engine.cluster.change_log import RETENTION_MAX
-from aurora_engine.exceptions import InvalidOption
+from aurora_engine.exceptions import InvalidOption, ReplicationStopped
 from aurora_engine.server.password import announcement, has_password, provide_password
 
 _HOUR = dt.timedelta(hours=1)
@@ -82,9 +83,13 @@ def add_commands(commands: Commands) -> None:
     tls.add_argument("--no-tls", dest="tls", action="store_const", const=False, help="do not encrypt the connection")
     add_output(command, progress=True)
 
-    command = add_command(commands, "promote", _promote, "make a replica writable at once", "/mnt/eu/shop")
+    command = add_command(
+        commands, "promote", _promote, "apply the rest of the source's log, and make a replica writable",
+        "/mnt/eu/shop", "/mnt/eu/shop --no-catch-up",
+    )  # fmt: skip
     add_directory(command, f"the replica's {PLACE}")
-    command.add_argument("--catch-up", action="store_true", help="first apply a MySQL source's log to its end")
+    text = "--no-catch-up promotes without the source, and loses the commits that have not arrived"
+    command.add_argument("--catch-up", action=argparse.BooleanOptionalAction, default=True, help=text)
     text = "promote a replica of MySQL even if a row spells its foreign key differently from its parent"
     command.add_argument("--allow-inexact-keys", action="store_true", help=text)
     add_audit_log(command)
@@ -172,8 +177,13 @@ def _follow_mysql(options: argparse.Namespace) -> int:
 
 def _promote(options: argparse.Namespace) -> int:
     with operating(options, "promote") as db:
-        end = db.catch_up_with_mysql() if options.catch_up else None
-        position = db.promote(allow_inexact_keys=options.allow_inexact_keys) or end
+        status = db._replica_status()  # noqa: SLF001
+        end = status.binlog_position
+        # A promotion returns no position of MySQL's log.
+        if options.catch_up and status.source is not None and end is not None:
+            with contextlib.suppress(ReplicationStopped):
+                end = db.catch_up_with_mysql()
+        position = db.promote(allow_inexact_keys=options.allow_inexact_keys, catch_up=options.catch_up) or end
     applied = "" if position is None else f" It has its source's commits up to position {position}."
     show(options, {"position": position}, f"{options.directory} is writable.{applied}")
     return 0

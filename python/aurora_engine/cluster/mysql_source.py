@@ -10,14 +10,13 @@ from pathlib import Path
 
 from aurora_engine import _engine
 from aurora_engine._util.arguments import invalid_option, path_of, seconds_of
-from aurora_engine.cluster.regions import Regions
+from aurora_engine.cluster.regions import BATCH, Regions
 from aurora_engine.exceptions import AuroraError, InvalidOption, ReplicaLag, ReplicationStopped, Retryable, UsageError
 from aurora_engine.replication import mysql_dump, mysql_floats, state
 from aurora_engine.replication.links import LinkError
 from aurora_engine.replication.mysql_source import MySqlApplier, check_login, source_of
 
 _FOLLOWS_MYSQL = "it follows a MySQL server; write to that server, or promote() the cluster"
-_BATCH = 1024
 _log = logging.getLogger("aurora_engine")
 
 
@@ -148,10 +147,11 @@ class MySqlFollowing(Regions):
         return stored
 
     def _apply_to_end(self, deadline: float) -> bool:
-        stored = self._mysql_state()
+        if state.BINLOG_POSITION not in (stored := state.read(self)):
+            return super()._apply_to_end(deadline)
         try:
             applier = MySqlApplier(self, stored, waits=False)
-            while applier.apply(_BATCH) is not None:
+            while applier.apply(BATCH) is not None:
                 if time.monotonic() >= deadline:
                     return False
         except Retryable:

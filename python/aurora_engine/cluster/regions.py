@@ -3,37 +3,50 @@
 from __future__ import annotations
 
 import datetime as dt
+import logging
+import math
 import os
 import shutil
 import time
 import uuid
+from contextlib import AbstractContextManager, closing, nullcontext, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Self
 
+from aurora_engine import _engine
 from aurora_engine._util.arguments import check_flag, check_number, cluster_place, invalid_option, path_of, seconds_of
+from aurora_engine._util.paths import holds_data
 from aurora_engine._util.urls import is_url
 from aurora_engine.audit import changing_cluster
 from aurora_engine.change_log import POSITION_MAX
 from aurora_engine.cluster.change_log import ChangeLogging
 from aurora_engine.cluster.upgrade import upgrade_catalog
 from aurora_engine.exceptions import (
+    AlreadyOpen,
+    AuroraError,
     ChangeLogOff,
     ChangeLogRewound,
     InvalidOption,
     RegionMismatch,
     ReplicaLag,
     ReplicationStopped,
+    Retryable,
+    WriteConflict,
 )
 from aurora_engine.replication import state
 from aurora_engine.replication.follower import Follower
-from aurora_engine.replication.links import source_of
+from aurora_engine.replication.links import Link, LinkError, source_of
 from aurora_engine.replication.state import RegionReplica, ReplicationStatus
+from aurora_engine.status.server import owner_pid
 
 REGION_REPLICAS_MAX = 5
+BATCH = 1024
+"""The most source commits in one transaction of a catch-up."""
 _IS_REPLICA = "it is a region replica; write to its source, or promote() it"
 _IS_DEMOTED = "it was demoted; write to the cluster that replaced it, or promote() it"
 _POLL_S = 0.005
+_log = logging.getLogger("aurora_engine")
 
 
 class Regions(ChangeLogging):
@@ -205,30 +218,76 @@ class Regions(ChangeLogging):
             raise InvalidOption(message, option="cluster", expected="a region replica", got="a writable cluster")
         return status
 
-    def promote(self, *, at: int | None = None, allow_inexact_keys: bool = False) -> int | None:
-        """Makes a read-only cluster writable at once, and ends its replication.
+    def promote(self, *, at: int | None = None, allow_inexact_keys: bool = False, catch_up: bool = True) -> int | None:
+        """Applies the rest of the source's log, and makes this read-only cluster writable. Returns the last position.
 
-        It keeps the commits that it has applied, and returns the position of the last. It does not stop its source. To
-        lose nothing, use ``switch_over``.
+        It does not stop the source, whose later commits never arrive. To lose nothing, stop the source's writers first,
+        or use ``switch_over``. If the source's directory no longer holds a cluster, it logs a warning and goes on.
 
         Args:
-            at: Promote it only if this is that position.
+            at: Promote it only if it has applied exactly this position. It then applies nothing more.
             allow_inexact_keys: Promote a replica of MySQL even if a row spells its foreign key differently from its
                 parent, such as ``'a'`` for ``'A'``. A rewrite of its table fails until you correct it.
+            catch_up: If false, it does not ask the source, and loses the commits that it has not applied.
 
         Raises:
-            ReplicationStopped: It is at another position than ``at``, or has such a row.
+            ReplicationStopped: It cannot catch up, is at another position than ``at``, or has such a row.
         """
+        check_flag("catch_up", catch_up)
         self._replica_status()
         # That rolls back a long transaction, whose lock the promotion would wait for.
         self._stop_following()
         try:
+            if catch_up and at is None and state.SOURCE in state.read(self):
+                self._catch_up_to_promote()
             with changing_cluster(self, "failover", "promote cluster"):
                 position = self._end_replication(at, allow_inexact_keys=allow_inexact_keys)
             upgrade_catalog(self)
             return position
         finally:
             self._start_following(only_as_owner=True)
+
+    def _catch_up_to_promote(self) -> None:
+        status = self._replica_status()
+        source = status.source or ""
+        if "://" not in source and not holds_data(Path(source)):
+            _log.warning("the source %r is gone, so its commits after position %s are lost", source, status.position)
+            return
+        try:
+            with self._keeping_open(source):
+                while not self._apply_to_end(math.inf):
+                    time.sleep(_POLL_S)
+        except (LinkError, AuroraError) as error:
+            message = (
+                f"the replica cannot catch up with its source, so it was not promoted: {error}; to promote it and lose "
+                "the commits that it lacks, pass catch_up=False (--no-catch-up)"
+            )
+            raise ReplicationStopped(message, position=self._replica_status().position) from error
+
+    def _apply_to_end(self, deadline: float) -> bool:
+        """Applies the source's log. Returns false if the end was not reached, and another attempt may succeed."""
+        stored = state.read(self)
+        if (source := stored.get(state.SOURCE)) is None:
+            return True
+        try:
+            with closing(Link(source)) as link:
+                applier = _engine.Applier(self, link.fetch, int(stored[state.POSITION]), [(state.SOURCE, source)])
+                while applier.apply(BATCH, 0) and state.BEHIND_SINCE in state.read(self):
+                    if time.monotonic() >= deadline:
+                        return False
+        except Retryable as error:
+            if isinstance(error, WriteConflict):
+                raise
+            # Another process of the cluster follows too, or its writer has changed.
+            return False
+        return True
+
+    def _keeping_open(self, source: str) -> AbstractContextManager[object]:
+        """Opens a source's directory that no process has open, because its log is read through such a process."""
+        if "://" not in source and owner_pid(Path(source)) is None:
+            with suppress(AlreadyOpen):
+                return type(self)(source, create=False)
+        return nullcontext()
 
     def _end_replication(self, at: int | None, *, allow_inexact_keys: bool) -> int | None:  # noqa: ARG002 - for MySQL
         while True:
