@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import json
 import logging
 import shutil
+import urllib.request
 from pathlib import Path
 
 import pytest
 
 import aurora_engine as au
+from aurora_engine.cli import main
 from tests.backup.common import add, files, restored
 from tests.s3 import S3, s3_error
 from tests.support import eventually
@@ -67,6 +70,44 @@ def test_a_failure_and_its_end_are_logged(tmp_path: Path, caplog: pytest.LogCapt
         db.backup_now()
         assert eventually(lambda: "has resumed" in caplog.text)
     assert restored(place) == [1]
+
+
+def health(server: au.Server) -> dict[str, str]:
+    with urllib.request.urlopen(f"{server.http_url}/health/writer") as answer:
+        return json.load(answer)
+
+
+def test_a_stalled_backup_fails_the_check_but_keeps_the_writer_in_service(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    place, away, check = tmp_path / "backup", tmp_path / "away", ["status", str(tmp_path / "db"), "--check"]
+    with (
+        au.open(tmp_path / "db", backup=place, backup_interval=0.1) as db,
+        db.serve("127.0.0.1", 0, http_port=0, trust=True) as server,
+    ):
+        db.backup_now()
+        assert main(check) == 0
+        assert eventually(lambda: health(server)["backup"] == "ok")
+        monkeypatch.setattr("aurora_engine.backup.STALL_S", 0.1)
+        place.rename(away)
+        place.touch()
+        add(db, 1)
+        assert eventually(lambda: main(check) == 1, every_s=0.1)
+        assert "Check failed: the backup has stalled" in capsys.readouterr().err
+        assert eventually(lambda: "has stalled" in health(server)["backup"])
+        place.unlink()
+        away.rename(place)
+        db.backup_now()
+        assert eventually(lambda: main(check) == 0, every_s=0.1)
+
+
+@pytest.mark.filterwarnings("ignore::aurora_engine.BackupWarning")
+def test_a_refused_backup_fails_the_check_at_once(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    au.open(memory=True, backup=tmp_path / "backup").close()
+    with au.open(tmp_path / "db", backup=tmp_path / "backup", shared=True) as db:
+        assert eventually(lambda: db.backup.status().state == "refused")
+        assert main(["status", str(tmp_path / "db"), "--check"]) == 1
+    assert "Check failed: the backup is refused: " in capsys.readouterr().err
 
 
 def test_a_backup_that_fails_at_close_warns(tmp_path: Path) -> None:

@@ -106,7 +106,8 @@ class Supervisor:
         """Returns the answer to a health check: the cluster is healthy while a writer is."""
         writer = next((child for child in self._children if child.role == "writer"), None)
         report = None if writer is None else writer.report("health")
-        return {"status": report["status"] if report else "no writer answers", "instances": self.instances()}
+        health = {key: report[key] for key in ("status", "backup") if key in report} if report else {}
+        return {"status": "no writer answers", **health, "instances": self.instances()}
 
     def metrics(self) -> list[Metric]:
         """Returns the cluster's metrics from a writer, and the connection counters of every member."""

@@ -39,6 +39,8 @@ BYTES_PER_S: int = _Default(64 << 20)
 """The default upload rate limit for base backups."""
 KEY_BYTES = 32
 _TIMEOUT_S = 60.0
+STALL_S = 60.0
+"""How long after its upload was due a commit may still be missing from a healthy backup."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -152,6 +154,17 @@ class BackupStatus:
     """The report of the latest scheduled restore drill, or ``None`` before the first."""
     interval_s: float = 1.0
     """The pause between two uploads: ``backup_interval``."""
+
+    @property
+    def problem(self) -> str | None:
+        """Why the backup needs attention: it is refused or paused, or has stalled for a minute beyond its interval."""
+        if self.state in ("refused", "paused"):
+            return f"the backup is {self.state}"
+        # The first base backup of a large cluster takes as long as it takes.
+        is_first_upload = self.latest_restorable_time is None and self.base_in_progress and self.last_error is None
+        if self.state == "stopped" or is_first_upload or self.lag_s <= self.interval_s + STALL_S:
+            return None
+        return f"the backup has stalled, and lacks the commits of the last {self.lag_s:,.0f} s"
 
     def __str__(self) -> str:
         if self.last_error is not None:

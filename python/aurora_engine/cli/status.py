@@ -26,9 +26,9 @@ from aurora_engine.cli.common import (
     show,
 )
 from aurora_engine.cluster import Cluster
-from aurora_engine.exceptions import MissingExtra, QuorumLost
+from aurora_engine.exceptions import AuroraError, MissingExtra, QuorumLost
 from aurora_engine.status import standard_event
-from aurora_engine.status.server import live_status, problems_of, view_of
+from aurora_engine.status.server import backup_problems, live_status, problems_of, view_of
 from aurora_engine.status.survey import survey
 
 
@@ -40,7 +40,9 @@ def add_commands(commands: Commands) -> None:
     add_tls(command)
     mode = command.add_mutually_exclusive_group()
     mode.add_argument("--watch", action="store_true", help="refresh the status until Ctrl-C")
-    mode.add_argument("--check", action="store_true", help="exit with 1 if commits fail or may have been lost")
+    mode.add_argument(
+        "--check", action="store_true", help="exit with 1 if commits or the backup fail, or data may be lost"
+    )
     command.add_argument("--interval", type=float, default=1.0, help="seconds between refreshes with --watch")
     command.add_argument("--count", "--looks", dest="looks", type=int, metavar="N", help="stop --watch after N updates")
     command.add_argument("--events", type=int, default=10, help="the number of recent events to list")
@@ -88,9 +90,21 @@ def _survey(options: argparse.Namespace) -> int:
     for look in looks:
         time.sleep(seconds_of("interval", options.interval) if look else 0)
         view = survey(options.directory, tls_directory(options.tls))
+        if options.check and view["writer"] and not view["problems"]:
+            view["problems"] += _backup_problems(options)
         show(options, view, view["text"])
         verdict = _verdict(options, view)
     return verdict
+
+
+def _backup_problems(options: argparse.Namespace) -> list[str]:
+    """Asks the writer of a distributed cluster, because only it knows the state of the backup."""
+    try:
+        with opener(options)(options.directory, read_only=True) as db:
+            return backup_problems(db.status().backup)
+    except AuroraError as error:
+        print(f"The backup was not checked: {printable(str(error))}", file=sys.stderr)
+        return []
 
 
 def _verdict(options: argparse.Namespace, view: dict[str, Any]) -> int:

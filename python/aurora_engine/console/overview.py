@@ -15,8 +15,6 @@ from aurora_engine.console.operated import Operated
 from aurora_engine.console.storage import COPIES, READ_QUORUM, WRITE_QUORUM, healthy_copies, node_state
 from aurora_engine.status import InstanceStatus, NodeStatus, Status, problem_of
 
-_BACKUP_FAULTS = ("failing", "refused", "paused")
-
 
 def overview(db: Operated, settled_lsn: int, own_faults: list[dict[str, Any]], *, details: bool) -> dict[str, Any]:
     """Returns the present state of the cluster.
@@ -141,8 +139,8 @@ def _warnings(status: Status, nodes: list[dict[str, Any]], copies: dict[int, int
         for state in sorted({node["state"] for node in nodes} - {"healthy"})
     ]
     found += [f"{one.name} is {one.role}" for one in status.instances if one.role in ("fenced", "crashed")]
-    if status.backup is not None and status.backup.state in _BACKUP_FAULTS:
-        found.append(f"the backup is {status.backup.state}")
+    if (backup := status.backup) is not None and (backup.problem or backup.state == "failing"):
+        found.append(backup.problem or "the backup is failing")
     if status.replication is not None and status.replication.state in ("disconnected", "stopped"):
         found.append(f"replication from the source is {status.replication.state}")
     return found
@@ -178,6 +176,7 @@ def _backup(status: Status, *, details: bool) -> dict[str, Any] | None:
         return None
     return {
         "state": backup.state,
+        "problem": backup.problem,
         "url": backup.url if details else None,
         "last_error": backup.last_error if details else None,
         "earliest": backup.earliest_restorable_time,

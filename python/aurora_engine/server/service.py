@@ -72,7 +72,7 @@ class Service:
         self._cluster, self._options, self._tls = cluster, options, options.read_tls()
         options.warn_of_readable_key()
         monitored = cast("Monitored", cluster)
-        self._problem = Probe(lambda: problem_of(monitored, monitored.status()), HEALTH_S)
+        self._health = Probe(lambda: _health_of(monitored), HEALTH_S)
         self._cluster_metrics = Probe(lambda: metrics_of(monitored), METRICS_S)
         self._bindings, self._peers, self._must_own = bindings, peers, must_own
         self._lock, self._stopped = threading.Lock(), threading.Event()
@@ -138,10 +138,10 @@ class Service:
     def health(self) -> dict[str, Any]:
         """Returns the answer to a health check. Its ``status`` is ``ok``, or says what is wrong."""
         try:
-            problem = self._problem()
+            health = self._health()
         except (AuroraError, TimeoutError) as error:
-            problem = str(error)
-        return {"status": problem or "ok", "instance": self.name, "role": self.role}
+            health = {"status": str(error)}
+        return {**health, "instance": self.name, "role": self.role}
 
     def stop(self) -> None:
         """Ends all connections, and rolls their transactions back."""
@@ -241,3 +241,10 @@ class Service:
                 _log.log(number, "%s", printable(text))
             elif self._peers is not None:
                 self._peers.relay_cancel(number, text)
+
+
+def _health_of(cluster: Monitored) -> dict[str, str]:
+    status = cluster.status()
+    # The backup has a field of its own, so that a load balancer keeps a writer whose backup has stalled.
+    backup = {} if status.backup is None else {"backup": status.backup.problem or "ok"}
+    return {"status": problem_of(cluster, status) or "ok", **backup}

@@ -24,6 +24,7 @@ from pathlib import Path
 from typing import Any
 
 from aurora_engine._util.unix_server import UnixServer, short_address
+from aurora_engine.backup import BackupStatus
 from aurora_engine.exceptions import AlreadyOpen, AuroraError, OwnerUnavailable
 from aurora_engine.status import Monitored, problem_of
 
@@ -42,6 +43,13 @@ def problems_of(fault: str | None, discarded: Iterable[str]) -> list[str]:
     return [*filter(None, [fault]), *(f"possible data loss: see {folder}" for folder in discarded)]
 
 
+def backup_problems(backup: BackupStatus | None) -> list[str]:
+    """Returns what is wrong with a backup, with its cause."""
+    if backup is None or backup.problem is None:
+        return []
+    return [f"{backup.problem}: {backup.last_error or f'check {backup.url} and the network'}"]
+
+
 def view_of(cluster: Monitored) -> dict[str, Any]:
     """Returns the response to a status request, as plain data."""
     status = cluster.status()
@@ -51,7 +59,7 @@ def view_of(cluster: Monitored) -> dict[str, Any]:
     return {
         **dataclasses.asdict(status),
         "text": repr(status),
-        "problems": problems_of(problem_of(cluster, status), status.discarded),
+        "problems": problems_of(problem_of(cluster, status), status.discarded) + backup_problems(status.backup),
         "pid": os.getpid(),
         "events": [dataclasses.asdict(event) for event in cluster.events()[-EVENTS:]],
     }

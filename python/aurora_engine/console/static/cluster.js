@@ -64,6 +64,7 @@ function spaceTile({ space }) {
 function backupTile({ backup }) {
   if (!backup) return tile("Backup", "idle", "Off", "start one with --backup");
   const note = backup.latest ? `restorable to ${clock(backup.latest)}` : "not restorable yet";
+  if (backup.problem && backup.state in BACKUP_TONES) return tile("Backup", "bad", "Stalled", note);
   return tile("Backup", BACKUP_TONES[backup.state] ?? "bad", capitalized(backup.state), note);
 }
 
