@@ -27,11 +27,13 @@ def size(*, quick: int, full: int) -> int:
 
 
 def eventually(holds: Callable[[], bool], *, every_s: float = 0.005) -> bool:
-    """Polls a condition, which should be done less often if it is costly. Returns whether it became true in time."""
+    """Polls a condition, which should be done less often if it is costly. Fails unless it becomes true in time.
+
+    It returns true, so that it can stand in an ``assert`` beside other conditions.
+    """
     deadline = time.monotonic() + PATIENCE_S
     while not holds():
-        if time.monotonic() > deadline:
-            return False
+        assert time.monotonic() <= deadline, f"the condition did not hold within {PATIENCE_S} s"
         time.sleep(every_s)
     return True
 

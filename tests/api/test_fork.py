@@ -239,9 +239,9 @@ def test_a_cluster_may_be_closed_under_its_users(cluster_dir: Path):
     workers = [threading.Thread(target=write, args=(base * 1_000_000,)) for base in range(4)]
     for worker in workers:
         worker.start()
-    all_commit = eventually(lambda: len({number // 1_000_000 for number in acknowledged.copy()}) == 4)
-    db.close()
-    assert all_commit, ends
+    with db:
+        eventually(lambda: bool(ends) or len({number // 1_000_000 for number in acknowledged.copy()}) == 4)
+        assert not ends
     for worker in workers:
         worker.join(PATIENCE_S)
         assert not worker.is_alive(), "a commit hangs after close"

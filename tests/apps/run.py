@@ -95,7 +95,8 @@ def _serving(app: Application) -> Iterator[str]:
             command.append(f"--mysql-port={mysql_port}")
         process = subprocess.Popen(command, stdout=log, stderr=log)
         try:
-            if not eventually(lambda: process.poll() is not None or _is_ready(url)) or process.poll() is not None:
+            eventually(lambda: process.poll() is not None or _is_ready(url))
+            if process.poll() is not None:
                 raise RuntimeError(f"the server did not start:\n{Path(log.name).read_text()}")
             yield f"mysql://{USER}:unused@127.0.0.1:{mysql_port}/" if mysql_port else url
         finally:

@@ -128,7 +128,8 @@ def running_mysql(**settings: object) -> Iterator[Server]:
                 raise RuntimeError(f"mysqld --initialize failed:\n{log.read_text()}")
             process = subprocess.Popen(command, stdout=output, stderr=output)
         try:
-            if not eventually(lambda: process.poll() is not None or server.is_ready()) or process.poll() is not None:
+            eventually(lambda: process.poll() is not None or server.is_ready())
+            if process.poll() is not None:
                 raise RuntimeError(f"MySQL did not start:\n{log.read_text()}")
             yield server
         finally:

@@ -147,7 +147,8 @@ def running_server(programs: Path | None = None, /, **overrides: str) -> Iterato
             process = subprocess.Popen([programs / "postgres", "-D", "data", f"--port={port}", *settings], **options)
         try:
             server = Server(port, password)
-            if not eventually(lambda: process.poll() is not None or server.is_ready()) or process.poll() is not None:
+            eventually(lambda: process.poll() is not None or server.is_ready())
+            if process.poll() is not None:
                 raise RuntimeError(f"PostgreSQL did not start:\n{log.read_text()}")
             yield server
         finally:
