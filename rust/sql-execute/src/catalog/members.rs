@@ -30,6 +30,8 @@ pub mod note {
     pub const COLLATION: &str = "collation";
     /// A column's default as it was written, before the column's scale added zeros to it.
     pub const DEFAULT_DIGITS: &str = "default_digits";
+    /// A constant default as it was written, after [`SqlColumn::default_key`](crate::catalog::SqlColumn::default_key).
+    pub const DEFAULT_TEXT: &str = "default_text";
     /// The text of a check, or of the condition of a partial index.
     pub const CONDITION: &str = "condition";
     /// The auto-increment column is an identity column, and not a serial one.

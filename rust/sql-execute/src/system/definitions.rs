@@ -4,22 +4,15 @@ use aurora_datum::{EnumType, Modifier, Type, format_type, quoted};
 use aurora_engine::{ReferenceAction, Timing};
 
 use super::directory::{Attribute, ConstraintKind, Directory, IndexEntry, IndexPart, Relation};
+use super::shown::{Definition, Style};
 use crate::catalog::{FullName, ObjectBody, OwnRange, PG_CATALOG};
 use crate::plan::SortKey;
 use crate::syntax::{
-    called_function, marked_types, parenthesized, shown_condition, type_of, with_function_names,
-    with_object_literals, with_relations, with_types, without_type_marks,
+    marked_types, parenthesized, type_of, with_function_names, with_object_literals,
+    with_relations, with_types, without_type_marks,
 };
 
 type FindType<'a> = dyn Fn(&[String], Option<&str>) -> Option<Type> + 'a;
-
-/// A condition has parentheses of its own unless the text is to be pretty.
-pub(super) fn condition_text(text: String, is_pretty: bool) -> String {
-    match is_pretty {
-        true => text,
-        false => parenthesized(&text),
-    }
-}
 
 pub(super) fn qualified(name: &FullName) -> String {
     format!("{}.{}", quoted(&name.schema), quoted(&name.name))
@@ -182,20 +175,18 @@ impl Directory {
     }
 
     /// The condition of a table's check or index.
-    pub(super) fn member_condition(&self, table: u32, text: &str, is_pretty: bool) -> String {
-        shown_condition(&self.member_text(table, text), is_pretty, &|name| {
-            let column = self
-                .relation(table)?
-                .attributes
-                .iter()
-                .find(|of| of.name == name)?;
-            Some((column.ty, self.type_text(column.ty, Modifier::None)))
-        })
+    pub(super) fn member_condition(&self, table: u32, text: &str, style: Style) -> String {
+        let of = Definition::Expressions(self.relation(table));
+        self.shown_condition(&self.member_text(table, text), of, style)
     }
 
     /// The statement that creates the rule of a view.
-    pub fn rule_definition(&self, view: &Relation) -> Option<String> {
-        let (name, query) = (qualified(&view.name), self.view_definition(view)?);
+    pub fn rule_definition(&self, view: &Relation, style: Style) -> Option<String> {
+        let name = match style {
+            Style::Plain => qualified(&view.name),
+            _ => self.relation_text(view.oid),
+        };
+        let query = self.view_definition(view, style)?;
         Some(format!(
             "CREATE RULE \"_RETURN\" AS\n    ON SELECT TO {name} DO INSTEAD {query}"
         ))
@@ -240,9 +231,9 @@ fn index_clauses(directory: &Directory, index: &IndexEntry) -> [String; 2] {
 }
 
 /// What follows the name of a constraint in its declaration.
-pub fn constraint_definition(directory: &Directory, oid: u32, is_pretty: bool) -> Option<String> {
+pub fn constraint_definition(directory: &Directory, oid: u32, style: Style) -> Option<String> {
     let Some(of) = directory.constraints_near(oid).find(|of| of.oid == oid) else {
-        return directory.domain_check_definition(oid, is_pretty);
+        return directory.domain_check_definition(oid, style);
     };
     let columns = directory.column_list(of.table, &of.columns);
     let [included, nulls] = match directory.index(of.index) {
@@ -262,13 +253,13 @@ pub fn constraint_definition(directory: &Directory, oid: u32, is_pretty: bool) -
                 .map(|(part, operator)| {
                     format!(
                         "{} WITH {operator}",
-                        part_definition(directory, index, part, is_pretty)
+                        part_definition(directory, index, part, style)
                     )
                 });
             let condition = index.condition.as_ref().map(|text| {
                 format!(
                     " WHERE ({})",
-                    directory.member_condition(of.table, text, is_pretty)
+                    directory.member_condition(of.table, text, style)
                 )
             });
             format!(
@@ -280,7 +271,7 @@ pub fn constraint_definition(directory: &Directory, oid: u32, is_pretty: bool) -
             )
         }
         ConstraintKind::Check(text) => {
-            let text = directory.member_condition(of.table, text, is_pretty);
+            let text = directory.member_condition(of.table, text, style);
             format!("CHECK ({text})")
         }
         ConstraintKind::ForeignKey(key) => {
@@ -320,17 +311,11 @@ pub fn constraint_definition(directory: &Directory, oid: u32, is_pretty: bool) -
     )
 }
 
-/// An expression other than a call needs parentheses in an index.
-fn part_text(directory: &Directory, table: u32, part: &IndexPart, is_pretty: bool) -> String {
+fn part_text(directory: &Directory, table: u32, part: &IndexPart, style: Style) -> String {
     if part.column > 0 {
         return part.text.clone();
     }
-    let text = directory.member_text(table, &part.text);
-    match called_function(&text) {
-        Some(_) => text,
-        None if is_pretty => format!("({text})"),
-        None => format!("(({text}))"),
-    }
+    directory.shown_key(&directory.member_text(table, &part.text), table, style)
 }
 
 /// A part with its collation, its class and its order.
@@ -338,12 +323,12 @@ fn part_definition(
     directory: &Directory,
     index: &IndexEntry,
     part: &IndexPart,
-    is_pretty: bool,
+    style: Style,
 ) -> String {
     let order = SortKey::order_words(part.descending, part.nulls_first);
     format!(
         "{}{}{}{order}",
-        part_text(directory, index.table, part, is_pretty),
+        part_text(directory, index.table, part, style),
         part.collation
             .map(|of| format!(" COLLATE {}", directory.collation_text(of)))
             .unwrap_or_default(),
@@ -359,11 +344,11 @@ pub fn index_definition(
     directory: &Directory,
     oid: u32,
     part: usize,
-    is_pretty: bool,
+    style: Style,
 ) -> Option<String> {
     let relation = directory.relation(oid)?;
     let (name, index) = (&relation.name, relation.as_index()?);
-    let text_of = |part: &IndexPart| part_text(directory, index.table, part, is_pretty);
+    let text_of = |part: &IndexPart| part_text(directory, index.table, part, style);
     if part > 0 {
         let included = index
             .included
@@ -379,14 +364,14 @@ pub fn index_definition(
                 .unwrap_or_default(),
         );
     }
-    let whole = |part: &IndexPart| part_definition(directory, index, part, is_pretty);
-    let table = if is_pretty {
+    let whole = |part: &IndexPart| part_definition(directory, index, part, style);
+    let table = if style == Style::Pretty {
         directory.relation_text(index.table)
     } else {
         qualified(&directory.relation(index.table)?.name)
     };
     let condition = index.condition.as_ref().map(|text| {
-        let text = directory.member_condition(index.table, text, is_pretty);
+        let text = directory.member_condition(index.table, text, style);
         format!(" WHERE {text}")
     });
     let only = only_word(directory, relation);
@@ -411,10 +396,10 @@ pub fn index_body(directory: &Directory, oid: u32) -> Option<String> {
         "INDEX {} ON {}{}",
         quoted(&name.name),
         only_word(directory, relation),
-        directory.relation_text(index.table)
+        qualified(&directory.relation(index.table)?.name)
     );
     Some(
-        index_definition(directory, oid, 0, true)?
+        index_definition(directory, oid, 0, Style::Written)?
             .split_once(&head)?
             .1
             .to_owned(),

@@ -12,6 +12,7 @@ use aurora_engine::{Subject, Table};
 use super::Directory;
 use super::definitions::{constraint_definition, index_definition};
 use super::directory::Relation;
+use super::shown::Style;
 use crate::catalog::mysql::notes::{self, CheckNote, ReferenceNote, TableNote};
 use crate::catalog::mysql::partitions::Partitioning;
 use crate::catalog::mysql::{IntSize, MySqlType, undescribed};
@@ -136,12 +137,12 @@ fn expression_lack(directory: &Directory, relation: &Relation, table: &Table) ->
     });
     let check = table.checks.iter().find(|check| {
         let oid = directory.constraint_oid(table, &check.name);
-        oid.and_then(|oid| constraint_definition(directory, oid, false))
+        oid.and_then(|oid| constraint_definition(directory, oid, Style::Written))
             .is_some_and(|text| is_foreign(&text))
     });
     let index = table.indexes.iter().find(|index| {
         let oid = directory.index_oid(table, index.name());
-        oid.and_then(|oid| index_definition(directory, oid, 0, false))
+        oid.and_then(|oid| index_definition(directory, oid, 0, Style::Written))
             .is_some_and(|text| is_foreign(&text))
     });
     let lacks = [

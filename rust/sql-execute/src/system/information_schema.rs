@@ -8,6 +8,7 @@ use super::directory::{
     Attribute, Constraint, ConstraintKind, Directory, FIRST_VIEW, Relation, RelationKind,
 };
 use super::rows::{Declaration, Rows, relation, row};
+use super::shown::Style;
 use crate::catalog::FullName;
 use crate::syntax::tables::TriggerEvent::{Delete, Insert, Update};
 
@@ -51,7 +52,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          is_updatable:varchar is_insertable_into:varchar is_trigger_updatable:varchar is_trigger_deletable:varchar \
          is_trigger_insertable_into:varchar",
         |d| d.relations().filter(|of| of.letter() == "v")
-            .map(|of| of_relation(d, of, row![d.view_definition(of), check_option(of), yes(is_writable(of)), yes(is_writable(of)),
+            .map(|of| of_relation(d, of, row![d.view_definition(of, Style::Plain), check_option(of), yes(is_writable(of)), yes(is_writable(of)),
                 yes(of.has_instead_trigger(Update)), yes(of.has_instead_trigger(Delete)), yes(of.has_instead_trigger(Insert))])).collect()),
     relation(FIRST + 4, "sequences",
         "sequence_catalog:name sequence_schema:name sequence_name:name data_type:varchar numeric_precision:int4 \
@@ -88,9 +89,9 @@ pub(super) const RELATIONS: &[Declaration] = &[
         }).collect()),
     relation(FIRST + 9, "check_constraints", "constraint_catalog:name constraint_schema:name constraint_name:name check_clause:varchar",
         |d| constraints(d).filter_map(|(name, _, of)| match &of.kind {
-            ConstraintKind::Check(text) => Some(named(&name, row![format!("({})", d.member_condition(of.table, text, false))])),
+            ConstraintKind::Check(text) => Some(named(&name, row![format!("({})", d.member_condition(of.table, text, Style::Plain))])),
             _ => None,
-        }).chain(d.domain_checks().map(|(of, check)| named(&of.name.sibling(&check.name), row![format!("(({}))", d.domain_text(&check.condition))])))
+        }).chain(d.domain_checks().map(|(of, check)| named(&of.name.sibling(&check.name), row![format!("({})", d.domain_condition(of, check, Style::Plain))])))
             .chain(not_nulls(d).map(|(name, _, column)| named(&name, row![format!("{} IS NOT NULL", column.name)]))).collect()),
 ];
 
@@ -216,7 +217,7 @@ fn column(d: &Directory, of: &Relation, number: usize, attribute: &Attribute) ->
         .map_or((ty, modifier), |of| (of.base, &of.modifier));
     let (data_type, (length, octets, fraction)) = (standard_type_name(ty), lengths(ty, *modifier));
     let [precision, radix, scale] = digits(ty, *modifier);
-    let default = d.default_text(attribute).map(|text| d.readable(&text));
+    let default = d.shown_default(attribute, Style::Plain);
     let is_generated = attribute.generated_in.is_some();
     let collation = attribute.collation.map(|of| d.collation_name(of));
     let sequence = attribute

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `oids`, `handlers` | the OIDs of built-in objects, and the functions that the catalog names for types |
 //! | `directory` | all objects of a database with their OIDs |
-//! | `definitions`, `stored_text`, `view_text` | objects as SQL text |
+//! | `definitions`, `shown`, `stored_text`, `view_text` | objects as SQL text |
 //! | `dumps` | what a dump cannot carry |
 //! | `rows` | how a relation is declared |
 //! | `lookup`, `kept` | the rows with a key, and all rows between statements |
@@ -46,6 +46,7 @@ mod row_types;
 mod rows;
 mod settings;
 mod shared;
+mod shown;
 mod standard;
 mod stored_text;
 mod tuning;
@@ -76,6 +77,7 @@ pub use row_types::find_types;
 pub use rows::Rows;
 pub use settings::settings as setting_rows;
 pub use shared::has_passwords;
+pub use shown::{Definition, Style, install_printer};
 pub use standard::{call_rows, defined_routine_rows, routine_rows};
 pub use stored_text::{StoredText, has_zone, install_renamer, present_name};
 pub use types::default_class_name;

@@ -7,6 +7,7 @@ use aurora_engine::{Subject, Table};
 
 use super::directory::{Directory, Inventory, Key, Relation, named_text};
 use super::rows::{Declaration, relation, row};
+use super::shown::Style;
 use super::types::operator_class;
 use crate::catalog::partitions::{
     StoredBound, bound_of, counterpart, key_column, key_texts, parent_id, strategy_of,
@@ -195,18 +196,15 @@ impl Directory {
     /// What follows PARTITION BY.
     pub fn partition_key_definition(&self, table: &Table) -> Option<String> {
         let strategy = strategy_of(table)?.name().to_ascii_uppercase();
-        let parts = self
-            .partition_key(table)
-            .into_iter()
-            .enumerate()
-            .map(|(at, text)| {
-                let text = if text.starts_with('(') {
-                    format!("({text})")
-                } else {
-                    text
-                };
-                class_of(table, at).map_or(text.clone(), |class| format!("{text} {class}"))
-            });
+        let oid = self.table(&table.name)?.0.oid;
+        let parts = key_texts(table).enumerate().map(|(at, stored)| {
+            let text = self.member_text(oid, &named_text(table, stored));
+            let text = match key_column(table, stored) {
+                Some(_) => text,
+                None => self.shown_key(&text, oid, Style::Plain),
+            };
+            class_of(table, at).map_or(text.clone(), |class| format!("{text} {class}"))
+        });
         Some(format!("{strategy} ({})", Vec::from_iter(parts).join(", ")))
     }
 

@@ -26,6 +26,7 @@ use super::procedures::SQL_LANGUAGE;
 use super::row_types::{pseudo_types, row_types};
 use super::rows::{Cell, Declaration, Rows, relation, row};
 use super::settings::settings;
+use super::shown::Style;
 use super::tuning::parameter_array;
 use super::types::{alignment, is_by_value, storage, types};
 use crate::catalog::materialized::is_populated;
@@ -62,7 +63,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
             a.default.is_some(), a.missing.is_some(), a.identity, a.generated_in.map_or("", |_| "s"), false, !is_inherited(of), i32::from(is_inherited(of)), a.collation_oid(), d.column_rights(of, &a.name).and_then(|rights| d.acl_of(rights)), parameter_array(d.tuned_column(of, number, tuning::OPTIONS)), (), a.missing,
         ]).collect()),
     relation(PG_ATTRDEF, "pg_attrdef", "oid:oid adrelid:oid adnum:int2 adbin:text",
-        |d| d.all_attributes().filter_map(|(of, number, a)| Some(row![a.default_oid, of.oid, number, d.default_text(a)?])).collect()),
+        |d| d.all_attributes().filter_map(|(of, number, a)| Some(row![a.default_oid, of.oid, number, d.held_default(a)?])).collect()),
     relation(PG_TYPE, "pg_type",
         "oid:oid typname:name typnamespace:oid typowner:oid typlen:int2 typbyval:bool typtype:\"char\" typcategory:\"char\" \
          typispreferred:bool typisdefined:bool typdelim:\"char\" typrelid:oid typsubscript:regproc typelem:oid typarray:oid \
@@ -145,15 +146,15 @@ pub(super) const RELATIONS: &[Declaration] = &[
         tables.map(|of| row![of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), is_shared(of).then_some("pg_global"), of.is_indexed(), false, is_linked(of) || d.has_triggers(of), has_switch(of, ENABLED)]).collect()
     }),
     relation(FIRST_VIEW + 2, "pg_views", "schemaname:name viewname:name viewowner:name definition:text",
-        |d| d.relations().filter(|of| of.letter() == "v").map(|of| row![of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), d.view_definition(of)]).collect()),
+        |d| d.relations().filter(|of| of.letter() == "v").map(|of| row![of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), d.view_definition(of, Style::Plain)]).collect()),
     relation(FIRST_VIEW + 500, "pg_matviews",
         "schemaname:name matviewname:name matviewowner:name tablespace:name hasindexes:bool ispopulated:bool definition:text",
         |d| d.relations().filter(|of| of.letter() == "m").map(|of| row![
-            of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), (), of.is_indexed(), has_data(of), d.view_definition(of),
+            of.name.schema, of.name.name, d.role_name(d.owner(of.oid)), (), of.is_indexed(), has_data(of), d.view_definition(of, Style::Plain),
         ]).collect()),
     relation(FIRST_VIEW + 3, "pg_indexes", "schemaname:name tablename:name indexname:name tablespace:name indexdef:text",
         |d| d.indexes().map(|(of, index)| row![
-            of.name.schema, d.relation(index.table).map(|table| &table.name.name), of.name.name, (), index_definition(d, of.oid, 0, false),
+            of.name.schema, d.relation(index.table).map(|table| &table.name.name), of.name.name, (), index_definition(d, of.oid, 0, Style::Plain),
         ]).collect()),
     // The executor adds `last_value`.
     relation(FIRST_VIEW + 4, "pg_sequences",
@@ -333,7 +334,7 @@ fn indexes(d: &Directory) -> Rows {
             index
                 .condition
                 .as_deref()
-                .map(|text| d.member_condition(index.table, text, false)),
+                .map(|text| d.member_text(index.table, text)),
         ]
     });
     entries.collect()
@@ -351,7 +352,7 @@ fn constraints(d: &Directory) -> Rows {
             ConstraintKind::Exclusion => ("x", None),
             ConstraintKind::Unique => ("u", None),
             ConstraintKind::ForeignKey(..) => ("f", None),
-            ConstraintKind::Check(text) => ("c", Some(d.member_condition(of.table, text, false))),
+            ConstraintKind::Check(text) => ("c", Some(d.member_text(of.table, text))),
         };
         let (parent, index, referred, [on_update, on_delete, matching]) = match d.referred(of) {
             Some(Referred {

@@ -4,6 +4,7 @@ use aurora_datum::{Array, Datum};
 
 use super::directory::{Directory, FIRST_VIEW, Relation};
 use super::rows::{Declaration, relation, row};
+use super::shown::{Definition, Style};
 use super::stored_text::StoredText;
 use crate::catalog::policies::{Policy, is_set};
 use crate::catalog::{EVERYONE, Rights, View};
@@ -24,7 +25,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "schemaname:name tablename:name policyname:name permissive:text roles:name[] cmd:text qual:text with_check:text",
         |d| d.policies().map(|(table, _, of)| row![
             table.name.schema, table.name.name, of.name, if of.is_permissive { "PERMISSIVE" } else { "RESTRICTIVE" }, role_names(d, &of),
-            of.command.map_or("ALL".to_owned(), Privileges::keywords), d.policy_text(of.using.as_ref()), d.policy_text(of.check.as_ref()),
+            of.command.map_or("ALL".to_owned(), Privileges::keywords), d.shown_policy(table, of.using.as_ref()), d.shown_policy(table, of.check.as_ref()),
         ]).collect()),
 ];
 
@@ -64,6 +65,11 @@ impl Directory {
         Some(parenthesized(&with_usual_case(
             &self.with_present_objects(&condition.uses, text),
         )))
+    }
+
+    fn shown_policy(&self, table: &Relation, condition: Option<&View>) -> Option<String> {
+        let of = Definition::Expressions(Some(table));
+        Some(self.shown_condition(&self.policy_text(condition)?, of, Style::Plain))
     }
 
     /// The grants that name a column, if there are any.

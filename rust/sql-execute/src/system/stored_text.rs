@@ -60,7 +60,7 @@ pub fn install_renamer(renamer: Renamer) {
 }
 
 /// The state that a directory shows, for a binder whose plan never runs.
-struct Listed<'d>(&'d Directory);
+pub(super) struct Listed<'d>(pub &'d Directory);
 
 impl Catalog for Listed<'_> {
     fn table(&self, name: &str) -> Result<Option<Arc<SqlTable>>> {

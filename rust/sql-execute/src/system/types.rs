@@ -127,7 +127,7 @@ pub(super) fn types(d: &Directory) -> Rows {
         let element = ty.vector_as_array().element().or((ty == Type::Name).then_some(Type::Letter));
         let (array, analyze) = (ty.array().filter(|array| *array != ty), handler(ty.element().map_or("", |_| "array_typanalyze")));
         let domain = ty.as_domain();
-        let default = domain.and_then(|of| Some(d.domain_text(of.default.as_ref()?)));
+        let default = domain.and_then(|of| d.domain_default(of));
         row![
             ty.oid(), ty.name(), d.schema_oid(&d.type_name(ty)), d.owner(ty.scalar().oid()), ty.length(), is_by_value(ty), kind, ty.category_letter(),
             ty.is_preferred() || ty == Type::Oid, true, ",", ty.fields().map_or(0, |_| ty.oid()), subscript_handler(ty), element.map_or(0, Type::oid), array.map_or(0, Type::oid),

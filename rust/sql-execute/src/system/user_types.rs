@@ -3,14 +3,13 @@
 use aurora_datum::custom::RANGES;
 use aurora_datum::{Datum, Domain, DomainCheck, DomainExpr, Modifier, Type};
 
-use super::definitions::condition_text;
 use super::directory::{Directory, FIRST_VIEW, RelationKind};
 use super::handlers::handler;
 use super::information_schema::{digits, has_rows, lengths, parts, standard_type_name};
 use super::rows::{Declaration, Rows, relation, row};
+use super::shown::{Definition, Style};
 use super::types::{collation, operator_class};
 use crate::catalog::Object;
-use crate::syntax::parenthesized;
 
 const FIRST: u32 = FIRST_VIEW + 1200;
 
@@ -38,7 +37,7 @@ pub(super) const VIEWS: &[Declaration] = &[
          interval_precision:int4 domain_default:varchar udt_catalog:name udt_schema:name udt_name:name scope_catalog:name \
          scope_schema:name scope_name:name maximum_cardinality:int4 dtd_identifier:name",
         |d| d.domains().map(|(of, domain)| [
-            parts(&of.name), described(d, domain.base, domain.modifier, base_name(domain.base)), row![domain.default.as_ref().map(|default| d.domain_text(default)), "1"],
+            parts(&of.name), described(d, domain.base, domain.modifier, base_name(domain.base)), row![d.domain_default(domain), "1"],
         ].concat()).collect())
         .filling("domain_catalog domain_schema domain_name udt_catalog udt_schema udt_name data_type character_maximum_length \
             character_octet_length numeric_precision numeric_precision_radix numeric_scale datetime_precision domain_default \
@@ -111,7 +110,7 @@ fn described(d: &Directory, ty: Type, modifier: Modifier, name: String) -> Vec<D
 pub(super) fn domain_constraints(d: &Directory) -> Rows {
     d.domain_checks().map(|(of, check)| row![
         check.oid, check.name, d.schema_oid(&of.name), "c", false, false, check.is_valid, 0, of.oid, 0, 0, 0, " ", " ", " ", true, 0,
-        false, (), (), (), (), (), (), (), parenthesized(&d.domain_text(&check.condition)),
+        false, (), (), (), (), (), (), (), d.domain_condition(of, check, Style::Plain),
     ]).collect()
 }
 
@@ -131,10 +130,25 @@ impl Directory {
         self.readable(&self.with_type_names(&expr.text, &|written, _| expr.type_named(written)))
     }
 
+    pub(super) fn domain_default(&self, domain: &Domain) -> Option<String> {
+        Some(self.shown_value(self.domain_text(domain.default.as_ref()?), domain.base))
+    }
+
+    pub(super) fn domain_condition(
+        &self,
+        of: &Object,
+        check: &DomainCheck,
+        style: Style,
+    ) -> String {
+        let base = of.as_domain().map_or(Type::Unknown, |domain| domain.base);
+        let text = self.domain_text(&check.condition);
+        self.shown_condition(&text, Definition::DomainCheck(base), style)
+    }
+
     /// What follows the name of a domain's check in its declaration.
-    pub(super) fn domain_check_definition(&self, oid: u32, is_pretty: bool) -> Option<String> {
-        let (_, check) = self.domain_checks().find(|(_, check)| check.oid == oid)?;
-        let text = condition_text(self.domain_text(&check.condition), is_pretty);
+    pub(super) fn domain_check_definition(&self, oid: u32, style: Style) -> Option<String> {
+        let (of, check) = self.domain_checks().find(|(_, check)| check.oid == oid)?;
+        let text = self.domain_condition(of, check, style);
         let state = if check.is_valid { "" } else { " NOT VALID" };
         Some(format!("CHECK ({text}){state}"))
     }

@@ -4,13 +4,14 @@ use aurora_datum::quoted;
 use sqlparser::ast::{self, SelectItem};
 
 use super::directory::{Directory, Relation};
+use super::shown::{Definition, Style};
 use super::stored_text::StoredText;
 use crate::catalog::{Use, View};
 use crate::syntax::overloads::marked;
 use crate::syntax::{name_of, name_parts, parse_query, query_text, with_large_stack};
 
 impl Directory {
-    pub fn view_definition(&self, relation: &Relation) -> Option<String> {
+    pub fn view_definition(&self, relation: &Relation, style: Style) -> Option<String> {
         let view = &*relation.stored_query()?;
         if view.is_mysql {
             // Its text could have another meaning here. No server has this function, so a restore fails there.
@@ -20,6 +21,10 @@ impl Directory {
             ));
         }
         let text = self.with_present_relations(StoredText::Query(view));
+        let present = self.with_present_objects(&view.uses, text.clone());
+        if let Some(printed) = self.printed(&present, Definition::Query(view), style) {
+            return Some(printed + ";");
+        }
         let text = with_large_stack(|| with_output_names(view, &text, &relation.name.name))?;
         Some(format!(" {};", self.with_present_objects(&view.uses, text)))
     }

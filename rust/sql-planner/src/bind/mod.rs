@@ -182,7 +182,7 @@ pub use routine::{
     Support, bind_body_statement, bind_parameter_default, bind_row_type, bind_support,
     stored_body_statement,
 };
-pub use stored::{with_present_names, with_stored_constants};
+pub use stored::{shown, with_present_names, with_stored_constants};
 pub use user_types::{
     DomainRule, bind_domain_check, bind_domain_default, bind_domain_guard, bind_domain_rules,
 };

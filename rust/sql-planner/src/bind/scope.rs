@@ -106,6 +106,8 @@ pub(super) struct Relation {
     pub own_row: Option<Expr>,
     /// While a stored text gets its present names: what the new text calls it, if that is not `name`.
     pub present_name: Option<String>,
+    /// While a text is bound to be printed: where it stands in a FROM clause.
+    pub span: Option<sqlparser::tokenizer::Span>,
     /// Set for a view or a subquery in a query that locks rows.
     pub derived: Option<Rc<Derived>>,
     /// In the RETURNING clause of an INSERT: whether the row is new, and was not updated by ON CONFLICT.

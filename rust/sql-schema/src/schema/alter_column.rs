@@ -47,7 +47,7 @@ impl Alteration<'_> {
         if !is_added {
             self.rewrite(|rewrite| rewrite.add(new.column, new.start))?;
         }
-        self.ddl.note_new_digits(self.table.name(), def)?;
+        self.ddl.note_new_default(self.table.name(), def)?;
         self.reload()?;
         self.ddl.note_compression(self.table.name(), def, clauses)?;
         self.enforce_type(&name)?;
@@ -126,10 +126,15 @@ impl Alteration<'_> {
             Action::SetNotNull | Action::DropNotNull => Ok(()),
             Action::SetDefault { value } => {
                 self.set_default(position, self.ddl.default(value, &column)?)?;
-                self.ddl.note_digits(self.table.name(), ident, value)?;
+                self.ddl
+                    .note_default(self.table.name(), ident, Some(value))?;
                 self.reload()
             }
-            Action::DropDefault => self.set_default(position, ColumnDefault::None),
+            Action::DropDefault => {
+                self.set_default(position, ColumnDefault::None)?;
+                self.ddl.note_default(self.table.name(), ident, None)?;
+                self.reload()
+            }
             Action::SetDataType {
                 data_type,
                 using,

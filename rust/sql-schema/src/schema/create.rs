@@ -148,7 +148,7 @@ impl Ddl<'_> {
             .iter()
             .try_for_each(|(def, clauses)| self.note_compression(name, def, clauses))?;
         defs.iter()
-            .try_for_each(|def| self.note_new_digits(name, def))?;
+            .try_for_each(|def| self.note_new_default(name, def))?;
         self.enforce_types(name)?;
         sequences
             .iter()

@@ -22,7 +22,7 @@ use crate::execute::{Host, Via, evaluate_constant, evaluating};
 use crate::plan::{Expr, ExprKind};
 use crate::settings::Settings;
 use crate::syntax::routines::marked_routines;
-use crate::syntax::{name_of, parse_expr, refuse, with_large_stack};
+use crate::syntax::{Dialect, name_of, parse_expr, refuse, type_of, with_large_stack};
 
 /// A column's default expression, for inserts that do not come through SQL.
 pub struct ComputedDefault(Result<(SqlColumn, Computation), (SqlState, String)>);
@@ -128,6 +128,13 @@ pub(super) fn converted(
     evaluate_constant(&expr, slots, context)
 }
 
+fn is_number(text: &str) -> bool {
+    !text.is_empty()
+        && text
+            .bytes()
+            .all(|byte| byte.is_ascii_digit() || byte == b'.')
+}
+
 impl Ddl<'_> {
     /// The default that an expression gives a column.
     pub(super) fn default(&self, expr: &ast::Expr, column: &SqlColumn) -> Result<ColumnDefault> {
@@ -205,38 +212,85 @@ impl Ddl<'_> {
         }
     }
 
-    /// Records the digits of a `numeric(p, s)` column's default, because migration tools compare them with their own.
-    pub(super) fn note_digits(
+    /// Records how a column's constant default was written, because migration tools compare that with their own text.
+    pub(super) fn note_default(
         &self,
         table: &str,
         column: &ast::Ident,
-        default: &ast::Expr,
+        default: Option<&ast::Expr>,
     ) -> Result<()> {
-        let written = default.to_string();
-        let digits = written.trim_matches('\'');
-        if digits.is_empty() || digits.contains(|next: char| !next.is_ascii_digit() && next != '.')
-        {
-            return Ok(());
-        }
         let found = self.table(table)?;
-        match visible_column(&found.columns, &name_of(column)) {
-            Some(at) if matches!(found.columns[at].modifier, Modifier::Numeric { .. }) => {
-                let subject = column_subject(found.table(), at);
-                self.annotate(
-                    table,
-                    subject,
-                    note::DEFAULT_DIGITS,
-                    Some(digits.to_owned()),
-                )
-            }
-            _ => Ok(()),
+        let Some(at) = visible_column(&found.columns, &name_of(column)) else {
+            return Ok(());
+        };
+        let (column, subject) = (&found.columns[at], || column_subject(found.table(), at));
+        // These outlast a change of the column's scale.
+        let written = default.map(ToString::to_string).unwrap_or_default();
+        let digits = written.trim_matches('\'');
+        if matches!(column.modifier, Modifier::Numeric { .. }) && is_number(digits) {
+            self.annotate(
+                table,
+                subject(),
+                note::DEFAULT_DIGITS,
+                Some(digits.to_owned()),
+            )?;
+        }
+        let text = default.and_then(|expr| self.constant_text(expr, column));
+        let text = text.map(|text| column.default_key() + &text);
+        match found
+            .table()
+            .definition
+            .annotation(subject(), note::DEFAULT_TEXT)
+            == text.as_deref()
+        {
+            true => Ok(()),
+            false => self.annotate(table, subject(), note::DEFAULT_TEXT, text),
         }
     }
 
+    /// The text of a constant default, unless its value shows how it was written.
+    fn constant_text(&self, expr: &ast::Expr, column: &SqlColumn) -> Option<String> {
+        if self.path().dialect != Dialect::Postgres {
+            return None;
+        }
+        let is_string = |tree: &ast::Expr| matches!(tree, ast::Expr::Value(of) if of.value.clone().into_string().is_some());
+        let is_literal = match expr {
+            ast::Expr::Cast {
+                expr, data_type, ..
+            } => {
+                is_string(expr)
+                    && type_of(data_type, &|_| Ok(None)).ok() == Some((column.ty, Modifier::None))
+            }
+            _ => is_string(expr),
+        };
+        let (written, is_numeric) = (expr.to_string(), column.ty.category_letter() == "N");
+        let is_plain = match &column.default {
+            // PostgreSQL keeps a null that has to fit a length or a precision.
+            ColumnDefault::None => {
+                return (column.modifier != Modifier::None).then(|| "NULL".to_owned());
+            }
+            ColumnDefault::Value(Datum::Bool(value)) => is_literal || written == value.to_string(),
+            ColumnDefault::Value(_) if is_numeric => {
+                written == column.default_text()
+                    || matches!(column.modifier, Modifier::Numeric { .. }) && is_number(&written)
+            }
+            ColumnDefault::Value(_) => is_literal && column.ty != Type::Char,
+            _ => true,
+        };
+        // Nothing would follow the names of a user's types in it.
+        if is_plain || column.ty.is_defined() || bind_default(self.text, expr, column).is_err() {
+            return None;
+        }
+        let marked = self.binding(|names| marked_default(names, expr, column));
+        Some(marked.ok()?.map_or(written, |tree| tree.to_string()))
+    }
+
     /// The same for a new column.
-    pub(super) fn note_new_digits(&self, table: &str, def: &ast::ColumnDef) -> Result<()> {
+    pub(super) fn note_new_default(&self, table: &str, def: &ast::ColumnDef) -> Result<()> {
         def.options.iter().try_for_each(|of| match &of.option {
-            ast::ColumnOption::Default(default) => self.note_digits(table, &def.name, default),
+            ast::ColumnOption::Default(default) => {
+                self.note_default(table, &def.name, Some(default))
+            }
             _ => Ok(()),
         })
     }

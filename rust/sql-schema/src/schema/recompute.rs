@@ -12,7 +12,7 @@ use crate::catalog::{
     FullName, SqlColumn, has_foreign_key, has_key, is_unique_constraint, key_name, note,
     visible_indexes,
 };
-use crate::system::{Directory, constraint_definition, index_definition};
+use crate::system::{Directory, Style, constraint_definition, index_definition};
 
 /// A constraint or an index, with its table as that was before the change.
 pub(super) struct Member {
@@ -72,13 +72,13 @@ impl Member {
                 directory,
                 directory.index_oid(&self.table, &self.name)?,
                 0,
-                false,
+                Style::Written,
             );
         }
         let text = constraint_definition(
             directory,
             directory.constraint_oid(&self.table, &self.name)?,
-            true,
+            Style::Written,
         )?;
         let table = FullName::of_stored(&self.table.name);
         let [schema, table, name] =

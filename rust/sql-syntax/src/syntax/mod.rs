@@ -54,9 +54,7 @@ pub use extensions::with_function_names;
 pub use faults::{FaultStatement, Simulated};
 pub use identity::sequence_name;
 pub use keys::text_search;
-pub use keys::{
-    CollationSource, conflict_elements, names_collation, shown_condition, with_collations,
-};
+pub use keys::{CollationSource, conflict_elements, names_collation, with_collations};
 pub use labels::with_literals;
 pub use limits::{remaining_stack, with_large_stack};
 pub use literals::{Lifted, lift_literals};

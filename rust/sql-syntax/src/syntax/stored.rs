@@ -1,7 +1,5 @@
 //! SQL text that is stored. It names columns and sequences by number, so that they can be renamed.
 
-use std::collections::BTreeMap;
-
 use aurora_datum::{Result, Type, quoted};
 use sqlparser::ast;
 use sqlparser::parser::Parser;
@@ -125,15 +123,6 @@ pub(super) fn cast_type(pieces: &[Piece<'_>], at: usize) -> Option<(usize, ast::
     let mut parser = Parser::new(&Postgres).with_tokens(tokens.collect());
     let data_type = recurse(|| parser.parse_data_type()).ok()?;
     Some((parser.index().clamp(1, pieces.len() - at), data_type))
-}
-
-/// How a text spells the types of its casts, by their printed names.
-pub(super) fn type_spellings(text: &str) -> BTreeMap<String, String> {
-    let pieces = pieces(text);
-    let spelling = |at: usize| {
-        cast_type(&pieces, at).map(|(count, ty)| (ty.to_string(), joined(&pieces[at..at + count])))
-    };
-    (0..pieces.len()).filter_map(spelling).collect()
 }
 
 /// Replaces the names of types in casts and before literals. `replace` also gets the literal that is cast, if any.

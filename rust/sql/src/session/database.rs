@@ -51,6 +51,7 @@ impl SqlDatabase {
     pub fn new(db: Database) -> Arc<SqlDatabase> {
         super::triggers::SUPPORT.install();
         crate::system::install_renamer(crate::bind::with_present_names);
+        crate::system::install_printer(crate::bind::shown);
         let database = Arc::new_cyclic(|own| SqlDatabase::with_runner(db, own));
         register(&database);
         database

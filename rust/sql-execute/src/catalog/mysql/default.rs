@@ -42,6 +42,15 @@ impl SqlColumn {
             ColumnDefault::None | ColumnDefault::Auto { .. } => String::new(),
         }
     }
+
+    /// A line with the type and the stored default. A note that starts with another is about an earlier default.
+    pub fn default_key(&self) -> String {
+        let value = (!matches!(self.default, ColumnDefault::None)).then(|| self.default_text());
+        let value = value.map_or("NULL".to_owned(), |text| {
+            crate::syntax::string_literal(&text)
+        });
+        format!("{} {value}\n", self.ty.oid())
+    }
 }
 
 impl MySqlDefault {

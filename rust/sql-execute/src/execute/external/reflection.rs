@@ -6,8 +6,8 @@ use super::call::{Scalar, flag, integer, oid, optional, text};
 use crate::catalog::{ObjectBody, TemporarySchema, no_relation};
 use crate::error::no_column_in;
 use crate::execute::env::Env;
-use crate::syntax::{parse_type, shown_condition, split_names, type_of};
-use crate::system::{Directory, constraint_definition, descriptions, index_definition};
+use crate::syntax::{parse_type, split_names, type_of};
+use crate::system::{Directory, Style, constraint_definition, descriptions, index_definition};
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
@@ -46,24 +46,23 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_get_userbyid(oid) name stable", |env, a| Ok(Datum::text(env.directory()?.role_name(oid(&a[0]))))),
     ("pg_get_expr(text, oid, bool?) text stable", |env, a| {
         let directory = env.directory()?;
-        let text = directory.with_session_constants(&directory.readable(text(&a[0])));
-        Ok(Datum::text(if flag(a.get(2)) == Some(true) { shown_condition(&text, true, &|_| None) } else { text }))
+        let text = directory.shown_expression(text(&a[0]), oid(&a[1]), style(a.get(2)));
+        Ok(Datum::text(directory.with_session_constants(&text)))
     }),
-    ("pg_get_constraintdef(oid, bool?) text stable", |env, a| {
-        definition(env, |d| constraint_definition(d, oid(&a[0]), flag(a.get(1)) == Some(true)))
-    }),
-    ("pg_get_triggerdef(oid, bool?) text stable", |env, a| {
-        definition(env, |d| d.trigger_definition(oid(&a[0]), flag(a.get(1)) == Some(true)))
-    }),
-    ("pg_get_indexdef(oid) text stable", |env, a| definition(env, |d| index_definition(d, oid(&a[0]), 0, false))),
+    ("pg_get_constraintdef(oid, bool?) text stable", |env, a| definition(env, |d| constraint_definition(d, oid(&a[0]), style(a.get(1))))),
+    ("pg_get_triggerdef(oid, bool?) text stable", |env, a| definition(env, |d| d.trigger_definition(oid(&a[0]), style(a.get(1))))),
+    ("pg_get_indexdef(oid) text stable", |env, a| definition(env, |d| index_definition(d, oid(&a[0]), 0, Style::Plain))),
     ("pg_get_indexdef(oid, int4, bool) text stable", |env, a| {
         let part = usize::try_from(integer(&a[1])).unwrap_or(usize::MAX);
-        definition(env, |d| index_definition(d, oid(&a[0]), part, flag(a.get(2)) == Some(true)))
+        definition(env, |d| index_definition(d, oid(&a[0]), part, style(a.get(2))))
     }),
-    ("pg_get_viewdef(oid, bool?) text stable", |env, a| view_definition(env, &a[0])),
-    ("pg_get_viewdef(oid, int4) text stable", |env, a| view_definition(env, &a[0])),
-    ("pg_get_ruledef(oid, bool?) text stable", |env, a| definition(env, |d| d.rule_definition(d.relation(oid(&a[0]))?))),
-    ("pg_get_viewdef(text, bool?) text stable", |env, a| relation_oid(env, text(&a[0])).and_then(|view| view_definition(env, &Datum::Int(view.into())))),
+    ("pg_get_viewdef(oid, bool?) text stable", |env, a| view_definition(env, &a[0], style(a.get(1)))),
+    ("pg_get_viewdef(oid, int4) text stable", |env, a| view_definition(env, &a[0], Style::Wrapped(integer(&a[1])))),
+    ("pg_get_ruledef(oid, bool?) text stable", |env, a| definition(env, |d| d.rule_definition(d.relation(oid(&a[0]))?, style(a.get(1))))),
+    ("pg_get_viewdef(text, bool?) text stable", |env, a| {
+        let view = relation_oid(env, text(&a[0]))?;
+        view_definition(env, &Datum::Int(view.into()), style(a.get(1)))
+    }),
     ("pg_get_serial_sequence(text, text) text stable", serial_sequence),
     ("obj_description(oid, name?) text stable", |env, a| description(env, &a[0], a.get(1).map(text), 0)),
     ("shobj_description(oid, name) text stable", |env, a| description(env, &a[0], Some(text(&a[1])), 0)),
@@ -165,11 +164,15 @@ fn format_type(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     }))
 }
 
-fn view_definition(env: &mut Env<'_, '_>, view: &Datum) -> Result<Datum> {
+fn style(is_pretty: Option<&Datum>) -> Style {
+    Style::pretty_if(flag(is_pretty) == Some(true))
+}
+
+fn view_definition(env: &mut Env<'_, '_>, view: &Datum, style: Style) -> Result<Datum> {
     if let Some(object) = env.directory()?.objects.get(oid(view)) {
         crate::system::check_object_for_dump(&env.run.settings, object)?;
     }
-    definition(env, |d| d.view_definition(d.relation(oid(view))?))
+    definition(env, |d| d.view_definition(d.relation(oid(view))?, style))
 }
 
 /// The text of a definition as the session sees it, or null.

@@ -52,9 +52,8 @@ pub(in crate::system) fn with_usual_types(stored: &str) -> String {
 /// A constant default, as PostgreSQL shows it. That of an enum lacks its type.
 fn literal(value: &Datum, column: &SqlColumn) -> String {
     let text = value.to_text(&Context::default()).unwrap_or_default();
-    let is_number = text
-        .bytes()
-        .all(|byte| byte.is_ascii_digit() || byte == b'.');
+    let is_number =
+        (text.trim_start_matches('-').bytes()).all(|byte| byte.is_ascii_digit() || byte == b'.');
     match value {
         Datum::Bool(value) => value.to_string(),
         Datum::Int(_) | Datum::Numeric(_) | Datum::Float4(_) | Datum::Float8(_) if is_number => {
@@ -272,7 +271,17 @@ impl Builder<'_> {
             _ => None,
         };
         let is_identity = || Serial::of(table).is_some_and(|serial| serial.is_identity);
+        let written = noted(table, column_subject(table, position), note::DEFAULT_TEXT)
+            .and_then(|text| Some(with_usual_types(text.strip_prefix(&column.default_key())?)));
+        let lacks_type = matches!(column.default, ColumnDefault::Value(_))
+            && column.ty.is_defined()
+            && written.is_none();
         let (default, identity) = match &column.default {
+            ColumnDefault::None | ColumnDefault::Value(_)
+                if written.is_some() && column.generation.is_none() =>
+            {
+                (written, "")
+            }
             ColumnDefault::None => (
                 column
                     .generation
@@ -305,7 +314,7 @@ impl Builder<'_> {
                 0
             },
             default,
-            lacks_type: matches!(column.default, ColumnDefault::Value(_)) && column.ty.is_defined(),
+            lacks_type,
             identity,
             sequence,
             comment: noted(table, column_subject(table, position), note::COMMENT),

@@ -16,6 +16,7 @@ use crate::system::extensions::{PG_PROC, PLPGSQL_LANGUAGE};
 use crate::system::handlers::handler;
 use crate::system::oids::{INTERNAL_LANGUAGE, PG_CAST, PG_OPERATOR};
 use crate::system::rows::row;
+use crate::system::shown::{Definition, Style};
 use crate::system::stored_text::StoredText;
 
 pub(in crate::system) const SQL_LANGUAGE: u32 = 14;
@@ -162,25 +163,13 @@ impl Defined<'_> {
         }
     }
 
-    /// As in PostgreSQL, a bare string or NULL is shown with its type.
     pub fn default_text(&self, of: &Parameter) -> Option<String> {
         let text = self.d.readable(&with_usual_types(of.default.as_ref()?));
-        let is_string = text
-            .strip_prefix('\'')
-            .and_then(|rest| rest.strip_suffix('\''))
-            .is_some_and(|inner| !inner.replace("''", "").contains('\''));
-        let ty = if of.ty == Declared::Exact(Type::Char) {
-            "bpchar".to_owned()
-        } else {
-            self.type_text(of.ty)
-        };
-        Some(match text.to_ascii_lowercase().as_str() {
-            _ if of.ty.is_polymorphic() => text,
-            "null" => format!("NULL::{ty}"),
-            word @ ("true" | "false") => word.to_owned(),
-            _ if is_string => format!("{text}::{ty}"),
-            _ => text,
-        })
+        let ty = of
+            .ty
+            .exact()
+            .map(|ty| self.d.type_with(ty.oid()).unwrap_or(ty));
+        Some(self.d.shown_value(text, ty.unwrap_or(Type::Unknown)))
     }
 
     fn parameter_text(&self, of: &Parameter, with_default: bool) -> String {
@@ -237,13 +226,16 @@ impl Defined<'_> {
             let stored = StoredText::Statement(self.object, text.trim().trim_end_matches(';'));
             let text = self.d.with_present_relations(stored);
             let text = self.d.with_present_objects(stored.uses(), text);
-            self.d.with_session_constants(&text)
+            let of = Definition::Statement(self.object);
+            let printed = self.d.printed(&text, of, Style::Plain);
+            self.d
+                .with_session_constants(&printed.unwrap_or_else(|| format!(" {text}")))
         };
         let source = (self.routine.form != BodyForm::Quoted).then_some(&self.routine.source)?;
         if self.routine.form == BodyForm::Return {
-            return Some(shown(source).replacen("SELECT", "RETURN", 1));
+            return Some(shown(source).trim_start().replacen("SELECT", "RETURN", 1));
         }
-        let lines = statements(source).map(|text| format!(" {};\n", shown(text)));
+        let lines = statements(source).map(|text| format!("{};\n", shown(text)));
         Some(format!("BEGIN ATOMIC\n{}END", String::from_iter(lines)))
     }
 

@@ -5,10 +5,11 @@ use aurora_engine::Timing;
 
 use crate::catalog::{Trigger, TriggerTarget};
 use crate::syntax::tables::{TriggerEvent, TriggerTiming};
-use crate::system::definitions::{condition_text, qualified};
+use crate::system::definitions::qualified;
 use crate::system::directory::{Directory, FIRST_VIEW, Relation, RelationKind};
 use crate::system::oids::PG_TRIGGER;
 use crate::system::rows::{Declaration, Rows, relation, row};
+use crate::system::shown::{Definition, Style};
 use crate::system::stored_text::StoredText;
 
 #[rustfmt::skip]
@@ -23,7 +24,7 @@ pub(in crate::system) const CATALOG: &[Declaration] = &[
             of.constraint_timing() != Timing::Immediate, of.constraint_timing() == Timing::Deferred, of.arguments.len(),
             Datum::vector(Type::Int2Vector, on.trigger_columns(of.columns.iter().copied()).into_iter().map(|of| of as i64)),
             Datum::Bytes(of.arguments.iter().flat_map(|text| text.bytes().chain([0])).collect::<Vec<u8>>()[..].into()),
-            d.trigger_condition(on, of, false), of.old_table, of.new_table,
+            d.trigger_condition(on, of, Style::Plain), of.old_table, of.new_table,
         ]).collect()),
 ];
 
@@ -68,7 +69,7 @@ fn standard_triggers(d: &Directory) -> Rows {
             *order += 1;
             rows.push(row![
                 on.name.database, on.name.schema, of.name, event.keyword(), on.name.database, on.name.schema, on.name.name, *order,
-                d.trigger_condition(on, of, false), d.trigger_call(of), of.level(), of.timing.keywords(), of.old_table, of.new_table,
+                d.trigger_condition(on, of, Style::Plain), d.trigger_call(of), of.level(), of.timing.keywords(), of.old_table, of.new_table,
                 (), (), (),
             ]);
         }
@@ -125,13 +126,13 @@ impl Directory {
         &self,
         on: &Relation,
         trigger: &Trigger,
-        is_pretty: bool,
+        style: Style,
     ) -> Option<String> {
         let target = &on.as_trigger_target()?;
         let view = &trigger.condition.as_ref()?.as_view(target);
         let text = self.with_present_relations(StoredText::Condition(view, target));
         let text = self.with_present_objects(&view.uses, text);
-        Some(condition_text(text, is_pretty))
+        Some(self.shown_condition(&text, Definition::Condition(target), style))
     }
 
     fn trigger_call(&self, trigger: &Trigger) -> String {
@@ -160,7 +161,7 @@ impl Directory {
     }
 
     /// The statement that creates the trigger with an OID.
-    pub fn trigger_definition(&self, oid: u32, is_pretty: bool) -> Option<String> {
+    pub fn trigger_definition(&self, oid: u32, style: Style) -> Option<String> {
         let near = self.about(oid);
         let (on, of) = near.triggers().find(|(_, of)| of.oid == oid)?;
         let columns = self.column_list(on.oid, &on.trigger_columns(of.columns.iter().copied()));
@@ -178,7 +179,7 @@ impl Directory {
             quoted(&of.name),
             of.timing.keywords(),
             Vec::from_iter(events).join(" OR "),
-            if is_pretty {
+            if style == Style::Pretty {
                 self.relation_text(on.oid)
             } else {
                 qualified(&on.name)
@@ -211,7 +212,7 @@ impl Directory {
         );
         parts.push(format!("FOR EACH {}", of.level()));
         parts.extend(
-            self.trigger_condition(on, of, is_pretty)
+            self.trigger_condition(on, of, style)
                 .map(|text| format!("WHEN ({text})")),
         );
         parts.push(self.trigger_call(of));

@@ -289,6 +289,7 @@ impl Binder<'_> {
         self.passed_locks.clear();
         let mut source = source.map_err(|error| self.locate(error, factor))?;
         self.note_derived(&mut source, first_need);
+        self.note_item(factor, &mut source);
         Ok(self.without_partitions(source, factor))
     }
 

@@ -365,6 +365,7 @@ impl Binder<'_> {
                 value,
             });
         }
+        self.note_outputs(items, &outputs);
         match outputs.len() <= OUTPUT_COLUMNS_MAX {
             true => Ok(outputs),
             false => fail(

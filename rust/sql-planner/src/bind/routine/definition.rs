@@ -86,20 +86,32 @@ impl Binder<'_> {
         self.statement(tree)
     }
 
+    fn body_arguments(&mut self, object: &Object) -> Result<Vec<(String, Type)>> {
+        let mut arguments = Vec::new();
+        for input in object.as_routine().into_iter().flat_map(|of| of.inputs()) {
+            let ty = self.present_type(object, input.ty)?.exact();
+            arguments.extend(ty.map(|ty| (input.name.clone(), ty)));
+        }
+        Ok(arguments)
+    }
+
     /// Prepares for a statement of a routine's stored body.
     pub(in crate::bind) fn enter_body(&mut self, object: &Object) -> Result<()> {
         let Some(routine) = object.as_routine() else {
             return Ok(());
         };
-        let mut arguments = Vec::new();
-        for input in routine.inputs() {
-            let ty = self.present_type(object, input.ty)?.exact();
-            arguments.extend(ty.map(|ty| (input.name.clone(), ty)));
-        }
+        let arguments = self.body_arguments(object)?;
         self.name_parameters(&Arc::new(ParameterNames {
             uses: routine.body_uses().map(<[_]>::to_vec),
             ..ParameterNames::of_arguments(routine.label(&object.name.name), &arguments)
         }));
+        Ok(())
+    }
+
+    /// The same for a statement that has got the present names.
+    pub(in crate::bind) fn enter_present_body(&mut self, object: &Object) -> Result<()> {
+        let names = ParameterNames::of_arguments(&object.name.name, &self.body_arguments(object)?);
+        self.name_parameters(&Arc::new(names));
         Ok(())
     }
 

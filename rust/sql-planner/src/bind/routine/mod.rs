@@ -156,7 +156,18 @@ impl<'a> Binder<'a> {
         if marked_routine(&parts).is_none() {
             self.note_routine(name, fit.object.oid);
         }
+        let targets = self
+            .rewrite
+            .is_some()
+            .then(|| (fit.targets.clone(), fit.packs));
         let instance = self.instantiate(fit, given)?;
+        if let Some((targets, packs)) = targets {
+            let packed = targets
+                .iter()
+                .position(|at| packs && targets.last() == Some(at));
+            let types = targets.iter().map(|at| instance.call.parameters[*at]);
+            self.note_signature(name, packed, types);
+        }
         check_callable(&instance.call)?;
         Ok(Some(instance))
     }

@@ -86,6 +86,9 @@ impl Binder<'_> {
             if mark.is_none() {
                 self.note_operation(tree, operator.oid)?;
             }
+            let inputs = operator.as_routine().into_iter().flat_map(|of| of.inputs());
+            let types = inputs.map(|of| of.ty.exact().unwrap_or(Type::Unknown));
+            self.note_signature(tree, None, types);
             return self.call_function_of(operator, values).map(Some);
         }
         if let Tree::BinaryOp { op, .. } = tree {

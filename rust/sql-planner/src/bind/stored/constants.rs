@@ -135,7 +135,7 @@ impl Binder<'_> {
     fn literals(&self) -> Option<&Literals> {
         match &self.rewriting()?.goal {
             Goal::Constants(literals) => Some(literals),
-            Goal::Present(_) => None,
+            _ => None,
         }
     }
 
@@ -154,10 +154,10 @@ impl Binder<'_> {
         }
     }
 
-    /// Notes a node that has been bound, if it is a literal or gives one its type.
+    /// Notes a node that has been bound. In a new definition, only a literal and what gives one its type count.
     pub(in crate::bind) fn note_node(&self, tree: &ast::Expr, value: &Expr) {
         let Some(literals) = self.literals() else {
-            return;
+            return self.note_type(tree, value);
         };
         let span_of = |tree: &ast::Expr| match tree {
             ast::Expr::Value(literal) => Some(literal.span),

@@ -17,11 +17,13 @@
 //! | `constants` | replaces literals by their values |
 //! | `fields` | the fields of row types and composite types |
 //! | `present` | replaces the recorded names by those that things have now |
+//! | `shown` | prints such a text as PostgreSQL does |
 //! | `target` | the relation that a stored statement changes |
 
 mod constants;
 mod fields;
 mod present;
+mod shown;
 mod target;
 
 use std::cell::RefCell;
@@ -36,6 +38,7 @@ pub(super) use constants::with_constants;
 pub use constants::with_stored_constants;
 pub(super) use present::Kept;
 pub use present::with_present_names;
+pub use shown::shown;
 pub(super) use target::StoredTarget;
 
 use crate::bind::scope::Clause;
@@ -60,6 +63,8 @@ pub(super) struct Rewrite<'a> {
 enum Goal<'a> {
     Constants(constants::Literals),
     Present(present::Present<'a>),
+    /// It makes no edits.
+    Facts(Box<shown::Facts>),
 }
 
 impl<'a> Rewrite<'a> {

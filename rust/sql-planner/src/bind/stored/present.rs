@@ -150,7 +150,7 @@ impl<'a> Binder<'a> {
         let rewrite = self.rewriting()?;
         match &rewrite.goal {
             Goal::Present(present) => Some((rewrite, present)),
-            Goal::Constants(_) => None,
+            _ => None,
         }
     }
 
@@ -246,7 +246,7 @@ impl<'a> Binder<'a> {
     /// Notes a name in an expression, if it stands for a column or a parameter.
     pub(in crate::bind) fn note_column(&self, written: &[ast::Ident]) {
         let Some((rewrite, present)) = self.renaming() else {
-            return;
+            return self.note_name(written);
         };
         let path = Vec::from_iter(written.iter().map(name_of));
         let Some((name, table)) = path.split_last() else {

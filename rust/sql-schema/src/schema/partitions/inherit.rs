@@ -16,7 +16,7 @@ use crate::schema::alter::Alteration;
 use crate::schema::objects::Found;
 use crate::syntax::tables::{Clauses, Element};
 use crate::syntax::{ObjectKind, name_of, refuse};
-use crate::system::{constraint_definition, index_body};
+use crate::system::{Style, constraint_definition, index_body};
 
 impl Ddl<'_> {
     /// Gives the partition with this name those of its parent's members that it lacks.
@@ -43,7 +43,7 @@ impl Ddl<'_> {
             } else {
                 let body = directory
                     .constraint_oid(parent, &member.name)
-                    .and_then(|oid| constraint_definition(&directory, oid, true));
+                    .and_then(|oid| constraint_definition(&directory, oid, Style::Written));
                 let keeps_name = member.kind == MemberKind::Check
                     || member.kind == MemberKind::ForeignKey
                         && !table.definition.has_member(&member.name);

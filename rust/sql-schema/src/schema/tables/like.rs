@@ -15,7 +15,7 @@ use crate::error::fail;
 use crate::schema::Ddl;
 use crate::syntax::Privileges;
 use crate::syntax::tables::{Element, parse_element};
-use crate::system::{Attribute, Directory, RelationKind, constraint_definition, index_body};
+use crate::system::{Attribute, Directory, RelationKind, Style, constraint_definition, index_body};
 
 /// One LIKE clause.
 pub(in crate::schema) struct Likeness {
@@ -38,7 +38,7 @@ impl Likeness {
 
     fn constraint(&self, table: &Table, name: &str) -> String {
         let oid = self.directory.constraint_oid(table, name);
-        oid.and_then(|oid| constraint_definition(&self.directory, oid, true))
+        oid.and_then(|oid| constraint_definition(&self.directory, oid, Style::Written))
             .unwrap_or_default()
     }
 

@@ -20,7 +20,7 @@ use crate::schema::Ddl;
 use crate::schema::constraints::Target;
 use crate::settings::Settings;
 use crate::syntax::{constants, parse_expr, type_of, with_column_names, with_relations};
-use crate::system::{StoredText, has_zone};
+use crate::system::{StoredText, Style, has_zone};
 
 fn in_zone(hours: f64) -> Context {
     Context {
@@ -285,7 +285,7 @@ fn convert_trigger(ddl: &Ddl<'_>, table: &SqlTable, name: &str, notes: &mut Note
     if let Some(old) = triggers.into_iter().find(|of| of.name == name)
         && let Some((on, _)) = directory.table(table.name())
         && let Some(target) = on.as_trigger_target()
-        && let Some(text) = directory.trigger_condition(on, &old, true)
+        && let Some(text) = directory.trigger_condition(on, &old, Style::Written)
     {
         let tree = parse_expr(&text)?;
         let make = |ddl: &Ddl<'_>| ddl.stored_condition(&tree, &target);
