@@ -69,3 +69,28 @@ create table t(n int) ;; insert into t values (1) ;; create function f() returns
 create table t(n int) ;; create function f() returns bigint stable language plpgsql as $$ begin return (select count(*) from t); end $$ ;; begin ;; declare c cursor for select g, f() from generate_series(1, 3000) g ;; fetch 1 from c ;; lock table t nowait ;; commit
 -- A cursor WITH HOLD keeps no lock beyond its transaction
 create table t as select generate_series(1, 3000) n ;; declare c cursor with hold for select n from t order by n ;; fetch 1 from c ;; begin ;; lock table t nowait ;; commit ;; fetch 1 from c
+
+-- A query waits for TRUNCATE, and sees the new rows
+create table t(n int) ;; insert into t values (1) ;; begin ;; truncate t ;; b> table t ;; insert into t values (2) ;; commit
+-- TRUNCATE waits for a transaction that reads the table twice
+create table t(n int) ;; insert into t values (1) ;; b> begin ;; b> table t ;; truncate t ;; b> table t ;; b> insert into t values (2) ;; b> commit ;; table t
+-- So do ALTER TABLE, a rename and DROP TABLE
+create table t(n int, m int) ;; create table u(n int) ;; create table v(n int) ;; insert into t values (1, 2) ;; b> begin ;; b> select * from t left join u using (n) left join v using (n) ;; alter table t drop m ;; c> alter table u rename to w ;; d> drop table v ;; b> table t ;; b> table u ;; b> table v ;; b> commit ;; table t
+-- A query waits for a migration, and finds the table that has taken the name
+create table t(n int) ;; create table fresh as select 2 n, 3 m ;; b> table t ;; begin ;; alter table t rename to old ;; b> table t ;; alter table fresh rename to t ;; commit
+-- A query waits for a new column and its values
+create table t(n int) ;; insert into t values (1) ;; begin ;; alter table t add m int ;; b> table t ;; update t set m = 2 ;; commit
+-- TRUNCATE keeps readers out of partitions and of the children that it cascades to
+create table p(k int primary key) ;; create table c(k int references p) partition by list (k) ;; create table c1 partition of c default ;; insert into p values (1) ;; insert into c values (1) ;; begin ;; truncate p cascade ;; b> table c1 ;; commit
+-- REFRESH keeps readers out, unless it is concurrent
+create table t(n int) ;; create materialized view v as table t ;; create unique index on v (n) ;; insert into t values (1) ;; begin ;; refresh materialized view concurrently v ;; b> table v ;; commit ;; insert into t values (2) ;; begin ;; refresh materialized view v ;; b> select * from v order by 1 ;; commit
+-- Weaker schema changes admit readers
+create table p(k int primary key) ;; create table t(k int) ;; b> begin ;; b> table t ;; b> table p ;; begin ;; create index on t (k) ;; alter table t add foreign key (k) references p ;; alter table t set (fillfactor = 50) ;; insert into p values (1) ;; c> table p ;; commit ;; b> table p
+-- A transaction that has only locked a parent's row may still read it while ALTER TABLE waits
+create table p(k int primary key) ;; create table c(k int references p) ;; insert into p values (1) ;; b> begin ;; b> insert into c values (1) ;; alter table p add m int ;; b> table p ;; b> commit
+-- A timeout ends a schema change that waits for a reader
+create table t(n int) ;; b> begin ;; b> table t ;; set lock_timeout = '50ms' ;; alter table t add m int ;; select 1 ;; b> select pg_sleep(0.5) ;; b> commit ;; table t
+-- A reader at REPEATABLE READ keeps its rows
+create table t(n int) ;; insert into t values (1) ;; b> begin isolation level repeatable read ;; b> table t ;; truncate t ;; b> table t ;; b> commit ;; table t
+-- The function of a cursor WITH HOLD keeps no lock
+create table t(n int) ;; create function f() returns bigint stable language plpgsql as $$ begin return (select count(*) from t); end $$ ;; declare c cursor with hold for select g, f() from generate_series(1, 3000) g ;; move 1500 in c ;; b> begin ;; b> lock table t nowait ;; b> commit ;; fetch 1 from c

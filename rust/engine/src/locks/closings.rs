@@ -1,10 +1,10 @@
 //! The lock table's side of keeping readers out. `readers` has the side of each process.
 //!
-//! A request for [`LockMode::AccessExclusive`] takes three steps:
+//! A request for [`LockMode::AccessExclusive`] or [`LockMode::Redefine`] takes three steps:
 //!
-//! 1. It takes [`LockMode::Closing`], which conflicts with nothing. A table is *closed* while anyone has either mode.
+//! 1. It takes [`LockMode::Closing`], which conflicts with nothing. A table is *closed* while anyone has one of these modes.
 //! 2. Each *listener*, a follower that accepts writes, gets the list of closed tables. It reports its reads of them, which
-//!    become locks in [`LockMode::Read`]. The request waits at a gate for the last report.
+//!    become ordinary locks. The request waits at a gate for the last report.
 //! 3. It joins the table's queue as any other request does, so timeouts and deadlock detection need nothing special.
 
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
 use super::mode::LockMode;
-use super::readers::{ReadReport, Readers};
+use super::readers::{ReadReport, Readers, read_mode};
 use super::spec::{Grant, Grants, LockId, LockSpec, Target};
 use super::table::LockTable;
 use crate::lock_wait::TxnId;
@@ -41,7 +41,7 @@ pub(super) struct Closings {
     /// The last version that each listener has reported on.
     listeners: BTreeMap<u32, u64>,
     /// The reported reads, with their scopes.
-    reads: FxHashMap<TxnId, Vec<(LockId, u64)>>,
+    reads: FxHashMap<TxnId, Vec<(LockSpec, u64)>>,
 }
 
 /// The request that closes a table.
@@ -53,9 +53,9 @@ pub(super) fn closing_lock(lock_id: LockId) -> LockSpec {
     }
 }
 
-fn read_lock(lock_id: LockId) -> LockSpec {
+fn read_lock(lock_id: LockId, keeps_snapshot: bool) -> LockSpec {
     LockSpec {
-        mode: LockMode::Read,
+        mode: read_mode(keeps_snapshot),
         ..closing_lock(lock_id)
     }
 }
@@ -112,17 +112,22 @@ impl LockTable {
 
     /// Turns reads into locks.
     fn hold_reads(&mut self, reports: Vec<ReadReport>, woken: &mut Vec<TxnId>) {
-        for ReadReport { txn, group, reads } in reports {
-            self.groups.extend(group.map(|group| (txn, group)));
-            for (lock_id, _) in &reads {
-                self.grant(txn, read_lock(*lock_id));
+        for report in reports {
+            let txn = report.txn;
+            self.groups.extend(report.group.map(|group| (txn, group)));
+            let locked = |(lock_id, scope)| (read_lock(lock_id, report.keeps_snapshot), scope);
+            let reads = Vec::from_iter(report.reads.into_iter().map(locked));
+            for (spec, _) in &reads {
+                self.grant(txn, *spec);
             }
             let held = self.closings.reads.entry(txn).or_default();
             held.extend(reads);
             // This can close a cycle through a request that is queued already. Such a request asks again, and finds it.
-            let queues = held.iter().filter_map(|(id, _)| self.locks.get(id));
+            let queues = held
+                .iter()
+                .filter_map(|(spec, _)| self.locks.get(&spec.lock_id));
             let blocked: Vec<TxnId> = (queues.flat_map(|lock| &lock.queue))
-                .filter(|waiter| waiter.mode == LockMode::AccessExclusive)
+                .filter(|waiter| waiter.mode.awaits_readers())
                 .map(|waiter| waiter.txn)
                 .collect();
             for waiter in blocked {
@@ -138,8 +143,8 @@ impl LockTable {
             return;
         };
         let mut ended = Grants::default();
-        for (lock_id, scope) in reads.extract_if(.., |(_, own)| *own >= scope) {
-            ended.push(read_lock(lock_id), scope);
+        for (spec, scope) in reads.extract_if(.., |(_, own)| *own >= scope) {
+            ended.push(spec, scope);
         }
         if reads.is_empty() {
             self.closings.reads.remove(&txn);

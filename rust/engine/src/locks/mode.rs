@@ -1,4 +1,4 @@
-//! Lock modes, and which of them conflict. Only `AccessExclusive` blocks a plain read.
+//! Lock modes, and which of them conflict. Only `AccessExclusive` and `Redefine` block a plain read.
 //!
 //! Tables have PostgreSQL's eight modes, with variants of the weakest and the strongest. Rows have PostgreSQL's four row lock strengths, some in several variants,
 //! and `AwaitWriter`. Each line below is a requested row mode, and `x` means that the request waits:
@@ -23,7 +23,7 @@ pub enum LockMode {
     Share,
     /// The intention lock on a table whose rows the transaction changes: `ROW EXCLUSIVE`.
     Write,
-    /// Excludes every lock but `Read`. A transaction needs it to alter a table, to delete a row, or to change a row's keys.
+    /// Excludes every lock but a reader's. A transaction needs it to alter a table, to delete a row, or to change a row's keys.
     Exclusive,
     /// The table mode `ACCESS SHARE`.
     AccessShare,
@@ -49,12 +49,16 @@ pub enum LockMode {
     Insert,
     /// Waits for a transaction that has changed the row, and blocks nobody. A duplicate key check uses it.
     AwaitWriter,
-    /// A statement's lock on a table that it reads. Schema changes do not wait for it, because it has its snapshot.
+    /// A statement's lock on a table that it reads at READ COMMITTED.
     Read,
-    /// An explicit `ACCESS EXCLUSIVE` lock: `Exclusive`, which also waits for `Read` and blocks it.
+    /// An explicit `ACCESS EXCLUSIVE` lock: `Exclusive`, which also waits for all readers and blocks them.
     AccessExclusive,
     /// Conflicts with nothing, and puts the table on the list of closed ones that every writer has.
     Closing,
+    /// `Read` at the other levels. Its transaction keeps the table's definition and rows through its snapshot.
+    SnapshotRead,
+    /// The `ACCESS EXCLUSIVE` lock of a schema change, which admits `SnapshotRead`.
+    Redefine,
 }
 
 /// A set of lock modes.
@@ -110,20 +114,23 @@ impl ModeSet {
     pub fn includes(self, mode: LockMode) -> bool {
         let keeps_row = modes!(Share | ForShare | ForNoKeyUpdate | Update | ForUpdate);
         let stronger = match mode {
-            LockMode::Read => return !self.without(modes!(Closing)).is_empty(),
+            LockMode::Read | LockMode::SnapshotRead => {
+                return !self.without(modes!(Closing)).is_empty();
+            }
+            LockMode::Redefine => return self.intersects(modes!(Redefine | AccessExclusive)),
             LockMode::AccessExclusive | LockMode::Closing => return self.contains(mode),
             LockMode::RowShare => modes!(Write),
             LockMode::KeyShare | LockMode::ForShare | LockMode::AwaitWriter => keeps_row,
             LockMode::ForNoKeyUpdate => modes!(Update | ForUpdate),
             _ => ModeSet::default(),
         };
-        self.intersects(stronger | modes!(Exclusive | AccessExclusive) | mode.into())
+        self.intersects(stronger | modes!(Exclusive | Redefine | AccessExclusive) | mode.into())
     }
 
     /// Whether the holder of these modes keeps a table on the list of closed ones.
     #[inline]
     pub fn closes_table(self) -> bool {
-        self.intersects(modes!(AccessExclusive | Closing))
+        self.intersects(modes!(Redefine | AccessExclusive | Closing))
     }
 
     /// Whether these modes of a row already exclude every transaction that the write mode `mode` would wait for.
@@ -152,7 +159,8 @@ impl BitOr for ModeSet {
 
 impl LockMode {
     /// The modes of a table, from the weakest to the strongest.
-    pub(crate) const OF_TABLES: [LockMode; 10] = [
+    pub(crate) const OF_TABLES: [LockMode; 12] = [
+        LockMode::SnapshotRead,
         LockMode::Read,
         LockMode::AccessShare,
         LockMode::RowShare,
@@ -162,6 +170,7 @@ impl LockMode {
         LockMode::ShareRowExclusive,
         LockMode::ExclusiveButReads,
         LockMode::Exclusive,
+        LockMode::Redefine,
         LockMode::AccessExclusive,
     ];
 
@@ -178,13 +187,15 @@ impl LockMode {
     /// The modes of other transactions that block a request for this one.
     #[inline]
     pub(crate) fn waits_for(self) -> ModeSet {
-        let table = modes!(ShareRowExclusive | ExclusiveButReads | Exclusive | AccessExclusive);
+        let whole = modes!(Exclusive | Redefine | AccessExclusive);
+        let table = whole | modes!(ShareRowExclusive | ExclusiveButReads);
         let row = ModeSet::SOLE_WRITER;
         match self {
             Self::Closing => ModeSet::default(),
-            Self::Read => modes!(AccessExclusive),
-            Self::AccessShare => modes!(Exclusive | AccessExclusive),
-            Self::RowShare => modes!(ExclusiveButReads | Exclusive | AccessExclusive),
+            Self::SnapshotRead => modes!(AccessExclusive),
+            Self::Read => modes!(Redefine | AccessExclusive),
+            Self::AccessShare => whole,
+            Self::RowShare => whole | modes!(ExclusiveButReads),
             Self::Write => table | modes!(Share),
             Self::ShareUpdateExclusive => table | modes!(ShareUpdateExclusive | Share),
             Self::Share => row | table | modes!(Write | ShareUpdateExclusive),
@@ -192,7 +203,12 @@ impl LockMode {
             Self::ExclusiveButReads => {
                 table | modes!(RowShare | Write | ShareUpdateExclusive | Share)
             }
-            Self::Exclusive => ModeSet(u32::MAX).without(modes!(AwaitWriter | Read | Closing)),
+            Self::Exclusive => {
+                ModeSet(u32::MAX).without(modes!(AwaitWriter | Read | SnapshotRead | Closing))
+            }
+            Self::Redefine => {
+                ModeSet(u32::MAX).without(modes!(AwaitWriter | SnapshotRead | Closing))
+            }
             Self::AccessExclusive => ModeSet(u32::MAX).without(modes!(AwaitWriter | Closing)),
             Self::KeyShare => modes!(ForUpdate | Insert | Exclusive),
             Self::ForShare => row,
@@ -209,8 +225,21 @@ impl LockMode {
 
     /// Whether the mode implies no intent to write.
     pub(crate) fn only_reads(self) -> bool {
-        modes!(Share | AccessShare | RowShare | KeyShare | ForShare | AwaitWriter | Read)
-            .contains(self)
+        self.is_plain_read()
+            || modes!(Share | AccessShare | RowShare | KeyShare | ForShare | AwaitWriter)
+                .contains(self)
+    }
+
+    /// Whether it is the lock that a query has on its tables.
+    #[inline]
+    pub fn is_plain_read(self) -> bool {
+        modes!(Read | SnapshotRead).contains(self)
+    }
+
+    /// Whether a request for this mode may wait for plain reads.
+    #[inline]
+    pub fn awaits_readers(self) -> bool {
+        modes!(Redefine | AccessExclusive).contains(self)
     }
 
     /// Whether a request for this mode puts its table on the list of closed ones.

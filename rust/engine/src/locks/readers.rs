@@ -1,7 +1,7 @@
 //! The tables that the transactions of this process have read.
 //!
-//! Only [`LockMode::AccessExclusive`](super::LockMode::AccessExclusive) conflicts with a read, and it is rare. So a read
-//! is noted here, and reaches the lock table only if its table is *closed*: someone has or wants that lock. The reads
+//! Only [`LockMode::AccessExclusive`] and [`LockMode::Redefine`] conflict with a read, and they are rare. So a read is
+//! noted here, and reaches the lock table only if its table is *closed*: someone has or wants such a lock. The reads
 //! that were noted before are *reported* to the lock table when the table closes (`closings`).
 
 use aurora_page::Lsn;
@@ -9,6 +9,7 @@ use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
+use super::mode::LockMode;
 use super::spec::{LockId, RequestContext};
 use crate::lock_wait::TxnId;
 use crate::sync::Mutex;
@@ -34,6 +35,7 @@ struct Read {
 #[derive(Default)]
 struct Reader {
     group: Option<TxnId>,
+    keeps_snapshot: bool,
     /// Sorted by lock id.
     reads: SmallVec<[Read; 10]>,
 }
@@ -43,7 +45,17 @@ struct Reader {
 pub(crate) struct ReadReport {
     pub txn: TxnId,
     pub group: Option<TxnId>,
+    pub keeps_snapshot: bool,
     pub reads: Vec<(LockId, u64)>,
+}
+
+/// The mode of a reader's locks.
+#[inline]
+pub(super) fn read_mode(keeps_snapshot: bool) -> LockMode {
+    match keeps_snapshot {
+        true => LockMode::SnapshotRead,
+        false => LockMode::Read,
+    }
 }
 
 /// It has a cache line of its own.
@@ -113,14 +125,14 @@ impl Readers {
     #[inline]
     pub(super) fn note(
         &self,
-        (txn, context): (TxnId, RequestContext),
+        (txn, context, keeps_snapshot): (TxnId, RequestContext, bool),
         lock_ids: impl Iterator<Item = LockId>,
         awaited: Option<LockId>,
     ) -> Option<usize> {
         // `report` takes this mutex after a table has closed, so it finds every read that has seen the table open.
         let mut shard = self.shard(txn).lock();
         let reader = shard.entry(txn).or_default();
-        reader.group = context.group;
+        (reader.group, reader.keeps_snapshot) = (context.group, keeps_snapshot);
         for (position, lock_id) in lock_ids.enumerate() {
             if let Err(at) = reader.find(lock_id) {
                 if awaited == Some(lock_id) || self.may_be_closed(lock_id) {
@@ -171,7 +183,9 @@ impl Readers {
         if version < closed.version {
             return Vec::new();
         }
-        if (closed.lock_ids.iter()).any(|old| lock_ids.binary_search(old).is_err()) {
+        // Both lists are sorted.
+        let mut present = lock_ids.iter();
+        if !(closed.lock_ids.iter()).all(|old| present.any(|new| new == old)) {
             self.note_reopened(newest);
         }
         *closed = ClosedTables {
@@ -194,8 +208,12 @@ impl Readers {
                         reads.push((read.lock_id, read.scope));
                     }
                 }
-                let (txn, group) = (*txn, reader.group);
-                reports.extend((!reads.is_empty()).then_some(ReadReport { txn, group, reads }));
+                reports.extend((!reads.is_empty()).then_some(ReadReport {
+                    txn: *txn,
+                    group: reader.group,
+                    keeps_snapshot: reader.keeps_snapshot,
+                    reads,
+                }));
             }
         }
         reports

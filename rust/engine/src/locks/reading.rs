@@ -3,8 +3,7 @@
 use aurora_page::Lsn;
 
 use super::closings::{ReaderAction, closing_lock};
-use super::mode::LockMode;
-use super::readers::ReadReport;
+use super::readers::{ReadReport, read_mode};
 use super::set::TxnLockSet;
 use super::spec::{LockId, table_lock};
 use super::{Acquisition, LockWaitPolicy, Locks};
@@ -12,18 +11,19 @@ use crate::error::Stop;
 use crate::lock_wait::{LockName, TxnId};
 
 impl TxnLockSet {
-    /// Locks tables in [`LockMode::Read`]. `newest` gives the LSN of the latest commit.
+    /// Locks tables for reading. `newest` gives the LSN of the latest commit.
     #[inline]
     pub fn lock_reads(
         &mut self,
         mut names: &[String],
+        keeps_snapshot: bool,
         policy: LockWaitPolicy,
         newest: impl Fn() -> Lsn,
     ) -> Result<(), Stop> {
         self.has_reads = true;
-        let lock = |name: &String| table_lock(name, LockMode::Read);
+        let lock = |name: &String| table_lock(name, read_mode(keeps_snapshot));
         while let Some(at) = self.locks.readers.note(
-            (self.txn, self.context),
+            (self.txn, self.context, keeps_snapshot),
             names.iter().map(|name| lock(name).lock_id),
             self.awaited_read,
         ) {
@@ -74,6 +74,7 @@ impl TxnLockSet {
             let report = ReadReport {
                 txn: self.txn,
                 group: Some(group),
+                keeps_snapshot: false,
                 reads: Vec::new(),
             };
             remote.tell_of_readers(|| ReaderAction::Report(0, vec![report]));

@@ -39,12 +39,12 @@ impl Default for ReleaseLsns {
 impl ReleaseLsns {
     #[inline]
     pub fn record(&mut self, lock_id: LockId, mode: LockMode, newest: Lsn) {
-        use LockMode::{ForNoKeyUpdate, KeyShare, Read, RowShare, Update, Write};
+        use LockMode::{ForNoKeyUpdate, KeyShare, Read, RowShare, SnapshotRead, Update, Write};
         let slot = &mut self.slots[lock_id as usize % SLOTS];
         slot.any_change = slot.any_change.max(newest);
         if !matches!(
             mode,
-            Read | Write | RowShare | KeyShare | ForNoKeyUpdate | Update
+            Read | SnapshotRead | Write | RowShare | KeyShare | ForNoKeyUpdate | Update
         ) {
             slot.key_change = slot.key_change.max(newest);
         }
@@ -59,9 +59,11 @@ impl ReleaseLsns {
     pub fn of(&self, spec: &LockSpec) -> Lsn {
         let slot = self.slots[spec.lock_id as usize % SLOTS];
         self.packed.max(match spec.mode {
-            LockMode::Read | LockMode::Write | LockMode::RowShare | LockMode::KeyShare => {
-                slot.key_change
-            }
+            LockMode::Read
+            | LockMode::SnapshotRead
+            | LockMode::Write
+            | LockMode::RowShare
+            | LockMode::KeyShare => slot.key_change,
             _ => slot.any_change,
         })
     }

@@ -272,7 +272,7 @@ impl TxnLockSet {
         }
         match spec.mode {
             LockMode::Closing => return Ok(self.close_table(spec.lock_id)),
-            LockMode::AccessExclusive => _ = self.close_table(spec.lock_id),
+            mode if mode.awaits_readers() => _ = self.close_table(spec.lock_id),
             _ => {}
         }
         let (txn, scope, limits) = (self.txn, self.context.scope, self.locks.limits);
@@ -286,7 +286,7 @@ impl TxnLockSet {
             table.wait_at_gate(COMMIT_GATE_ID, txn, spec, queue_as)
         } else if self.grants.0.is_empty() && table.writers_gate_blocks(txn, spec) {
             table.wait_at_gate(WRITERS_GATE_ID, txn, spec, queue_as)
-        } else if spec.mode == LockMode::AccessExclusive
+        } else if spec.mode.awaits_readers()
             && table.lacks_reads_of(spec.lock_id)
             && !table.holds(txn, spec)
         {

@@ -10,7 +10,8 @@ use crate::txn::{Isolation, Txn};
 
 impl<V: Volume> Engine<V> {
     /// Keeps [`LockMode::AccessExclusive`] off these tables until the transaction ends, and waits for anyone who has
-    /// that lock. It sends no message unless someone has or wants it, and does nothing on a replica.
+    /// that lock. At READ COMMITTED, the same holds for [`LockMode::Redefine`]. It sends no message unless someone has
+    /// or wants such a lock, and does nothing on a replica.
     ///
     /// Returns whether the transaction is at READ COMMITTED, and its snapshot may lack what such a holder has written.
     /// The next [`Engine::begin_statement`] sees that.
@@ -21,13 +22,14 @@ impl<V: Volume> Engine<V> {
         tables: &[String],
         waiting: LockWaitPolicy,
     ) -> Attempt<bool> {
-        if !self.is_writer() || self.locks.readers.is_off() {
+        if !self.is_writer() || self.locks.readers.is_off() || txn.has_ended_reads {
             return Ok(false);
         }
-        txn.locks.lock_reads(tables, waiting, || self.published())?;
-        match txn.isolation {
-            Isolation::ReadCommitted => self.lacks_holders_commit(txn),
-            _ => Ok(false),
+        let keeps_snapshot = txn.isolation != Isolation::ReadCommitted;
+        (txn.locks).lock_reads(tables, keeps_snapshot, waiting, || self.published())?;
+        match keeps_snapshot {
+            true => Ok(false),
+            false => self.lacks_holders_commit(txn),
         }
     }
 
@@ -101,10 +103,12 @@ impl<V: Volume> Engine<V> {
 }
 
 impl Txn {
-    /// Releases the locks of [`Engine::lock_for_reading`], of a transaction that only reads. Its snapshot stays readable.
+    /// Releases the locks of [`Engine::lock_for_reading`], of a transaction that only reads. Its snapshot stays
+    /// readable, and later reads take no locks.
     pub fn end_reads(&mut self) {
         if !self.writable {
             self.locks.release();
+            self.has_ended_reads = true;
         }
     }
 }

@@ -121,6 +121,13 @@ impl Txn {
         drafts.any(|draft| draft.is_of(id) && draft.mode == LockMode::Exclusive)
     }
 
+    /// Whether the transaction has created the table with this name, so that no other can see it.
+    pub fn has_created(&self, name: &str) -> bool {
+        let is_named = |table: &Arc<Table>| table.name == name;
+        let mut drafts = self.writes.drafts.iter();
+        drafts.any(|draft| draft.base.is_none() && draft.table.as_ref().is_some_and(is_named))
+    }
+
     /// The names of the committed tables that the transaction has altered or dropped.
     pub fn redefined_tables(&self) -> Vec<String> {
         let changed = self.writes.drafts.iter().filter(|draft| draft.is_changed());

@@ -125,6 +125,8 @@ pub struct Txn {
     /// Set by a large batch write, so that freed page buffers are kept for reuse until the transaction ends.
     pub(crate) spares: Option<BufferReuseGuard>,
     pub(crate) locks: TxnLockSet,
+    /// Set by [`Txn::end_reads`].
+    pub(crate) has_ended_reads: bool,
     /// The engine's count of timeline switches when the transaction began.
     pub(crate) branch: u64,
     /// The read set, at SERIALIZABLE.
@@ -195,6 +197,7 @@ impl Txn {
             spares: None,
             branch,
             locks,
+            has_ended_reads: false,
             reads: None,
             forwarded: None,
             applied: None,

@@ -1,10 +1,11 @@
-//! LOCK TABLE, and the table locks of a query within a schema change.
+//! LOCK TABLE, a schema change's lock against readers, and the table locks of a query within a schema change.
 
 use aurora_datum::{Result, SqlState};
-use aurora_engine::{LockMode, LockWaitPolicy};
+use aurora_engine::{INTERNAL_PREFIX, LockMode, LockWaitPolicy, temporary_owner};
 use sqlparser::ast::{self, LockTableMode};
 
 use super::Ddl;
+use crate::catalog::Catalog;
 use crate::error::{OrSql, fail};
 use crate::execute::TableLocks;
 use crate::plan::Statement;
@@ -70,7 +71,7 @@ impl Ddl<'_> {
         if self.txn.is_view() {
             return Ok(());
         }
-        // A transaction that only reads keeps its tables through its snapshot, so schema changes need not wait for it.
+        // A transaction that only reads keeps its tables through its snapshot, so a reader's lock is enough.
         if self.txn.options.read_only || self.db().cluster().or_sql()?.check_writable().is_err() {
             if let Some((activity, id)) = self.settings.activity().zip(self.txn.id()) {
                 activity.begin_locking(id);
@@ -83,6 +84,23 @@ impl Ddl<'_> {
             self.step(|engine, txn| engine.announce_table_lock(txn, name))?;
         }
         self.step(|engine, txn| engine.lock_table(txn, name, mode, waiting))
+    }
+
+    /// Waits for the transactions that would find a table changed at their next query, and keeps new ones out.
+    ///
+    /// It must precede the lock against writers. Otherwise a reader that goes on to write would deadlock with it.
+    pub(super) fn exclude_readers(&self, name: &str) -> Result<()> {
+        if !self.excludes_readers
+            || name.starts_with(INTERNAL_PREFIX)
+            || temporary_owner(name).is_some()
+            || self.catalog()?.table(name)?.is_none()
+        {
+            return Ok(());
+        }
+        self.step(|engine, txn| match txn.has_created(name) {
+            true => Ok(()),
+            false => engine.lock_table(txn, name, LockMode::Redefine, LockWaitPolicy::Wait),
+        })
     }
 
     /// Binds a query and takes its table locks. After a wait it binds the query again, at a new snapshot.

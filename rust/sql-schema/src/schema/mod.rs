@@ -93,6 +93,8 @@ pub struct Ddl<'a> {
     pub client: Option<&'a dyn Client>,
     pub context: &'a Context,
     pub settings: &'a Arc<Settings>,
+    /// Whether its exclusive table locks also conflict with the queries at READ COMMITTED.
+    pub excludes_readers: bool,
     /// Set by [`Ddl::isolated`].
     pub states: Option<&'a ObjectStates>,
 }
@@ -348,6 +350,7 @@ impl<'a> Ddl<'a> {
 
     /// Locks a name for schema changes, and returns the table that has it.
     fn try_lock(&self, name: &str) -> Result<Option<Arc<SqlTable>>> {
+        self.exclude_readers(name)?;
         match self.edit().lock(name) {
             // No table can have this name.
             Err(aurora_session::Error::Cluster(aurora_runtime::Error::Engine(

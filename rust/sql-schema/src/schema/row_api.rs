@@ -60,6 +60,7 @@ pub fn claim_table(txn: &Arc<Transaction>, host: &dyn Host, name: &FullName) -> 
         client: None,
         context: &Context::default(),
         settings: &Arc::new(Settings::in_database(&name.database)),
+        excludes_readers: false,
         states: None,
     };
     ddl.new_full_name(&[name.schema.clone(), name.name.clone()])?;

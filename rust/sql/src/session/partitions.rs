@@ -65,6 +65,7 @@ pub(super) fn write_partitioned(
         client: None,
         context,
         settings,
+        excludes_readers: false,
         states: None,
     };
     let (mut next, mut all) = (changes.next().transpose()?, RowsWritten::default());

@@ -20,8 +20,10 @@ use crate::execute::{Timed, Via, writing_in};
 use crate::schema::{self, Arguments, Ddl};
 use crate::settings::Settings;
 use crate::syntax::mysql::ddl::Statement as MySqlStatement;
-use crate::syntax::tables::{Maintenance, TableStatement};
-use crate::syntax::{Creation, FaultStatement, ObjectKind, ObjectStatement, with_large_stack};
+use crate::syntax::tables::{Maintenance, TableAction, TableStatement, Tuning};
+use crate::syntax::{
+    Creation, FaultStatement, ObjectAction, ObjectKind, ObjectStatement, with_large_stack,
+};
 
 pub(super) enum SchemaChange {
     Fault(FaultStatement),
@@ -51,6 +53,34 @@ impl SchemaChange {
             )
         };
         matches!(self, SchemaChange::Tree(tree) if tree.with(has_query))
+    }
+
+    /// Whether PostgreSQL takes `ACCESS EXCLUSIVE` locks for it, and its tables' readers could tell.
+    fn excludes_readers(&self) -> bool {
+        match self {
+            SchemaChange::Fault(_) | SchemaChange::MySql(_) => false,
+            SchemaChange::Tree(tree) => {
+                tree.with(|tree| matches!(tree, ast::Statement::Truncate(_)))
+            }
+            SchemaChange::Table(tree) => tree.with(|tree| match tree {
+                TableStatement::Alter(alter) => !alter.actions.iter().all(admits_readers),
+                TableStatement::Refresh(refresh) => !refresh.is_concurrent,
+                _ => false,
+            }),
+            SchemaChange::Object(statement) => match &**statement {
+                ObjectStatement::Drop {
+                    kind,
+                    is_concurrent,
+                    ..
+                } => !is_concurrent && !matches!(kind, ObjectKind::Database | ObjectKind::Schema),
+                ObjectStatement::Alter { kind, action, .. } => {
+                    matches!(kind, ObjectKind::Table | ObjectKind::MaterializedView)
+                        && !only_tunes(action)
+                }
+                ObjectStatement::Policy(_) => true,
+                _ => false,
+            },
+        }
     }
 
     /// Its name, if it cannot be part of a transaction block.
@@ -85,6 +115,33 @@ impl SchemaChange {
             },
         }
     }
+}
+
+/// Whether PostgreSQL lets queries go on during this action of ALTER TABLE.
+fn admits_readers(action: &TableAction) -> bool {
+    use ast::AlterTableOperation::{AddConstraint, ValidateConstraint};
+    match action {
+        TableAction::AttachPartition(..) | TableAction::SwitchTriggers { .. } => true,
+        TableAction::DetachPartition { is_concurrent, .. } => *is_concurrent,
+        TableAction::Parsed(action, _) => matches!(
+            **action,
+            ValidateConstraint { .. }
+                | AddConstraint {
+                    constraint: ast::TableConstraint::ForeignKey(_),
+                    ..
+                }
+        ),
+        TableAction::Object(action) => only_tunes(action),
+        TableAction::DropExpression(..) | TableAction::AlterConstraint(..) => false,
+    }
+}
+
+fn only_tunes(action: &ObjectAction) -> bool {
+    use Tuning::{ClusterOn, Column, Parameters};
+    matches!(
+        action,
+        ObjectAction::Tune(ClusterOn(_) | Column(..) | Parameters(_))
+    )
 }
 
 impl SqlDatabase {
@@ -169,6 +226,7 @@ fn apply(
         client: request.client,
         context,
         settings,
+        excludes_readers: !settings.is_mysql() && tree.excludes_readers(),
         states: None,
     };
     let run = |ddl: &Ddl<'_>| {

@@ -110,6 +110,7 @@ impl SqlDatabase {
                 client: None,
                 context,
                 settings,
+                excludes_readers: false,
                 states: None,
             })
         })

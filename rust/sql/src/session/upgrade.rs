@@ -76,6 +76,7 @@ impl SqlDatabase {
                 ..Context::default()
             },
             settings,
+            excludes_readers: false,
             states: None,
         };
         let notes = ddl.isolated(|ddl| (conversion.run)(ddl))?;

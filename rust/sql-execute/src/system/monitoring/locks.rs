@@ -55,7 +55,7 @@ impl Locks {
     /// The id of a transaction that has or wants a lock.
     pub(in crate::system) fn xid(&self, txn: TxnId) -> Option<Xid> {
         let has_lock = |of: &LockEntry| {
-            of.txn == txn && of.mode != LockMode::Read || awaited_writer(of) == Some(txn)
+            of.txn == txn && !of.mode.is_plain_read() || awaited_writer(of) == Some(txn)
         };
         self.entries.iter().any(has_lock).then(|| self.xid_of(txn))
     }
@@ -98,7 +98,7 @@ impl Locks {
                 .concat(),
             );
             if lock_key(&entry.name.table).is_none() {
-                writers.extend((entry.mode != LockMode::Read).then_some(entry.txn));
+                writers.extend((!entry.mode.is_plain_read()).then_some(entry.txn));
                 writers.extend(awaited_writer(entry));
             }
         }
@@ -117,7 +117,7 @@ impl Locks {
 /// The first blocker, unless that may only have read.
 fn awaited_writer(entry: &LockEntry) -> Option<TxnId> {
     let first = entry.blockers.first().copied();
-    first.filter(|_| entry.mode != LockMode::AccessExclusive)
+    first.filter(|_| !entry.mode.awaits_readers())
 }
 
 /// The columns from `locktype` to `mode`.
@@ -138,7 +138,7 @@ fn target(d: &Directory, locks: &Locks, entry: &LockEntry) -> Vec<Datum> {
     let mode = match entry.mode {
         LockMode::Share => "ShareLock",
         LockMode::Write => "RowExclusiveLock",
-        LockMode::Read | LockMode::AccessShare => "AccessShareLock",
+        LockMode::Read | LockMode::SnapshotRead | LockMode::AccessShare => "AccessShareLock",
         LockMode::RowShare => "RowShareLock",
         LockMode::ShareUpdateExclusive => "ShareUpdateExclusiveLock",
         LockMode::ShareRowExclusive => "ShareRowExclusiveLock",

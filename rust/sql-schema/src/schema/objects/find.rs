@@ -238,7 +238,7 @@ impl Ddl<'_> {
                 // The name may have another meaning once the lock is granted.
                 Some(found) => {
                     check(&found)?;
-
+                    self.exclude_readers(&found.lock_name())?;
                     self.edit()
                         .lock(locked.insert(found.lock_name()))
                         .or_sql()?;
