@@ -5,6 +5,7 @@ use std::sync::Arc;
 use aurora_proto::Volume;
 
 use crate::catalog::alter_table::check_unreferenced;
+use crate::ddl::draft::parent_mode;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::locks::LockMode::{self, Exclusive, ShareRowExclusive};
@@ -89,9 +90,10 @@ impl<V: Volume> Engine<V> {
             SchemaChange::AddConstraint(rule) => {
                 let changed = table.with_constraint(rule)?;
                 if let NewConstraint::Reference(spec) = rule {
-                    let parent = self.draft_existing_as(txn, &spec.parent, ShareRowExclusive)?;
+                    let mode = parent_mode(txn, &spec.parent, ShareRowExclusive);
+                    let parent = self.draft_existing_as(txn, &spec.parent, mode)?;
                     Reference::check_spec(&table, &parent, spec)?;
-                    self.change_linked(txn, &table, [&spec.parent], ShareRowExclusive, |of| {
+                    self.change_linked(txn, &table, [&spec.parent], mode, |of| {
                         of.note_child(name)
                     })?;
                 }
@@ -99,7 +101,9 @@ impl<V: Volume> Engine<V> {
             }
             SchemaChange::DropConstraint(constraint) => {
                 let (changed, parent) = table.without_constraint(constraint)?;
-                self.change_linked(txn, &table, &parent, Exclusive, |of| of.forget_child(name))?;
+                let mode =
+                    (parent.as_ref()).map_or(Exclusive, |of| parent_mode(txn, of, Exclusive));
+                self.change_linked(txn, &table, &parent, mode, |of| of.forget_child(name))?;
                 changed
             }
             SchemaChange::DropIndex(index) => {

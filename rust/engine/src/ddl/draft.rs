@@ -26,7 +26,11 @@ impl<V: Volume> Engine<V> {
     /// Locks a table for the sake of a foreign key that references it. Its rows cannot change, but the writers of its
     /// other children can still lock them.
     pub fn draft_parent(&self, txn: &mut Txn, name: &str) -> Attempt<Option<Arc<Table>>> {
-        self.draft_as(txn, name, LockMode::ShareRowExclusive)
+        self.draft_as(
+            txn,
+            name,
+            parent_mode(txn, name, LockMode::ShareRowExclusive),
+        )
     }
 
     /// Locks a partitioned table for a change of its list of partitions. Its writers go on.
@@ -253,6 +257,15 @@ impl<V: Volume> Engine<V> {
             txn.writes.put(after, key, write, limits)?;
         }
         Ok(())
+    }
+}
+
+/// The mode in which a change of a foreign key locks the parent, if that is normally `mode`. A partitioned table has no rows
+/// of its own, so the lock on its list of partitions is enough.
+pub(super) fn parent_mode(txn: &Txn, name: &str, mode: LockMode) -> LockMode {
+    match txn.drafted(name).flatten() {
+        Some(table) if table.is_partitioned => LockMode::ShareUpdateExclusive,
+        _ => mode,
     }
 }
 

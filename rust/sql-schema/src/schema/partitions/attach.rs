@@ -57,10 +57,6 @@ impl Ddl<'_> {
             _ => return Ok(false),
         };
         self.require_owner_of(&seen)?;
-        // The foreign keys to it change too, and the writers of their tables would deadlock with a later lock.
-        if self.is_referenced(seen.clone())? {
-            return Ok(false);
-        }
         // A default partition may have no bound whose removal would stop a writer.
         if bound.is_none() && self.inventory()?.default_partition(&seen).is_some() {
             return Ok(false);
@@ -75,17 +71,6 @@ impl Ddl<'_> {
         match bound {
             Some(bound) => self.attach_partition(&parent, &self.stored_name(name)?, bound)?,
             None => self.detach_partition(&parent, name, true)?,
-        }
-        Ok(true)
-    }
-
-    /// Whether a foreign key references the table, or one above it.
-    fn is_referenced(&self, mut table: Arc<Table>) -> Result<bool> {
-        while table.definition.referenced.is_empty() {
-            match self.parent_table(&table)? {
-                Some(parent) => table = parent,
-                None => return Ok(false),
-            }
         }
         Ok(true)
     }

@@ -4,6 +4,9 @@
 //! within that leaf's bounds. The declared key covers the remaining rows. It refers to the partitioned table itself, which
 //! is empty, and so refuses them all.
 
+use std::collections::VecDeque;
+use std::sync::Arc;
+
 use aurora_datum::{Result, Type};
 use aurora_engine::{Annotations, NewConstraint, ReferenceSpec, SchemaChange, Subject, Table};
 use aurora_scan::expr::Expr as Stored;
@@ -122,11 +125,10 @@ impl Ddl<'_> {
         key: &ReferenceSpec,
         parent: &SqlTable,
     ) -> Result<Vec<ReferenceSpec>> {
-        let mut leaves = self.lock_tree(self.lock(parent.name())?)?;
-        leaves.retain(|of| !of.table().is_partitioned);
+        let leaves = self.hold_leaves(parent.name())?;
         let (directory, columns) = (self.directory()?, as_referred(child, key, parent)?);
         let mut parts = Vec::new();
-        for leaf in leaves.iter().map(|of| of.table()) {
+        for leaf in &leaves {
             let Some(unique) = key
                 .parent_index
                 .as_ref()
@@ -155,6 +157,21 @@ impl Ddl<'_> {
             ..key.clone()
         });
         Ok(parts)
+    }
+
+    /// The leaves below a partitioned table. Only the lists of partitions are locked, so writers go on.
+    fn hold_leaves(&self, name: &str) -> Result<Vec<Arc<Table>>> {
+        let (mut parents, mut leaves) = (VecDeque::from([name.to_owned()]), Vec::new());
+        while let Some(name) = parents.pop_front() {
+            self.edit().lock_partition_list(&name).or_sql()?;
+            for partition in self.inventory()?.partitions_of(self.table(&name)?.table()) {
+                match partition.is_partitioned {
+                    true => parents.push_back(partition.name.clone()),
+                    false => leaves.push(partition),
+                }
+            }
+        }
+        Ok(leaves)
     }
 
     fn key_filter(&self, child: &SqlTable, columns: &[SqlColumn], text: &str) -> Result<Stored> {
