@@ -72,3 +72,18 @@ create table log(n int) ;; create table t as select generate_series(1,500) n ;; 
 begin ;; declare c cursor for select 6 / (3 - n) from generate_series(1,5) n ;; fetch 2 from c ;; fetch 1 from c ;; rollback
 -- A cursor outlasts the changes of its transaction
 create table t(n int primary key) ;; begin ;; insert into t select generate_series(1,3000) ;; declare c cursor for select n from t order by n ;; fetch 1 from c ;; delete from t where n > 1000 ;; move 2997 in c ;; fetch all from c ;; commit
+
+-- A SQL function in a select list locks only the rows that are read
+create table t(id int primary key) ;; insert into t select generate_series(1, 5) ;; create function claim() returns setof t language sql as 'select * from t order by id for update skip locked' ;; begin ;; select claim() limit 2 ;; b> begin ;; b> select (claim()).id limit 1 ;; c> select * from claim() limit 1
+-- It runs its earlier statements once, and its last one as far as it is read
+create table log(n int) ;; create sequence s ;; create function f(k int) returns setof bigint language sql as 'insert into log values (k); select nextval(''s'') from generate_series(1, 4)' ;; select f(g) from generate_series(1, 3) g limit 6 ;; select currval('s') ;; table log ;; select f(7), f(8) limit 2 ;; select exists (select f(9)) ;; select currval('s')
+-- In a cursor, it keeps its snapshot between the fetches
+create table t(id int primary key) ;; insert into t values (1), (2), (3) ;; create sequence s ;; create function f() returns table(id bigint, n int) language sql as 'select id, nextval(''s'') from t order by id' ;; begin ;; declare c cursor with hold for select f() ;; fetch 1 from c ;; select nextval('s') ;; delete from t ;; b> insert into t values (4) ;; fetch 1 from c ;; commit ;; select currval('s') ;; fetch all from c
+-- It need not reach a row that fails, or the end of an endless query
+create function f() returns setof int stable language sql as 'select 6 / (3 - g) from generate_series(1, 5) g' ;; select f() limit 2 ;; select f() ;; create function naturals() returns setof int language sql as 'with recursive r(n) as (select 1 union all select n + 1 from r) table r' ;; select sum(n) from (select naturals() n limit 2500) s
+-- It keeps its owner and its settings for the later rows
+create role ann ;; create function f() returns setof text security definer set timezone = 'Asia/Tokyo' language sql as 'select concat_ws('' '', current_user, current_setting(''timezone''), random() < 2) from generate_series(1, 3)' ;; alter function f owner to ann ;; select f(), current_user::text
+-- It misses the rows that its caller inserts
+create table t(n int) ;; insert into t values (1), (2) ;; create function f() returns setof int language sql as 'select n + 10 + 0 * random()::int from t' ;; insert into t select f() returning n
+-- A function that ends in a data change, and one in PL/pgSQL, run to their end
+create table t(n int) ;; create sequence s ;; create function f() returns setof int language sql as 'insert into t values (1), (2), (3) returning n' ;; create function g() returns setof bigint language plpgsql as $$ begin return query select nextval('s') from t; end $$ ;; select f() limit 1 ;; select g() limit 1 ;; select count(*), currval('s') from t

@@ -78,8 +78,8 @@ pub use change::writer_context::writing_in;
 pub(crate) use change::writer_context::{lenient_context, writer_context};
 pub use explain::{Explain, ExplainFormat, Explained};
 pub use expression::invocation::{
-    Invocation, Returned, RoutineRunner, Series, TriggerData, check_routine_depth, in_routine,
-    install_default_runner, routine_depth, trigger_depth,
+    Invocation, Returned, RoutineRunner, Series, SetRows, TriggerData, Unread, check_routine_depth,
+    in_routine, install_default_runner, routine_depth, trigger_depth,
 };
 pub use expression::nested::{Running, check_not_in_use, is_within_write};
 pub use expression::standalone::{Evaluator, display_alone, evaluate_alone, within_limit};

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use aurora_datum::{Body, Datum, Result, RowIter};
 
 use super::env::{Env, internal};
+use super::expression::invocation::SetRows;
 use super::external;
 use super::operator::Operator;
 use super::rows::{Rows, restore};
 use crate::execute::change::triggers::TransitionTable;
-use crate::plan::{Expr, ExprKind, SetCall, Slot};
+use crate::plan::{Expr, ExprKind, RoutineCall, SetCall, Slot};
 
 pub(super) struct ValuesScan<'p> {
     rows: &'p [Vec<Expr>],
@@ -49,7 +50,7 @@ pub(super) struct FunctionScan<'p> {
     calls: &'p [SetCall],
     ordinality: Option<Slot>,
     /// `None` for a call that has ended.
-    running: Vec<Option<RowIter>>,
+    running: Vec<Option<SetRows>>,
     count: i64,
 }
 
@@ -64,15 +65,42 @@ impl<'p> FunctionScan<'p> {
     }
 }
 
-fn start<'p>(env: &mut Env<'_, 'p>, call: &'p SetCall) -> Result<Option<RowIter>> {
+/// The user's function that gives the rows of a call, with its arguments.
+fn set_routine(call: &SetCall) -> Option<(&Arc<RoutineCall>, &[Expr])> {
+    match &call.arguments.first()?.kind {
+        ExprKind::Routine(set, arguments) if set.routine().returns_set => Some((set, arguments)),
+        _ => None,
+    }
+}
+
+fn start<'p>(env: &mut Env<'_, 'p>, call: &'p SetCall) -> Result<Option<SetRows>> {
+    match set_routine(call) {
+        Some((set, arguments)) => env.routine_rows(set, arguments),
+        None => Ok(start_built_in(env, call)?.map(SetRows::from)),
+    }
+}
+
+#[inline]
+fn next_row(
+    env: &mut Env<'_, '_>,
+    call: &SetCall,
+    rows: &mut SetRows,
+) -> Result<Option<Vec<Datum>>> {
+    loop {
+        if let Some(row) = rows.known.next() {
+            return row.map(Some);
+        }
+        let Some((unread, (set, _))) = rows.unread.take().zip(set_routine(call)) else {
+            return Ok(None);
+        };
+        *rows = env.resume_set_routine(set, unread)?;
+    }
+}
+
+fn start_built_in<'p>(env: &mut Env<'_, 'p>, call: &'p SetCall) -> Result<Option<RowIter>> {
     if let (Some(lookup), Body::ExternalSet(number)) = (call.lookup, call.function.body) {
         let relation = (call.function, number);
         return external::look_up(env, relation, lookup, &call.arguments[0]).map(Some);
-    }
-    if let Some(ExprKind::Routine(set, arguments)) = call.arguments.first().map(|of| &of.kind)
-        && set.routine().returns_set
-    {
-        return env.routine_rows(set, arguments);
     }
     let (arguments, context) = (env.list(&call.arguments)?, &env.run.context);
     if let Some(rows) = TransitionTable::rows_of(&arguments) {
@@ -104,8 +132,9 @@ impl<'p> Operator<'p> for FunctionScan<'p> {
 
     fn next(&mut self, env: &mut Env<'_, 'p>) -> Result<bool> {
         for (call, running) in self.calls.iter().zip(&mut self.running) {
-            match running.as_mut().and_then(Iterator::next) {
-                Some(row) => restore(env.slots, &call.slots, &row?),
+            let row = running.as_mut().map(|rows| next_row(env, call, rows));
+            match row.transpose()?.flatten() {
+                Some(row) => restore(env.slots, &call.slots, &row),
                 None => {
                     *running = None;
                     env.set_null(&call.slots);

@@ -23,6 +23,8 @@ pub struct RoutineCall {
     pub embedded: Option<Arc<Objects>>,
     /// Set for an aggregate.
     pub fold: Option<Box<Fold>>,
+    /// Set for a set in a select list. As in PostgreSQL, a SQL function then computes only the rows that are read.
+    pub is_lazy: bool,
 }
 
 /// How a user's aggregate is computed.
@@ -65,6 +67,7 @@ impl RoutineCall {
             collation: None,
             embedded: None,
             fold: None,
+            is_lazy: false,
         }
     }
 

@@ -423,6 +423,7 @@ impl Step {
                     collation: TextCollation::declared(&collation),
                     embedded: Some(objects),
                     fold: None,
+                    is_lazy: false,
                 };
                 ExprKind::Routine(Arc::new(call), operands)
             }

@@ -29,6 +29,8 @@ pub(crate) enum Wanted {
     All,
     /// As many as a loop gets to.
     InParts,
+    /// As many as the caller of a set-returning function reads. [`Backend::read_unread`] gives the later ones.
+    AsRead,
 }
 
 impl Wanted {
@@ -36,7 +38,7 @@ impl Wanted {
         match self {
             Wanted::Count => 0,
             Wanted::First(count) => count,
-            Wanted::All | Wanted::InParts => usize::MAX,
+            Wanted::All | Wanted::InParts | Wanted::AsRead => usize::MAX,
         }
     }
 }
@@ -115,6 +117,11 @@ pub(crate) trait Backend {
     /// Replaces the rows of an answer with the next part of its `rest`.
     fn read_on(&mut self, _answer: &mut Answer, _rest: u64) -> Result<()> {
         Err(Error::unsupported("reading a query in parts in this place"))
+    }
+
+    /// The next rows of a SQL function's last statement, if the function has been resumed for them.
+    fn read_unread(&mut self) -> Result<Option<Answer>> {
+        Ok(None)
     }
 
     /// Discards the `rest` of an answer.

@@ -152,6 +152,9 @@ impl Frame<'_> {
     fn run_body(&mut self, arguments: Vec<Datum>, images: Option<[Datum; 2]>) -> Result<Returned> {
         let instance = self.instance;
         tick()?;
+        if self.give_unread()? {
+            return self.finish();
+        }
         let parameters = instance.call.routine().parameters.iter().enumerate();
         for ((variable, _), value) in parameters
             .filter(|(_, of)| of.mode.is_input())

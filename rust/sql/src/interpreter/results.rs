@@ -4,11 +4,12 @@ use aurora_datum::{Datum, Declared, Error, Result, SqlState, Type};
 
 use super::assignment::{field_of, record_of, values_of};
 use super::backend::{Answer, Wanted};
+use super::call_stack::{Place, Waiting};
 use super::frame::{Frame, tick};
 use crate::bind::ValueType;
 use crate::catalog::RoutineKind;
 use crate::error::fail;
-use crate::execute::Returned;
+use crate::execute::{Returned, SetRows};
 use crate::program::{Query, SqlId};
 
 impl Frame<'_> {
@@ -19,9 +20,11 @@ impl Frame<'_> {
     /// The result, once the body has ended.
     pub fn finish(&mut self) -> Result<Returned> {
         if let Some(mut rows) = self.rows.take() {
-            return Ok(Returned::Set(Box::new(
-                (0..rows.len()).map(move |index| Ok(rows.row(index)?.to_vec())),
-            )));
+            let known = (0..rows.len()).map(move |index| Ok(rows.row(index)?.to_vec()));
+            return Ok(Returned::Set(SetRows {
+                known: Box::new(known),
+                unread: None,
+            }));
         }
         Ok(Returned::Value(match self.result.take() {
             Some(value) => value,
@@ -132,15 +135,39 @@ impl Frame<'_> {
         let is_void = self.instance.call.routine().result == Declared::Void;
         let wanted = if is_void && !self.is_procedure() {
             Wanted::Count
-        } else if is_void || self.rows.is_some() {
+        } else if is_void {
             Wanted::All
+        } else if self.rows.is_some() {
+            Wanted::AsRead
         } else {
             Wanted::First(1)
         };
-        let mut answer = self.query(&Query::Written(id), wanted)?;
-        if is_void && !self.is_procedure() {
-            return Ok(());
+        let answer = self.query(&Query::Written(id), wanted)?;
+        match wanted {
+            Wanted::Count => Ok(()),
+            _ => self.give_answer(answer),
         }
+    }
+
+    /// Goes on with the last statement of a SQL function. Returns false unless the call has been resumed for that.
+    pub fn give_unread(&mut self) -> Result<bool> {
+        let instance = self.instance;
+        let is_set = instance.title.is_sql && self.rows.is_some();
+        let Some(last) = instance.program.body.steps.last().filter(|_| is_set) else {
+            return Ok(false);
+        };
+        self.place = Place::Step(last.line, last.name);
+        let _waiting = Waiting::at(&instance.title, self.place, None);
+        let Some(answer) = self.backend.read_unread()? else {
+            self.place = Place::Outside;
+            return Ok(false);
+        };
+        self.give_answer(answer).map(|()| true)
+    }
+
+    /// Gives the rows of the last statement of a SQL function.
+    fn give_answer(&mut self, mut answer: Answer) -> Result<()> {
+        let expected = &self.instance.result;
         let columns = answer.columns().unwrap_or_default();
         let is_whole_row = matches!(columns, [only] if only.ty == Type::Record || only.ty == expected.ty.base() || expected.ty == Type::Record && only.ty.fields().is_some());
         let has_fields = self.is_procedure() || expected.is_row() && !is_whole_row;

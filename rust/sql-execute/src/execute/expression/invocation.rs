@@ -3,8 +3,8 @@
 //! A body needs the parser, the planner and a session, which all lie above the executor. So the settings of a statement
 //! carry a [`RoutineRunner`] down to it.
 
+use std::any::Any;
 use std::cell::Cell;
-
 use std::sync::{Arc, OnceLock};
 
 use aurora_datum::{Context, Datum, Error, Result, RowIter, SqlState, Type};
@@ -31,6 +31,9 @@ pub trait RoutineRunner: Send + Sync {
     /// `arguments` has a value for each input parameter.
     fn run(&self, invocation: Invocation<'_>, arguments: Vec<Datum>) -> Result<Returned>;
 
+    /// Computes the next rows of a set.
+    fn resume(&self, invocation: Invocation<'_>, unread: Unread) -> Result<Returned>;
+
     /// Gives a setting a value, or its default. A change of the role checks that the session may make it.
     fn assign(
         &self,
@@ -45,7 +48,38 @@ pub trait RoutineRunner: Send + Sync {
 pub enum Returned {
     Value(Datum),
     /// Each row has one value, which may be a record.
-    Set(RowIter),
+    Set(SetRows),
+}
+
+/// What a runner needs to compute the remaining rows of a set.
+pub type Unread = Box<dyn Any + Send>;
+
+/// The rows of a set that are known so far.
+pub struct SetRows {
+    pub known: RowIter,
+    /// Only a call that [is lazy](RoutineCall::is_lazy) leaves rows unread.
+    pub unread: Option<Unread>,
+}
+
+impl From<RowIter> for SetRows {
+    fn from(known: RowIter) -> SetRows {
+        SetRows {
+            known,
+            unread: None,
+        }
+    }
+}
+
+impl Returned {
+    fn into_rows(self) -> SetRows {
+        match self {
+            Returned::Value(value) => SetRows {
+                known: Box::new(std::iter::once(Ok(vec![value]))),
+                unread: None,
+            },
+            Returned::Set(rows) => rows,
+        }
+    }
 }
 
 /// Why a trigger function is called.
@@ -108,11 +142,14 @@ impl Invocation<'_> {
         }
     }
 
-    pub fn rows(self, arguments: Vec<Datum>) -> Result<RowIter> {
-        Ok(match self.run(arguments)? {
-            Returned::Value(value) => Box::new(std::iter::once(Ok(vec![value]))),
-            Returned::Set(rows) => rows,
-        })
+    pub fn rows(self, arguments: Vec<Datum>) -> Result<SetRows> {
+        self.run(arguments).map(Returned::into_rows)
+    }
+
+    /// The next rows of an earlier run.
+    pub fn more_rows(self, unread: Unread) -> Result<SetRows> {
+        let runner = runner_in(self.settings).ok_or_else(|| self.misplaced())?;
+        in_routine(false, || runner.resume(self, unread)).map(Returned::into_rows)
     }
 
     fn run(self, arguments: Vec<Datum>) -> Result<Returned> {

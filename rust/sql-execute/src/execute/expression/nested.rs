@@ -3,9 +3,9 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
-use aurora_datum::{Datum, Result, RowIter, SqlState, Volatility};
+use aurora_datum::{Datum, Result, SqlState, Volatility};
 
-use super::invocation::{Invocation, routine_depth};
+use super::invocation::{Invocation, SetRows, Unread, routine_depth};
 use crate::catalog::short_name;
 use crate::error::fail;
 use crate::execute::change::triggers::is_within_trigger_of;
@@ -73,8 +73,16 @@ impl Env<'_, '_> {
         &mut self,
         call: &Arc<RoutineCall>,
         arguments: Vec<Datum>,
-    ) -> Result<RowIter> {
+    ) -> Result<SetRows> {
         self.invoke(call, |invocation| invocation.rows(arguments))
+    }
+
+    pub(in crate::execute) fn resume_set_routine(
+        &mut self,
+        call: &Arc<RoutineCall>,
+        unread: Unread,
+    ) -> Result<SetRows> {
+        self.invoke(call, |invocation| invocation.more_rows(unread))
     }
 
     /// A volatile routine sees the newest state. Any other sees what the calling statement does.

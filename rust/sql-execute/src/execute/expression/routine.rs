@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Datum, Declared, Record, Result, RowIter};
+use aurora_datum::{Datum, Declared, Record, Result};
 
+use super::invocation::SetRows;
 use crate::catalog::Language;
 use crate::execute::env::Env;
 use crate::plan::{Expr, RoutineCall};
@@ -51,7 +52,7 @@ impl<'p> Env<'_, 'p> {
         &mut self,
         call: &Arc<RoutineCall>,
         arguments: &'p [Expr],
-    ) -> Result<Option<RowIter>> {
+    ) -> Result<Option<SetRows>> {
         let values = self.routine_arguments(call, arguments)?;
         values
             .map(|values| self.run_set_routine(call, values))

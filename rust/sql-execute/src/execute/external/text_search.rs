@@ -203,7 +203,7 @@ fn ts_stat(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Rows> {
         )
     });
     let mut counts = LexemeCounts::new(a.get(1).map_or("", text));
-    for row in env.run_set_routine(&VECTORS, a[..1].to_vec())? {
+    for row in env.run_set_routine(&VECTORS, a[..1].to_vec())?.known {
         env.tick()?;
         counts.add(&row?[0])?;
     }

@@ -13,7 +13,8 @@ use crate::plan::{Expr, Plan, RoutineCall, SetCall};
 use crate::syntax::{name_of, name_parts};
 
 impl Binder<'_> {
-    pub(super) fn routine_set_in_output(&mut self, instance: Instance) -> Result<Expr> {
+    pub(super) fn routine_set_in_output(&mut self, mut instance: Instance) -> Result<Expr> {
+        instance.call.is_lazy = true;
         let call = self.real_call(instance);
         let (fields, shape) = (self.fields_of(&call), call.shape);
         let resolved = Resolved {

@@ -20,6 +20,7 @@ use crate::interpreter::{
 };
 use crate::plan::{RoutineCall, Statement};
 use crate::session::connection::Session;
+use crate::session::cursor::Cursor;
 use crate::session::outcome::Outcome;
 use crate::session::planning::Command;
 use crate::session::prepared::Prepared;
@@ -41,6 +42,14 @@ pub(super) struct Caller<'a> {
     pub may_commit: bool,
 }
 
+/// Where a run of a routine begins.
+pub(super) enum Entry {
+    /// At its start, with a value for each input parameter.
+    Call(Vec<Datum>),
+    /// Within the last statement of a SQL function that returns a set.
+    Resume(Box<Cursor>),
+}
+
 pub(super) struct InSession<'a> {
     pub session: &'a mut Session,
     pub caller: Caller<'a>,
@@ -51,6 +60,10 @@ pub(super) struct InSession<'a> {
     /// For each savepoint: its index in the block, and an inner session's changes of settings until then.
     savepoints: Vec<(usize, Vec<Assignment>)>,
     repeated: RepeatedChanges,
+    /// See [`RoutineCall::is_lazy`].
+    is_lazy: bool,
+    /// The last statement of a lazy call, if it may have more rows.
+    pub unread: Option<Box<Cursor>>,
 }
 
 impl Session {
@@ -58,10 +71,14 @@ impl Session {
     pub(super) fn interpret(
         &mut self,
         call: &Arc<RoutineCall>,
-        arguments: Vec<Datum>,
+        entry: Entry,
         caller: Caller<'_>,
     ) -> Result<Returned> {
         let (kept, routine) = (self.instance_for(call, caller)?, call.routine());
+        let (arguments, unread) = match entry {
+            Entry::Call(arguments) => (arguments, None),
+            Entry::Resume(cursor) => (Vec::new(), Some(cursor)),
+        };
         let mut backend = InSession {
             session: self,
             caller: Caller {
@@ -73,14 +90,19 @@ impl Session {
             view: None,
             savepoints: Vec::new(),
             repeated: RepeatedChanges::default(),
+            is_lazy: call.is_lazy,
+            unread,
         };
-        let returned = interpreter::run(
+        let mut returned = interpreter::run(
             &kept.instance,
             &mut backend,
             caller.host,
             caller.trigger,
             arguments,
         );
+        if let (Ok(Returned::Set(rows)), Some(cursor)) = (&mut returned, backend.unread.take()) {
+            rows.unread = Some(cursor);
+        }
         let left = (backend.view.take().zip(self.begun()))
             .map_or(Ok(()), |(view, txn)| view.leave(txn, caller.host));
         returned.and_then(|returned| left.map(|()| returned))
@@ -318,7 +340,8 @@ impl Backend for InSession<'_> {
         let reading = match wanted {
             Wanted::First(count) => Reading::First(count),
             Wanted::InParts => Reading::InLoop,
-            Wanted::Count | Wanted::All => Reading::AtOnce,
+            Wanted::AsRead if self.is_lazy => Reading::InLoop,
+            Wanted::Count | Wanted::All | Wanted::AsRead => Reading::AtOnce,
         };
         if self.session.settings.is_mysql() {
             return self.with_request(statement, reading, |this, request| {
@@ -334,6 +357,9 @@ impl Backend for InSession<'_> {
             if wanted == Wanted::InParts {
                 return this.begin_loop(outcome);
             }
+            if reading == Reading::InLoop {
+                return this.begin_lazy_set(outcome);
+            }
             let answer = this.answer(outcome, wanted)?;
             if let (Origin::Plan(statement), true) = (&answer.origin, is_written) {
                 this.repeated.note(this.session, request, statement)?;
@@ -346,6 +372,14 @@ impl Backend for InSession<'_> {
     fn read_on(&mut self, answer: &mut Answer, rest: u64) -> Result<()> {
         self.hiding_writes(|this| this.read_part(answer, rest))?;
         self.end_statement()
+    }
+
+    fn read_unread(&mut self) -> Result<Option<Answer>> {
+        let Some(cursor) = self.unread.take() else {
+            return Ok(None);
+        };
+        let answer = self.hiding_writes(|this| this.read_lazy_set(cursor))?;
+        self.end_statement().map(|()| Some(answer))
     }
 
     fn end_loop(&mut self, rest: u64) {

@@ -1,4 +1,5 @@
-//! Reads the query of a `FOR` loop in parts, so that a loop which ends early computes and locks no further rows.
+//! Reads the query of a `FOR` loop or of a set-returning SQL function in parts, so that a reader which ends early computes
+//! and locks no further rows.
 
 use aurora_datum::{Result, SqlState};
 
@@ -45,10 +46,48 @@ impl InSession<'_> {
             0 => Some(FIRST_ROWS),
             _ => Some(LATER_ROWS),
         };
-        let width = answer.columns().map_or(0, <[_]>::len);
-        answer.rows = RowFile::beside(Some(&self.session.database.db), width);
-        let (rows, host) = (&mut answer.rows, self.caller.host);
-        let has_more = self.session.read_cursor(&mut cursor, |cursor| {
+        let has_more;
+        (answer.rows, has_more) = self.read_rows(&mut cursor, rows_max)?;
+        match has_more {
+            true => self.session.portals.put_loop(number, cursor),
+            false => answer.rest = None,
+        }
+        Ok(())
+    }
+
+    /// Gives the first rows of a function's last statement, and leaves the others to a later run.
+    pub(super) fn begin_lazy_set(&mut self, outcome: Outcome) -> Result<Answer> {
+        match outcome.is_complete() || outcome.statement().is_none() {
+            true => self.answer(outcome, Wanted::All),
+            false => self.read_lazy_set(Box::new(Cursor::new(outcome))),
+        }
+    }
+
+    pub(super) fn read_lazy_set(&mut self, mut cursor: Box<Cursor>) -> Result<Answer> {
+        let rows_max = cursor.outcome.is_on_demand.then_some(1);
+        let (rows, has_more) = self.read_rows(&mut cursor, rows_max)?;
+        let statement = cursor.outcome.statement().cloned();
+        self.unread = has_more.then_some(cursor);
+        Ok(Answer {
+            origin: statement.map_or(Origin::Command(None), Origin::Plan),
+            count: rows.len() as u64,
+            rows,
+            rest: None,
+        })
+    }
+
+    /// Reads so many rows, or else a batch. Also returns whether more may follow.
+    fn read_rows(
+        &mut self,
+        cursor: &mut Cursor,
+        rows_max: Option<usize>,
+    ) -> Result<(RowFile, bool)> {
+        let (width, host) = (
+            cursor.outcome.columns().map_or(0, <[_]>::len),
+            self.caller.host,
+        );
+        let mut rows = RowFile::beside(Some(&self.session.database.db), width);
+        let has_more = self.session.read_cursor(cursor, |cursor| {
             while cursor.advance(host)? {
                 rows.push(cursor.row()?.unwrap_or_default().iter().cloned())?;
                 if rows_max.map_or(cursor.is_at_last_fetched(), |most| rows.len() == most) {
@@ -57,10 +96,6 @@ impl InSession<'_> {
             }
             Ok(false)
         })?;
-        match has_more {
-            true => self.session.portals.put_loop(number, cursor),
-            false => answer.rest = None,
-        }
-        Ok(())
+        Ok((rows, has_more))
     }
 }

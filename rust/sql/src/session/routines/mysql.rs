@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState, Volatility};
 
-use super::backend::{Caller, InSession};
+use super::backend::{Caller, Entry, InSession};
 use super::detached::WithoutTables;
 use super::instances::Kept;
 use crate::bind::Namespace;
@@ -115,7 +115,7 @@ impl Session {
             may_commit: false,
         };
         let Some(stored) = &call.routine().mysql else {
-            return self.interpret(call, arguments, caller);
+            return self.interpret(call, Entry::Call(arguments), caller);
         };
         self.check_recursion(call, stored)?;
         let outer = self.settings.clone();
@@ -129,7 +129,7 @@ impl Session {
                 &stored.sql_mode,
                 &stored.connection_collation,
             )
-            .and_then(|()| self.interpret(call, arguments, caller));
+            .and_then(|()| self.interpret(call, Entry::Call(arguments), caller));
         self.state.mysql.lock().programs.pop();
         // Any other SET of a procedure outlasts it.
         if !Arc::ptr_eq(&self.settings, &outer) && call.routine().kind == RoutineKind::Procedure {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState, interrupt};
 
-use super::backend::Caller;
+use super::backend::{Caller, Entry};
 use crate::catalog::{Language, Object, ObjectBody, Routine, RoutineKind};
 use crate::error::{fail, undefined_object};
 use crate::execute::{Invocation, Returned, Timed, in_routine};
@@ -124,7 +124,11 @@ impl Session {
             && call.routine().settings.is_empty()
             && call.routine().mysql.is_none()
         {
-            let run = || in_routine(false, || self.interpret(call, arguments, caller));
+            let run = || {
+                in_routine(false, || {
+                    self.interpret(call, Entry::Call(arguments), caller)
+                })
+            };
             return interrupt::watching_only(&|| Timed::starting(host, None).check(), run);
         }
         // Its identity and settings must end with it. So it runs as a function does, and as in PostgreSQL cannot commit.

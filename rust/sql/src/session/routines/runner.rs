@@ -9,12 +9,12 @@ use aurora_engine::{Attempt, Txn};
 use aurora_session::{Engine, Transaction};
 use parking_lot::Mutex;
 
-use super::backend::Caller;
+use super::backend::{Caller, Entry};
 use super::detached;
 use super::inner::in_postgres_dialect;
 use crate::error::OrSql;
 use crate::execute::{
-    Host, Invocation, Returned, RoutineRunner, Timed, Via, install_default_runner,
+    Host, Invocation, Returned, RoutineRunner, Timed, Unread, Via, install_default_runner,
 };
 use crate::session::connection::Session;
 use crate::session::database::SqlDatabase;
@@ -71,9 +71,27 @@ impl RoutineRunner for Runner {
     }
 
     fn run(&self, invocation: Invocation<'_>, arguments: Vec<Datum>) -> Result<Returned> {
-        let Some(txn) = invocation.txn else {
-            return detached::run(invocation, arguments);
-        };
+        match invocation.txn {
+            Some(txn) => self.run_in(txn, invocation, Entry::Call(arguments)),
+            None => detached::run(invocation, arguments),
+        }
+    }
+
+    fn resume(&self, invocation: Invocation<'_>, unread: Unread) -> Result<Returned> {
+        match invocation.txn.zip(unread.downcast().ok()) {
+            Some((txn, cursor)) => self.run_in(txn, invocation, Entry::Resume(cursor)),
+            None => Err(invocation.misplaced()),
+        }
+    }
+}
+
+impl Runner {
+    fn run_in(
+        &self,
+        txn: &Arc<Transaction>,
+        invocation: Invocation<'_>,
+        entry: Entry,
+    ) -> Result<Returned> {
         let database = self.0.upgrade().unwrap_or_else(|| database_of(txn));
         let (times, host) = (
             (
@@ -90,9 +108,11 @@ impl RoutineRunner for Runner {
                 txn,
                 converted.as_ref().unwrap_or(invocation.settings),
                 times,
-                |session| match is_mysql {
-                    true => session.run_stored_function(invocation, arguments),
-                    false => session.run_function(invocation, arguments),
+                |session| match entry {
+                    Entry::Call(arguments) if is_mysql => {
+                        session.run_stored_function(invocation, arguments)
+                    }
+                    entry => session.run_function(invocation, entry),
                 },
             )
         };
@@ -135,7 +155,7 @@ impl Session {
             host,
             ..
         }: Invocation<'_>,
-        arguments: Vec<Datum>,
+        entry: Entry,
     ) -> Result<Returned> {
         let routine = call.routine();
         // It sees the settings that earlier calls of the same statement have changed.
@@ -163,7 +183,7 @@ impl Session {
         }
         let returned = self.interpret(
             call,
-            arguments,
+            entry,
             Caller {
                 host,
                 client: None,
