@@ -20,3 +20,7 @@ create table t(n int) ;; insert into t select 0 from generate_series(1, 3000) ;;
 create table t(n int) ;; select xmin from t ;; insert into t values (1) ;; insert into t values (2) ;; select n from t order by age(xmin) ;; begin ;; insert into t values (3) returning age(xmin) ;; select n from t where age(xmin) = 0
 -- Text around a tid is ignored
 select '''(1,2)'''::tid, ' (3,4) x'::tid ;; select '(1,2'::tid ;; select '(1)'::tid
+-- The pages cover the rows although the keys have gaps
+create table t(id int primary key) ;; insert into t select 1000 * generate_series(1, 3000) ;; analyze t ;; select count(*) from t where ctid < (select format('(%s,0)', relpages)::tid from pg_class where relname = 't')
+-- A claim by ctid fails after an update that keeps the checksum
+create table jobs(id int primary key, owner int) ;; insert into jobs values (1, 0) ;; begin ;; update jobs set owner = 509 ;; b> update jobs set owner = 2 where ctid = (select ctid from jobs where owner = 0 limit 1) ;; c> delete from jobs where ctid in (select ctid from jobs where owner = 0) ;; commit ;; b> table jobs

@@ -1,6 +1,6 @@
 //! FOR UPDATE and FOR SHARE, and the locking read that they share with UPDATE and DELETE.
 
-use aurora_datum::{Datum, Result};
+use aurora_datum::{Datum, Implied, Result};
 use aurora_engine::{LockMode, LockWaitPolicy, Snapshot};
 use aurora_page::{KeyBuf, Lsn, Value};
 use aurora_session::ForkSafe;
@@ -13,7 +13,7 @@ use super::rows::{Rows, is_identical, restore};
 use super::scan::searched::ReadLocks;
 use crate::catalog::SqlTable;
 use crate::error::OrSql;
-use crate::plan::{Expr, Plan, RowLock, Slot};
+use crate::plan::{Comparison, Expr, ExprKind, Plan, Quantifier, RowLock, Slot, SubqueryKind};
 
 /// How often a statement of MySQL's dialect reads again because a new lock has moved its snapshot. Locks that it holds
 /// do not move it, so only rows that keep arriving reach this limit. They would otherwise keep the statement from
@@ -80,6 +80,14 @@ pub(super) fn still_passes<'p>(
         let place = slots.iter().position(|read| read == slot);
         place.is_some_and(|place| is_identical(&env.slots[*slot], &values[place]))
     };
+    let is_outdated = |value: &Expr| {
+        matches!(&value.kind, ExprKind::Call(function, _) if *function == Implied::RowId.function())
+            && !value.slots().iter().all(is_unchanged)
+    };
+    // The new version of a row has another `ctid`, even if its checksum happens to be the same.
+    if recheck.iter().any(|of| requires_value_of(of, &is_outdated)) {
+        return Ok(false);
+    }
     // A volatile condition must not get a second chance to reject a row that has not changed.
     let changed: Vec<&Expr> = recheck
         .iter()
@@ -88,6 +96,19 @@ pub(super) fn still_passes<'p>(
         })
         .collect();
     env.passes(changed)
+}
+
+/// Whether a condition holds only if one of the chosen expressions is equal to something.
+fn requires_value_of(condition: &Expr, is_chosen: &dyn Fn(&Expr) -> bool) -> bool {
+    match &condition.kind {
+        ExprKind::Compare(Comparison::Eq, left, right) => is_chosen(left) != is_chosen(right),
+        ExprKind::CompareArray(Comparison::Eq, Quantifier::Any, value, _) => is_chosen(value),
+        ExprKind::And(all) => all.iter().any(|of| requires_value_of(of, is_chosen)),
+        ExprKind::Subquery(of) => {
+            matches!(&of.kind, SubqueryKind::Test(Quantifier::Any, test) if requires_value_of(test, is_chosen))
+        }
+        _ => false,
+    }
 }
 
 /// Whether reading a plan may lock rows. A shared query may.

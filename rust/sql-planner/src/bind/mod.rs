@@ -117,6 +117,9 @@ struct Binder<'a> {
     procedure: Option<Arc<crate::plan::ProcedureCall>>,
     /// The trees of the tables whose `xmin` is named.
     xmin_of: RefCell<BTreeSet<ObjectId>>,
+    /// The tables whose `ctid` is named, and those whose `ctid` a view shows.
+    ctid_of: RefCell<Vec<Arc<SqlTable>>>,
+    shown_ctid_of: Vec<Arc<SqlTable>>,
     /// The views that are being expanded, innermost last, and the number of all so far.
     views: Vec<Arc<Object>>,
     view_count: usize,

@@ -585,6 +585,7 @@ impl<'a> Binder<'a> {
             std::mem::take(&mut self.common_tables),
         );
         self.views.push(object.clone());
+        let earlier_ctids = self.ctid_of.get_mut().len();
         let own = if view.is_mysql {
             Dialect::MySql
         } else {
@@ -618,6 +619,10 @@ impl<'a> Binder<'a> {
             column.name.clone_from(&declared.name);
             self.view_defaults
                 .extend(declared.default.clone().map(|text| (column.slot, text)));
+        }
+        let tables = self.ctid_of.get_mut().split_off(earlier_ctids);
+        if !tables.is_empty() && !view.is_invoker() && super::system_columns::shows_ctid(&rows) {
+            self.shown_ctid_of.extend(tables);
         }
         if view.is_barrier() {
             rows.plan = rows.plan.behind_barrier();

@@ -73,6 +73,9 @@ impl Binder<'_> {
     /// Adds the columns that the statement reads to those needs. The optimizer's plan would not do: it can sort by a
     /// column through an index, without reading it.
     pub(super) fn note_columns_read(&mut self, action: &Action) {
+        // A `ctid` has the row's key and a checksum of all its values, which a view may be meant to hide.
+        let need = |table: Arc<SqlTable>| Need::new(table.guarded(), Privileges::SELECT);
+        (self.needs.privileges).extend(self.shown_ctid_of.drain(..).map(need));
         if self.scanned.is_empty() {
             return;
         }

@@ -12,13 +12,13 @@ use crate::bind::expr::literal::{array_of, text_constant};
 use crate::bind::expr::subquery::subquery;
 use crate::bind::partitions::{in_partition, partition_oid};
 use crate::bind::scope::Relation;
-use crate::bind::{Binder, unsupported};
+use crate::bind::{Binder, Rows, unsupported};
 use crate::catalog::{SqlTable, hashed_oid};
 use crate::error::fail;
 use crate::execute::resolve_external;
 use crate::plan::{
-    Comparison, Expr, ExprKind, Plan, Quantifier, Query, SetCall, Slot, SubqueryKind, Target,
-    XMIN_FUNCTION,
+    Comparison, Expr, ExprKind, Plan, Quantifier, Query, SetCall, Slot, SlotSet, SubqueryKind,
+    Target, XMIN_FUNCTION,
 };
 use crate::syntax::queries::{CURRENT_OF, arguments_of};
 use crate::syntax::{name_of, refuse};
@@ -87,6 +87,26 @@ pub(super) fn key_in(value: &Expr) -> Option<&[Expr]> {
     }
 }
 
+/// Whether a column of a query is a `ctid`, or is computed from one.
+pub(super) fn shows_ctid(rows: &Rows) -> bool {
+    let (mut computed, mut derived) = (Vec::new(), SlotSet::new());
+    rows.plan.walk(&mut |plan| {
+        if let Plan::Compute { columns, .. } = plan {
+            computed.push(columns);
+        }
+    });
+    for (slot, value) in computed.into_iter().rev().flatten() {
+        let is_derived = |part: &Expr| {
+            part.ty == TID.ty() || part.as_slot().is_some_and(|slot| derived.contains(&slot))
+        };
+        if value.contains(&is_derived) {
+            derived.insert(*slot);
+        }
+    }
+    let mut columns = rows.columns.iter();
+    columns.any(|column| column.ty.scalar() == TID.ty() || derived.contains(&column.slot))
+}
+
 /// `ctid < value` or the like, as a condition on the first column of the key.
 fn range_of(comparison: Comparison, own: &Expr, value: &Expr) -> Option<Expr> {
     if value.has_subquery() || value.is_volatile() {
@@ -133,6 +153,9 @@ impl Relation {
                 .find(|column| column.name == name)
                 .map(|column| column.expr()));
         };
+        if name == "ctid" {
+            binder.ctid_of.borrow_mut().push(table.clone());
+        }
         if let Some(tree) = binder.tree_of(table) {
             match name {
                 "tableoid" => return partition_oid(tree, slots).map(Some),

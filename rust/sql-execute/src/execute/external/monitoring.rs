@@ -4,8 +4,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use aurora_datum::custom::{INET, LogPosition};
-use aurora_datum::{Array, Context, Datum, Error, Result, SqlState, Type};
+use aurora_datum::{Array, Context, Datum, Error, ROWS_PER_BLOCK, Result, SqlState, Type};
 use aurora_engine::{Isolation, Table, TxnId};
+use aurora_page::{DataType, Value};
 use aurora_runtime::Target;
 use aurora_session::admin;
 use rustc_hash::FxHashSet;
@@ -16,7 +17,7 @@ use crate::catalog::Catalog;
 use crate::client::{Activity, Counted, Event, StatementKey, is_standby, lock_key};
 use crate::error::{OrSql, unless_unreadable};
 use crate::execute::env::Env;
-use crate::system::{self, Directory, Locks, Rows};
+use crate::system::{self, Directory, Locks, RelationKind, Rows};
 
 /// The unit of `relpages`, which tools multiply by PostgreSQL's block size.
 const BLOCK_BYTES: u64 = 8192;
@@ -149,10 +150,40 @@ pub(super) fn live_rows(env: &Env<'_, '_>, table: &Table) -> Result<Option<u64>>
     Ok(unless_unreadable(env.waiter.finish(rows))?.map(|rows| rows.round() as u64))
 }
 
+/// The blocks that the `ctid`s of a table's rows spanned at its last ANALYZE. Very sparse keys do not count, because a tool
+/// would read thousands of empty ranges.
+fn blocks_of(table: &Table, rows: i64) -> i64 {
+    const SPARSE_BLOCKS: i64 = 1 << 16;
+    const SPARSE_FACTOR: i64 = 16;
+    let filled = rows / ROWS_PER_BLOCK + 1;
+    let key = table
+        .schema
+        .key()
+        .first()
+        .map(|part| table.schema.key_column(*part).id);
+    let mut columns = table
+        .definition
+        .statistics
+        .iter()
+        .flat_map(|of| &of.columns);
+    let spanned = match columns
+        .find(|of| Some(of.column) == key)
+        .map(|of| (of.data_type, of.greatest()))
+    {
+        Some((DataType::Int16 | DataType::Int32 | DataType::Int64, Value::Int(last))) => {
+            last / ROWS_PER_BLOCK + 1
+        }
+        _ => filled,
+    };
+    match spanned <= SPARSE_BLOCKS.max(filled.saturating_mul(SPARSE_FACTOR)) {
+        true => spanned.max(filled),
+        false => filled,
+    }
+}
+
 /// Sets `relpages` in the rows of `pg_class`. As in PostgreSQL, a table has none until it is analyzed.
 pub(super) fn add_pages(env: &Env<'_, '_>, directory: &Directory, rows: &mut Rows) -> Result<()> {
-    let [pages, tuples, kind] =
-        ["relpages", "reltuples", "relkind"].map(|name| system::position("pg_class", name));
+    let [pages, tuples] = ["relpages", "reltuples"].map(|name| system::position("pg_class", name));
     for row in rows {
         if let Datum::Float4(count) = row[tuples]
             && count > 0.0
@@ -161,8 +192,10 @@ pub(super) fn add_pages(env: &Env<'_, '_>, directory: &Directory, rows: &mut Row
             let bytes = super::introspection::bytes_of(env, directory, relation, |own, _| own);
             let blocks = unless_unreadable(bytes)?.unwrap_or(0) / BLOCK_BYTES;
             // Tools divide the pages into ranges of `ctid`, so a table has at least as many as its rows have blocks.
-            let least = match row[kind].to_text(&Context::default()).as_deref() {
-                Some("r" | "m") => count as i64 / aurora_datum::ROWS_PER_BLOCK + 1,
+            let least = match &relation.kind {
+                RelationKind::Table(table) if !table.is_partitioned => {
+                    blocks_of(table, count as i64)
+                }
                 _ => 1,
             };
             row[pages] = Datum::Int(blocks.cast_signed().max(least).min(i32::MAX.into()));
