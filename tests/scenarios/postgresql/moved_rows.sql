@@ -22,3 +22,21 @@ create table t(id int primary key, n int) ;; insert into t values (1, 0), (2, 0)
 create table t(id int primary key, n int) ;; insert into t values (1, 0) ;; begin ;; update t set n = 1 ;; savepoint s ;; delete from t ;; insert into t values (1, 5) ;; rollback to s ;; b> update t set n = n + 1 returning n ;; commit
 -- A view with FOR UPDATE locks only the rows that the outer query wants
 create table t(id int primary key) ;; insert into t values (1), (2), (3) ;; create view v as select id as k from t for update ;; begin ;; select * from v where k = 2 ;; select * from (select * from t for update) s where id > 2 ;; b> select * from t for update skip locked
+-- And only those that a volatile condition or a subquery accepts
+create table t(id int primary key) ;; insert into t values (1), (2), (3), (4) ;; create sequence s ;; create view v as select id from t for update ;; begin ;; select * from v where id = (select min(id) from t) ;; select * from v where id + 0 * nextval('s') = 3 ;; select currval('s') ;; b> select * from t for update skip locked
+-- Such a condition is tested again after a wait
+create table t(id int primary key, n int) ;; insert into t values (1, 0), (2, 0) ;; begin ;; update t set n = 5 where id = 1 ;; b> select * from (select * from t for update) s where n + random() < (select 2) ;; commit
+
+-- A waiting statement skips a key that one transaction has freed and another has taken
+create table t(id int primary key, n int) ;; insert into t values (1, 0), (2, 0) ;; begin ;; select from t where id = 1 for update ;; b> select * from t order by id for update ;; d> merge into t using (values (1), (2)) s(id) on t.id = s.id when matched then update set n = n + 1 ;; c> delete from t where id = 2 ;; c> insert into t values (2, 7) ;; commit ;; d> select * from t order by 1
+-- So does an update
+create table t(id int primary key, n int) ;; insert into t values (1, 0), (2, 0) ;; begin ;; select from t where id = 1 for update ;; b> update t set n = n + 1 returning id ;; c> delete from t where id = 2 ;; c> insert into t values (2, 7) ;; commit
+-- MERGE does not match a new row that has the key of a deleted one
+create table t(id int primary key, n int) ;; insert into t values (1, 0) ;; begin ;; delete from t ;; b> merge into t using (values (1)) s(id) on t.id = s.id when matched then update set n = 9 when not matched then insert values (s.id, 8) ;; insert into t values (1, 1) ;; commit ;; table t
+-- MERGE follows a row whose key has changed
+create table t(id int primary key, who text, n int) ;; insert into t values (1, 'ann', 0), (2, 'bob', 0) ;; begin ;; update t set id = id - 1 ;; b> merge into t using (values ('bob')) s(who) on t.who = s.who when matched then update set n = 1 when not matched then insert values (9, s.who, 0) ;; commit ;; b> select * from t order by 1
+
+-- WHERE CURRENT OF follows its row to a new key
+create table t(id int primary key, who text) ;; insert into t values (1, 'ann'), (2, 'bob') ;; begin ;; declare c cursor for select * from t order by id for update ;; fetch c ;; update t set id = 9 where current of c ;; update t set id = 1 where id = 2 ;; update t set who = upper(who) where current of c returning * ;; commit
+-- It does not mean a new row that has the key
+create table t(id text primary key, who text) ;; insert into t values ('a', 'ann') ;; begin ;; declare c cursor for select * from t for update ;; fetch c ;; delete from t ;; insert into t values ('a', 'bob') ;; delete from t where current of c returning * ;; commit

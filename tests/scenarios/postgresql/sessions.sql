@@ -31,3 +31,11 @@ begin read only ;; notify c ;; select pg_notify('c', 'x'), pg_advisory_xact_lock
 begin ;; declare c cursor for select timestamptz '2024-01-01 20:00+00' from generate_series(1, 2) ;; fetch 1 from c ;; set timezone = 'Asia/Tokyo' ;; fetch 1 from c ;; commit
 -- A read-only transaction moves no sequence and locks no row through a change of a temporary table
 create sequence s ;; create table u(n int) ;; insert into u values (1) ;; create temp table t(n int default nextval('s')) ;; insert into t values (0) ;; begin read only ;; insert into t default values ;; rollback ;; begin read only ;; update t set n = nextval('s') ;; rollback ;; begin read only ;; delete from t returning setval('s', 9) ;; rollback ;; begin read only ;; delete from t returning (select n from u for update) ;; rollback ;; select nextval('s')
+-- But it moves a temporary sequence
+create temp table t(a serial, b serial, c int generated always as identity) ;; create temp sequence s ;; begin read only ;; insert into t default values returning * ;; select nextval('s'), setval('s', 5), nextval('t_a_seq') ;; commit
+-- A read-only transaction does not move the sequence of a lasting serial
+create table t(a serial) ;; begin read only ;; select nextval('t_a_seq') where false ;; select nextval('t_a_seq') ;; rollback ;; set default_transaction_read_only = on ;; select setval('t_a_seq', 7) ;; select last_value from t_a_seq
+-- A cursor computes each row with the settings of its FETCH
+create table t as select timestamptz '2024-01-01 20:00+00' at from generate_series(1, 3) ;; set app.x = 'a' ;; begin ;; declare c cursor for select at::date, at::text, extract(hour from at), current_setting('app.x') from t ;; fetch 1 from c ;; set timezone = 'Asia/Tokyo' ;; set app.x = 'b' ;; fetch 1 from c ;; set timezone = 'UTC' ;; fetch 1 from c ;; commit
+-- A cursor WITH HOLD keeps the settings of its commit
+create table t as select timestamptz '2024-01-01 20:00+00' at from generate_series(1, 2) ;; begin ;; declare c cursor with hold for select at::date from t ;; set timezone = 'Asia/Tokyo' ;; commit ;; declare d cursor with hold for select at::date from t ;; set timezone = 'UTC' ;; fetch all from c ;; fetch all from d

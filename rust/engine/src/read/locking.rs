@@ -151,6 +151,22 @@ impl<V: Volume> Engine<V> {
         self.committing.lock().conflicts.moves_since(tables, since)
     }
 
+    /// Whether a commit after `since` is known to have deleted the row that had this key. Another row may have it now.
+    pub fn is_row_deleted(&self, table: &Table, key: &[u8], since: Lsn) -> bool {
+        let hash = crate::locks::key_hash(table.id, key);
+        self.committing
+            .lock()
+            .conflicts
+            .is_deleted_since(hash, since)
+    }
+
+    /// Whether it is known that no commit after `since` has written this key.
+    pub fn is_row_unchanged(&self, table: &Table, key: &[u8], since: Lsn) -> bool {
+        let hash = crate::locks::key_hash(table.id, key);
+        let conflicts = &self.committing.lock().conflicts;
+        conflicts.key_since(table.id, hash, since) == Verdict::Unchanged
+    }
+
     /// Takes a shared lock on a row, and returns whether it is new. Takes no intention lock on the table, so a shared
     /// table lock does not block it.
     pub fn share_row(&self, txn: &mut Txn, table: &Table, key: &[u8]) -> Attempt<bool> {

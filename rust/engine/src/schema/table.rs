@@ -283,7 +283,7 @@ impl Table {
     }
 
     /// Decodes a complete primary key into its column values.
-    pub(crate) fn key_values(&self, key: &[u8]) -> Result<Vec<Value>, EngineError> {
+    pub fn key_values(&self, key: &[u8]) -> Result<Vec<Value>, EngineError> {
         decode_key(&self.schema, key).map_err(|source| self.key_error(source))
     }
 

@@ -16,9 +16,21 @@ const FIRST_BYTES: usize = 128;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Run {
     tree: ObjectId,
-    /// True for a table's row keys, false for index entries.
-    has_rows: bool,
+    kind: KeyKind,
     count: u32,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+enum KeyKind {
+    Entry,
+    WrittenRow,
+    DeletedRow,
+}
+
+impl Run {
+    fn has_rows(&self) -> bool {
+        self.kind != KeyKind::Entry
+    }
 }
 
 /// The keys that one commit changes. They share one buffer, so sending or dropping a million of them is cheap.
@@ -39,11 +51,15 @@ pub(crate) struct ChangedKeys {
 
 impl ChangedKeys {
     pub fn push_row(&mut self, table: ObjectId, key: &[u8]) {
-        self.push(table, true, key);
+        self.push(table, KeyKind::WrittenRow, key);
+    }
+
+    pub fn push_deleted_row(&mut self, table: ObjectId, key: &[u8]) {
+        self.push(table, KeyKind::DeletedRow, key);
     }
 
     pub fn push_entry(&mut self, index: ObjectId, key: &[u8]) {
-        self.push(index, false, key);
+        self.push(index, KeyKind::Entry, key);
     }
 
     /// Records that the commit changes keys of a table or an index that it does not list.
@@ -55,16 +71,16 @@ impl ChangedKeys {
         &self.unlisted
     }
 
-    fn push(&mut self, tree: ObjectId, has_rows: bool, key: &[u8]) {
+    fn push(&mut self, tree: ObjectId, kind: KeyKind, key: &[u8]) {
         if self.bytes.is_empty() {
             self.bytes.reserve(FIRST_BYTES);
         }
         RowsRef::push(&mut self.bytes, key);
         match self.runs.last_mut() {
-            Some(run) if (run.tree, run.has_rows) == (tree, has_rows) => run.count += 1,
+            Some(run) if (run.tree, run.kind) == (tree, kind) => run.count += 1,
             _ => self.runs.push(Run {
                 tree,
-                has_rows,
+                kind,
                 count: 1,
             }),
         }
@@ -99,7 +115,24 @@ impl ChangedKeys {
 
     /// The keys of rows, each with its table.
     pub fn rows(&self) -> impl Iterator<Item = (ObjectId, &[u8])> {
-        (self.with_runs()).filter_map(|(run, key)| run.has_rows.then_some((run.tree, key)))
+        (self.with_runs()).filter_map(|(run, key)| run.has_rows().then_some((run.tree, key)))
+    }
+
+    /// The number of deleted rows.
+    pub fn deleted_count(&self) -> usize {
+        let runs = self
+            .runs
+            .iter()
+            .filter(|run| run.kind == KeyKind::DeletedRow);
+        runs.map(|run| run.count as usize).sum()
+    }
+
+    /// The keys of deleted rows, each with its table.
+    pub fn deleted_rows(&self) -> impl Iterator<Item = (ObjectId, &[u8])> {
+        let deleted = self
+            .with_runs()
+            .filter(|(run, _)| run.kind == KeyKind::DeletedRow);
+        deleted.map(|(run, key)| (run.tree, key))
     }
 
     /// The hashes of the row keys. Index entries need none, because an index is only read by range.
@@ -110,7 +143,7 @@ impl ChangedKeys {
     /// Builds the sorted list of row key hashes, if there are at least `rows_min` rows. Call it after the last key, and
     /// before taking the commit lock.
     pub fn index_if_many(&mut self, rows_min: u64) {
-        let rows = self.runs.iter().filter(|run| run.has_rows);
+        let rows = self.runs.iter().filter(|run| run.has_rows());
         if self.index.is_none() && rows.map(|run| u64::from(run.count)).sum::<u64>() >= rows_min {
             let mut hashes: Vec<_> = self.row_hashes().collect();
             hashes.sort_unstable();

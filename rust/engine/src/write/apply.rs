@@ -87,7 +87,10 @@ impl<V: Volume> Engine<V> {
             };
             let outputs = (&mut derived, is_logged.then_some(log_bytes_max));
             change.apply_with_effects((txn, since), head, (found, write), outputs)?;
-            changed_keys.push_row(object, key);
+            match write {
+                Write::Delete => changed_keys.push_deleted_row(object, key),
+                _ => changed_keys.push_row(object, key),
+            }
         }
         if txn.deferred.has_ignored_foreign_keys {
             derived.ignore_foreign_keys();

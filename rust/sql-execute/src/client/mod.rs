@@ -167,8 +167,17 @@ impl CachedNumbers {
     }
 }
 
-/// For each table that a cursor locks: its stored name, and the `ctid` of the cursor's current row or null.
-pub type CurrentRows = Mutex<Vec<(String, Datum)>>;
+/// For each table that a cursor locks: its stored name, and the cursor's current row if it has one.
+pub type CurrentRows = Mutex<Vec<(String, Option<FetchedRow>)>>;
+
+/// A row that a cursor has locked.
+#[derive(Clone)]
+pub struct FetchedRow {
+    pub(crate) id: Datum,
+    pub(crate) key: aurora_page::KeyBuf,
+    /// The transaction's count of changed keys at the fetch.
+    pub(crate) moves: usize,
+}
 
 /// What a session shares with its running statements.
 #[derive(Debug, Default)]

@@ -40,7 +40,12 @@ impl Reassigned {
         unsafe { self.latest.load(Ordering::Acquire).as_ref() }
     }
 
-    fn push(&self, inputs: Inputs) {
+    /// Adds the `present` inputs with other settings.
+    pub fn push(&self, present: &Inputs, settings: Arc<Settings>) {
+        let mut inputs = present.clone();
+        (inputs.context.zone, inputs.context.search) =
+            (settings.zone.clone(), settings.search.clone());
+        (inputs.context.styles, inputs.settings) = (settings.styles, settings);
         let inputs = Arc::new(inputs);
         self.all.lock().push(inputs.clone());
         self.latest
@@ -86,12 +91,7 @@ impl Env<'_, '_> {
                 self.waiter.host,
             )?;
         }
-        let mut inputs = Inputs::clone(run);
-        (inputs.context.zone, inputs.context.search) =
-            (settings.zone.clone(), settings.search.clone());
-        inputs.context.styles = settings.styles;
-        inputs.settings = Arc::new(settings);
-        run.reassigned.push(inputs);
+        run.reassigned.push(run, Arc::new(settings));
         self.caches.catalog.directory = None;
         Ok(())
     }

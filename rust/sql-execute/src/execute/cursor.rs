@@ -5,13 +5,15 @@
 
 use std::sync::Arc;
 
-use aurora_datum::{Datum, Result, row_id};
+use aurora_datum::{Result, row_id};
 use aurora_engine::{LockMode, LockWaitPolicy};
 
 use super::env::{CatalogCaches, Env};
 use super::expression::nested::Running;
+use super::lock::key_in_slots;
 use super::spill::RowQueue;
 use super::{Execution, Host, Inputs, Output, State};
+use crate::client::FetchedRow;
 use crate::plan::{Action, Plan, RowLock, Statement};
 use crate::settings::Settings;
 
@@ -59,21 +61,35 @@ impl Execution {
         self.state.time_left = settings.statement_timeout;
     }
 
+    /// Makes its expressions use these settings from now on.
+    pub fn follow_settings(&mut self, settings: &Arc<Settings>) {
+        let run = self.state.run;
+        if !Arc::ptr_eq(&run.settings, settings) {
+            run.reassigned.push(run, settings.clone());
+            self.state.caches.constants.clear();
+            self.state.caches.memos.clear();
+        }
+    }
+
     /// Keeps this thread from altering the query's tables, for as long as the result lives.
     pub fn using_tables(&self) -> Running {
         Running::new(&self.state.run.statement)
     }
 
-    /// The `ctid` that each table of [`Statement::final_locks`] has in the last fetched row.
-    pub fn locked_row_ids(&self) -> Result<Vec<Datum>> {
-        let id_in = |lock: &RowLock| {
-            let key = lock.table.key().into_iter();
-            row_id(&Vec::from_iter(
-                key.map(|at| self.state.slots[lock.slots[at]].clone()),
-            ))
-        };
-        let locks = self.state.run.statement.final_locks();
-        locks.iter().map(id_in).collect()
+    /// The row that each table of [`Statement::final_locks`] has in the last fetched row.
+    pub fn locked_rows(&mut self, host: &dyn Host) -> Result<Vec<Option<FetchedRow>>> {
+        self.state.enter(host, |env, _| {
+            let moves = env.step(|_, txn| Ok(txn.move_count()))?;
+            let row_in = |RowLock { table, slots, .. }: &RowLock| {
+                let values = table
+                    .key()
+                    .into_iter()
+                    .map(|at| env.slots[slots[at]].clone());
+                let id = row_id(&Vec::from_iter(values))?;
+                Ok(key_in_slots(env, table, slots)?.map(|key| FetchedRow { id, key, moves }))
+            };
+            env.run.statement.final_locks().iter().map(row_in).collect()
+        })
     }
 
     /// Computes the remaining rows, which spill to disk, and lets go of the transaction.

@@ -45,8 +45,28 @@ pub(super) fn place_of(
         env.caches.moves.tables.push((stored.id, moves));
     }
     let mut tables = env.caches.moves.tables.iter();
-    let moves = tables.find(|(id, _)| *id == stored.id);
-    Ok(moves.and_then(|(_, moves)| moves.as_ref()?.place_of(stored, key).cloned()))
+    let Some((_, Some(moves))) = tables.find(|(id, _)| *id == stored.id) else {
+        return match env.step(|engine, _| Ok(engine.is_row_unchanged(stored, key, read_at)))? {
+            true => Ok(None),
+            false => Err(lost_row(
+                "too many primary keys have changed to follow a row",
+            )),
+        };
+    };
+    match moves.place_of(stored, key) {
+        None if moves.has_deletions => {
+            let is_gone = env.step(|engine, _| Ok(engine.is_row_deleted(stored, key, read_at)))?;
+            Ok(is_gone.then_some(RowPlace::Gone))
+        }
+        place => Ok(place.cloned()),
+    }
+}
+
+/// The error of a statement that cannot follow a row.
+#[cold]
+pub(super) fn lost_row(cause: &str) -> Error {
+    let message = format!("could not serialize access due to concurrent update: {cause}");
+    Error::new(SqlState::SERIALIZATION_FAILURE, message).with_hint("retry the transaction")
 }
 
 /// As [`lock_row`], for the row that had `key` at `read_at`, whichever key it has now.

@@ -11,8 +11,14 @@ use crate::optimize::order::compute_after_sort;
 use crate::optimize::scans::nearest::constant_columns;
 use crate::optimize::system_lookup::reads_only_catalog;
 use crate::optimize::{Optimizer, take};
-use crate::plan::{Expr, PartitionTree, Plan, SlotSet, substitute};
+use crate::plan::{Expr, ExprKind, PartitionTree, Plan, SlotSet, SubqueryKind, substitute};
 use crate::recurse;
+
+/// PostgreSQL moves no condition with such a subquery into another query.
+fn is_subquery_for_each_row(expr: &Expr) -> bool {
+    matches!(&expr.kind, ExprKind::Subquery(of)
+        if matches!(of.kind, SubqueryKind::Test(..)) || !of.query.plan.outer_slots().is_empty())
+}
 
 impl Optimizer<'_> {
     /// Plans the rows of `plan` that meet the conditions.
@@ -204,16 +210,29 @@ impl Optimizer<'_> {
                 )
             }
             // A row may change before it is locked, so the rows have no order.
-            Plan::Lock { input, locks, .. } => {
+            Plan::Lock {
+                input,
+                locks,
+                recheck,
+            } => {
                 // A row that a condition rejects is not locked. The condition stays above too, for a row that changes.
                 let locked =
                     SlotSet::from_iter(locks.iter().flat_map(|lock| lock.slots.iter().copied()));
                 let is_on_locked = |of: &&Expr| {
                     !of.is_volatile() && !of.has_subquery() && of.slots().is_subset(&locked)
                 };
-                let copied = conditions.iter().filter(is_on_locked).cloned().collect();
+                let mut below = Vec::from_iter(conditions.iter().filter(is_on_locked).cloned());
+                // These must run only once for a row that does not change.
+                let is_moved = |of: &mut Expr| {
+                    (of.is_volatile() || of.has_subquery())
+                        && of.slots().is_subset(&locked)
+                        && !of.contains(&is_subquery_for_each_row)
+                };
+                let moved = Vec::from_iter(conditions.extract_if(.., is_moved));
+                recheck.extend_from_slice(&moved);
+                below.extend(moved);
                 let goal = self.goal_below(goal, conditions).translated(|_| None);
-                self.below(input, copied, &goal)?.streamed(SEEK_COST)
+                self.below(input, below, &goal)?.streamed(SEEK_COST)
             }
             Plan::Join(join) => {
                 let moved = take_independent(conditions, &join.right.slots());

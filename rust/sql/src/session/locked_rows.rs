@@ -3,18 +3,18 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 
-use aurora_datum::Datum;
 use aurora_session::Transaction;
 
 use crate::catalog::SqlTable;
+use crate::client::FetchedRow;
 use crate::plan::Statement;
 
 pub(super) struct LockedRows {
     /// It must not keep a transaction, and so its locks, from ending.
     txn: Weak<Transaction>,
     tables: Vec<Arc<SqlTable>>,
-    /// For each row of the result from `first` on, the `ctid` that it has in each table.
-    ids: VecDeque<Vec<Datum>>,
+    /// For each row of the result from `first` on, the row that it has in each table.
+    ids: VecDeque<Vec<Option<FetchedRow>>>,
     first: usize,
 }
 
@@ -33,7 +33,7 @@ impl LockedRows {
     }
 
     /// Adds the next row.
-    pub fn push(&mut self, ids: Vec<Datum>) {
+    pub fn push(&mut self, ids: Vec<Option<FetchedRow>>) {
         self.ids.push_back(ids);
     }
 
@@ -44,12 +44,12 @@ impl LockedRows {
         }
     }
 
-    /// The name of each table, with the `ctid` that it has in a row of the result. They are null without such a row.
-    pub fn ids_of(&self, index: Option<usize>) -> Vec<(String, Datum)> {
+    /// The name of each table, with the row that it has in a row of the result.
+    pub fn ids_of(&self, index: Option<usize>) -> Vec<(String, Option<FetchedRow>)> {
         let ids = index
             .filter(|_| self.txn.strong_count() > 0)
             .and_then(|index| self.ids.get(index.checked_sub(self.first)?));
-        let id = |table: usize| ids.map_or(Datum::Null, |ids| ids[table].clone());
+        let id = |table: usize| ids.and_then(|ids| ids[table].clone());
         let tables = self.tables.iter().enumerate();
         tables
             .map(|(at, table)| (table.name().to_owned(), id(at)))

@@ -60,6 +60,8 @@ pub struct Outcome {
     is_read_in_parts: bool,
     /// Whether it fetches no row before that is needed.
     pub(super) is_on_demand: bool,
+    /// Whether each row is computed with the settings of the statement that fetches it.
+    pub(super) follows_settings: bool,
     /// Set for a cursor with FOR UPDATE.
     pub(super) locked: Option<Box<LockedRows>>,
     /// Whether it is a FETCH from a BINARY cursor.
@@ -91,6 +93,7 @@ impl Outcome {
             is_held: false,
             is_read_in_parts: false,
             is_on_demand: false,
+            follows_settings: false,
             locked: None,
             is_binary: false,
             planning: None,
@@ -395,6 +398,9 @@ impl Outcome {
     pub(super) fn resume(&mut self, settings: &Arc<Settings>) {
         if let (Rest::Unread(execution), true) = (&mut self.rest, self.is_on_demand) {
             execution.resume(settings);
+            if self.follows_settings {
+                execution.follow_settings(settings);
+            }
         }
     }
 
@@ -484,7 +490,7 @@ impl Outcome {
         let meter = self.call.is_some().then(|| Meter::start(true));
         let fetched = execution.fetch(host, rows_max, &mut self.values);
         if let (Ok(1), true, Some(locked)) = (&fetched, self.is_on_demand, &mut self.locked) {
-            locked.push(execution.locked_row_ids()?);
+            locked.push(execution.locked_rows(host)?);
         }
         self.spilled_bytes = self.spilled_bytes.max(execution.spilled_bytes());
         execution.update_context(&mut self.context);

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
-use aurora_datum::{Context, Datum, Result, Type};
+use aurora_datum::{Context, Datum, Result, Type, Volatility};
 use aurora_engine::{Attempt, Txn};
 use aurora_page::{Lsn, ObjectId};
 use aurora_session::{Database, Engine, Transaction};
@@ -22,6 +22,7 @@ use crate::error::OrSql;
 use crate::execute::{Explained, TableLocks, Via};
 use crate::optimize::{Assumptions, Record, Statistics, Values, optimize};
 use crate::plan::{Action, Change, Expr, ExprKind, OutputColumn, Plan, Query, Statement};
+use crate::syntax::Dialect;
 
 /// Row estimates are compared at most this often.
 const ESTIMATE_INTERVAL_US: u64 = 10_000;
@@ -199,6 +200,7 @@ impl Prepared {
     }
 
     /// Whether a read-only transaction must refuse it. One may notify, take advisory locks and change temporary tables.
+    /// A function that changes a sequence checks for itself.
     pub fn writes_lasting_data(&self) -> bool {
         let statement = &self.statement;
         let (own, query) = match &statement.action {
@@ -206,10 +208,7 @@ impl Prepared {
             Action::Query(query) => (None, query),
         };
         let changes = || own.into_iter().chain(statement.changes.values());
-        let draws = |expr: &Expr| matches!(&expr.kind, ExprKind::Call(of, _) if matches!(of.name, "nextval" | "setval"));
-        let writes = |plan: &Plan| {
-            matches!(plan, Plan::Lock { .. }) || plan.exprs().iter().any(|of| of.contains(&draws))
-        };
+        let locks = |plan: &Plan| matches!(plan, Plan::Lock { .. });
         let is_lasting = |change: &Change| {
             let others = change
                 .in_turn
@@ -223,8 +222,8 @@ impl Prepared {
         let mut queries = statement.shared.iter().chain(sources).chain([query]);
         let mut exprs = changes().flat_map(Change::exprs);
         changes().any(is_lasting)
-            || queries.any(|query| query.plan.has_operator(&writes))
-            || exprs.any(|expr| expr.contains(&draws) || expr.has_operator(&writes))
+            || queries.any(|query| query.plan.has_operator(&locks))
+            || exprs.any(|expr| expr.has_operator(&locks))
     }
 
     /// The name of its kind, if it changes or locks rows itself.
@@ -265,6 +264,27 @@ impl Prepared {
         reading.is_in_parts()
             && *self.runs_on_demand.get_or_init(is_observable)
             && (reading == Reading::Declared || !has_one_row_at_most(&query.plan))
+    }
+
+    /// Whether it is the query of a cursor whose rows may depend on the settings at each fetch.
+    pub fn cursor_reads_settings(&self, request: Request<'_>) -> bool {
+        let (Action::Query(query), Reading::Declared, Dialect::Postgres) =
+            (&self.statement.action, request.reading, request.dialect)
+        else {
+            return false;
+        };
+        // The cast of a literal or a parameter belongs to DECLARE, and no setting changes `now()`.
+        let reads = |expr: &Expr| match &expr.kind {
+            ExprKind::Parameter(_) | ExprKind::Subquery(_) => false,
+            ExprKind::Cast(_) if expr.slots().is_empty() => false,
+            ExprKind::Call(function, _) if function.name == "now" => false,
+            _ => expr.own_volatility() != Volatility::Immutable,
+        };
+        let mut queries = self.statement.shared.iter().chain([query]);
+        self.explain.is_none()
+            && self.statement.changes.is_empty()
+            && self.statement.procedure.is_none()
+            && queries.any(|of| of.plan.contains(&reads))
     }
 
     /// Whether every table name still stands for the same definition in a transaction.

@@ -209,6 +209,7 @@ impl SqlDatabase {
             if matches!(request.reading, Reading::InParts | Reading::Declared)
                 && edits == 0
                 && !prepared.may_write()
+                && !prepared.cursor_reads_settings(request)
                 // A routine locks the tables that it reads, and those locks must be the block's.
                 && prepared.statement.needs.routines.is_none()
                 && !request.keeps_snapshot()
@@ -396,12 +397,13 @@ impl SqlDatabase {
             let rows = execute::explain(inputs, explained, host, &mut |_| Ok(()))?;
             return Ok(super::explain::outcome(column.clone(), rows));
         }
-        if prepared.runs_on_demand(request.reading) {
+        if prepared.runs_on_demand(request.reading) || prepared.cursor_reads_settings(request) {
             let execution = Execution::on_demand(inputs, host)?;
             let mut outcome =
                 Outcome::on_demand(statement.clone(), execution, context, settings.memory_bytes);
             if request.reading == Reading::Declared {
                 outcome.locked = LockedRows::of(statement, txn);
+                outcome.follows_settings = prepared.cursor_reads_settings(request);
             }
             return Ok(outcome);
         }

@@ -234,6 +234,11 @@ impl Conflicts {
             .filter(|_| self.began <= snapshot)
     }
 
+    /// Whether a commit after `snapshot` is known to have deleted the row with this hash of its key.
+    pub fn is_deleted_since(&self, hash: u64, snapshot: Lsn) -> bool {
+        self.moves.is_deleted_since(hash, snapshot)
+    }
+
     /// Whether the index has every key changed after `snapshot`, so that no key or range lookup returns
     /// [`Verdict::Unknown`].
     pub fn lists_all_since(&self, snapshot: Lsn) -> bool {
@@ -405,7 +410,7 @@ impl Conflicts {
         self.trees.extend(keys.trees().map(|tree| (tree, lsn)));
         self.unlisted
             .extend(keys.unlisted().iter().map(|tree| (*tree, lsn)));
-        self.moves.note(&keys.rekeyed, lsn);
+        self.moves.note(keys, lsn);
         self.note_in_order(keys, lsn);
         self.note_for_loads(keys);
         if let Some(sorted_hashes) = keys.index().cloned() {
@@ -437,6 +442,7 @@ impl Conflicts {
 
     /// Drops the notes up to `oldest`. No snapshot below it may be open now or later.
     pub fn trim(&mut self, oldest: Lsn) {
+        self.moves.trim(oldest);
         // If most notes are obsolete, rebuild the map from the rest. Removing them one by one would delay the next
         // commit.
         let bulk = BULK_TRIM_MIN.max(self.log.len() / 4 * 3);

@@ -7,9 +7,10 @@ use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 
 use crate::locks::key_hash;
+use crate::txn::changed_keys::ChangedKeys;
 use crate::{Table, Txn};
 
-/// The most moves that a transaction lists, and that the conflict index keeps.
+/// The most moves that a transaction lists, and the most moves and deletions that the conflict index keeps.
 const LISTED_MAX: usize = 1 << 16;
 
 /// A row of `table` has left its key.
@@ -32,11 +33,17 @@ enum MoveKind {
 impl Txn {
     /// Notes that a row which the transaction deletes lives on under another key, or in another partition.
     pub fn note_moved_row(&mut self, from: &Table, old_key: &[u8], to: &Table, new_key: &[u8]) {
+        self.note_move(from, || {
+            MoveKind::Moved(key_hash(from.id, old_key), to.id, new_key.to_vec())
+        });
+    }
+
+    fn note_move(&mut self, from: &Table, kind: impl FnOnce() -> MoveKind) {
         let unlisted = self.rekeyed.get(LISTED_MAX..);
         let moved = KeyMove {
             table: from.id,
             kind: match unlisted {
-                None => MoveKind::Moved(key_hash(from.id, old_key), to.id, new_key.to_vec()),
+                None => kind(),
                 Some(_) => MoveKind::Unlisted,
             },
         };
@@ -51,13 +58,34 @@ impl Txn {
             self.rekeyed.last().map(|last| &last.kind),
             Some(MoveKind::Moved(_, to, new_key)) if *to == table.id && new_key == key
         );
-        // Half of the list is kept for moves.
-        if !has_moved_here && self.rekeyed.len() < LISTED_MAX / 2 {
-            self.rekeyed.push(KeyMove {
-                table: table.id,
-                kind: MoveKind::Replaced(key_hash(table.id, key)),
-            });
+        if !has_moved_here {
+            self.note_move(table, || MoveKind::Replaced(key_hash(table.id, key)));
         }
+    }
+
+    /// Marks the present among the transaction's own changes of keys.
+    pub fn move_count(&self) -> usize {
+        self.rekeyed.len().min(LISTED_MAX)
+    }
+
+    /// What the transaction has done since a [`Txn::move_count`] to the row that had `key` then. `None` if it no longer
+    /// lists its moves.
+    pub fn own_place_of(&self, table: &Table, key: &[u8], since: usize) -> Option<RowPlace> {
+        let (mut place, mut hash) = ((table.id, key), key_hash(table.id, key));
+        for moved in self.rekeyed.iter().skip(since) {
+            match &moved.kind {
+                MoveKind::Moved(old, to, new_key) if *old == hash => {
+                    (place, hash) = ((*to, &new_key[..]), key_hash(*to, new_key));
+                }
+                MoveKind::Moved(_, to, new_key) if (*to, &new_key[..]) == place => {
+                    return Some(RowPlace::Gone);
+                }
+                MoveKind::Replaced(old) if *old == hash => return Some(RowPlace::Gone),
+                MoveKind::Unlisted if moved.table == place.0 => return None,
+                _ => {}
+            }
+        }
+        Some(RowPlace::At(place.0, KeyBuf::from_slice(place.1)))
     }
 }
 
@@ -67,11 +95,27 @@ pub(super) struct RecentMoves {
     listed: VecDeque<(Lsn, KeyMove)>,
     /// The LSN of each table's latest move that has left `listed`.
     evicted: FxHashMap<ObjectId, Lsn>,
+    /// The hashes of the keys of deleted rows, in the order of their commits. They are too common for `listed`.
+    deletions: VecDeque<(Lsn, u64)>,
+    /// The latest of those for each hash, and for each table.
+    deleted_keys: FxHashMap<u64, Lsn>,
+    deleted_from: FxHashMap<ObjectId, Lsn>,
 }
 
 impl RecentMoves {
-    pub fn note(&mut self, moves: &[KeyMove], lsn: Lsn) {
-        for moved in moves {
+    pub fn note(&mut self, keys: &ChangedKeys, lsn: Lsn) {
+        if (1..=LISTED_MAX).contains(&keys.deleted_count()) {
+            for (table, key) in keys.deleted_rows() {
+                if self.deletions.len() == LISTED_MAX {
+                    self.forget_deletion();
+                }
+                let hash = key_hash(table, key);
+                self.deletions.push_back((lsn, hash));
+                self.deleted_keys.insert(hash, lsn);
+                self.deleted_from.insert(table, lsn);
+            }
+        }
+        for moved in &keys.rekeyed {
             if self.listed.len() == LISTED_MAX
                 && let Some((at, oldest)) = self.listed.pop_front()
             {
@@ -79,6 +123,32 @@ impl RecentMoves {
             }
             self.listed.push_back((lsn, moved.clone()));
         }
+    }
+
+    fn forget_deletion(&mut self) {
+        if let Some((lsn, hash)) = self.deletions.pop_front()
+            && self.deleted_keys.get(&hash) == Some(&lsn)
+        {
+            self.deleted_keys.remove(&hash);
+        }
+    }
+
+    /// Forgets the deletions that every open snapshot has.
+    #[inline]
+    pub fn trim(&mut self, oldest: Lsn) {
+        while self
+            .deletions
+            .front()
+            .is_some_and(|(lsn, _)| *lsn <= oldest)
+        {
+            self.forget_deletion();
+        }
+    }
+
+    pub fn is_deleted_since(&self, hash: u64, snapshot: Lsn) -> bool {
+        self.deleted_keys
+            .get(&hash)
+            .is_some_and(|lsn| *lsn > snapshot)
     }
 
     /// `None` if some moves after `snapshot` are unknown.
@@ -90,7 +160,15 @@ impl RecentMoves {
             return None;
         }
         let first = self.listed.partition_point(|(lsn, _)| *lsn <= snapshot);
-        let mut rows = MovedRows::default();
+        let has_deletions = |table| {
+            self.deleted_from
+                .get(table)
+                .is_some_and(|lsn| *lsn > snapshot)
+        };
+        let mut rows = MovedRows {
+            has_deletions: tables.iter().any(has_deletions),
+            ..MovedRows::default()
+        };
         for (_, moved) in self.listed.range(first..) {
             match &moved.kind {
                 _ if !tables.contains(&moved.table) => {}
@@ -122,6 +200,8 @@ pub struct MovedRows {
     is_followed: FxHashMap<u64, bool>,
     /// What has become of the row of each key that has changed hands.
     places: FxHashMap<u64, RowPlace>,
+    /// Whether any row has been deleted, so that a later transaction may have reused its key.
+    pub has_deletions: bool,
 }
 
 /// What has become of a row that has left its key.

@@ -44,7 +44,9 @@ impl<'p> Changer<'p> {
                     ));
             }
             self.check_not_changed_by_routine(env, kind, key)?;
-            if !self.lock_and_read(env, key, self.lock_mode(kind))? {
+            if !self.lock_and_read(env, key, self.lock_mode(kind))?
+                || self.has_moved(env, key, read_at)?
+            {
                 return self.note_missing(env, (row, read_at));
             }
             if self.has_changed(env, row) {

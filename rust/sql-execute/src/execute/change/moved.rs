@@ -2,17 +2,18 @@
 //!
 //! Such a row looks deleted, because rows are known only by their keys. So the source is read again at the newest state,
 //! and the statement goes on with those of its rows to which the missing ones have moved. If the engine no longer knows
-//! all moves, any row whose key did not exist before counts as moved.
+//! all moves, PostgreSQL's dialect fails, and in MySQL's any row whose key did not exist before counts as moved.
 
 use aurora_datum::{Datum, Result};
 use aurora_engine::{MovedRows, RowPlace, Snapshot};
 use aurora_page::Lsn;
 
 use super::Changer;
+use super::source::has_effects;
 use crate::catalog::has_key;
 use crate::execute::env::Env;
 use crate::execute::lock::MAX_REREADS;
-use crate::execute::moved_rows::place_of;
+use crate::execute::moved_rows::{lost_row, place_of};
 use crate::execute::rows::{KeySet, restore};
 use crate::execute::spill::{RowKeys, RowQueue};
 use crate::plan::{ChangeKind, Plan};
@@ -71,7 +72,20 @@ impl<'p> Changer<'p> {
                 }
             }
         }
-        if may_reread && self.may_find_moved_rows() && may_have_moved {
+        let must_reread = may_have_moved && self.may_find_moved_rows();
+        if must_reread && !run.settings.is_mysql() {
+            if moves.is_none() || !may_reread {
+                return Err(lost_row(
+                    "too many primary keys have changed to follow a row",
+                ));
+            }
+            if change.source.plan.contains(&has_effects) {
+                return Err(lost_row(
+                    "following a row to its new primary key would repeat volatile calls",
+                ));
+            }
+        }
+        if must_reread && may_reread {
             env.advance_to(&newest)?;
             env.prepare_xmin()?;
             candidates = RowQueue::of_query(env, &change.source)?;

@@ -15,7 +15,7 @@ use crate::execute::spill::RowQueue;
 use crate::plan::{Change, ChangeKind, Expr, ExprKind, Plan, Query, Slot, Statement};
 
 /// Whether it calls a volatile function that reaches the database or the session, as `nextval` does and `random` does not.
-fn has_effects(expr: &Expr) -> bool {
+pub(super) fn has_effects(expr: &Expr) -> bool {
     expr.is_volatile_routine()
         || matches!(&expr.kind, ExprKind::Call(function, _)
             if function.volatility == Volatility::Volatile && !matches!(function.body, Body::Scalar(_)))

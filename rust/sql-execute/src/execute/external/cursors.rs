@@ -1,9 +1,11 @@
 //! The row that WHERE CURRENT OF means.
 
-use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_datum::{Datum, Error, Result, SqlState, row_id};
+use aurora_engine::RowPlace;
 
 use super::call::{Scalar, text};
-use crate::error::fail;
+use crate::client::FetchedRow;
+use crate::error::{OrSql, fail};
 use crate::execute::env::Env;
 
 pub(super) const FUNCTIONS: &[(&str, Scalar)] =
@@ -28,9 +30,33 @@ fn current_row(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     }
     let mut own = rows.iter().filter(|(known, _)| known == table);
     let fault = match (own.next(), own.next()) {
-        (Some((_, Datum::Null)), None) => "is not positioned on a row",
-        (Some((_, row)), None) => return Ok(row.clone()),
+        (Some((_, None)), None) => "is not positioned on a row",
+        (Some((_, Some(row))), None) => return present_id(env, table, row),
         _ => "must have exactly one FOR UPDATE reference to the table",
     };
     fail(SqlState("24000"), format!("cursor \"{name}\" {fault}"))
+}
+
+/// Follows a row through the transaction's own changes of keys. It is null if another row has replaced it.
+fn present_id(env: &Env<'_, '_>, name: &str, row: &FetchedRow) -> Result<Datum> {
+    let Some(table) = env.run.statement.tables.iter().find(|of| of.name() == name) else {
+        return Ok(row.id.clone());
+    };
+    let stored = table.table();
+    match env.step(|_, txn| Ok(txn.own_place_of(stored, &row.key, row.moves)))? {
+        Some(RowPlace::At(id, key)) if id == stored.id && key == row.key => Ok(row.id.clone()),
+        Some(RowPlace::At(id, key)) if id == stored.id => {
+            let values = table
+                .key()
+                .into_iter()
+                .zip(stored.key_values(&key).or_sql()?);
+            let values = values.map(|(at, value)| table.columns[at].to_datum(value.as_ref()));
+            row_id(&values.collect::<Result<Vec<_>>>()?)
+        }
+        Some(_) => Ok(Datum::Null),
+        None => Err(Error::unsupported(
+            "WHERE CURRENT OF after so many changes of primary keys since the fetch",
+        )
+        .with_hint("name the row by its key")),
+    }
 }

@@ -9,7 +9,7 @@ use aurora_session::Transaction;
 
 use super::call::{Scalar, Set, flag, integer, oid, text};
 use super::reflection::relation_oid;
-use crate::catalog::{Catalog, EngineCatalog, Objects, Sequence, no_relation};
+use crate::catalog::{Catalog, EngineCatalog, FullName, Objects, Sequence, no_relation};
 use crate::client::CachedNumbers;
 use crate::error::{OrSql, fail};
 use crate::execute::env::Env;
@@ -131,6 +131,24 @@ fn newest(env: &Env<'_, '_>, oid: u32) -> Result<(Sequence, Arc<Table>)> {
     )
 }
 
+/// A read-only transaction may change only a temporary sequence.
+fn check_changeable(env: &mut Env<'_, '_>, oid: u32, counter: &Counter) -> Result<()> {
+    if !env.run.settings.modes.read_only {
+        return Ok(());
+    }
+    let is_temporary = match env.objects()?.get(oid) {
+        Some(sequence) => sequence.name.is_temporary(),
+        None => FullName::of_stored(&counter.table).is_temporary(),
+    };
+    match is_temporary {
+        true => Ok(()),
+        false => fail(
+            SqlState::READ_ONLY_SQL_TRANSACTION,
+            "cannot change a sequence in a read-only transaction",
+        ),
+    }
+}
+
 /// A sequence and the table that has its counter. The session needs one of the privileges.
 ///
 /// If UPDATE is among them, the caller changes the counter, and the sequence stays as it is until the transaction ends.
@@ -154,6 +172,7 @@ fn find(
     env.require_on_sequence(oid, any_of)?;
     let mut found = with_table(&env.catalog()?, &counter)?;
     if changes {
+        check_changeable(env, oid, &counter)?;
         // Another process may have altered the sequence since the transaction began.
         env.waiter
             .finish(env.run.transaction()?.database().catch_up(env.waiter))?;
