@@ -39,6 +39,12 @@ impl<V: Volume> Engine<V> {
         self.take_insert_lock(txn, table, keys, (std::iter::once(key), mode))
     }
 
+    /// Takes the insert lock on all keys of a table, as a bulk load does before it commits.
+    pub fn lock_all_new_keys(&self, txn: &mut Txn, table: &Table) -> Attempt<()> {
+        self.may_add_any_key(txn, table, LISTED_ROWS_MAX + 1)
+            .map(drop)
+    }
+
     /// Takes the insert lock for the index entries that a change of a row adds.
     #[inline]
     pub(super) fn lock_added_keys(

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, sync_channel};
 use std::thread::JoinHandle;
 
-use aurora_engine::{Commit, Engine, EngineError, Load, Stop, Table};
+use aurora_engine::{Commit, Engine, EngineError, Load, Mode, Stop, Table};
 use aurora_page::{KeyBuf, Lsn, PageError, Value, ValueRef, read_row};
 use aurora_redo::BlobId;
 use parking_lot::Mutex;
@@ -293,7 +293,16 @@ impl BulkLoad {
     /// # Errors
     /// `LoadConflict` if rows were inserted meanwhile; otherwise as [`BulkLoad::push`]. No row becomes visible, except
     /// possibly after [`Error::CommitUnknown`], or after [`Error::Interrupted`] during the final wait for durability.
-    pub fn finish(mut self, interrupt: &dyn Fn() -> bool) -> Result<Commit> {
+    pub fn finish(self, interrupt: &dyn Fn() -> bool) -> Result<Commit> {
+        self.finish_locking(None, interrupt)
+    }
+
+    /// The same, but its commit waits for the transactions that keep new rows out of the table that `locked` names.
+    pub(crate) fn finish_locking(
+        mut self,
+        locked: Option<&Table>,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<Commit> {
         if let Some(index_builder) = self.index_builder.take() {
             index_builder.finish(&mut self, interrupt)?;
         }
@@ -306,7 +315,15 @@ impl BulkLoad {
         while self.waiting > 0 {
             self.take_stored(true, interrupt)?;
         }
+        let mut holder = None;
+        if let Some(table) = locked {
+            let cluster = &self.cluster;
+            let txn =
+                holder.insert(cluster.run(interrupt, |engine| engine.begin(Mode::ReadWrite))?);
+            cluster.run(interrupt, |engine| engine.lock_all_new_keys(txn, table))?;
+        }
         let commit = self.step(interrupt, |engine, load| engine.load_link(load, wall_us()))?;
+        drop(holder);
         self.cluster.confirm(&commit, interrupt)?;
         self.cluster.parts().storage.loaded();
         Ok(commit)

@@ -289,7 +289,7 @@ impl Ingest {
     ) -> Result<Loaded> {
         let commit = match std::mem::replace(&mut self.state, State::Ended) {
             State::Ended => return Err(Error::Closed),
-            State::Building(building) => building.finish(interrupt)?,
+            State::Building(building) => building.finish(&self.table, interrupt)?,
             State::Sampling(sorter) | State::Sorting(sorter) => {
                 self.write(sorter, on_progress, interrupt)?
             }
@@ -368,7 +368,7 @@ impl Ingest {
             self.counts.rows += 1;
             reporter.row(&row)?;
         }
-        load.finish(interrupt)
+        load.finish_locking(Some(&self.table), interrupt)
     }
 
     /// Merges sorted rows with the table's existing rows.
@@ -405,7 +405,7 @@ impl Ingest {
         load.first_bad.take_from(&mut rows.first_bad);
         stored.push_below(None, &mut load, interrupt)?;
         load.note_base_rows(stored.passed);
-        load.finish(interrupt)
+        load.finish_locking(Some(&self.table), interrupt)
     }
 }
 
@@ -467,11 +467,11 @@ impl Building {
         self.load.fail_if_invalid(interrupt)
     }
 
-    fn finish(mut self, interrupt: &dyn Fn() -> bool) -> Result<Commit> {
+    fn finish(mut self, table: &Table, interrupt: &dyn Fn() -> bool) -> Result<Commit> {
         if let Some(last) = self.last.take() {
             self.load.push_sorted(&last, interrupt)?;
         }
-        self.load.finish(interrupt)
+        self.load.finish_locking(Some(table), interrupt)
     }
 }
 
