@@ -28,6 +28,7 @@ use aurora_sql_schema::schema;
 use aurora_sql_syntax::{error, password, program, recurse, syntax};
 
 pub use aurora_sql_execute::stored::TextColumn;
+pub use catalog::mysql::notes::sets_on_update;
 pub use catalog::mysql::{
     Charset, Collation, IntSize, KeyKind, KeySource, LobSize, MySqlCheck, MySqlColumn,
     MySqlDefault, MySqlForeignKey, MySqlKey, MySqlKeyPart, MySqlTable, MySqlType, RowText,

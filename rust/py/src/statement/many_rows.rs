@@ -96,6 +96,10 @@ impl Statement for ManyRows {
 }
 
 impl RowChanges for ManyRows {
+    fn keeps_columns(&self) -> bool {
+        self.statement.keeps_columns()
+    }
+
     fn changes(&mut self, engine: &Engine, txn: &mut Txn) -> Tried<ChangeList> {
         let Some((mut rows, _)) = self.copy.take().map(|copy| *copy) else {
             return self.statement.changes(engine, txn);

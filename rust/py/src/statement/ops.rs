@@ -237,6 +237,11 @@ impl<S: RowChanges<Output: Written> + Send + 'static> Operation for Write<S> {
         engine: &Engine,
         txn: &mut Txn,
     ) -> Tried<Bound<'py, PyAny>> {
+        let table = self.table.get();
+        if table.sets_on_update && self.statement.keeps_columns() {
+            let table = table.table.name.clone();
+            return Err(Stop::from(EngineError::NeedsTriggers { table }).into());
+        }
         Ok(self.write(py, engine, txn)?.wrap(py)?)
     }
 }

@@ -48,6 +48,8 @@ pub struct PyTable {
     pub encoders: Encoders,
     /// The columns with a domain that the table's checks do not enforce in full. Few tables have one.
     guards: Vec<(usize, DomainGuard)>,
+    /// Whether an update sets the time in a column, which only the SQL layer does.
+    pub sets_on_update: bool,
     /// Handles like this one for definitions that came later.
     pub successors: Mutex<Vec<Py<PyTable>>>,
     /// Shapes of some of the columns, as they were asked for lately.
@@ -202,6 +204,7 @@ impl PyTable {
             guards: (0..handle.table.schema.columns().len())
                 .filter_map(|at| Some((at, DomainGuard::of(&handle.table, at)?)))
                 .collect(),
+            sets_on_update: aurora_sql::sets_on_update(&handle.table),
             db,
             handle,
             successors: Mutex::default(),

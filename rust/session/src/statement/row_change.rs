@@ -34,6 +34,11 @@ pub trait RowChanges: Statement {
     /// Finds what it would change. As [`Statement::attempt`], it is tried again after a halt.
     fn changes(&mut self, engine: &Engine, txn: &mut Txn) -> Tried<ChangeList>;
 
+    /// Whether it changes rows without giving all their columns.
+    fn keeps_columns(&self) -> bool {
+        false
+    }
+
     /// Its result once so many rows were written.
     fn output(written: usize) -> Self::Output;
 }

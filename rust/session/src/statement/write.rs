@@ -321,6 +321,10 @@ impl RowChanges for Insert {
 }
 
 impl RowChanges for Upsert {
+    fn keeps_columns(&self) -> bool {
+        !self.kept.is_empty()
+    }
+
     fn changes(&mut self, engine: &Engine, txn: &mut Txn) -> Tried<ChangeList> {
         keep_documents_of_row(engine, txn, &self.table, &mut self.row, &mut self.long)?;
         Ok(RowChange::Upsert(self.row.clone(), self.kept.clone()).alone())
@@ -345,6 +349,10 @@ fn lock_existing(
 }
 
 impl RowChanges for Update {
+    fn keeps_columns(&self) -> bool {
+        true
+    }
+
     fn changes(&mut self, engine: &Engine, txn: &mut Txn) -> Tried<ChangeList> {
         let (key, row) = lock_existing(engine, txn, &self.table, &mut self.key)?;
         let mut values = self.constants(engine, txn)?;
@@ -367,6 +375,10 @@ impl RowChanges for Update {
 }
 
 impl RowChanges for UpdateKey {
+    fn keeps_columns(&self) -> bool {
+        true
+    }
+
     fn changes(&mut self, engine: &Engine, txn: &mut Txn) -> Tried<ChangeList> {
         let (key, _) = lock_existing(engine, txn, &self.table, &mut self.key)?;
         Ok(RowChange::Update(Some(key), self.to.clone()).alone())

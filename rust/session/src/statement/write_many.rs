@@ -27,6 +27,8 @@ pub struct WriteMany {
     upsert: bool,
     /// Whether rows that replace others may have JSON documents that a program has read from those.
     keeps_documents: bool,
+    /// Whether a row leaves some columns unchanged.
+    keeps_columns: bool,
     row_ids: Option<Box<RowIds>>,
     numbering: Numbering,
     /// The number of rows in the batches that are written.
@@ -44,6 +46,7 @@ impl WriteMany {
             incomplete_bytes: 0,
             upsert,
             keeps_documents: false,
+            keeps_columns: false,
             row_ids: None,
             numbering: Numbering::default(),
             written: 0,
@@ -78,6 +81,7 @@ impl WriteMany {
             let count = self.incomplete.len() + 1;
             (self.rows).check_size(count as u64, self.incomplete_bytes as u64)?;
         }
+        self.keeps_columns |= !kept.is_empty();
         self.incomplete.push((row, kept));
         Ok(())
     }
@@ -185,6 +189,10 @@ impl Statement for WriteMany {
 }
 
 impl RowChanges for WriteMany {
+    fn keeps_columns(&self) -> bool {
+        self.keeps_columns && self.written + self.rows.len() == 0
+    }
+
     fn changes(&mut self, _: &Engine, _: &mut Txn) -> Tried<ChangeList> {
         // An attempt has encoded the rows before an action of theirs reached a trigger.
         if self.written + self.rows.len() > 0 {

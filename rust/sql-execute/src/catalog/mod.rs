@@ -98,6 +98,8 @@ pub struct SqlTable {
     pub key_name: String,
     /// Set if it only stands in for a view with INSTEAD OF triggers.
     pub view: Option<Arc<Object>>,
+    /// Whether a column has MySQL's `ON UPDATE CURRENT_TIMESTAMP`.
+    pub sets_on_update: bool,
     /// Its triggers as the executor has prepared them.
     pub(crate) trigger_set: OnceLock<Arc<dyn Any + Send + Sync>>,
     /// What MySQL's clients are told about its columns, by name.
@@ -109,8 +111,10 @@ impl SqlTable {
         let table = &handle.table;
         let columns =
             (0..table.schema.columns().len()).map(|position| SqlColumn::of(table, position));
+        let columns: Vec<SqlColumn> = columns.collect::<Result<_>>()?;
         Ok(SqlTable {
-            columns: columns.collect::<Result<_>>()?,
+            sets_on_update: columns.iter().any(SqlColumn::sets_on_update),
+            columns,
             key_name: key_name(table),
             view: None,
             trigger_set: OnceLock::new(),

@@ -180,3 +180,10 @@ pub fn limit_of(table: &Table, column: u16) -> Option<&str> {
 pub fn text(note: &impl Serialize) -> String {
     serde_json::to_string(note).expect("a note has no maps, so it is always JSON")
 }
+
+/// Whether a column of a table has `ON UPDATE CURRENT_TIMESTAMP`.
+pub fn sets_on_update(table: &Table) -> bool {
+    let declared = |id| read::<Declared>(table, Subject::Column(id), COLUMN);
+    let mut ids = table.schema.columns().iter().map(|column| column.id);
+    ids.any(|id| declared(id).is_some_and(|of| of.sets_on_update))
+}

@@ -3,7 +3,7 @@
 //! MySQL reads the newest rows in a change. So an update or a delete first locks all its rows and computes their values,
 //! and starts again if what it has read is stale by then. It writes only after that.
 
-use aurora_datum::{Datum, Field, Modifier, Result, SqlState, Type, cast};
+use aurora_datum::{Datum, Field, Result, SqlState};
 use aurora_engine::LockMode;
 use aurora_page::{KeyBuf, Value};
 
@@ -12,6 +12,7 @@ use super::hooks::RowEvent;
 use super::late::Late;
 use super::read_locks::Pass;
 use super::row::Assigned;
+use super::update_time::update_times;
 use super::write::{Write, assign_auto_increment, stored_value};
 use super::{Changer, end_statement, has_row};
 use crate::catalog::SqlTable;
@@ -486,16 +487,8 @@ impl<'p> Changer<'p> {
             }
         }
         // A BEFORE trigger sees the new time, and may replace it.
-        for (position, column) in table.columns.iter().enumerate() {
-            if column.sets_on_update() && !changes.is_empty() && !assigns(0, position) {
-                let (context, mut unit) = (&env.run.context, 1);
-                if let Modifier::Precision(digits) = column.modifier {
-                    unit = 10_i64.pow(6_u8.saturating_sub(digits).into());
-                }
-                let now = Datum::TimestampTz(context.statement_us / unit * unit);
-                let now = cast(context, now, Type::TimestampTz, column.ty)?;
-                changes.push((position, now));
-            }
+        if table.sets_on_update && !changes.is_empty() {
+            changes.extend(update_times(table, &env.run.context, |at| assigns(0, at))?);
         }
         if table.has_triggers() && self.follows_mysql_order(env)? {
             changes = self.changes_after_triggers(env, changes)?;

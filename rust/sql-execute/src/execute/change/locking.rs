@@ -102,6 +102,7 @@ impl<'p> Changer<'p> {
             self.change.in_turn.is_some() || !self.table.table().generated.is_empty();
         self.has_hooks(env.run)
             || env.reads_xmin(self.table)
+            || self.table.sets_on_update && self.change.in_turn.is_none()
             || reads_others && matches!(kind, ChangeKind::Update { .. })
     }
 

@@ -8,7 +8,7 @@
 //! |---|---|
 //! | `source` | when the rows of the source are read |
 //! | `locking`, `moved` | the lock of a target row, and what follows if another transaction has changed that row |
-//! | `row`, `generated`, `write` | the steps by which one row is inserted, updated or deleted |
+//! | `row`, `generated`, `update_time`, `write` | the steps by which one row is inserted, updated or deleted |
 //! | `hooks`, `triggers` | triggers, policies and check options |
 //! | `append`, `upsert`, `merge`, `compound` | INSERT ... SELECT, ON CONFLICT, MERGE and changes within WITH |
 //! | `supplied` | COPY |
@@ -33,6 +33,7 @@ mod row;
 mod source;
 pub(super) mod supplied;
 pub(super) mod triggers;
+mod update_time;
 mod upsert;
 mod view;
 pub(super) mod write;

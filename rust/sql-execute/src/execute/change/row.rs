@@ -5,6 +5,7 @@ use aurora_page::{KeyBuf, Value};
 use smallvec::SmallVec;
 
 use super::hooks::RowEvent;
+use super::update_time::update_times;
 use super::write::{Write, assign_auto_increment, delete_all, stored_value, with_failing_row};
 use super::{Changer, generated};
 use crate::execute::env::Env;
@@ -182,6 +183,12 @@ impl<'p> Changer<'p> {
             && assignments.iter().any(|(_, expr)| expr.has_routine())
         {
             self.check_not_changed_by_routine(env, &self.change.kind, &key)?;
+        }
+        let (table, slots) = (&self.target.table, &self.target.slots);
+        let is_new = |(at, value): &(usize, Datum)| !is_identical(&env.slots[slots[*at]], value);
+        if table.sets_on_update && assigned.iter().any(is_new) {
+            let is_assigned = |column| assignments.iter().any(|(at, _)| *at == column);
+            assigned.extend(update_times(table, &env.run.context, is_assigned)?);
         }
         match self.update_row(env, key, assigned)? {
             true => self.report(env),

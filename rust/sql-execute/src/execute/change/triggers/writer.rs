@@ -13,6 +13,7 @@ use crate::catalog::mysql::is_made_by_mysql;
 use crate::catalog::{ADMIN, Catalog, Rights, SqlTable, primary_index};
 use crate::client::Event;
 use crate::error::OrSql;
+use crate::execute::change::update_time::update_times;
 use crate::execute::rows::is_identical;
 use crate::execute::{stored_value, writing_in};
 use crate::settings::Settings;
@@ -239,6 +240,17 @@ impl Writer<'_> {
         let old = self.datums(&row)?;
         for (at, value) in &assignments {
             row[usize::from(*at)] = value.clone();
+        }
+        // As in MySQL, the action of a foreign key sets no time.
+        if self.table.sets_on_update
+            && !self.events.is_in_action
+            && !(old.iter().zip(&self.datums(&row)?)).all(|(old, new)| is_identical(old, new))
+        {
+            let is_assigned = |column| assignments.iter().any(|(at, _)| usize::from(*at) == column);
+            for (at, now) in update_times(self.table, self.firing.context, is_assigned)? {
+                row[at] = stored_value(self.table, at, &now)?;
+                assignments.push((at as u16, row[at].clone()));
+            }
         }
         let Some(changed) = self.before(operation, Some(&old), &mut row)? else {
             return Ok(false);
