@@ -15,6 +15,8 @@ from aurora_engine.exceptions import AuroraError, InvalidOption
 _OFFSET = re.compile(rb"(?:-- )?CHANGE (?:MASTER|REPLICATION SOURCE) TO \w+_FILE='([^']+)', \w+_POS=(\d+);")
 _GTIDS = re.compile(rb"(?:/\* )?SET @@GLOBAL\.GTID_PURGED=(?:/\*!80000 '\+'\*/ )?'([^']*)'")
 _FOR_REPLICA = re.compile(rb"SET (?:@@SESSION\.SQL_LOG_BIN|@MYSQLDUMP_TEMP_LOG_BIN|GLOBAL gtid_slave_pos)\b")
+# It keeps the seed of a replica from passing for a backup.
+_ONLY_A_SEED = re.compile(rb"/\*!99999 aurora SIGNAL ")
 _USE = re.compile(rb"USE `((?:[^`]|``)+)`;")
 _CHARSET = re.compile(rb"/\*!\d+ SET character_set_client\s*= (\S+)")
 _TRIGGER, _EVENT = b"/*!50003 CREATE*/", b"/*!50106 CREATE*/"
@@ -124,7 +126,7 @@ def restore(cluster: _engine.Cluster, dump: Dump) -> list[str]:
             message = f"the database {taken[0]!r} has tables already; drop it, or restore the dump into a new cluster"
             raise InvalidOption(message, option="dump", expected="databases without tables", got=taken[0])
         for statement in _statements(dump.path):
-            if any(pattern.match(statement) for pattern in (_OFFSET, _GTIDS, _FOR_REPLICA)):
+            if any(pattern.match(statement) for pattern in (_OFFSET, _GTIDS, _FOR_REPLICA, _ONLY_A_SEED)):
                 continue
             charset = found[1] if (found := _CHARSET.match(statement)) else charset
             text = statement.decode("latin1").translate(_LATIN1) if charset == b"latin1" else _text(statement)

@@ -94,6 +94,31 @@ impl Verifier {
         Ok(Some(Verifier::derive(password, salt, ITERATIONS)))
     }
 
+    /// Its text form, followed by MySQL's hashes if it has those.
+    pub fn hashes(&self) -> String {
+        let mut text = String::from(self.clone());
+        if let Some(of) = &self.mysql {
+            text.extend([" ", &STANDARD.encode([&of.native[..], &of.sha2].concat())]);
+        }
+        text
+    }
+
+    /// The reverse of [`Verifier::hashes`].
+    pub fn of_hashes(text: &str) -> Option<Verifier> {
+        let Some((own, others)) = text.split_once(' ') else {
+            return Verifier::parse(text);
+        };
+        let bytes = STANDARD.decode(others).ok()?;
+        let (native, sha2) = bytes.split_first_chunk()?;
+        Some(Verifier {
+            mysql: Some(MySqlVerifier {
+                native: *native,
+                sha2: sha2.try_into().ok()?,
+            }),
+            ..Verifier::parse(own)?
+        })
+    }
+
     /// Whether this is the password.
     pub fn accepts(&self, password: &str) -> bool {
         NonZeroU32::new(self.iterations).is_some_and(|iterations| {

@@ -19,7 +19,7 @@ fn groups(whole: usize, scale: usize) -> impl Iterator<Item = usize> {
 }
 
 /// Appends a number like `-12.50`. Returns `None` if the column cannot hold it exactly.
-pub(super) fn put(out: &mut Vec<u8>, text: &str, precision: u8, scale: u8) -> Option<()> {
+pub(crate) fn put(out: &mut Vec<u8>, text: &str, precision: u8, scale: u8) -> Option<()> {
     let (width, scale) = (usize::from(precision.checked_sub(scale)?), scale.into());
     let unsigned = text.strip_prefix('-').unwrap_or(text);
     let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));

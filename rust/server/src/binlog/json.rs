@@ -40,7 +40,7 @@ fn is_inline(ty: u8, width: usize) -> bool {
 }
 
 /// Returns `None` for what MySQL cannot hold.
-pub(super) fn encode(json: &Jsonb) -> Option<Vec<u8>> {
+pub(crate) fn encode(json: &Jsonb) -> Option<Vec<u8>> {
     let (ty, body) = encoded(json, 0)?;
     Some([&[ty], &body[..]].concat())
 }

@@ -14,7 +14,7 @@
 //! | `show` | `SHOW` statements and variables |
 
 mod alter;
-mod decimal;
+pub(crate) mod decimal;
 pub(crate) mod dump;
 pub(crate) mod event;
 mod files;

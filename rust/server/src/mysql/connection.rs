@@ -10,6 +10,7 @@ use mysql_common::io::{BufMutExt, ParseBuf};
 use rustc_hash::FxHashMap;
 
 use super::answers::{Described, described, put_column};
+use super::exact::exact_row;
 use super::login::{Login, log_in};
 use super::packets::{Outgoing, Peer};
 use super::replica;
@@ -281,7 +282,7 @@ impl Connection<'_> {
     }
 
     fn replicate(&mut self, command: u8, body: &[u8]) -> Result<()> {
-        self.session.require_superuser("replication")?;
+        self.session.require_privilege(&["REPLICATION SLAVE"])?;
         if command == REGISTER_REPLICA {
             self.ok();
             return Ok(());
@@ -413,6 +414,7 @@ impl Connection<'_> {
         if let Some(columns) = outcome.columns() {
             self.begin_result(columns, None);
             let format = self.row_format(columns, is_binary);
+            let copied = (self.session.wants_exact_copy() && !is_binary).then(|| columns.to_vec());
             for index in 0.. {
                 if index == outcome.fetched() {
                     outcome.advance(peer)?;
@@ -420,6 +422,9 @@ impl Connection<'_> {
                 let Some(row) = outcome.row(index)? else {
                     break;
                 };
+                let exact = copied.as_ref().map(|columns| exact_row(columns, row));
+                let exact = exact.transpose()?;
+                let row = exact.as_deref().unwrap_or(row);
                 peer.out()
                     .try_packet(|out| format.put(out, row, outcome.context()))?;
                 peer.flush_if_full()?;

@@ -5,6 +5,7 @@
 //! | `packets` | splits messages into packets, and joins them |
 //! | `answers` | OK and error packets, and the description of a result |
 //! | `rows` | rows in the text and the binary form |
+//! | `exact` | the values of a dump |
 //! | `statement` | a prepared statement, and its parameters |
 //! | `password` | checks a client's answer to the challenge |
 //! | `login` | the handshake, TLS, and the start of a session |
@@ -14,6 +15,7 @@
 
 mod answers;
 mod connection;
+mod exact;
 mod login;
 pub(crate) mod packets;
 mod password;

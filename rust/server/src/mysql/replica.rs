@@ -19,7 +19,7 @@ impl Replica for Client<'_> {
     fn send(&mut self, event: &Event<'_>, has_checksum: bool) -> Result<()> {
         // A dump has no end, so the user may lose the privilege while it runs.
         if event.kind == kind::GTID {
-            self.session.require_superuser("replication")?;
+            self.session.require_privilege(&["REPLICATION SLAVE"])?;
         }
         self.peer.out().packet(|out| {
             // It tells an event from an error and from the end.

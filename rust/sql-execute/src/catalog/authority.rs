@@ -15,7 +15,7 @@ use super::extension_rights::extension_function_oid;
 use super::guarded::{ExtensionCall, Guarded, Need, Needs};
 use super::identity::Identity;
 use super::membership::Actor;
-use super::mysql::{Scope, no_definer};
+use super::mysql::{LOCK_TABLES, Scope, no_definer};
 use super::names::{ADMIN, FullName, MAINTENANCE_DATABASE, User};
 use super::objects::{Objects, denied};
 use super::policies::Policy;
@@ -209,15 +209,19 @@ impl<'a, W: Waiter> Authority<'a, W> {
         }
     }
 
-    /// MySQL's LOCK TABLES needs that privilege and SELECT, or else one of PostgreSQL's grants that changes the table.
+    /// MySQL's LOCK TABLES needs that privilege and one that reads or changes the table, or else one of PostgreSQL's
+    /// grants that changes it.
     pub fn require_table_lock(&self, on: Guarded) -> Result<()> {
         let changes = Privileges::INSERT | Privileges::UPDATE | Privileges::DELETE;
         let (database, rights) = (on.schema().database, on.rights());
         let holds = |any_of: Privileges| self.objects.allows(self.user(), (&on, &rights), any_of);
         if holds(changes) {
             Ok(())
-        } else if self.allows_in(&database, "LOCK TABLES") {
-            self.require(on.clone(), Privileges::SELECT)
+        } else if Scope::around(&on).is_some_and(|scope| self.allows_at(&scope, LOCK_TABLES)) {
+            match self.objects.allows_by_name(self.user(), &on, changes) {
+                true => Ok(()),
+                false => self.require(on.clone(), Privileges::SELECT),
+            }
         } else if holds(Privileges::SELECT) {
             Err(denied(&on, changes))
         } else {

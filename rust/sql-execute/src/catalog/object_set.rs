@@ -71,10 +71,8 @@ fn keys_of(object: &Object) -> impl Iterator<Item = u64> {
         keys.extend(pieces.map(|piece| Key::Calls(&name.database, last_word(piece))));
     }
     if let Some(role) = object.as_role() {
-        let databases = role
-            .mysql_grants
-            .iter()
-            .map(|of| of.scope.database.as_deref());
+        let scopes = role.mysql_grants.iter().map(|of| &of.scope);
+        let databases = scopes.map(|of| of.database.as_deref().filter(|_| !of.is_pattern));
         keys.extend(BTreeSet::from_iter(databases).into_iter().map(Key::Grants));
     }
     keys.extend(object.references().into_iter().map(Key::RefersTo));
@@ -134,7 +132,7 @@ impl Objects {
             .filter(move |of| of.kind() == kind)
     }
 
-    /// The roles that have one of MySQL's grants within a database, or without a name on the cluster.
+    /// The roles that have one of MySQL's grants within a database, or without a name on the cluster or on a pattern.
     pub fn with_grants_on(
         &self,
         database: Option<&str>,

@@ -16,13 +16,14 @@ use super::shown::Style;
 use crate::catalog::mysql::notes::{self, CheckNote, ReferenceNote, TableNote};
 use crate::catalog::mysql::partitions::Partitioning;
 use crate::catalog::mysql::{IntSize, MySqlType, undescribed};
-use crate::catalog::{ColumnDefault, FullName, Object, SqlColumn, Trigger};
+use crate::catalog::{FullName, Object, SqlColumn, Trigger};
 use crate::settings::Settings;
 
 /// The catalog shows an expression that PostgreSQL lacks as a call of this function.
 const UNTRANSLATED: &str = "aurora_expression(";
 
-fn wants_complete_copy(settings: &Settings) -> bool {
+/// Whether it is the session of a dump, or of its restore.
+pub fn wants_complete_copy(settings: &Settings) -> bool {
     settings.restricts_views || settings.show("row_security").is_ok_and(|of| of == "off")
 }
 
@@ -110,7 +111,6 @@ fn column_lack(column: &SqlColumn) -> Option<String> {
         {
             return Some(format!("the collation {}", declared.collation.name()));
         }
-        _ if matches!(column.default, ColumnDefault::Auto { .. }) => "the AUTO_INCREMENT",
         _ if declared.sets_on_update => "the ON UPDATE clause",
         _ if declared.is_invisible => "the attribute INVISIBLE",
         _ if declared.generated.is_some() => "the generation expression",

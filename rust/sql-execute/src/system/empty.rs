@@ -23,7 +23,6 @@ pub(super) const RELATIONS: &[Declaration] = &[
     empty(6237, "pg_publication_namespace", "oid:oid pnpubid:oid pnnspid:oid"),
     empty(6106, "pg_publication_rel", "oid:oid prpubid:oid prrelid:oid prqual:text prattrs:int2vector"),
     empty(3596, "pg_seclabel", "objoid:oid classoid:oid objsubid:int4 provider:text label:text"),
-    empty(3592, "pg_shseclabel", "objoid:oid classoid:oid provider:text label:text"),
     empty(6100, "pg_subscription",
         "oid:oid subdbid:oid subskiplsn:pg_lsn subname:name subowner:oid subenabled:bool subbinary:bool substream:bool \
          subtwophasestate:\"char\" subdisableonerr:bool subconninfo:text subslotname:name subsynccommit:text \

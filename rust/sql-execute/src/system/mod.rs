@@ -65,7 +65,7 @@ pub use definitions::{constraint_definition, index_body, index_definition};
 pub use directory::{
     Attribute, Counter, Directory, Family, IndexEntry, Inventory, Relation, RelationKind,
 };
-pub use dumps::{check_object_for_dump, check_table_for_dump};
+pub use dumps::{check_object_for_dump, check_table_for_dump, wants_complete_copy};
 pub use information_schema::{digits, interval_type, lengths};
 pub use kept::Kept;
 pub use lookup::{KeyKind, Sought, key_kind, relation_number, rows_per_table};

@@ -5,6 +5,7 @@ use aurora_datum::{Array, Datum};
 use super::directory::{Directory, FIRST_VIEW, Relation, RelationKind, SYSTEM_SCHEMAS};
 use super::oids::{CATALOG_SCHEMA, PG_AUTHID, PG_CLASS, PG_NAMESPACE};
 use super::rows::{Declaration, Rows, relation, row};
+use crate::catalog::predefined::READ_ALL_DATA;
 use crate::catalog::{
     ADMIN, EVERYONE, Grant, Guarded, Object, Objects, PG_CATALOG, PUBLIC, Rights, Role,
 };
@@ -36,6 +37,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
     }),
     relation(3394, "pg_init_privs", "objoid:oid classoid:oid objsubid:int4 privtype:\"char\" initprivs:text[]",
         initial_privileges),
+    relation(3592, "pg_shseclabel", "objoid:oid classoid:oid provider:text label:text", labels).live(),
     relation(1261, "pg_auth_members", "roleid:oid member:oid grantor:oid admin_option:bool",
         |d| d.objects.roles().flat_map(|(of, role)| role.member_of.iter().map(|m| row![m.role, of.oid, m.grantor, m.is_admin])).collect()),
     relation(FIRST_VIEW, "pg_roles",
@@ -51,6 +53,21 @@ pub(super) const RELATIONS: &[Declaration] = &[
             of.name.name, of.oid, role.creates_databases, role.is_superuser, false, role.bypasses_policies, HIDDEN_PASSWORD, expiry(of), settings(of, of.oid),
         ]).collect()),
 ];
+
+/// What only MySQL's dialect can say about the roles. It has hashes and grants, so it is empty for most readers.
+fn labels(d: &Directory) -> Rows {
+    let reader = d.settings.identity.current();
+    // The roles of the past do not tell who may read now.
+    let may_read =
+        d.objects.is_superuser(reader) || d.objects.has_privileges_of(reader, READ_ALL_DATA);
+    if !may_read || !d.settings.read_at.is_empty() {
+        return Rows::new();
+    }
+    let labels = super::mysql::role_labels(&d.objects).into_iter();
+    labels
+        .map(|(role, text)| row![role, PG_AUTHID, "mysql", text])
+        .collect()
+}
 
 /// The grants of a new cluster. `pg_dump` writes a GRANT wherever those of the catalog differ from them.
 fn initial_privileges(d: &Directory) -> Rows {

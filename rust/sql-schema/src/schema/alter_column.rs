@@ -128,6 +128,7 @@ impl Alteration<'_> {
                 self.set_default(position, self.ddl.default(value, &column)?)?;
                 self.ddl
                     .note_default(self.table.name(), ident, Some(value))?;
+                self.ddl.restore_serial(self.table.name(), &column.name)?;
                 self.reload()
             }
             Action::DropDefault => {

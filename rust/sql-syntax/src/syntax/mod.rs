@@ -30,6 +30,7 @@ mod roles;
 pub mod routines;
 mod schema_elements;
 mod script;
+mod security_label;
 mod stored;
 pub mod tables;
 mod tokens;
@@ -169,6 +170,9 @@ fn parse_statement(text: &str) -> Result<Parsed> {
     }
     if let Some(statement) = faults::parse(text, &tokens)? {
         return Ok(Parsed::Fault(statement));
+    }
+    if let Some(statement) = security_label::parse(text, &tokens)? {
+        return Ok(statement);
     }
     tokens::check_kind(text, &tokens)?;
     let tokens = tables::respell_index(text, tokens)?;

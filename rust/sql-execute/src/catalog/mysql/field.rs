@@ -30,6 +30,15 @@ pub struct DeclaredField {
     pub length: Option<u32>,
     /// Whether `LOAD DATA` gives it null if a line lacks its field.
     pub is_null_if_missing: bool,
+    /// Set if another interface has declared it, so that it may have values which its MySQL type cannot hold.
+    pub nearest: Option<NearestType>,
+}
+
+/// What the nearest MySQL type of a column holds, beside its length.
+#[derive(Clone, Copy, Debug)]
+pub struct NearestType {
+    /// The precision and the scale of a `decimal`.
+    pub digits: Option<(u8, u8)>,
 }
 
 impl SqlTable {
@@ -44,12 +53,21 @@ impl SqlTable {
                 let has_value =
                     matches!(&column.default, MySqlDefault::Value(value) if !value.is_null());
                 let is_null_if_missing = column.is_auto || column.nullable && !has_value;
+                let mut all = self.columns.iter();
+                let is_adopted = all.any(|of| of.name == column.name && of.mysql.is_none());
+                let digits = match column.ty {
+                    MySqlType::Decimal {
+                        precision, scale, ..
+                    } => Some((precision, scale)),
+                    _ => None,
+                };
                 (
                     column.name.clone(),
                     DeclaredField {
                         flags,
                         length,
                         is_null_if_missing,
+                        nearest: is_adopted.then_some(NearestType { digits }),
                     },
                 )
             };

@@ -2,16 +2,22 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::patterns;
 use crate::catalog::rights::Since;
 use crate::catalog::{FullName, Guarded, PUBLIC, RoutineKind};
+
+/// GRANT gives it on a database. Only the grants of earlier releases have it on a table, beside one of [`CHANGES`].
+pub const LOCK_TABLES: &str = "LOCK TABLES";
+/// The privileges that change rows.
+pub const CHANGES: [&str; 3] = ["INSERT", "UPDATE", "DELETE"];
 
 /// Privileges, each with another that earlier releases did not ask for beside it.
 const ONCE_INCLUDED: [(&str, &str); 5] = [
     ("CREATE", "CREATE VIEW"),
     ("SELECT", "SHOW VIEW"),
-    ("INSERT", "LOCK TABLES"),
-    ("UPDATE", "LOCK TABLES"),
-    ("DELETE", "LOCK TABLES"),
+    ("INSERT", LOCK_TABLES),
+    ("UPDATE", LOCK_TABLES),
+    ("DELETE", LOCK_TABLES),
 ];
 
 /// The kinds of objects that a grant can name.
@@ -31,15 +37,49 @@ pub struct Scope {
     /// `None` for all of the database.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub object: Option<(Granted, String)>,
+    /// Whether `database` is a [pattern](patterns). Earlier releases had none.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_pattern: bool,
 }
 
-type Key<'a> = (Option<&'a str>, Option<(Granted, &'a str)>);
+/// It begins with whether it names an object, so that the grants on databases are adjacent.
+type Key<'a> = (bool, Option<&'a str>, Option<(Granted, &'a str)>);
 
 impl Scope {
     pub fn of_database(name: &str) -> Scope {
         Scope {
             database: Some(name.to_owned()),
-            object: None,
+            ..Scope::default()
+        }
+    }
+
+    /// What `written.*` stands for in a statement.
+    pub fn of_pattern(written: &str) -> Scope {
+        Scope {
+            is_pattern: written.contains(['_', '%', '\\']),
+            ..Scope::of_database(written)
+        }
+    }
+
+    /// The one database that its pattern spells.
+    #[must_use]
+    pub fn spelled(&self) -> Scope {
+        match &self.database {
+            Some(pattern) if self.is_pattern => Scope::of_database(&patterns::unescaped(pattern)),
+            _ => self.clone(),
+        }
+    }
+
+    /// Whether it has a part of the database that `other` names, or of each that it matches.
+    pub fn reaches(&self, other: &Scope) -> bool {
+        let (Some(own), Some(name)) = (&self.database, &other.database) else {
+            return self.database.is_none();
+        };
+        match (self.is_pattern, other.is_pattern) {
+            (false, false) => own == name,
+            (false, true) => patterns::covers(&patterns::escaped(own), name),
+            (true, false) => patterns::matches(own, name),
+            (true, true) => patterns::covers(own, name),
         }
     }
 
@@ -51,6 +91,7 @@ impl Scope {
         Scope {
             database: Some(name.database.clone()),
             object: Some((kind, own)),
+            is_pattern: false,
         }
     }
 
@@ -72,12 +113,13 @@ impl Scope {
         (name.schema == PUBLIC || name.schema.is_empty()).then(|| Scope {
             database: Some(name.database),
             object: kind.map(|kind| (kind, name.name)),
+            is_pattern: false,
         })
     }
 
     fn key(&self) -> Key<'_> {
         let object = self.object.as_ref().map(|(kind, name)| (*kind, &**name));
-        (self.database.as_deref(), object)
+        (object.is_some(), self.database.as_deref(), object)
     }
 }
 
@@ -95,6 +137,15 @@ pub struct MySqlGrant {
 }
 
 impl MySqlGrant {
+    fn is_escaped(&self) -> bool {
+        self.scope.is_pattern && self.scope.database.iter().any(|of| of.contains('\\'))
+    }
+
+    fn rank(&self) -> usize {
+        let pattern = self.scope.database.as_deref();
+        (pattern.filter(|_| self.scope.is_pattern)).map_or(usize::MAX, patterns::rank)
+    }
+
     pub fn has(&self, privilege: &str) -> bool {
         self.privileges.iter().any(|own| own == privilege)
     }
@@ -102,8 +153,18 @@ impl MySqlGrant {
 
 /// All grants of a role, sorted by their scopes. A role may have one for each of thousands of tables.
 #[derive(Clone, Default, Debug, Serialize, Deserialize)]
-#[serde(from = "Vec<MySqlGrant>")]
-pub struct MySqlGrants(Vec<MySqlGrant>);
+#[serde(from = "Vec<MySqlGrant>", into = "Vec<MySqlGrant>")]
+pub struct MySqlGrants {
+    all: Vec<MySqlGrant>,
+    /// Only a pattern with a backslash can outrank the one that is written as a database's name.
+    may_have_escapes: bool,
+}
+
+impl From<MySqlGrants> for Vec<MySqlGrant> {
+    fn from(grants: MySqlGrants) -> Vec<MySqlGrant> {
+        grants.all
+    }
+}
 
 impl From<Vec<MySqlGrant>> for MySqlGrants {
     fn from(mut all: Vec<MySqlGrant>) -> MySqlGrants {
@@ -116,34 +177,49 @@ impl From<Vec<MySqlGrant>> for MySqlGrants {
             grant.is_exact = true;
         }
         all.sort_by(|a, b| a.scope.key().cmp(&b.scope.key()));
-        MySqlGrants(all)
+        MySqlGrants {
+            may_have_escapes: all.iter().any(MySqlGrant::is_escaped),
+            all,
+        }
     }
 }
 
 impl MySqlGrants {
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.all.is_empty()
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &MySqlGrant> {
-        self.0.iter()
+        self.all.iter()
     }
 
     fn position(&self, key: Key<'_>) -> Result<usize, usize> {
-        self.0.binary_search_by(|of| of.scope.key().cmp(&key))
+        self.all.binary_search_by(|of| of.scope.key().cmp(&key))
     }
 
     /// The grant on exactly this scope.
     pub fn on(&self, scope: &Scope) -> Option<&MySqlGrant> {
-        self.position(scope.key()).ok().map(|at| &self.0[at])
+        self.position(scope.key()).ok().map(|at| &self.all[at])
     }
 
-    /// Those on a scope and on all that contains it. One may come twice.
-    pub fn covering<'a>(&'a self, scope: &'a Scope) -> impl Iterator<Item = &'a MySqlGrant> {
-        let (database, object) = scope.key();
-        let keys = [(None, None), (database, None), (database, object)];
-        keys.into_iter()
-            .filter_map(|key| self.position(key).ok().map(|at| &self.0[at]))
+    /// The grant on the database of a scope. As in MySQL, only the most specific of those that match counts.
+    fn on_database(&self, scope: &Scope) -> Option<&MySqlGrant> {
+        let key = (false, Some(scope.database.as_deref()?), None);
+        match self.position(key) {
+            Ok(at) if !scope.is_pattern && !self.may_have_escapes => Some(&self.all[at]),
+            _ => {
+                let wide = self.iter().take_while(|of| of.scope.object.is_none());
+                wide.filter(|of| of.scope.database.is_some() && of.scope.reaches(scope))
+                    .max_by_key(|of| of.rank())
+            }
+        }
+    }
+
+    /// Those on a scope and on all that contains it.
+    pub fn covering<'a>(&'a self, scope: &Scope) -> impl Iterator<Item = &'a MySqlGrant> + use<'a> {
+        let own = scope.object.as_ref().and_then(|_| self.on(scope));
+        let all = [self.on(&Scope::default()), self.on_database(scope), own];
+        all.into_iter().flatten()
     }
 
     /// `since_us` counts only if SELECT is new.
@@ -155,10 +231,11 @@ impl MySqlGrants {
                 since_us,
                 is_exact: true,
             };
-            self.0.insert(at, new);
+            self.may_have_escapes |= new.is_escaped();
+            self.all.insert(at, new);
             at
         });
-        let grant = &mut self.0[at];
+        let grant = &mut self.all[at];
         if !grant.has("SELECT") {
             grant.since_us = since_us;
         }
@@ -172,13 +249,16 @@ impl MySqlGrants {
 
     pub fn revoke(&mut self, scope: &Scope, privileges: &[&str]) {
         if let Ok(at) = self.position(scope.key()) {
-            let held = &mut self.0[at].privileges;
+            let held = &mut self.all[at].privileges;
             held.retain(|own| !privileges.contains(&own.as_str()));
+            if scope.object.is_some() && !held.iter().any(|own| CHANGES.contains(&own.as_str())) {
+                held.retain(|own| own != LOCK_TABLES);
+            }
             self.retain(|grant| !grant.privileges.is_empty());
         }
     }
 
     pub fn retain(&mut self, is_kept: impl Fn(&MySqlGrant) -> bool) {
-        self.0.retain(is_kept);
+        self.all.retain(is_kept);
     }
 }

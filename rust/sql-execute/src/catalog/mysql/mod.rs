@@ -17,7 +17,7 @@
 //! | `logged` | what the binary log needs to know about stored rows |
 //! | `undescribed` | the errors for what a dump cannot carry |
 //! | `names` | the names of tables |
-//! | `grants`, `privileges` | the grants that go by name, and what they allow |
+//! | `grants`, `patterns`, `privileges` | the grants that go by name, and what they allow |
 
 mod charset;
 mod collation;
@@ -32,6 +32,7 @@ mod logged;
 mod names;
 pub mod notes;
 pub mod partitions;
+mod patterns;
 mod portable;
 mod privileges;
 mod table;
@@ -48,9 +49,10 @@ pub use definition::action_words;
 pub use digits::Digits;
 pub use extended::column_to_extend;
 pub use field::DeclaredField;
-pub use grants::{Granted, MySqlGrant, MySqlGrants, Scope};
+pub use grants::{CHANGES, Granted, LOCK_TABLES, MySqlGrant, MySqlGrants, Scope};
 pub use logged::{StoredColumn, is_like_myisam, namespace_in, object_in};
 pub use names::no_table;
+pub use patterns::escaped;
 pub use portable::{is_portable, portable_name};
 pub use privileges::{
     GRANT_OPTION, PRIVILEGES, PrivilegeLevel, equivalent, is_made_by_mysql, no_definer,

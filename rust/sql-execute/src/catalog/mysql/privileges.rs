@@ -3,7 +3,7 @@
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Subject, Table};
 
-use super::grants::{Granted, MySqlGrant, Scope};
+use super::grants::{Granted, LOCK_TABLES, MySqlGrant, Scope};
 use super::notes;
 use crate::catalog::{Actor, EVERYONE, Grant, Guarded, Object, Objects, Rights, Role, SqlColumn};
 use crate::syntax::mysql::AccountName;
@@ -28,7 +28,7 @@ pub const PRIVILEGES: [(&str, PrivilegeLevel); 25] = {
         ("SELECT", Table), ("INSERT", Table), ("UPDATE", Table), ("DELETE", Table), ("CREATE", Table),
         ("DROP", Table), ("RELOAD", Cluster), ("PROCESS", Cluster), ("REFERENCES", Table), ("INDEX", Table),
         ("ALTER", Table), ("SHOW DATABASES", Cluster), ("SUPER", Cluster), ("CREATE TEMPORARY TABLES", Database),
-        ("LOCK TABLES", Database), ("EXECUTE", Routine), ("REPLICATION SLAVE", Cluster),
+        (LOCK_TABLES, Database), ("EXECUTE", Routine), ("REPLICATION SLAVE", Cluster),
         ("REPLICATION CLIENT", Cluster), ("CREATE VIEW", Table), ("SHOW VIEW", Table),
         ("CREATE ROUTINE", Database), ("ALTER ROUTINE", Routine), ("CREATE USER", Cluster), ("EVENT", Database),
         ("TRIGGER", Table),
@@ -78,6 +78,12 @@ pub fn equivalent(kind: Securable, privilege: &str) -> Privileges {
 }
 
 impl MySqlGrant {
+    /// Whether it allows anything within a database, unlike `PROCESS` for example.
+    pub fn is_for_databases(&self) -> bool {
+        self.scope.database.is_some()
+            || PrivilegeLevel::Database.privileges().any(|of| self.has(of))
+    }
+
     fn on_kind(&self, kind: Securable) -> Privileges {
         let each = self.privileges.iter().map(|own| equivalent(kind, own));
         each.fold(Privileges::NONE, |all, one| all | one)
@@ -145,6 +151,16 @@ impl Objects {
     ) -> bool {
         let actor = actor.into();
         self.allows(actor, (on, &on.rights()), any_of) || self.allows_by_name(actor, on, any_of)
+    }
+
+    /// What a role's own grants by name allow on a relation or a routine.
+    pub fn held_by_name(&self, role: u32, on: &Guarded) -> Privileges {
+        let scope = Scope::around(on).filter(|scope| scope.object.is_some());
+        let both = self.role(role).zip(scope).into_iter();
+        both.flat_map(|(role, scope)| role.mysql_grants.covering(&scope))
+            .fold(Privileges::NONE, |all, grant| {
+                all | grant.on_kind(on.kind())
+            })
     }
 
     /// The rights on an object as PostgreSQL's catalog shows them. On a relation or a routine they include MySQL's grants.

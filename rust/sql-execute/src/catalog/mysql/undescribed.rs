@@ -18,8 +18,9 @@ pub fn not_in_mysql(kind: impl Display, name: &FullName, lack: &str) -> Error {
 /// The error for a name that stands in for something in a complete list of tables.
 pub(super) fn omitted_object(objects: &Objects, name: &FullName) -> Option<Error> {
     if name.database == MYSQL_DATABASE && name.name == ACCOUNTS {
-        let message = "Table 'mysql.user' doesn't exist, so a dump cannot carry the accounts; list them with \
-            pg_dumpall --globals-only and SHOW GRANTS, or copy the cluster with a backup";
+        let message = "Table 'mysql.user' doesn't exist, so a dump carries the accounts only with the definition of \
+            the database mysql, and only if they have no attributes or rights of PostgreSQL's dialect; dump them with \
+            pg_dumpall --globals-only, or copy the cluster with a backup";
         return Some(Error::new(SqlState::UNDEFINED_TABLE, message));
     }
     if let Some(ObjectBody::Sequence(..)) = objects.named(name).map(|of| &of.body) {

@@ -107,6 +107,10 @@ impl Settings {
             "transaction_isolation" | "transaction_read_only" => {
                 return self.default_modes.set_mysql(name, &text);
             }
+            "information_schema_stats_expiry" => {
+                self.mysql.wants_exact_copy = number == 0;
+                self.mysql.has_copied_accounts = std::sync::Arc::default();
+            }
             "foreign_key_checks" => self.mysql.foreign_key_checks = is_on,
             "sql_select_limit" => {
                 self.mysql.select_limit = (number < u64::MAX).then_some(number as usize)

@@ -5,6 +5,7 @@ mod logged;
 mod variables;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use aurora_datum::SqlMode;
@@ -42,6 +43,10 @@ pub struct MySqlSettings {
     pub shows_portable_tables: bool,
     /// Whether the session has asked for the position of the binary log, as one does that seeds a replica.
     pub has_read_log_position: bool,
+    /// Whether it has set `information_schema_stats_expiry` to 0, as a dump does.
+    pub wants_exact_copy: bool,
+    /// Whether it has since got the statements that create the accounts.
+    pub has_copied_accounts: Arc<AtomicBool>,
     /// What a new table without a primary key gets: an invisible one, or else an error.
     pub generates_primary_key: bool,
     pub requires_primary_key: bool,
@@ -85,6 +90,8 @@ impl Default for MySqlSettings {
             has_legacy_collations: false,
             shows_portable_tables: true,
             has_read_log_position: false,
+            wants_exact_copy: false,
+            has_copied_accounts: Arc::default(),
             generates_primary_key: false,
             requires_primary_key: false,
             client_charset: Charset::Utf8mb4,

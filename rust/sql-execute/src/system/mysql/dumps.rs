@@ -5,30 +5,51 @@
 //!
 //! | The session has | It gets |
 //! |---|---|
-//! | set `information_schema_stats_expiry` to 0, for an exact catalog | the omitted objects too, in `SHOW TABLES` |
+//! | set `information_schema_stats_expiry` to 0, for an exact catalog | the accounts, and in `SHOW TABLES` the omitted objects |
 //! | set `character_set_results` to `binary`, for the exact text | an error instead of the nearest definition |
-//! | read the position of the binary log, to seed a replica | the tables as that log defines them |
+//! | read the position of the binary log, to seed a replica | the tables as that log defines them, each with a statement that fails here if it differs |
 //!
 //! The list cannot fail by itself, because a client may take a failed list for an empty one.
+
+use std::sync::atomic::Ordering;
 
 use aurora_datum::{Error, Result, SqlState, Type};
 use aurora_engine::{Table, Timing};
 
+use super::accounts::added_roles;
 use super::listing::Listing;
 use crate::catalog::materialized::is_materialized;
 use crate::catalog::mysql::partitions::Partitioning;
 use crate::catalog::mysql::{
     ACCOUNTS, Charset, KeyKind, MySqlColumn, MySqlDefault, MySqlTable, MySqlType, Scope,
-    not_in_mysql,
+    mysql_string, not_in_mysql, notes,
 };
 use crate::catalog::partitions::parent_id;
 use crate::catalog::policies::{self, Policy};
-use crate::catalog::predefined::is_predefined;
 use crate::catalog::{
-    ADMIN, ColumnDefault, FullName, Guarded, MYSQL_DATABASE, Object, ObjectBody, PUBLIC, SqlColumn,
-    Trigger, Use, Used, note, position_of_id,
+    ColumnDefault, FullName, Guarded, MYSQL_DATABASE, Object, ObjectBody, PUBLIC, SqlColumn,
+    Trigger, Use, Used, View, note, position_of_id,
 };
+use crate::syntax::Dialect;
 use crate::syntax::mysql::ddl::programs::ProgramKind;
+use crate::syntax::mysql::{OWN_CODE, UsedRelation, spelled_out};
+
+/// The most characters in the message of a SIGNAL.
+const MESSAGE_CHARS_MAX: usize = 128;
+
+/// A statement that MySQL skips.
+pub(super) fn own_code(statement: &str) -> String {
+    format!("{OWN_CODE}{statement} */")
+}
+
+/// A statement that keeps the seed of a replica from passing for a backup. It fails a restore into this server.
+fn seed_refusal(lack: &str) -> String {
+    let message = format!("this dump seeds a replica, and lacks {lack}").replace('/', " ");
+    let message = mysql_string(&String::from_iter(message.chars().take(MESSAGE_CHARS_MAX)));
+    own_code(&format!(
+        "SIGNAL SQLSTATE '0A000' SET MYSQL_ERRNO = 1235, MESSAGE_TEXT = {message}"
+    ))
+}
 
 impl Listing<'_> {
     fn wants_exact_text(&self) -> bool {
@@ -40,32 +61,45 @@ impl Listing<'_> {
         self.settings.mysql.has_read_log_position && self.wants_exact_text()
     }
 
+    /// Whether no list of tables, views or routines has an object.
+    fn is_omitted(&self, object: &Object) -> bool {
+        match object.body {
+            ObjectBody::Sequence(_, owner) => owner.is_none(),
+            ObjectBody::View(_) | ObjectBody::Routine(_) => {
+                object.name.schema != PUBLIC && self.objects.extension_with(object).is_none()
+            }
+            _ => false,
+        }
+    }
+
+    fn lacks_accounts(&self) -> bool {
+        let has_copied = &self.settings.mysql.has_copied_accounts;
+        !has_copied.load(Ordering::Relaxed) && added_roles(&self.objects).next().is_some()
+    }
+
+    /// The statements that follow the definition of the database `mysql`.
+    pub(super) fn follows_mysql_database(&self) -> Result<Vec<String>> {
+        let (mut all, session) = (self.account_statements()?, &self.settings.mysql);
+        if session.wants_exact_copy && session.has_read_log_position && self.lacks_accounts() {
+            all.push(seed_refusal("the accounts"));
+        }
+        Ok(all)
+    }
+
     /// Stand-ins for what a database has beside the tables and views of its schema `public`, if the session asks for those.
     pub(super) fn omitted_names(&self, database: &str) -> Result<Vec<String>> {
-        let expiry = self.settings.others.get("information_schema_stats_expiry");
-        if expiry.is_none_or(|seconds| seconds != "0") || self.among.is_some() {
+        let (objects, session) = (&self.objects, &self.settings.mysql);
+        if !session.wants_exact_copy || self.among.is_some() {
             return Ok(Vec::new());
         }
         // The log has no sequences and no accounts, so a replica needs none.
-        let (objects, needs_all) = (&self.objects, !self.settings.mysql.has_read_log_position);
+        let needs_all = !session.has_read_log_position;
         if database == MYSQL_DATABASE {
-            let has_accounts = objects
-                .roles()
-                .any(|(of, _)| of.oid != ADMIN && !is_predefined(of.oid));
-            return Ok(Vec::from_iter(
-                (has_accounts && needs_all).then(|| ACCOUNTS.to_owned()),
-            ));
+            let is_missing = needs_all && self.lacks_accounts();
+            return Ok(Vec::from_iter(is_missing.then(|| ACCOUNTS.to_owned())));
         }
-        let is_omitted = |object: &Object| match object.body {
-            ObjectBody::Sequence(_, owner) => needs_all && owner.is_none(),
-            ObjectBody::View(_) | ObjectBody::Routine(_) => {
-                needs_all
-                    && object.name.schema != PUBLIC
-                    && objects.extension_with(object).is_none()
-            }
-            _ => false,
-        };
-        let others = objects.within(database, "").filter(|of| is_omitted(of));
+        let others = objects.within(database, "");
+        let others = others.filter(|of| needs_all && self.is_omitted(of));
         let others = others.map(|of| (of.name.clone(), Guarded::Object(of.clone())));
         let tables = self.catalog.tables()?.into_iter();
         let tables = tables.map(|of| (FullName::of_stored(&of.name), Guarded::Table(of)));
@@ -91,48 +125,59 @@ impl Listing<'_> {
                 "the language of its text".to_owned()
             }
             Some(trigger) => format!("trigger \"{}\"", trigger.name),
-            None => return self.check_view_text(view),
+            None => return Ok(()),
         };
         Err(not_in_mysql("view", &view.name, &lack))
     }
 
-    /// A view shows its query as it was written. Refuses one whose text would mean something else in a restore.
-    fn check_view_text(&self, object: &Object) -> Result<()> {
-        let Some(view) = object.as_view() else {
-            return Ok(());
-        };
-        let has_star = selects_all_columns(&view.query);
-        for used in &view.uses {
-            let is_relation = matches!(used.target, Used::Table(_) | Used::Relation(_));
-            if !is_relation || used.written.first().is_none_or(String::is_empty) {
-                continue;
+    /// The query of a view of MySQL's dialect as it was written, but with what would mean something else in a restore
+    /// spelled out. If that is impossible, a session that wants the exact text gets an error.
+    pub(super) fn view_query(&self, own: &FullName, view: &View) -> Result<String> {
+        let mut relations = Vec::new();
+        for used in view.uses.iter().filter(|of| !of.is_of_fields()) {
+            if matches!(used.target, Used::Table(_) | Used::Relation(_)) {
+                let lacks_database = used.written.len() == 1 && used.name.database != own.database;
+                relations.push(UsedRelation {
+                    written: &used.written,
+                    database: lacks_database.then_some(&used.name.database),
+                    columns: self.earlier_columns(used)?,
+                });
             }
-            let fault = if used.written.len() == 1 && used.name.database != object.name.database {
-                "lacks the database of"
-            } else if has_star && self.has_other_columns(used)? {
-                "has a * for the earlier columns of"
-            } else {
-                continue;
-            };
-            let (own, other) = (&object.name, &used.name);
-            let message = format!(
-                "view {}.{} cannot be dumped, because its text {fault} {}.{}; name that in ALTER VIEW, or copy the cluster with a backup",
-                own.database, own.name, other.database, other.name
-            );
-            return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message));
         }
-        Ok(())
+        match spelled_out(&view.query, &relations) {
+            None if self.wants_exact_text() => {
+                let message = format!(
+                    "view {}.{} cannot be dumped, because its text has a * for earlier columns, or lacks the database of a table; name those in ALTER VIEW, or copy the cluster with a backup",
+                    own.database, own.name
+                );
+                Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message))
+            }
+            text => Ok(text.unwrap_or_else(|| view.query.clone())),
+        }
     }
 
-    /// Whether a relation now has other columns than when a view named it, or has them in another order.
-    fn has_other_columns(&self, used: &Use) -> Result<bool> {
-        let earlier = used.columns.iter().map(|of| &of.name);
-        if let Some(table) = self.catalog.table(&used.name.stored())? {
-            let present = table.columns.iter().filter(|of| !of.hidden);
-            return Ok(!present.map(|of| &of.name).eq(earlier));
-        }
-        let view = self.objects.named(&used.name).and_then(|of| of.as_view());
-        Ok(view.is_some_and(|view| !view.columns.iter().map(|of| &of.name).eq(earlier)))
+    /// What `*` stands for in a view, if its relation now has other columns, or has them in another order.
+    fn earlier_columns(&self, used: &Use) -> Result<Option<Vec<String>>> {
+        let (table, view) = (
+            self.catalog.table(&used.name.stored())?,
+            self.objects.named(&used.name),
+        );
+        let present: Vec<&String> = match (&table, view.and_then(|of| of.as_view())) {
+            (Some(table), _) => {
+                let shown = table
+                    .columns
+                    .iter()
+                    .filter(|of| !of.hidden && !of.is_invisible());
+                shown.map(|of| &of.name).collect()
+            }
+            (None, Some(view)) => view.columns.iter().map(|of| &of.name).collect(),
+            (None, None) => return Ok(None),
+        };
+        let earlier = Vec::from_iter(used.columns.iter().filter_map(|old| {
+            let mut all = present.iter().copied();
+            all.find(|name| Dialect::MySql.same_column(name, &old.name))
+        }));
+        Ok((earlier != present).then(|| earlier.into_iter().cloned().collect()))
     }
 
     /// The same for the list of routines of a kind, if the current database has one that the list would omit.
@@ -157,36 +202,47 @@ impl Listing<'_> {
         })
     }
 
-    /// The same for a table, whose definition is `own`, and is shown as `shown`.
+    /// The same for a table, whose definition is `own`, and is shown as `shown`. In place of the error, the seed of a replica
+    /// gets a statement.
     pub(super) fn check_table_for_dump(
         &self,
         table: &Table,
         own: &MySqlTable,
         shown: &MySqlTable,
-    ) -> Result<()> {
-        if !self.wants_exact_text() || self.seeds_replica() {
-            return Ok(());
+    ) -> Result<Option<String>> {
+        if !self.wants_exact_text() {
+            return Ok(None);
         }
+        let name = FullName::of_stored(&table.name);
         let lack = match table_lack(table, shown)? {
             None => column_lacks(table, own, shown)?.or_else(|| rule_lack(table, own, shown)),
             lack => lack,
         };
-        lack.map_or(Ok(()), |lack| {
-            Err(not_in_mysql(
-                "table",
-                &FullName::of_stored(&table.name),
-                &lack,
+        if !self.seeds_replica() {
+            return lack.map_or(Ok(None), |lack| Err(not_in_mysql("table", &name, &lack)));
+        }
+        // A dump of one database has no definition of that, so each table tells what the database lacks.
+        let other = || {
+            let is_foreign = |object: &Object| {
+                object.as_routine().is_some_and(|of| of.mysql.is_none())
+                    && self.objects.extension_with(object).is_none()
+            };
+            let mut all = self.objects.within(&name.database, "");
+            let found =
+                all.find(|of| !of.name.is_temporary() && (self.is_omitted(of) || is_foreign(of)))?;
+            Some(format!(
+                "{} {}.{}",
+                found.kind(),
+                name.database,
+                found.name.name
             ))
-        })
+        };
+        let lack = lack.map(|lack| format!("in {}.{} {lack}", name.database, name.name));
+        let lack = lack
+            .or_else(other)
+            .filter(|_| self.settings.mysql.wants_exact_copy);
+        Ok(lack.as_deref().map(seed_refusal))
     }
-}
-
-/// Whether a query may take all columns of a relation. Those within `EXISTS` do not matter.
-fn selects_all_columns(query: &str) -> bool {
-    let text = String::from_iter(query.split_whitespace()).to_ascii_lowercase();
-    let text = text.replace("exists(select*", "");
-    let forms = [".*", ",*", "select*", "distinct*", "all*"];
-    text.starts_with("table") || forms.into_iter().any(|form| text.contains(form))
 }
 
 fn table_lack(table: &Table, shown: &MySqlTable) -> Result<Option<String>> {
@@ -235,8 +291,7 @@ fn column_lack(column: &SqlColumn, own: &MySqlColumn, shown: &MySqlColumn) -> Op
     };
     // Text would compare in another way, and admit anything.
     let is_only_text = matches!(own.ty, MySqlType::Text(_) | MySqlType::Varchar(_))
-        && !matches!(column.ty, Type::Text | Type::Varchar | Type::Char)
-        && column.ty.element().is_none();
+        && !matches!(column.ty, Type::Text | Type::Varchar | Type::Char);
     Some(match () {
         () if own.name != shown.name => "the name",
         () if column.generation.is_some() && shown.generated.is_none() => {
@@ -252,12 +307,12 @@ fn column_lack(column: &SqlColumn, own: &MySqlColumn, shown: &MySqlColumn) -> Op
     })
 }
 
-/// The first constraint that `shown` lacks, or has with another meaning.
+/// The first constraint or index that `shown` lacks, or has with another meaning.
 fn rule_lack(table: &Table, own: &MySqlTable, shown: &MySqlTable) -> Option<String> {
     let key = own
         .keys
         .iter()
-        .filter(|of| of.kind != KeyKind::Plain)
+        .filter(|of| of.kind != KeyKind::Plain || of.is_adopted)
         .find(|key| {
             !shown
                 .keys
@@ -266,10 +321,8 @@ fn rule_lack(table: &Table, own: &MySqlTable, shown: &MySqlTable) -> Option<Stri
         });
     let index = table.indexes.iter().find(|index| {
         let def = &index.def;
-        table
-            .definition
-            .member_annotation(index.name(), note::OPERATORS)
-            .is_some()
+        notes::has(table, index.name(), note::OPERATORS)
+            || !index.is_ordered() && !notes::has(table, index.name(), notes::KEY)
             || def.unique && (def.nulls_equal || def.timing != Timing::Immediate)
     });
     let check = own
@@ -289,7 +342,7 @@ fn rule_lack(table: &Table, own: &MySqlTable, shown: &MySqlTable) -> Option<Stri
     });
     let lacks = [
         key.map(|of| format!("key \"{}\"", of.name)),
-        index.map(|of| format!("constraint \"{}\"", of.name())),
+        index.map(|of| format!("index \"{}\"", of.name())),
         check.map(|of| format!("check \"{}\"", of.name)),
         foreign_key.map(|of| format!("foreign key \"{}\"", of.def.name)),
     ];

@@ -10,12 +10,23 @@ use crate::catalog::{Guarded, Role};
 use crate::syntax::mysql::AccountName;
 use crate::system::rows::{Rows, row};
 
-fn account(name: &str) -> String {
+pub(super) fn account(name: &str) -> String {
     AccountName::of_role(name).in_backticks()
 }
 
+/// What follows ON.
+pub(super) fn target(scope: &Scope) -> String {
+    let database = scope.database.as_deref().map_or("*".to_owned(), mysql_name);
+    match &scope.object {
+        None => format!("{database}.*"),
+        Some((Granted::Table, name)) => format!("{database}.{}", mysql_name(name)),
+        Some((Granted::Function, name)) => format!("FUNCTION {database}.{}", mysql_name(name)),
+        Some((Granted::Procedure, name)) => format!("PROCEDURE {database}.{}", mysql_name(name)),
+    }
+}
+
 /// The statement that grants what `holds`.
-fn statement(scope: &Scope, to: &str, holds: &dyn Fn(&str) -> bool) -> String {
+pub(super) fn statement(scope: &Scope, to: &str, holds: &dyn Fn(&str) -> bool) -> String {
     let level = PrivilegeLevel::of(scope);
     let held = Vec::from_iter(level.privileges().filter(|name| holds(name)));
     let list = match held.len() {
@@ -25,23 +36,20 @@ fn statement(scope: &Scope, to: &str, holds: &dyn Fn(&str) -> bool) -> String {
         }
         _ => held.join(", "),
     };
-    let database = scope.database.as_deref().map_or("*".to_owned(), mysql_name);
-    let on = match &scope.object {
-        None => format!("{database}.*"),
-        Some((Granted::Table, name)) => format!("{database}.{}", mysql_name(name)),
-        Some((Granted::Function, name)) => format!("FUNCTION {database}.{}", mysql_name(name)),
-        Some((Granted::Procedure, name)) => format!("PROCEDURE {database}.{}", mysql_name(name)),
-    };
     let option = if holds(GRANT_OPTION) {
         " WITH GRANT OPTION"
     } else {
         ""
     };
-    format!("GRANT {list} ON {on} TO {}{option}", account(to))
+    format!(
+        "GRANT {list} ON {} TO {}{option}",
+        target(scope),
+        account(to)
+    )
 }
 
 /// All that some roles hold together, also through PostgreSQL's grants on single objects.
-fn held_by(listing: &Listing<'_>, roles: &[u32]) -> Result<MySqlGrants> {
+pub(super) fn held_by(listing: &Listing<'_>, roles: &[u32]) -> Result<MySqlGrants> {
     let (objects, mut all) = (&listing.objects, MySqlGrants::default());
     for role in roles.iter().filter_map(|oid| objects.role(*oid)) {
         for grant in role.mysql_grants.iter() {

@@ -164,11 +164,7 @@ impl Listing<'_> {
     fn has_part_in(&self, database: &str) -> Result<bool> {
         let (role, objects) = (self.role(), &self.objects);
         let roles = objects.inherited(role);
-        let has_grant = |place| {
-            objects
-                .with_grants_on(place)
-                .any(|of| roles.contains(&of.oid))
-        };
+        let scope = Scope::of_database(database);
         let container = |schema| {
             objects
                 .schema(database, schema)
@@ -176,8 +172,8 @@ impl Listing<'_> {
                 .map(Guarded::Object)
         };
         if objects.is_superuser(role)
-            || has_grant(None)
-            || has_grant(Some(database))
+            || objects.has_grant(role, &scope, MySqlGrant::is_for_databases)
+            || (objects.with_grants_on(Some(database))).any(|of| roles.contains(&of.oid))
             || container("").is_some_and(|on| objects.owns(role, &on))
             || container(PUBLIC).is_some_and(|on| self.allows(&on, Privileges::CREATE))
         {
@@ -207,8 +203,9 @@ impl Listing<'_> {
     /// In the order of their names.
     pub(super) fn databases(&self) -> Result<Vec<String>> {
         let (role, mut names) = (self.role(), Vec::new());
+        let sees_all = (self.objects).allows_at(role, &Scope::default(), "SHOW DATABASES");
         for object in self.objects.of_kind(ObjectKind::Database) {
-            if self.has_part_in(&object.name.database)? {
+            if sees_all || self.has_part_in(&object.name.database)? {
                 names.push(object.name.database.clone());
             }
         }

@@ -4,9 +4,10 @@
 //! |---|---|
 //! | `listing` | the databases, tables and views that a user may see |
 //! | `tables`, `constraints`, `grants`, `programs` | the rows about them |
-//! | `dumps` | what a dump cannot carry |
+//! | `accounts`, `dumps` | the accounts in a dump, and what a dump cannot carry |
 //! | `information_schema`, `show` | the relations |
 
+mod accounts;
 mod constraints;
 mod dumps;
 mod grants;
@@ -20,6 +21,7 @@ use std::sync::LazyLock;
 
 use aurora_datum::{Body, Datum, Function, Result, Type, resolve_operator};
 
+pub(super) use accounts::role_labels;
 pub use listing::Listing;
 pub use programs::LoggedProgram;
 

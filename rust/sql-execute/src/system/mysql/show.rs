@@ -5,6 +5,7 @@ use aurora_datum::Result;
 use super::information_schema::{character_sets, collations, engines, none};
 use super::listing::Listing;
 use super::{Declaration, grants, programs, relation, tables};
+use crate::catalog::MYSQL_DATABASE;
 use crate::catalog::mysql::{Charset, mysql_name};
 use crate::syntax::mysql::ddl::programs::ProgramKind::{self, Function, Procedure};
 use crate::system::rows::{Rows, row};
@@ -54,10 +55,15 @@ fn create_database(listing: &Listing<'_>, condition: &str) -> Result<Rows> {
     if !collation.is_default() || collation.charset() == Charset::Utf8mb4 {
         encoding.extend([" COLLATE ", collation.name()]);
     }
-    let text = format!(
+    let mut text = format!(
         "CREATE DATABASE {condition}{} /*!40100 DEFAULT CHARACTER SET {encoding} */ /*!80016 DEFAULT ENCRYPTION='N' */",
         mysql_name(&name)
     );
+    if name == MYSQL_DATABASE {
+        for statement in listing.follows_mysql_database()? {
+            text.extend([";\n", &statement]);
+        }
+    }
     Ok(vec![row![name, text]])
 }
 

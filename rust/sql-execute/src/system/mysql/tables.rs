@@ -271,7 +271,7 @@ pub(super) fn create_table(listing: &Listing<'_>) -> Result<Rows> {
         true => of.shape.clone().portable(table, &find),
         false => of.shape.clone(),
     };
-    listing.check_table_for_dump(table, &of.shape, &portable)?;
+    let refusal = listing.check_table_for_dump(table, &of.shape, &portable)?;
     let mut text = portable.create_table(&of.name, listing.next_number_of(&of)?);
     // A replica has the rows in the tables of the partitions, so it must discard those that a dump reads here.
     if table.is_partitioned && listing.seeds_replica() {
@@ -293,6 +293,7 @@ pub(super) fn create_table(listing: &Listing<'_>) -> Result<Rows> {
     if mode.has(SqlMode::ANSI_QUOTES) {
         text = crate::syntax::mysql::with_ansi_quotes(&text);
     }
+    text.extend(refusal.map(|statement| format!(";\n{statement}")));
     Ok(vec![row![of.name.name, text]])
 }
 
@@ -315,7 +316,7 @@ pub(super) fn create_view(listing: &Listing<'_>) -> Result<Rows> {
     listing.check_view_for_dump(object)?;
     let columns = Vec::from_iter(view.columns.iter().map(|column| mysql_name(&column.name)));
     let query = match view.is_mysql {
-        true => view.query.clone(),
+        true => listing.view_query(&of.name, view)?,
         // Its text could have another meaning in MySQL. No server has this function, so a restore fails there.
         false => format!(
             "SELECT postgresql_view({})",

@@ -7,7 +7,8 @@ use aurora_datum::Result;
 
 use super::fault;
 use crate::catalog::mysql::{
-    GRANT_OPTION, Granted, PRIVILEGES, PrivilegeLevel, Scope, equivalent, no_table,
+    GRANT_OPTION, Granted, LOCK_TABLES, MySqlGrant, PRIVILEGES, PrivilegeLevel, Scope, equivalent,
+    no_table,
 };
 use crate::catalog::routines::no_program;
 use crate::catalog::{ADMIN, Catalog, FullName, Guarded, Role, Serial, USER};
@@ -18,7 +19,7 @@ use crate::syntax::routines::routine_mark;
 use crate::syntax::{GrantTarget, Granting, Privileges, RoleName, Securable, refuse};
 
 /// The privileges that a list names at a level. USAGE stands for none.
-fn listed(names: &[String], level: &Level) -> Result<Vec<&'static str>> {
+fn listed(names: &[String], level: &Level, to: &Grantees) -> Result<Vec<&'static str>> {
     let level = match level {
         Level::Cluster => PrivilegeLevel::Cluster,
         Level::Database(_) => PrivilegeLevel::Database,
@@ -34,6 +35,9 @@ fn listed(names: &[String], level: &Level) -> Result<Vec<&'static str>> {
             ("ALL" | "ALL PRIVILEGES", _) => all.extend(level.privileges()),
             ("USAGE", _) => {}
             (GRANT_OPTION, _) => all.push(GRANT_OPTION),
+            (LOCK_TABLES, _) if to.is_by_name && level == PrivilegeLevel::Table => {
+                all.push(LOCK_TABLES)
+            }
             (_, Some(known)) => all.push(known),
             _ if PRIVILEGES.iter().all(|(known, _)| known != name) => {
                 refuse(&[(true, &format!("privilege {name}"))])?
@@ -62,8 +66,9 @@ pub(super) fn routine_scope(kind: ProgramKind, name: &FullName) -> Scope {
 impl Ddl<'_> {
     pub(super) fn grant_mysql(&self, names: &[String], level: &Level, to: &Grantees) -> Result<()> {
         self.newest_objects()?;
-        let mut privileges = listed(names, level)?;
-        let (scope, targets) = self.granted(level, &privileges, to.is_revoke)?;
+        let mut privileges = listed(names, level, to)?;
+        let (mut scope, targets) =
+            self.granted(level, &privileges, to.is_revoke || to.is_by_name)?;
         privileges.extend(to.with_option.then_some(GRANT_OPTION));
         let absent = match (&scope.object, to.is_revoke) {
             (_, false) => 1410,
@@ -72,8 +77,16 @@ impl Ddl<'_> {
             (Some(_), true) => 1403,
         };
         let authority = self.authority()?;
-        let mut needed = privileges.iter().chain([&GRANT_OPTION]);
-        let lacking = needed.find(|of| !authority.allows_at(&scope, of));
+        let lacking_at = |scope: &Scope| {
+            let mut needed = privileges.iter().chain([&GRANT_OPTION]);
+            needed.find(|of| !authority.allows_at(scope, of))
+        };
+        // Whoever may grant on just the database `my_app` can write its name without a backslash.
+        let is_name = scope.database.iter().all(|of| !of.contains('%'));
+        if is_name && lacking_at(&scope).is_some() {
+            scope = scope.spelled();
+        }
+        let lacking = lacking_at(&scope);
         if let (Some(lacking), true) = (lacking, targets.is_empty()) {
             let number = match (&scope.database, &scope.object) {
                 (None, _) => 1045,
@@ -95,14 +108,30 @@ impl Ddl<'_> {
             for on in &on_objects {
                 self.grant_on_object(&privileges, on, &name, to)?;
             }
-            let is_absent = scope.database.is_some() && role.mysql_grants.on(&scope).is_none();
+            // A grant of an earlier release is on one database, and both spellings of its name mean that grant.
+            let spelled = scope.spelled();
+            let scope = match [&scope, &spelled].map(|of| role.mysql_grants.on(of)) {
+                [None, Some(old)] if old.scope == spelled => &spelled,
+                [Some(own), _]
+                    if own.scope.is_pattern
+                        && lacking_at(&own.scope).is_some()
+                        && !to.is_revoke =>
+                {
+                    return fault(
+                        1044,
+                        "Access denied; this user's grant is on a pattern, on which you cannot grant",
+                    );
+                }
+                _ => &scope,
+            };
+            let is_absent = scope.database.is_some() && role.mysql_grants.on(scope).is_none();
             if to.is_revoke && is_absent && on_objects.is_empty() {
                 return fault(absent, "There is no such grant defined for this user");
             } else if lacking.is_none() {
                 self.change_role(&name, |role| match to.is_revoke {
-                    true => revoke(role, &scope, &privileges),
+                    true => revoke(role, scope, &privileges),
                     false => {
-                        grant(role, &scope, &privileges, self.context.statement_us);
+                        grant(role, scope, &privileges, self.context.statement_us);
                         Ok(())
                     }
                 })?;
@@ -116,14 +145,14 @@ impl Ddl<'_> {
         &self,
         level: &Level,
         privileges: &[&str],
-        is_revoke: bool,
+        may_be_missing: bool,
     ) -> Result<(Scope, Vec<Guarded>)> {
         let objects = self.objects()?;
         Ok(match level {
             Level::Cluster => (Scope::default(), Vec::new()),
             Level::Database(name) => {
                 let database = self.database_name(name.as_deref())?.database;
-                (Scope::of_database(&database), Vec::new())
+                (Scope::of_pattern(&database), Vec::new())
             }
             Level::Table(path) => {
                 let name = self.full_name(path)?;
@@ -133,7 +162,7 @@ impl Ddl<'_> {
                     .map(|of| of.guarded());
                 let view = objects.named(&name).filter(|of| of.as_view().is_some());
                 let found = table.or_else(|| view.cloned().map(Guarded::Object));
-                if found.is_none() && !is_revoke && !privileges.contains(&"CREATE") {
+                if found.is_none() && !may_be_missing && !privileges.contains(&"CREATE") {
                     return Err(no_table(&objects, &name));
                 }
                 (
@@ -144,7 +173,7 @@ impl Ddl<'_> {
             Level::Routine(kind, path) => {
                 let name = self.full_name(path)?;
                 let found = objects.stored_routines(*kind, &name);
-                if found.is_empty() && !is_revoke {
+                if found.is_empty() && !may_be_missing {
                     return Err(no_program(*kind, &name));
                 }
                 let found = found.into_iter().map(Guarded::Object).collect();
@@ -217,15 +246,15 @@ impl Ddl<'_> {
     /// Takes away all of MySQL's grants that a role has within the session's database.
     pub(in crate::schema) fn revoke_in_database(&self, grantee: u32) -> Result<()> {
         let (objects, database) = (self.objects()?, Some(&*self.path().database));
-        let found = objects
-            .with_grants_on(database)
-            .find(|of| of.oid == grantee);
+        let is_within = |grant: &MySqlGrant| grant.scope.spelled().database.as_deref() == database;
+        let found = objects.get(grantee).filter(|object| {
+            (object.as_role()).is_some_and(|role| role.mysql_grants.iter().any(is_within))
+        });
         let Some(object) = found.filter(|_| self.require_createrole().is_ok()) else {
             return Ok(());
         };
         self.change_role(&object.name.name, |role| {
-            role.mysql_grants
-                .retain(|of| of.scope.database.as_deref() != database);
+            role.mysql_grants.retain(|of| !is_within(of));
             Ok(())
         })
     }
@@ -256,8 +285,11 @@ impl Ddl<'_> {
                 format!("user '{USER}' is built in, and cannot be demoted"),
             );
         }
-        // An earlier release would take these for a grant on the whole database, and for an active role.
-        if role.mysql_grants.iter().any(|of| of.scope.object.is_some())
+        // An earlier release would take these for a grant on the whole database, for a name, and for an active role.
+        if role
+            .mysql_grants
+            .iter()
+            .any(|of| of.scope.object.is_some() || of.scope.is_pattern)
             || role.member_of.iter().any(|of| of.is_dormant)
         {
             self.allow_format_17()?;

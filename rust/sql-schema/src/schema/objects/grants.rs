@@ -100,7 +100,16 @@ impl Ddl<'_> {
             let (on, (grantor, privileges)) =
                 (found.guarded(), self.grantor(&found, listed, None)?);
             let mut rights = on.rights();
+            let is_restore = crate::system::wants_complete_copy(self.settings);
             for &grantee in &grantees {
+                // A dump repeats MySQL's grants with each object, where MySQL's REVOKE on a database would miss them.
+                let privileges = match is_restore && !how.is_revoke && !how.is_option {
+                    true => privileges - self.objects()?.held_by_name(grantee, &on),
+                    false => privileges,
+                };
+                if is_restore && privileges.is_empty() {
+                    continue;
+                }
                 let grant = Grant {
                     grantee,
                     grantor,

@@ -11,6 +11,7 @@ use super::dependents::{Item, naming};
 use super::find::Found;
 use super::renumber::Renumbering;
 use super::sequences::{no_column, owning_column};
+use crate::catalog::partitions::parent_id;
 use crate::catalog::{
     ColumnDefault, FullName, Object, ObjectBody, Rights, Sequence, Serial, SqlColumn, SqlTable,
     column_subject, internal_name, no_relation, note, visible_column,
@@ -20,6 +21,7 @@ use crate::schema::Ddl;
 use crate::schema::columns::{identity_sequence, serial_type};
 use crate::schema::names::Names;
 use crate::syntax::{SequenceOptions, name_of, parse_expr, refuse, relation_oids, sequence_name};
+use crate::system::{Directory, wants_complete_copy};
 
 /// A new sequence whose column may not exist yet.
 pub(in crate::schema) struct OwnSequence {
@@ -31,8 +33,12 @@ pub(in crate::schema) struct OwnSequence {
 
 impl OwnSequence {
     fn default(&self) -> String {
-        format!("nextval('{}'::regclass)", self.oid)
+        next_value(self.oid)
     }
+}
+
+fn next_value(sequence: u32) -> String {
+    format!("nextval('{sequence}'::regclass)")
 }
 
 fn needs_own(sequence: Sequence, has_counter: bool) -> bool {
@@ -151,7 +157,7 @@ impl Ddl<'_> {
             .map(|()| true)
     }
 
-    /// ADD GENERATED with SEQUENCE NAME, as in a dump. The column gets a sequence of its own, so nothing is rewritten.
+    /// ADD GENERATED with SEQUENCE NAME, as in a dump.
     pub(super) fn add_named_identity(
         &self,
         found: &Found,
@@ -184,7 +190,8 @@ impl Ddl<'_> {
             (name.to_owned(), Some(given)),
             sequence,
             always,
-        )
+        )?;
+        self.restore_serial(table.name(), name)
     }
 
     /// `column` has the name of the column, and that of its new sequence if it is given.
@@ -264,9 +271,15 @@ impl Ddl<'_> {
                 ..Object::clone(new)
             })?;
         }
+        self.redirect(&directory, old.oid, own.oid)?;
+        Ok(self.objects()?.get(own.oid).cloned())
+    }
+
+    /// Makes the defaults and views that name one sequence name another.
+    fn redirect(&self, directory: &Directory, old: u32, new: u32) -> Result<()> {
         let mut numbers = Renumbering::default();
-        numbers.oids.insert(old.oid, own.oid);
-        for user in naming(&directory, old.oid) {
+        numbers.oids.insert(old, new);
+        for user in naming(directory, old) {
             match user {
                 Item::Default(table, _) => {
                     self.renumber_defaults(self.lock(&table)?.table(), &numbers)?
@@ -278,7 +291,73 @@ impl Ddl<'_> {
                 _ => {}
             }
         }
-        Ok(self.objects()?.get(own.oid).cloned())
+        Ok(())
+    }
+
+    /// The reverse of [`Ddl::detach_serial`], in a restore. A dump spells a serial or an identity out as a sequence and a
+    /// default, and an explicit value through MySQL's dialect or the Python API moves only a table's counter.
+    pub(in crate::schema) fn restore_serial(&self, name: &str, column: &str) -> Result<()> {
+        if !wants_complete_copy(self.settings) {
+            return Ok(());
+        }
+        let (table, objects) = (self.lock(name)?, self.objects()?);
+        let position = visible_column(&table.columns, column).ok_or_else(|| no_column(column))?;
+        let (stored, own) = (table.table(), &table.columns[position]);
+        let found =
+            objects
+                .owned_by(stored)
+                .find_map(|object| match (&object.body, &own.default) {
+                    (ObjectBody::Sequence(sequence, owner), ColumnDefault::Expression(text))
+                        if *owner == Some(owning_column(stored, position))
+                            && *text == next_value(object.oid) =>
+                    {
+                        Some((object, *sequence))
+                    }
+                    _ => None,
+                });
+        let has_counter =
+            Serial::of(stored).is_some() || stored.is_partitioned || parent_id(stored).is_some();
+        let Some((old, sequence)) = found.filter(|(_, sequence)| {
+            !needs_own(*sequence, has_counter)
+                && sequence.ty() == own.ty
+                && own.domain.is_none()
+                && !own.nullable
+        }) else {
+            return Ok(());
+        };
+        let users = naming(&self.directory()?, old.oid);
+        if !users.iter().all(|user| match user {
+            Item::Object(oid) => objects.get(*oid).is_some_and(|of| of.as_view().is_some()),
+            other => matches!(other, Item::Default(..)),
+        }) {
+            return Ok(());
+        }
+        self.annotate_column(stored, position, note::GENERATED, None)?;
+        let numbered = SqlColumn {
+            default: ColumnDefault::Auto {
+                always: own.generated == Some(true),
+            },
+            generated: None,
+            ..own.clone()
+        };
+        self.altering(self.table(name)?).rewrite(|rewrite| {
+            rewrite.replace(position, numbered, None);
+            rewrite.start_numbers(sequence.start);
+            Ok(())
+        })?;
+        let new = self.table(name)?.table().clone();
+        self.copy_counter(self.table(&internal_name(old.oid))?.table(), &new)?;
+        self.redirect(&self.directory()?, old.oid, Serial::oid(&new))?;
+        self.drop_items(&[Item::Object(old.oid)], false)?;
+        let notes = [
+            (note::SEQUENCE, Some(old.name.name.clone())),
+            (note::IDENTITY, own.generated.map(|_| String::new())),
+            (note::SEQUENCE_COMMENT, old.comment.clone()),
+            (note::SEQUENCE_RIGHTS, old.rights.note()),
+        ];
+        let position = new.auto.map_or(position, usize::from);
+        (notes.into_iter())
+            .try_for_each(|(label, text)| self.annotate_column(&new, position, label, text))
     }
 
     /// Gives the sequence of an identity column the column's new type, if it is a sequence of its own.

@@ -327,7 +327,9 @@ impl Ddl<'_> {
                 (Some(_), true) => role.member_of.retain(|of| of.role != parent.oid),
                 (Some(at), false) => {
                     role.member_of[at].is_admin |= how.is_option;
-                    role.member_of[at].is_dormant &= self.settings.is_mysql();
+                    // A dump repeats a membership with its grantor, after the label that has made it dormant.
+                    role.member_of[at].is_dormant &=
+                        self.settings.is_mysql() || how.grantor.is_some();
                 }
                 (None, false) if [parent.oid, member.oid].contains(&DATABASE_OWNER) => {
                     let message = "role \"pg_database_owner\" cannot have or be an explicit member; use ALTER DATABASE ... OWNER TO";

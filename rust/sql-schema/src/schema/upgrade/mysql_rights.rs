@@ -10,7 +10,9 @@ use aurora_datum::Result;
 use aurora_engine::Table;
 
 use super::Conversion;
-use crate::catalog::mysql::{GRANT_OPTION, PrivilegeLevel, Scope, equivalent, is_made_by_mysql};
+use crate::catalog::mysql::{
+    CHANGES, GRANT_OPTION, LOCK_TABLES, PrivilegeLevel, Scope, equivalent, is_made_by_mysql,
+};
 use crate::catalog::predefined::is_predefined;
 use crate::catalog::{
     ADMIN, Catalog, EVERYONE, Grant, Guarded, Objects, Rights, internal_name, policies,
@@ -73,17 +75,13 @@ fn convert(ddl: &Ddl<'_>, seen: &Guarded) -> Result<()> {
         return Ok(());
     };
     let (old, kind, objects) = (on.rights(), on.kind(), ddl.newest_objects()?);
-    let database = Scope::of_database(&on.schema().database);
     let name_of = |role: u32| objects.get(role).map(|of| of.name.name.clone());
     let give = |role: u32, privileges: Vec<&str>, since_us| match name_of(role) {
         Some(name) if !privileges.is_empty() => ddl.change_role(&name, |role| {
             role.mysql_grants.grant(&scope, &privileges, since_us);
-            // Whoever could change a table could lock it.
-            if privileges
-                .iter()
-                .any(|of| ["INSERT", "UPDATE", "DELETE"].contains(of))
-            {
-                role.mysql_grants.grant(&database, &["LOCK TABLES"], None);
+            // Whoever could change a table could lock it, but no other table of its database.
+            if privileges.iter().any(|of| CHANGES.contains(of)) {
+                role.mysql_grants.grant(&scope, &[LOCK_TABLES], None);
             }
             Ok(())
         }),

@@ -16,6 +16,9 @@ use crate::syntax::normalize::Kind as PlainKind;
 /// The code in `/*!NNNNN ... */` runs if its number is at most this one.
 const VERSION: u32 = 80_499;
 
+/// Begins a comment whose code only this server runs. Others take it for that of a later version.
+pub const OWN_CODE: &str = "/*!99999 aurora ";
+
 /// The operator that `||` is rewritten to under `PIPES_AS_CONCAT`. It is a syntax error in MySQL, so no text has it otherwise.
 pub(super) const CONCAT: &str = "|||";
 
@@ -139,6 +142,10 @@ impl<'t> Lexer<'t> {
                 Some(run(rest, |byte| *byte != b'\n'))
             }
             [b'*', b'/', ..] if std::mem::take(&mut self.is_in_code_comment) => Some(2),
+            [b'/', b'*', ..] if rest.starts_with(OWN_CODE.as_bytes()) => {
+                self.is_in_code_comment = true;
+                Some(OWN_CODE.len())
+            }
             [b'/', b'*', body @ ..] => {
                 if let [b'!', code @ ..] = body {
                     let digits = Some(run(code, u8::is_ascii_digit).min(6)).filter(|n| *n >= 5);

@@ -20,6 +20,7 @@ mod session_reader;
 mod session_tree;
 mod show;
 mod variables;
+mod view_text;
 mod words;
 
 use aurora_datum::{Error, Result};
@@ -32,7 +33,9 @@ pub use concat::with_concat_calls;
 pub use defaults::{unwrapped_default, wrapped_default};
 pub(super) use lexer::plain_tokens;
 pub(crate) use lexer::tokens_keeping;
-pub use lexer::{decode, first_statement, placeholder_count, source, token_count, tokens};
+pub use lexer::{
+    OWN_CODE, decode, first_statement, placeholder_count, source, token_count, tokens,
+};
 pub use literals::lift_literals;
 pub use load::{FieldTarget, FileFormat, LoadData};
 pub use modes::{
@@ -44,6 +47,7 @@ pub use session_tree::{BinlogStatement, Given, SessionStatement, Shown};
 pub use variables::{
     Scope, Variable, for_variables, is_assignment, is_for_variables, variables_in,
 };
+pub use view_text::{UsedRelation, spelled_out};
 
 use super::tokens::is_word;
 use super::{Parsed, limits, run_parser, unexpected};

@@ -146,7 +146,7 @@ impl Session {
         all.map_or_else(Vec::new, |all| all.list())
     }
 
-    /// Signals a connection of the same user. A superuser may signal any.
+    /// Signals a connection of the same user. With SUPER it may signal any.
     pub fn kill(&self, id: i64, signal: Signal) -> Result<()> {
         let all = self.connections();
         let Some(target) = all.iter().find(|activity| i64::from(activity.id) == id) else {
@@ -155,7 +155,7 @@ impl Session {
             return Err(Error::new(SqlState::UNDEFINED_OBJECT, message).mysql(1094));
         };
         let owner = target.progress.lock().user_oid;
-        if owner != self.settings.identity.current().oid && !self.has_super() {
+        if owner != self.settings.identity.current().oid && !self.has_privilege("SUPER") {
             let message = format!("You are not owner of thread {id}");
             return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message).mysql(1095));
         }
@@ -163,12 +163,20 @@ impl Session {
         Ok(())
     }
 
-    /// Refuses a user who neither is a superuser nor has SUPER.
-    pub fn require_superuser(&self, what: &str) -> Result<()> {
-        if self.has_super() {
+    /// Refuses a user who has none of these privileges on `*.*`.
+    pub fn require_privilege(&self, any_of: &[&str]) -> Result<()> {
+        if any_of.iter().any(|name| self.has_privilege(name)) {
             return Ok(());
         }
-        let message = format!("Access denied; {what} needs a superuser, or SUPER");
+        let message = format!(
+            "Access denied; you need {} for this operation",
+            any_of.join(" or ")
+        );
         Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message).mysql(1227))
+    }
+
+    /// Whether it has asked for an exact copy of the data, as a dump does.
+    pub fn wants_exact_copy(&self) -> bool {
+        self.settings.mysql.wants_exact_copy
     }
 }

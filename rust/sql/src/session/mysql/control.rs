@@ -107,7 +107,7 @@ impl Session {
             S::Flush { locks_all } => {
                 self.commit(host)?;
                 if *locks_all {
-                    self.require_superuser("FLUSH TABLES WITH READ LOCK")?;
+                    self.require_privilege(&["RELOAD"])?;
                     self.lock_all_tables(host)?;
                 }
             }

@@ -46,12 +46,12 @@ impl Session {
         listing.check_access(database)
     }
 
-    /// Whether the user has SUPER, which lets it manage connections and replication.
-    pub(super) fn has_super(&self) -> bool {
+    /// Whether the user has a privilege on `*.*`.
+    pub(super) fn has_privilege(&self, name: &str) -> bool {
         let user = self.settings.identity.current();
         self.settings.identity.is_admin()
             || present_objects(&self.database.db, None, Thread)
-                .is_ok_and(|objects| objects.allows_at(user, &Scope::default(), "SUPER"))
+                .is_ok_and(|objects| objects.allows_at(user, &Scope::default(), name))
     }
 
     /// Takes the `default_transaction_read_only` that was stored for its user, or for the database that it logs in to.

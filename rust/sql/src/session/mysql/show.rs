@@ -75,7 +75,12 @@ impl Session {
                 self.processes(if *is_full { usize::MAX } else { INFO_CHARS })
             }
             Shown::Binlog(statement) => {
-                self.require_superuser("a statement about replication")?;
+                self.require_privilege(match statement {
+                    BinlogStatement::Events { .. } | BinlogStatement::Replicas => {
+                        &["REPLICATION SLAVE"]
+                    }
+                    _ => &["SUPER", "REPLICATION CLIENT"],
+                })?;
                 if matches!(statement, BinlogStatement::Status) {
                     Arc::make_mut(&mut self.settings)
                         .mysql
@@ -166,7 +171,10 @@ impl Session {
     }
 
     fn processes(&self, info_chars: usize) -> TextRows {
-        let (sees_all, reader) = (self.has_super(), self.settings.identity.current().oid);
+        let (sees_all, reader) = (
+            self.has_privilege("PROCESS"),
+            self.settings.identity.current().oid,
+        );
         let mut rows = Vec::new();
         for activity in self.connections() {
             let of = activity.progress.lock().clone();

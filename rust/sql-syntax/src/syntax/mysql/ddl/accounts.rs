@@ -106,9 +106,17 @@ impl Words<'_> {
                     refuse(&[(!known.contains(&&*method), "this login method")])?;
                 }
                 words.refuse(&["by random password"])?;
-                refuse(&[(words.is_next("as"), "a hash in place of a password")])?;
-                words.expect_word("by")?;
-                options.password = Some(Verifier::of_password(&words.string()?)?);
+                options.password = Some(if words.take("as") {
+                    let hashes = Verifier::of_hashes(&words.string()?);
+                    refuse(&[(
+                        hashes.is_none(),
+                        "another server's hash in place of a password",
+                    )])?;
+                    hashes
+                } else {
+                    words.expect_word("by")?;
+                    Verifier::of_password(&words.string()?)?
+                });
             }
             Ok((account, options))
         })?;
@@ -144,6 +152,7 @@ impl Words<'_> {
                 is_revoke,
                 accounts: words.list(Words::account)?,
                 with_option: !is_revoke && words.take(option),
+                is_by_name: !is_revoke && words.take("by name"),
             })
         };
         let has_level = self.rest.iter().any(|token| is_word(token, "on"));
@@ -185,9 +194,8 @@ impl Words<'_> {
             return self.path().map(Level::Table);
         }
         let name = self.identifier()?;
-        refuse(&[(name.contains('%'), "a pattern of databases")])?;
         self.expect(&Token::Period)?;
         self.skip(1);
-        Ok(Level::Database(Some(name.replace("\\_", "_"))))
+        Ok(Level::Database(Some(name)))
     }
 }

@@ -259,6 +259,8 @@ pub struct Grantees {
     pub accounts: Vec<Account>,
     /// WITH GRANT OPTION or WITH ADMIN OPTION.
     pub with_option: bool,
+    /// `BY NAME`, with which a dump grants on something that it has yet to create.
+    pub is_by_name: bool,
 }
 
 /// What a privilege is for.
