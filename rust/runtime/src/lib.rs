@@ -197,7 +197,7 @@ pub use storage_node::{
 };
 pub use telemetry::events::Event;
 pub use telemetry::metrics::Activity;
-pub use timeline::backtrack::{Backtracked, SnapshotInfo, Window};
+pub use timeline::backtrack::{AbandonedTimeline, Backtracked, SnapshotInfo, Window};
 pub use timeline::lookup::Target;
 pub use util::clock::{utc, wall_us};
 pub use util::deadline::stretch_deadlines;

@@ -150,7 +150,9 @@ pub(crate) fn timed<O, T>(
     text: &str,
     run: impl FnOnce() -> Result<T>,
 ) -> Result<T> {
-    if let Some(error) = peer.interruption() {
+    if let Some(error) = peer.interruption()
+        && !peer.activity.has_stale_cancel()
+    {
         return Err(error);
     }
     peer.begin_statement(text);

@@ -64,6 +64,8 @@ owner_calls! {
     Read BacktrackWindow {} -> runtime::Window = |at| at.cluster.backtrack_window()?;
     /// Sets that.
     Write SetBacktrackWindow { window: Duration } -> () = |at| at.cluster.set_backtrack_window(window)?;
+    /// Lists the timelines that backtracks have left.
+    Read AbandonedTimelines {} -> Vec<runtime::AbandonedTimeline> = |at| at.cluster.abandoned_timelines()?;
     /// Takes a snapshot.
     Write Snapshot { name: String } -> runtime::SnapshotInfo = |at| at.cluster.snapshot(&name)?;
     /// Lists the snapshots.

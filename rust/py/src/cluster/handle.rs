@@ -658,6 +658,10 @@ impl Cluster {
         history::window(py, &self.db)
     }
 
+    fn _abandoned_timelines<'py>(&self, py: Python<'py>) -> PyResult<Vec<Bound<'py, PyDict>>> {
+        history::abandoned(py, &self.db)
+    }
+
     fn _set_window(&self, py: Python<'_>, seconds: f64) -> PyResult<()> {
         let hours = || plural(seconds / 3600.0, "hour");
         let window = Duration::try_from_secs_f64(seconds)

@@ -1,7 +1,7 @@
 //! Backtrack, snapshots and the backtrack window, as dictionaries that the Python package turns
 //! into records.
 
-use aurora_runtime::{Backtracked, SnapshotInfo};
+use aurora_runtime::{AbandonedTimeline, Backtracked, SnapshotInfo};
 use aurora_session::admin;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
@@ -30,6 +30,20 @@ pub fn snapshot<'py>(py: Python<'py>, snapshot: &SnapshotInfo) -> PyResult<Bound
     out.set_item("time", utc_to_py(py, snapshot.time_us)?)?;
     out.set_item("created", utc_to_py(py, snapshot.created_us)?)?;
     Ok(out)
+}
+
+/// The timelines to which a backtrack can go forward again.
+pub fn abandoned<'py>(py: Python<'py>, db: &Db) -> PyResult<Vec<Bound<'py, PyDict>>> {
+    let described = |timeline: &AbandonedTimeline| {
+        let out = PyDict::new(py);
+        out.set_item("lsn", timeline.lsn.0)?;
+        out.set_item("time", utc_to_py(py, timeline.time_us)?)?;
+        out.set_item("forked", utc_to_py(py, timeline.forked_us)?)?;
+        out.set_item("abandoned", utc_to_py(py, timeline.abandoned_us)?)?;
+        Ok(out)
+    };
+    let timelines = db.ask(py, admin::AbandonedTimelines {})?;
+    timelines.iter().map(described).collect()
 }
 
 /// How far back there is.

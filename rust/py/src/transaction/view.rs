@@ -1,6 +1,7 @@
 //! A view: everything as it was at one LSN.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use aurora_page::Lsn;
 use aurora_runtime::Connection;
@@ -9,13 +10,17 @@ use pyo3::types::PyTuple;
 
 use crate::convert::schema::PySchema;
 use crate::db::Db;
+use crate::interpreter::exit::protect_thread;
 use crate::session::{Gil, OrRaise, unknown_table};
+use crate::sql::result::SqlResult;
+use crate::sql::session::SqlArgs;
 use crate::statement::lookup::Get;
 use crate::statement::ops::Operation;
 use crate::statement::range::{RangeArgs, RowIterator};
 use crate::statement::txn::Core;
 use crate::table::definition::row_class;
 use crate::table::handle::PyTable;
+use crate::transaction::comparison::{Comparison, compare};
 use crate::transaction::methods::with_methods;
 
 /// A read-only snapshot of the cluster at one LSN. It holds back garbage collection, so close it or
@@ -97,6 +102,18 @@ with_methods!(
             let schema = PySchema::shown(&table);
             let class = row_class(py, name, schema)?;
             PyTable::new(self.core.db.clone(), table, &class, &class, branch)
+        }
+
+        /// Runs a query in a database that exists at the view's LSN.
+        fn _sql_in(&self, database: &str, text: &Bound<'_, PyAny>) -> PyResult<SqlResult> {
+            SqlArgs(text, None).run_in_database(&self.core, Some(database))
+        }
+
+        /// Counts the rows of a table that a return to the view `then` would change, for at most `limit_ms`.
+        fn _compare(&self, py: Python<'_>, then: &Bound<'_, View>, name: &str, limit_ms: u64) -> PyResult<Comparison> {
+            let (now, then) = (&self.core.txn, &then.get().core.txn);
+            protect_thread();
+            py.detach(|| compare(now, then, name, Duration::from_millis(limit_ms))).or_raise(py)
         }
 
         /// The row with a key, or None.

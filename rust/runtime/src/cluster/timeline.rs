@@ -16,7 +16,7 @@ use crate::options::OpenOptions;
 use crate::remote::Remote;
 use crate::startup::open::{prepare_site, site_on};
 use crate::storage::site::Site;
-use crate::timeline::backtrack::{Backtracked, SnapshotInfo, Window};
+use crate::timeline::backtrack::{AbandonedTimeline, Backtracked, SnapshotInfo, Window};
 use crate::timeline::lookup::Target;
 
 impl Cluster {
@@ -51,6 +51,12 @@ impl Cluster {
     /// Returns the range of times and LSNs to which the cluster can backtrack.
     pub fn backtrack_window(&self) -> Result<Window> {
         self.parts().timeline.backtrack_window()
+    }
+
+    /// Returns the latest timelines to which a backtrack can go forward again, the newest first.
+    pub fn abandoned_timelines(&self) -> Result<Vec<AbandonedTimeline>> {
+        self.check_open()?;
+        self.parts().timeline.abandoned_timelines()
     }
 
     /// Sets the backtrack window.

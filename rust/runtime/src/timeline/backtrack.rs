@@ -31,6 +31,9 @@ use crate::util::clock::{retention_clock_us, wall_us};
 /// The default backtrack window, if the disk has space for it.
 const WINDOW_DEFAULT: Duration = Duration::from_secs(24 * 3600);
 
+/// The most abandoned timelines that are listed. Each costs a few questions to the nodes.
+const LISTED_TIMELINES_MAX: usize = 50;
+
 /// The result of a backtrack.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Backtracked {
@@ -62,6 +65,19 @@ pub struct Window {
     pub earliest_us: i64,
     /// The number of abandoned timelines that a backtrack can return to.
     pub abandoned: usize,
+}
+
+/// A timeline that a backtrack has left, and that has commits which the current timeline lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AbandonedTimeline {
+    /// The LSN of its last commit. A backtrack to this LSN returns to the timeline.
+    pub lsn: Lsn,
+    /// The time of that commit, in microseconds since 1970.
+    pub time_us: i64,
+    /// The time of the last commit that it shares with the current timeline, or the start of the window.
+    pub forked_us: i64,
+    /// When it was abandoned.
+    pub abandoned_us: i64,
 }
 
 /// A snapshot: a named point in time.
@@ -193,6 +209,38 @@ impl Timeline {
             earliest_us,
             abandoned: manifest.abandoned.len(),
         })
+    }
+
+    pub(crate) fn abandoned_timelines(&self) -> Result<Vec<AbandonedTimeline>> {
+        let manifest = self.storage.manifest();
+        let (earliest, earliest_us) = self.earliest(&manifest)?;
+        let mut found: Vec<AbandonedTimeline> = Vec::new();
+        for past in manifest.abandoned.iter().rev() {
+            let end = past.history.floor(Lsn(u64::MAX));
+            let fork = past.history.common_prefix(&manifest.history);
+            if end <= fork.max(earliest) {
+                continue;
+            }
+            let last = self.commit_at(end, &past.history)?;
+            let is_new = |lsn: Lsn| lsn > fork && found.iter().all(|newer| newer.lsn != lsn);
+            let Some(last) = last.filter(|last| is_new(last.lsn)) else {
+                continue;
+            };
+            let forked_us = match fork > earliest {
+                true => self.time_of(fork, &manifest.history)?,
+                false => earliest_us,
+            };
+            found.push(AbandonedTimeline {
+                lsn: last.lsn,
+                time_us: last.time_us,
+                forked_us,
+                abandoned_us: past.until_us,
+            });
+            if found.len() == LISTED_TIMELINES_MAX {
+                break;
+            }
+        }
+        Ok(found)
     }
 
     pub(crate) fn set_backtrack_window(&self, window: Duration) -> Result<()> {

@@ -21,6 +21,9 @@ use crate::syntax::may_hold_password;
 /// The most bytes of a statement that are shown.
 const QUERY_BYTES_MAX: usize = 1024;
 
+/// The `application_name` of the connections that the console keeps open for its own queries.
+const CONSOLE_MONITOR: &str = "aurora-engine console monitor";
+
 /// What a connection is asked to do. A later kind overrides an earlier one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Signal {
@@ -46,6 +49,8 @@ pub struct Progress {
     pub transaction_us: Option<i64>,
     pub query_us: Option<i64>,
     pub changed_us: i64,
+    /// Whether a request to cancel is meant for the statement of `query_us` alone.
+    is_cancel_aimed: bool,
     /// Set from a call of `aurora_failover` until the client gets its answer.
     pub is_failing_over: bool,
     pub task: Weak<Task>,
@@ -148,12 +153,34 @@ impl Activity {
         }
     }
 
+    /// Whether the console only keeps it for later. It then stands in nobody's way, because the console connects again.
+    pub fn is_idle_monitor(&self) -> bool {
+        let progress = self.progress.lock();
+        self.is_relayed && progress.state == "idle" && progress.application_name == CONSOLE_MONITOR
+    }
+
     /// Sends it a signal.
     pub fn send(&self, signal: Signal) {
         self.signal.fetch_max(signal as u8, Ordering::AcqRel);
         if signal == Signal::Terminate {
             (self.wake)();
         }
+    }
+
+    /// Cancels the statement that began at `query_us`, and no later one. Returns whether it was still running.
+    pub fn cancel_statement(&self, query_us: i64) -> bool {
+        let mut progress = self.progress.lock();
+        let is_running = progress.state == "active" && progress.query_us == Some(query_us);
+        if is_running && self.signal().is_none() {
+            progress.is_cancel_aimed = true;
+            self.send(Signal::Cancel);
+        }
+        is_running
+    }
+
+    /// Between two statements: whether the pending signal was meant for the first, which has ended without seeing it.
+    pub fn has_stale_cancel(&self) -> bool {
+        self.progress.lock().is_cancel_aimed && self.signal() == Some(Signal::Cancel)
     }
 
     /// The signal that it has not handled yet.
@@ -193,6 +220,9 @@ impl Activity {
             (progress.keeps_long_query && text.len() > QUERY_BYTES_MAX).then(|| text.into());
         (progress.state, progress.changed_us, progress.query_us) = ("active", now, Some(now));
         progress.transaction_us.get_or_insert(now);
+        if std::mem::take(&mut progress.is_cancel_aimed) {
+            self.resume();
+        }
     }
 
     /// The last statement, unless its end may have been cut off.

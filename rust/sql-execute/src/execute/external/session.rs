@@ -10,7 +10,8 @@ use aurora_session::{Awaited, Engine, Waiter, Waiting};
 
 use super::call::{Scalar, Set, flag, integer, text};
 use crate::client::{
-    Assignment, ChannelRequest, Export, Notification, SessionState, Signal, is_standby, lock_name,
+    Activity, Assignment, ChannelRequest, Export, Notification, SessionState, Signal, is_standby,
+    lock_name,
 };
 use crate::error::{OrSql, fail};
 use crate::execute::env::Env;
@@ -24,6 +25,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("pg_is_in_recovery() bool volatile", is_in_recovery),
     ("pg_backend_pid() int4 stable", connection_id),
     ("pg_cancel_backend(int4) bool volatile", |env, a| signal(env, &a[0], Signal::Cancel)),
+    ("aurora_cancel_statement(int4, timestamptz) bool volatile", cancel_statement),
     ("pg_terminate_backend(int4) bool volatile", |env, a| signal(env, &a[0], Signal::Terminate)),
     ("pg_terminate_backend(int4, int8) bool volatile", terminate_and_wait),
     ("pg_notify(text, text) text volatile nulls", notify),
@@ -167,7 +169,8 @@ fn set_config(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     env.follow_assignments().map(|()| Datum::text(shown))
 }
 
-fn signal(env: &Env<'_, '_>, id: &Datum, signal: Signal) -> Result<Datum> {
+/// The connection with this id, after a check that the current role may signal it.
+fn connection_to_signal(env: &Env<'_, '_>, id: &Datum) -> Result<Option<Arc<Activity>>> {
     let (settings, id) = (&env.run.settings, integer(id));
     let all = settings.connections();
     let Some(target) = all.iter().find(|activity| i64::from(activity.id) == id) else {
@@ -175,14 +178,31 @@ fn signal(env: &Env<'_, '_>, id: &Datum, signal: Signal) -> Result<Datum> {
             env,
             format!("no connection to this instance has the process id {id}"),
         );
-        return Ok(Datum::Bool(false));
+        return Ok(None);
     };
     let owner = target.progress.lock().user_oid;
     if owner != settings.identity.current().oid {
         env.authority()?.require_signal(owner)?;
     }
-    target.send(signal);
-    Ok(Datum::Bool(true))
+    Ok(Some(target.clone()))
+}
+
+fn signal(env: &Env<'_, '_>, id: &Datum, signal: Signal) -> Result<Datum> {
+    let target = connection_to_signal(env, id)?;
+    Ok(Datum::Bool(
+        target.inspect(|target| target.send(signal)).is_some(),
+    ))
+}
+
+/// Cancels a connection's statement only if it is the one with this `query_start`.
+fn cancel_statement(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    let Datum::TimestampTz(query_us) = a[1] else {
+        return Ok(Datum::Null);
+    };
+    let target = connection_to_signal(env, &a[0])?;
+    Ok(Datum::Bool(
+        target.is_some_and(|target| target.cancel_statement(query_us)),
+    ))
 }
 
 /// Ends a connection, and waits some milliseconds for it to be gone.

@@ -328,6 +328,9 @@ impl Ddl<'_> {
                 self.authority()?.require_signal(user)?;
                 client.send(Signal::Terminate);
             }
+            for client in clients().filter(|client| client.is_idle_monitor()) {
+                client.send(Signal::Terminate);
+            }
             if !forces && began.elapsed() > PATIENCE {
                 return fail(
                     SqlState::OBJECT_IN_USE,
