@@ -289,14 +289,27 @@ impl Search<'_> {
         let (Some(start), Some(end)) = (self.slots[2 * group], self.slots[2 * group + 1]) else {
             return Ok(None);
         };
-        let mut rest = self.text[at..].chars();
-        let is_same = |a: char, b: char| {
-            a == b || self.program.ignores_case && lower_char(a) == lower_char(b)
-        };
-        let is_repeated = self.text[start..end]
-            .chars()
-            .all(|a| rest.next().is_some_and(|b| is_same(a, b)));
-        let reached = self.text.len() - rest.as_str().len();
-        spend(reached - at).map(|()| is_repeated.then_some(reached))
+        repeated_at(
+            &self.text[start..end],
+            self.text,
+            at,
+            self.program.ignores_case,
+        )
     }
+}
+
+/// Where an earlier part of a text ends if it occurs again at a position.
+pub(super) fn repeated_at(
+    earlier: &str,
+    text: &str,
+    at: usize,
+    ignores_case: bool,
+) -> Result<Option<usize>> {
+    let mut rest = text[at..].chars();
+    let is_same = |a: char, b: char| a == b || ignores_case && lower_char(a) == lower_char(b);
+    let is_repeated = earlier
+        .chars()
+        .all(|a| rest.next().is_some_and(|b| is_same(a, b)));
+    let reached = text.len() - rest.as_str().len();
+    spend(reached - at).map(|()| is_repeated.then_some(reached))
 }

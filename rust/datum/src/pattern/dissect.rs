@@ -2,7 +2,8 @@
 //!
 //! The library takes the first alternative that leads to a match. PostgreSQL gives each part, from left to right, the
 //! longest or shortest text that lets the rest match. For `(a|ab)(.*)` on `abc`, the first group is `a` in the library
-//! and `ab` here. Each part gets an automaton of its own, which tells where the part can end.
+//! and `ab` here. Each part gets an automaton of its own, which tells where the part can end. No automaton can
+//! tell that for a part with a back-reference, so there each division is tried in the order of the preferences.
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::ops::{Range, RangeInclusive};
@@ -11,9 +12,9 @@ use std::rc::Rc;
 use regex_automata::{Anchored, Input};
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::backtrack::{Program, Role};
+use super::backtrack::{Program, Role, repeated_at};
 use super::outline::{Counts, Mark, Part, Shape};
-use super::search::{Automaton, COMPILED_BYTES_MAX, Groups};
+use super::search::{Automaton, COMPILED_BYTES_MAX, Groups, Match};
 use crate::error::{Result, check_size};
 use crate::interrupt::spend;
 use crate::json::descend;
@@ -27,6 +28,7 @@ pub(super) struct Dissector {
     pattern: String,
     roles: Vec<Role>,
     group_count: usize,
+    ignores_case: bool,
     compiled: RefCell<FxHashMap<Source, Rc<Compiled>>>,
     /// The memory that further automata may take.
     bytes_left: Cell<usize>,
@@ -47,21 +49,170 @@ struct Piece {
 }
 
 impl Dissector {
-    pub fn new(root: Part, pattern: String, roles: Vec<Role>, group_count: usize) -> Dissector {
+    pub fn new(
+        root: Part,
+        pattern: String,
+        roles: Vec<Role>,
+        (group_count, ignores_case): (usize, bool),
+    ) -> Dissector {
         Dissector {
             root,
             pattern,
             roles,
             group_count,
+            ignores_case,
             compiled: RefCell::default(),
             bytes_left: Cell::new(4 * COMPILED_BYTES_MAX),
         }
     }
 
-    pub fn groups(&self, text: &str, whole: Range<usize>) -> Result<Groups> {
-        let mut groups = vec![None; self.group_count];
-        self.assign(&self.root, text, whole, &mut groups)?;
-        Ok(groups)
+    /// Gives a match its groups.
+    pub fn divide(&self, text: &str, found: &mut Match) -> Result<()> {
+        let (mut groups, whole) = (vec![None; self.group_count], found.whole.clone());
+        if !self.root.refers {
+            self.assign(&self.root, text, whole, &mut groups)?;
+        } else if !self.try_part(&self.root, text, whole, &mut groups)? {
+            // Only a division that the preferences rule out fits, so that of the search stays.
+            return Ok(());
+        }
+        found.groups = groups;
+        Ok(())
+    }
+
+    /// Sets the groups within a part if it matches the range, given the groups so far.
+    fn try_part(
+        &self,
+        part: &Part,
+        text: &str,
+        range: Range<usize>,
+        groups: &mut Groups,
+    ) -> Result<bool> {
+        let Range { start, end } = range;
+        spend(16 + groups.len())?;
+        let before = groups.clone();
+        let fits = descend(|| match &part.shape {
+            Shape::Reference(group) => {
+                Ok(self.repeated(text, &groups[*group], &range)? == Some(end))
+            }
+            Shape::Rounds(inner, counts) => self.try_rounds((inner, *counts), text, range, groups),
+            Shape::Group(group, inner) if part.refers => {
+                let fits = self.try_part(inner, text, range, groups)?;
+                groups[*group] = Some(start..end);
+                Ok(fits)
+            }
+            Shape::Choice(branches) if part.refers => {
+                for branch in branches {
+                    if self.try_part(branch, text, start..end, groups)? {
+                        return Ok(true);
+                    }
+                }
+                Ok(false)
+            }
+            Shape::Sequence(parts) if part.refers => self.try_sequence(parts, text, range, groups),
+            _ if self.best_end(part, text, start, end..=end)?.is_none() => Ok(false),
+            _ => self.assign(part, text, range, groups).map(|()| true),
+        })?;
+        if !fits {
+            *groups = before;
+        }
+        Ok(fits)
+    }
+
+    fn try_sequence(
+        &self,
+        parts: &[Part],
+        text: &str,
+        range: Range<usize>,
+        groups: &mut Groups,
+    ) -> Result<bool> {
+        let [first, rest @ ..] = parts else {
+            return Ok(range.is_empty());
+        };
+        if rest.is_empty() {
+            return self.try_part(first, text, range, groups);
+        }
+        let before = groups.clone();
+        for middle in self.possible_ends(first, text, &range, groups)? {
+            // The ends of a plain part are exact.
+            if (!first.has_groups() || self.try_part(first, text, range.start..middle, groups)?)
+                && descend(|| self.try_sequence(rest, text, middle..range.end, groups))?
+            {
+                return Ok(true);
+            }
+            groups.clone_from(&before);
+        }
+        Ok(false)
+    }
+
+    fn try_rounds(
+        &self,
+        (part, Counts { min, max }): (&Part, Counts),
+        text: &str,
+        range: Range<usize>,
+        groups: &mut Groups,
+    ) -> Result<bool> {
+        if range.is_empty() {
+            return Ok(min == 0 || self.try_part(part, text, range, groups)?);
+        }
+        if max == Some(0) {
+            return Ok(false);
+        }
+        let left = Counts {
+            min: min.saturating_sub(1),
+            max: max.map(|max| max - 1),
+        };
+        let before = groups.clone();
+        for middle in self.possible_ends(part, text, &range, groups)? {
+            if middle > range.start
+                && self.try_part(part, text, range.start..middle, groups)?
+                && descend(|| self.try_rounds((part, left), text, middle..range.end, groups))?
+            {
+                return Ok(true);
+            }
+            groups.clone_from(&before);
+        }
+        Ok(false)
+    }
+
+    /// Where a part that begins a range may end, the best first.
+    fn possible_ends(
+        &self,
+        part: &Part,
+        text: &str,
+        range: &Range<usize>,
+        groups: &Groups,
+    ) -> Result<Vec<usize>> {
+        let (allowed, mut ends) = (range.start..=range.end, Vec::new());
+        check_size(size_of::<usize>() * range.len())?;
+        match part.shape {
+            Shape::Reference(group) => ends.extend(self.repeated(text, &groups[group], range)?),
+            _ if part.refers => {
+                spend(range.len())?;
+                ends.extend(allowed.filter(|end| text.is_char_boundary(*end)));
+            }
+            _ => self.each_end(part, text, range.start, allowed, |end| {
+                ends.push(end);
+                true
+            })?,
+        }
+        if !part.is_lazy() {
+            ends.reverse();
+        }
+        Ok(ends)
+    }
+
+    /// Where the text of a group ends if it begins a range again.
+    fn repeated(
+        &self,
+        text: &str,
+        group: &Option<Range<usize>>,
+        range: &Range<usize>,
+    ) -> Result<Option<usize>> {
+        let Some(group) = group.clone() else {
+            return Ok(None);
+        };
+        let (earlier, within) = (&text[group], &text[..range.end]);
+        repeated_at(earlier, within, range.start, self.ignores_case)
     }
 
     /// Sets the groups within a part, which is known to match the range.
@@ -79,7 +230,7 @@ impl Dissector {
         };
         descend(|| {
             match &part.shape {
-                Shape::Plain => {}
+                Shape::Plain | Shape::Reference(_) | Shape::Rounds(..) => {}
                 Shape::Group(group, inner) => {
                     groups[*group] = Some(start..end);
                     self.assign(inner, text, range, groups)?;

@@ -26,7 +26,7 @@ pub(super) struct Counts {
 
 #[derive(Default)]
 pub(super) enum Shape {
-    /// It has no groups.
+    /// It has no groups and no back-references.
     #[default]
     Plain,
     /// With the group's number, counted from 0.
@@ -35,6 +35,10 @@ pub(super) enum Shape {
     Choice(Vec<Part>),
     /// From no match of a part up to a limit.
     Repetition(Box<Part>, Option<usize>),
+    /// A back-reference to a group.
+    Reference(usize),
+    /// The repetition of a part with a back-reference, whose rounds must each be tested.
+    Rounds(Box<Part>, Counts),
 }
 
 #[derive(Default)]
@@ -45,6 +49,8 @@ pub(super) struct Part {
     pub preference: Option<Preference>,
     /// Whether both preferences occur within it.
     pub is_mixed: bool,
+    /// Whether it has a back-reference.
+    pub refers: bool,
     pub shape: Shape,
 }
 
@@ -53,6 +59,14 @@ impl Part {
         Part {
             span,
             ..Part::default()
+        }
+    }
+
+    pub fn reference(span: Range<Mark>, group: usize) -> Part {
+        Part {
+            refers: true,
+            shape: Shape::Reference(group),
+            ..Part::plain(span)
         }
     }
 
@@ -75,6 +89,7 @@ impl Part {
     /// The first preference wins.
     fn absorb(&mut self, other: &Part) {
         self.is_mixed |= self.conflicts_with(other);
+        self.refers |= other.refers;
         self.preference = self.preference.or(other.preference);
     }
 
@@ -99,6 +114,7 @@ impl Part {
         outer.absorb(&self);
         outer.shape = match counts.min {
             _ if !self.has_groups() => Shape::Plain,
+            _ if self.refers => Shape::Rounds(Box::new(self), counts),
             0 => Shape::Repetition(Box::new(self), counts.max),
             // Only the last round captures.
             min => {

@@ -123,7 +123,7 @@ impl Regex {
             Matcher::Backtracking(program) => program.find(text, start..=text.len(), goal)?,
         };
         if with_groups && let (Some(found), Some(dissector)) = (&mut found, &self.dissector) {
-            found.groups = dissector.groups(text, found.whole.clone())?;
+            dissector.divide(text, found)?;
         }
         Ok(found)
     }

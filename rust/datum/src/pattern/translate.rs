@@ -115,20 +115,16 @@ pub(super) fn translate(pattern: &str, mut options: Options) -> Result<Translate
         return Err(invalid("parentheses () not balanced"));
     }
     let is_regular = translator.roles.len() == translator.group_count;
-    let has_references = translator
-        .roles
-        .iter()
-        .any(|role| matches!(role, Role::Reference(_)));
     let end = translator.mark();
     let root = translator.outline.finish(end);
     let is_lazy = root.is_lazy();
     let dissector =
-        (translator.group_count > 0 && !translator.is_chain && !has_references).then(|| {
+        (translator.group_count > 0 && (root.refers || !translator.is_chain)).then(|| {
             Dissector::new(
                 root,
                 translator.out.clone(),
                 translator.roles.clone(),
-                translator.group_count,
+                (translator.group_count, options.ignore_case),
             )
         });
     let compile = || {
@@ -268,7 +264,13 @@ impl Translator<'_> {
             '\\' => match self.escape()? {
                 Escape::Char(c) => self.literal(c),
                 Escape::Class(class) => self.out.push_str(class),
-                Escape::Reference(group) => self.construct(Role::Reference(group)),
+                Escape::Reference(group) => {
+                    self.construct(Role::Reference(group));
+                    self.outline
+                        .push(Part::reference(start..self.mark(), group));
+                    self.can_repeat = true;
+                    return Ok(());
+                }
                 Escape::Constraint(constraint) => {
                     self.out.push_str(constraint);
                     can_repeat = false;
