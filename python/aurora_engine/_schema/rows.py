@@ -33,6 +33,9 @@ from aurora_engine.exceptions import SchemaError
 
 _P = ParamSpec("_P")
 
+_JSON_NULLS = "__json_nulls__"
+"""The slot in which the engine names the columns whose None it has read from JSON's null, and not from SQL's."""
+
 
 def _own_columns(namespace: dict[str, Any]) -> list[str]:
     """The columns that a class body adds, in its order."""
@@ -259,7 +262,8 @@ class RowType(type):
                 message = f'row class {name}, column "{column}": all rows would share the default {got}; use {expected}'
                 raise SchemaError(message, column=column, expected=expected, got=got)
         slots = _slot_names(own)
-        namespace["__slots__"] = tuple(slots.values())
+        is_root = not any(isinstance(base, RowType) for base in bases)
+        namespace["__slots__"] = (_JSON_NULLS,) if is_root else tuple(slots.values())
         made = super().__new__(cls, name, bases, namespace)
         inherited = next((base for base in made.__mro__[1:] if isinstance(base, RowType)), None)
         columns = (*inherited.__columns__, *own) if inherited else tuple(own)
@@ -384,7 +388,10 @@ def asdict(row: Row) -> dict[str, Any]:
 
 def replace(row: R, **changes: Any) -> R:
     """Returns a copy of the row with the given columns changed."""
-    return type(row)(**{**asdict(row), **changes})
+    copy = type(row)(**{**asdict(row), **changes})
+    if kept := tuple(name for name in getattr(row, _JSON_NULLS, ()) if name not in changes):
+        object.__setattr__(copy, _JSON_NULLS, kept)
+    return copy
 
 
 def _while_in_use(make: Callable[_P, type[Row]]) -> Callable[_P, type[Row]]:

@@ -189,6 +189,8 @@ pub struct Function {
     pub columns: &'static [(&'static str, Type)],
     /// The extension that it belongs to.
     pub extension: Option<&'static str>,
+    /// Of an operator: the name under which it can be called, if it has one.
+    callable_name: Option<&'static str>,
     /// The parameters as the signature has them.
     parameter_text: &'static str,
     pub(crate) parameters: Vec<Declared>,
@@ -197,7 +199,20 @@ pub struct Function {
     pub(crate) result: Declared,
 }
 
+fn is_symbol(name: &str) -> bool {
+    !name.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
+}
+
 impl Function {
+    /// The function whose privileges count: this one, or the one that implements this operator, if that has a name.
+    pub fn callable(&'static self) -> Option<&'static Function> {
+        if !is_symbol(self.name) {
+            return Some(self);
+        }
+        let mut all = crate::builtins::overloads(self.callable_name?).iter();
+        all.find(|of| of.parameter_text == self.parameter_text)
+    }
+
     /// Adds the functions of a signature. Call it once in a process, because it leaks.
     pub fn declare(signature: &'static str, body: Body, functions: &mut Vec<Function>) {
         Declaration { signature, body }.expand(functions);
@@ -327,11 +342,11 @@ impl Declaration {
                 .split_once('(')
                 .expect("a signature has parameters");
             let (parameters, tail) = rest.split_once(") ").expect("a signature has a result");
-            functions.extend(
-                names
-                    .split(' ')
-                    .map(|name| self.function(name, parameters, tail)),
-            );
+            let callable_name = names.split(' ').find(|name| !is_symbol(name));
+            functions.extend(names.split(' ').map(|name| Function {
+                callable_name,
+                ..self.function(name, parameters, tail)
+            }));
         }
     }
 
@@ -376,6 +391,7 @@ impl Declaration {
             volatility,
             columns: columns.leak(),
             extension: extension.or(by_type),
+            callable_name: None,
             parameter_text: parameters,
             parameters: types,
             required: words().filter(|word| !word.contains(['?', '='])).count(),

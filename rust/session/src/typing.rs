@@ -7,7 +7,7 @@ use std::convert::Infallible;
 use std::sync::{Arc, OnceLock};
 
 use aurora_engine::{Declaration, Table};
-use aurora_page::DataType;
+use aurora_page::{DataType, Schema};
 use aurora_scan::expr::{
     Arithmetic, ColumnName, Comparison, Datum, Expr, ExprError, Literal, SqlCall,
 };
@@ -61,7 +61,7 @@ pub fn install_text_types(finder: TextTypeFinder) {
 #[derive(Clone, Copy)]
 enum Columns<'a> {
     Table(&'a Table),
-    Declared(&'a [(String, Declaration)]),
+    Declared(&'a Schema, &'a [(String, Declaration)]),
 }
 
 /// The types of the columns that an expression can name.
@@ -70,6 +70,7 @@ pub struct Typing<'a> {
     columns: Columns<'a>,
     /// Set for an expression over groups. Outside of aggregates, it names these keys.
     keys: Option<&'a [(String, Expr)]>,
+    collation: Option<&'a str>,
 }
 
 fn refusal(of: &Expr, expected: String, got: String) -> ExprError {
@@ -103,14 +104,33 @@ fn text_of(whole: &Expr, ty: &dyn TextType, constant: &Literal) -> Result<String
 impl<'a> Typing<'a> {
     /// For expressions over the rows of a table.
     pub fn of(table: &'a Table) -> Typing<'a> {
-        let (columns, keys) = (Columns::Table(table), None);
-        Typing { columns, keys }
+        Typing::over_rows(Columns::Table(table))
     }
 
     /// For a table that does not exist yet, and has these text columns among others.
-    pub fn of_declared(declarations: &'a [(String, Declaration)]) -> Typing<'a> {
-        let (columns, keys) = (Columns::Declared(declarations), None);
-        Typing { columns, keys }
+    pub fn of_declared(schema: &'a Schema, declared: &'a [(String, Declaration)]) -> Typing<'a> {
+        Typing::over_rows(Columns::Declared(schema, declared))
+    }
+
+    fn over_rows(columns: Columns<'a>) -> Typing<'a> {
+        Typing {
+            columns,
+            keys: None,
+            collation: None,
+        }
+    }
+
+    /// Gives the collation of the database, as a column would declare it, to the texts that have none.
+    #[must_use]
+    pub fn in_collation(self, collation: Option<&'a str>) -> Typing<'a> {
+        Typing { collation, ..self }
+    }
+
+    pub(crate) fn schema(self) -> &'a Schema {
+        match self.columns {
+            Columns::Table(table) => &table.schema,
+            Columns::Declared(schema, _) => schema,
+        }
     }
 
     /// For expressions over the groups of these keys or, without any, over rows.
@@ -119,10 +139,11 @@ impl<'a> Typing<'a> {
     }
 
     fn is_needless(self) -> bool {
-        match self.columns {
-            Columns::Table(table) => table.definition.declarations.is_empty(),
-            Columns::Declared(declarations) => declarations.is_empty(),
-        }
+        self.collation.is_none()
+            && match self.columns {
+                Columns::Table(table) => table.definition.declarations.is_empty(),
+                Columns::Declared(_, declarations) => declarations.is_empty(),
+            }
     }
 
     fn declaration(self, name: &str) -> Option<&'a Declaration> {
@@ -132,7 +153,7 @@ impl<'a> Typing<'a> {
                 let is_text = table.schema.columns()[position].data_type == DataType::Text;
                 table.declaration(position).filter(|_| is_text)
             }
-            Columns::Declared(all) => all.iter().find(|of| of.0 == name).map(|of| &of.1),
+            Columns::Declared(_, all) => all.iter().find(|of| of.0 == name).map(|of| &of.1),
         }
     }
 
@@ -140,14 +161,32 @@ impl<'a> Typing<'a> {
         self.keys?.iter().find(|of| of.0 == name).map(|of| &of.1)
     }
 
-    /// A cast or a string function gives plain text.
+    /// The type of a column or of a function's result, if that is a text.
+    fn declared_type(self, of: &Expr, declared: Option<&Declaration>) -> Option<Box<dyn TextType>> {
+        let find = FINDER.get()?;
+        let has_none = declared.is_none_or(|own| own.collation.is_empty());
+        let Some(collation) = self.collation.filter(|_| has_none) else {
+            return find(declared?);
+        };
+        let bound = of.bind(self.schema()).ok()?;
+        (bound.data_type() == Some(DataType::Text)).then(|| {
+            find(&Declaration {
+                collation: collation.to_owned(),
+                ..declared.cloned().unwrap_or_default()
+            })
+        })?
+    }
+
+    /// A cast or a string function gives a text in the collation of the database.
     fn type_of(self, expr: &Expr) -> Option<Box<dyn TextType>> {
         use AggregateFunction::{Max, Min};
         match expr {
             Expr::Column(ColumnName::Name(name)) if self.keys.is_some() => {
                 self.over(None).type_of(self.group_key(name)?)
             }
-            Expr::Column(ColumnName::Name(name)) => FINDER.get()?(self.declaration(name)?),
+            Expr::Column(ColumnName::Name(name)) => {
+                self.declared_type(expr, self.declaration(name))
+            }
             Expr::Coalesce(values) => values.iter().find_map(|value| self.type_of(value)),
             Expr::Case(branches, otherwise) => {
                 let values = branches.iter().map(|(_, value)| value);
@@ -157,7 +196,8 @@ impl<'a> Typing<'a> {
             Expr::Aggregate(of) if matches!(of.function, Min | Max) => {
                 self.over(None).type_of(of.of.as_ref()?)
             }
-            _ => None,
+            Expr::Literal(_) | Expr::Aggregate(_) => None,
+            _ => self.declared_type(expr, None),
         }
     }
 
@@ -214,7 +254,13 @@ impl<'a> Typing<'a> {
         comparison: Comparison,
         operands: [&Expr; 2],
     ) -> Result<Option<Expr>, ExprError> {
-        let types = operands.map(|operand| self.type_of(operand));
+        // The collation of a column prevails over that of the database.
+        let own = operands.map(|operand| self.in_collation(None).type_of(operand));
+        let is_plain = own.each_ref().map(Option::is_none);
+        let types = match own.iter().flatten().any(|ty| ty.is_string()) {
+            true => own,
+            false => operands.map(|operand| self.type_of(operand)),
+        };
         let is_equality = matches!(comparison, Comparison::Eq | Comparison::Ne);
         let mut known = types.iter().flatten();
         let Some(ty) = known.find(|ty| !is_equality || !ty.equals_as_text()) else {
@@ -226,7 +272,7 @@ impl<'a> Typing<'a> {
         let operand = |side: usize| match (operands[side], &types[side]) {
             (Expr::Literal(constant), _) => text_of(whole, &**ty, constant).map(Expr::text),
             (value, Some(own)) if own.name() == ty.name() => self.compared(value),
-            (value, None) if ty.is_string() => self.compared(value),
+            (value, _) if is_plain[side] && ty.is_string() => self.compared(value),
             (_, other) => {
                 let other = other
                     .as_ref()

@@ -12,7 +12,7 @@ use aurora_runtime::PqMode;
 use aurora_scan::expr::{Comparison, Expr, ExprError, Literal};
 use aurora_scan::{Aggregate, AggregateFunction};
 use aurora_session::{
-    Error, Halt, JoinOn, KeyBound, KeyRange, Named, Order, Scan, Thread, Transaction,
+    Error, Halt, JoinOn, KeyBound, KeyRange, Named, Order, Scan, Thread, Transaction, Typing,
 };
 
 use crate::common::{Bank, Interrupted};
@@ -229,7 +229,10 @@ fn a_condition_bounds_the_first_key_column() {
         compare("id", Comparison::Gt, 2),
         compare("id", Comparison::Le, 5),
     );
-    let range = KeyRange::of(&Expr::And(above.into(), up_to.into()), &bank.table);
+    let range = KeyRange::of(
+        &Expr::And(above.into(), up_to.into()),
+        Typing::of(&bank.table),
+    );
     assert_eq!(
         (range.lo, range.hi),
         (Some(KeyBound::Int(3)), Some(KeyBound::Int(6)))

@@ -48,7 +48,7 @@ pub use password::{MySqlVerifier, Verifier};
 pub use plan::{BaseColumn, ColumnOrigin, FieldType, MySqlField, OutputColumn};
 pub use schema::{
     ComputedDefault, DomainGuard, check_row_type_unused, claim_table, computed_default,
-    has_dependents, is_hashed, keyless_spec,
+    default_collation, grant_defaults, has_dependents, is_hashed, keyless_spec,
 };
 pub use session::install_sql_calls;
 pub use session::{BinaryLog, CallResult, ClientFiles, Summary, TextRows};

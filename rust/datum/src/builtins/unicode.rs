@@ -59,7 +59,57 @@ fn normalized(a: &[Datum]) -> Result<String> {
     watched.map(|()| out)
 }
 
-fn in_form(text: impl Iterator<Item = char>, form: &str) -> Result<String> {
+/// The ranges with the characters after Unicode 14.0 that decompose, compose or are reordered. PostgreSQL 15 has that
+/// version, and leaves them as they are.
+const NEWER: &[(char, char)] = &[
+    ('\u{558}', '\u{558}'),
+    ('\u{58B}', '\u{58C}'),
+    ('\u{5C8}', '\u{5C9}'),
+    ('\u{897}', '\u{897}'),
+    ('\u{1ACF}', '\u{1AF0}'),
+    ('\u{209D}', '\u{209F}'),
+    ('\u{A7F1}', '\u{A7F1}'),
+    ('\u{105C9}', '\u{105E4}'),
+    ('\u{107BB}', '\u{107BF}'),
+    ('\u{10D69}', '\u{10D6D}'),
+    ('\u{10ECB}', '\u{10EFF}'),
+    ('\u{11382}', '\u{113D0}'),
+    ('\u{11F41}', '\u{11F42}'),
+    ('\u{1611E}', '\u{1612F}'),
+    ('\u{16D63}', '\u{16D6A}'),
+    ('\u{1B123}', '\u{1B126}'),
+    ('\u{1CCD6}', '\u{1CCF9}'),
+    ('\u{1D127}', '\u{1D128}'),
+    ('\u{1D250}', '\u{1D281}'),
+    ('\u{1D6A6}', '\u{1D6A6}'),
+    ('\u{1DF95}', '\u{1DFFF}'),
+    ('\u{1E030}', '\u{1E08F}'),
+    ('\u{1E4EC}', '\u{1E6F5}'),
+];
+
+fn is_newer(c: char) -> bool {
+    let at = NEWER.partition_point(|(_, last)| *last < c);
+    NEWER.get(at).is_some_and(|(first, _)| *first <= c)
+}
+
+fn in_form(mut text: impl Iterator<Item = char>, form: &str) -> Result<String> {
+    let mut out = String::new();
+    loop {
+        let mut newer = None;
+        let run = text.by_ref().map_while(|c| {
+            newer = Some(c).filter(|c| !c.is_ascii() && is_newer(*c));
+            newer.is_none().then_some(c)
+        });
+        append_in_form(run.fuse(), form, &mut out)?;
+        match newer {
+            Some(c) => out.push(c),
+            None => return Ok(out),
+        }
+    }
+}
+
+fn append_in_form(text: impl Iterator<Item = char>, form: &str, out: &mut String) -> Result<()> {
+    spend(16)?;
     let characters: &mut dyn Iterator<Item = char> = match form.to_ascii_uppercase().as_str() {
         "NFC" => &mut text.nfc(),
         "NFD" => &mut text.nfd(),
@@ -71,12 +121,11 @@ fn in_form(text: impl Iterator<Item = char>, form: &str) -> Result<String> {
             )));
         }
     };
-    let mut out = String::new();
     for c in paced(characters) {
         out.push(c?);
         check_size(out.len())?;
     }
-    Ok(out)
+    Ok(())
 }
 
 fn unescaped(text: &str) -> Result<String> {

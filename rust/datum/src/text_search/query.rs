@@ -215,8 +215,8 @@ pub(crate) struct TsQuery {
     items: Vec<Item>,
     /// One term for each lexeme, sorted.
     pub distinct: Vec<Arc<Term>>,
-    /// Sorts as PostgreSQL's queries do, and then by weights and prefixes. PostgreSQL ignores those, but our planner takes
-    /// equal constants for interchangeable.
+    /// Sorts as PostgreSQL's queries do, and then by weights and prefixes. Comparisons in SQL leave those out, but the
+    /// planner takes equal constants for interchangeable.
     key: Vec<u8>,
 }
 
@@ -227,6 +227,11 @@ impl TsQuery {
     /// `None` if the query is empty. Then it matches nothing.
     pub fn root(&self) -> Option<Tree<'_>> {
         (!self.items.is_empty()).then_some(Tree(&self.items))
+    }
+
+    /// The start of its key, by which PostgreSQL compares it.
+    pub fn unweighted_key(&self) -> &[u8] {
+        &self.key[..self.key.len() - self.terms().count()]
     }
 
     pub fn item_count(&self) -> usize {

@@ -46,6 +46,8 @@ pub struct Context {
     pub random: Option<Arc<SeededRandom>>,
     /// The settings of text search, unless they are the defaults.
     pub search: Option<Arc<SearchSettings>>,
+    /// Whether the texts that it reads come from a table, and not from a user.
+    pub reads_stored: bool,
 }
 
 /// Takes the warnings of a statement.

@@ -1,11 +1,14 @@
 //! The type `"char"`, which is one byte. A value is held as its text: empty for 0, and an octal escape beyond ASCII.
 
 use super::Datum;
+use crate::time::Context;
 
-/// PostgreSQL cuts a character to its first byte. It stays whole here, because stored values are read this way too.
-pub(super) fn parse(text: &str) -> Datum {
+/// Cuts a character to its first byte. Earlier releases stored it whole, and their indexes still need it so.
+pub(super) fn parse(context: &Context, text: &str) -> Datum {
     match text.chars().next() {
-        Some(first) if !first.is_ascii() => Datum::text(&text[..first.len_utf8()]),
+        Some(first) if context.reads_stored && !first.is_ascii() => {
+            Datum::text(&text[..first.len_utf8()])
+        }
         _ => of_byte(byte_of(text)),
     }
 }

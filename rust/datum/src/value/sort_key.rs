@@ -10,6 +10,7 @@ use crate::interrupt::spend;
 use crate::json::descend;
 use crate::json::jsonb::{Jsonb, Node};
 use crate::numeric::Numeric;
+use crate::text_search::query::TsQuery;
 
 /// Ends a list or a string, and sorts before whatever could continue it.
 const END: u8 = 0;
@@ -19,13 +20,16 @@ const NULL: u8 = 2;
 /// Gives the bytes by which a collation sorts a text.
 pub type TextOrder<'a> = &'a dyn Fn(&str) -> Result<Vec<u8>>;
 
+/// Appends the sort key of the field of a row that has a position.
+pub type FieldKey<'a> = &'a dyn Fn(usize, &Datum, &mut Vec<u8>) -> Result<()>;
+
 impl Datum {
     /// Appends the value's sort key. The keys of values of one type compare as the values do, with null last.
     pub fn sort_key(&self, out: &mut Vec<u8>) -> Result<()> {
         self.collated_sort_key(None, out)
     }
 
-    /// The same with another order for a text, or for the texts in an array.
+    /// The same with another order for a text, or for the texts in an array or a row.
     pub fn collated_sort_key(&self, order: Option<TextOrder<'_>>, out: &mut Vec<u8>) -> Result<()> {
         spend(16)?;
         out.push(if self.is_null() { NULL } else { PRESENT });
@@ -50,8 +54,11 @@ impl Datum {
                 out.push((!value.as_items().is_empty()).into());
                 jsonb(value, out)?;
             }
-            Datum::Array(value) => array(value, order, out)?,
-            Datum::Record(record) => list(&record.values, None, out)?,
+            Datum::Array(value) => {
+                list(value.items(), order, out)?;
+                dimensions(value, out);
+            }
+            Datum::Record(record) => list(&record.values, order, out)?,
             Datum::Custom(value) => {
                 let mut bytes = Vec::new();
                 value.sort_key(&mut bytes)?;
@@ -59,6 +66,36 @@ impl Datum {
             }
         }
         Ok(())
+    }
+
+    /// The sort key of a row or of an array of rows. `field` appends that of the field at a position.
+    pub fn fields_sort_key(&self, field: FieldKey<'_>, out: &mut Vec<u8>) -> Result<()> {
+        let (Datum::Record(_) | Datum::Array(_)) = self else {
+            return self.sort_key(out);
+        };
+        out.push(PRESENT);
+        if let Datum::Record(row) = self {
+            let mut fields = row.values.iter().enumerate();
+            descend(|| fields.try_for_each(|(position, value)| field(position, value, out)))?;
+            out.push(END);
+        } else {
+            let mut rows = self.array().items().iter();
+            rows.try_for_each(|row| row.fields_sort_key(field, out))?;
+            out.push(END);
+            dimensions(self.array(), out);
+        }
+        Ok(())
+    }
+
+    /// The sort key of a `tsquery` without its weights and prefixes, which PostgreSQL's comparisons ignore.
+    pub fn unweighted_sort_key(&self, out: &mut Vec<u8>) -> Result<()> {
+        match self.downcast::<TsQuery>() {
+            Some(query) => {
+                out.push(PRESENT);
+                string(query.unweighted_key(), out)
+            }
+            None => self.sort_key(out),
+        }
     }
 }
 
@@ -142,15 +179,13 @@ fn list(values: &[Datum], order: Option<TextOrder<'_>>, out: &mut Vec<u8>) -> Re
     Ok(())
 }
 
-fn array(value: &Array, order: Option<TextOrder<'_>>, out: &mut Vec<u8>) -> Result<()> {
-    list(value.items(), order, out)?;
+fn dimensions(value: &Array, out: &mut Vec<u8>) {
     let dimensions = value.dimensions();
     count(dimensions.len(), out);
     dimensions.iter().for_each(|of| count(of.length, out));
     dimensions
         .iter()
         .for_each(|of| integer(of.lower.into(), out));
-    Ok(())
 }
 
 pub(crate) fn jsonb(value: &Jsonb, out: &mut Vec<u8>) -> Result<()> {

@@ -19,7 +19,7 @@ impl Datum {
         let invalid = || Error::invalid_input(ty, text);
         Ok(match ty {
             Type::Unknown | Type::Text | Type::Varchar | Type::Name => Datum::long_text(text)?,
-            Type::Letter => letter::parse(text),
+            Type::Letter => letter::parse(context, text),
             _ if text.len() > SMALL_VALUE_TEXT_MAX
                 && aurora_memory::limits_inputs()
                 && (ty.length() > 0

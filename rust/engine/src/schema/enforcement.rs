@@ -21,6 +21,9 @@ pub const FOREIGN_KEYS_DISABLED: &str = "foreign keys disabled";
 pub const HAS_TRIGGERS: &str = "has triggers";
 /// Marks a check whose functions may read tables. The SQL layer tests it, so its table counts as having triggers.
 pub const NEEDS_SESSION: &str = "needs session";
+/// Marks a column whose domain has a constraint that no check of the table enforces. The SQL layer tests it, so the
+/// action of a foreign key that assigns the column is left to that layer.
+pub const UNCHECKED_DOMAIN: &str = "unchecked domain";
 
 /// Marks a partitioned table, whose rows the SQL layer stores in its partitions. The annotation's text describes how
 /// the rows are partitioned.
@@ -31,6 +34,12 @@ pub const PARTITION_OF: &str = "partition of";
 pub const PARTITION_CHANGES: &str = "partition changes";
 
 impl Definition {
+    /// Whether the column with this id has the annotation [`UNCHECKED_DOMAIN`].
+    pub fn has_unchecked_domain(&self, column: u16) -> bool {
+        self.annotation(Subject::Column(column), UNCHECKED_DOMAIN)
+            .is_some()
+    }
+
     /// Looks up the annotation with this label on the index or constraint named `member`.
     pub fn member_annotation(&self, member: &str, label: &str) -> Option<&str> {
         self.annotation(Subject::Member(member.to_owned()), label)

@@ -53,19 +53,34 @@ impl<V: Volume> Engine<V> {
         }
         let child = &action.link.child;
         let may_move = target.id != child.id && action.may_break_a_check();
-        Ok((child.has_triggers || target.has_triggers || may_move).then_some(target))
+        let needs_sql = may_move || action.assigns_unchecked_domain();
+        Ok((child.has_triggers || target.has_triggers || needs_sql).then_some(target))
     }
 }
 
 impl ParentChange {
+    fn deletes(&self) -> bool {
+        self.new.is_none() && self.action().0 == ReferenceAction::Cascade
+    }
+
+    fn assigns_unchecked_domain(&self) -> bool {
+        let child = &self.link.child;
+        let is_unchecked = |position: &u16| {
+            let id = child.schema.columns()[usize::from(*position)].id;
+            child.definition.has_unchecked_domain(id)
+        };
+        !self.deletes()
+            && !child.definition.declarations.is_empty()
+            && self.link.reference().columns.iter().any(is_unchecked)
+    }
+
     /// Whether it assigns a column that a check of the child reads. A partition's bound is such a check.
     fn may_break_a_check(&self) -> bool {
-        let deletes = self.new.is_none() && self.action().0 == ReferenceAction::Cascade;
         let is_assigned = |column: &usize| {
             (self.link.reference().columns.iter()).any(|own| usize::from(*own) == *column)
         };
         let mut checks = self.link.child.checks.iter().filter(|of| !of.is_implied);
-        !deletes && checks.any(|check| check.condition.columns().iter().any(is_assigned))
+        !self.deletes() && checks.any(|check| check.condition.columns().iter().any(is_assigned))
     }
 }
 
@@ -128,7 +143,7 @@ impl Txn {
 
     /// Reports an action that has found no rows, which still fires statement triggers.
     pub(super) fn hand_over_empty(&mut self, action: &ParentChange, target: &Arc<Table>) {
-        let deletes = action.new.is_none() && action.action().0 == ReferenceAction::Cascade;
+        let deletes = action.deletes();
         let columns = action
             .link
             .reference()

@@ -209,6 +209,19 @@ impl RowShape {
         }
     }
 
+    /// Notes that the None in a column of a new row stands for JSON's null. Only a row class has a place for that.
+    #[cold]
+    pub fn note_json_null(&self, row: &Bound<'_, PyAny>, index: usize) -> PyResult<()> {
+        if self.is_typed() {
+            let (py, class) = (row.py(), row.get_type());
+            let mut names = json_nulls(row);
+            names.push(self.name(py, index).clone());
+            let slot = class.getattr(intern!(py, "__json_nulls__"))?;
+            slot.call_method1(intern!(py, "__set__"), (row, PyTuple::new(py, names)?))?;
+        }
+        Ok(())
+    }
+
     /// Keeps the place of a column that is set later.
     pub fn defer(&self, row: &Bound<'_, PyAny>, index: usize) -> PyResult<()> {
         match &self.kind {
@@ -304,6 +317,13 @@ impl Slots {
             )
         }
     }
+}
+
+/// The columns of a row in which None was read from JSON's null.
+pub fn json_nulls<'py>(row: &Bound<'py, PyAny>) -> Vec<Bound<'py, PyString>> {
+    let names = row.getattr_opt(intern!(row.py(), "__json_nulls__"));
+    let names = names.ok().flatten().and_then(|of| of.extract().ok());
+    names.unwrap_or_default()
 }
 
 /// The column names of a row class or a pydantic model; `None` for any other class.

@@ -1,7 +1,6 @@
 //! Adds and drops indexes and constraints.
 
 use aurora_engine::{Alter, CheckSpec, NewConstraint, ReferenceSpec, SchemaChange};
-use aurora_session::Typing;
 use pyo3::prelude::*;
 
 use crate::ddl::scope::Scope;
@@ -38,7 +37,7 @@ pub fn create_index(
         NewIndex::Declared(index) => index.spec(
             py,
             (&of.name, &of.schema),
-            Typing::of(of),
+            table.get().typing(py)?,
             existing.as_deref(),
         )?,
         NewIndex::Of(reference) => reference_spec(&scope, &table, &reference)?.index(),
@@ -86,7 +85,7 @@ pub fn add_check(
     condition: &Bound<'_, Expr>,
     report: &Bound<'_, PyAny>,
 ) -> PyResult<()> {
-    let (typing, context) = (Typing::of(&table.get().table), format!("check {name}"));
+    let (typing, context) = (table.get().typing(table.py())?, format!("check {name}"));
     let condition = condition
         .get()
         .to_store(table.py(), typing, &context, None)?;

@@ -61,13 +61,16 @@ pub fn create_table(
         true => keyless(&scope, name, schema, extras.auto.as_deref())?,
         false => TableSpec::new((*schema.get().stored).clone()),
     };
-    let existing = match exist_ok && extras.may_compare_sql_types() {
+    let collation = with_host(py, |host| {
+        aurora_sql::default_collation(&scope.db.session, host, name)
+    })?;
+    let existing = match exist_ok && (collation.is_some() || extras.may_compare_sql_types()) {
         true => TableHandle::named(&scope.db.session, Gil(py), name, None).or_raise(py)?,
         false => None,
     };
-    let spec = extras.spec(
+    let mut spec = extras.spec(
         py,
-        name,
+        (name, collation.as_deref()),
         bare,
         existing.as_ref().map(|of| &*of.table),
         |parent| scope.definition(py, parent),
@@ -79,6 +82,10 @@ pub fn create_table(
         with_host(py, |host| aurora_sql::claim_table(txn, host, full_name))?;
     }
     allow_declared_types(py, &scope, &spec)?;
+    let seen_by = (&scope.db.session, scope.txn.as_ref().map(|core| &*core.txn));
+    with_host(py, |host| {
+        aurora_sql::grant_defaults(seen_by, host, name, &mut spec)
+    })?;
     let branch = scope.db.cluster(py)?.engine().branch();
     let table =
         match scope.editor(py) {

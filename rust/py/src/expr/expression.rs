@@ -637,9 +637,10 @@ impl Expr {
         &self,
         py: Python<'_>,
         (table, column): (&Table, &Column),
+        typing: Typing<'_>,
         check: Option<Arc<SqlCall>>,
     ) -> PyResult<Arc<BoundExpr>> {
-        let bound = Typing::of(table).compared(&self.tree).and_then(|tree| {
+        let bound = typing.compared(&self.tree).and_then(|tree| {
             let bound = tree.bind(&table.schema)?;
             bound.expect_assignable(column)?;
             match check {

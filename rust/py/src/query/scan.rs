@@ -56,7 +56,11 @@ impl Scan {
             ));
         }
         let (table, order, range) = args.resolve(core, of, None, false)?;
-        let (range, further) = args.in_parts((table.get(), of), range)?;
+        // A whole table is read as it is stored.
+        let (range, further) = match args.is_whole() && matches!(order, Order::Key) {
+            true => (range, Vec::new()),
+            false => args.in_parts((&table, of), (&order, range))?,
+        };
         keep_a_while();
         let start_bar = move |table: &str| {
             let title = format!("scan {table}");
@@ -64,6 +68,7 @@ impl Scan {
             Ok(Box::new(move |done, total| bar.tell(done, total)) as ScanProgress)
         };
         let scan = aurora_session::Scan::new(core.txn.clone(), table.get(), order, range)
+            .in_collation(table.get().collation(of.py())?.cloned())
             .followed_by(further)
             .parallel_query(mode)
             .on_progress(start_bar)

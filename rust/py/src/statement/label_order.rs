@@ -1,10 +1,11 @@
-//! Reads an index in the order of an enum, although it holds the texts of the labels.
+//! Reads an index or a primary key in the order of an enum, although it holds the texts of the labels.
 //!
 //! SQL stores an enum so, because a new label then changes no index. The range is read as one range for each label. That
 //! works if the enum is the first column on which the bounds do not agree.
 
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
+use aurora_datum::Type;
 use aurora_engine::{RangeSpec, Table};
 use aurora_page::KeyBuf;
 use pyo3::prelude::*;
@@ -12,6 +13,7 @@ use pyo3::types::{PyString, PyTuple};
 
 use crate::exceptions::invalid_argument;
 use crate::statement::range::RangeArgs;
+use crate::table::handle::PyTable;
 use crate::table::index::PyIndex;
 
 fn values_of<'py>(bound: Option<&Bound<'py, PyAny>>) -> Vec<Bound<'py, PyAny>> {
@@ -22,17 +24,43 @@ fn values_of<'py>(bound: Option<&Bound<'py, PyAny>>) -> Vec<Bound<'py, PyAny>> {
     }
 }
 
-/// The ranges that together read `range` in the order of an enum. `None` if the index has that order by itself.
+/// False only if no column holds the labels of an enum.
+#[inline]
+fn may_have_labels(table: &Table) -> bool {
+    let mut declarations = table.definition.declarations.values();
+    declarations.any(|of| !of.sql_type.is_empty() && of.chars_max.is_none())
+}
+
+/// If a part of an index, or else of the stored key, holds the texts of an enum: its labels in their order, and whether
+/// the part descends.
+fn labels_of(table: &Table, index: Option<&PyIndex>, part: usize) -> Option<(Vec<String>, bool)> {
+    let (position, descending) = match index {
+        Some(index) => index.column_part(table, part)?,
+        None => (table.schema.key().get(part)).map(|of| (of.column, of.descending))?,
+    };
+    let declared = &table.declaration(usize::from(position))?.sql_type;
+    let Type::Enum(of) = aurora_sql::declared_type(declared)?.0.base() else {
+        return None;
+    };
+    Some((of.texts().cloned().collect(), descending))
+}
+
+/// The ranges that together read `range` of an index, or else of the table's stored key, in the order of an enum. `None`
+/// if it has that order by itself.
 pub fn by_labels<'py>(
     py: Python<'py>,
-    (table, index): (&Table, &PyIndex),
+    (handle, index): (&PyTable, Option<&PyIndex>),
     args: &RangeArgs<'_, 'py>,
     range: &RangeSpec,
 ) -> PyResult<Option<Vec<RangeSpec>>> {
-    if !index.may_hold_labels(table) {
+    let table = &*handle.table;
+    if !may_have_labels(table) || index.is_some_and(|of| !of.is_ordered()) {
         return Ok(None);
     }
-    let encode = |values: &[Bound<'py, PyAny>]| index.bound(PyTuple::new(py, values)?.as_any());
+    let encode = |values: &[Bound<'py, PyAny>]| {
+        let values = PyTuple::new(py, values)?.into_any();
+        index.map_or_else(|| handle.bound(&values), |index| index.bound(&values))
+    };
     let (lo, hi) = (
         values_of(args.prefix.or(args.lo)),
         values_of(args.prefix.or(args.hi)),
@@ -42,7 +70,7 @@ pub fn by_labels<'py>(
         fixed += 1;
     }
     let is_empty = args.hi.is_some() && hi.len() == fixed;
-    let Some((labels, descending)) = index.labels(table, fixed).filter(|_| !is_empty) else {
+    let Some((labels, descending)) = labels_of(table, index, fixed).filter(|_| !is_empty) else {
         return Ok(None);
     };
     let key_of = |label: Option<&str>| {
@@ -59,7 +87,7 @@ pub fn by_labels<'py>(
     }
     // A column that is not nullable has no key for a null.
     if let Ok(null) = key_of(None) {
-        let is_last = descending || index.has_nulls_last;
+        let is_last = descending || index.is_some_and(|of| of.has_nulls_last);
         keys.insert(if is_last { keys.len() } else { 0 }, null);
     }
     let place = |name: &str, values: &[Bound<'py, PyAny>]| -> PyResult<Option<usize>> {

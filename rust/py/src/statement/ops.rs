@@ -407,8 +407,13 @@ pub fn start_row<'py>(
             outside.push((place, reference));
             shape.defer(&made, place)
         } else {
-            to_py(py, value, columns[index].data_type)
-                .and_then(|value| shape.set(&made, place, value))
+            let is_json = matches!(value, ValueRef::Json(_));
+            to_py(py, value, columns[index].data_type).and_then(|value| {
+                if is_json && value.is_none() {
+                    shape.note_json_null(&made, place)?;
+                }
+                shape.set(&made, place, value)
+            })
         };
         failed = set.err();
     };

@@ -46,6 +46,11 @@ impl<'a, 'py> RangeArgs<'a, 'py> {
         }
     }
 
+    /// Whether it has neither a bound nor a direction.
+    pub fn is_whole(&self) -> bool {
+        self.lo.or(self.hi).or(self.prefix).is_none() && !self.reverse
+    }
+
     /// The table handle, the order and the encoded range for reading a table or an index.
     ///
     /// Unless `is_ordered`, a whole table is read as it is stored, even if its primary key is an index.
@@ -78,7 +83,7 @@ impl<'a, 'py> RangeArgs<'a, 'py> {
         }
         let table = core.table(of)?;
         check_not_partitioned(py, &table.get().table)?;
-        if (is_ordered || has_bounds || self.prefix.is_some() || self.reverse)
+        if (is_ordered || !self.is_whole())
             && let Some(index) = PyIndex::primary(&table)?
         {
             let spec = encode(table.get(), &|object| index.bound(object))?;
@@ -88,15 +93,20 @@ impl<'a, 'py> RangeArgs<'a, 'py> {
         Ok((table, Order::Key, spec))
     }
 
-    /// Splits the range of an index into a first part and further ones, if that gives the order of an enum or puts the
+    /// Splits a range into a first part and further ones, if that gives the order of an enum or puts the
     /// nulls last.
     pub fn in_parts(
         &self,
-        (table, of): (&PyTable, &Bound<'py, PyAny>),
-        range: RangeSpec,
+        (table, of): (&Bound<'py, PyTable>, &Bound<'py, PyAny>),
+        (order, range): (&Order, RangeSpec),
     ) -> PyResult<(RangeSpec, Vec<RangeSpec>)> {
         let Ok(index) = of.cast::<PyIndex>().map(Bound::get) else {
-            return Ok((range, Vec::new()));
+            let primary = match order {
+                Order::Index(index) => Some(PyIndex::new(table, index.clone())),
+                Order::Key => None,
+            };
+            let parts = by_labels(of.py(), (table.get(), primary.as_ref()), self, &range)?;
+            return Ok(parts.map_or((range, Vec::new()), |mut parts| (parts.remove(0), parts)));
         };
         if index.has_nulls_last && (self.lo.is_some() || self.hi.is_some()) {
             return Err(misused_option(
@@ -107,7 +117,7 @@ impl<'a, 'py> RangeArgs<'a, 'py> {
                 "lo or hi",
             ));
         }
-        if let Some(mut parts) = by_labels(of.py(), (&table.table, index), self, &range)? {
+        if let Some(mut parts) = by_labels(of.py(), (table.get(), Some(index)), self, &range)? {
             return Ok((parts.remove(0), parts));
         }
         let null = index
@@ -185,7 +195,8 @@ fn filter_of(table: &PyTable, given: &Bound<'_, PyAny>) -> PyResult<Filter> {
         let expected = "a condition, such as col(\"n\") > 3";
         return Err(wrong_type("where", expected, given));
     };
-    Filter::bind(&table.table, &expr.get().tree).or_raise(given.py())
+    let typing = table.typing(given.py())?;
+    Filter::bind_typed(typing, &expr.get().tree).or_raise(given.py())
 }
 
 /// The rows of a range. Close it, or read it to its end, before its transaction ends.
@@ -211,7 +222,7 @@ impl RowIterator {
         let table = handle.get();
         let part = table.part(columns)?;
         let filter = condition.map(|given| filter_of(table, given));
-        let (range, further) = args.in_parts((table, of), range)?;
+        let (range, further) = args.in_parts((&handle, of), (&order, range))?;
         let cursor = RowCursor::new(table.table.clone(), order, range, filter.transpose()?)
             .followed_by(further);
         Ok(RowIterator::of(

@@ -1,12 +1,12 @@
 //! A table: its place in the engine, its row class, and keys from Python objects.
 
 use std::ops::Deref;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use aurora_datum::{Field, SqlState};
 use aurora_engine::{Index, Stop, Table};
 use aurora_page::{Column, DataType, KEY_BYTES_MAX, KeyBuf, Value};
-use aurora_session::{Changes, Defaults, Error, Scan, TableHandle, Transaction};
+use aurora_session::{Changes, Defaults, Error, Scan, TableHandle, Transaction, Typing};
 use aurora_sql::DomainGuard;
 use parking_lot::Mutex;
 use pyo3::prelude::*;
@@ -20,6 +20,7 @@ use crate::convert::schema::{PySchema, hidden_key};
 use crate::db::Db;
 use crate::exceptions::{Raise, invalid_argument, none_given};
 use crate::expr::expression::Expr;
+use crate::host::with_host;
 use crate::interpreter::hooks::hooks;
 use crate::session::{Gil, OrRaise, from_python};
 use crate::table::arguments::wrong_type;
@@ -50,6 +51,8 @@ pub struct PyTable {
     guards: Vec<(usize, DomainGuard)>,
     /// Whether an update sets the time in a column, which only the SQL layer does.
     pub sets_on_update: bool,
+    /// The collation of its database, once an expression has needed it.
+    collation: OnceLock<Option<Arc<str>>>,
     /// Handles like this one for definitions that came later.
     pub successors: Mutex<Vec<Py<PyTable>>>,
     /// Shapes of some of the columns, as they were asked for lately.
@@ -207,6 +210,7 @@ impl PyTable {
             sets_on_update: aurora_sql::sets_on_update(&handle.table),
             db,
             handle,
+            collation: OnceLock::new(),
             successors: Mutex::default(),
             parts: Mutex::default(),
             opened_in: Weak::new(),
@@ -346,6 +350,23 @@ impl PyTable {
             Err(Error::UnknownTable { .. }) => Ok(this.table.clone()),
             found => found.or_raise(slf.py()),
         }
+    }
+
+    /// The collation of the texts that declare none. `None` for the order of code points.
+    pub fn collation(&self, py: Python<'_>) -> PyResult<Option<&Arc<str>>> {
+        if let Some(known) = self.collation.get() {
+            return Ok(known.as_ref());
+        }
+        let found = with_host(py, |host| {
+            aurora_sql::default_collation(&self.db.session, host, &self.table.name)
+        })?;
+        Ok(self.collation.get_or_init(|| found.map(Arc::from)).as_ref())
+    }
+
+    /// The SQL types in expressions over its rows.
+    pub fn typing(&self, py: Python<'_>) -> PyResult<Typing<'_>> {
+        let collation = self.collation(py)?.map(Arc::as_ref);
+        Ok(Typing::of(&self.table).in_collation(collation))
     }
 
     /// Whether the column is numbered or generated.
@@ -572,7 +593,9 @@ impl PyTable {
             match object.cast::<Expr>() {
                 Ok(expr) => {
                     let check = self.encoders.assignment(index);
-                    let bound = expr.get().bind_for(py, (&self.table, column), check)?;
+                    let bound =
+                        expr.get()
+                            .bind_for(py, (&self.table, column), self.typing(py)?, check)?;
                     changes.expressions.push((index as u16, bound));
                 }
                 Err(_) if object.is_none() && self.may_hold_json_null(index) => {

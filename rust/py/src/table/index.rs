@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use aurora_datum::Type;
 use aurora_engine::{Index, IndexSource, Table};
 use aurora_page::{KEY_BYTES_MAX, KeyBuf, Value, encode_part};
 use aurora_runtime::plural;
@@ -118,26 +117,13 @@ impl PyIndex {
         !aurora_sql::is_hashed(&self.index)
     }
 
-    /// False only if no part holds the labels of an enum.
-    #[inline]
-    pub fn may_hold_labels(&self, table: &Table) -> bool {
-        let mut declarations = table.definition.declarations.values();
-        declarations.any(|of| !of.sql_type.is_empty() && of.chars_max.is_none())
-            && self.is_ordered()
-    }
-
-    /// If a part holds the texts of an enum, its labels in their order, and whether the part descends.
-    pub fn labels(&self, table: &Table, part: usize) -> Option<(Vec<String>, bool)> {
+    /// If a part holds the stored values of a column, its position, and whether the part descends.
+    pub fn column_part(&self, table: &Table, part: usize) -> Option<(u16, bool)> {
         let index = table.index(self.name()).unwrap_or(&self.index);
-        let (IndexSource::Column(position), descending) = index.parts().nth(part)? else {
-            return None;
-        };
-        let declared = &table.declaration(usize::from(*position))?.sql_type;
-        let Type::Enum(of) = aurora_sql::declared_type(declared)?.0.base() else {
-            return None;
-        };
-        let labels = of.labels.iter().map(|label| label.text.clone());
-        Some((labels.collect(), descending))
+        match index.parts().nth(part)? {
+            (IndexSource::Column(position), descending) => Some((*position, descending)),
+            _ => None,
+        }
     }
 
     /// The handle of its table.

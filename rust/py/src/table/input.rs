@@ -1,7 +1,7 @@
 //! Rows as people have them: typed rows, dicts and other mappings, tuples and lists, pydantic models.
 
 use aurora_engine::{EngineError, NewRows};
-use aurora_page::{Value, ValueRef};
+use aurora_page::{Column, DataType, Value, ValueRef};
 use aurora_runtime::plural;
 use pyo3::intern;
 use pyo3::prelude::*;
@@ -9,7 +9,7 @@ use pyo3::types::{PyDict, PyList, PyMapping, PyString, PyTuple, PyType};
 use smallvec::SmallVec;
 
 use crate::convert::from_py::plain_value;
-use crate::convert::row_shape::declared_columns;
+use crate::convert::row_shape::{declared_columns, json_nulls};
 use crate::exceptions::{describe, in_table};
 use crate::table::arguments::type_mismatch;
 use crate::table::handle::PyTable;
@@ -19,10 +19,29 @@ use crate::table::handle::PyTable;
 pub fn row_values(table: &PyTable, row: &Bound<'_, PyAny>) -> PyResult<Vec<Value>> {
     let mut values = Vec::with_capacity(table.columns().len());
     match read_row(table, row, &mut values) {
-        Ok(()) => Ok(values),
+        Ok(()) => {
+            restore_json_nulls(table, row, &mut values);
+            Ok(values)
+        }
         Err(error) => {
             let key = known_key(table, values);
             Err(in_table(row.py(), error, &table.table.name, key.as_deref()))
+        }
+    }
+}
+
+fn is_null_document(column: &Column, value: ValueRef<'_>) -> bool {
+    column.data_type == DataType::Json && matches!(value, ValueRef::Null)
+}
+
+/// Puts JSON's null back where a row that was read has None for it.
+fn restore_json_nulls(table: &PyTable, row: &Bound<'_, PyAny>, values: &mut [Value]) {
+    for (index, (column, value)) in table.columns().iter().zip(values).enumerate() {
+        if is_null_document(column, value.as_ref())
+            && !table.is_filled(index)
+            && json_nulls(row).iter().any(|name| *name == *column.name)
+        {
+            *value = Value::Json("null".to_owned());
         }
     }
 }
@@ -90,7 +109,11 @@ pub fn push_row(
     let plain = columns.iter().zip(&objects);
     let plain = plain.map_while(|(column, object)| plain_value(column, object));
     let values: SmallVec<[ValueRef<'_>; 8]> = plain.collect();
-    if values.len() == columns.len() {
+    let mut nulls = columns.iter().zip(&values);
+    if values.len() == columns.len()
+        && (!nulls.any(|(column, value)| is_null_document(column, *value))
+            || json_nulls(row).is_empty())
+    {
         return Ok(rows.push_values(&values));
     }
     Ok(rows.push(row_values(table, row)?))

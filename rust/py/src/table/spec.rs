@@ -252,7 +252,7 @@ impl Extras {
     pub fn spec(
         self,
         py: Python<'_>,
-        table: &str,
+        (table, collation): (&str, Option<&str>),
         mut bare: TableSpec,
         existing: Option<&Table>,
         other_table: impl Fn(&str) -> PyResult<Arc<Table>>,
@@ -267,9 +267,9 @@ impl Extras {
             )
         };
         let declared = Vec::from_iter(self.sql_types.iter().cloned().map(declare));
-        let typing = Typing::of_declared(&declared);
         bare.declarations.splice(..0, declared.iter().cloned());
         let schema = &bare.schema.clone();
+        let typing = Typing::of_declared(schema, &declared).in_collation(collation);
         let place = |column: &String| column_position(table, schema, column).or_raise(py);
         let index = |index: &IndexArgs| index.spec(py, (table, schema), typing, existing);
         let check = |(name, condition): &(String, Py<Expr>)| {

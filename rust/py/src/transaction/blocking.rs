@@ -215,8 +215,9 @@ fn bounds_of<'py>(
 ) -> PyResult<Keys<'py>> {
     let (py, schema) = (table.py(), &table.get().table.schema);
     let given = condition.and_then(|given| given.cast::<Expr>().ok());
+    let typing = table.get().typing(py)?;
     let range = given.map_or_else(KeyRange::default, |given| {
-        KeyRange::of(&given.get().tree, &table.get().table)
+        KeyRange::of(&given.get().tree, typing)
     });
     let as_key = |bound: KeyBound| -> PyResult<Bound<'py, PyAny>> {
         let value = match bound {

@@ -14,7 +14,12 @@ const PATTERNS_AND_FORMS: &str = "16.0.0/18.0.0";
 /// The version of `icu_collator_data`.
 const COLLATION_DATA: &str = "2.4.0";
 /// The stamp that the releases without stamps would have given an index that depends on all rules.
-const BEFORE_STAMPS: [&str; 3] = ["unicode=17.0.0/16.0.0/18.0.0", "icu=2.4.0", "tz=2026f"];
+const BEFORE_STAMPS: [&str; 4] = [
+    "unicode=17.0.0/16.0.0/18.0.0",
+    "icu=2.4.0",
+    "tz=2026f",
+    "forms=1",
+];
 
 /// Tells the rules of a SQL call from its code.
 pub type SqlRules = fn(&str) -> Rules;
@@ -27,13 +32,14 @@ pub fn install_sql_rules(rules: SqlRules) {
 }
 
 /// The parts of a stamp in this release, in the order of the bits of [`Rules`].
-fn present() -> [&'static str; 3] {
-    static PARTS: OnceLock<[String; 3]> = OnceLock::new();
+fn present() -> [&'static str; 4] {
+    static PARTS: OnceLock<[String; 4]> = OnceLock::new();
     let parts = PARTS.get_or_init(|| {
         [
             format!("unicode={}/{PATTERNS_AND_FORMS}", aurora_unicode::VERSION),
             format!("icu={COLLATION_DATA}"),
             format!("tz={}", time_zone_version()),
+            "forms=2".to_owned(),
         ]
     });
     parts.each_ref().map(String::as_str)
@@ -52,8 +58,10 @@ impl Rules {
     pub const COLLATION: Rules = Rules(2);
     /// The offsets of named time zones.
     pub const TIME_ZONES: Rules = Rules(4);
+    /// What `normalize` leaves as it is, and where `initcap` finds words in a collation of ICU.
+    pub const FORMS: Rules = Rules(8);
     /// Every rule.
-    pub const ALL: Rules = Rules(7);
+    pub const ALL: Rules = Rules(15);
 
     /// Whether it has any of these rules.
     pub fn intersects(self, other: Rules) -> bool {

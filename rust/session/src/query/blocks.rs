@@ -8,9 +8,9 @@ use crate::fork::ForkSafe;
 use crate::step::Waiter;
 use crate::transaction::Transaction;
 
+/// Of several cursors, the next one is the last.
 enum Source {
-    Table(Cursor),
-    /// The next one is the last.
+    Table(Vec<Cursor>),
     Index(Vec<IndexCursor>),
 }
 
@@ -21,9 +21,9 @@ pub(super) struct BlockSource {
 }
 
 impl BlockSource {
-    /// The rows of a table, as of a read point.
-    pub fn table(cursor: Cursor, at: Lsn) -> BlockSource {
-        let source = ForkSafe::new(Source::Table(cursor));
+    /// The rows of ranges of a table as of a read point, beginning with the last cursor.
+    pub fn table(cursors: Vec<Cursor>, at: Lsn) -> BlockSource {
+        let source = ForkSafe::new(Source::Table(cursors));
         BlockSource { source, at }
     }
 
@@ -35,11 +35,14 @@ impl BlockSource {
 
     /// The leaves of the range for the storage nodes, or the reason why they cannot run the scan.
     pub fn leaf_walk(&self) -> Result<LeafWalk, NotChosen> {
-        match &*self.source {
-            Source::Index(_) => Err(NotChosen::RangeScan),
-            Source::Table(cursor) if cursor.is_reverse() => Err(NotChosen::RangeScan),
-            Source::Table(cursor) if cursor.has_own_changes() => Err(NotChosen::OwnChanges),
-            Source::Table(cursor) => cursor.leaf_walk().ok_or(NotChosen::Serializable),
+        let Source::Table(cursors) = &*self.source else {
+            return Err(NotChosen::RangeScan);
+        };
+        match &cursors[..] {
+            [cursor] if cursor.is_reverse() => Err(NotChosen::RangeScan),
+            [cursor] if cursor.has_own_changes() => Err(NotChosen::OwnChanges),
+            [cursor] => cursor.leaf_walk().ok_or(NotChosen::Serializable),
+            _ => Err(NotChosen::RangeScan),
         }
     }
 
@@ -56,7 +59,15 @@ impl BlockSource {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Option<Block>, Error> {
         match self.source.get_mut() {
-            Source::Table(cursor) => txn.scan_step(interrupt, |engine| cursor.next_block(engine)),
+            Source::Table(cursors) => txn.scan_step(interrupt, |engine| {
+                while let [.., _, cursor] = &mut cursors[..] {
+                    if let Some(block) = cursor.next_block(engine)? {
+                        return Ok(Some(block));
+                    }
+                    cursors.pop();
+                }
+                cursors[0].next_block(engine)
+            }),
             Source::Index(cursors) => {
                 let next = txn.scan_step_within(waiter, interrupt, |engine, txn| {
                     while let Some(cursor) = cursors.last_mut() {

@@ -147,7 +147,11 @@ impl Scan {
         self.txn.step(waiter, |engine, txn| -> Attempt<_> {
             Ok(match &self.order {
                 Order::Key => {
-                    BlockSource::table(engine.range(txn, table, range.clone())?, txn.snapshot())
+                    let mut cursors = Vec::with_capacity(1 + self.further.len());
+                    for part in self.further.iter().rev().chain([&range]) {
+                        cursors.push(engine.range(txn, table, part.clone())?);
+                    }
+                    BlockSource::table(cursors, txn.snapshot())
                 }
                 Order::Index(index) => {
                     let index = engine.matching_index(txn, table, index)?;

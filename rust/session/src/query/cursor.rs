@@ -22,10 +22,15 @@ pub struct Filter(Vec<BoundExpr>);
 impl Filter {
     /// Binds a condition and checks its type.
     pub fn bind(table: &Table, condition: &Expr) -> Result<Filter> {
-        let typed = Typing::of(table).compared(condition);
+        Filter::bind_typed(Typing::of(table), condition)
+    }
+
+    /// The same for a table whose database may have a collation.
+    pub fn bind_typed(typing: Typing<'_>, condition: &Expr) -> Result<Filter> {
+        let typed = typing.compared(condition);
         let typed =
             typed.map_err(|error| Error::expression(format!("where={condition}"), error))?;
-        Filter::bind_all(&table.schema, &[typed])
+        Filter::bind_all(typing.schema(), &[typed])
     }
 
     /// Binds conditions that must all be true. They stay a list: joined by AND, many would nest too deeply.

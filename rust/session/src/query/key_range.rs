@@ -3,7 +3,6 @@
 //! The bounds are half-open and are values, so a front end can pass them to any range read.
 //! `Job::key_bounds` differs: it yields encoded, inclusive bounds, and none for text inequalities.
 
-use aurora_engine::Table;
 use aurora_page::DataType;
 use aurora_scan::expr::{ColumnName, Comparison, Expr, Literal};
 
@@ -32,12 +31,12 @@ pub enum KeyBound {
 
 impl KeyRange {
     /// The range that a condition implies, from its conjuncts that compare the column with a constant.
-    pub fn of(condition: &Expr, table: &Table) -> KeyRange {
-        let (schema, mut range) = (&table.schema, KeyRange::default());
+    pub fn of(condition: &Expr, typing: Typing<'_>) -> KeyRange {
+        let (schema, mut range) = (typing.schema(), KeyRange::default());
         let first = schema.key().first().filter(|part| !part.descending);
         let column = first.and_then(|part| schema.columns().get(usize::from(part.column)));
         if let Some(column) = column
-            && let Ok(condition) = Typing::of(table).compared(condition)
+            && let Ok(condition) = typing.compared(condition)
         {
             range.narrow(&condition, &column.name, column.data_type);
         }

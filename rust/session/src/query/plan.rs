@@ -36,6 +36,8 @@ pub(super) struct Query {
     pub memory: Option<usize>,
     /// Whether a column that SQL stores as text means that text, and not a value of its SQL type.
     pub reads_stored_texts: bool,
+    /// See [`Typing::in_collation`].
+    pub collation: Option<Arc<str>>,
 }
 
 /// The group keys, and the result's columns as expressions over key names and aggregates.
@@ -120,6 +122,7 @@ impl Query {
             columns: self.columns.clone(),
             groups: self.groups.clone(),
             sort: self.sort.clone(),
+            collation: self.collation.clone(),
             ..*self
         }
     }
@@ -170,10 +173,10 @@ impl Query {
     }
 
     /// The types in expressions over the table's columns.
-    pub fn row_typing<'a>(&self, table: &'a Table) -> Typing<'a> {
+    pub fn row_typing<'a>(&'a self, table: &'a Table) -> Typing<'a> {
         match self.reads_stored_texts {
-            true => Typing::of_declared(&[]),
-            false => Typing::of(table),
+            true => Typing::of_declared(&table.schema, &[]),
+            false => Typing::of(table).in_collation(self.collation.as_deref()),
         }
     }
 

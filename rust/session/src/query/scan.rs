@@ -47,7 +47,7 @@ pub struct Scan {
     pub(super) table: Arc<TableHandle>,
     pub(super) order: Order,
     pub(super) range: RangeSpec,
-    /// Ranges of the index that are read after `range`.
+    /// Ranges that are read after `range`.
     pub(super) further: Vec<RangeSpec>,
     pub(super) query: Query,
     pub(super) joins: Vec<Arc<Join>>,
@@ -82,7 +82,13 @@ impl Scan {
         self
     }
 
-    /// Makes a scan of an index go on with other ranges of it.
+    /// Makes the texts that declare no collation compare in that of the table's database.
+    pub fn in_collation(mut self, collation: Option<Arc<str>>) -> Scan {
+        self.query.collation = collation;
+        self
+    }
+
+    /// Makes it go on with other ranges of the same index or key.
     pub fn followed_by(mut self, ranges: Vec<RangeSpec>) -> Scan {
         self.further = ranges;
         self

@@ -11,7 +11,7 @@ use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Isolation, Table};
 use aurora_session::{Database, Transaction, Waiter};
 
-use super::extension_rights::extension_function_oid;
+use super::extension_rights::{OTHER_FUNCTIONS, extension_function_oid};
 use super::guarded::{ExtensionCall, Guarded, Need, Needs};
 use super::identity::Identity;
 use super::membership::Actor;
@@ -283,20 +283,24 @@ impl<'a, W: Waiter> Authority<'a, W> {
 
     fn check_extension_call(&self, call: &ExtensionCall) -> Result<()> {
         let (function, objects) = (call.function, &self.objects);
-        let Some(extension) = objects.guarded_extension(&call.database, function) else {
+        let Some(extension) = objects.guarded_extension(&call.database, call.extension) else {
             return Ok(());
         };
-        let oid = extension_function_oid(function, call.count).unwrap_or_default();
+        let oid = function.and_then(|(function, count)| extension_function_oid(function, count));
+        let oid = oid.unwrap_or(OTHER_FUNCTIONS);
         let roles = objects.inherited_in(self.user(), &call.database);
         let held = extension
             .function_rights(oid)
             .held(Securable::Function, &roles);
         match self.is_superuser || !held.is_empty() {
             true => Ok(()),
-            false => Err(denied(
-                &format_args!("function {}", function.name),
-                Privileges::EXECUTE,
-            )),
+            false => {
+                let what = match function {
+                    Some((function, _)) => format!("function {}", function.name),
+                    None => format!("the functions of extension {}", call.extension),
+                };
+                Err(denied(&what, Privileges::EXECUTE))
+            }
         }
     }
 

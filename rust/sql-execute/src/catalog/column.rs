@@ -249,6 +249,10 @@ impl SqlColumn {
         {
             return Ok(Datum::Label(label.clone()));
         }
+        let stored = || Context {
+            reads_stored: true,
+            ..Context::default()
+        };
         match (self.ty, self.modifier) {
             (Type::Char, Modifier::Length(length)) => Ok(Datum::padded(text, length as usize)),
             (Type::Json, _) => Ok(Datum::Json(text.into())),
@@ -258,8 +262,8 @@ impl SqlColumn {
                 oids.with_object_names(&|oid| oid.to_string())
             }
             // An argument of a SQL call has no name.
-            (ty, _) if self.name.is_empty() => Datum::parse(&Context::default(), text, ty),
-            (ty, _) => Datum::parse(&Context::default(), text, ty).map_err(|error| {
+            (ty, _) if self.name.is_empty() => Datum::parse(&stored(), text, ty),
+            (ty, _) => Datum::parse(&stored(), text, ty).map_err(|error| {
                 let message = format!("column \"{}\" holds an invalid value: {error}", self.name);
                 Error::new(error.state(), message)
             }),

@@ -27,9 +27,9 @@ impl Object {
 }
 
 impl Objects {
-    /// The installed extension that has a function, if any of its functions has other rights than the defaults.
-    pub fn guarded_extension(&self, database: &str, function: &Function) -> Option<&Object> {
-        let extension = self.extension(database, function.extension?)?;
+    /// The installed extension with a name, if any of its functions has other rights than the defaults.
+    pub fn guarded_extension(&self, database: &str, name: &str) -> Option<&Object> {
+        let extension = self.extension(database, name)?;
         (!extension.config.functions.is_empty()).then_some(&**extension)
     }
 }

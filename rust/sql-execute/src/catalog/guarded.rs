@@ -135,13 +135,13 @@ impl Need {
     }
 }
 
-/// A call of an extension's function.
+/// A call of an extension's function, also by an operator or a cast.
 #[derive(Clone, Debug)]
 pub struct ExtensionCall {
     pub database: String,
-    pub function: &'static Function,
-    /// The number of its arguments.
-    pub count: usize,
+    pub extension: &'static str,
+    /// With the number of its arguments. `None` for an operator or a cast whose function has no name here.
+    pub function: Option<(&'static Function, usize)>,
 }
 
 /// All that a plan needs. Sessions share plans, so each execution checks it.

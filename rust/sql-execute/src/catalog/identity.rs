@@ -26,8 +26,6 @@ pub struct Identity {
     pub home: Option<Database>,
     /// Whether SELECT opens all of a table's past, whenever it was granted.
     pub reads_any_past: bool,
-    /// Whether the current user had the privileges of `pg_read_all_settings` when the session became it.
-    pub reads_all_settings: bool,
 }
 
 impl Identity {

@@ -364,6 +364,7 @@ static INITIAL: LazyLock<Arc<Objects>> = LazyLock::new(|| {
         object(5, "", ObjectBody::Database),
         Object {
             comment: Some(PUBLIC_COMMENT.to_owned()),
+            rights: Rights::owned_by(predefined::DATABASE_OWNER),
             ..object(2200, PUBLIC, ObjectBody::Schema)
         },
     ]))

@@ -4,8 +4,9 @@ use std::sync::LazyLock;
 
 use aurora_datum::{Datum, Function, Result, Type, interrupt};
 use aurora_unicode::{is_alphabetic, is_alphanumeric, lowercase, uppercase};
+use parking_lot::Mutex;
 
-use super::Expr;
+use super::{Expr, ExprKind};
 use crate::catalog::TextCollation;
 
 /// Where the collation of a text comes from. Of two operands, the later variant decides.
@@ -15,8 +16,8 @@ pub enum Derivation {
     #[default]
     Inherited,
     Database,
-    /// The value is a row, and one of its fields has this ICU collation. A nondeterministic one is preferred.
-    Field(&'static TextCollation),
+    /// The value is an anonymous row or an array of such rows, and not all of its texts have the database's collation.
+    Fields(&'static FieldCollations),
     /// From a column.
     Implicit(&'static TextCollation),
     /// From two columns that differ. That is an error only where a collation is needed.
@@ -27,9 +28,41 @@ pub enum Derivation {
     Mismatch,
 }
 
+/// The type and the collation of each field of a row.
+#[derive(PartialEq, Debug)]
+pub struct FieldCollations(pub Vec<(Type, Derivation)>);
+
+impl FieldCollations {
+    /// A derivation is `Copy`, so each list that the process has seen stays in memory.
+    fn intern(self) -> &'static FieldCollations {
+        static ALL: Mutex<Vec<&'static FieldCollations>> = Mutex::new(Vec::new());
+        let mut all = ALL.lock();
+        let known = all.iter().copied().find(|known| **known == self);
+        known.unwrap_or_else(|| {
+            let new: &'static FieldCollations = Box::leak(Box::new(self));
+            all.push(new);
+            new
+        })
+    }
+}
+
 impl Derivation {
+    /// That of an anonymous row with these fields.
+    pub fn of_row(fields: impl Iterator<Item = (Type, Derivation)>) -> Derivation {
+        let fields = Vec::from_iter(fields.map(|(ty, of)| (ty, of.as_column())));
+        let is_plain = |(ty, of): &(Type, Derivation)| {
+            *of == Derivation::Database
+                && !matches!(ty.scalar(), Type::Name | Type::Letter)
+                && !ty.scalar().is_row_type()
+        };
+        match fields.iter().all(is_plain) {
+            true => Derivation::Database,
+            false => Derivation::Fields(FieldCollations(fields).intern()),
+        }
+    }
+
     pub fn merged(self, other: Derivation) -> Derivation {
-        use Derivation::{Conflict, Database, Explicit, Field, Implicit, Mismatch};
+        use Derivation::{Conflict, Database, Explicit, Fields, Implicit, Mismatch};
         match (self, other) {
             (Mismatch, _) | (_, Mismatch) => Mismatch,
             (Explicit(one), Explicit(other)) if one != other => Mismatch,
@@ -37,8 +70,7 @@ impl Derivation {
             (Conflict, _) | (_, Conflict) => Conflict,
             (Implicit(one), Implicit(other)) if one != other => Conflict,
             (Implicit(one), _) | (_, Implicit(one)) => Implicit(one),
-            (Field(one), Field(other)) if one.locale.is_deterministic => Field(other),
-            (Field(one), _) | (_, Field(one)) => Field(one),
+            (Fields(one), _) | (_, Fields(one)) => Fields(one),
             _ => Database,
         }
     }
@@ -84,27 +116,28 @@ impl Expr {
             known => merged = known,
         }
         match merged {
-            Derivation::Field(_) => Derivation::Database,
+            Derivation::Fields(_) => Derivation::Database,
             other => other,
         }
     }
 
     fn row_derivation(&self) -> Derivation {
-        let as_field = |derivation| match derivation {
-            Derivation::Field(of) | Derivation::Implicit(of) | Derivation::Explicit(of)
-                if of.locale.is_icu =>
-            {
-                Derivation::Field(of)
+        let mut found = Derivation::Database;
+        match (&self.kind, self.shape.collation) {
+            (_, known @ Derivation::Fields(_)) => found = known,
+            (ExprKind::Record(_, fields), Derivation::Inherited) => {
+                found = Derivation::of_row(fields.iter().map(|of| (of.ty, of.derivation())));
             }
-            _ => Derivation::Database,
-        };
-        let mut merged = as_field(self.shape.collation);
-        if self.shape.collation == Derivation::Inherited {
-            self.each_operand(&mut |operand| {
-                merged = merged.merged(as_field(operand.derivation()))
-            });
+            // Their operands are other rows.
+            (ExprKind::Field(..) | ExprKind::Routine(..), _) => {}
+            (_, Derivation::Inherited) => self.each_operand(&mut |operand| {
+                if operand.ty.scalar() == Type::Record {
+                    found = found.merged(operand.derivation());
+                }
+            }),
+            _ => {}
         }
-        merged
+        found
     }
 
     pub fn derived(mut self, from: Derivation) -> Expr {
@@ -161,21 +194,78 @@ fn initcap(text: &str, language: &str) -> String {
                 .get(..2)
                 .is_some_and(|start| start.eq_ignore_ascii_case("ij"));
         let (head, tail) = word.split_at(if is_digraph { 2 } else { first.len_utf8() });
-        out.extend([upper(head, language), lower(tail, language)]);
+        match is_digraph || language.is_empty() {
+            true => out.push_str(&upper(head, language)),
+            false => out.push_str(&title(first, language)),
+        }
+        // A sigma is final only after another letter, which may be the first.
+        let whole = lower(word, language);
+        match whole.strip_prefix(&lower(head, language)) {
+            Some(rest) => out.push_str(rest),
+            None => out.push_str(&lower(tail, language)),
+        }
     }
     out
 }
 
-/// The bytes of the word with which a text begins. In ICU, some punctuation between two letters continues a word.
-fn word_length(text: &str, is_ascii: bool) -> usize {
-    let continues = |(at, char): &(usize, char)| match char {
-        _ if is_ascii => char.is_ascii_alphanumeric(),
-        '_' | '\u{300}'..='\u{36F}' => *at > 0,
-        '\'' | '’' | '.' | '·' => {
-            text[..*at].ends_with(is_alphabetic)
-                && text[at + char.len_utf8()..].starts_with(is_alphabetic)
+/// A letter as the first of a word. That of a digraph or a ligature has only one capital.
+fn title(letter: char, language: &str) -> String {
+    let own = match letter {
+        'Ǆ'..='ǆ' => 'ǅ',
+        'Ǉ'..='ǉ' => 'ǈ',
+        'Ǌ'..='ǌ' => 'ǋ',
+        'Ǳ'..='ǳ' => 'ǲ',
+        // Georgian has capitals, but no title case.
+        'ა'..='ჿ' => letter,
+        'ŉ' => return "ʼN".to_owned(),
+        _ => {
+            let capitals = upper(letter.encode_utf8(&mut [0; 4]), language);
+            let (first, others) = capitals.split_at(capitals.ceil_char_boundary(1));
+            return first.to_owned() + &lowercase(others);
         }
-        _ => is_alphanumeric(*char),
+    };
+    own.to_string()
+}
+
+/// Whether a letter belongs to a script without spaces, such as Thai or Chinese. It ends a word of another script. Such
+/// scripts have no case, so their own words do not matter.
+fn is_unspaced(letter: char) -> bool {
+    matches!(letter,
+        '\u{E00}'..='\u{EFF}' | '\u{1000}'..='\u{109F}' | '\u{1780}'..='\u{17FF}' | '\u{3005}'..='\u{30FF}'
+        | '\u{31F0}'..='\u{9FFF}' | '\u{AC00}'..='\u{D7A3}' | '\u{F900}'..='\u{FAFF}' | '\u{FF66}'..='\u{FF9F}'
+        | '\u{20000}'..='\u{3FFFF}')
+}
+
+/// A combining accent, a soft hyphen or a joiner.
+fn is_accent(char: char) -> bool {
+    matches!(
+        char,
+        '\u{300}'..='\u{36F}' | '\u{AD}' | '\u{200C}' | '\u{200D}'
+    )
+}
+
+/// The bytes of the word with which a text begins. In ICU, some punctuation between two letters or digits continues a word.
+fn word_length(text: &str, is_ascii: bool) -> usize {
+    if text.starts_with(is_unspaced) {
+        return 0;
+    }
+    let is_letter: fn(char) -> bool = |c| is_alphabetic(c) && !is_unspaced(c);
+    let is_digit: fn(char) -> bool = |c| c.is_ascii_digit();
+    let continues = |&(at, char): &(usize, char)| {
+        let is_between = |class: fn(char) -> bool| {
+            let before = text[..at].trim_end_matches(is_accent);
+            before.ends_with(class) && text[at + char.len_utf8()..].starts_with(class)
+        };
+        match char {
+            _ if is_ascii => char.is_ascii_alphanumeric(),
+            _ if char == '_' || is_accent(char) => at > 0,
+            '\'' | '’' | '‘' | '.' => is_between(is_letter) || is_between(is_digit),
+            '·' => is_between(is_letter),
+            ',' | ';' => is_between(is_digit),
+            // Fractions and superscripts are no digits.
+            '²' | '³' | '¹' | '¼'..='¾' => false,
+            _ => is_alphanumeric(char) && !is_unspaced(char),
+        }
     };
     text.char_indices()
         .find(|next| !continues(next))

@@ -15,6 +15,9 @@ const HASH: &str = "hash";
 /// These precede a language tag. With the second, texts that ICU does not tell apart have one key.
 const COLLATED: &str = "icu:";
 const NONDETERMINISTIC: &str = "icu-equal:";
+/// This precedes a JSON array with the rule of each field of a row.
+const FIELDS: &str = "fields:";
+const UNWEIGHTED: &str = "unweighted";
 /// This precedes the method and the name of an operator class.
 const INVERTED: &str = "keys:";
 /// The bytes of SHA-256 that a hashed key keeps.
@@ -75,6 +78,25 @@ impl KeyRule {
     /// Keys that are equal where texts are in a collation.
     pub fn for_equality(collation: Option<&TextCollation>) -> KeyRule {
         KeyRule::for_order(collation.filter(|of| !of.locale.is_deterministic))
+    }
+
+    /// Keys of rows, or of arrays of rows, whose fields have these rules.
+    pub fn for_fields(rules: Vec<KeyRule>) -> KeyRule {
+        if rules.iter().all(KeyRule::is_plain) {
+            return KeyRule::default();
+        }
+        let texts = Vec::from_iter(rules.into_iter().map(|rule| rule.0));
+        KeyRule(format!("{FIELDS}{}", serde_json::json!(texts)))
+    }
+
+    /// Keys of `tsquery` values without their weights and prefixes.
+    pub fn unweighted() -> KeyRule {
+        KeyRule(UNWEIGHTED.to_owned())
+    }
+
+    /// Whether a text is a rule that needs feature level 17.
+    pub fn needs_level_17(rule: &str) -> bool {
+        rule == UNWEIGHTED || rule.starts_with(FIELDS)
     }
 
     /// The outside rules on which the keys of the rule with this text depend.
@@ -196,17 +218,30 @@ fn key_of(value: &Datum, rule: &Datum) -> Result<Datum> {
         return key_list(value, rule);
     }
     let mut key = Vec::new();
-    match rule.split_once(':') {
-        None => value.sort_key(&mut key)?,
-        Some((_, tag)) => {
-            let order = |text: &str| collated(text, tag, rule.starts_with(COLLATED));
-            value.collated_sort_key(Some(&order), &mut key)?;
-        }
-    }
+    write_key(value, rule, &mut key)?;
     Ok(Datum::Bytes(match &**rule {
         HASH => ring::digest::digest(&ring::digest::SHA256, &key).as_ref()[..HASH_BYTES].into(),
         _ => key.into(),
     }))
+}
+
+fn write_key(value: &Datum, rule: &str, key: &mut Vec<u8>) -> Result<()> {
+    if let Some(list) = rule.strip_prefix(FIELDS) {
+        let rules: Vec<String> = serde_json::from_str(list)
+            .map_err(|_| Error::unsupported("a key that a newer release has stored"))?;
+        let field = |position: usize, value: &Datum, key: &mut Vec<u8>| {
+            write_key(value, rules.get(position).map_or("", String::as_str), key)
+        };
+        return value.fields_sort_key(&field, key);
+    }
+    match rule.split_once(':') {
+        None if rule == UNWEIGHTED => value.unweighted_sort_key(key),
+        None => value.sort_key(key),
+        Some((_, tag)) => {
+            let order = |text: &str| collated(text, tag, rule.starts_with(COLLATED));
+            value.collated_sort_key(Some(&order), key)
+        }
+    }
 }
 
 fn collated(text: &str, tag: &str, breaks_ties: bool) -> Result<Vec<u8>> {

@@ -7,7 +7,7 @@ use aurora_datum::text_search::{BuiltIn, DEFAULT_SETTINGS, SearchSettings};
 use aurora_datum::{Encoding, Error, IntervalStyle, Result, SqlState, Zone};
 use aurora_runtime::PqMode;
 
-use super::definitions::{Definition, IDENTITY};
+use super::definitions::{Definition, IDENTITY, is_restricted};
 use super::values::{format_date_style, format_number, on_or_off, parse_number, with_date_style};
 use super::{BatchMode, SEVERITIES, Settings, severity_rank};
 use crate::catalog::AccessPaths;
@@ -17,14 +17,7 @@ impl Settings {
     /// The value of a setting as text.
     pub fn show(&self, name: &str) -> Result<String> {
         match Definition::named(name) {
-            Ok(definition) if self.may_show(definition) => Ok(self.value_of(definition)),
-            Ok(definition) => fail(
-                SqlState::INSUFFICIENT_PRIVILEGE,
-                format!(
-                    "must be superuser or have privileges of pg_read_all_settings to examine \"{}\"",
-                    definition.name
-                ),
-            ),
+            Ok(definition) => Ok(self.value_of(definition)),
             Err(unknown) => self.other(name).ok_or(unknown),
         }
     }
@@ -61,16 +54,17 @@ impl Settings {
             .collect()
     }
 
-    /// Only one setting says something about the server's machine.
-    fn may_show(&self, definition: &Definition) -> bool {
-        definition.name != "data_directory"
-            || self.identity.is_admin()
-            || self.identity.reads_all_settings
-    }
-
-    /// The settings that `SHOW ALL` lists for the current user.
-    pub fn listed(&self) -> impl Iterator<Item = &'static Definition> {
-        Definition::listed().filter(move |of| self.may_show(of))
+    /// Refuses to show a restricted setting, unless `reads_all` finds that the user may read every one.
+    pub fn check_shown(&self, name: &str, reads_all: impl FnOnce() -> Result<bool>) -> Result<()> {
+        if self.identity.is_admin() || !is_restricted(name) || reads_all()? {
+            return Ok(());
+        }
+        fail(
+            SqlState::INSUFFICIENT_PRIVILEGE,
+            format!(
+                "must be superuser or have privileges of pg_read_all_settings to examine \"{name}\""
+            ),
+        )
     }
 
     fn other(&self, name: &str) -> Option<String> {

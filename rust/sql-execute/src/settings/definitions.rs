@@ -11,6 +11,34 @@ use crate::error::fail;
 /// The settings that say who a session is. Changing them needs the catalog, and RESET ALL leaves them alone.
 pub const IDENTITY: [&str; 2] = ["role", "session_authorization"];
 
+/// The settings that only the members of `pg_read_all_settings` may read.
+const RESTRICTED: &[&str] = &[
+    "config_file",
+    "data_directory",
+    "dynamic_library_path",
+    "external_pid_file",
+    "hba_file",
+    "ident_file",
+    "jit_provider",
+    "krb_server_keyfile",
+    "log_directory",
+    "log_filename",
+    "primary_conninfo",
+    "session_preload_libraries",
+    "shared_preload_libraries",
+    "ssl_ciphers",
+    "ssl_dh_params_file",
+    "ssl_ecdh_curve",
+    "ssl_max_protocol_version",
+    "ssl_min_protocol_version",
+    "ssl_passphrase_command",
+    "unix_socket_directories",
+];
+
+pub(super) fn is_restricted(name: &str) -> bool {
+    RESTRICTED.iter().any(|of| of.eq_ignore_ascii_case(name))
+}
+
 /// A setting. The texts are those of `pg_settings`.
 pub struct Definition {
     pub name: &'static str,
@@ -81,6 +109,11 @@ impl Definition {
     /// Those that `SHOW ALL` lists, by name.
     pub fn listed() -> impl Iterator<Item = &'static Definition> {
         ALL.values().filter(|of| of.category != "Unlisted")
+    }
+
+    /// The same for a user who may read every setting, or who may not.
+    pub fn listed_for(reads_all: bool) -> impl Iterator<Item = &'static Definition> {
+        Definition::listed().filter(move |of| reads_all || !is_restricted(of.name))
     }
 
     pub fn needs_superuser(&self) -> bool {

@@ -199,7 +199,10 @@ impl Code {
     /// See [`super::has_collated_call`].
     pub fn has_collated_call(&self) -> bool {
         self.steps.iter().any(|(step, ..)| match step {
-            Step::Constant(Some(text)) => text.starts_with(aurora_datum::ASCII_PATTERN),
+            Step::Constant(Some(text)) => {
+                text.starts_with(aurora_datum::ASCII_PATTERN)
+                    || crate::plan::KeyRule::needs_level_17(text)
+            }
             Step::Routine { collation, .. } => !collation.is_empty(),
             _ => false,
         })

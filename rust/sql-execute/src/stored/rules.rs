@@ -31,11 +31,14 @@ const IGNORE_UNICODE: &[&str] = &[
 
 /// The rules of a call with this code.
 pub(super) fn rules_of(code: &str) -> Rules {
+    // The text also has the bodies of the routines that it calls.
+    let text = code.to_ascii_lowercase();
+    let has_forms = text.contains("normalize") || text.contains("initcap");
     let Some(code) = Code::parse(code) else {
         return Rules::ALL;
     };
     // A declaration also names the types within an array, a domain or a composite type.
-    let mut rules = when(code.names_type("citext"), Rules::UNICODE);
+    let mut rules = when(code.names_type("citext"), Rules::UNICODE) | when(has_forms, Rules::FORMS);
     match code.program() {
         Some(program) => add_rules(&program.body, &mut rules),
         None => rules = Rules::ALL,
@@ -49,7 +52,7 @@ fn when(holds: bool, rules: Rules) -> Rules {
 
 fn add_rules(expr: &Expr, rules: &mut Rules) {
     let own = match &expr.kind {
-        ExprKind::Routine(..) => Rules::ALL,
+        ExprKind::Routine(..) => Rules::UNICODE | Rules::COLLATION | Rules::TIME_ZONES,
         ExprKind::Cast(of) => when(
             is_text(of.ty) && matches!(expr.ty.scalar().name(), "tsvector" | "tsquery"),
             Rules::UNICODE,

@@ -56,6 +56,10 @@ impl TextColumn {
             "" => (Type::Text, Modifier::None),
             text => declared_type(text)?,
         };
+        // The collation may be that of the database, which does not apply to every type.
+        let is_collated = |ty: Type| TextCollation::applies_to(ty) && ty != Type::Name;
+        let collation =
+            collation.filter(|_| is_collated(ty.base()) || ty.base().scalar().fields().is_some());
         let column = SqlColumn::new(String::new(), ty, modifier).ok()?;
         let is_typed = !column.is_native() || collation.is_some();
         (column.stored == DataType::Text && is_typed).then(|| TextColumn {

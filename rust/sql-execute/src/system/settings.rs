@@ -5,6 +5,7 @@ use aurora_runtime::wall_us;
 
 use super::directory::{Directory, FIRST_VIEW};
 use super::rows::{Declaration, Rows, relation, row};
+use crate::catalog::predefined::READ_ALL_SETTINGS;
 use crate::settings::{Definition, Settings};
 
 #[rustfmt::skip]
@@ -37,5 +38,6 @@ pub fn settings(d: &Directory) -> Rows {
             source, min, max, choices, default, first, (), (), false,
         ]
     };
-    d.settings.listed().map(entry).collect()
+    let reads_all = d.objects.has_privileges_of(d.settings.identity.current(), READ_ALL_SETTINGS);
+    Definition::listed_for(reads_all).map(entry).collect()
 }

@@ -131,6 +131,7 @@ struct Binder<'a> {
     keeps_text: bool,
     /// Set while the overloads of extensions in a text are looked for.
     overloads: Option<function::overloads::Overloads>,
+    citext_choice: Option<function::citext::Choice>,
     /// Set while the stored form of a text is made, or a stored text gets its present names.
     rewrite: Option<Box<stored::Rewrite<'a>>>,
     /// Whether the text will be stored as a statement of an unquoted body.

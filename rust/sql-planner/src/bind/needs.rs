@@ -1,9 +1,10 @@
 //! Notes the privileges that a statement needs.
 
-use aurora_datum::{Function, Volatility};
+use aurora_datum::{Function, Type, Volatility, resolve_function};
 use std::cell::RefCell;
 use std::sync::Arc;
 
+use crate::bind::function::overloads::scalar_extension;
 use crate::bind::{Binder, Rows};
 use crate::catalog::{ExtensionCall, FullName, Guarded, Need, Object, Serial, SqlTable, View};
 use crate::plan::{
@@ -143,18 +144,41 @@ impl Binder<'_> {
         }
     }
 
-    /// A function of an extension needs EXECUTE. An operator has no function of its own, and needs nothing.
+    /// A function of an extension needs EXECUTE, and so does an operator. A subscript calls a hidden one, and does not.
     pub(crate) fn need_to_call(&mut self, function: &'static Function, count: usize) {
-        if function.extension.is_some()
-            && function
-                .name
-                .starts_with(|first: char| first.is_ascii_lowercase())
-            && let Some(names) = self.names
+        if let Some(extension) = function.extension
+            && !function.name.starts_with('_')
         {
+            self.need_extension(extension, function.callable().map(|of| (of, count)));
+        }
+    }
+
+    /// The same for a cast that is not one of texts.
+    pub(crate) fn need_to_cast(&mut self, from: Type, to: Type) {
+        let extension = [from, to].into_iter().find_map(scalar_extension);
+        let is_text = |ty: Type| ty == Type::Unknown || ty.category_letter() == "S";
+        if let Some(extension) = extension
+            && !is_text(from)
+            && !is_text(to)
+        {
+            let names = [format!("{from}_to_{to}"), to.name().to_owned()];
+            let found = names
+                .iter()
+                .find_map(|name| resolve_function(name, &[from]).ok());
+            self.need_extension(extension, found.map(|of| (of.function, 1)));
+        }
+    }
+
+    pub(crate) fn need_extension(
+        &mut self,
+        extension: &'static str,
+        function: Option<(&'static Function, usize)>,
+    ) {
+        if let Some(names) = self.names {
             self.needs.extension_calls.push(ExtensionCall {
                 database: names.path.database.clone(),
+                extension,
                 function,
-                count,
             });
         }
     }

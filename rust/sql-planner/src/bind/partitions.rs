@@ -5,10 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use aurora_datum::text_search::TSQUERY;
 use aurora_datum::{Context, Datum, Result, SqlState, Styles, Type};
 use sqlparser::ast;
 
 use crate::bind::changing::insert::arbiters;
+use crate::bind::expr::collate::is_row;
 use crate::bind::from::Source;
 use crate::bind::system_columns::is_absent;
 use crate::bind::{Binder, Namespace, bind_default, bind_on_row};
@@ -61,6 +63,8 @@ pub fn bind_partition_key(
             "="
         };
         let rule = match bind(&format!("{text} {operator} {text}"))?.0.kind {
+            // Stored rows were divided by the plain order of these types.
+            _ if is_row(value.ty) || value.ty == TSQUERY.ty() => None,
             ExprKind::Compare(_, left, _) => left.as_key().map(|(_, rule)| rule),
             _ => None,
         };

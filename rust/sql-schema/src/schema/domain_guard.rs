@@ -6,10 +6,11 @@
 use std::sync::Arc;
 
 use aurora_datum::{Body, Context, Result, Type};
-use aurora_engine::Table;
+use aurora_engine::{Table, UNCHECKED_DOMAIN};
 use aurora_page::Value;
 use aurora_session::{Database, Transaction};
 
+use super::Ddl;
 use crate::bind::{Namespace, bind_domain_guard};
 use crate::catalog::{EngineCatalog, FullName, SqlColumn, is_domain_check};
 use crate::error::OrSql;
@@ -45,17 +46,38 @@ fn needs_session(part: &Expr) -> bool {
     }
 }
 
+/// The column, unless the table's checks cover all constraints of its type.
+fn unchecked_column(table: &Table, position: usize) -> Option<SqlColumn> {
+    table.declaration(position)?;
+    let column = SqlColumn::of(table, position).ok()?;
+    let checks = table.checks.iter().filter(|check| {
+        is_domain_check(&check.name) && check.condition.columns().contains(&position)
+    });
+    (checks.count() < rule_count(column.declared().0)).then_some(column)
+}
+
+/// Whether a column lacks the annotation [`UNCHECKED_DOMAIN`] although it needs it, or the reverse.
+pub(super) fn has_wrong_mark(table: &Table, position: usize) -> bool {
+    let id = table.schema.columns()[position].id;
+    table.definition.has_unchecked_domain(id) != unchecked_column(table, position).is_some()
+}
+
+impl Ddl<'_> {
+    /// Tells the engine which columns of a table the action of a foreign key cannot assign without SQL.
+    pub(super) fn mark_unchecked_domains(&self, table: &str) -> Result<()> {
+        let table = self.table(table)?.table().clone();
+        for position in (0..table.schema.columns().len()).filter(|at| has_wrong_mark(&table, *at)) {
+            let mark = unchecked_column(&table, position).map(|_| String::new());
+            self.annotate_column(&table, position, UNCHECKED_DOMAIN, mark)?;
+        }
+        Ok(())
+    }
+}
+
 impl DomainGuard {
     /// `None` if the table's checks cover all constraints of the column's type.
     pub fn of(table: &Table, position: usize) -> Option<DomainGuard> {
-        table.declaration(position)?;
-        let column = SqlColumn::of(table, position).ok()?;
-        let checks = table.checks.iter().filter(|check| {
-            is_domain_check(&check.name) && check.condition.columns().contains(&position)
-        });
-        if checks.count() >= rule_count(column.declared().0) {
-            return None;
-        }
+        let column = unchecked_column(table, position)?;
         let bound = with_large_stack(|| bind_domain_guard(None, &column)).ok();
         let bound = bound.filter(|(test, _)| !test.contains(&needs_session));
         Some(DomainGuard { column, bound })

@@ -44,7 +44,10 @@ pub use defaults::{ComputedDefault, computed_default};
 pub use domain_guard::DomainGuard;
 pub use faults::inject_fault;
 pub use mysql::ignoring_foreign_keys;
-pub use row_api::{check_row_type_unused, claim_table, has_dependents, is_hashed, keyless_spec};
+pub use row_api::{
+    check_row_type_unused, claim_table, default_collation, grant_defaults, has_dependents,
+    is_hashed, keyless_spec,
+};
 pub use upgrade::{Conversion, pending_conversions};
 
 use crate::bind::{Namespace, bind_on_row};

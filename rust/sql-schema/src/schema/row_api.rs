@@ -3,18 +3,22 @@
 use std::sync::Arc;
 
 use aurora_datum::{Context, Error, Result, SqlState};
-use aurora_engine::{Index, IndexSource, TableSpec};
+use aurora_engine::{Index, IndexSource, Subject, TableSpec};
 use aurora_page::{Column, KeyPart, Schema};
 use aurora_session::{Database, Transaction};
 
 use super::Ddl;
 use super::create::row_id;
 use super::objects::{self, Item};
-use crate::catalog::{EngineCatalog, FullName};
+use crate::catalog::{
+    ADMIN, Catalog, DEFAULT_DATABASE, EngineCatalog, FullName, TextCollation, note,
+};
+use crate::error::OrSql;
 use crate::execute::{Host, Via};
 use crate::plan::KeyRule;
 use crate::settings::Settings;
 use crate::stored::KeyForm;
+use crate::syntax::Securable;
 use crate::system::Directory;
 
 /// A table with these columns and a hidden key after them. `auto` is the position of its auto-increment column.
@@ -38,6 +42,43 @@ pub fn keyless_spec(schema: &Schema, auto: Option<u16>) -> Result<TableSpec> {
         declarations: vec![(hidden.name.clone(), hidden.declaration())],
         ..TableSpec::new(schema)
     })
+}
+
+/// Gives a new table and its counter the default privileges of the built-in superuser, who will own them.
+pub fn grant_defaults(
+    (db, txn): (&Database, Option<&Transaction>),
+    host: &dyn Host,
+    table: &str,
+    spec: &mut TableSpec,
+) -> Result<()> {
+    let objects = EngineCatalog::seen_by(db, txn, Via(host))?.objects()?.0;
+    let (name, now_us) = (FullName::of_stored(table), db.cluster().or_sql()?.now_us());
+    let mut grant = |kind, subject, label: &str| {
+        let rights = objects.first_rights(ADMIN, kind, &name, now_us);
+        let text = rights.note().filter(|_| rights.grants.is_some());
+        spec.annotations
+            .extend(text.map(|text| ((subject, label.to_owned()), text)));
+    };
+    grant(Securable::Table, Subject::Table, note::RIGHTS);
+    if let Some(position) = spec.auto {
+        let column = Subject::Column(spec.schema.columns()[usize::from(position)].id);
+        grant(Securable::Sequence, column, note::SEQUENCE_RIGHTS);
+    }
+    Ok(())
+}
+
+/// The collation of a table's database, as a column would declare it. `None` if that is the order of code points.
+pub fn default_collation(db: &Database, host: &dyn Host, table: &str) -> Result<Option<String>> {
+    let database = FullName::of_stored(table).database;
+    // It is created without one, and cannot be dropped.
+    if database == DEFAULT_DATABASE {
+        return Ok(None);
+    }
+    let objects = EngineCatalog::seen_by(db, None, Via(host))?.objects()?.0;
+    let collation = objects.database_collation(&database);
+    Ok(collation
+        .filter(|of| of.locale.is_icu)
+        .map(TextCollation::declaration))
 }
 
 /// Whether an index holds hashes, which have no order.

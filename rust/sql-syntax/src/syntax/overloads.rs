@@ -22,6 +22,8 @@ const MARK: &str = "_aurora_of_";
 const OPERATION: &str = "_aurora_operation";
 /// Stands in the place of an extension for a comparison that needs none.
 pub const BUILT_IN: &str = "pg_catalog";
+/// Stands in the place of an extension where `citext` has fallen back to `text`, because the search path lacked its schema.
+pub const AS_TEXT: &str = "text";
 /// IN and BETWEEN repeat their operand, so nested ones would grow exponentially.
 const REPEATED_BYTES_MAX: usize = 16 << 20;
 
@@ -140,6 +142,11 @@ pub fn marked(call: &ast::Function) -> Option<&Tree> {
     };
     let name = &name.as_ident()?.value;
     (name.starts_with(MARK) || name == OPERATION).then_some(inner)
+}
+
+/// The extension that a mark names.
+pub fn marked_extension(mark: &ast::Function) -> Option<&str> {
+    mark.name.0.last()?.as_ident()?.value.strip_prefix(MARK)
 }
 
 /// A stored text as it was written.

@@ -20,7 +20,7 @@ impl Session {
     pub(super) fn control(&mut self, request: Request<'_>, control: Control) -> Result<Outcome> {
         let host = request.host;
         let tag = match control {
-            Control::Show(name) => return show(&name, &self.settings),
+            Control::Show(name) => return show(&name, &self.settings, (&self.database, host)),
             Control::Named(statement) => return self.named(request, statement),
             Control::MySql(statement) => return self.control_mysql(request, &statement),
             Control::Nothing(tag) => tag,

@@ -201,6 +201,7 @@ impl SqlDatabase {
             statement_us,
             warnings: None,
             sql_mode: settings.path.sql_mode,
+            reads_stored: false,
         }
     }
 

@@ -65,7 +65,6 @@ impl SqlDatabase {
             Err(error) => return fail(SqlState::INVALID_AUTHORIZATION, error.to_string()),
         };
         Ok(Identity {
-            reads_all_settings: objects.has_privileges_of(user.oid, READ_ALL_SETTINGS),
             login: user.clone(),
             session: user,
             is_remote: true,

@@ -48,7 +48,9 @@ impl SqlDatabase {
                         self.run_uncounted(query)
                     })
                 }
-                Command::Control(control) => without_session(&control, defaults),
+                Command::Control(control) => {
+                    without_session(&control, defaults, (self, request.host))
+                }
                 Command::SchemaChange(tree) => self.autocommit_schema(request, &tree, defaults),
                 Command::Data(data) => match self.plan_alone(request, data, defaults)? {
                     plan if plan.statement.calls_volatile_routine()
@@ -129,7 +131,9 @@ impl SqlDatabase {
                 });
             }
             command if command.runs_procedure() => command,
-            Command::Control(control) => return without_session(&control, settings),
+            Command::Control(control) => {
+                return without_session(&control, settings, (self, request.host));
+            }
             command => command,
         };
         let only_reads = read_only
@@ -443,7 +447,13 @@ pub(super) fn set_constraints(
     fire_deferred(txn, settings, host, false).map(|()| Outcome::command("SET CONSTRAINTS"))
 }
 
-pub(super) fn show(name: &str, settings: &Settings) -> Result<Outcome> {
+pub(super) fn show(
+    name: &str,
+    settings: &Settings,
+    (database, host): (&SqlDatabase, &dyn Host),
+) -> Result<Outcome> {
+    let reads_all = || database.reads_all_settings(&settings.identity, host);
+    settings.check_shown(name, || Ok(reads_all()))?;
     if name.eq_ignore_ascii_case("all") {
         // Programs in the process make a dictionary of the rows, so they get no descriptions.
         let width = if settings.identity.is_remote() { 3 } else { 2 };
@@ -454,9 +464,8 @@ pub(super) fn show(name: &str, settings: &Settings) -> Result<Outcome> {
                 of.description.to_owned(),
             ]
         };
-        let values = settings
-            .listed()
-            .flat_map(|of| row(of).into_iter().take(width));
+        let values =
+            Definition::listed_for(reads_all()).flat_map(|of| row(of).into_iter().take(width));
         return Ok(Outcome::text(
             "SHOW",
             &["name", "setting", "description"][..width],
@@ -470,10 +479,14 @@ pub(super) fn show(name: &str, settings: &Settings) -> Result<Outcome> {
     ))
 }
 
-fn without_session(control: &Control, settings: &Settings) -> Result<Outcome> {
+fn without_session(
+    control: &Control,
+    settings: &Settings,
+    within: (&SqlDatabase, &dyn Host),
+) -> Result<Outcome> {
     let Control::Show(name) = control else {
         let message = "transaction control, SET, LISTEN, cursors and PREPARE need a session; run the statement on db.sql_session()";
         return Err(Error::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     };
-    show(name, settings)
+    show(name, settings, within)
 }

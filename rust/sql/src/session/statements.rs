@@ -325,7 +325,9 @@ impl Session {
                     || !prepared.statement.changes.is_empty();
             }
             Command::Control(Control::Show(name)) => {
-                statement.columns = show(&name, &self.settings)?.columns().map(<[_]>::to_vec);
+                statement.columns = show(&name, &self.settings, (&self.database, request.host))?
+                    .columns()
+                    .map(<[_]>::to_vec);
             }
             Command::Control(Control::Named(Named::Declare { query, .. })) => {
                 statement.parameters = self

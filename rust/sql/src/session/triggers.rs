@@ -8,7 +8,7 @@ use aurora_session::{RowChange, TableHandle, Transaction};
 use super::database::SqlDatabase;
 use super::notifications::with_own_outbox;
 use super::partitions::write_partitioned;
-use crate::bind::{bind_partition_tree, bind_trigger_condition};
+use crate::bind::{Namespace, bind_domain_guard, bind_partition_tree, bind_trigger_condition};
 use crate::catalog::materialized::refuse_materialized;
 use crate::catalog::{EngineCatalog, FullName, SqlTable};
 use crate::error::OrSql;
@@ -17,10 +17,15 @@ use crate::execute::{
     with_truncate_triggers, write_rows,
 };
 use crate::settings::Settings;
+use crate::syntax::with_large_stack;
 use crate::system::Inventory;
 
 pub(super) const SUPPORT: TriggerSupport = TriggerSupport {
     bind_condition: bind_trigger_condition,
+    bind_domain: |catalog, path, column| {
+        let names = Namespace::new(catalog, path)?;
+        with_large_stack(|| bind_domain_guard(Some(&names), column))
+    },
     bind_partitions: bind_partition_tree,
     read_checks: SessionCheck::all_of,
     at_commit,

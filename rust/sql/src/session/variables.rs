@@ -21,8 +21,7 @@ impl SqlDatabase {
         txn: Option<&Transaction>,
         host: &dyn Host,
     ) -> Result<()> {
-        let mut identity = self.assumed_identity(settings, setting, txn, host)?;
-        identity.reads_all_settings = self.reads_all_settings(&identity, host);
+        let identity = self.assumed_identity(settings, setting, txn, host)?;
         settings.set_identity(identity);
         settings.shows_superuser = self.is_superuser(&settings.identity, host).unwrap_or(false);
         Ok(())

@@ -225,7 +225,7 @@ impl<'p> Env<'_, 'p> {
                 _ => Datum::Null,
             }),
             ExprKind::Setting(name) => match self.value(name)? {
-                Datum::Text(name) => self.run.settings.show_latest(&name).map(Datum::text),
+                Datum::Text(name) => self.setting(&name).map(Datum::text),
                 _ => Ok(Datum::Null),
             },
             ExprKind::Subquery(subquery) => self.subquery(subquery),

@@ -26,7 +26,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         let schemas = env.objects()?.schemas(&env.run.settings.path, flag(a.first()) == Some(true));
         Ok(Array::new(schemas.into_iter().map(Datum::text).collect()).into())
     }),
-    ("current_setting(text, bool) text stable", |env, a| match env.run.settings.show_latest(text(&a[0])) {
+    ("current_setting(text, bool) text stable", |env, a| match env.setting(text(&a[0])) {
         Err(error) if error.state() == SqlState::UNDEFINED_OBJECT && flag(a.get(1)) == Some(true) => Ok(Datum::Null),
         value => value.map(Datum::text),
     }),

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_datum::{Datum, Result, SqlState};
+use aurora_datum::{Body, Datum, Result, SqlState, Type, resolve_operator};
 use aurora_engine::LockMode::{self, Exclusive, Share};
 use aurora_engine::LockWaitPolicy::{self, NoWait, Wait};
 use aurora_session::{Awaited, Engine, Waiter, Waiting};
 
 use super::call::{Scalar, Set, flag, integer, text};
+use crate::catalog::predefined::READ_ALL_SETTINGS;
 use crate::client::{
     Activity, Assignment, ChannelRequest, Export, Notification, SessionState, Signal, is_standby,
     lock_name,
@@ -133,6 +134,18 @@ fn is_in_recovery(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {
     ))
 }
 
+impl Env<'_, '_> {
+    /// What `current_setting` gives.
+    pub(in crate::execute) fn setting(&mut self, name: &str) -> Result<String> {
+        let settings = &self.run.settings;
+        settings.check_shown(name, || {
+            let user = settings.identity.current();
+            Ok(self.objects()?.has_privileges_of(user, READ_ALL_SETTINGS))
+        })?;
+        settings.show_latest(name)
+    }
+}
+
 fn set_config(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     if a[0].is_null() {
         return fail(
@@ -231,14 +244,13 @@ fn terminate_and_wait(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
 }
 
 fn sleep_for(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
-    let Datum::Interval(length) = a[0] else {
+    let sum = resolve_operator("+", &[Type::TimestampTz, Type::Interval])?;
+    let Body::Scalar(add) = sum.function.body else {
         return Ok(Datum::Null);
     };
-    let days = f64::from(length.months) * 30.0 + f64::from(length.days);
-    sleep(
-        env,
-        &[Datum::Float8(days * 86_400.0 + length.micros as f64 / 1e6)],
-    )
+    let now = Datum::TimestampTz(aurora_runtime::wall_us());
+    let end = add(&env.run.context, &[now, a[0].clone()])?;
+    sleep_until(env, &[end])
 }
 
 fn sleep_until(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {

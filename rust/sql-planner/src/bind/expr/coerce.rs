@@ -112,6 +112,7 @@ impl Binder<'_> {
             }
             _ => {}
         }
+        self.need_to_cast(value.ty, to);
         Ok(folded(ExprKind::Cast(Box::new(value)), to))
     }
 

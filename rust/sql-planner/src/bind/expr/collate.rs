@@ -2,6 +2,7 @@
 //!
 //! The executor compares text by code point. So where a collation has another order, the binder compares its keys.
 
+use aurora_datum::text_search::TSQUERY;
 use aurora_datum::{
     ASCII_PATTERN, Datum, Error, Function, Result, SqlState, Type, quoted, resolve_function,
 };
@@ -49,6 +50,18 @@ pub(crate) fn collation_name(value: &Expr) -> Result<Expr> {
         _ => "default",
     };
     Ok(Expr::constant(Datum::text(quoted(name)), Type::Text))
+}
+
+fn text_rule(comparison: Comparison, collation: Option<&TextCollation>) -> KeyRule {
+    match comparison {
+        Comparison::Eq | Comparison::Ne => KeyRule::for_equality(collation),
+        _ => KeyRule::for_order(collation),
+    }
+}
+
+/// Whether the values of a type are rows, or arrays of rows.
+pub(crate) fn is_row(ty: Type) -> bool {
+    ty.scalar() == Type::Record || ty.scalar().fields().is_some()
 }
 
 /// What a value is compared by.
@@ -167,20 +180,44 @@ impl Binder<'_> {
         comparison: Comparison,
         values: impl IntoIterator<Item = &'e Expr> + Clone,
     ) -> Result<KeyRule> {
-        let rule = |collation| match comparison {
-            Comparison::Eq | Comparison::Ne => KeyRule::for_equality(collation),
-            _ => KeyRule::for_order(collation),
+        let mut all = values.clone().into_iter();
+        match all.find(|of| is_row(of.ty) || of.ty == TSQUERY.ty()) {
+            Some(first) if !self.is_mysql() => {
+                Ok(self.rule_within(comparison, first.ty, Derivation::of_all(values)))
+            }
+            _ => Ok(text_rule(comparison, self.collation_for(values)?)),
+        }
+    }
+
+    /// How the values of a type are compared, also as fields of a row.
+    fn rule_within(&self, comparison: Comparison, ty: Type, of: Derivation) -> KeyRule {
+        let database = || {
+            let names = self.names?;
+            names.objects.database_collation(&names.path.database)
         };
-        let rows = values
-            .clone()
-            .into_iter()
-            .filter(|value| value.ty.scalar() == Type::Record);
-        match Derivation::of_all(rows) {
-            Derivation::Field(collation) if !rule(Some(collation)).is_plain() => Err(
-                Error::unsupported("comparing whole rows that have a collated field")
-                    .with_hint("list their fields"),
-            ),
-            _ => self.collation_for(values).map(rule),
+        let rule = |(ty, of): (Type, Derivation)| self.rule_within(comparison, ty, of);
+        if let Some(fields) = ty.scalar().fields() {
+            let collations = self.with_table_collations(ty.scalar().into());
+            let rules = fields.iter().enumerate().map(|(at, field)| {
+                let own = collations.field_collation(at);
+                rule((
+                    field.ty.base(),
+                    own.map_or(Derivation::Database, Derivation::Implicit),
+                ))
+            });
+            return KeyRule::for_fields(rules.collect());
+        }
+        match (ty.scalar(), of) {
+            _ if ty == TSQUERY.ty() => KeyRule::unweighted(),
+            (Type::Record, Derivation::Fields(all)) => {
+                KeyRule::for_fields(all.0.iter().copied().map(rule).collect())
+            }
+            (Type::Name, _) => text_rule(comparison, of.collation()),
+            (own, _) if own == Type::Record || TextCollation::applies_to(own) => {
+                let default = || database().or(self.in_domain.collation);
+                text_rule(comparison, of.collation().or_else(default))
+            }
+            _ => KeyRule::default(),
         }
     }
 
@@ -209,16 +246,6 @@ impl Binder<'_> {
                 true => Ok(found || mysql::order_of(&value).is_some()),
                 false => Ok(self.collated(Comparison::Eq, value)?.as_key().is_some() || found),
             })
-    }
-
-    /// A row to sort by, with keys in place of its collated fields. Any other value stays as it is.
-    pub(crate) fn with_collated_fields(&self, mut value: Expr) -> Result<Expr> {
-        if let (ExprKind::Record(_, fields), Type::Record) = (&mut value.kind, value.ty) {
-            for field in fields {
-                *field = self.collated(Comparison::Lt, field.clone())?;
-            }
-        }
-        Ok(value)
     }
 
     /// A call of a scalar function, whose arguments have their types.
@@ -334,18 +361,27 @@ impl Binder<'_> {
         if call.distinct
             && let Some(first) = call.arguments.first_mut()
         {
-            let equal = self.collated(Comparison::Eq, first.clone())?;
             if call.function.name == "count" {
-                *first = equal;
+                *first = self.collated(Comparison::Eq, first.clone())?;
                 return Ok(self.add_aggregate(call, ty).derived(derivation));
             }
-            let sorted = self.collated(Comparison::Lt, first.clone())?;
-            if sorted != *first {
+            let values = match &first.kind {
+                // The call of a user's aggregate only holds its arguments.
+                ExprKind::Routine(of, values) if of.routine().aggregation.is_some() => {
+                    values.clone()
+                }
+                _ => vec![first.clone()],
+            };
+            let mut keys = Vec::new();
+            for value in &values {
                 refuse(&[(
-                    equal != *first,
-                    "DISTINCT with a nondeterministic collation in an aggregate other than count",
+                    self.collated(Comparison::Eq, value.clone())? != *value,
+                    "DISTINCT with a nondeterministic collation or on tsquery in an aggregate other than count",
                 )])?;
-                call.order.push(SortKey::ascending(sorted));
+                keys.push(self.collated(Comparison::Lt, value.clone())?);
+            }
+            if keys != values {
+                call.order.extend(keys.into_iter().map(SortKey::ascending));
             }
         }
         Ok(self.add_aggregate(call, ty).derived(derivation))

@@ -113,6 +113,9 @@ impl Binder<'_> {
             let (left, right) = mysql::comparands(left, right)?;
             return Ok((Box::new(left), Box::new(right)));
         }
+        let mut operands = [left, right];
+        self.reachable_operands(&mut operands)?;
+        let [left, right] = operands;
         let ty = compared_as(left.ty, comparison, right.ty)?;
         let (left, right) = (self.comparand(left, ty)?, self.comparand(right, ty)?);
         let rule = self.key_rule(comparison, [&left, &right])?;
@@ -355,6 +358,9 @@ impl Binder<'_> {
         array: Expr,
     ) -> Result<Expr> {
         let element = array.ty.element().unwrap_or(Type::Unknown);
+        let mut operands = [value, Expr::null(element)];
+        self.reachable_operands(&mut operands)?;
+        let [value, Expr { ty: element, .. }] = operands;
         let ty = compared_as(value.ty, comparison, element)?;
         let value = self.comparand(value, ty)?;
         let array = match element.is_integer() && ty.is_integer() {

@@ -157,7 +157,7 @@ impl Binder<'_> {
             },
             Tree::BinaryOp { left, op, right } => {
                 self.check_operator_schema(op)?;
-                self.binary(left, &symbol_of(op), right)
+                self.with_operator(op, |binder| binder.binary(left, &symbol_of(op), right))
             }
             Tree::Case {
                 operand,
@@ -173,7 +173,7 @@ impl Binder<'_> {
                 self.assigned_part(tree)
             }
             Tree::Function(function) => match marked(function) {
-                Some(inner) => self.expr(inner),
+                Some(inner) => self.marked_value(function, inner),
                 None => self.function(function),
             },
             Tree::Subquery(query) => self.scalar_subquery(query),
@@ -226,12 +226,20 @@ impl Binder<'_> {
                 compare_op,
                 right,
                 is_some: _,
-            } => return self.quantified(left, &symbol_of(compare_op), Quantifier::Any, right),
+            } => {
+                return self.with_operator(compare_op, |binder| {
+                    binder.quantified(left, &symbol_of(compare_op), Quantifier::Any, right)
+                });
+            }
             Tree::AllOp {
                 left,
                 compare_op,
                 right,
-            } => return self.quantified(left, &symbol_of(compare_op), Quantifier::All, right),
+            } => {
+                return self.with_operator(compare_op, |binder| {
+                    binder.quantified(left, &symbol_of(compare_op), Quantifier::All, right)
+                });
+            }
             Tree::Like {
                 negated,
                 any,
@@ -366,6 +374,7 @@ impl Binder<'_> {
         {
             return Ok(row);
         }
+        self.reachable_operands(&mut operands)?;
         let types: Vec<Type> = operands.iter().map(|operand| operand.ty).collect();
         let resolved = self.built_in_operator(symbol, &types)?;
         if let ("*=" | "*<>", [left, right]) = (symbol, &operands[..]) {

@@ -44,7 +44,7 @@ impl Binder<'_> {
     }
 
     /// Whether the search for a name leads to the schema of an installed extension.
-    fn reaches(&self, extension: &str, parts: &[String]) -> Result<bool> {
+    pub(super) fn reaches(&self, extension: &str, parts: &[String]) -> Result<bool> {
         let Some(names) = self.names.filter(|_| !self.is_in_stored_text()) else {
             return Ok(true);
         };

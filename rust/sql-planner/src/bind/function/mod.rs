@@ -3,6 +3,7 @@
 pub(super) mod aggregate;
 pub(super) mod arguments;
 pub(super) mod calls;
+pub(super) mod citext;
 pub(super) mod hypothetical;
 mod operator_names;
 pub(super) mod overloads;
@@ -129,11 +130,11 @@ impl Binder<'_> {
         call.name = self.function_name(name)?;
         match over {
             Some(window) => self.window_call(&call, window),
-            None => self.plain_call(&mut call),
+            None => self.plain_call(&mut call, name),
         }
     }
 
-    fn plain_call(&mut self, call: &mut Call<'_>) -> Result<Expr> {
+    fn plain_call(&mut self, call: &mut Call<'_>, written: &ast::ObjectName) -> Result<Expr> {
         let name = call.name.as_str();
         if crate::bind::function::window::window_function(name).is_some()
             && call.within_group.is_empty()
@@ -143,11 +144,14 @@ impl Binder<'_> {
                 format!("window function {name} requires an OVER clause"),
             );
         }
-        let arguments = match name {
+        let mut arguments = match name {
             "row" => self.row_arguments(call.arguments)?,
             _ => self.call_arguments(&mut call.name, call.arguments)?,
         };
         let name = call.name.as_str();
+        let schema = written.0.iter().rev().nth(1).and_then(|of| of.as_ident());
+        let schema = schema.map(name_of);
+        self.reachable_arguments((schema.as_deref(), name), &mut arguments)?;
         if !call.within_group.is_empty() {
             return self.aggregate(call, arguments);
         }

@@ -36,6 +36,14 @@ impl Overloads {
     }
 }
 
+/// The extension that has the operators and casts of a type. Those of arrays are built in, whatever their elements are.
+pub(crate) fn scalar_extension(ty: Type) -> Option<&'static str> {
+    match ty {
+        Type::Custom(_) => ty.extension(),
+        _ => None,
+    }
+}
+
 /// Whether a call would find a built-in function if the search path lacked the extension.
 fn is_overloaded(call: &ast::Function) -> bool {
     matches!(name_parts(&call.name).as_deref(), Ok([name])
@@ -49,10 +57,10 @@ impl Binder<'_> {
         }
     }
 
-    /// The comparisons of arrays are built in, whatever their elements are.
     pub(crate) fn note_comparison(&mut self, ty: Type) {
-        if let Type::Custom(_) = ty {
-            self.note_overload(ty.extension());
+        if let Some(extension) = scalar_extension(ty) {
+            self.note_overload(Some(extension));
+            self.need_extension(extension, None);
         }
     }
 

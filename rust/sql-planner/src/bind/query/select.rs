@@ -411,7 +411,6 @@ impl Binder<'_> {
             }
             None => {
                 let value = self.expr(tree)?;
-                let value = self.with_collated_fields(value)?;
                 outputs
                     .iter()
                     .position(|output| {

@@ -11,7 +11,7 @@ use crate::bind::{Binder, Namespace};
 use crate::catalog::RoutineKind;
 use crate::catalog::routines::{Aggregation, Callee};
 use crate::error::fail;
-use crate::plan::{Expr, Fold, RoutineCall, WindowFunction};
+use crate::plan::{Derivation, Expr, Fold, RoutineCall, WindowFunction};
 use crate::syntax::routines::routine_mark;
 
 const COLLECTOR: &str = "array_agg";
@@ -107,12 +107,14 @@ impl Binder<'_> {
     ) -> Result<Fold> {
         self.apart(|binder| {
             let (state, ty) = (binder.new_slot("state"), ty.base());
-            let (mut inputs, mut arguments) = (vec![Expr::slot(state, ty)], Vec::new());
+            let collation = call.collation.map(Derivation::Implicit).unwrap_or_default();
+            let input = |slot, ty| Expr::slot(slot, ty).derived(collation);
+            let (mut inputs, mut arguments) = (vec![input(state, ty)], Vec::new());
             let mut final_inputs = inputs.clone();
             for own in &call.parameters {
                 let slot = binder.new_slot("argument");
                 arguments.push(slot);
-                inputs.push(Expr::slot(slot, own.base()));
+                inputs.push(input(slot, own.base()));
                 final_inputs.extend(parts.finish_takes_arguments.then(|| Expr::null(own.base())));
             }
             let step = binder.stored_support(&parts.transition, inputs)?;
@@ -141,6 +143,7 @@ impl Binder<'_> {
         window: Option<&ast::WindowType>,
     ) -> Result<Expr> {
         let ty = instance.call.result.base();
+        let collation = Derivation::of_all(&instance.arguments);
         let packed = vec![Expr::new(
             call_expr(instance.call, instance.arguments).kind,
             Type::Record,
@@ -156,6 +159,6 @@ impl Binder<'_> {
                 self.over_window(&call, window, |_| Ok((function, packed, ty)))?
             }
         };
-        Ok(Expr { ty, ..value })
+        Ok(Expr { ty, ..value }.derived(collation))
     }
 }

@@ -186,9 +186,10 @@ impl Binder<'_> {
         }
         let result = binding.concrete(self.present_type(object, routine.result)?, Type::Unknown)?;
         // A body in the standard's form was bound when it was created.
+        let takes_collation = routine.form == BodyForm::Quoted || routine.aggregation.is_some();
         let collation = checked(Derivation::of_all(&arguments))?.collation();
         let mut call = RoutineCall {
-            collation: collation.filter(|_| routine.form == BodyForm::Quoted && !self.is_mysql()),
+            collation: collation.filter(|_| takes_collation && !self.is_mysql()),
             parameters,
             result,
             ..RoutineCall::plain(object.clone())

@@ -11,7 +11,7 @@ use crate::bind::expr::without_parentheses;
 use crate::bind::scope::Column;
 use crate::bind::{Binder, Rows};
 use crate::error::fail;
-use crate::plan::{Expr, ExprKind, Shape, Slot};
+use crate::plan::{Derivation, Expr, ExprKind, Shape, Slot};
 use crate::syntax::ALL_FIELDS;
 
 /// A field of a composite value.
@@ -28,6 +28,13 @@ fn field_at(value: &Expr, position: usize, field: &CompositeField) -> Expr {
         ..own.shape
     };
     own.with_shape(shape)
+}
+
+fn with_collation(field: Expr, collations: &[Derivation], position: usize) -> Expr {
+    match collations.get(position) {
+        Some(collation) => field.derived(*collation),
+        None => field,
+    }
 }
 
 /// The field that an assignment names, with its position.
@@ -141,19 +148,33 @@ impl Binder<'_> {
             Some(self.fields_of(row)?.into_iter().map(field).collect())
         };
         let fields: Vec<CompositeField> = row.ty.fields().map(<[_]>::to_vec).or_else(anonymous)?;
+        let collations = self.field_collations(row, fields.len());
         Some(
             fields
                 .iter()
                 .enumerate()
                 .map(|(at, field)| {
-                    let mut value = field_at(row, at, field);
-                    if let Some(collation) = self.variable_field_collation(row, at) {
-                        value = value.derived(crate::plan::Derivation::Implicit(collation));
-                    }
-                    (field.name.clone(), value)
+                    let value = field_at(row, at, field);
+                    (field.name.clone(), with_collation(value, &collations, at))
                 })
                 .collect(),
         )
+    }
+
+    /// The collation of each field of a row, unless the row's own expression has them.
+    fn field_collations(&self, row: &Expr, count: usize) -> Vec<Derivation> {
+        match (&row.kind, row.derivation()) {
+            (ExprKind::Record(..), _) if row.ty == Type::Record => Vec::new(),
+            (_, Derivation::Fields(all)) => all.0.iter().map(|of| of.1).collect(),
+            _ => {
+                let declared = self.with_table_collations(row.ty.into());
+                let own =
+                    |at| (self.variable_field_collation(row, at)).or(declared.field_collation(at));
+                (0..count)
+                    .map(|at| own(at).map_or(Derivation::Database, Derivation::Implicit))
+                    .collect()
+            }
+        }
     }
 
     /// The fields that `(x).*` stands for, if the tree is that.
@@ -282,10 +303,15 @@ impl Binder<'_> {
         row: &Column,
         fields: &[CompositeField],
     ) -> (Vec<Column>, Vec<(Slot, Expr)>) {
+        let collations = self.field_collations(&row.expr(), fields.len());
         let column = |(position, field): (usize, &CompositeField)| {
             let (slot, value) = (
                 self.new_slot(&field.name),
-                field_at(&row.expr(), position, field),
+                with_collation(
+                    field_at(&row.expr(), position, field),
+                    &collations,
+                    position,
+                ),
             );
             let (ty, modifier) = field.ty.base_with(field.modifier);
             (

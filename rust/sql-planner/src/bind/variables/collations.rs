@@ -59,7 +59,7 @@ impl ValueType {
 
 impl Binder<'_> {
     /// The same type with the collations of a table's columns, if it is the row type of one.
-    pub(super) fn with_table_collations(&self, ty: ValueType) -> ValueType {
+    pub(in crate::bind) fn with_table_collations(&self, ty: ValueType) -> ValueType {
         let Some(table) = self.table_of_row_type(ty.ty) else {
             return ty;
         };

@@ -162,14 +162,40 @@ impl Ddl<'_> {
 
     /// Declares the expressions that name a type or a routine again, after it has changed.
     pub(in crate::schema) fn follow_named_type(&self, oid: u32) -> Result<()> {
-        // The owner of a type need not own the tables that use it.
+        self.declare_again(self.lock_type_users(oid)?)
+    }
+
+    /// Declares the expressions of a table again whose functions ask for the user, after the table has got a new owner.
+    pub(in crate::schema) fn follow_owner(&self, table: &str) -> Result<()> {
+        let (objects, table) = (self.objects()?, self.table(table)?.table().clone());
+        let asks = |oid| {
+            let routine = objects.get(oid).filter(|of| of.as_routine().is_some());
+            routine.is_some_and(|of| {
+                let copies = objects.embedded_for(of);
+                copies.all().any(|copy| copy.may_ask_for_user())
+            })
+        };
+        let (mut members, columns) = parts_naming(&table, &asks);
+        members.retain(|name| table.index(name).is_some());
+        if members.is_empty() && columns.is_empty() {
+            return Ok(());
+        }
+        self.declare_again(vec![TypeUsers {
+            table,
+            members,
+            columns,
+        }])
+    }
+
+    fn declare_again(&self, all: Vec<TypeUsers>) -> Result<()> {
+        // Whoever has changed a type or given a table away need not own the tables.
         let mut settings = Settings::clone(self.settings);
         settings.set_identity(Identity::default());
         let ddl = Ddl {
             settings: &Arc::new(settings),
             ..*self
         };
-        for users in self.lock_type_users(oid)? {
+        for users in all {
             let members = users.to_members();
             let statements = ddl.withdraw(&members)?;
             for position in users.columns {

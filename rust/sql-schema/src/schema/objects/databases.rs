@@ -8,6 +8,7 @@ use aurora_engine::{NewConstraint, ReferenceSpec, Table, TableSpec};
 use aurora_session::Waiter;
 
 use super::renumber::Renumbering;
+use crate::catalog::predefined::DATABASE_OWNER;
 use crate::catalog::{
     ADMIN, FullName, Guarded, Locale, MAINTENANCE_DATABASE, Object, ObjectBody, PUBLIC,
     PUBLIC_COMMENT, Rights, internal_name, member_relations,
@@ -88,7 +89,7 @@ impl Ddl<'_> {
             Err(_) if owner.is_none() => Rights::owned_by(ADMIN),
             _ => self.first_owner(owner)?,
         };
-        let shared = rights.clone().shared(Securable::Schema, Privileges::USAGE);
+        let shared = Rights::owned_by(DATABASE_OWNER).shared(Securable::Schema, Privileges::USAGE);
         let public = FullName::new(&name.database, PUBLIC, "");
         self.create_owned(public.clone(), shared, |_| Ok(ObjectBody::Schema))?;
         if let Some(schema) = self.objects()?.named(&public) {
@@ -178,12 +179,6 @@ impl Ddl<'_> {
                     &internal_name(new.oid),
                     &numbers,
                 )?),
-                // In PostgreSQL this schema belongs to whoever owns the database.
-                ObjectBody::Schema
-                    if new.name == public.name && new.rights.owner == template.rights.owner =>
-                {
-                    new.rights = new.rights.transferred(database.rights.owner)
-                }
                 _ => {}
             }
             self.store(&new)?;

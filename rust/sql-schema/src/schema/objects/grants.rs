@@ -9,8 +9,7 @@ use aurora_engine::Subject;
 use super::find::{Found, Wanted};
 use super::roles::INVALID_GRANT;
 use crate::catalog::{
-    EVERYONE, FullName, Grant, Guarded, Object, ObjectBody, PUBLIC, Rights, Serial, User, denied,
-    note,
+    EVERYONE, Grant, Guarded, Object, ObjectBody, Rights, Serial, User, denied, note,
 };
 use crate::error::{fail, no_column_in};
 use crate::schema::Ddl;
@@ -286,7 +285,11 @@ impl Ddl<'_> {
                 ..Object::clone(object)
             }),
             Guarded::Table(table) => {
-                self.annotate(&table.name, Subject::Table, note::RIGHTS, rights.note())
+                self.annotate(&table.name, Subject::Table, note::RIGHTS, rights.note())?;
+                match rights.owner == on.rights().owner {
+                    true => Ok(()),
+                    false => self.follow_owner(&table.name),
+                }
             }
             Guarded::Serial(table) => Serial::of(table).map_or(Ok(()), |serial| {
                 self.annotate_column(table, serial.position, note::SEQUENCE_RIGHTS, rights.note())
@@ -323,18 +326,9 @@ impl Ddl<'_> {
         self.check_new_owner(&on, &owner)?;
         let (owner, objects) = (self.hold_role(&owner)?, self.objects()?);
         let mut all = vec![on.clone()];
-        match &on {
-            Guarded::Table(table) => {
-                all.push(Guarded::Serial(table.clone()));
-                all.extend(objects.owned_by(table).cloned().map(Guarded::Object));
-            }
-            // In PostgreSQL, schema `public` belongs to whoever owns the database.
-            Guarded::Object(database) if on.kind() == Securable::Database => {
-                let public = objects.named(&FullName::new(&database.name.database, PUBLIC, ""));
-                let owned = public.filter(|of| of.rights.owner == old);
-                all.extend(owned.cloned().map(Guarded::Object));
-            }
-            _ => {}
+        if let Guarded::Table(table) = &on {
+            all.push(Guarded::Serial(table.clone()));
+            all.extend(objects.owned_by(table).cloned().map(Guarded::Object));
         }
         all.iter()
             .try_for_each(|of| self.store_rights(of, of.rights().transferred(owner)))

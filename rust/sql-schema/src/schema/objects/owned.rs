@@ -6,7 +6,7 @@ use aurora_datum::{Result, SqlState};
 
 use super::dependents::Item;
 use crate::catalog::predefined::DATABASE_OWNER;
-use crate::catalog::{ADMIN, Guarded, PUBLIC, Rights, Serial, USER};
+use crate::catalog::{ADMIN, Guarded, Rights, Serial, USER};
 use crate::error::fail;
 use crate::schema::Ddl;
 use crate::syntax::{RoleName, Securable};
@@ -95,38 +95,19 @@ impl Ddl<'_> {
     }
 
     pub(super) fn reassign_owned(&self, roles: &[RoleName], to: &RoleName) -> Result<()> {
-        let (old, new, objects) = (
-            self.former_owners(roles)?,
-            self.acting_for(to)?,
-            self.newest_objects()?,
-        );
+        let (old, new) = (self.former_owners(roles)?, self.acting_for(to)?);
+        self.newest_objects()?;
         for owned in self.lock_with_rights(&old, |rights| old.contains(&rights.owner))? {
             if matches!(owned.kind(), Securable::Database | Securable::Schema) {
                 self.check_new_owner(&owned, &self.user(to)?)?;
             }
-            // Schema `public` belongs to whoever owns its database.
-            let public = objects
-                .schema(&owned.schema().database, PUBLIC)
-                .filter(|of| {
-                    owned.kind() == Securable::Database && of.rights.owner == owned.rights().owner
-                });
-            for on in public
-                .cloned()
-                .map(Guarded::Object)
-                .into_iter()
-                .chain([owned])
-            {
-                self.store_rights(&on, on.rights().transferred(new))?;
-            }
+            self.store_rights(&owned, owned.rights().transferred(new))?;
         }
         Ok(())
     }
 
     pub(super) fn drop_owned(&self, roles: &[RoleName], cascade: bool) -> Result<()> {
         let (roles, mut items) = (self.former_owners(roles)?, Vec::new());
-        let database_owner = self
-            .container(&self.path().name("", ""))
-            .map_or(ADMIN, |of| of.rights().owner);
         for role in &roles {
             self.revoke_in_database(*role)?;
             self.revoke_on_extensions(*role)?;
@@ -146,8 +127,6 @@ impl Ddl<'_> {
                     }
                 }
                 (Guarded::Serial(_), _) | (_, Securable::Database) => {}
-                (_, Securable::Schema)
-                    if on.schema().schema == PUBLIC && rights.owner == database_owner => {}
                 (Guarded::Table(table), _) => items.push(Item::Table(table.name.clone())),
                 (Guarded::Object(object), _) => items.push(Item::Object(object.oid)),
             }

@@ -4,8 +4,10 @@
 //! backtrack brings back.
 
 mod definitions;
+mod domains;
 mod indexes;
 mod mysql_rights;
+mod public_schemas;
 
 use std::sync::Arc;
 
@@ -34,7 +36,9 @@ type Step = fn(&[Arc<Table>], &Objects) -> Vec<Conversion>;
 const STEPS: &[Step] = &[
     indexes::pending,
     definitions::pending,
+    domains::pending,
     mysql_rights::pending,
+    public_schemas::pending,
 ];
 
 /// The conversions that a catalog needs, in their order.

@@ -41,7 +41,8 @@ pub(in crate::execute) use transition::TransitionTable;
 pub use writer::{RowsWritten, write_rows};
 
 use crate::catalog::{
-    Catalog, EngineCatalog, Objects, SearchPath, SqlTable, TriggerCondition, TriggerTarget,
+    Catalog, EngineCatalog, Objects, SearchPath, SqlColumn, SqlTable, TriggerCondition,
+    TriggerTarget,
 };
 use crate::error::OrSql;
 use crate::execute::env::internal;
@@ -55,9 +56,13 @@ type ConditionBinder =
 type PartitionBinder =
     fn(&dyn Catalog, &SearchPath, &Arc<SqlTable>) -> Result<Option<Arc<PartitionTree>>>;
 
+/// Binds the test of a value in slot 0 against a column's domain. Also returns its number of slots.
+type DomainBinder = fn(&dyn Catalog, &SearchPath, &SqlColumn) -> Result<(Expr, usize)>;
+
 /// What triggers need from the layers above the executor.
 pub struct TriggerSupport {
     pub bind_condition: ConditionBinder,
+    pub bind_domain: DomainBinder,
     pub bind_partitions: PartitionBinder,
     pub read_checks: fn(&Table, &Objects) -> Result<Vec<SessionCheck>>,
     /// Fires the deferred triggers that are left when a transaction commits without a session.

@@ -7,6 +7,7 @@ use aurora_datum::{
     CompositeField, Datum, Definition, Record, Result, SqlState, Type, UserType, Volatility,
 };
 use aurora_engine::Timing;
+use aurora_page::Value;
 
 use super::text_search::{keeps_vector, update_vector};
 use super::{Firing, SessionCheck, TriggerSupport};
@@ -56,6 +57,8 @@ pub(super) struct TriggerSet {
     /// In the order in which they fire.
     pub all: Vec<Ready>,
     pub checks: Vec<SessionCheck>,
+    /// For each column whose domain the engine does not enforce in full: its position, the test and its number of slots.
+    domains: Vec<(usize, (Expr, usize))>,
 }
 
 pub(super) struct Ready {
@@ -181,6 +184,15 @@ impl TriggerSet {
             });
         }
         let (oid, name, columns) = (target.oid(), Arc::new(target.name()), target.columns()?);
+        let mut domains = Vec::new();
+        if let TriggerTarget::Table(table) = &target {
+            let bind = TriggerSupport::get()?.bind_domain;
+            for (position, stored) in table.schema.columns().iter().enumerate() {
+                if table.definition.has_unchecked_domain(stored.id) {
+                    domains.push((position, bind(&catalog, path, &columns[position])?));
+                }
+            }
+        }
         let visible = || columns.iter().filter(|column| !column.hidden);
         let row = Definition::Row(
             visible()
@@ -195,6 +207,7 @@ impl TriggerSet {
             oid,
             columns,
             all,
+            domains,
             checks: match &target {
                 TriggerTarget::Table(table) => {
                     (TriggerSupport::get()?.read_checks)(table, &objects)?
@@ -202,6 +215,20 @@ impl TriggerSet {
                 TriggerTarget::View(_) => Vec::new(),
             },
         })
+    }
+
+    /// Tests what the action of a foreign key assigns against the domains of its columns.
+    pub fn test_domains(&self, firing: Firing<'_>, assigned: &[(u16, Value)]) -> Result<()> {
+        for (position, (test, slots)) in &self.domains {
+            for (_, value) in assigned.iter().filter(|of| usize::from(of.0) == *position) {
+                let row = [self.columns[*position].to_datum(value.as_ref())?];
+                let within = Some((firing.txn, firing.settings, firing.host));
+                evaluating(*slots, firing.context, within, |evaluate| {
+                    evaluate(test, &row)
+                })?;
+            }
+        }
+        Ok(())
     }
 
     /// The record of a row's visible columns. Unless the row `is_complete`, its generated columns are null.

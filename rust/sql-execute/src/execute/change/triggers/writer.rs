@@ -68,7 +68,10 @@ impl Events {
             ..firing
         };
         let change = match action.assignments {
-            Some(assignments) => RowChange::Update(action.key, assignments),
+            Some(assignments) => {
+                TriggerSet::of(firing, &table)?.test_domains(firing, &assignments)?;
+                RowChange::Update(action.key, assignments)
+            }
             None => RowChange::Delete(action.key),
         };
         self.is_in_action = true;

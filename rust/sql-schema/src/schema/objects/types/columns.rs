@@ -135,11 +135,13 @@ impl Alteration<'_> {
                     false => error,
                 })?;
         }
-        if others.is_empty() {
-            return Ok(());
+        if !others.is_empty() {
+            // Only SQL can evaluate these, which it does for each row of a rewrite.
+            let values = DomainRule::guard(others, Expr::slot(position, column.ty))?;
+            self.rewrite_column(position, column.clone(), Some((values, slots)))?;
         }
-        // Only SQL can evaluate these, which it does for each row of a rewrite.
-        let values = DomainRule::guard(others, Expr::slot(position, column.ty))?;
-        self.rewrite_column(position, column.clone(), Some((values, slots)))
+        self.ddl.mark_unchecked_domains(self.table.name())?;
+        self.table = self.ddl.table(self.table.name())?;
+        Ok(())
     }
 }
