@@ -20,14 +20,60 @@ fn is_subquery_for_each_row(expr: &Expr) -> bool {
         if matches!(of.kind, SubqueryKind::Test(..)) || !of.query.plan.outer_slots().is_empty())
 }
 
+/// If the plan filters a subquery with FOR UPDATE, makes its volatile conditions and those with subqueries a part of that
+/// subquery. So a row that they reject is not locked. Other conditions are copied there later.
+fn test_before_locks(plan: &mut Plan) {
+    let Plan::Filter { input, conditions } = plan else {
+        return;
+    };
+    let (mut below, mut layers) = (&mut **input, Vec::new());
+    while let Plan::Compute { input, columns } = below {
+        layers.push(&*columns);
+        below = input;
+    }
+    let Plan::Lock {
+        input: rows,
+        locks,
+        recheck,
+    } = below
+    else {
+        return;
+    };
+    let locked = SlotSet::from_iter(locks.iter().flat_map(|lock| lock.slots.iter().copied()));
+    let copies = layers
+        .into_iter()
+        .flatten()
+        .filter(|(_, value)| value.as_slot().is_some());
+    let (copies, mut moved) = (Vec::from_iter(copies), Vec::new());
+    for condition in split_all(std::mem::take(conditions)) {
+        let mut own = condition.clone();
+        for copy in &copies {
+            substitute(&mut own, std::slice::from_ref(*copy));
+        }
+        let is_movable = (own.is_volatile() || own.has_subquery())
+            && own.slots().is_subset(&locked)
+            && !own.contains(&is_subquery_for_each_row);
+        match is_movable {
+            true => moved.push(own),
+            false => conditions.push(condition),
+        }
+    }
+    recheck.extend_from_slice(&moved);
+    **rows = take(rows).filtered(moved);
+    if conditions.is_empty() {
+        *plan = take(input);
+    }
+}
+
 impl Optimizer<'_> {
     /// Plans the rows of `plan` that meet the conditions.
     pub(super) fn plan(
         &mut self,
-        plan: Plan,
+        mut plan: Plan,
         conditions: Vec<Expr>,
         goal: &Goal,
     ) -> Result<Planned> {
+        test_before_locks(&mut plan);
         if reads_only_catalog(&plan) {
             return recurse(|| self.catalog_joins(plan, conditions, goal));
         }
@@ -210,29 +256,16 @@ impl Optimizer<'_> {
                 )
             }
             // A row may change before it is locked, so the rows have no order.
-            Plan::Lock {
-                input,
-                locks,
-                recheck,
-            } => {
+            Plan::Lock { input, locks, .. } => {
                 // A row that a condition rejects is not locked. The condition stays above too, for a row that changes.
                 let locked =
                     SlotSet::from_iter(locks.iter().flat_map(|lock| lock.slots.iter().copied()));
                 let is_on_locked = |of: &&Expr| {
                     !of.is_volatile() && !of.has_subquery() && of.slots().is_subset(&locked)
                 };
-                let mut below = Vec::from_iter(conditions.iter().filter(is_on_locked).cloned());
-                // These must run only once for a row that does not change.
-                let is_moved = |of: &mut Expr| {
-                    (of.is_volatile() || of.has_subquery())
-                        && of.slots().is_subset(&locked)
-                        && !of.contains(&is_subquery_for_each_row)
-                };
-                let moved = Vec::from_iter(conditions.extract_if(.., is_moved));
-                recheck.extend_from_slice(&moved);
-                below.extend(moved);
+                let copied = conditions.iter().filter(is_on_locked).cloned().collect();
                 let goal = self.goal_below(goal, conditions).translated(|_| None);
-                self.below(input, below, &goal)?.streamed(SEEK_COST)
+                self.below(input, copied, &goal)?.streamed(SEEK_COST)
             }
             Plan::Join(join) => {
                 let moved = take_independent(conditions, &join.right.slots());
