@@ -94,3 +94,9 @@ create table t(n int) ;; b> begin ;; b> table t ;; set lock_timeout = '50ms' ;; 
 create table t(n int) ;; insert into t values (1) ;; b> begin isolation level repeatable read ;; b> table t ;; truncate t ;; b> table t ;; b> commit ;; table t
 -- The function of a cursor WITH HOLD keeps no lock
 create table t(n int) ;; create function f() returns bigint stable language plpgsql as $$ begin return (select count(*) from t); end $$ ;; declare c cursor with hold for select g, f() from generate_series(1, 3000) g ;; move 1500 in c ;; b> begin ;; b> lock table t nowait ;; b> commit ;; fetch 1 from c
+-- A view is not replaced between two queries of a transaction
+create view v as select 1 n ;; b> begin ;; b> table v ;; begin ;; create or replace view v as select 2 n ;; c> table v ;; b> table v ;; b> commit ;; commit
+-- A query waits for a table that is dropped and created again
+create table t(n int) ;; insert into t values (1) ;; begin ;; drop table t ;; b> table t ;; create table t as select 5 k ;; commit
+-- And for the policies of a table that gets row security
+create role ann login password 'secret' ;; create table t(n int) ;; insert into t values (1) ;; grant select on t to ann ;; begin ;; alter table t enable row level security ;; ann> table t ;; create policy p on t using (n > 1) ;; insert into t values (2) ;; commit

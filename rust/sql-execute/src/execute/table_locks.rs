@@ -13,13 +13,14 @@ use aurora_session::Transaction;
 
 use super::env::Env;
 use super::host::{Host, Timed};
+use crate::catalog::{Guarded, internal_name};
 use crate::plan::{Action, Change, ChangeKind, Leaf, Partition, Partitioning, Plan, Statement};
 use crate::settings::Settings;
 
 /// The table locks of a statement.
 #[derive(Default)]
 pub struct TableLocks {
-    /// The tables that it names, and the partitions that it scans.
+    /// The tables and views that it names, and the partitions that it scans.
     read: Vec<String>,
     written: Vec<Written>,
 }
@@ -171,8 +172,20 @@ impl TableLocks {
         }
         let names = statement.tables.iter().map(|table| table.name());
         let is_read = |name: &&str| !unused.contains(name) || named.iter().any(|of| of.0 == *name);
+        let views = statement
+            .needs
+            .privileges
+            .iter()
+            .filter_map(|need| match &need.on {
+                Guarded::Object(view) if view.as_view().is_some() => Some(internal_name(view.oid)),
+                _ => None,
+            });
         TableLocks {
-            read: names.filter(is_read).map(str::to_owned).collect(),
+            read: names
+                .filter(is_read)
+                .map(str::to_owned)
+                .chain(views)
+                .collect(),
             written,
         }
     }

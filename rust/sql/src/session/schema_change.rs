@@ -59,9 +59,12 @@ impl SchemaChange {
     fn excludes_readers(&self) -> bool {
         match self {
             SchemaChange::Fault(_) | SchemaChange::MySql(_) => false,
-            SchemaChange::Tree(tree) => {
-                tree.with(|tree| matches!(tree, ast::Statement::Truncate(_)))
-            }
+            SchemaChange::Tree(tree) => tree.with(|tree| {
+                matches!(
+                    tree,
+                    ast::Statement::Truncate(_) | ast::Statement::CreateView(_)
+                )
+            }),
             SchemaChange::Table(tree) => tree.with(|tree| match tree {
                 TableStatement::Alter(alter) => !alter.actions.iter().all(admits_readers),
                 TableStatement::Refresh(refresh) => !refresh.is_concurrent,
@@ -74,8 +77,10 @@ impl SchemaChange {
                     ..
                 } => !is_concurrent && !matches!(kind, ObjectKind::Database | ObjectKind::Schema),
                 ObjectStatement::Alter { kind, action, .. } => {
-                    matches!(kind, ObjectKind::Table | ObjectKind::MaterializedView)
-                        && !only_tunes(action)
+                    matches!(
+                        kind,
+                        ObjectKind::Table | ObjectKind::View | ObjectKind::MaterializedView
+                    ) && !only_tunes(action)
                 }
                 ObjectStatement::Policy(_) => true,
                 _ => false,

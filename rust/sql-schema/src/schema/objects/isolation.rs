@@ -172,6 +172,13 @@ impl Ddl<'_> {
         let mut locks = Locks::default();
         for ObjectEdit(oid, _) in edits.since(earlier) {
             locks.add_change(*oid, &course);
+            if self.excludes_readers && course[0].get(*oid).is_some_and(|of| of.as_view().is_some())
+            {
+                let (name, waiting) = (internal_name(*oid), LockWaitPolicy::Wait);
+                self.step(|engine, txn| {
+                    engine.lock_table(txn, &name, LockMode::Redefine, waiting)
+                })?;
+            }
         }
         self.take_locks(&locks)?;
         // This adds the state under the locks.
