@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
 import signal
+import subprocess
 import time
 from pathlib import Path
 
@@ -12,9 +14,9 @@ import psycopg
 import pytest
 
 import aurora_engine as au
-from tests.cli.serving import Served, ask, committing, complaints, connect, get, serving
+from tests.cli.serving import PROGRAM, Served, ask, committing, complaints, connect, get, serving
 from tests.server.certificates import self_signed
-from tests.support import eventually
+from tests.support import PATIENCE_S, eventually
 
 RELOADED = "reloaded the certificates"
 PASSWORD = "secret"
@@ -100,6 +102,26 @@ def test_the_log_is_reopened(tmp_path: Path, flags, processes) -> None:
         served.process.send_signal(signal.SIGHUP)
         assert eventually(lambda: rotated.read_text().count("cannot reload the log file") == processes)
         assert ask(served.url, "SELECT 1") == 1
+
+
+@BOTH_WAYS
+@pytest.mark.parametrize("output_name", ["output", "server.log"])
+def test_a_generated_password_stays_out_of_the_log_file(tmp_path: Path, flags, processes, output_name: str) -> None:
+    log, output = tmp_path / "server.log", tmp_path / output_name
+    command = [*PROGRAM, "serve", tmp_path / "shop", "--pg-port", "0", "--slow-query", "0", "--log-file", log, *flags]
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("AURORA_PASSWORD")}
+    with output.open("a") as both, subprocess.Popen(command, stdout=both, stderr=both, env=environment) as process:
+        try:
+            if output == log:
+                assert process.wait(PATIENCE_S) != 0
+                assert "set AURORA_PASSWORD" in log.read_text()
+            else:
+                eventually(lambda: "The password of admin is" in output.read_text())
+                assert "ready for connections" in log.read_text()
+        finally:
+            process.terminate()
+    assert "The password of admin is" not in log.read_text()
+    assert not any(password in log.read_text() for password in re.findall(r"admin is (\w+)", output.read_text()))
 
 
 def test_a_variable_lets_sighup_end_the_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -38,7 +38,7 @@ def handle_hangups(log_file: str | None) -> None:
     _process.log = Path(named).absolute() if named else _file_of_stderr()
     if log_file:
         try:
-            _reopen_log()
+            _reopen_log(is_rotation=False)
         except OSError as error:
             message = f"cannot open the log file {log_file}: {error.strerror}; pass a file in a writable directory"
             raise InvalidOption(message, option="log_file", expected="a writable file", got=log_file) from None
@@ -74,8 +74,11 @@ def _file_of_stderr() -> Path | None:
     return None
 
 
-def _reopen_log() -> None:
-    """Replaces the descriptor itself, so that the messages of Rust and of child processes follow."""
+def _reopen_log(*, is_rotation: bool = True) -> None:
+    """Replaces the descriptor itself, so that the messages of Rust and of child processes follow.
+
+    Standard output follows only if it is in the log already. Otherwise a generated password would get there.
+    """
     if _process.log is None:
         return
     with suppress(OSError):
@@ -84,7 +87,7 @@ def _reopen_log() -> None:
     opened = os.open(_process.log, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
     try:
         with suppress(OSError):
-            if stat.S_ISREG(os.fstat(_STDERR).st_mode) and os.path.sameopenfile(_STDOUT, _STDERR):
+            if is_rotation and stat.S_ISREG(os.fstat(_STDERR).st_mode) and os.path.sameopenfile(_STDOUT, _STDERR):
                 os.dup2(opened, _STDOUT)
         os.dup2(opened, _STDERR)
     finally:

@@ -255,7 +255,7 @@ def _run_instance(
 
 
 def _announce_own(options: argparse.Namespace, db: Cluster, endpoint: list[Binding], http: Binding | None) -> None:
-    password = generate_missing_password(db, trust=options.trust)
+    password = generate_missing_password(db, trust=options.trust, log_file=options.log_file)
     name, is_writable, _ = db._own_instance()  # noqa: SLF001 - made for the server
     own = {"name": name, "role": "writer" if is_writable else "replica", "pid": os.getpid()}
     _announce(options, [own], endpoint, [], http, password)
@@ -286,7 +286,7 @@ def _run_supervisor(
             supervisor.start([first])
             supervisor.start(others)
             with opener(options)(options.directory, create=False, shared=True) as db:
-                password = provide_password(db, None, trust=server.trust)
+                password = provide_password(db, None, trust=server.trust, log_file=options.log_file)
         if http is not None:
             from aurora_engine.server.monitor import monitoring  # noqa: PLC0415 - importing HTTP takes 20 ms
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import os
 import secrets
+import stat
 from pathlib import Path
 
 from aurora_engine import _engine
@@ -18,10 +19,12 @@ _FILE_BYTES_MAX = 4096
 _log = logging.getLogger("aurora_engine.server")
 
 
-def provide_password(cluster: _engine.Cluster, password: str | None, *, trust: bool) -> str | None:
+def provide_password(
+    cluster: _engine.Cluster, password: str | None, *, trust: bool, log_file: str | None = None
+) -> str | None:
     """Applies the chosen password, or generates and returns one if ``admin`` has none."""
     apply_password(cluster, password)
-    return generate_missing_password(cluster, trust=trust)
+    return generate_missing_password(cluster, trust=trust, log_file=log_file)
 
 
 def apply_password(cluster: _engine.Cluster, password: str | None) -> None:
@@ -40,7 +43,7 @@ def apply_password(cluster: _engine.Cluster, password: str | None) -> None:
             _set(cluster, configured)
 
 
-def generate_missing_password(cluster: _engine.Cluster, *, trust: bool) -> str | None:
+def generate_missing_password(cluster: _engine.Cluster, *, trust: bool, log_file: str | None = None) -> str | None:
     """Returns a new password if ``admin`` needs one. Call it last, so that no failure keeps it from the user."""
     if trust or has_password(cluster):
         return None
@@ -49,6 +52,12 @@ def generate_missing_password(cluster: _engine.Cluster, *, trust: bool) -> str |
             "admin has no password and cannot log in; set one on the cluster's source or writer with ALTER ROLE"
         )
         return None
+    if log_file is not None and _is_standard_output(log_file):
+        message = (
+            f"admin has no password, and a generated one would be printed into the log file {log_file}; "
+            f"set {VARIABLE} or {FILE_VARIABLE}, or send standard output elsewhere"
+        )
+        raise InvalidOption(message, option="log_file", expected="a file other than standard output", got=log_file)
     # Hexadecimal digits need no quoting in a URL or a shell.
     generated = secrets.token_hex(16)
     _set(cluster, generated)
@@ -85,6 +94,14 @@ def has_password(cluster: _engine.Cluster) -> bool:
 def announcement(password: str) -> str:
     """Returns the line that shows a generated password."""
     return f"The password of admin is {password}. It is not shown again; set {VARIABLE} to replace it."
+
+
+def _is_standard_output(path: str) -> bool:
+    try:
+        output = os.fstat(1)
+        return stat.S_ISREG(output.st_mode) and os.path.samestat(output, Path(path).stat())
+    except OSError:
+        return False
 
 
 def _is_writer(cluster: _engine.Cluster) -> bool:
