@@ -7,6 +7,8 @@ import re
 import signal
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -18,6 +20,7 @@ from tests.cli.serving import ask, connect, serving
 from tests.console.browser import chromium, confirm, go, log_in, visit
 from tests.console.client import PASSWORD
 from tests.distributed.deployment import up
+from tests.s3 import S3, s3_error
 from tests.support import remove
 
 MARKUP = "<img src=x onerror=alert(1)><b>"
@@ -41,6 +44,10 @@ def click(page: Page, name: str) -> None:
 def run(page: Page, sql: str, button: str = "Run") -> None:
     page.get_by_role("textbox", name="SQL").fill(sql)
     click(page, button)
+
+
+def changed_rows(page: Page) -> Locator:
+    return page.get_by_role("dialog").get_by_role("row").last.get_by_role("cell")
 
 
 def tab_to(page: Page, target: Locator) -> None:
@@ -107,9 +114,7 @@ def test_an_operator_loses_a_zone_fails_over_and_backtracks(browser: Browser, tm
         confirm(page, "Take snapshot")
         sql("DELETE FROM accounts")
         click(page, "Backtrack to good")
-        expect(page.get_by_role("dialog").get_by_role("row").last.get_by_role("cell")).to_have_text(
-            [re.compile("^accounts"), "3", "0", "0"]
-        )
+        expect(changed_rows(page)).to_have_text([re.compile("^accounts"), "3", "0", "0"])
         assert sql("SELECT count(*) FROM accounts") == 0
         confirm(page, "Backtrack")
         assert sql("SELECT count(*) FROM accounts") == 3
@@ -155,6 +160,146 @@ def test_the_console_of_up_shows_a_zone_die_and_recover(browser: Browser, tmp_pa
         click(page, "Go forward again")
         expect(page.get_by_role("list", name="Changed objects")).to_contain_text("removedTable t")
         confirm(page, "Go forward")
+
+
+@pytest.mark.slow
+def test_a_distributed_cluster_with_a_backup_in_s3_is_backtracked_twice(
+    browser: Browser, s3: S3, tmp_path: Path
+) -> None:
+    with (
+        up(tmp_path, "--trust", "--replicas", "1", "--console-port", "0", "--backup", s3.url()) as (_, cluster),
+        visit(browser, cluster["console_url"]) as page,
+    ):
+        page.get_by_label("Role").fill("admin")
+        page.keyboard.press("Enter")
+        expect(tile(page, "Backup")).to_contain_text("restorable to")
+        go(page, "SQL")
+        run(page, "CREATE TABLE t (n int); SELECT aurora_snapshot('none'); INSERT INTO t VALUES (1)")
+        expect(page.get_by_role("heading", name="INSERT 0 1")).to_be_visible()
+        run(page, "SELECT aurora_snapshot('one'); INSERT INTO t VALUES (2), (3)")
+        expect(page.get_by_role("heading", name="INSERT 0 2")).to_be_visible()
+
+        go(page, "History")
+        expect(page.get_by_role("main")).to_contain_text(f"from s3://{s3.bucket}/backup")
+        expect(page.get_by_role("group", name="Snapshots").get_by_role("cell", name="yes")).to_have_count(2)
+        for snapshot, removed in (("one", "2"), ("none", "1")):
+            click(page, f"Backtrack to {snapshot}")
+            expect(changed_rows(page)).to_have_text([re.compile("^t"), "0", "0", removed])
+            confirm(page, "Backtrack")
+
+        go(page, "Cluster")
+        click(page, "Fail over")
+        confirm(page, "Fail over")
+        go(page, "History")
+        ways = page.get_by_role("button", name="Go forward again")
+        expect(ways).to_have_count(2)
+        ways.last.click()
+        expect(changed_rows(page)).to_have_text([re.compile("^t"), "3", "0", "0"])
+        confirm(page, "Go forward")
+        assert ask(cluster["url"], "SELECT count(*) FROM t") == 3
+
+
+@pytest.mark.slow
+def test_a_backup_that_s3_refuses_shows_and_recovers(browser: Browser, s3: S3, tmp_path: Path) -> None:
+    with (
+        au.open(tmp_path / "shop", backup=s3.url()) as db,
+        db.serve(port=0, console_port=0, password=PASSWORD) as server,
+        visit(browser, server.console_url) as page,
+    ):
+        log_in(page)
+        expect(tile(page, "Backup")).to_contain_text("restorable to")
+        s3.fault = lambda _: s3_error(403, "AccessDenied")
+        db.sql("CREATE TABLE t AS SELECT 1 AS n")
+        expect(page.locator("#health")).to_have_text("Degraded")
+        expect(page.get_by_role("main")).to_contain_text("AccessDenied")
+        s3.fault = lambda _: None
+        expect(tile(page, "Backup")).to_contain_text("Running")
+        expect(page.locator("#health")).to_have_text("Healthy")
+
+
+def test_the_editor_runs_what_it_shows_and_keeps_it(browser: Browser, db: au.Cluster, server: Server) -> None:
+    with visit(browser, server.console_url) as page:
+        text, main = page.get_by_role("textbox", name="SQL"), page.get_by_role("main")
+
+        def select(statement: str, part: str) -> None:
+            text.fill(statement)
+            text.press("Home")
+            for _ in part:
+                text.press("Shift+ArrowRight")
+            expect(page.get_by_role("button", name="Run selection")).to_be_visible()
+
+        log_in(page)
+        go(page, "SQL")
+        select("SELECT 1, 2", "SELECT 1")
+        click(page, "Run selection")
+        expect(page.get_by_role("cell")).to_have_text(["1"])
+        for leave in (page.get_by_label("Database").last.click, page.go_back, partial(go, page, "Charts")):
+            db.sql("INSERT INTO shared VALUES (50)")
+            select("delete from shared where id=50", "delete from shared")
+            leave()
+            go(page, "SQL")
+            with page.expect_response("**/api/sql"):
+                click(page, "Run")
+            assert db.sql("SELECT id FROM shared ORDER BY id").to_list() == [(1,), (2,)]
+
+        run(page, "INSERT INTO shared SELECT generate_series(3, 3000); UPDATE shared SET note = '' RETURNING id")
+        expect(page.get_by_role("heading", name="UPDATE 3000")).to_be_visible()
+        expect(main).to_contain_text("Only the first 1,000 rows of 3,000 are shown")
+        run(page, "CREATE SEQUENCE s; BEGIN; DELETE FROM shared; SELECT 1 / 0; COMMIT")
+        expect(main.get_by_role("status")).to_contain_text(
+            "Statement 4 of 5 failed. Statement 1 was committed. Statements 2 to 3 were rolled back. "
+            "Statement 5 did not run."
+        )
+        run(page, "SELECT setval('s', 9)", "Analyze")
+        expect(main.get_by_role("status")).to_contain_text("does not undo nextval or setval")
+
+        page.get_by_label("Database").last.fill("other")
+        page.reload()
+        expect(text).to_have_value("SELECT setval('s', 9)")
+        expect(page.get_by_label("Database").last).to_have_value("other")
+        click(page, "Log out")
+        expect(page.get_by_label("Role")).to_be_focused()
+        log_in(page)
+        expect(text).to_have_value("")
+
+
+def test_a_dialog_acts_only_on_what_it_shows(browser: Browser, db: au.Cluster, server: Server) -> None:
+    db.snapshot("good")
+    with (
+        visit(browser, server.console_url) as page,
+        ThreadPoolExecutor() as pool,
+        connect(server.url, password=PASSWORD) as waiter,
+        closing(connect(server.url, user="ann", password=PASSWORD)) as holder,
+    ):
+        dialog = page.get_by_role("dialog")
+        log_in(page)
+        go(page, "Queries")
+        holder.execute("SELECT pg_advisory_lock(1), pg_advisory_lock(2)")
+        waiting = pool.submit(waiter.execute, "SELECT pg_advisory_lock(1)")
+        page.get_by_role("button", name="Cancel statement").first.click()
+        holder.execute("SELECT pg_advisory_unlock(1)")
+        waiting.result()
+        waiting = pool.submit(waiter.execute, "SELECT pg_advisory_lock(2)")
+        expect(page.locator(".tree ul")).to_contain_text("pg_advisory_lock(2)")
+        dialog.get_by_role("button", name="Cancel statement").click()
+        expect(dialog).to_contain_text("has ended already")
+        confirm(page, "Keep it")
+        page.get_by_role("button", name="End connection").first.click()
+        expect(dialog).to_contain_text("of ann")
+        confirm(page, "End connection")
+        waiting.result()
+
+        go(page, "History")
+        click(page, "Backtrack to good")
+        expect(dialog).to_contain_text("No row would change")
+        db.sql("INSERT INTO shared VALUES (3)")
+        click(page, "Backtrack")
+        expect(dialog).to_contain_text("has changed since the preview")
+        expect(changed_rows(page)).to_have_text([re.compile("^shared"), "0", "0", "1"])
+        assert db.sql("INSERT INTO shared SELECT max(id) + 1 FROM shared RETURNING id").to_list() == [(4,)]
+        page.get_by_label("Also undo commits that arrive after this preview").check()
+        confirm(page, "Backtrack")
+        assert db.sql("SELECT count(*) FROM shared").to_list() == [(2,)]
 
 
 def test_markup_is_text_on_every_page_and_fits_a_phone(browser: Browser, db: au.Cluster, server: Server) -> None:

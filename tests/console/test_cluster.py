@@ -91,7 +91,8 @@ def test_a_failover_needs_a_replica(db: au.Cluster, admin: Client) -> None:
     assert admin.try_post("failover").status == 409
     writer, replica = db.instances[0], db.add_replica("second")
     assert admin.try_post("failover", to=writer).status == 400
-    assert admin.post("failover")["to"] == replica == admin.get("cluster")["instances"][0]["name"]
+    assert admin.post("failover", **{"from": writer})["to"] == replica == admin.get("cluster")["instances"][0]["name"]
+    assert admin.try_post("failover", **{"from": writer}).status == 409
     assert admin.post("sql", sql="DELETE FROM shared")["error"] is None
 
 
@@ -111,11 +112,11 @@ def test_a_backtrack_is_previewed_and_can_be_reversed(admin: Client) -> None:
         assert found["keeps_login"]
         assert all(one["complete"] for one in found["tables"])
         rows = {one["name"]: (one["restored"], one["reverted"], one["removed"]) for one in found["tables"]}
-        return rows, {tuple(one.values()) for one in found["objects"] if one["kind"] != "index"}
+        return rows, {tuple(one.values()) for one in found["objects"]}
 
     undone = {"shared": (0, 1, 2), "secret": (2, 0, 0), "other.s.log": (1, 0, 0)}
     objects = {
-        ("table", "secret", "restored"), ("table", "shared", "reverted"), ("view", "v", "removed"),
+        ("table", "secret", "restored"), ("column", "extra on shared", "removed"), ("view", "v", "removed"),
         ("role", "ann", "reverted"),
     }  # fmt: skip
     for target in ({"snapshot": "good"}, {"lsn": point["lsn"]}, {"time": point["created"]}):
@@ -156,7 +157,8 @@ def test_a_preview_covers_every_kind_of_table(db: au.Cluster, admin: Client) -> 
     assert tables.keys() == {"odd.name", "low", "counted", "secret", "blog.public.posts", "dates"}
     assert (tables["low"]["removed"], tables["secret"]["restored"]) == (2, 2)
     assert tables["odd.name"]["examples"][0]["now"].items() >= {("doc", '{"k": 1}'), ("raw", "\\x78")}
-    assert [name for name, one in tables.items() if not one["complete"]] == ["dates"]
+    assert all(one["complete"] for one in tables.values())
+    assert tables["dates"]["examples"] == [{"now": {"day": "infinity", "at": "-infinity"}, "then": None}]
     assert found["objects"] == [{"kind": "database", "name": "doomed", "effect": "restored"}]
 
 

@@ -80,37 +80,44 @@ An event has ``time``, ``kind``, ``subject``, ``detail`` and ``took_s``. The kin
 
 ## Queries
 
-- ``GET /api/queries/running`` returns ``statements``: the connections that are not idle, up to 500 of each instance.
+- ``GET /api/queries/running`` returns ``statements``: the connections that are not idle or that block another, up to
+  500 of each instance.
 - ``GET /api/queries/top`` returns ``statements``: the 50 with the most total time.
-- ``POST /api/queries/cancel`` takes ``instance``, ``pid``. It calls ``pg_cancel_backend``.
-- ``POST /api/queries/terminate`` takes ``instance``, ``pid``. It calls ``pg_terminate_backend``.
+- ``POST /api/queries/cancel`` takes ``instance``, ``pid``, [``query_start``]. It cancels the connection's statement.
+- ``POST /api/queries/terminate`` takes ``instance``, ``pid``, [``backend_start``], [``xact_start``]. It ends the
+  connection.
+
+With one of these times, they act only on the statement, connection or transaction that began then, or else give 409.
 
 Both lists come with ``errors``, which has the ``instance`` and a ``message`` for each instance that has not answered.
 
 - A running statement has ``instance``, ``pid``, ``user``, ``database``, ``application``, ``client``, ``state``,
-  ``wait``, ``statement_s``, ``transaction_s``, ``blocked_by``, ``query``
+  ``wait``, ``statement_s``, ``transaction_s``, ``blocked_by``, ``query``, ``backend_start``, ``xact_start``,
+  ``query_start``
 - A top statement has ``user``, ``database``, ``query``, ``instances``, ``calls``, ``rows``, ``total_ms``, ``max_ms``
 
 ``blocked_by`` lists the ``pid`` of each blocker, or 0 for a transaction of another process or of the Python API.
 
 ## SQL
 
-- ``POST /api/sql`` takes ``sql``, [``mode``], [``database``], [``instance``]. It returns ``instance``, ``results``,
-  ``error`` and ``rolled_back``.
+- ``POST /api/sql`` takes ``sql``, [``mode``], [``database``], [``instance``]. It returns ``instance``, the number
+  of ``statements``, ``results``, ``error`` and ``rolled_back``.
 - ``POST /api/sql/cancel`` returns ``canceled``: whether the session was running a statement.
 
 A session runs one script at a time, by default on the writer. A statement's failure still gives status 200: ``error``
-describes it and has its ``statement``, and ``results`` has the statements before it. ``rolled_back`` is true if a
-transaction was left open.
+describes it and has its ``statement`` and that one's ``number``, from 1. ``results`` has the statements before it.
+``rolled_back`` is true if a transaction has failed or was left open.
 
-Each result has ``statement`` and ``ms``. The rest depends on ``mode``:
+Each result has ``statement``, ``ms`` and an ``outcome``: ``committed``, ``rolled back``, or ``unknown`` if the
+connection was lost during the commit. The rest depends on ``mode``:
 
-- ``run``, the default: ``columns`` with ``name`` and ``numeric``, ``rows`` of text or null, ``status``, ``notices`` and
-  ``truncated``
+- ``run``, the default: ``columns`` with ``name`` and ``numeric``, ``rows`` of text or null, ``row_count``, ``status``,
+  ``notices``, ``truncated`` and ``stopped``
 - ``explain``: ``plan``, as ``EXPLAIN (FORMAT JSON)`` gives it
-- ``analyze``: ``plan`` with actual rows and times. The statement's changes are rolled back.
+- ``analyze``: ``plan`` with actual rows and times. Changes to rows are rolled back, but not those to sequences.
 
-A result is ``truncated`` beyond 1,000 rows, 64 KiB in a value, or 4 MiB in the whole script.
+A result is ``truncated`` beyond 1,000 rows, 64 KiB in a value, or 4 MiB in the whole script. ``row_count``
+includes the rows that are left out. A query without ``RETURNING`` is ``stopped`` after 100,000 rows.
 
 ## History
 
@@ -120,6 +127,9 @@ A result is ``truncated`` beyond 1,000 rows, 64 KiB in a value, or 4 MiB in the 
 - ``window``: The ``earliest`` time for a backtrack, the window's ``target_s``, and the ``allowed_s`` that disk space
   permits
 - ``snapshots``: Each has ``name``, ``lsn``, the ``time`` of its commit, and when it was ``created``.
+- ``abandoned``: The latest 50 timelines that backtracks have left, the newest first. Each has the ``lsn`` and ``time``
+  of its last commit, when it ``forked`` from the current timeline, and when it was ``abandoned``. A backtrack to its
+  ``lsn`` goes forward again.
 - ``last_backtrack``: Null, or the result of this console's backtrack that can be reversed
 
 ## Actions
@@ -127,12 +137,14 @@ A result is ``truncated`` beyond 1,000 rows, 64 KiB in a value, or 4 MiB in the 
 These need a superuser. Unlike the page, the API does not ask first. A *target* is one of ``time``, ``lsn`` and
 ``snapshot``.
 
-- ``POST /api/failover`` takes [``to``]. It returns ``from``, ``to`` and ``gap_s``.
+- ``POST /api/failover`` takes [``to``], [``from``]. It returns ``from``, ``to`` and ``gap_s``, or 409 if ``from`` is
+  not the writer.
 - ``POST /api/snapshots`` takes ``name``. It returns the snapshot.
 - ``POST /api/snapshots/delete`` takes ``name``. It returns ``name``.
 - ``POST /api/backtrack/preview`` takes a target. It returns a preview, and changes nothing.
-- ``POST /api/backtrack`` takes a target. It returns ``lsn``, ``time``, ``from_lsn``, ``from_time``, ``requested`` and
-  ``keeps_login``.
+- ``POST /api/backtrack`` takes a target, [``from_lsn``]. It returns ``lsn``, ``time``, ``from_lsn``, ``from_time``,
+  ``requested``, ``unseen_commits`` and ``keeps_login``. It gives 409 if rows or objects have changed since
+  ``from_lsn``. ``unseen_commits`` is true if a commit arrived after that check, and was undone too.
 - ``POST /api/backtrack/forward`` takes [``from_lsn``]. It reverses ``last_backtrack``, unless that has another
   ``from_lsn``. It returns the same fields, without ``keeps_login``.
 - ``POST /api/faults`` takes a node or a zone as ``target``, and up to 3,600 ``seconds``. It returns the fault.
@@ -140,7 +152,7 @@ These need a superuser. Unlike the page, the API does not ask first. A *target* 
 
 A preview has these fields:
 
-- ``lsn``, ``time``, ``from_lsn``: The target's commit, and the present one. Pass ``lsn`` to the backtrack.
+- ``lsn``, ``time``, ``from_lsn``: The target's commit, and the present one. Pass both LSNs to the backtrack.
 - ``tables``: Each has a ``name``, the counts of ``restored``, ``reverted`` and ``removed`` rows, and whether those are
   ``complete``.
 - ``examples`` of a table: Up to five rows, each as it is ``now`` and as it was ``then``
@@ -177,9 +189,10 @@ session see the cluster and the charts, and end a fault.
 | ``sessions`` | Logins, and when they end. |
 | ``queries`` | Running statements, and statement statistics. |
 | ``editor`` | Runs and cancels the SQL of the editor. |
+| ``transactions`` | Tells which statements of a script have lasted. |
 | ``recorder`` | The samples and events of the last hour. |
 | ``outages`` | Ends the faults that the console has started. |
 | ``wire`` | A PostgreSQL client. |
 | ``instances`` | How the console reaches an instance. |
-| ``agent`` | Answers the console within an instance, with ``overview``, ``storage`` and ``preview``. |
+| ``agent`` | Answers the console within an instance, with ``overview``, ``storage``, ``preview`` and ``catalog``. |
 """

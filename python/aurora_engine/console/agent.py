@@ -15,11 +15,20 @@ from aurora_engine.console import overview
 from aurora_engine.console.errors import ApiError
 from aurora_engine.console.instances import READ_S, Address, receive, send
 from aurora_engine.console.operated import Operated
-from aurora_engine.console.preview import preview
+from aurora_engine.console.preview import may_differ, preview
 from aurora_engine.console.roles import role_in
-from aurora_engine.exceptions import AuroraError, SnapshotExists, UnknownInstance, UnknownSnapshot, UsageError
+from aurora_engine.exceptions import (
+    AuroraError,
+    OutsideWindow,
+    SnapshotExists,
+    UnknownInstance,
+    UnknownSnapshot,
+    UsageError,
+)
 
 _INTERFACE = "console"
+_CHECKS_MAX = 10
+"""How often a backtrack compares the commits that have arrived during its last comparison."""
 _STATUSES: dict[type[AuroraError], HTTPStatus] = {
     UnknownInstance: HTTPStatus.NOT_FOUND,
     UnknownSnapshot: HTTPStatus.NOT_FOUND,
@@ -97,9 +106,13 @@ class Agent:
         """Returns the events of the last ``seconds``."""
         return overview.events(self._db, seconds)
 
-    def failover(self, to: str | None) -> dict[str, Any]:
+    def failover(self, to: str | None, source: str | None) -> dict[str, Any]:
         """Promotes a replica. Without one, ``Cluster.failover`` would only restart the writer."""
         writer, *others = self._db.status().instances
+        if source not in (None, writer.name):
+            raise ApiError(
+                HTTPStatus.CONFLICT, f"the writer is now {writer.name}, not {source}; look at the cluster again"
+            )
         candidates = [other.name for other in others if other.role in ("writer", "replica")]
         if not candidates:
             raise ApiError(HTTPStatus.CONFLICT, f"{writer.name} is the only instance; start a replica first")
@@ -122,16 +135,19 @@ class Agent:
 
     def preview(self, user: str, **target: Any) -> dict[str, Any]:
         """Returns what a backtrack would undo."""
-        lsn, time = self._db._find(_moment(target))  # noqa: SLF001 - the backtrack must go to this very commit
-        return {"lsn": lsn, "time": time, **preview(self._db, lsn, user)}
+        moment = _moment(self._db, target)
+        lsn, time = self._db._find(moment)  # noqa: SLF001 - the backtrack must go to this very commit
+        return {"lsn": lsn, "time": time, **preview(self._db, lsn, moment if isinstance(moment, str) else lsn, user)}
 
-    def backtrack(self, **target: Any) -> dict[str, Any]:
-        """Rewinds the cluster."""
+    def backtrack(self, seen_lsn: int | None, **target: Any) -> dict[str, Any]:
+        """Rewinds the cluster. With ``seen_lsn``, only if nothing has changed since then."""
         with self._writable() as db:
-            done = db.backtrack(_moment(target))
+            moment = _moment(db, target)
+            checked = None if seen_lsn is None else _unchanged_up_to(db, seen_lsn)
+            done = db.backtrack(moment)
         return {
             "lsn": done.lsn, "time": done.backtrack_to, "from_lsn": done.from_lsn, "from_time": done.backtracked_from,
-            "requested": done.backtrack_request_creation_time,
+            "requested": done.backtrack_request_creation_time, "unseen_commits": checked not in (None, done.from_lsn),
         }  # fmt: skip
 
     def take_down(self, target: str) -> dict[str, Any]:
@@ -153,7 +169,26 @@ class Agent:
         return {"id": number, "description": active}
 
 
-def _moment(target: dict[str, Any]) -> int | str | dt.datetime:
+def _moment(db: Operated, target: dict[str, Any]) -> int | str | dt.datetime:
     if "time" in target:
         return dt.datetime.fromisoformat(target["time"])
-    return int(target["lsn"]) if "lsn" in target else str(target["snapshot"])
+    if "snapshot" in target:
+        return str(target["snapshot"])
+    lsn = int(target["lsn"])
+    try:
+        db._find(lsn)  # noqa: SLF001 - only its failure matters
+    except OutsideWindow:
+        # A commit from before the window is found only by the name of its snapshot.
+        return next((snapshot.name for snapshot in db.snapshots() if snapshot.lsn == lsn), lsn)
+    return lsn
+
+
+def _unchanged_up_to(db: Operated, seen_lsn: int) -> int:
+    """Returns the present LSN, or fails if a user's commit has arrived after ``seen_lsn``."""
+    for _ in range(_CHECKS_MAX):
+        if (present := db.vdl) == seen_lsn:
+            return present
+        if may_differ(db, seen_lsn, present):
+            break
+        seen_lsn = present
+    raise ApiError(HTTPStatus.CONFLICT, "the cluster has changed since the preview, so nothing was undone; look again")

@@ -19,7 +19,7 @@ from aurora_engine.console.instances import READ_S, Address, Instances
 from aurora_engine.console.outages import Outages
 from aurora_engine.console.recorder import SAMPLE_S, Recorder
 from aurora_engine.console.request import Request, invalid
-from aurora_engine.console.sessions import Session, Sessions, Tally
+from aurora_engine.console.sessions import DEFAULT_DATABASE, Session, Sessions, Tally
 from aurora_engine.console.wire import ServerError
 
 FAULT_S_MAX = 3600
@@ -116,7 +116,7 @@ class Api:
         return done
 
     def _log_in(self, request: Request, user: str) -> Document:
-        password, database = request.text("password", ""), request.text("database", "aurora")
+        password, database = request.text("password", ""), request.text("database", DEFAULT_DATABASE)
         token, session = self.sessions.log_in(user, password, database, request.client)
         return {"token": token, **self._session(request, session)}
 
@@ -165,7 +165,11 @@ class Api:
 
     def _signal(self, request: Request, session: Session, *, terminate: bool) -> Document:
         instance, pid = self._instances.pick(request.text("instance")), request.integer("pid", 1, 2**31 - 1)
-        queries.signal(session, instance, request.client, pid, terminate=terminate)
+        starts = {name: request.time(name) for name in queries.STARTS if request.has(name)}
+        if terminate:
+            queries.terminate(session, instance, request.client, pid, starts)
+        else:
+            queries.cancel(session, instance, request.client, pid, starts.get("query_start"))
         self._audit(
             request.client, session.user, "request", action=f"POST {request.path}", target=f"{instance.name} {pid}"
         )
@@ -189,7 +193,9 @@ class Api:
     def _failover(self, request: Request, session: Session) -> Document:
         # The events of a distributed cluster end with its writer.
         self.recorder.read_events()
-        done = self._act(request, session, "failover", to=request.optional_text("to"))
+        done = self._act(
+            request, session, "failover", to=request.optional_text("to"), source=request.optional_text("from")
+        )
         self._instances.await_writer(done["to"])
         return done
 
@@ -204,7 +210,8 @@ class Api:
         return found
 
     def _backtrack(self, request: Request, session: Session) -> Document:
-        done = self._last_backtrack = self._rewind(request, session, _target(request))
+        seen_lsn = request.integer("from_lsn", 0, 2**63 - 1) if request.has("from_lsn") else None
+        done = self._last_backtrack = self._rewind(request, session, _target(request), seen_lsn)
         keeps_login = True
         with suppress(ApiError):
             keeps_login = self.sessions.refresh(session) and session.role["superuser"]
@@ -222,8 +229,8 @@ class Api:
         self._last_backtrack, session.may_go_forward_until = None, 0.0
         return done
 
-    def _rewind(self, request: Request, session: Session, target: Document) -> Document:
-        done = self._act(request, session, "backtrack", **target)
+    def _rewind(self, request: Request, session: Session, target: Document, seen_lsn: int | None = None) -> Document:
+        done = self._act(request, session, "backtrack", seen_lsn=seen_lsn, **target)
         event = {"time": done["requested"], "kind": "backtrack", "subject": f"to LSN {done['lsn']:,}"}
         self.recorder.add_events([{**event, "detail": f"by {session.user}", "took_s": None}])
         return done

@@ -6,6 +6,7 @@ Each run has a connection of its own, so a browser tab that is left open never h
 from __future__ import annotations
 
 import json
+import re
 import threading
 import time
 from collections.abc import Callable
@@ -15,13 +16,17 @@ from typing import Any
 
 from aurora_engine._engine import sql_statements
 from aurora_engine.console.errors import ApiError
+from aurora_engine.console.transactions import Transactions
 from aurora_engine.console.wire import Connection, Result
 
 MODES = ("run", "explain", "analyze")
 ROWS_MAX = 1000
 """For each statement."""
+COUNTED_ROWS_MAX = 100_000
+"""A query is stopped after so many rows. A change always runs to its end."""
 BYTES_MAX = 4 << 20
 """For all statements of a run."""
+_RETURNING = re.compile(r"\breturning\b", re.IGNORECASE)
 _CANCEL_AGAIN_S = 0.2
 _CANCELS_MAX = 25
 
@@ -74,29 +79,37 @@ class _Run:
         self._bytes_left = BYTES_MAX
 
     def script(self, connection: Connection, statements: list[str], mode: str) -> dict[str, Any]:
-        results, error = [], None
-        for statement in statements:
+        results: list[dict[str, Any]] = []
+        error, transactions = None, Transactions()
+        for number, statement in enumerate(statements, 1):
             started = time.monotonic()
             try:
                 outcome = (
                     self._rows(connection, statement) if mode == "run" else self._plan(connection, statement, mode)
                 )
             except ApiError as failure:
-                error = {**failure.document(), "statement": statement}
-                if isinstance(failure.__cause__, OSError):
+                error = {**failure.document(), "statement": statement, "number": number}
+                if is_lost := isinstance(failure.__cause__, OSError):
                     error["message"] = "the connection was lost; check whether the statement has taken effect"
+                transactions.fail(statement, is_lost=is_lost)
                 break
             results.append({"statement": statement, **outcome, "ms": round((time.monotonic() - started) * 1000, 3)})
+            transactions.note(statement, outcome.get("status"), is_open=connection.in_transaction)
+        rolled_back = transactions.close()
         return {
             "instance": connection.instance.name,
-            "results": results,
+            "statements": len(statements),
+            "results": [{**one, "outcome": fate} for one, fate in zip(results, transactions.outcomes, strict=True)],
             "error": error,
-            "rolled_back": connection.in_transaction,
+            "rolled_back": rolled_back,
         }
 
     def _rows(self, connection: Connection, statement: str) -> dict[str, Any]:
-        result = self._execute(connection, statement)
-        return {name: getattr(result, name) for name in ("columns", "rows", "status", "truncated", "notices")}
+        result = self._execute(
+            connection, statement, stop_after=0 if _RETURNING.search(statement) else COUNTED_ROWS_MAX
+        )
+        fields = ("columns", "rows", "row_count", "status", "truncated", "stopped", "notices")
+        return {name: getattr(result, name) for name in fields}
 
     def _plan(self, connection: Connection, statement: str, mode: str) -> dict[str, Any]:
         if mode == "analyze":

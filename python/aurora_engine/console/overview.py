@@ -83,6 +83,7 @@ def history(db: Operated, *, details: bool) -> dict[str, Any]:
             "target_s": window.target.total_seconds(),
             "allowed_s": window.allowed.total_seconds(),
         },
+        "abandoned": db._abandoned_timelines(),  # noqa: SLF001 - made for the console
         "snapshots": [asdict(snapshot) for snapshot in db.snapshots()],
         "backup": _backup(db.status(), details=details),
     }

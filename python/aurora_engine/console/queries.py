@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import datetime as dt
 import re
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -14,12 +15,17 @@ from aurora_engine.console.sessions import Session
 
 RUNNING_MAX = 500
 TOP_MAX = 50
+STARTS = ("backend_start", "xact_start", "query_start")
+"""When the connection, its transaction and its statement began. They tell each from a later one with the same pid."""
 _RUNNING = (
     "SELECT pid, usename, datname, application_name, client_addr, state, wait_event_type, wait_event, "
+    "backend_start, xact_start, query_start, "
     "extract(epoch FROM clock_timestamp() - query_start) AS statement_s, "
     "extract(epoch FROM clock_timestamp() - xact_start) AS transaction_s, "
     "CASE WHEN wait_event_type = 'Lock' THEN array_to_string(pg_catalog.pg_blocking_pids(pid), ' ') END AS blockers, "
-    "query FROM pg_catalog.pg_stat_activity WHERE state <> 'idle' AND pid <> pg_catalog.pg_backend_pid() "
+    "query FROM pg_catalog.pg_stat_activity WHERE pid <> pg_catalog.pg_backend_pid() "
+    "AND (state <> 'idle' OR state = 'idle' AND pid IN (SELECT unnest(pg_catalog.pg_blocking_pids(w.pid)) "
+    "FROM pg_catalog.pg_stat_activity w WHERE w.wait_event_type = 'Lock')) "
     "ORDER BY coalesce(xact_start, query_start)"
 )
 _TOP = (
@@ -34,7 +40,7 @@ _OWN = {_CONSTANT.sub("?", query) for query in (_RUNNING, _TOP)}
 
 
 def running(session: Session, instances: list[Instance], client: Address) -> dict[str, Any]:
-    """Returns the connections that run a statement or have a transaction open, the oldest first."""
+    """Returns the connections that run a statement, have a transaction open or block another, the oldest first."""
     errors: list[dict[str, str]] = []
     found = [
         {
@@ -43,6 +49,7 @@ def running(session: Session, instances: list[Instance], client: Address) -> dic
             "wait": row["wait_event"] and f"{row['wait_event_type']}: {row['wait_event']}",
             "statement_s": _seconds(row["statement_s"]), "transaction_s": _seconds(row["transaction_s"]),
             "blocked_by": [int(pid) for pid in (row["blockers"] or "").split()], "query": row["query"],
+            **{name: row[name] and dt.datetime.fromisoformat(row[name]) for name in STARTS},
         }
         for instance, row in _gather(session, instances, client, _RUNNING, errors)
     ]  # fmt: skip
@@ -68,10 +75,30 @@ def top(session: Session, instances: list[Instance], client: Address) -> dict[st
     return {"statements": sorted(merged.values(), key=lambda one: -one["total_ms"])[:TOP_MAX], "errors": errors}
 
 
-def signal(session: Session, instance: Instance, client: Address, pid: int, *, terminate: bool) -> None:
-    """Cancels a connection's statement, or ends the connection, if the role may."""
-    query = f"SELECT pg_catalog.pg_{'terminate' if terminate else 'cancel'}_backend({pid:d}) AS found"
+def cancel(session: Session, instance: Instance, client: Address, pid: int, query_start: dt.datetime | None) -> None:
+    """Cancels a connection's statement, if the role may. With ``query_start``, only the one that began then."""
+    if query_start is None:
+        _signal(session, instance, client, pid, "pg_cancel_backend")
+        return
+    query = f"SELECT pg_catalog.aurora_cancel_statement({pid:d}, '{query_start.isoformat()}') AS found"
     if session.ask(instance, client, query, 1)[0]["found"] != "t":
+        raise ApiError(HTTPStatus.CONFLICT, "that statement has ended already, so nothing was canceled")
+
+
+def terminate(session: Session, instance: Instance, client: Address, pid: int, starts: dict[str, dt.datetime]) -> None:
+    """Ends a connection, if the role may, and if it still has those of ``STARTS`` that are given."""
+    if not starts:
+        _signal(session, instance, client, pid, "pg_terminate_backend")
+        return
+    same = "".join(f" AND {name} = '{time.isoformat()}'" for name, time in starts.items())
+    query = f"SELECT pg_catalog.pg_terminate_backend(pid) FROM pg_catalog.pg_stat_activity WHERE pid = {pid:d}{same}"
+    if not session.ask(instance, client, query, 1):
+        what = "transaction" if "xact_start" in starts else "connection"
+        raise ApiError(HTTPStatus.CONFLICT, f"that {what} has ended already, so no connection was ended")
+
+
+def _signal(session: Session, instance: Instance, client: Address, pid: int, function: str) -> None:
+    if session.ask(instance, client, f"SELECT pg_catalog.{function}({pid:d}) AS found", 1)[0]["found"] != "t":
         raise ApiError(HTTPStatus.NOT_FOUND, f"{instance.name} has no connection {pid}; it may have ended already")
 
 

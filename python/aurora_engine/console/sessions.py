@@ -17,15 +17,24 @@ from typing import Any
 from aurora_engine.console.editor import Editor
 from aurora_engine.console.errors import ApiError
 from aurora_engine.console.instances import READ_S, Address, Instance, Instances
-from aurora_engine.console.wire import Connection, Credentials, ServerError
+from aurora_engine.console.wire import APPLICATION, Connection, Credentials, ServerError
 
+DEFAULT_DATABASE = "aurora"
 IDLE_S = 30 * 60
 LIFETIME_S = 12 * 3600
 FAILED_LOGINS_MAX = 10
 """In a minute, for one role from one address."""
 _SESSIONS_PER_ROLE = 100
 _CONNECTION_IDLE_S = 30
-_TOO_MANY_CONNECTIONS = "53300"
+_TOO_MANY_CONNECTIONS, _NO_SUCH_DATABASE = "53300", "3D000"
+_MONITOR = {
+    # The server ends an idle connection of this name if it is in the way of `DROP DATABASE`.
+    "application_name": f"{APPLICATION} monitor",
+    # Another user's function in `public` could otherwise replace a built-in one, and run as this role.
+    "search_path": "pg_catalog",
+    "DateStyle": "ISO",
+    "TimeZone": "UTC",
+}
 
 
 class Tally:
@@ -77,8 +86,7 @@ class Session:
         """Runs one of the console's own queries as the session's role."""
         with self._lock:
             kept, _ = self._kept.pop(instance.name, (None, 0))
-        # Another user's function in `public` could otherwise replace a built-in one, and run as this role.
-        connection = kept or self.connect(instance, client, search_path="pg_catalog")
+        connection = kept or self._connect_monitor(instance, client)
         try:
             rows = connection.run(query, rows_max=rows_max, bytes_max=8 << 20, limit_s=READ_S).dicts()
         except ApiError as error:
@@ -93,6 +101,15 @@ class Session:
         if not is_kept:
             connection.close()
         return rows
+
+    def _connect_monitor(self, instance: Instance, client: Address) -> Connection:
+        try:
+            return self.connect(instance, client, **_MONITOR)
+        except ServerError as error:
+            if error.sqlstate != _NO_SUCH_DATABASE:
+                raise
+        # The database of the login has been dropped or renamed. The views are the same in every database.
+        return self.connect(instance, client, DEFAULT_DATABASE, **_MONITOR)
 
     def close_connections(self, idle_s: float = 0) -> bool:
         """Closes the kept connections that have been idle for so long, and returns whether there were any."""

@@ -73,6 +73,10 @@ class Result:
     status: str | None = None
     truncated: bool = False
     """Whether rows, or the ends of long values, were left out."""
+    row_count: int = 0
+    """The rows that the server has sent, including those that were left out."""
+    stopped: bool = False
+    """Whether the statement was stopped before its last row."""
     notices: list[str] = field(default_factory=list)
     bytes: int = 0
 
@@ -108,18 +112,20 @@ class Connection:
         bytes_max: int,
         limit_s: float | None,
         value_bytes_max: int = VALUE_BYTES_MAX,
+        stop_after: int = 0,
     ) -> Result:
-        """Runs one statement. The server stops a query after the row that shows that there are too many."""
+        """Runs one statement, and keeps ``rows_max`` rows. Unless ``stop_after`` is 0, it stops after so many."""
         result, failure = Result(), None
         with self._connected():
             self._socket.settimeout(limit_s)
             self._send(
                 (b"P", b"\0" + statement.encode() + b"\0" + bytes(2)), (b"B", bytes(8)), (b"D", b"P\0"),
-                (b"E", b"\0" + struct.pack("!i", rows_max + 1)), (b"S", b""),
+                (b"E", b"\0" + struct.pack("!i", stop_after)), (b"S", b""),
             )  # fmt: skip
             while True:
                 kind, length = self._header()
                 if kind in b"Dd":
+                    result.row_count += 1
                     has_space = len(result.rows) < rows_max and result.bytes < bytes_max
                     self._read_row(result, length, value_bytes_max if has_space else None, is_copy=kind == b"d")
                     continue
@@ -158,7 +164,7 @@ class Connection:
             raise self.instance.unavailable() from error
 
     def _log_in(self, credentials: Credentials, database: str, settings: dict[str, str]) -> None:
-        given = {**settings, "user": credentials.user, "database": database, "application_name": APPLICATION}
+        given = {"application_name": APPLICATION, **settings, "user": credentials.user, "database": database}
         parameters = "".join(f"{name}\0{value}\0" for name, value in {**given, "client_encoding": "UTF8"}.items())
         self._send((b"", struct.pack("!i", _VERSION) + parameters.encode() + b"\0"))
         first = f"n=,r={secrets.token_urlsafe(18)}".encode()
@@ -185,6 +191,8 @@ class Connection:
             result.columns = list(_columns(body))
         elif kind == b"C":
             result.status = _text(body[:-1])
+        elif kind == b"s":
+            result.stopped = True
         elif kind == b"N" and len(result.notices) < _NOTICES_MAX:
             notice = _fields(body)
             result.notices.append(f"{notice['S']}: {notice['M'][:2000]}")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import datetime as dt
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
 from inspect import iscoroutinefunction
@@ -104,7 +104,6 @@ class _State:
         self._key = [self._names.index(name) for name, _ in schema.key]
         types = {name: kind for name, kind, _ in schema.columns}
         self.key_types = [(name, types[name]) for name, _ in schema.key]
-        self.before_batch: Callable[[], None] = lambda: None
         self._json = [name for name, kind in types.items() if kind == "json"]
         self._json_nulls: dict[str, set[str]] = {}
 
@@ -130,7 +129,6 @@ class _State:
         """The rows of a range, some at a time."""
         rows = iter(self._reader.range(self._table, lo, hi, where=where))
         while batch := list(islice(rows, _AT_ONCE)):
-            self.before_batch()
             yield [self._made(row) for row in batch]
 
     def find(self, keys: list[Any]) -> list[Any]:
@@ -228,14 +226,6 @@ def changes_between(cluster: _Cloneable, name: str, since: Any, until: Any) -> C
         shown, before, after = _states(_views(cluster, (since, until), stack), name)
         # The handle outlives the clone it came from: only its class and schema are used.
         return Changes(shown, differences(before, after))
-
-
-def changes_in(views: Sequence[_engine.View], name: str, before_batch: Callable[[], None]) -> Iterator[Change]:
-    """Yields the row changes of a table from one view to another. ``before_batch`` may raise to stop the search."""
-    _, before, after = _states(views, name)
-    for state in filter(None, (before, after)):
-        state.before_batch = before_batch
-    return differences(before, after)
 
 
 def _states(views: Sequence[_engine.View], name: str) -> tuple[_engine.Table[Any], _State | None, _State | None]:

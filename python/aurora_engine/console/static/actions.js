@@ -10,10 +10,11 @@ const FAULT_SECONDS = [10, 30, 60, 300, 900, 3600];
 export const candidates = () => state.cluster.instances.slice(1).filter((one) => ["replica", "writer"].includes(one.role));
 
 export function failOver() {
+  const writer = state.cluster.instances[0].name;
   ask({
     title: "Fail over?",
     body: [
-      h("p", null, "A replica replaces ", h("b", null, state.cluster.instances[0].name),
+      h("p", null, "A replica replaces ", h("b", null, writer),
         " as the writer. No commit is lost, but the writer's clients may have to reconnect and retry."),
       h("label", null, "New writer", h("select", { name: "to" },
         h("option", { value: "" }, "The replica with the lowest tier"),
@@ -21,7 +22,7 @@ export function failOver() {
     ],
     confirm: "Fail over",
     async act({ to }) {
-      const done = await post("failover", { to: to || null });
+      const done = await post("failover", { from: writer, to: to || null });
       return `The writer is now ${done.to}. Commits paused for ${millis(done.gap_s * 1000)}.`;
     },
   });

@@ -32,7 +32,7 @@ async function request(path, options) {
   if (response.status === 401 && !state.isRewinding && token !== null && token === sessionStorage.getItem("token")) {
     events.dispatchEvent(new CustomEvent("logout", { detail: body.error.message }));
   }
-  throw new Error(body.error.message);
+  throw Object.assign(new Error(body.error.message), { status: response.status });
 }
 
 export const get = (path) => request(path, { signal: AbortSignal.timeout(READ_TIMEOUT_MS) });

@@ -22,10 +22,11 @@ function tableChanges(tables) {
   const columns = [{ name: "Rows of", wide: true }, ...effects.map((effect) => ({ name: capitalized(effect), numeric: true }))];
   const name = (one) => one.examples.length === 0 ? one.name
     : h("details", { open: tables.length === 1 }, h("summary", null, one.name), h("ul", { class: "examples" }, one.examples.map(example)));
-  const rows = tables.map((one) => ({ cells: [name(one), ...effects.map((effect) => `${one.complete ? "" : "≥ "}${number(one[effect])}`)] }));
+  const count = (one, effect) => (one.complete ? number(one[effect]) : one[effect] ? `≥ ${number(one[effect])}` : "unknown");
+  const rows = tables.map((one) => ({ cells: [name(one), ...effects.map((effect) => count(one, effect))] }));
   return [
     table("Changed rows", columns, rows),
-    tables.some((one) => !one.complete) && h("p", { class: "notice warn" }, "Tables with ≥ were compared only in part, so more rows may change."),
+    tables.some((one) => !one.complete) && h("p", { class: "notice warn" }, "There was no time to compare some tables in full. Any of their rows may change."),
   ];
 }
 
@@ -37,7 +38,7 @@ function summary({ lsn, time, tables, objects, more_objects: more, keeps_login: 
     keepsLogin === false && h("p", { class: "notice bad" },
       `At that time, ${state.session.user} could not log in as now. You will need the roles and passwords of that time.`),
     unavailable ? h("p", { class: "notice warn" }, `There is no preview, because ${unavailable}.`)
-      : tables.length ? tableChanges(tables) : h("p", { class: "notice info" }, "No row would change."),
+      : tables.length ? tableChanges(tables) : h("p", { class: "notice info" }, objects.length ? "Only these definitions would change." : "No row would change."),
     objects.length > 0 && h("ul", { class: "examples", "aria-label": "Changed objects" }, objects.map(object), more > 0 && h("li", null, `and ${number(more)} more`)),
   ];
 }
@@ -63,33 +64,48 @@ async function offerLastWayForward(last) {
   }
 }
 
-/** `target` has one of `time`, `lsn` and `snapshot`. The backtrack goes to the very commit that was previewed. */
-export async function backtrack(target) {
+function tellOfUnseenCommits(done) {
+  return ask({
+    title: "More was undone than the preview showed",
+    body: h("p", null, "Commits arrived in the instant before the backtrack. Going forward again brings everything back."),
+    cancel: "Stay",
+    confirm: "Go forward again",
+    act: () => forward(done),
+  });
+}
+
+/** A cluster that keeps committing never matches its preview, so the user may accept that. */
+const laterCommitsField = () =>
+  h("label", { class: "check" }, h("input", { type: "checkbox", name: "undoesLater" }), "Also undo commits that arrive after this preview");
+
+/** It goes to the very commit that was previewed, and only from the state that was previewed. */
+async function rewind(target, { title, confirm, remark, message }) {
   let preview, done;
   await ask({
-    title: "Backtrack the cluster?",
+    title,
+    confirm,
     wide: true,
     body: comparing(),
-    prepare: async () => summary((preview = await post("backtrack/preview", target)), "You can go forward again afterwards."),
-    confirm: "Backtrack",
-    async act() {
+    async prepare(isRepeat) {
+      preview = await post("backtrack/preview", isRepeat ? { lsn: preview.lsn } : target);
+      return [summary(preview, remark), isRepeat && laterCommitsField()];
+    },
+    async act({ undoesLater }) {
       state.isRewinding = true;
-      done = await post("backtrack", { lsn: preview.lsn });
-      return `Backtracked to ${dateTime(done.time)}.`;
+      done = await post("backtrack", { lsn: preview.lsn, from_lsn: undoesLater ? null : preview.from_lsn });
+      return `${message} ${dateTime(done.time)}.`;
     },
   });
   if (done?.keeps_login === false) await offerLastWayForward(done);
+  else if (done?.unseen_commits) await tellOfUnseenCommits(done);
   state.isRewinding = false;
   events.dispatchEvent(new Event("changed"));
 }
 
-export function goForward(last) {
-  ask({
-    title: "Go forward again?",
-    wide: true,
-    body: comparing(),
-    prepare: async () => summary(await post("backtrack/preview", { lsn: last.from_lsn }), "Commits since the backtrack are undone."),
-    confirm: "Go forward",
-    act: () => forward(last),
-  });
-}
+/** `target` has one of `time`, `lsn` and `snapshot`. */
+export const backtrack = (target) =>
+  rewind(target, { title: "Backtrack the cluster?", confirm: "Backtrack", remark: "You can go forward again afterwards.", message: "Backtracked to" });
+
+/** Returns to the end of an abandoned timeline. */
+export const goForward = ({ lsn }) =>
+  rewind({ lsn }, { title: "Go forward again?", confirm: "Go forward", remark: "Commits since the backtrack are undone.", message: "Went forward to" });

@@ -5,6 +5,7 @@ import { h, render } from "./dom.js";
 import { capitalized } from "./format.js";
 
 const TOAST_MS = 6000;
+const CONFLICT = 409;
 let toastTimer;
 
 export function toast(text) {
@@ -18,13 +19,14 @@ export function toast(text) {
  * Shows a modal question. `act` gets the values of the fields in `body`, and returns the message for its success.
  * If it fails, the dialog shows why and stays open. The returned promise tells whether it has succeeded.
  *
- * With `prepare`, the dialog shows `body` only until that function has returned the real one.
+ * With `prepare`, the dialog shows `body` only until that function has returned the real one. If `act` then fails
+ * with a conflict, what the dialog has shown is out of date. It calls `prepare` again, with true.
  */
 export function ask({ title, body, confirm, act, prepare, cancel = "Cancel", destructive = true, wide = false }) {
   const content = h("div", { class: "dialog-body" }, body);
   const failure = h("p", { class: "notice bad", role: "alert" });
   const no = h("button", { type: "button", autofocus: destructive, onclick: () => dialog.close() }, cancel);
-  const yes = h("button", { class: destructive ? "danger" : "primary", disabled: Boolean(prepare) }, confirm);
+  const yes = h("button", { class: destructive ? "danger" : "primary" }, confirm);
   const form = h("form", { onsubmit: submit },
     h("h2", { id: "dialog-title" }, title), content, failure, h("div", { class: "buttons" }, no, yes));
   const dialog = h("dialog", { class: wide && "wide", "aria-labelledby": "dialog-title" }, form);
@@ -42,25 +44,29 @@ export function ask({ title, body, confirm, act, prepare, cancel = "Cancel", des
       if (!dialog.open) toast(error.message);
       render(failure, capitalized(error.message));
       yes.disabled = no.disabled = false;
+      if (prepare && error.status === CONFLICT) load(true);
       (form.querySelector("input") ?? no).focus();
     }
     events.dispatchEvent(new Event("changed"));
+  }
+
+  async function load(isRepeat) {
+    yes.disabled = true;
+    content.replaceChildren(body);
+    try {
+      content.replaceChildren(h("div", { class: "dialog-body" }, await prepare(isRepeat)));
+      yes.disabled = false;
+    } catch (error) {
+      render(content);
+      render(failure, capitalized(error.message));
+    }
   }
 
   // An action that is under way cannot be called off.
   dialog.addEventListener("cancel", (event) => no.disabled && event.preventDefault());
   document.body.append(dialog);
   dialog.showModal();
-  prepare?.().then(
-    (prepared) => {
-      render(content, prepared);
-      yes.disabled = false;
-    },
-    (error) => {
-      render(content);
-      render(failure, capitalized(error.message));
-    },
-  );
+  if (prepare) load(false);
   return new Promise((resolve) => {
     dialog.addEventListener("close", () => {
       dialog.remove();

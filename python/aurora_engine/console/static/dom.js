@@ -1,7 +1,7 @@
 // Builds and updates the page. A string always becomes a text node, and is never parsed as HTML.
 
 const SVG = "http://www.w3.org/2000/svg";
-const HANDLERS = ["onclick", "onkeydown", "onpointermove", "onpointerleave", "onblur", "onchange", "onsubmit"];
+const HANDLERS = ["onclick", "onmousedown", "onkeydown", "onpointermove", "onpointerleave", "onblur", "onchange", "onsubmit"];
 
 function fill(element, attributes, children) {
   for (const [name, value] of Object.entries(attributes ?? {})) {

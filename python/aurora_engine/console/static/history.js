@@ -11,7 +11,7 @@ const DAY_MS = 86_400_000;
 const SPAN_MS_MIN = 10_000;
 
 /** `chosen` is the time to mark, and `choose` gets the time of a click in the backtrack window. */
-function timeline({ now, window, snapshots, backup, last_backtrack: last }, chosen, choose) {
+function timeline({ now, window, snapshots, backup, abandoned }, chosen, choose) {
   const end = Date.parse(now);
   const times = [window.earliest, backup?.earliest, ...snapshots.map((snapshot) => snapshot.created)].filter(Boolean);
   const start = Math.min(end - SPAN_MS_MIN, ...times.map(Date.parse));
@@ -33,7 +33,7 @@ function timeline({ now, window, snapshots, backup, last_backtrack: last }, chos
   return h("div", { class: "timeline" },
     lane("Backtrack window", reach, state.session.superuser && { class: "track choosable", onclick } || null,
       range("window", window.earliest, now),
-      last && last.time < last.from_time && range("undone", last.time, last.requested),
+      abandoned.map((one) => range("undone", one.forked, one.abandoned)),
       state.session.superuser && !Number.isNaN(chosen) && h("span", { class: "chosen", style: `left: ${x(chosen)}%` })),
     lane("Snapshots", snapshots.length ? plural(snapshots.length, "snapshot") : "none", null, snapshots.map(pin)),
     lane("Backup", backup ? `${backup.state}, ${bytes(backup.bytes)}` : "off", null,
@@ -66,6 +66,16 @@ function snapshotTable({ snapshots, backup }) {
   })));
 }
 
+function abandonedTable({ abandoned }) {
+  const columns = [{ name: "Backtracked at", wide: true }, { name: "Commits after" }, { name: "Up to" }, { name: "LSN", numeric: true }];
+  const { superuser } = state.session;
+  const button = (one) => action("Go forward again", () => goForward(one), { class: "small" });
+  return table("Abandoned timelines", superuser ? [...columns, { name: "Actions" }] : columns, abandoned.map((one) => ({
+    key: String(one.lsn),
+    cells: [dateTime(one.abandoned), dateTime(one.forked), dateTime(one.time), number(one.lsn), ...(superuser ? [button(one)] : [])],
+  })));
+}
+
 export function historyView(root) {
   let history;
   let chosen = null;
@@ -95,16 +105,13 @@ export function historyView(root) {
   }
 
   function draw() {
-    const last = history.last_backtrack;
     render(root,
       h("div", { class: "title" },
         h("h1", null, "History"),
         h("span", { class: "muted grow" }, `Times are in ${Intl.DateTimeFormat().resolvedOptions().timeZone}`),
         action("Take snapshot", takeSnapshot)),
-      h("div", { class: "notices" }, last && h("div", { class: "notice info" },
-        h("span", null, `The cluster was backtracked from ${dateTime(last.from_time)} to ${dateTime(last.time)}.`),
-        action("Go forward again", () => goForward(last), { class: "small" }))),
       card("Time line", null, timeline(history, chosen, choose), ranges(history), state.session.superuser && form()),
+      history.abandoned.length > 0 && card("Undone by backtracks", h("span", { class: "muted" }, "Kept for the backtrack window"), abandonedTable(history)),
       card("Snapshots", null, snapshotTable(history)));
   }
 

@@ -18,18 +18,22 @@ const keyOf = (one) => `${one.instance} ${one.pid}`;
 const stateBadge = (one) =>
   one.blocked_by.length ? badge("bad", "blocked") : badge(one.state === "active" ? "good" : "warn", one.state);
 
-/** A connection that is idle in its transaction has no statement to cancel, so it can only be ended. */
+/**
+ * An idle connection has no statement to cancel, so it can only be ended.
+ * The request names what the dialog shows, so that it cannot stop a later statement or transaction.
+ */
 function stopButton(one) {
-  const [path, verb, object, effect] = one.state === "active"
-    ? ["cancel", "Cancel", "statement", "The statement fails, and the connection stays open."]
-    : ["terminate", "End", "connection", "Its open transaction is rolled back."];
+  const { query_start, backend_start, xact_start } = one;
+  const [path, verb, object, effect, shown] = one.state === "active"
+    ? ["cancel", "Cancel", "statement", "The statement fails, and the connection stays open.", { query_start }]
+    : ["terminate", "End", "connection", xact_start ? "Its open transaction is rolled back." : "Its locks are released, and any work that it has begun by then fails.", { backend_start, xact_start }];
   const onclick = () => ask({
     title: `${verb} this ${object}?`,
     body: [h("p", null, `Connection ${one.pid} of `, h("b", null, one.user), ` on ${one.instance}. ${effect}`), h("pre", null, one.query)],
     cancel: "Keep it",
     confirm: `${verb} ${object}`,
     async act() {
-      await post(`queries/${path}`, { instance: one.instance, pid: one.pid });
+      await post(`queries/${path}`, { instance: one.instance, pid: one.pid, ...shown });
       return `Asked connection ${one.pid} to stop.`;
     },
   });
@@ -52,7 +56,7 @@ function blockingTree(running) {
           : `blocks ${plural(below.length, "statement")}`),
         stopButton(one)]
       : [h("b", null, one.pid || "Another process"),
-        h("span", { class: "muted" }, one.pid ? "is idle, or your role may not see it" : "or the Python API holds the lock")];
+        h("span", { class: "muted" }, one.pid ? "belongs to a role that yours may not see" : "or the Python API holds the lock")];
     return h("li", { "data-key": keyOf(one) },
       h("div", { class: "box" }, h("div", { class: "box-head" }, about), one.state && statement(one.query)),
       below.length > 0 && h("ul", null, below.map(branch)));
@@ -73,7 +77,7 @@ function runningTable(running) {
     key: keyOf(one),
     cells: [
       twoLines(one.pid, one.instance), twoLines(one.user, [one.database, one.client].filter(Boolean).join(" from ")),
-      twoLines(stateBadge(one), one.wait), duration(one.state === "active" ? one.statement_s : one.transaction_s),
+      twoLines(stateBadge(one), one.wait), duration(one.state === "active" ? one.statement_s : (one.transaction_s ?? one.statement_s)),
       statement(one.query), stopButton(one),
     ],
   })));
