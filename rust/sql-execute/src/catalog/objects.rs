@@ -199,6 +199,20 @@ pub enum Used {
     Collation(u32),
     SearchConfiguration(u32),
     System,
+    /// A user's cast that an unquoted body applies without writing it.
+    Cast(u32),
+    /// The constraint after ON CONFLICT in such a body, by the stable id of its table. It has no id of its own, so a
+    /// rename changes the name in its use.
+    Constraint(u64),
+}
+
+impl Used {
+    pub fn is_relation_or_type(self) -> bool {
+        matches!(
+            self,
+            Used::Table(_) | Used::Relation(_) | Used::Type(_) | Used::System
+        )
+    }
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -71,8 +71,9 @@ impl References {
                 Used::Relation(oid)
                 | Used::Type(oid)
                 | Used::Collation(oid)
+                | Used::Cast(oid)
                 | Used::SearchConfiguration(oid) => Some(oid),
-                Used::Table(_) | Used::System => None,
+                Used::Table(_) | Used::Constraint(_) | Used::System => None,
             }));
     }
 

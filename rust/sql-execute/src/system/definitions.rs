@@ -69,22 +69,43 @@ impl Directory {
         with_relations(stored, named).unwrap_or_default()
     }
 
-    /// The name of a user's type, routine or schema, as a literal of type `ty` has it.
+    /// The name of a user's object, as a literal of type `ty` has it.
     fn object_literal(&self, oid: u32, ty: Type) -> Option<String> {
+        if ty == Type::RegClass {
+            return Some(self.relation_text(oid));
+        }
         let object = self.objects.get(oid)?;
+        let (own, path) = (&object.name, &self.settings.path);
         let Some(routine) = self.routine(oid) else {
-            return Some(match self.type_with(oid) {
-                Some(named) => self.type_text(named, Modifier::None),
-                None => quoted(object.name.last()),
+            let found = || {
+                self.objects.find_search_object(
+                    object.kind(),
+                    path,
+                    std::slice::from_ref(&own.name),
+                )
+            };
+            return Some(match ty {
+                Type::RegCollation => self.collation_text(object.as_collation()?),
+                Type::RegConfig | Type::RegDictionary if !found().is_ok_and(|of| of.oid == oid) => {
+                    qualified(own)
+                }
+                _ => (self.type_with(oid)).map_or_else(
+                    || quoted(own.last()),
+                    |named| self.type_text(named, Modifier::None),
+                ),
             });
         };
-        let name = match routine.is_visible() {
-            true => quoted(&object.name.name),
-            false => qualified(&object.name),
+        let name = match (object.is_operation(), routine.is_visible()) {
+            (true, true) => own.name.clone(),
+            (true, false) => format!("{}.{}", quoted(&own.schema), own.name),
+            (false, true) => quoted(&own.name),
+            (false, false) => qualified(own),
         };
         let inputs = routine.routine.inputs().map(|of| routine.type_text(of.ty));
+        let inputs = Vec::from_iter(inputs);
         Some(match ty {
-            Type::RegProcedure => format!("{name}({})", Vec::from_iter(inputs).join(",")),
+            Type::RegOperator if inputs.len() == 1 => format!("{name}(NONE,{})", inputs[0]),
+            Type::RegProcedure | Type::RegOperator => format!("{name}({})", inputs.join(",")),
             _ => name,
         })
     }

@@ -99,8 +99,20 @@ impl Dependencies<'_> {
         }
         for oid in object_oids(text) {
             let class = match self.directory.objects.get(oid).map(|of| of.kind()) {
+                Some(ObjectKind::Function)
+                    if self
+                        .directory
+                        .objects
+                        .get(oid)
+                        .is_some_and(|of| of.is_operation()) =>
+                {
+                    super::oids::PG_OPERATOR
+                }
                 Some(ObjectKind::Function) => PG_PROC,
                 Some(ObjectKind::Schema) => PG_NAMESPACE,
+                Some(ObjectKind::Collation) => super::collations::PG_COLLATION,
+                Some(ObjectKind::SearchConfiguration) => PG_TS_CONFIG,
+                Some(ObjectKind::SearchDictionary) => PG_TS_DICT,
                 Some(_) => PG_TYPE,
                 None => continue,
             };

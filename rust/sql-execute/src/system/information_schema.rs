@@ -89,11 +89,16 @@ pub(super) const RELATIONS: &[Declaration] = &[
         }).collect()),
     relation(FIRST + 9, "check_constraints", "constraint_catalog:name constraint_schema:name constraint_name:name check_clause:varchar",
         |d| constraints(d).filter_map(|(name, _, of)| match &of.kind {
-            ConstraintKind::Check(text) => Some(named(&name, row![format!("({})", d.member_condition(of.table, text, Style::Plain))])),
+            ConstraintKind::Check(_) => Some(named(&name, row![check_clause(d, of.oid)])),
             _ => None,
-        }).chain(d.domain_checks().map(|(of, check)| named(&of.name.sibling(&check.name), row![format!("({})", d.domain_condition(of, check, Style::Plain))])))
+        }).chain(d.domain_checks().map(|(of, check)| named(&of.name.sibling(&check.name), row![check_clause(d, check.oid)])))
             .chain(not_nulls(d).map(|(name, _, column)| named(&name, row![format!("{} IS NOT NULL", column.name)]))).collect()),
 ];
+
+fn check_clause(d: &Directory, oid: u32) -> Option<String> {
+    let definition = super::constraint_definition(d, oid, Style::Plain)?;
+    Some(definition.strip_prefix("CHECK ")?.to_owned())
+}
 
 type Row = Vec<aurora_datum::Datum>;
 

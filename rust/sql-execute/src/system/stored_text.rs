@@ -100,12 +100,7 @@ impl Directory {
     /// The same for all else that it names.
     pub(super) fn with_present_objects(&self, uses: &[Use], text: String) -> String {
         let used = |written: &[String], is_type: bool| {
-            let mut uses = uses.iter().filter(|used| {
-                !matches!(
-                    used.target,
-                    Used::Collation(_) | Used::SearchConfiguration(_)
-                )
-            });
+            let mut uses = uses.iter().filter(|used| used.target.is_relation_or_type());
             uses.find(|used| {
                 used.written == written && matches!(used.target, Used::Type(_)) == is_type
             })
@@ -167,7 +162,7 @@ impl Directory {
             Used::Table(id) => self.table_with(id).or_else(|| self.named(&used.name)),
             Used::Relation(oid) => self.relation(oid),
             Used::System => self.named(&used.name),
-            Used::Type(_) | Used::Collation(_) | Used::SearchConfiguration(_) => None,
+            _ => None,
         }
     }
 }

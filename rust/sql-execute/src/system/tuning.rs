@@ -8,9 +8,10 @@ use aurora_engine::{Subject, Table};
 use super::definitions::qualified;
 use super::directory::{Directory, FIRST_VIEW, Relation, RelationKind};
 use super::rows::{Declaration, relation, row};
+use super::shown::Style;
 use crate::catalog::tuning::{self, StatisticsObject};
 use crate::catalog::{FullName, column_subject, column_with_id, hashed_oid};
-use crate::syntax::{parenthesized, with_column_names};
+use crate::syntax::{unparenthesized, with_column_names};
 
 #[rustfmt::skip]
 pub(super) const RELATIONS: &[Declaration] = &[
@@ -35,7 +36,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          most_common_base_freqs:float8[]",
         |d| owned_statistics(d).filter(StatisticsEntry::is_analyzed).map(|of| [of.names(d), row![
             of.columns().next().map(|_| text_array(of.columns().map(|(_, name)| name.to_owned()))),
-            of.object.expressions.first().map(|_| text_array(of.expressions().into_iter())), of.kinds(), false,
+            of.object.expressions.first().map(|_| text_array(of.shown_expressions(d))), of.kinds(), false,
         ]].concat()).collect())
         .filling("schemaname tablename statistics_schemaname statistics_name statistics_owner attnames exprs kinds inherited").live(),
     relation(FIRST_VIEW + 223, "pg_stats_ext_exprs",
@@ -44,7 +45,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          most_common_freqs:float4[] histogram_bounds:text[] correlation:float4 most_common_elems:text[] \
          most_common_elem_freqs:float4[] elem_count_histogram:float4[]",
         |d| owned_statistics(d).flat_map(|of| {
-            of.expressions().into_iter().map(move |text| [of.names(d), row![text, of.is_analyzed().then_some(false)]].concat())
+            Vec::from_iter(of.shown_expressions(d)).into_iter().map(move |text| [of.names(d), row![text, of.is_analyzed().then_some(false)]].concat())
         }).collect())
         .filling("schemaname tablename statistics_schemaname statistics_name statistics_owner expr inherited").live(),
 ];
@@ -222,22 +223,22 @@ impl StatisticsEntry<'_> {
     }
 
     fn expressions(&self) -> Vec<String> {
-        let named = |text: &String| {
-            parenthesized(&with_column_names(text, &|id| {
-                self.column_name(id).map(quoted)
-            }))
-        };
+        let named = |text: &String| with_column_names(text, &|id| self.column_name(id).map(quoted));
         self.object.expressions.iter().map(named).collect()
     }
 
+    fn shown_expressions(&self, d: &Directory) -> impl Iterator<Item = String> {
+        let shown = |text: String| d.shown_expression(&text, self.relation.oid, Style::Plain);
+        self.expressions().into_iter().map(shown)
+    }
+
     /// What follows ON in its statement.
-    pub fn parts(&self) -> String {
-        Vec::from_iter(
-            self.columns()
-                .map(|(_, name)| quoted(name))
-                .chain(self.expressions()),
-        )
-        .join(", ")
+    pub fn parts(&self, d: &Directory) -> String {
+        let columns = self.columns().map(|(_, name)| quoted(name));
+        let keys = self.expressions().into_iter();
+        let keys =
+            keys.map(|text| d.shown_key(&unparenthesized(&text), self.relation.oid, Style::Pretty));
+        Vec::from_iter(columns.chain(keys)).join(", ")
     }
 
     pub fn is_visible(&self, directory: &Directory) -> bool {
@@ -259,7 +260,7 @@ impl StatisticsEntry<'_> {
         format!(
             "CREATE STATISTICS {}{kinds} ON {} FROM {}",
             qualified(&self.name),
-            self.parts(),
+            self.parts(directory),
             directory.relation_text(self.relation.oid)
         )
     }

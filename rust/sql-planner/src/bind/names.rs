@@ -93,12 +93,7 @@ impl<'a> Binder<'a> {
     pub(super) fn recorded(&self, parts: &[String], is_type: bool) -> Option<Use> {
         self.recorded_uses()
             .iter()
-            .filter(|used| {
-                !matches!(
-                    used.target,
-                    Used::Collation(_) | Used::SearchConfiguration(_)
-                )
-            })
+            .filter(|used| used.target.is_relation_or_type())
             .find(|used| used.written == parts && matches!(used.target, Used::Type(_)) == is_type)
             .cloned()
     }
@@ -305,6 +300,7 @@ impl<'a> Binder<'a> {
                 Some(object.map_or(Found::Serial(oid), Found::Object))
             }
             Used::System => self.find_named(&used.name)?,
+            Used::Cast(_) | Used::Constraint(_) => None,
         };
         found.ok_or_else(|| no_relation(&used.name.name))
     }

@@ -209,6 +209,7 @@ impl Ddl<'_> {
                 "check"
             },
         )?;
+        self.rename_in_bodies(table.table(), name, &to)?;
         let change = match is_key {
             true => SchemaChange::Alter(Alter::RenameKey { to }),
             false => SchemaChange::RenameMember(name.to_owned(), to),

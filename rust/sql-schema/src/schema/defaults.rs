@@ -22,7 +22,9 @@ use crate::execute::{Host, Via, evaluate_constant, evaluating};
 use crate::plan::{Expr, ExprKind};
 use crate::settings::Settings;
 use crate::syntax::routines::marked_routines;
-use crate::syntax::{Dialect, name_of, parse_expr, refuse, type_of, with_large_stack};
+use crate::syntax::{
+    Dialect, name_of, parse_expr, refuse, string_literal, type_of, with_large_stack,
+};
 
 /// A column's default expression, for inserts that do not come through SQL.
 pub struct ComputedDefault(Result<(SqlColumn, Computation), (SqlState, String)>);
@@ -277,7 +279,18 @@ impl Ddl<'_> {
             ColumnDefault::Value(_) => is_literal && column.ty != Type::Char,
             _ => true,
         };
-        // Nothing would follow the names of a user's types in it.
+        // The catalog adds the present name of the type.
+        if let (ColumnDefault::Value(Datum::Array(array)), Some(Type::Enum(_))) =
+            (&column.default, column.ty.element())
+            && written.starts_with("ARRAY[")
+            && array.bounds().len() <= 1
+        {
+            let labels = array.items().iter().map(|of| of.to_text(self.context));
+            let labels =
+                labels.map(|text| text.map_or("NULL".to_owned(), |of| string_literal(&of)));
+            return Some(format!("ARRAY[{}]", Vec::from_iter(labels).join(", ")));
+        }
+        // Nothing would follow the names of a user's types in any other text.
         if is_plain || column.ty.is_defined() || bind_default(self.text, expr, column).is_err() {
             return None;
         }

@@ -312,7 +312,7 @@ impl<'a> Ddl<'a> {
         )
     }
 
-    /// A text to be stored, with OIDs in place of the names in its `regclass` literals.
+    /// A text to be stored, with OIDs in place of the names in its literals of types like `regclass`.
     pub(super) fn with_oids(&self, text: &str) -> Result<String> {
         let text = &crate::syntax::with_object_literals(text, &|name, ty| {
             let cast = format!(
@@ -327,7 +327,8 @@ impl<'a> Ddl<'a> {
                 .ok()?;
             let oid: u32 = found.to_text(self.context)?.parse().ok()?;
             // The name of anything built in cannot change.
-            self.objects().ok()?.get(oid).map(|_| oid.to_string())
+            (ty == Type::RegClass || self.objects().ok()?.get(oid).is_some())
+                .then(|| oid.to_string())
         });
         with_relations(text, |name| {
             let find = || {

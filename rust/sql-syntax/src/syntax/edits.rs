@@ -3,12 +3,13 @@
 use std::cell::RefCell;
 use std::ops::Range;
 
-use aurora_datum::Type;
+use aurora_datum::{Array, Context, Datum, Type};
 use rustc_hash::FxHashSet;
 use sqlparser::ast;
 use sqlparser::tokenizer::{Span, Token};
 
-use super::stored::{Piece, cast_type, edited, pieces};
+use super::stored::{Piece, cast_type, edited, is_at, pieces};
+use super::text_search::CONFIGURED_FUNCTIONS;
 use super::{position, type_of};
 
 /// A new text for some bytes. With an empty range, it is an insertion.
@@ -75,9 +76,21 @@ pub fn with_constants(
     text: &str,
     replace: &dyn Fn(&str, &ast::DataType) -> Option<String>,
 ) -> String {
+    with_constants_at(text, &|_, _, value, data_type| replace(value, data_type))
+}
+
+/// Gets the pieces of a text and the position of a literal, with its value and its type.
+type ReplaceConstant<'a> = dyn Fn(&[Piece<'_>], usize, &str, &ast::DataType) -> Option<String> + 'a;
+
+fn with_constants_at(text: &str, replace: &ReplaceConstant<'_>) -> String {
     let (rest, mut is_changed) = (text.trim_start(), false);
     let new = edited(rest, |pieces, at| {
-        let new = replace(string_of(&pieces[at])?, &cast_type(pieces, at + 2)?.1)?;
+        let new = replace(
+            pieces,
+            at,
+            string_of(&pieces[at])?,
+            &cast_type(pieces, at + 2)?.1,
+        )?;
         is_changed = true;
         Some((1, string_literal(&new)))
     });
@@ -87,30 +100,51 @@ pub fn with_constants(
     }
 }
 
-/// Whether a literal of a type names a type, a routine or a schema. A stored text has the OID of a user's object in it.
-pub fn is_object_literal(ty: Type) -> bool {
-    matches!(
-        ty,
-        Type::RegType | Type::RegProc | Type::RegProcedure | Type::RegNamespace
-    )
-}
-
-/// Replaces the values of such literals.
+/// Replaces the names or the OIDs in the literals of types like `regtype`, and in those of their arrays. A stored text
+/// has the OID of a user's object there. A single `regclass` is left to `with_relations`.
 pub fn with_object_literals(text: &str, replace: &dyn Fn(&str, Type) -> Option<String>) -> String {
-    if !text.contains('\'') || !text.contains("reg") && !text.contains("REG") {
-        return text.to_owned();
-    }
-    with_constants(text, &|value, data_type| {
-        let (ty, _) = type_of(data_type, &|_| Ok(None)).ok()?;
-        is_object_literal(ty).then(|| replace(value, ty))?
+    with_object_values(text, &|value, ty| {
+        let Some(element) = ty.element() else {
+            return replace(value, ty);
+        };
+        let context = Context::default();
+        let Ok(Datum::Array(array)) = Datum::parse(&context, value, Type::Array(&Type::Text))
+        else {
+            return None;
+        };
+        let items = array.items().iter().map(|item| match item {
+            Datum::Text(name) => replace(name, element).map_or(item.clone(), Datum::text),
+            _ => item.clone(),
+        });
+        Datum::from(Array::with_bounds(&array.bounds(), items.collect()).ok()?).to_text(&context)
     })
 }
 
-/// The OIDs in such literals.
+fn with_object_values(text: &str, replace: &dyn Fn(&str, Type) -> Option<String>) -> String {
+    if !text.contains('\'') || !text.contains("reg") && !text.contains("REG") {
+        return text.to_owned();
+    }
+    with_constants_at(text, &|pieces, at, value, data_type| {
+        let (ty, _) = type_of(data_type, &|_| Ok(None)).ok()?;
+        // An index can hold these calls, so the binder finds their objects without the catalog.
+        let is_argument_of = |functions: &[&str]| {
+            is_at(pieces, at.checked_sub(2), functions) && is_at(pieces, at.checked_sub(1), &["("])
+        };
+        let is_left = match ty {
+            Type::RegConfig => is_argument_of(&CONFIGURED_FUNCTIONS),
+            Type::RegDictionary => is_argument_of(&["unaccent"]),
+            _ => ty == Type::RegClass || !ty.scalar().is_object_name(),
+        };
+        (!is_left).then(|| replace(value, ty))?
+    })
+}
+
+/// The objects that a text depends on through such literals. As in PostgreSQL, arrays do not count.
 pub fn object_oids(text: &str) -> Vec<u32> {
     let oids = RefCell::new(Vec::new());
-    with_object_literals(text, &|value, _| {
-        oids.borrow_mut().extend(value.parse::<u32>());
+    with_object_values(text, &|value, ty| {
+        let oid = value.parse::<u32>().ok().filter(|_| ty != Type::RegRole);
+        oids.borrow_mut().extend(oid);
         None
     });
     oids.into_inner()

@@ -48,8 +48,8 @@ pub use copy::{CopyArgument, CopyClauses, copy_clauses};
 pub use cursors::{CursorOptions, Direction, Named};
 pub use databases::DatabaseOptions;
 pub use edits::{
-    Edit, Mentions, constants, is_object_literal, object_oids, range_of, string_literal,
-    with_constants, with_edits, with_object_literals,
+    Edit, Mentions, constants, object_oids, range_of, string_literal, with_constants, with_edits,
+    with_object_literals,
 };
 pub use extensions::with_function_names;
 pub use faults::{FaultStatement, Simulated};

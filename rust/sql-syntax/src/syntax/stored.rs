@@ -265,7 +265,8 @@ fn relation_literal<'p>(pieces: &'p [Piece<'_>], at: usize) -> Option<(usize, &'
             } else {
                 0
             };
-        is_at(pieces, Some(at + schema), &["regclass"]).then_some(schema + 1)
+        let is_array = is_at(pieces, Some(at + schema + 1), &["["]);
+        (is_at(pieces, Some(at + schema), &["regclass"]) && !is_array).then_some(schema + 1)
     };
     if let Some(count) = type_at(at + 2) {
         if is_at(pieces, Some(at + 1), &["::"]) {

@@ -14,7 +14,7 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
     ("current_database current_catalog() name stable", |env, _| Ok(Datum::text(env.run.settings.path.database.as_str()))),
     ("current_schema() name stable", |env, _| Ok(optional(env.objects()?.schemas(&env.run.settings.path, false).into_iter().next()))),
     ("pg_get_statisticsobjdef(oid) text stable", |env, a| env.directory().map(|d| optional(d.statistics_object(oid(&a[0])).map(|of| of.definition(&d))))),
-    ("pg_get_statisticsobjdef_columns(oid) text stable", |env, a| env.directory().map(|d| optional(d.statistics_object(oid(&a[0])).map(|of| of.parts())))),
+    ("pg_get_statisticsobjdef_columns(oid) text stable", |env, a| env.directory().map(|d| optional(d.statistics_object(oid(&a[0])).map(|of| of.parts(&d))))),
     ("pg_statistics_obj_is_visible(oid) bool stable", |env, a| env.directory().map(|d| d.statistics_object(oid(&a[0])).map_or(Datum::Null, |of| Datum::Bool(of.is_visible(&d))))),
     ("pg_my_temp_schema() oid stable", |env, _| Ok(Datum::Int(env.run.settings.path.temporary.as_ref().map_or(0, |own| own.oid).into()))),
     ("pg_is_other_temp_schema(oid) bool stable", |env, a| {

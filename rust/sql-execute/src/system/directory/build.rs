@@ -273,9 +273,6 @@ impl Builder<'_> {
         let is_identity = || Serial::of(table).is_some_and(|serial| serial.is_identity);
         let written = noted(table, column_subject(table, position), note::DEFAULT_TEXT)
             .and_then(|text| Some(with_usual_types(text.strip_prefix(&column.default_key())?)));
-        let lacks_type = matches!(column.default, ColumnDefault::Value(_))
-            && column.ty.is_defined()
-            && written.is_none();
         let (default, identity) = match &column.default {
             ColumnDefault::None | ColumnDefault::Value(_)
                 if written.is_some() && column.generation.is_none() =>
@@ -314,7 +311,7 @@ impl Builder<'_> {
                 0
             },
             default,
-            lacks_type,
+            lacks_type: matches!(column.default, ColumnDefault::Value(_)) && column.ty.is_defined(),
             identity,
             sequence,
             comment: noted(table, column_subject(table, position), note::COMMENT),

@@ -159,7 +159,7 @@ impl Binder<'_> {
         self.target_event = Some(TriggerEvent::Insert);
         let table = self.table(name)?;
         let positions = self.listed_columns(&table, &insert.columns)?;
-        let parts = listed_parts(&table, &insert.columns, &positions)?;
+        let parts = listed_parts(self, &table, &insert.columns, &positions)?;
         let columns: Vec<&SqlColumn> = parts.iter().map(|column| &**column).collect();
         let (source, mut given) = match &insert.source {
             None => (Plan::one_row(), Vec::new()),
@@ -343,6 +343,12 @@ impl Binder<'_> {
             conflict_target,
             action,
         } = clause;
+        let renamed = self.present_constraint(table, conflict_target.as_ref());
+        let conflict_target = if renamed.is_some() {
+            &renamed
+        } else {
+            conflict_target
+        };
         self.note_conflict_target(conflict_target.as_ref());
         let columns = self.conflict_columns(table, conflict_target.as_ref())?;
         let aliased = self

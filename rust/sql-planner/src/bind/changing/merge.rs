@@ -143,9 +143,10 @@ impl Binder<'_> {
             given.extend(fields.into_iter().map(Some));
         }
         check_width(given.len(), listed.len(), !insert.columns.is_empty())?;
-        for (value, column) in given
-            .iter_mut()
-            .zip(listed_parts(table, &insert.columns, &listed)?)
+        for (value, column) in
+            given
+                .iter_mut()
+                .zip(listed_parts(self, table, &insert.columns, &listed)?)
         {
             *value = value
                 .take()

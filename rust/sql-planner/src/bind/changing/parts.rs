@@ -21,7 +21,7 @@ use crate::syntax::{name_of, name_parts};
 /// What an assignment or the column list of an INSERT names.
 pub(in crate::bind) struct Part<'t> {
     pub column: String,
-    /// The name of the column in the text.
+    /// That name in the text.
     pub written: Option<&'t ast::Ident>,
     subscripts: Vec<&'t Subscript>,
     /// The rest after a dot. Its `column` is the name of a field.
@@ -31,37 +31,41 @@ pub(in crate::bind) struct Part<'t> {
 impl<'t> Part<'t> {
     pub fn of(name: &'t ast::ObjectName) -> Result<Part<'t>> {
         let [ast::ObjectNamePart::Function(marker)] = &name.0[..] else {
+            let written = name.0.iter().map(|part| part.as_ident());
+            let steps = name_parts(name)?.into_iter().zip(written);
             return Part::nested(
-                name_parts(name)?
-                    .into_iter()
-                    .map(|name| (name, Vec::new()))
+                steps
+                    .map(|(name, written)| Part::step(name, written))
                     .collect(),
-            )
-            .map(|part| Part {
-                written: name.0.first().and_then(|first| first.as_ident()),
-                ..part
-            });
+            );
         };
         let written = plain_arguments(&marker.args).and_then(|mut trees| trees.pop());
         if let Some(ast::Expr::CompoundFieldAccess { root, access_chain }) = written
             && let ast::Expr::Identifier(column) = &**root
         {
-            return Ok(Part {
-                written: Some(column),
-                ..Part::of_chain(name_of(column), access_chain)?
-            });
+            return Part::of_chain(Part::step(name_of(column), Some(column)), access_chain);
         }
         syntax_error("the target of an assignment must be a column")
     }
 
-    fn of_chain(column: String, chain: &'t [AccessExpr]) -> Result<Part<'t>> {
-        let (mut steps, mut last) = (Vec::new(), (column, Vec::new()));
+    fn step(column: String, written: Option<&'t ast::Ident>) -> Part<'t> {
+        Part {
+            column,
+            written,
+            subscripts: Vec::new(),
+            field: None,
+        }
+    }
+
+    fn of_chain(mut last: Part<'t>, chain: &'t [AccessExpr]) -> Result<Part<'t>> {
+        let mut steps = Vec::new();
         for step in chain {
             match step {
-                AccessExpr::Subscript(subscript) => last.1.push(subscript),
-                AccessExpr::Dot(ast::Expr::Identifier(field)) => {
-                    steps.push(std::mem::replace(&mut last, (name_of(field), Vec::new())))
-                }
+                AccessExpr::Subscript(subscript) => last.subscripts.push(subscript),
+                AccessExpr::Dot(ast::Expr::Identifier(field)) => steps.push(std::mem::replace(
+                    &mut last,
+                    Part::step(name_of(field), Some(field)),
+                )),
                 AccessExpr::Dot(_) => return syntax_error("a field must be a name"),
             }
         }
@@ -69,24 +73,24 @@ impl<'t> Part<'t> {
         Part::nested(steps)
     }
 
-    /// Each step has a name and the subscripts after it.
-    fn nested(steps: Vec<(String, Vec<&'t Subscript>)>) -> Result<Part<'t>> {
+    /// Makes each step the field of the one before it.
+    fn nested(steps: Vec<Part<'t>>) -> Result<Part<'t>> {
         const STEPS_MAX: usize = 32;
         let steps = (steps.len() <= STEPS_MAX)
             .then_some(steps)
             .into_iter()
             .flatten();
-        match steps.rfold(None, |field, (column, subscripts)| {
-            Some(Box::new(Part {
-                column,
-                written: None,
-                subscripts,
-                field,
-            }))
-        }) {
+        match steps.rfold(None, |field, step| Some(Box::new(Part { field, ..step }))) {
             Some(part) => Ok(*part),
             None => syntax_error("the target of an assignment has too many names"),
         }
+    }
+
+    /// The present name of the field that it names in a type.
+    fn field_in(&self, binder: &Binder<'_>, ty: Type) -> String {
+        self.written
+            .inspect(|written| binder.note_field(ty, written));
+        (binder.present_field(ty, &self.column)).unwrap_or_else(|| self.column.clone())
     }
 
     pub fn is_whole(&self) -> bool {
@@ -100,7 +104,7 @@ impl<'t> Part<'t> {
     }
 
     /// A column with the type of the part.
-    fn typed<'c>(&self, column: &'c SqlColumn) -> Result<Cow<'c, SqlColumn>> {
+    fn typed<'c>(&self, binder: &Binder<'_>, column: &'c SqlColumn) -> Result<Cow<'c, SqlColumn>> {
         let ty = match column.ty.element() {
             _ if self.is_whole() => return Ok(Cow::Borrowed(column)),
             _ if self.subscripts.is_empty() => column.ty,
@@ -128,14 +132,15 @@ impl<'t> Part<'t> {
         let Some(rest) = &self.field else {
             return Ok(Cow::Owned(typed));
         };
-        let (_, field) = assigned_field(ty, &rest.column)?;
+        let (_, field) = assigned_field(ty, &rest.field_in(binder, ty))?;
         (typed.ty, typed.modifier) = field.ty.base_with(field.modifier);
-        Ok(Cow::Owned(rest.typed(&typed)?.into_owned()))
+        Ok(Cow::Owned(rest.typed(binder, &typed)?.into_owned()))
     }
 }
 
 /// What each value of an INSERT is cast to. `names` is its column list, which may be empty.
 pub(in crate::bind) fn listed_parts<'c>(
+    binder: &Binder<'_>,
     table: &'c SqlTable,
     names: &[ast::ObjectName],
     positions: &[usize],
@@ -144,7 +149,7 @@ pub(in crate::bind) fn listed_parts<'c>(
         .iter()
         .enumerate()
         .map(|(at, position)| match names.get(at) {
-            Some(name) => Part::of(name)?.typed(&table.columns[*position]),
+            Some(name) => Part::of(name)?.typed(binder, &table.columns[*position]),
             None => Ok(Cow::Borrowed(&table.columns[*position])),
         });
     typed.collect()
@@ -162,7 +167,8 @@ impl Binder<'_> {
         let Some(value) = value else {
             return unsupported("setting a part of a column to DEFAULT");
         };
-        let value = self.assign(value, &*part.typed(column)?)?;
+        let typed = part.typed(self, column)?;
+        let value = self.assign(value, &typed)?;
         self.replaced(whole, part, value)
     }
 
@@ -181,10 +187,10 @@ impl Binder<'_> {
         };
         let (whole, part) = (
             self.expr(whole)?,
-            Part::of_chain(String::new(), access_chain)?,
+            Part::of_chain(Part::step(String::new(), None), access_chain)?,
         );
         let column = SqlColumn::new(String::new(), whole.ty, Modifier::None)?;
-        let (mut value, ty) = (self.expr(value)?, part.typed(&column)?.ty);
+        let (mut value, ty) = (self.expr(value)?, part.typed(self, &column)?.ty);
         // A variable takes any value whose text its type can read.
         if value.ty != Type::Record
             && coercion(value.ty, ty).is_none_or(|needed| needed > Coercion::Assignment)
@@ -201,7 +207,7 @@ impl Binder<'_> {
         };
         let replace = |binder: &mut Self, whole: &Expr| {
             let row = binder.subscripted(whole.clone(), &part.subscripts)?;
-            let row = with_field(&row, &field.column, |old| {
+            let row = with_field(&row, &field.field_in(binder, row.ty), |old| {
                 binder.replaced(old, field, value)
             })?;
             binder.with_element(whole.clone(), part, row)

@@ -160,8 +160,11 @@ impl Binder<'_> {
             }
             JoinConstraint::None => return syntax_error("JOIN needs ON or USING"),
             JoinConstraint::Using(_) | JoinConstraint::UsingAlias(..) | JoinConstraint::Natural => {
-                self.keep_names(Kept::Columns);
                 let mut names = shared_names(self.dialect, constraint, &left.scope, &right.scope)?;
+                match matches!(constraint, JoinConstraint::Using(_)) && !keeps_right {
+                    true => self.note_using(&names, &scope.relations),
+                    false => self.keep_names(Kept::Columns),
+                }
                 let (mut sides, mut keeps) = (
                     (&mut left.scope, &mut right.scope),
                     (keeps_left, keeps_right),
@@ -457,7 +460,7 @@ impl Binder<'_> {
             .collect();
         let name = ast::ObjectName::from(path);
         let Source { plan, scope } = self.named_source(&name, None)?;
-        self.note_whole_table(&name, &scope.relations);
+        self.note_whole_table(&name, &scope);
         self.passed
             .extend(scope.columns.iter().map(|column| column.slot));
         Ok(Rows::new(plan, scope.columns))

@@ -9,7 +9,7 @@ use super::choice::{Fit, Given, without_domain};
 use crate::bind::Binder;
 use crate::bind::expr::compare::comparison_of;
 use crate::catalog::routines::{CAST_NAME, CastContext};
-use crate::catalog::{Object, PG_CATALOG, RoutineKind, missing};
+use crate::catalog::{Object, PG_CATALOG, RoutineKind, Use, Used, missing};
 use crate::error::fail;
 use crate::plan::Expr;
 use crate::syntax::overloads::{marked, written_fields};
@@ -236,7 +236,8 @@ impl Binder<'_> {
         self.explicit_cast(value, target)
     }
 
-    /// Applies a user's cast if there is one. A stored text would have no place for its mark, so there it must be written.
+    /// Applies a user's cast if there is one. A stored text has no place for its mark, so only an unquoted body, which
+    /// records it, may leave it unwritten.
     pub(in crate::bind) fn unwritten_cast(
         &mut self,
         value: Expr,
@@ -251,14 +252,33 @@ impl Binder<'_> {
             return Ok(value);
         }
         let source = self.argument_type(&value).oid();
-        // A statement of an unquoted body may rely on such a cast too, and looks it up at each use.
         let body = self.body_uses.take();
         let casts = self.casts_to(None, target, context);
         self.body_uses = body;
-        match casts?.iter().find(|of| of.0 == source) {
-            Some((_, cast)) => self.apply_cast(cast, value, target),
-            None => Ok(value),
+        // A body of an earlier release that names no relation has recorded nothing.
+        let recorded = self.body_uses.as_deref().filter(|uses| {
+            context == CastContext::Assignment
+                || uses.iter().any(|of| matches!(of.target, Used::Cast(_)))
+        });
+        let is_meant = |cast: &Object| {
+            recorded.is_none_or(|uses| uses.iter().any(|of| of.target == Used::Cast(cast.oid)))
+        };
+        let Some((_, cast)) = casts?
+            .into_iter()
+            .find(|of| of.0 == source && is_meant(&of.1))
+        else {
+            return Ok(value);
+        };
+        if self.records_body {
+            let used = Use {
+                written: Vec::new(),
+                name: cast.name.clone(),
+                target: Used::Cast(cast.oid),
+                columns: Vec::new(),
+            };
+            self.uses.push((used, Vec::new()));
         }
+        self.apply_cast(&cast, value, target)
     }
 
     /// Casts one of two values to the type of the other, if only that lets them be compared.

@@ -7,6 +7,7 @@ use std::cell::RefCell;
 use std::ops::Range;
 use std::sync::Arc;
 
+use aurora_datum::text_search::BuiltIn;
 use aurora_datum::{Context, Datum, Error, Modifier, Result, Styles, Type, format_type};
 use rustc_hash::FxHashMap;
 use sqlparser::ast;
@@ -17,7 +18,7 @@ use crate::bind::expr::coerce::{depends_on_session, reads_clock};
 use crate::bind::{Binder, Namespace};
 use crate::plan::{Expr, ExprKind};
 use crate::syntax::overloads::extent;
-use crate::syntax::{is_object_literal, parse_type, range_of, string_literal};
+use crate::syntax::{parse_type, range_of, string_literal};
 use crate::system::StoredText;
 
 pub(super) struct Literals {
@@ -203,8 +204,8 @@ impl Binder<'_> {
             literal.readings.push((ty, None));
         } else if depends_on_session(text, ty)
             || matches!(ty.scalar().category_letter(), "D" | "T")
-            || ty == Type::RegClass
-            || is_object_literal(ty)
+            || ty.scalar().is_object_name()
+                && !(ty == Type::RegConfig && BuiltIn::named(text).is_some())
             || read(&Context::default()).ok().as_ref() != Some(&value)
         {
             literal.readings.push((ty, Some(value)));

@@ -10,7 +10,7 @@ use aurora_datum::{Result, Type, quoted};
 use sqlparser::ast::{self, Spanned};
 
 use super::{Goal, Rewrite, printed};
-use crate::bind::scope::{Clause, Column, Relation};
+use crate::bind::scope::{Clause, Column, Relation, Scope};
 use crate::bind::{Binder, Namespace};
 use crate::catalog::{BodyForm, Catalog, Object, SearchPath, Use, Used, UsedColumn};
 use crate::plan::{Expr, ExprKind};
@@ -80,6 +80,8 @@ fn is_stale(directory: &Directory, stored: StoredText<'_>) -> bool {
         directory.used_relation(used).is_some_and(|of| {
             (&of.name.schema, &of.name.name) != (&used.name.schema, &used.name.name)
         }) || changed_columns(directory, used).is_some()
+            || matches!(used.target, Used::Constraint(_))
+                && used.written != [used.name.name.as_str()]
             || used.is_of_fields() && has_other_fields(directory, used)
     };
     let is_renamed = matches!(stored, StoredText::Statement(object, _)
@@ -319,7 +321,7 @@ impl<'a> Binder<'a> {
         }
     }
 
-    /// Notes a column that a change assigns to.
+    /// Notes a column that a change assigns to, or another single name.
     pub(super) fn note_assigned(&self, written: Option<&ast::Ident>, present: &str) {
         if let (Some((rewrite, _)), Some(written)) = (self.renaming(), written) {
             rewrite.edit(
@@ -377,23 +379,53 @@ impl<'a> Binder<'a> {
         }
     }
 
-    /// The columns of some relations as a select list.
-    fn spelled_out(&self, relations: &[Relation]) -> String {
-        let mut items = Vec::new();
-        for relation in relations {
-            for (at, column) in relation.columns.iter().enumerate() {
-                if relation.columns[..at]
-                    .iter()
-                    .any(|of| of.name == column.name)
-                {
-                    self.keep_names(Kept::Columns);
+    /// Notes the USING list of an inner or a left join. Its columns can be named through the first relation that has
+    /// them, as long as just the same columns have their names.
+    pub(in crate::bind) fn note_using(&self, names: &[String], relations: &[Relation]) {
+        if self.renaming().is_none() {
+            return;
+        }
+        let is_plain = |name: &String| {
+            let mut types = Vec::new();
+            let is_same = relations.iter().all(|relation| {
+                let column = relation.columns.iter().find(|of| of.name == *name);
+                types.extend(column.map(|of| of.ty));
+                match (column, relation.own_row.as_ref().map(|row| &row.kind)) {
+                    (Some(column), _) => column_name(relation, column) == name,
+                    (None, Some(ExprKind::Record(present, _))) => !present.contains(name),
+                    (None, _) => true,
                 }
-                let new = column_name(relation, column);
-                items.push(match *new == column.name {
-                    true => qualified(relation, new),
-                    false => format!("{} AS {}", qualified(relation, new), quoted(&column.name)),
-                });
-            }
+            });
+            is_same && types.iter().all(|ty| *ty == types[0])
+        };
+        if !names.iter().all(is_plain) {
+            self.keep_names(Kept::Columns);
+        }
+    }
+
+    /// Columns of some relations as a select list.
+    fn spelled_out(&self, relations: &[Relation], columns: &[Column]) -> String {
+        let mut items = Vec::new();
+        for column in columns {
+            let has_it =
+                |relation: &&Relation| relation.columns.iter().any(|of| of.slot == column.slot);
+            let is_unique = |relation: &&Relation| {
+                relation
+                    .columns
+                    .iter()
+                    .filter(|of| of.name == column.name)
+                    .count()
+                    == 1
+            };
+            let Some(relation) = relations.iter().find(has_it).filter(is_unique) else {
+                self.keep_names(Kept::Columns);
+                continue;
+            };
+            let new = column_name(relation, column);
+            items.push(match *new == column.name {
+                true => qualified(relation, new),
+                false => format!("{} AS {}", qualified(relation, new), quoted(&column.name)),
+            });
         }
         items.join(", ")
     }
@@ -407,16 +439,21 @@ impl<'a> Binder<'a> {
         if present.kept == Kept::Columns && self.level.clause != Clause::Plain("RETURNING") {
             return;
         }
-        let (relations, span) = match item {
+        let (relations, columns, span) = match item {
             Item::Wildcard(options) => (
                 &self.level.scope.relations[..],
+                &self.level.scope.columns,
                 options.wildcard_token.0.span,
             ),
             Item::QualifiedWildcard(Of::ObjectName(name), _) => {
                 let Ok(relation) = name_parts(name).and_then(|path| self.relation(&path)) else {
                     return;
                 };
-                (std::slice::from_ref(relation), name.span())
+                (
+                    std::slice::from_ref(relation),
+                    &relation.columns,
+                    name.span(),
+                )
             }
             _ => return,
         };
@@ -424,18 +461,21 @@ impl<'a> Binder<'a> {
         let range = range_of(self.text, span).map(|of| of.start..of.start + written.len());
         match range.filter(|range| self.text.get(range.clone()) == Some(written.as_str())) {
             None => self.keep_names(Kept::Columns),
-            range => rewrite.edit(range, self.spelled_out(relations)),
+            range => rewrite.edit(range, self.spelled_out(relations, columns)),
         }
     }
 
     /// Notes `TABLE name`.
-    pub(in crate::bind) fn note_whole_table(&self, name: &ast::ObjectName, all: &[Relation]) {
+    pub(in crate::bind) fn note_whole_table(&self, name: &ast::ObjectName, scope: &Scope) {
         const WORD: &str = "TABLE ";
         if let Some((rewrite, _)) = self.renaming()
             && let Some(range) = range_of(self.text, name.span())
             && self.text[..range.start].ends_with(WORD)
         {
-            let text = format!("SELECT {} FROM ", self.spelled_out(all));
+            let text = format!(
+                "SELECT {} FROM ",
+                self.spelled_out(&scope.relations, &scope.columns)
+            );
             rewrite.edit(Some(range.start - WORD.len()..range.start), text);
         }
     }

@@ -135,6 +135,41 @@ impl Binder<'_> {
         named
     }
 
+    /// Records the constraint that ON CONFLICT names in a new body. In a stored one, gives it its present name.
+    pub(in crate::bind) fn present_constraint(
+        &mut self,
+        table: &SqlTable,
+        target: Option<&ast::ConflictTarget>,
+    ) -> Option<ast::ConflictTarget> {
+        let Some(ast::ConflictTarget::OnConstraint(name)) =
+            target.filter(|_| self.records_body || self.body_uses.is_some())
+        else {
+            return None;
+        };
+        let (written, target) = (
+            name_parts(name).ok()?,
+            Used::Constraint(table.table().stable_id().0),
+        );
+        if self.records_body {
+            let used = Use {
+                name: FullName::new("", "", &written.join(".")),
+                written,
+                target,
+                columns: Vec::new(),
+            };
+            self.uses.push((used, Vec::new()));
+            return None;
+        }
+        let mut uses = self.recorded_uses().iter();
+        let present = &uses
+            .find(|of| of.target == target && of.written == written)?
+            .name
+            .name;
+        self.note_assigned(name.0.first()?.as_ident(), present);
+        let name = ast::Ident::with_quote('"', present);
+        Some(ast::ConflictTarget::OnConstraint(vec![name].into()))
+    }
+
     /// The position in the table of the column that an assignment or the list of an INSERT names.
     pub(in crate::bind) fn part_position(
         &self,

@@ -1,168 +1,23 @@
-//! Drops objects together with what depends on them.
+//! Finds what depends on an object, and refuses the changes that it could not follow.
 
 use std::sync::Arc;
 
-use aurora_datum::{Definition, DomainExpr, Error, Field, Modifier, Result, SqlState, Type};
+use aurora_datum::{Definition, DomainExpr, Error, Field, Result, SqlState, Type};
 use aurora_engine::Table;
 
-use super::find::{Found, Wanted};
+use super::item::Item;
 use super::routines::{bodies_that, callers, routines_using};
 use super::types::{is_row_type_used, row_oid};
-use crate::catalog::materialized::{is_materialized, query_of, refuse_materialized};
+use crate::catalog::materialized::{query_of, refuse_materialized};
 use crate::catalog::partitions::parent_id;
 use crate::catalog::policies::Policy;
-use crate::catalog::{
-    ColumnDefault, DEFAULT_DATABASE, FullName, Object, ObjectBody, Serial, TriggerTarget, Use,
-    Used, View, declared_type, internal_name, is_unique_constraint, short_name,
-};
-use crate::error::{OrSql, fail};
+use crate::catalog::{FullName, Object, ObjectBody, Use, Used, View, declared_type, short_name};
+use crate::error::fail;
 use crate::schema::Ddl;
-use crate::schema::alter::Alteration;
 use crate::schema::keys::parts_naming;
 use crate::schema::tables::check_no_trigger_names;
-use crate::syntax::{Mentions, ObjectKind, relation_oids};
+use crate::syntax::relation_oids;
 use crate::system::{Directory, Relation};
-
-/// Something that can be dropped. A table has its name in the engine.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::schema) enum Item {
-    Policy(String, String),
-    /// A trigger of a table or a view.
-    Trigger(Box<Item>, String),
-    /// The default of a table's column. That of a serial column includes its sequence.
-    Default(String, String),
-    /// A check or an index of a table.
-    Member(String, String),
-    Column(String, String),
-    Table(String),
-    Object(u32),
-    /// A field of a composite type, a check of a domain, or the default of a view's column.
-    TypePart(u32, String),
-}
-
-impl Item {
-    fn lock_name(&self) -> String {
-        match self {
-            Item::Trigger(on, _) => on.lock_name(),
-            Item::Policy(table, _)
-            | Item::Default(table, _)
-            | Item::Member(table, _)
-            | Item::Column(table, _)
-            | Item::Table(table) => table.clone(),
-            Item::TypePart(oid, _) | Item::Object(oid) => internal_name(*oid),
-        }
-    }
-
-    fn describe(&self, directory: &Directory) -> String {
-        match self {
-            Item::Trigger(on, name) => format!("trigger \"{name}\" of {}", on.describe(directory)),
-            Item::Default(table, column) => format!(
-                "the default of column \"{column}\" of table \"{}\"",
-                short_name(table)
-            ),
-            Item::Column(table, column) => {
-                format!("column \"{column}\" of table \"{}\"", short_name(table))
-            }
-            Item::Policy(table, name) => {
-                format!("policy \"{name}\" of table \"{}\"", short_name(table))
-            }
-            Item::Member(table, name) => format!("\"{name}\" of table \"{}\"", short_name(table)),
-            Item::TypePart(oid, name) => {
-                format!("\"{name}\" of {}", Item::Object(*oid).describe(directory))
-            }
-            Item::Table(table)
-                if directory
-                    .table(table)
-                    .is_some_and(|(_, of)| is_materialized(of)) =>
-            {
-                format!("materialized view \"{}\"", short_name(table))
-            }
-            Item::Table(table) => format!("table \"{}\"", short_name(table)),
-            Item::Object(oid)
-                if directory
-                    .objects
-                    .get(*oid)
-                    .is_some_and(|of| of.is_operation()) =>
-            {
-                self.in_postgres_words(directory)
-            }
-            Item::Object(oid) => directory
-                .objects
-                .get(*oid)
-                .map(|of| format!("{} \"{}\"", of.kind(), of.name.last()))
-                .unwrap_or_default(),
-        }
-    }
-
-    /// Its description in the fields of an error, with the schema and the quotes that the session would need.
-    pub fn in_postgres_words(&self, d: &Directory) -> String {
-        let table_text = |stored: &str| match d.table(stored) {
-            Some((of, table)) if is_materialized(table) => {
-                format!("materialized view {}", d.relation_text(of.oid))
-            }
-            Some((of, _)) => format!("table {}", d.relation_text(of.oid)),
-            None => format!("table {}", short_name(stored)),
-        };
-        match self {
-            Item::Default(table, column) => {
-                format!("default value for column {column} of {}", table_text(table))
-            }
-            Item::Column(table, column) => format!("column {column} of {}", table_text(table)),
-            Item::Member(table, name) => {
-                match d.table(table).and_then(|(_, of)| d.index_oid(of, name)) {
-                    Some(index) => format!("index {}", d.relation_text(index)),
-                    None => format!("constraint {name} on {}", table_text(table)),
-                }
-            }
-            Item::Table(table) => table_text(table),
-            Item::Policy(table, name) => format!("policy {name} on {}", table_text(table)),
-            Item::Trigger(on, name) => format!("trigger {name} on {}", on.in_postgres_words(d)),
-            Item::TypePart(oid, name)
-                if d.relation(*oid).is_some_and(|of| of.as_view().is_some()) =>
-            {
-                format!(
-                    "default value for column {name} of view {}",
-                    d.relation_text(*oid)
-                )
-            }
-            Item::TypePart(oid, name) if d.relation(*oid).is_some() => {
-                format!("column {name} of composite type {}", d.relation_text(*oid))
-            }
-            Item::TypePart(_, name) => format!("constraint {name}"),
-            Item::Object(oid) => d.objects.get(*oid).map_or_else(String::new, |of| {
-                let name = match (of.kind(), of.as_type()) {
-                    (ObjectKind::Type, Some(ty)) => d.type_text(ty, Modifier::None),
-                    (ObjectKind::View | ObjectKind::Sequence, _) => d.relation_text(*oid),
-                    (ObjectKind::Function, _) => of.signature(),
-                    _ => of.name.last().to_owned(),
-                };
-                match of.as_routine().filter(|_| of.is_operation()) {
-                    Some(operation) => format!("{} {name}", operation.kind),
-                    None => format!("{} {name}", of.kind()),
-                }
-            }),
-        }
-    }
-
-    /// Whether dropping `other` drops it too.
-    fn is_part_of(&self, other: &Item) -> bool {
-        match (self, other) {
-            (Item::Trigger(on, _), whole) if **on == *whole => true,
-            (
-                Item::Policy(table, _)
-                | Item::Default(table, _)
-                | Item::Member(table, _)
-                | Item::Column(table, _),
-                Item::Table(whole),
-            ) => table == whole,
-            (Item::Default(table, column), Item::Column(whole, own)) => {
-                (table, column) == (whole, own)
-            }
-            (Item::TypePart(oid, _), Item::Object(whole)) => oid == whole,
-            _ => self == other,
-        }
-    }
-}
 
 pub(super) fn tables(directory: &Directory) -> impl Iterator<Item = (&Relation, &Arc<Table>)> {
     directory
@@ -213,7 +68,7 @@ pub(super) fn view_with_type(directory: &Directory, oid: u32) -> Option<String> 
         Used::Type(own) => directory.type_with(own).is_some_and(|ty| ty.uses(oid)),
         Used::Table(id) => directory.table_with(id).is_some_and(has_it),
         Used::Relation(own) => directory.relation(own).is_some_and(has_it),
-        Used::Collation(_) | Used::SearchConfiguration(_) | Used::System => false,
+        _ => false,
     };
     let uses_it = |view: &View| view.uses.iter().any(brings_it);
     let plain = objects(directory).find(|of| of.as_view().is_some_and(uses_it));
@@ -362,7 +217,7 @@ fn triggers_naming(directory: &Directory, item: &Item) -> Option<Vec<(Item, bool
 }
 
 /// What a table or a column owns, and what else depends on an item.
-fn dependents(directory: &Directory, item: &Item) -> (Vec<Item>, Vec<Item>) {
+pub(super) fn dependents(directory: &Directory, item: &Item) -> (Vec<Item>, Vec<Item>) {
     let (mut owned, mut others) = dependents_but_triggers(directory, item);
     for (trigger, is_owned) in triggers_naming(directory, item).unwrap_or_default() {
         match is_owned {
@@ -481,7 +336,12 @@ fn of_object(directory: &Directory, object: &Object) -> (Vec<Item>, Vec<Item>) {
     };
     if matches!(
         object.body,
-        ObjectBody::Schema | ObjectBody::Enum(_) | ObjectBody::Type(_)
+        ObjectBody::Schema
+            | ObjectBody::Enum(_)
+            | ObjectBody::Type(_)
+            | ObjectBody::Collation(_)
+            | ObjectBody::SearchConfiguration(_)
+            | ObjectBody::SearchDictionary(_)
     ) {
         let mut naming = callers(directory, object.oid);
         naming.retain(|item| !others.contains(item));
@@ -555,27 +415,6 @@ pub(in crate::schema) fn check_row_type_unused(
     Err(Error::unsupported(what).with_hint("use ALTER TABLE in PostgreSQL's dialect"))
 }
 
-/// The error for something that cannot be dropped without CASCADE. `reason` is the displayed text, and `links` has each
-/// dependent with what it depends on.
-pub(in crate::schema) fn still_needed(
-    what: &str,
-    reason: String,
-    links: impl Iterator<Item = (String, String)>,
-) -> Error {
-    const LINKS_MAX: usize = 100;
-    let message = format!("cannot drop {what} because other objects depend on it");
-    let lines = links
-        .take(LINKS_MAX)
-        .map(|(dependent, on)| format!("{dependent} depends on {on}"));
-    Error::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, reason)
-        .with(Field::Message, message)
-        .with_detail(Vec::from_iter(lines).join("\n"))
-        .with(
-            Field::Hint,
-            "Use DROP ... CASCADE to drop the dependent objects too.",
-        )
-}
-
 /// Whether a view, a sequence or a default depends on an item. A partitioned table depends on its partitions.
 pub(in crate::schema) fn has_dependents(directory: &Directory, item: &Item) -> bool {
     has_dependents_besides(directory, item, &[])
@@ -597,249 +436,6 @@ pub(in crate::schema) fn has_dependents_besides(
 }
 
 impl Ddl<'_> {
-    pub(super) fn drop_objects(
-        &self,
-        kind: ObjectKind,
-        names: &[Vec<String>],
-        is_optional: bool,
-        cascade: bool,
-    ) -> Result<()> {
-        if kind == ObjectKind::Table {
-            self.lock_parents(names)?;
-        }
-        let wanted = Wanted {
-            kind,
-            is_any: false,
-            is_optional,
-            is_dropped: true,
-        };
-        // The owner of a schema may drop all that it contains.
-        let check = |found: &Found| {
-            let (authority, on) = (self.authority()?, found.guarded());
-            match authority.is_superuser || authority.owns(&self.container(&on.schema())?)? {
-                true => Ok(()),
-                false => authority.require_owner(&on),
-            }
-        };
-        let found = names
-            .iter()
-            .filter_map(|name| self.find_checked(wanted, name, check).transpose());
-        let mut items = Vec::new();
-        for found in found.collect::<Result<Vec<_>>>()? {
-            match found {
-                Found::Table(table) => items.push(Item::Table(table.name.clone())),
-                Found::Object(object) => items.push(self.droppable(&object)?),
-                Found::Index(table, name)
-                    if table.index(&name).is_none() || is_unique_constraint(&table, &name) =>
-                {
-                    let message = format!(
-                        "cannot drop index \"{name}\", because it is a constraint; use ALTER TABLE ... DROP CONSTRAINT"
-                    );
-                    let constraint =
-                        format!("constraint {name} on table {}", short_name(&table.name));
-                    return Err(Error::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
-                        .with(
-                            Field::Message,
-                            format!("cannot drop index {name} because {constraint} requires it"),
-                        )
-                        .with(Field::Hint, format!("You can drop {constraint} instead.")));
-                }
-                Found::Index(table, name) => {
-                    // The statement may name it twice.
-                    let table = self.lock(&table.name)?;
-                    if table.table().index(&name).is_some() {
-                        self.check_index_is_own(table.table(), &name)?;
-                        self.drop_index(&table, &name, cascade)?;
-                    }
-                }
-                Found::Serial(table) => match Serial::of(&table) {
-                    Some(serial) if cascade && !serial.is_identity => items.push(Item::Default(
-                        table.name.clone(),
-                        table.schema.columns()[serial.position].name.clone(),
-                    )),
-                    _ => {
-                        let message = format!(
-                            "cannot drop the sequence, because a column of table \"{}\" needs it; drop its default or identity",
-                            short_name(&table.name)
-                        );
-                        return fail(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message);
-                    }
-                },
-            }
-        }
-        self.drop_items(&items, cascade)
-    }
-
-    fn droppable(&self, object: &Object) -> Result<Item> {
-        if object.kind() == ObjectKind::Database {
-            self.check_unused_database(&object.name.database)?;
-        }
-        if let ObjectBody::Type(Definition::Multirange(range)) = &object.body {
-            let message = format!(
-                "cannot drop type {} because type {range} requires it",
-                object.name.name
-            );
-            return fail(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message);
-        }
-        self.check_not_in_extension(object)?;
-        self.check_not_identity(object, SqlState::DEPENDENT_OBJECTS_STILL_EXIST)?;
-        Ok(Item::Object(object.oid))
-    }
-
-    pub(super) fn check_unused_database(&self, name: &str) -> Result<()> {
-        match name == self.path().database || name == DEFAULT_DATABASE {
-            true => fail(
-                SqlState::OBJECT_IN_USE,
-                format!(
-                    "database \"{name}\" is the current or the default one, and must stay as it is"
-                ),
-            ),
-            false => Ok(()),
-        }
-    }
-
-    /// Without `cascade`, it fails if anything else would have to go too.
-    pub(in crate::schema) fn drop_items(&self, items: &[Item], cascade: bool) -> Result<()> {
-        let mut doomed = Vec::new();
-        // While a lock is awaited, something new can come to depend on an item.
-        loop {
-            let closure = self.closure(items, cascade)?;
-            if closure == doomed {
-                break;
-            }
-            doomed = closure;
-            doomed
-                .iter()
-                .try_for_each(|item| self.edit().lock(&item.lock_name()).map(drop))
-                .or_sql()?;
-        }
-        let (objects, mut tables) = (self.objects()?, Vec::new());
-        let alteration = |table: &str| self.lock(table).map(|table| self.altering(table));
-        for item in doomed.iter().filter(|item| {
-            !doomed
-                .iter()
-                .any(|other| other != *item && item.is_part_of(other))
-        }) {
-            match item {
-                Item::Default(table, column) => {
-                    let mut alteration = alteration(table)?;
-                    let position = alteration
-                        .table
-                        .table()
-                        .schema
-                        .find(column)
-                        .unwrap_or_default();
-                    alteration.set_default(position, ColumnDefault::None)?;
-                }
-                Item::Member(table, name) => match alteration(table)? {
-                    Alteration { table, .. } if table.table().index(name).is_some() => {
-                        self.drop_index(&table, name, cascade)?
-                    }
-                    mut alteration => alteration.drop_constraint(name, true, cascade)?,
-                },
-                Item::Column(table, column) => alteration(table)?.with_row_type(|table| {
-                    self.check_outside_partition_key(&table.table, column, "drop")?;
-                    table.drop_column(
-                        &sqlparser::ast::Ident::with_quote('"', column),
-                        true,
-                        cascade,
-                    )
-                })?,
-                Item::Trigger(on, name) => match &**on {
-                    Item::Object(oid) => objects.get(*oid).map_or(Ok(()), |view| {
-                        self.set_trigger(&TriggerTarget::View(view.clone()), name, None)
-                    })?,
-                    table => self.set_table_trigger(&table.lock_name(), name, None)?,
-                },
-                Item::Policy(table, name) => self.drop_policy(table, name)?,
-                Item::TypePart(oid, name) => self.drop_type_part(*oid, name.clone())?,
-                Item::Table(table) => tables.push(self.lock(table)?.table().clone()),
-                Item::Object(oid) => objects
-                    .get(*oid)
-                    .map_or(Ok(()), |object| self.remove(object))?,
-            }
-        }
-        self.drop_tables(&tables, cascade)
-    }
-
-    /// The items with all that goes with them, sorted.
-    fn closure(&self, items: &[Item], cascade: bool) -> Result<Vec<Item>> {
-        let directory = self.directory()?;
-        let (mut all, mut needed, mut next) = (items.to_vec(), Vec::new(), 0);
-        while let Some(item) = all.get(next).cloned() {
-            let (owned, others) = dependents(&directory, &item);
-            for dependent in owned
-                .into_iter()
-                .chain(others.iter().filter(|_| cascade).cloned())
-            {
-                if !all.contains(&dependent) {
-                    all.push(dependent);
-                }
-            }
-            needed.extend(others.into_iter().map(|other| (next, other)));
-            next += 1;
-        }
-        needed.retain(|(_, other)| !all.iter().any(|item| other.is_part_of(item)));
-        if let Some((first, other)) = needed.first() {
-            let theirs = |item: &Item| item.in_postgres_words(&directory);
-            let links = needed
-                .iter()
-                .map(|(item, other)| (theirs(other), theirs(&all[*item])));
-            let (item, other) = (all[*first].describe(&directory), other.describe(&directory));
-            let message = format!(
-                "cannot drop {item}, because {other} depends on it; use CASCADE to drop that too"
-            );
-            return Err(still_needed(&theirs(&all[*first]), message, links));
-        }
-        all.sort();
-        all.dedup();
-        Ok(all)
-    }
-
-    /// Drops a key with `drop_key`. A view relies on the key if its GROUP BY is valid before, and not afterwards.
-    pub(in crate::schema) fn dropping_key(
-        &self,
-        table: &Table,
-        key: &str,
-        cascade: bool,
-        drop_key: impl FnOnce() -> Result<()>,
-    ) -> Result<()> {
-        let directory = self.directory()?;
-        let oid = directory.table(&table.name).map_or(0, |(of, _)| of.oid);
-        let mut views = views_using(&directory.around(oid), Used::Table(table.stable_id().0));
-        let groups_validly = |item: &Item| {
-            let relation = match item {
-                Item::Object(oid) => directory.relation(*oid),
-                Item::Table(name) => directory.table(name).map(|(of, _)| of),
-                _ => None,
-            };
-            relation
-                .and_then(|of| Some((of, of.stored_query()?)))
-                .is_some_and(|(of, view)| {
-                    Mentions::of(&view.query).has_word("group")
-                        && self.can_bind_query(of.name.clone(), view.into_owned())
-                })
-        };
-        views.retain(groups_validly);
-        drop_key()?;
-        views.retain(|view| !groups_validly(view));
-        match views.first() {
-            None => Ok(()),
-            Some(_) if cascade => self.drop_items(&views, true),
-            Some(view) => {
-                let what = format!("constraint {key} on table {}", short_name(&table.name));
-                let message = format!(
-                    "cannot drop {what}, because {} depends on it; use CASCADE to drop that too",
-                    view.describe(&directory)
-                );
-                let links = views
-                    .iter()
-                    .map(|of| (of.in_postgres_words(&directory), what.clone()));
-                Err(still_needed(&what, message, links))
-            }
-        }
-    }
-
     /// Refuses a new type for a column that a view reads.
     pub(in crate::schema) fn check_no_view_reads(
         &self,

@@ -2,7 +2,8 @@
 
 use aurora_datum::{Error, Extension, Result, SqlState, Type};
 
-use super::dependents::{Item, types_that};
+use super::dependents::types_that;
+use super::item::Item;
 use crate::catalog::{FullName, Object, ObjectBody, is_system_schema, missing};
 use crate::error::fail;
 use crate::schema::Ddl;

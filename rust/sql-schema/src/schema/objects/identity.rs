@@ -7,8 +7,9 @@ use aurora_datum::{Result, SqlState, Type};
 use aurora_engine::{Alter, Table};
 use sqlparser::ast::{self, ColumnOption, GeneratedAs};
 
-use super::dependents::{Item, naming};
+use super::dependents::naming;
 use super::find::Found;
+use super::item::Item;
 use super::renumber::Renumbering;
 use super::sequences::{no_column, owning_column};
 use crate::catalog::partitions::parent_id;

@@ -8,12 +8,14 @@ mod comment;
 mod config;
 mod databases;
 mod dependents;
+mod dropping;
 mod enums;
 mod extensions;
 mod find;
 mod grants;
 mod identity;
 mod isolation;
+mod item;
 mod labels;
 mod materialized;
 mod owned;
@@ -35,10 +37,10 @@ use std::sync::Arc;
 use aurora_datum::{Error, Result, SqlState};
 
 pub(super) use comment::not_a_table;
-pub(super) use dependents::{
-    Item, check_row_type_unused, has_dependents, has_dependents_besides, still_needed,
-};
+pub(super) use dependents::{check_row_type_unused, has_dependents, has_dependents_besides};
+pub(super) use dropping::still_needed;
 pub(super) use find::{Found, Wanted};
+pub(super) use item::Item;
 pub(super) use sequences::no_column;
 
 use super::Ddl;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use aurora_datum::{Result, SqlState};
 
-use super::dependents::Item;
+use super::item::Item;
 use crate::catalog::predefined::DATABASE_OWNER;
 use crate::catalog::{ADMIN, Guarded, Rights, Serial, USER};
 use crate::error::fail;

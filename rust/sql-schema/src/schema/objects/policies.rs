@@ -174,7 +174,7 @@ impl Ddl<'_> {
                         .map(|of| self.share_object(of))
                         .transpose()?,
                 ),
-                Used::System => {}
+                Used::System | Used::Cast(_) | Used::Constraint(_) => {}
             }
         }
         let stored = bind()?;

@@ -181,10 +181,11 @@ impl Renumbering {
     fn uses(&self, uses: &mut [Use]) {
         for used in uses {
             match &mut used.target {
-                Used::Table(id) => *id = self.table(*id),
+                Used::Table(id) | Used::Constraint(id) => *id = self.table(*id),
                 Used::Relation(oid)
                 | Used::Type(oid)
                 | Used::Collation(oid)
+                | Used::Cast(oid)
                 | Used::SearchConfiguration(oid) => *oid = self.oid(*oid),
                 Used::System => {}
             }

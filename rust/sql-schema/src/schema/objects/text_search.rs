@@ -5,7 +5,8 @@
 use aurora_datum::text_search::{Dictionary, TOKEN_KINDS};
 use aurora_datum::{Datum, Result, SqlState};
 
-use super::dependents::{Item, expressions_with, tables, views_using};
+use super::dependents::{expressions_with, tables, views_using};
+use super::item::Item;
 use crate::catalog::text_search::{DictionarySource, Mapping, UNACCENT};
 use crate::catalog::{FullName, Object, ObjectBody, Used};
 use crate::error::{already_exists, fail, syntax_error};

@@ -1,6 +1,6 @@
 //! Calls of functions and aggregates, the functions with a syntax of their own, and windows.
 
-use aurora_datum::{Declared, Type, quoted};
+use aurora_datum::{Declared, Modifier, Type, quoted};
 use sqlparser::ast::{self, Expr as Tree, FunctionArg, FunctionArgExpr, FunctionArguments};
 
 use super::Printer;
@@ -117,7 +117,8 @@ impl Printer<'_> {
         let values = self.exprs(trees)?;
         let types = parameter_types(name, &Vec::from_iter(values.iter().map(|of| of.ty)));
         let pairs = values.into_iter().zip(types);
-        Some(pairs.map(|(value, ty)| self.settled(value, ty)).collect())
+        let hidden = pairs.map(|(value, ty)| self.with_hidden_cast(value, ty, Modifier::None));
+        Some(hidden.collect())
     }
 
     /// A plain call of a built-in function.
@@ -347,19 +348,19 @@ impl Printer<'_> {
                 let from = substring_from
                     .as_deref()
                     .or(substring_for.as_ref().map(|_| &one));
-                let trees = [&**expr]
-                    .into_iter()
-                    .chain(from)
-                    .chain(substring_for.as_deref());
-                if *special || *shorthand {
+                let trees = [&**expr].into_iter().chain(from);
+                let trees = trees.chain(substring_for.as_deref());
+                // Only positions keep their keywords, and patterns do not.
+                let is_pattern = from
+                    .and_then(|of| self.facts.type_of(of))
+                    .is_some_and(|ty| ty == Type::Unknown || ty.base().is_string());
+                if *special || *shorthand || is_pattern {
                     return self.call(if *shorthand { "substr" } else { "substring" }, trees, ty);
                 }
-                let values = self.arguments_for("substring", trees)?;
-                let words = match values.get(2).is_some_and(|of| of.ty.is_string()) {
-                    true => return None,
-                    false => ["SUBSTRING(", " FROM ", " FOR "],
-                };
-                spelled(&words, values)
+                spelled(
+                    &["SUBSTRING(", " FROM ", " FOR "],
+                    self.arguments_for("substring", trees)?,
+                )
             }
             Tree::Trim {
                 trim_where,

@@ -152,7 +152,7 @@ impl<'a> Printer<'a> {
                 doc![Doc::clause("VALUES ", 2), cells.enclosed()]
             }
             Some(values) => self.values(values, &types)?,
-            None => self.query(query, Heading::HIDDEN)?,
+            None => self.query(query, Heading::of_types(&vec![Type::Unknown; types.len()]))?,
         };
         Some(doc![name_list(&names), " ", rows])
     }

@@ -163,11 +163,14 @@ impl Printer<'_> {
                 expr, data_type, ..
             } => {
                 let ty = self.facts.type_of(tree)?;
+                if let (Some(fields), Some(_)) = (written_fields(expr), ty.fields()) {
+                    return self.typed_row(fields, ty);
+                }
                 match (without_parentheses(expr), ty.element()) {
                     (Tree::Array(array), Some(element))
                         if self.cast_modifier(data_type).is_none() =>
                     {
-                        self.array(&array.elem, element, true)?
+                        self.array(&array.elem, Some(element))?
                     }
                     _ => {
                         let value = self.expr(expr)?;
@@ -175,9 +178,7 @@ impl Printer<'_> {
                     }
                 }
             }
-            Tree::Array(array) => {
-                self.array(&array.elem, self.facts.type_of(tree)?.element()?, false)?
-            }
+            Tree::Array(array) => self.array(&array.elem, None)?,
             Tree::Tuple(fields) => self.row(fields)?,
             Tree::UnaryOp {
                 op: Unary::Not,
@@ -372,26 +373,49 @@ impl Printer<'_> {
         Some(Vec::from_iter(parts.iter().map(|of| quoted(of))).join("."))
     }
 
-    /// With `is_cast`, a cast around it has given its elements their type.
-    fn array(&mut self, trees: &[Tree], element: Type, is_cast: bool) -> Option<Operand> {
-        let (ty, mut items) = (element.array()?, Vec::new());
-        for tree in trees {
-            let item = match tree {
-                Tree::Array(inner) => recurse(|| self.array(&inner.elem, element, is_cast))?,
-                _ => self.expr(tree)?,
-            };
-            items.push(item);
-        }
-        let is_nested = items.iter().any(|item| item.ty.element().is_some());
-        let to = if is_nested { ty } else { element };
+    /// A cast around it gives the type of its elements.
+    fn array(&mut self, trees: &[Tree], element: Option<Type>) -> Option<Operand> {
+        let items = trees.iter().map(|tree| match tree {
+            Tree::Array(inner) => recurse(|| self.array(&inner.elem, element)),
+            _ => self.expr(tree),
+        });
+        let items: Vec<Operand> = items.collect::<Option<_>>()?;
+        let types = Vec::from_iter(items.iter().map(|item| item.ty.base()));
+        let to = match element {
+            Some(element) if types.iter().any(|ty| ty.element().is_some()) => element.array()?,
+            Some(element) => element,
+            None if items
+                .iter()
+                .all(|item| item.ty == items[0].ty && item.ty != Type::Unknown) =>
+            {
+                items.first()?.ty
+            }
+            None => common_type(&types, "ARRAY").ok()?,
+        };
         let name = self.type_name(to, Modifier::None);
         let items = items
             .into_iter()
-            .map(|item| match is_cast && item.ty != to {
+            .map(|item| match element.is_some() && item.ty != to {
                 true => self.cast(item, (to, Modifier::None), &name),
                 false => self.coerced(item, to),
             });
-        Some(self.array_of(items.collect(), ty))
+        Some(self.array_of(items.collect(), to.array()?))
+    }
+
+    /// A row that is cast to a composite type.
+    fn typed_row(&mut self, trees: Vec<&Tree>, ty: Type) -> Option<Operand> {
+        let mut values = Vec::new();
+        for (tree, field) in trees.into_iter().zip(ty.fields()?) {
+            let (value, name) = (self.listed(tree)?, self.type_name(field.ty, field.modifier));
+            values.push(self.cast(value, (field.ty, field.modifier), &name));
+        }
+        let doc = doc![
+            "ROW(",
+            Doc::list(values),
+            ")::",
+            self.type_name(ty, Modifier::None)
+        ];
+        Some(Operand::new(doc, ty, Form::Closed))
     }
 
     pub(super) fn array_of(&self, items: Vec<Operand>, ty: Type) -> Operand {
@@ -722,7 +746,7 @@ impl Printer<'_> {
                 fixed.map(|of| self.coerced(of.0, ty)).collect(),
                 ty.array()?,
             );
-            tests.push(self.array_test(value.clone(), symbol, word, array)?);
+            tests.push(self.array_test(value.clone(), symbol, word, array));
         }
         if tests.len() + items.len() > 1 && [Form::And, Form::Or].contains(&value.form) {
             return None;
@@ -742,8 +766,17 @@ impl Printer<'_> {
         if let Tree::Subquery(query) = without_parentheses(over) {
             return self.subquery_test(value, symbol, word, query);
         }
-        let (value, array) = (self.expr(value)?, self.expr(over)?);
-        self.array_test(value, symbol, word, array)
+        let (value, mut array) = (self.expr(value)?, self.expr(over)?);
+        // Without its cast, a subquery would be taken for the list.
+        if array.form == Form::Test && matches!(without_parentheses(over), Tree::Cast { .. }) {
+            let (ty, name) = (array.ty, self.type_name(array.ty, Modifier::None));
+            array = Operand::new(
+                doc![self.within(array, Parent::Other), "::", name],
+                ty,
+                Form::Closed,
+            );
+        }
+        Some(self.array_test(value, symbol, word, array))
     }
 
     fn array_test(
@@ -752,7 +785,7 @@ impl Printer<'_> {
         symbol: Symbol<'_>,
         word: &str,
         array: Operand,
-    ) -> Option<Operand> {
+    ) -> Operand {
         let element = array.ty.base().vector_as_array().element();
         let [left, right] = operand_types(symbol.0, value.ty, element.unwrap_or(Type::Unknown));
         let array = match array.ty.is_vector() {
@@ -760,13 +793,9 @@ impl Printer<'_> {
             false => self.coerced(array, right.array().unwrap_or(Type::Unknown)),
         };
         let value = self.within(self.coerced(value, left), Parent::Other);
-        // A subquery there would be taken for the list.
-        if array.form == Form::Test {
-            return None;
-        }
         let array = self.within(array, Parent::Other).enclosed();
         let doc = self.grouped(doc![value, " ", symbol.text(), " ", word, array]);
-        Some(Operand::new(doc, Type::Bool, Form::Open))
+        Operand::new(doc, Type::Bool, Form::Open)
     }
 
     pub(super) fn subquery(&mut self, query: &ast::Query) -> Option<Doc> {

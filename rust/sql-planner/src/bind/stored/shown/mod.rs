@@ -28,13 +28,13 @@ mod from;
 mod operand;
 mod queries;
 
-use aurora_datum::{Error, Modifier, Result, Styles, Type};
+use aurora_datum::{Error, Result, Styles, Type};
 use sqlparser::ast;
 
 pub(super) use facts::Facts;
 use from::Item;
 use layout::Doc;
-use operand::{Form, Parent};
+use operand::Form;
 use queries::Heading;
 
 use super::{Goal, Rewrite, statement_tree};
@@ -202,7 +202,8 @@ impl<'a> Printer<'a> {
             }
             (Tree::Statement(statement), _) => self.statement(statement),
             (Tree::Expressions(trees), Definition::Value(_, ty, modifier)) => {
-                self.assigned(trees.first()?, ty, modifier)
+                let value = self.expr(trees.first()?)?;
+                Some(self.with_hidden_cast(value, ty, modifier).doc)
             }
             (Tree::Expressions(trees), Definition::Key(_)) => {
                 let key = self.expr(trees.first()?)?;
@@ -214,16 +215,5 @@ impl<'a> Printer<'a> {
             (Tree::Expressions(trees), _) => Some(Doc::list(self.exprs(trees)?)),
             _ => None,
         }
-    }
-
-    /// A value for a column. Its cast is not shown, but gives a pretty text parentheses.
-    fn assigned(&mut self, tree: &ast::Expr, ty: Type, modifier: Modifier) -> Option<Doc> {
-        let value = self.expr(tree)?;
-        let value = self.settled(value, ty);
-        let is_cast = value.ty != ty || ![Modifier::None, value.modifier].contains(&modifier);
-        Some(match is_cast {
-            true => self.within(value, Parent::Other),
-            false => value.doc,
-        })
     }
 }

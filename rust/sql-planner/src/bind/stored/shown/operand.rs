@@ -170,6 +170,17 @@ impl Printer<'_> {
         }
     }
 
+    /// The same where that cast would give a pretty text parentheses.
+    pub(super) fn with_hidden_cast(&self, value: Operand, to: Type, modifier: Modifier) -> Operand {
+        let value = self.settled(value, to);
+        let is_cast = ![Type::Unknown, value.ty].contains(&to)
+            || ![Modifier::None, value.modifier].contains(&modifier);
+        match is_cast {
+            true => Operand::new(self.within(value, Parent::Other), to, Form::Closed),
+            false => value,
+        }
+    }
+
     /// A value with its implicit cast.
     pub(super) fn coerced(&self, value: Operand, to: Type) -> Operand {
         let value = self.settled(value, to);

@@ -22,7 +22,7 @@ pub(super) struct Heading<'h> {
     names: &'h [String],
     /// Whether anything can refer to them by name.
     is_visible: bool,
-    /// The types that its literals get, if it leaves them open.
+    /// The types that its literals get. One that is unknown leaves them open.
     types: &'h [Type],
 }
 
@@ -37,6 +37,14 @@ impl<'h> Heading<'h> {
         is_visible: false,
         ..Heading::OWN
     };
+
+    /// That of the query of an INSERT.
+    pub fn of_types(types: &'h [Type]) -> Heading<'h> {
+        Heading {
+            types,
+            ..Heading::HIDDEN
+        }
+    }
 
     pub fn of_view(names: &'h [String]) -> Heading<'h> {
         Heading {
@@ -322,7 +330,7 @@ impl Printer<'_> {
                 OutputValue::Written(tree) => (self.listed(&tree)?, Some(tree)),
                 OutputValue::Starred(column) => (self.referred(column)?, None),
             };
-            let ty = heading.types.get(at).filter(|_| fact.ty == Type::Unknown);
+            let ty = heading.types.get(at);
             let value = self.settled(value, *ty.unwrap_or(&fact.ty));
             let name = heading.names.get(at).unwrap_or(&fact.name);
             let is_named = match &value.form {

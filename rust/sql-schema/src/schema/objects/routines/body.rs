@@ -182,7 +182,8 @@ impl Ddl<'_> {
         }
         let ((texts, uses), directory) = (resolve()?, self.directory()?);
         let oid_of = |used: &Use| match used.target {
-            Used::Type(oid) => Some(oid),
+            Used::Type(oid) | Used::Cast(oid) => Some(oid),
+            Used::Constraint(id) => Some(directory.table_with(id)?.oid),
             Used::System => None,
             _ => Some(directory.used_relation(used)?.oid),
         };

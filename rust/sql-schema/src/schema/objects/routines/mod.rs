@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Field, Result, SqlState};
 
-pub(super) use users::{bodies_that, callers, routines_using};
+pub(super) use users::{bodies_naming, bodies_that, callers, routines_using};
 
 use crate::catalog::{
     Guarded, Object, ObjectBody, ParameterMode, Routine, RoutineKind, is_system_schema,

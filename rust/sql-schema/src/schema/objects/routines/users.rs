@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use aurora_datum::{Result, Volatility};
+use aurora_engine::Table;
 
 use crate::catalog::{Guarded, Object, ObjectBody, Objects, Routine, Use, Used};
 use crate::schema::Ddl;
-use crate::schema::objects::dependents::{Item, expressions_with, tables, types_that, views_where};
+use crate::schema::objects::dependents::{expressions_with, tables, types_that, views_where};
+use crate::schema::objects::item::Item;
 use crate::syntax::routines::marked_routines;
 use crate::syntax::{Privileges, object_oids, relation_oids};
 use crate::system::Directory;
@@ -66,7 +68,51 @@ pub(in crate::schema) fn callers(directory: &Directory, oid: u32) -> Vec<Item> {
     items
 }
 
+/// The routines whose unquoted bodies name a constraint of a table after ON CONFLICT.
+pub(in crate::schema) fn bodies_naming(
+    directory: &Directory,
+    table: &Table,
+    constraint: &str,
+) -> Vec<Item> {
+    let oid = directory.table(&table.name).map_or(0, |(of, _)| of.oid);
+    bodies_that(directory, oid, |used| {
+        is_constraint(used, table, constraint)
+    })
+}
+
+fn is_constraint(used: &Use, table: &Table, name: &str) -> bool {
+    used.target == Used::Constraint(table.stable_id().0) && used.name.name == name
+}
+
 impl Ddl<'_> {
+    /// Lets those bodies follow a rename of the constraint.
+    pub(in crate::schema) fn rename_in_bodies(
+        &self,
+        table: &Table,
+        old: &str,
+        new: &str,
+    ) -> Result<()> {
+        let directory = self.directory()?;
+        for item in bodies_naming(&directory, table, old) {
+            if let Item::Object(oid) = item
+                && let Some(object) = directory.objects.get(oid)
+            {
+                let mut object = Object::clone(object);
+                if let ObjectBody::Routine(routine) = &mut object.body {
+                    let uses = Arc::make_mut(routine)
+                        .names
+                        .iter_mut()
+                        .flat_map(|of| &mut of.uses);
+                    for used in uses.filter(|used| is_constraint(used, table, old)) {
+                        new.clone_into(&mut used.name.name);
+                    }
+                }
+                self.store(&object)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Keeps the routines that a new stored text calls from being dropped. Python's writes run them without a role, so the
     /// session needs the right to call them.
     pub(in crate::schema) fn share_routines(&self, text: &str) -> Result<()> {
