@@ -136,7 +136,7 @@ def test_an_open_converts_them_once(tmp_path, listed, shared):
         assert listed() == FIRST_TIME
         check_converted(db)
         assert db.sql("SELECT at = now() FROM clock").to_list() == [(True,)]
-        assert "'now'::text::timestamp with time zone" in db.sql("SELECT pg_get_viewdef('clock')").to_list()[0][0]
+        assert "('now'::text)::timestamp with time zone" in db.sql("SELECT pg_get_viewdef('clock')").to_list()[0][0]
         db.sql("DROP FUNCTION broken")
     check_verifies(path)
     with au.open(path, create=False) as db:

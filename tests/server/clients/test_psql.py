@@ -64,9 +64,10 @@ def test_a_list_differs_only_in_its_sizes(twins, command):
     assert size.sub(",size,", ours) == size.sub(",size,", theirs)
 
 
-def test_a_view_is_shown_as_it_was_written(twins):
-    shown = twins.psql(twins.ours, "--command", r"\d+ happy")
-    assert "View definition:\n SELECT id, name FROM customer WHERE mood <> 'sad'::mood;" in shown
+def test_a_view_is_shown_as_in_postgresql(twins):
+    ours, theirs = (twins.psql(url, "--command", r"\sv happy") for url in (twins.ours, twins.theirs))
+    assert "WHERE customer.mood <> 'sad'::mood" in ours
+    assert ours == theirs
 
 
 def test_a_list_in_a_check_is_shown_as_in_postgresql(twins):
