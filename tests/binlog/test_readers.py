@@ -201,7 +201,7 @@ def test_a_gtid_set_that_skips_a_commit_is_refused(logged):
 
 
 def test_a_dump_ends_when_its_user_is_dropped(logged):
-    run(logged, "create user feed", "grant super on *.* to feed", "create table t (s text)")
+    run(logged, "create user feed", "grant replication slave on *.* to feed", "create table t (s text)")
     with logged.connect(user="feed") as connection:
         events = raw_events(connection, *request_at(*log_end(logged)[:2], waits=True))
         next(events)
@@ -228,3 +228,36 @@ def test_temporary_tables_and_notifications_stay_out(logged):
     fill(logged.db, [4])
     events = read_events(logged)
     assert (inserted(events), statements(events)) == ([1, 3, 4], before)
+
+
+@pytest.mark.parametrize(
+    ("privilege", "allowed"),
+    [
+        ("super", {"status"}),
+        ("replication client", {"status"}),
+        ("replication slave", {"events", "dump"}),
+        ("reload", {"lock"}),
+        ("process", {"others"}),
+    ],
+)
+def test_each_privilege_allows_what_it_does_in_mysql(logged, privilege, allowed):
+    run(logged, "create user feed", f"grant {privilege} on *.* to feed")
+    start = log_end(logged)[:2]
+    actions = {
+        "status": lambda connection: ask(connection, "show binary log status"),
+        "events": lambda connection: ask(connection, "show binlog events"),
+        "dump": lambda connection: next(raw_events(connection, *request_at(*start))),
+        "lock": lambda connection: not ask(connection, "flush tables with read lock"),
+        "others": lambda connection: "admin" in {row[1] for row in ask(connection, "show processlist")},
+    }
+
+    def is_allowed(action):
+        with logged.connect(), logged.connect(user="feed") as connection:
+            try:
+                return action(connection)
+            except pymysql.MySQLError as error:
+                if error.args[0] != 1227:
+                    raise
+                return False
+
+    assert {name for name, action in actions.items() if is_allowed(action)} == allowed

@@ -14,6 +14,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
+from tests.compat.copies import WAYS_BACK, brought_back
 from tests.compat.releases import FORMAT_14, FORMAT_15, unpack
 from tests.spilling import check_verifies
 
@@ -105,6 +106,16 @@ def test_a_writer_rebuilds_the_outdated_indexes_once(outdated, caplog, shared):
     au.open(outdated).close()
     assert not logged(caplog, "")
     check_verifies(outdated)
+
+
+@pytest.mark.parametrize("way", WAYS_BACK)
+def test_outdated_indexes_that_come_back_are_rebuilt(outdated, way):
+    with brought_back(outdated, way) as db:
+        check_lookups(db, uses_indexes=True)
+        db.sql("DELETE FROM t WHERE id = 0")
+        db.sql("DROP TABLE u")
+        path = db.path
+    check_verifies(path)
 
 
 def test_a_unique_index_that_now_has_duplicates_takes_no_new_keys(outdated, caplog):

@@ -3,7 +3,7 @@
 import pytest
 
 import aurora_engine as au
-from tests.compat.copies import closed_copies
+from tests.compat.copies import WAYS_BACK, brought_back, closed_copies
 from tests.compat.releases import FORMAT_14, FORMAT_15, unpack
 from tests.mysql.servers import ask, refusal, serving
 from tests.spilling import check_verifies
@@ -103,6 +103,30 @@ def test_old_rights_can_be_revoked_and_go_by_name(old):
         run(db, "admin", "RENAME TABLE shared TO closed", "REVOKE ALL PRIVILEGES, GRANT OPTION FROM ann")
         assert errors(server, "ann", "TABLE pay", "DROP TABLE pay", "DROP VIEW total") == [1142] * 3
         assert errors(server, "bob", "TABLE closed", "TABLE total", "SELECT most()") == [1142, 1356, 1370]
+
+
+@pytest.mark.parametrize("way", WAYS_BACK)
+def test_old_rights_that_come_back_are_converted(old, way):
+    with brought_back(old, way) as db, serving(db) as server:
+        assert errors(server, "bob", "INSERT INTO pay (n) VALUES (5)", "TABLE total", "TABLE pay") == [None, None, 1142]
+        assert errors(server, "ann", "TABLE pay") == [None]
+        run(db, "admin", "REVOKE ALL PRIVILEGES, GRANT OPTION FROM ann")
+        assert errors(server, "ann", "TABLE pay", "DROP TABLE pay") == [1142] * 2
+
+
+def test_a_writer_can_lock_its_table_and_no_other(old):
+    locks = ["LOCK TABLES pay WRITE", "LOCK TABLES shared READ"]
+    with au.open(old, create=False) as db, serving(db) as server:
+        assert errors(server, "bob", *locks) == [None, 1044]
+        with au.open(memory=True) as other, serving(other) as target:
+            dump = server.run("mysqldump", "--all-databases", "--routines", "--ignore-table=aurora.notes")
+            assert "mysql.user" in dump.stderr
+            db.sql("DROP TABLE notes")
+            dump = server.run("mysqldump", "--all-databases", "--routines")
+            assert dump.stderr + target.run("mysql", input=dump.stdout).stderr == ""
+            assert errors(target, "bob", *locks) == [None, 1044]
+        run(db, "admin", "REVOKE INSERT ON pay FROM bob", "GRANT SELECT ON pay TO bob")
+        assert errors(server, "bob", *locks) == [1044, 1044]
 
 
 def test_a_later_owner_is_not_converted(old):

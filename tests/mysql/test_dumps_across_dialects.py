@@ -33,6 +33,20 @@ ONLY_IN_POSTGRESQL = {
     "a generated column": "CREATE TABLE odd (n int, m int GENERATED ALWAYS AS (n * 2) STORED)",
     "a domain": "CREATE DOMAIN d AS int CHECK (VALUE > 0) ;; CREATE TABLE odd (n d)",
     "a collation": 'CREATE TABLE odd (s text COLLATE "en-x-icu")',
+    "an array": "CREATE TABLE odd (a int[])",
+    "an index on JSON": "CREATE TABLE odd (j jsonb) ;; CREATE INDEX ON odd USING gin (j)",
+    "an index on an expression": "CREATE TABLE odd (s text) ;; CREATE INDEX ON odd (md5(s))",
+    "an index of trigrams": "CREATE EXTENSION pg_trgm ;; CREATE TABLE odd (s text) ;; "
+    "CREATE INDEX ON odd USING gin (s gin_trgm_ops)",
+    "a long fraction": "CREATE TABLE odd (n numeric) ;; INSERT INTO odd VALUES (1e-31)",
+    "a large number": "CREATE TABLE odd (n numeric) ;; INSERT INTO odd VALUES (1e35)",
+    "a numeric NaN": "CREATE TABLE odd (n numeric) ;; INSERT INTO odd VALUES ('NaN')",
+    "a float NaN": "CREATE TABLE odd (f real) ;; INSERT INTO odd VALUES ('NaN')",
+    "an infinite float": "CREATE TABLE odd (f float8) ;; INSERT INTO odd VALUES ('-infinity')",
+    "an infinite date": "CREATE TABLE odd (d date) ;; INSERT INTO odd VALUES ('infinity')",
+    "an infinite instant": "CREATE TABLE odd (at timestamptz) ;; INSERT INTO odd VALUES ('infinity')",
+    "a long number in JSON": "CREATE TABLE odd (j jsonb) ;; INSERT INTO odd VALUES ('[0.12345678901234567890123]')",
+    "a long text in a key": "CREATE TABLE odd (s text PRIMARY KEY) ;; INSERT INTO odd VALUES (repeat('a', 769))",
     "an interval": "CREATE TABLE odd (i interval)",
     "citext": "CREATE EXTENSION citext ;; CREATE TABLE odd (s citext)",
     "names that differ in case": 'CREATE TABLE odd (a int, "A" int)',
@@ -51,7 +65,6 @@ ONLY_IN_POSTGRESQL = {
 ONLY_IN_MYSQL = {
     "a collation that ignores case": "CREATE TABLE odd (s varchar(9))",
     "a collation that pads": "CREATE TABLE odd (s varchar(9) COLLATE utf8mb4_bin)",
-    "AUTO_INCREMENT": "CREATE TABLE odd (id int AUTO_INCREMENT KEY)",
     "ON UPDATE": "CREATE TABLE odd (at datetime ON UPDATE CURRENT_TIMESTAMP)",
     "an invisible column": "CREATE TABLE odd (n int, m int INVISIBLE)",
     "a generated column": "CREATE TABLE odd (n int, m int AS (n + 1))",
@@ -115,26 +128,88 @@ def test_pg_dump_stops_at(served_module, kind):
     assert "odd" in succeeds(served_module.run("mysqldump", "--routines", name))
 
 
+def test_mysqldump_carries_the_values_that_the_nearest_types_hold(served_module):
+    script = """
+        CREATE TABLE t (n numeric, f real, d date, j jsonb) ;;
+        INSERT INTO t VALUES (1e34 + 1e-30, 1.2345678, '-infinity', '[0.1, 18446744073709551615]'),
+            (2, 3.4028235e38, NULL, NULL)"""
+    source, target = database(served_module, script=script.replace(";;\n", ";; ")), database(served_module)
+    succeeds(served_module.run("mysql", target, input=succeeds(served_module.run("mysqldump", source))))
+    query = "--command=SELECT trim_scale(n), f, d, j FROM t ORDER BY n"
+    assert len({succeeds(on_postgres(served_module, "psql", name, query)) for name in (source, target)}) == 1
+
+
 @pytest.mark.parametrize(
-    ("query", "change", "stops"),
+    ("query", "change"),
     [
-        ("SELECT * FROM t", "ADD c int", True),
-        ("SELECT t.* FROM t", "MODIFY b int FIRST", True),
-        ("SELECT * FROM t", "MODIFY b bigint", False),
-        ("SELECT count(*) AS n FROM t WHERE EXISTS (SELECT * FROM t)", "ADD c int", False),
+        ("SELECT * FROM t", "ADD c int"),
+        ("TABLE t", "ADD c int FIRST"),
+        ("SELECT t.* FROM t", "MODIFY b int FIRST"),
+        ("SELECT * FROM t", "MODIFY b bigint"),
+        ("SELECT 'é' AS e, `x y`.* FROM t `x y`", "ADD c int"),
+        ("SELECT * FROM t JOIN (SELECT a + 1 AS n FROM (SELECT * FROM t) i) d ON n = b", "ADD c int"),
+        ("WITH w AS (SELECT * FROM t) SELECT * FROM w UNION ALL (SELECT * FROM t)", "ADD c int"),
+        ("SELECT count(*) AS n FROM t WHERE EXISTS (SELECT * FROM t)", "ADD c int"),
     ],
 )
-def test_mysqldump_stops_at_a_star_whose_columns_have_changed(served_module, query, change, stops):
-    script = f"CREATE TABLE t (a int, b int) ;; CREATE VIEW odd AS {query} ;; ALTER TABLE t {change}"
+def test_mysqldump_carries_a_star_whose_columns_have_changed(served_module, query, change):
+    script = f"CREATE TABLE t (a int, b int) ;; INSERT INTO t VALUES (1, 2) ;; CREATE VIEW v AS {query}"
+    source = database(served_module, "mysql", f"{script} ;; ALTER TABLE t {change}")
+    target = database(served_module)
+    succeeds(served_module.run("mysql", target, input=succeeds(served_module.run("mysqldump", source))))
+    assert len({succeeds(served_module.run("mysql", name, "--execute=TABLE v")) for name in (source, target)}) == 1
+
+
+@pytest.mark.parametrize(
+    "query", ["SELECT * FROM t JOIN t u USING (a)", "SELECT 1 AS n FROM t WHERE a IN (SELECT * FROM t)"]
+)
+def test_mysqldump_stops_at_a_star_that_it_cannot_spell_out(served_module, query):
+    script = f"CREATE TABLE t (a int) ;; CREATE VIEW odd AS {query} ;; ALTER TABLE t ADD c int"
     done = served_module.run("mysqldump", database(served_module, "mysql", script))
-    assert (done.returncode != 0, "odd cannot be dumped" in done.stderr) == (stops, stops)
-
-
-def test_mysqldump_stops_at_a_view_whose_text_lacks_a_database(served_module):
-    name = database(served_module)
-    database(served_module, "mysql", f"CREATE TABLE t (a int) ;; CREATE VIEW {name}.odd AS SELECT a FROM t")
-    done = served_module.run("mysqldump", name)
     assert (done.returncode != 0, "odd cannot be dumped" in done.stderr) == (True, True)
+
+
+def test_mysqldump_names_the_database_that_the_text_of_a_view_lacks(served_module):
+    source, target = database(served_module), database(served_module)
+    script = f"CREATE TABLE t (a int) ;; INSERT INTO t VALUES (7) ;; CREATE VIEW {source}.v AS SELECT t.a FROM t"
+    database(served_module, "mysql", script)
+    succeeds(served_module.run("mysql", target, input=succeeds(served_module.run("mysqldump", source))))
+    assert succeeds(served_module.run("mysql", target, "--execute=TABLE v")) == "a\n7\n"
+
+
+@pytest.mark.parametrize(
+    ("dialect", "column"),
+    [
+        ("postgresql", "serial PRIMARY KEY"),
+        ("postgresql", "bigserial"),
+        ("postgresql", "int GENERATED BY DEFAULT AS IDENTITY (START 3) PRIMARY KEY"),
+        ("mysql", "int unsigned AUTO_INCREMENT KEY"),
+    ],
+)
+def test_pg_dump_carries_a_counter_that_an_explicit_value_moves(served_module, dialect, column):
+    script = f"CREATE TABLE t (id {column}, n int) ;; INSERT INTO t (n) VALUES (1)"
+    source, target = database(served_module, dialect, script), database(served_module)
+    extras = "COMMENT ON SEQUENCE t_id_seq IS 'ids'; CREATE VIEW v AS SELECT last_value, nextval('t_id_seq') FROM t_id_seq"
+    succeeds(on_postgres(served_module, "psql", source, f"--command={extras}; GRANT USAGE ON t_id_seq TO PUBLIC"))
+    dump = succeeds(on_postgres(served_module, "pg_dump", source))
+    succeeds(on_postgres(served_module, "psql", target, "--no-psqlrc", "--set=ON_ERROR_STOP=1", script=dump))
+    again = succeeds(on_postgres(served_module, "pg_dump", target))
+    assert len({re.sub(r"\\\w*restrict .*", "", text) for text in (dump, again)}) == 1
+    for name in (source, target):
+        with served_module.connect(name) as connection:
+            ask(connection, "INSERT INTO t VALUES (50, 2)")
+            ask(connection, "INSERT INTO t (n) VALUES (3)")
+            assert ask(connection, "SELECT id FROM t WHERE n = 3") == [(51,)]
+        assert succeeds(on_postgres(served_module, "psql", name, "-Atc", "SELECT nextval FROM v")) == "52\n"
+
+
+@pytest.mark.parametrize("kind", ["a unique expression", "partitions", "a sequence", "a function"])
+def test_the_seed_of_a_replica_does_not_pass_for_a_backup(served, kind):
+    served.db.enable_change_log()
+    source = database(served, script=f"CREATE TABLE plain (n int) ;; {ONLY_IN_POSTGRESQL[kind]}")
+    dump = succeeds(served.run("mysqldump", "--source-data=2", "--set-gtid-purged=OFF", "--routines", source))
+    done = served.run("mysql", database(served), input=dump)
+    assert re.search("ERROR 1235 .* seeds a replica, and lacks .*odd", done.stderr), done.stderr
 
 
 def test_a_dump_can_leave_the_object_out(served_module):
@@ -147,10 +222,10 @@ def test_a_dump_can_leave_the_object_out(served_module):
         assert "public.plain" in succeeds(on_postgres(served_module, "pg_dump", name, argument))
 
 
-def test_a_dump_of_all_databases_stops_at_schemas_and_accounts(served):
+def test_a_dump_of_all_databases_stops_at_schemas_and_postgresqls_roles(served):
     database(served, script=ONLY_IN_POSTGRESQL["a table in a schema"])
     check_stops(served.run("mysqldump", "--all-databases"), "pg_dump")
-    served.db.sql("CREATE USER ann")
+    served.db.sql("CREATE USER ann CREATEDB")
     done = served.run("mysqldump", "--databases", "mysql")
     assert done.returncode != 0
     assert "pg_dumpall --globals-only" in done.stderr

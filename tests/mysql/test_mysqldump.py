@@ -111,7 +111,7 @@ def test_tables_of_other_interfaces_arrive_in_mysql(served, mysql):
     served.db.sql("CREATE TYPE mood AS ENUM ('sad', 'happy')")
     served.db.sql("CREATE TABLE tag (name text PRIMARY KEY, kept bool NOT NULL DEFAULT true, mood mood)")
     served.db.sql(
-        "CREATE TABLE item (id serial PRIMARY KEY, tag text REFERENCES tag, code uuid UNIQUE, sizes int[], "
+        "CREATE TABLE item (id serial PRIMARY KEY, tag text REFERENCES tag, code uuid UNIQUE, sizes text, "
         "price numeric(6, 2) CHECK (price > 0), note text, at timestamptz DEFAULT now())"
     )
     served.db.sql("CREATE INDEX ON item (note)")

@@ -9,7 +9,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import exceptions as ex
 from tests.mysql.servers import ask, refusal, serving
-from tests.support import PATIENCE_S, size
+from tests.support import PATIENCE_S, eventually, size
 
 BRIEFLY = 0.2
 
@@ -142,3 +142,17 @@ def test_each_room_is_booked_once(cluster):
     in_threads(server, book)
     with server.connect() as connection:
         assert ask(connection, "select k from t where k >= 100 order by k") == [(room,) for room in rooms]
+
+
+@pytest.mark.parametrize("lock", ["select id from t where k = 5 for update", "lock tables t read"])
+def test_a_bulk_load_waits_for_a_lock(cluster, lock):
+    server, db = cluster
+    with server.connect(autocommit=False) as holder, ThreadPoolExecutor() as pool:
+        ask(holder, lock)
+        loading = pool.submit(db.load, db.table("t"), rows(5, 110_000))
+        waits = "select count(*) from pg_locks where not granted"
+        assert eventually(lambda: loading.done() or db.sql(waits).to_list() != [(0,)])
+        assert (loading.done(), db.sql("select count(*) from t").to_list()) == (False, [(2,)])
+        ask(holder, "unlock tables")
+        holder.commit()
+        assert loading.result(PATIENCE_S) == 110_000

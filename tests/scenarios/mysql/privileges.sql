@@ -71,3 +71,12 @@ create user ann identified by 'secret' ;; grant create, insert on caveat.* to an
 create user ann identified by 'secret' ;; grant create, insert on own.* to ann ;; ann> create database own ;; ann> create table own.t(n int) ;; ann> insert into own.t values (1) ;; ann> select * from own.t ;; ann> drop database own
 -- ALTER VIEW keeps the definer and the security
 create user ann ;; create definer = ann sql security invoker view v as select 1 ;; alter view v as select 2 ;; select definer, security_type from information_schema.views where table_schema = 'caveat' ;; alter sql security definer view v as select 3 ;; select definer, security_type from information_schema.views where table_schema = 'caveat' ;; alter definer = current_user view v as select 3 ;; select definer = current_user() from information_schema.views where table_schema = 'caveat'
+
+-- A grant takes a pattern of databases
+create user ann identified by 'secret' ;; create table t(n int) ;; grant select on `cav_at`.* to ann ;; ann> select * from caveat.t ;; ann> show databases like 'caveat' ;; show grants for ann ;; revoke select on caveat.* from ann ;; revoke select on `cav_at`.* from ann ;; ann> select * from caveat.t ;; grant select on `cav\_at`.* to ann ;; ann> select * from caveat.t ;; grant select on `c%t`.* to ann ;; ann> select * from caveat.t ;; ann> use caveat
+-- Only the most specific grant on a database counts
+create user ann identified by 'secret' ;; create table t(n int) ;; grant select on `%`.* to ann ;; grant insert on `ca%`.* to ann ;; ann> select * from caveat.t ;; ann> insert into caveat.t values (1) ;; grant delete on caveat.* to ann ;; ann> insert into caveat.t values (1) ;; ann> delete from caveat.t
+-- The grant option on a pattern reaches only what that matches
+create user ann identified by 'secret' ;; create user bob ;; grant select on `ca%`.* to ann with grant option ;; ann> grant select on caveat.* to bob ;; ann> grant select on `cav%`.* to bob ;; ann> grant select on `c%`.* to bob ;; ann> grant select on `_aveat`.* to bob
+-- PROCESS allows no use of a database
+create user ann identified by 'secret' ;; grant process on *.* to ann ;; ann> use caveat ;; ann> show databases like 'caveat' ;; grant show databases on *.* to ann ;; ann> show databases like 'caveat'
