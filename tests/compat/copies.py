@@ -8,7 +8,15 @@ from unittest import mock
 import aurora_engine as au
 from tests.changes.workload import catch_up
 
-WAYS_BACK = ("backup", "snapshot in a backup", "snapshot", "backtrack", "promotion", "promotion after the upgrade")
+WAYS_BACK = (
+    "backup",
+    "snapshot in a backup",
+    "snapshot",
+    "backtrack",
+    "backtrack in SQL",
+    "promotion",
+    "promotion after the upgrade",
+)
 
 
 def closed_copies(folder: Path, fill: Callable, **options) -> list[Path]:
@@ -36,6 +44,9 @@ def brought_back(old: Path, way: str) -> Iterator[au.Cluster]:
             db = stack.enter_context(au.open(old, backup=backup))
         if way == "backtrack":
             db.backtrack("old")
+            yield db
+        elif way == "backtrack in SQL":
+            db.sql("SELECT aurora_backtrack('old')").to_list()
             yield db
         elif way == "snapshot":
             yield stack.enter_context(db.clone(copy, at="old"))

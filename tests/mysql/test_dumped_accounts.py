@@ -94,8 +94,17 @@ def test_other_users_get_no_hashes(source):
     for user, has_labels in (("admin", True), ("ann", False), ("admin", True)):
         with source.db.sql_session(user=user) as session:
             assert bool(session.sql("SELECT label FROM pg_shseclabel").to_list()) == has_labels
-    dump = succeeds(on_postgres(source, "pg_dumpall", "aurora", "--database=aurora", "--globals-only", "--no-role-passwords"))
+    dump = succeeds(
+        on_postgres(source, "pg_dumpall", "aurora", "--database=aurora", "--globals-only", "--no-role-passwords")
+    )
     assert ("SCRAM" in dump, "GRANT PROCESS" in dump) == (False, True)
+    # The label of another password changes nothing.
+    succeeds(source.run("mysql", input="ALTER USER ann IDENTIFIED BY 'newer'"))
+    labels = [line for line in dump.splitlines() if line.startswith("SECURITY LABEL") and "MASKED" in line]
+    assert len(labels) == 2
+    succeeds(on_postgres(source, "psql", "aurora", script="\n".join(labels)))
+    with serving(source.db, trust=False, password="secret") as guarded:
+        guarded.connect(user="ann", password="newer").close()
 
 
 def test_a_cluster_without_mysqls_grants_has_no_labels(served):

@@ -189,7 +189,9 @@ def test_mysqldump_names_the_database_that_the_text_of_a_view_lacks(served_modul
 def test_pg_dump_carries_a_counter_that_an_explicit_value_moves(served_module, dialect, column):
     script = f"CREATE TABLE t (id {column}, n int) ;; INSERT INTO t (n) VALUES (1)"
     source, target = database(served_module, dialect, script), database(served_module)
-    extras = "COMMENT ON SEQUENCE t_id_seq IS 'ids'; CREATE VIEW v AS SELECT last_value, nextval('t_id_seq') FROM t_id_seq"
+    extras = (
+        "COMMENT ON SEQUENCE t_id_seq IS 'ids'; CREATE VIEW v AS SELECT last_value, nextval('t_id_seq') FROM t_id_seq"
+    )
     succeeds(on_postgres(served_module, "psql", source, f"--command={extras}; GRANT USAGE ON t_id_seq TO PUBLIC"))
     dump = succeeds(on_postgres(served_module, "pg_dump", source))
     succeeds(on_postgres(served_module, "psql", target, "--no-psqlrc", "--set=ON_ERROR_STOP=1", script=dump))
@@ -203,7 +205,7 @@ def test_pg_dump_carries_a_counter_that_an_explicit_value_moves(served_module, d
         assert succeeds(on_postgres(served_module, "psql", name, "-Atc", "SELECT nextval FROM v")) == "52\n"
 
 
-@pytest.mark.parametrize("kind", ["a unique expression", "partitions", "a sequence", "a function"])
+@pytest.mark.parametrize("kind", ["a unique expression", "a computed default", "a sequence", "a function"])
 def test_the_seed_of_a_replica_does_not_pass_for_a_backup(served, kind):
     served.db.enable_change_log()
     source = database(served, script=f"CREATE TABLE plain (n int) ;; {ONLY_IN_POSTGRESQL[kind]}")

@@ -12,6 +12,8 @@ use ring::{digest, hmac, pbkdf2};
 use serde::{Deserialize, Serialize};
 
 const PREFIX: &str = "SCRAM-SHA-256$";
+/// Begins the text of [`Verifier::masked`].
+pub(crate) const MASKED_PREFIX: &str = "MASKED$";
 const ITERATIONS: NonZeroU32 = NonZeroU32::new(4096).unwrap();
 /// A user can store any verifier, and nothing interrupts the server while it derives a key.
 const MAX_CHECKED_ITERATIONS: u32 = 1_000_000;
@@ -94,28 +96,37 @@ impl Verifier {
         Ok(Some(Verifier::derive(password, salt, ITERATIONS)))
     }
 
-    /// Its text form, followed by MySQL's hashes if it has those.
-    pub fn hashes(&self) -> String {
-        let mut text = String::from(self.clone());
-        if let Some(of) = &self.mysql {
-            text.extend([" ", &STANDARD.encode([&of.native[..], &of.sha2].concat())]);
-        }
-        text
+    /// Bytes that only a holder of this verifier can know.
+    fn mask(&self) -> hmac::Tag {
+        let key = hmac::Key::new(hmac::HMAC_SHA512, &self.server_key);
+        hmac::sign(&key, b"MySQL hashes")
     }
 
-    /// The reverse of [`Verifier::hashes`].
-    pub fn of_hashes(text: &str) -> Option<Verifier> {
-        let Some((own, others)) = text.split_once(' ') else {
-            return Verifier::parse(text);
-        };
-        let bytes = STANDARD.decode(others).ok()?;
-        let (native, sha2) = bytes.split_first_chunk()?;
-        Some(Verifier {
-            mysql: Some(MySqlVerifier {
-                native: *native,
-                sha2: sha2.try_into().ok()?,
-            }),
-            ..Verifier::parse(own)?
+    /// MySQL's hashes as a text that is useless without this verifier, so that a dump without passwords can have it.
+    pub fn masked(&self, hashes: &MySqlVerifier) -> String {
+        // The zeros after the hashes tell whether a text belongs to a verifier.
+        let plain = hashes
+            .native
+            .iter()
+            .chain(&hashes.sha2)
+            .chain(std::iter::repeat(&0));
+        let bytes = Vec::from_iter(plain.zip(self.mask().as_ref()).map(|(a, b)| a ^ b));
+        format!("{MASKED_PREFIX}{}", STANDARD.encode(bytes))
+    }
+
+    /// The reverse of [`Verifier::masked`]. `None` if the text was made with another verifier.
+    pub fn unmasked(&self, text: &str) -> Option<MySqlVerifier> {
+        let (masked, mask) = (
+            STANDARD.decode(text.strip_prefix(MASKED_PREFIX)?).ok()?,
+            self.mask(),
+        );
+        let bytes = Vec::from_iter(masked.iter().zip(mask.as_ref()).map(|(a, b)| a ^ b));
+        let (native, rest) = bytes.split_first_chunk()?;
+        let (sha2, zeros) = rest.split_first_chunk()?;
+        let fits = masked.len() == mask.as_ref().len() && zeros.iter().all(|byte| *byte == 0);
+        fits.then_some(MySqlVerifier {
+            native: *native,
+            sha2: *sha2,
         })
     }
 
@@ -150,7 +161,7 @@ impl Verifier {
         }
     }
 
-    fn parse(text: &str) -> Option<Verifier> {
+    pub(crate) fn parse(text: &str) -> Option<Verifier> {
         let (hashing, keys) = text.strip_prefix(PREFIX)?.split_once('$')?;
         let ((iterations, salt), (stored, server)) =
             (hashing.split_once(':')?, keys.split_once(':')?);

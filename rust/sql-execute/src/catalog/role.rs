@@ -72,6 +72,8 @@ impl Role {
             inherits: true,
             ..Role::default()
         });
+        let both = old.password.as_ref().zip(options.masked_hashes.as_ref());
+        let unmasked = both.and_then(|(verifier, text)| verifier.unmasked(text));
         Role {
             is_superuser: options.is_superuser.unwrap_or(old.is_superuser),
             creates_databases: options.creates_databases.unwrap_or(old.creates_databases),
@@ -81,7 +83,7 @@ impl Role {
             password: options.password.clone().unwrap_or(old.password),
             mysql_password: match &options.password {
                 Some(new) => new.as_ref().and_then(|new| new.mysql.clone()),
-                None => old.mysql_password,
+                None => unmasked.or(old.mysql_password),
             },
             bypasses_policies: options.bypasses_policies.unwrap_or(old.bypasses_policies),
             member_of: old.member_of,

@@ -89,6 +89,8 @@ pub struct RoleOptions {
     pub can_log_in: Option<bool>,
     /// The inner `None` stands for PASSWORD NULL.
     pub password: Option<Option<Verifier>>,
+    /// MySQL's hashes of the present password, as [`Verifier::masked`] gives them.
+    pub masked_hashes: Option<String>,
     /// The inner `None` stands for no limit.
     pub connection_limit: Option<Option<u32>>,
     pub valid_until: Option<String>,

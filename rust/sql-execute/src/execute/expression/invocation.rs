@@ -34,6 +34,9 @@ pub trait RoutineRunner: Send + Sync {
     /// Computes the next rows of a set.
     fn resume(&self, invocation: Invocation<'_>, unread: Unread) -> Result<Returned>;
 
+    /// Converts the old forms that a backtrack has brought back. Returns what the operator should know.
+    fn upgrade_catalog(&self, txn: &Transaction, host: &dyn Host) -> Vec<String>;
+
     /// Gives a setting a value, or its default. A change of the role checks that the session may make it.
     fn assign(
         &self,

@@ -10,6 +10,7 @@ use super::call::{Scalar, Set, text};
 use crate::catalog::count_catalog_work;
 use crate::error::fail;
 use crate::execute::env::Env;
+use crate::execute::expression::invocation::runner_in;
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
@@ -31,7 +32,12 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
             Datum::TimestampTz(us) => Target::Time(*us),
             other => target_of(text(other), &env.run.context, &ask(env, admin::Snapshots {})?)?,
         };
-        Ok(lsn(act(env, |db, actor| db.backtrack(env.waiter, actor, to, false))?.to))
+        let (txn, settings) = (env.run.transaction()?, &env.run.settings);
+        let done = act(env, |db, actor| db.backtrack(env.waiter, actor, to, false))?;
+        for line in runner_in(settings).into_iter().flat_map(|runner| runner.upgrade_catalog(txn, env.waiter.host)) {
+            settings.notify("WARNING", SqlState("01000"), format!("upgrade: {line}"));
+        }
+        Ok(lsn(done.to))
     }),
     ("aurora_failover(text?) text volatile", failover),
     ("aurora_read_change_log(bytea) bytea volatile", read_change_log),

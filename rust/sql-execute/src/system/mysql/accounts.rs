@@ -14,7 +14,6 @@ use crate::catalog::mysql::{
 };
 use crate::catalog::predefined::is_predefined;
 use crate::catalog::{ADMIN, Guarded, MYSQL_DATABASE, Membership, Object, Objects, Role};
-use crate::password::Verifier;
 
 /// All roles that a new cluster lacks.
 pub(super) fn added_roles(objects: &Objects) -> impl Iterator<Item = (&Object, &Role)> {
@@ -24,15 +23,18 @@ pub(super) fn added_roles(objects: &Objects) -> impl Iterator<Item = (&Object, &
     all.filter(|(of, _)| of.oid != ADMIN && !is_predefined(of.oid))
 }
 
-fn identified(role: &Role) -> Option<String> {
-    let verifier = Verifier {
-        mysql: role.mysql_password.clone(),
-        ..role.password.clone()?
-    };
-    let hashes = mysql_string(&verifier.hashes());
-    Some(format!(
-        " IDENTIFIED WITH caching_sha2_password AS {hashes}"
-    ))
+fn identified(name: &str, hash: &str) -> String {
+    let (own, hash) = (account(name), mysql_string(hash));
+    format!("ALTER USER {own} IDENTIFIED WITH caching_sha2_password AS {hash}")
+}
+
+/// The statement that adds MySQL's hashes to a role that has its SCRAM verifier.
+fn hashes(name: &str, role: &Role) -> Option<String> {
+    let masked = role
+        .password
+        .as_ref()?
+        .masked(role.mysql_password.as_ref()?);
+    Some(identified(name, &masked))
 }
 
 /// The name of a database becomes the pattern that matches only that.
@@ -88,11 +90,9 @@ pub(in crate::system) fn role_labels(objects: &Objects) -> Vec<(u32, String)> {
     let mut labels = Vec::new();
     for (object, role) in objects.roles() {
         let name = &object.name.name;
-        let password = identified(role).filter(|_| role.mysql_password.is_some());
-        let password = password.map(|clause| format!("ALTER USER {}{clause}", account(name)));
         let grants = role.mysql_grants.iter();
         let grants = grants.flat_map(|of| [Some(by_name(of, name)), table_lock(of, name)]);
-        let own = password.into_iter().chain(grants.flatten());
+        let own = hashes(name, role).into_iter().chain(grants.flatten());
         labels.extend(own.map(|text| (object.oid, text)));
         for of in role.member_of.iter().filter(|of| of.is_dormant) {
             // A dump creates the roles in the order of their names, and this statement needs both.
@@ -157,8 +157,12 @@ impl Listing<'_> {
                 true,
             ));
             let lock = if role.can_log_in { "UNLOCK" } else { "LOCK" };
-            let password = identified(role).unwrap_or_else(|| " IDENTIFIED BY ''".to_owned());
-            script.push((format!("ALTER USER {own}{password} ACCOUNT {lock}"), false));
+            let password = match role.password.clone() {
+                Some(verifier) => identified(name, &String::from(verifier)),
+                None => format!("ALTER USER {own} IDENTIFIED BY ''"),
+            };
+            script.push((format!("{password} ACCOUNT {lock}"), false));
+            script.extend(hashes(name, role).map(|text| (text, false)));
             add_grants(&mut script, (name, role), &held_by(self, &[object.oid])?);
 
             let granted = role.member_of.iter();

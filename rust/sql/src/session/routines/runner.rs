@@ -56,6 +56,11 @@ pub fn install_sql_calls() {
 }
 
 impl RoutineRunner for Runner {
+    fn upgrade_catalog(&self, txn: &Transaction, host: &dyn Host) -> Vec<String> {
+        let database = self.0.upgrade().unwrap_or_else(|| database_of(txn));
+        database.upgrade_catalog(host)
+    }
+
     fn assign(
         &self,
         settings: &mut Settings,

@@ -5,7 +5,7 @@ use sqlparser::tokenizer::Token;
 
 use super::tree::{Account, AccountStatement, Grantees, Level, RoleChoice};
 use super::words::Words;
-use crate::password::Verifier;
+use crate::password::{MASKED_PREFIX, Verifier};
 use crate::syntax::mysql::AccountName;
 use crate::syntax::tokens::is_word;
 use crate::syntax::{RoleName, RoleOptions, refuse};
@@ -106,17 +106,16 @@ impl Words<'_> {
                     refuse(&[(!known.contains(&&*method), "this login method")])?;
                 }
                 words.refuse(&["by random password"])?;
-                options.password = Some(if words.take("as") {
-                    let hashes = Verifier::of_hashes(&words.string()?);
-                    refuse(&[(
-                        hashes.is_none(),
-                        "another server's hash in place of a password",
-                    )])?;
-                    hashes
+                if words.take("as") {
+                    let text = words.string()?;
+                    options.password = Verifier::parse(&text).map(Some);
+                    options.masked_hashes = text.starts_with(MASKED_PREFIX).then_some(text);
+                    let is_foreign = options.password.is_none() && options.masked_hashes.is_none();
+                    refuse(&[(is_foreign, "another server's hash in place of a password")])?;
                 } else {
                     words.expect_word("by")?;
-                    Verifier::of_password(&words.string()?)?
-                });
+                    options.password = Some(Verifier::of_password(&words.string()?)?);
+                }
             }
             Ok((account, options))
         })?;
