@@ -100,12 +100,15 @@ class Contents:
         return U64_MAX
 
     def _in_layers(self, lsns: range) -> bool:
-        missing = {lsn for lsn in lsns if self.manifest.history.floor(lsn) == lsn}
+        """Whether the layers have every LSN of the timeline in a range, which may span millions that it skips."""
+        history, found = self.manifest.history, set[int]()
         for layer in self.layers:
             for block in layer.meta.blocks if layer.footer.kind == DELTA else ():
                 if block.first_lsn < lsns.stop and block.last_lsn >= lsns.start:
-                    missing.difference_update(record.lsn for record in layer.records(block))
-        return not missing
+                    records = (it for it in layer.records(block) if it.lsn in lsns)
+                    found.update(it.lsn for it in records if history.contains(it.origin, it.lsn))
+        spans = (range(max(it.first, lsns.start), min(it.last + 1, lsns.stop)) for it in history.intervals)
+        return len(found) == sum(map(len, spans))
 
     def volume(self, found: Moment) -> Volume:
         """The volume as of a commit."""
