@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+
+import pytest
 
 import aurora_engine as au
 
@@ -29,6 +33,16 @@ def numbers(db: au.Cluster) -> list[int]:
 def restored(url: str | Path, **options: Any) -> list[int]:
     with au.restore(url, memory=True, **options) as db:
         return numbers(db)
+
+
+@contextlib.contextmanager
+def successor(url: str | Path, path: Path | None = None, **options: Any) -> Iterator[au.Cluster]:
+    """A cluster that is restored from a location, and confirmed as a writer there."""
+    with pytest.warns(au.BackupWarning, match="is paused: this cluster was restored"):
+        db = au.restore(url, path, memory=path is None, backup=url, wait=True, **options)
+    with db:
+        db.backup.confirm()
+        yield db
 
 
 def verified(url: str | Path, **options: Any) -> list[int]:

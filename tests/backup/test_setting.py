@@ -73,16 +73,6 @@ def test_a_relative_directory_keeps_its_meaning(tmp_path: Path, monkeypatch: pyt
     assert not list(Path().iterdir())
 
 
-def test_a_moved_cluster_keeps_its_backup_and_a_copy_leaves_it_alone(tmp_path: Path) -> None:
-    with au.open(tmp_path / "db", backup=tmp_path / "backup") as db:
-        add(db, 1)
-    shutil.copytree(tmp_path / "db", tmp_path / "copy")
-    add_while_paused(tmp_path / "copy", 2, "a copy of the cluster")
-    with au.open((tmp_path / "db").rename(tmp_path / "moved")) as db:
-        add(db, 3)
-    assert restored(tmp_path / "backup") == [1, 3]
-
-
 @pytest.mark.parametrize("leaves_directory", [False, True])
 @pytest.mark.parametrize("end", ["db.close()", "os._exit(0)"])
 def test_a_backup_that_has_disappeared_is_not_created_again(tmp_path: Path, end: str, leaves_directory: bool) -> None:

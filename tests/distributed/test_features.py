@@ -91,6 +91,24 @@ def test_a_snapshot_on_an_abandoned_timeline_outlives_three_rebuilds(cluster: De
     assert keys(db) == list(range(6))
 
 
+def test_a_snapshot_on_an_abandoned_timeline_outlives_the_rebuild_of_every_zone(cluster: Deployment) -> None:
+    db = cluster.open()
+    insert(db, range(3))
+    before = db.vdl
+    insert(db, range(3, 6))
+    db.load("loaded", {"id": list(range(20_000))}, key="id")
+    db.snapshot("later")
+    wait_until_whole(db)
+    db.backtrack(to=before)
+    for zone in (1, 2, 3):
+        cluster.wipe(f"az{zone}-a", f"az{zone}-b")
+        wait_for_event(db, "node replaced", 2 * zone)
+        wait_until_whole(db)
+    db.backtrack(to="later")
+    assert keys(db) == list(range(6))
+    assert db.sql("SELECT sum(id) FROM loaded").to_list() == [(sum(range(20_000)),)]
+
+
 def test_a_binlog_consumer_resumes_at_another_instance_after_a_failover(cluster: Deployment) -> None:
     def inserted(server, **position) -> list[int]:
         events = [event for event in read_events(server, **position) if isinstance(event, WriteRowsEvent)]

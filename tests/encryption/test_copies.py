@@ -7,6 +7,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine.exceptions import BackupFailed, BackupWarning
+from tests.backup.common import successor
 from tests.encryption.markers import (
     KEY,
     MARKER,
@@ -87,7 +88,7 @@ def test_a_restored_cluster_continues_the_backup(tmp_path):
     with au.open(tmp_path / "cluster", encryption_key=KEY, backup=backup) as db:
         plant(db)
         db.backup.wait()
-    with au.restore(backup, tmp_path / "restored", encryption_key=KEY, backup=backup, wait=True) as db:
+    with successor(backup, tmp_path / "restored", encryption_key=KEY) as db:
         db.sql("CREATE TABLE later (id int)")
         db.backup.wait()
     with au.restore(backup, memory=True, encryption_key=KEY) as db:

@@ -15,7 +15,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-from tests.support import PATIENCE_S, count
+from tests.support import PATIENCE_S, count, eventually
 
 STEPS = 60
 ZONES = [("az1/node1", "az1/node2"), ("az2/node3", "az2/node4"), ("az3/node5", "az3/node6")]
@@ -62,6 +62,16 @@ def without(db: au.Cluster, path: Path, nodes: list[str] | tuple[str, ...]) -> a
     return db
 
 
+def before_its_backfill(db: au.Cluster, path: Path, nodes: tuple[str, ...]) -> au.Cluster:
+    """The cluster after it has rebuilt these nodes, with no budget left to copy abandoned timelines to them."""
+    db.close()
+    for node in nodes:
+        shutil.rmtree(path / node)
+    db = au.open(path, repair_bytes_per_s=1)
+    eventually(lambda: db.status().copies == {6: db.status().segments})
+    return db
+
+
 class Walk:
     """A cluster, what it should hold now, and at every commit that it can still go to."""
 
@@ -102,7 +112,6 @@ class Walk:
         zone = self.dice.choice(ZONES)
         other = self.dice.choice([node for node in NODES if node not in zone])
         self.db = without(self.db, self.path, [*zone, other])
-        self.undone.clear()  # Only nodes that were there at a backtrack know the way forward.
 
     def fail_over(self) -> None:
         self.db.failover(force=self.dice.random() < 0.5)
@@ -133,7 +142,7 @@ def test_a_way_forward_that_nobody_knows_any_more_is_refused_with_the_reason(clu
     kept, undone = put(db, {1: b"kept"}), put(db, {1: b"undone"})
     db.backtrack(to=kept)
     for zone in ZONES:
-        db = without(db, cluster_dir, zone)
+        db = before_its_backfill(db, cluster_dir, zone)
     with db:
         for go in (db.backtrack, lambda to: db.clone(memory=True, at=to)):
             with pytest.raises(ex.QuorumLost, match=r"0 of 6 copies left, 1 needed; an abandoned .* been rebuilt"):
@@ -147,7 +156,7 @@ def test_a_way_forward_waits_for_nodes_that_are_only_away(cluster_dir: Path) -> 
     kept, undone = put(db, {1: b"kept"}), put(db, {1: b"undone"})
     db.backtrack(to=kept)
     for zone in ZONES[:2]:
-        db = without(db, cluster_dir, zone)
+        db = before_its_backfill(db, cluster_dir, zone)
     with db:
         with db.faults.az_down("az3"), pytest.raises(ex.QuorumLost, match="directories are back") as refused:
             db.backtrack(to=undone)

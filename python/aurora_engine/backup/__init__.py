@@ -125,8 +125,8 @@ class BackupStatus:
     state: Literal["starting", "running", "failing", "refused", "paused", "stopped"]
     """``failing`` is retried. ``refused`` is permanent: the backup belongs to another cluster, or the key is wrong.
 
-    ``paused`` lasts until the cluster is reopened with its key or credentials. ``stopped`` is the state in a read-only
-    open, which shows the backup as of the last clean close.
+    ``paused`` lasts until the cluster is reopened with its key or credentials, or until ``Backup.confirm``. ``stopped``
+    is the state in a read-only open, which shows the backup as of the last clean close.
     """
     last_error: str | None
     """The latest error, or ``None`` once the problem has cleared."""
@@ -244,7 +244,7 @@ class Backups:
     encrypted: bool
     """Whether the backup is encrypted, so that reading it needs a key."""
     clusters: tuple[str, ...] = ()
-    """The IDs that ``cluster=`` accepts for this location, the default first. Only ``cluster`` if one was chosen."""
+    """The IDs that ``cluster=`` accepts for this location, last changed first. Only ``cluster`` if one was chosen."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -284,7 +284,7 @@ class RestorePlan:
     cluster: str = ""
     """The ID of the cluster whose history is restored."""
     alternatives: tuple[str, ...] = ()
-    """Other clusters whose history in the same location could have been meant."""
+    """Other clusters whose history in the same location could be meant. A restore then needs ``cluster=``."""
     stale_since: dt.datetime | None = None
     """When the backup was last up to date, if the requested time is more than two minutes later."""
 
@@ -309,6 +309,7 @@ class _BackedUp(Protocol):
     def _backup_status(self) -> dict[str, Any] | None: ...
     def _backup_wait(self, lsn: int | None, seconds: float) -> int: ...
     def _backup_base(self, seconds: float) -> int: ...
+    def _backup_confirm(self) -> None: ...
 
 
 class Backup:
@@ -338,6 +339,15 @@ class Backup:
             BackupFailed: The backup failed permanently, or took more than ``timeout`` seconds.
         """
         return self._cluster._backup_base(timeout)  # noqa: SLF001 - made for this
+
+    def confirm(self) -> BackupStatus:
+        """Confirms that this cluster writes to its backup location from now on, and returns the resulting status.
+
+        A copied or moved directory, and a cluster that was restored from the location, upload nothing until then. Stop
+        the original first: once a copy has uploaded, the location refuses the original.
+        """
+        self._cluster._backup_confirm()  # noqa: SLF001 - made for this
+        return self.status()
 
     def __repr__(self) -> str:
         return f"<Backup {self.status()}>"

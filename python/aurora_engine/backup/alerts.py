@@ -90,12 +90,7 @@ class Alerts:
 
 
 def warn_of_doubts(plan: RestorePlan) -> None:
-    """Warns if the caller may have meant another history in the same location, or commits that it lacks."""
-    if plan.alternatives:
-        warn(
-            f"the backup holds overlapping histories, and that of cluster {plan.cluster} was taken;"
-            f" pass cluster= to confirm it, or to take one of {', '.join(plan.alternatives)}"
-        )
+    """Warns if the caller may have meant commits that the backup lacks."""
     if plan.stale_since is not None:
         warn(
             f"the backup was last up to date at {plan.stale_since}, so the restore lacks any commit that the source"

@@ -1,8 +1,9 @@
-"""The commands ``restore`` and ``verify``."""
+"""The commands ``restore``, ``verify`` and ``confirm-backup``."""
 
 from __future__ import annotations
 
 import argparse
+import warnings
 from contextlib import suppress
 from dataclasses import asdict
 from pathlib import Path
@@ -15,24 +16,26 @@ from aurora_engine.cli.common import (
     Commands,
     add_audit_log,
     add_command,
+    add_directory,
     add_encryption_key,
     add_output,
     add_tls,
     encryption_key,
     opener,
+    operating,
     point,
     read_key,
     show,
     shows_progress,
 )
 from aurora_engine.cluster.restore import restore
-from aurora_engine.exceptions import AuroraError
+from aurora_engine.exceptions import AuroraError, BackupWarning
 
 _DAMAGED = 1
 
 
 def add_commands(commands: Commands) -> None:
-    """Adds ``restore`` and ``verify``."""
+    """Adds ``restore``, ``verify`` and ``confirm-backup``."""
     command = add_command(
         commands, "restore", _restore, "create a new cluster from a backup",
         "s3://bucket/shop data/restored", "backups/shop data/restored --at before-migration",
@@ -51,6 +54,11 @@ def add_commands(commands: Commands) -> None:
     command.add_argument("url", help="a backup (path or s3://bucket/prefix), or the directory of a cluster or a node")
     command.add_argument("--table", dest="tables", action="append", help="rebuild this table only; may be repeated")
     _add_source(command)
+
+    summary = "let a moved, copied or restored cluster write to its backup location"
+    command = add_command(commands, "confirm-backup", _confirm, summary, "data/shop")
+    add_directory(command)
+    add_output(command, progress=True)
 
 
 def _add_source(command: argparse.ArgumentParser) -> None:
@@ -85,6 +93,17 @@ def _restore(options: argparse.Namespace) -> int:
     proof = {None: "", True: " All tables match the source.", False: " Some tables differ from the source."}[holds]
     show(options, result, f"Restored {options.target} as of {plan.time.isoformat()} (LSN {plan.lsn}).{proof}")
     return _DAMAGED if holds is False else 0
+
+
+def _confirm(options: argparse.Namespace) -> int:
+    with warnings.catch_warnings():
+        # The open would warn of the very pause that this command ends.
+        warnings.simplefilter("ignore", BackupWarning)
+        with operating(options, "confirm") as db:
+            status = db.backup.confirm()
+    result = {"url": status.url, "state": status.state, "last_error": status.last_error}
+    show(options, result, f"Confirmed {options.directory} as the writer of its backup.\n{status}")
+    return 1 if status.state == "refused" else 0
 
 
 def _verify(options: argparse.Namespace) -> int:

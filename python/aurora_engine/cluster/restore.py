@@ -117,9 +117,10 @@ def restore(
             first restored temporarily, next to ``path`` or in memory.
         key: The backup's encryption key, or a function that returns it.
         cluster: The ID of the cluster whose history to restore, if restored clusters have also backed up to ``url``.
-            ``backups(url).clusters`` lists them. Defaults to the history that changed last, of those that have ``at``.
+            ``backups(url).clusters`` lists them. It is required if the restore could mean more than one.
         cache_bytes: The size of the buffer pool.
-        backup: The backup destination of the new cluster, which inherits none. It may be ``url``.
+        backup: The backup destination of the new cluster, which inherits none. If it is ``url``, nothing is uploaded
+            until ``backup.confirm()``.
         backup_key: The encryption key of that new backup.
         wait: Download and verify every object before opening. If one is missing or corrupt, leave nothing behind.
         bytes_per_s: The background download rate limit. Unlimited by default. Fetches for reads are never limited.
@@ -131,7 +132,8 @@ def restore(
         audit_log: A file that gets a record of the restore, and is then the new handle's audit log.
 
     Raises:
-        BackupFailed: There is no backup, or an object is missing or corrupt. The message names the object.
+        BackupFailed: There is no backup, it needs a newer release, several histories could be meant, or an object is
+            missing or corrupt. The message names the histories or the object.
         OutsideWindow, UnknownSnapshot: The point in time is not in the backup.
         NotACluster: The directory is not empty, or the URL has a cluster already.
     """

@@ -47,7 +47,7 @@ class TimeTravel(_engine.Cluster):
             OutsideWindow: The target is in the future or before the window. The message gives the limits.
             UnknownSnapshot: No snapshot has this name.
             QuorumLost: The target is on an abandoned timeline, and in some protection group every full copy that had it
-                is unreachable or has been rebuilt since.
+                is unreachable, or was lost before a repair had copied it.
         """
         if to is None:
             if not use_earliest:

@@ -44,6 +44,11 @@ pub enum Error {
     },
     #[error("backup at {url}: {detail}")]
     Backup { url: String, detail: String },
+    #[error("backup at {url}: the restore could mean {} histories", histories.len())]
+    SeveralHistories {
+        url: String,
+        histories: Vec<HistorySummary>,
+    },
     #[error("the restore from {url} is not complete: {detail}")]
     Incomplete { url: String, detail: String },
     #[error("corrupt: {detail}")]
@@ -63,6 +68,17 @@ pub enum Error {
     /// An error of the cluster itself, passed through unchanged.
     #[error(transparent)]
     Cluster(Box<dyn std::error::Error + Send + Sync>),
+}
+
+/// What a user needs to choose among the histories of a location.
+#[derive(Debug)]
+pub struct HistorySummary {
+    /// The id of the cluster that wrote it.
+    pub cluster: String,
+    /// When a restore created that cluster. `None` for the location's first cluster.
+    pub restored_us: Option<i64>,
+    /// The time of its last commit or backtrack.
+    pub latest_us: i64,
 }
 
 impl Error {

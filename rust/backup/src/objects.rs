@@ -4,12 +4,12 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
 use aurora_control::backup::driver::{self, Failure, Fault, ObjectReader};
-use aurora_proto::Manifest;
+use aurora_proto::{FeatureLevel, Manifest};
 use aurora_store::StoreError;
 
 use crate::error::Error;
 use crate::format::manifest::{
-    BackupManifest, FORMAT_NAME, FormatObject, ObjectEntry, manifest_name,
+    BackupManifest, FORMAT_NAME, FormatObject, ObjectEntry, Unreadable, decode, manifest_name,
 };
 use crate::format::pack::{self, FORMAT, TAIL_BYTES, Tail, unpack};
 use crate::object_store::address::directory;
@@ -34,6 +34,11 @@ pub(crate) enum StepError {
     /// The location's content cannot be used, and must not be written to.
     #[error("{0}")]
     Refused(String),
+    /// The cluster cannot prove that it is the location's writer, for this reason.
+    #[error(
+        "{0}; if it is to write here from now on, run `aurora-engine confirm-backup` or call db.backup.confirm(), and otherwise pass another location as backup=, or backup=False"
+    )]
+    Unconfirmed(String),
     #[error(transparent)]
     Other(#[from] Error),
     #[error("cannot encode an object: {0}")]
@@ -289,8 +294,13 @@ impl ObjectReader for Objects<'_> {
     async fn read_manifest(&self, number: u64) -> StepResult<BackupManifest> {
         let name = manifest_name(number);
         let json = self.read(&name, None).await?;
-        serde_json::from_slice(&json)
-            .map_err(|error| StepError::mismatch(&name, "a manifest", error))
+        decode(&json).map_err(|fault| match fault {
+            Unreadable::Invalid(error) => StepError::mismatch(&name, "a manifest", error),
+            Unreadable::Newer(level) => StepError::Refused(format!(
+                "the backup has feature level {level}, and this release reads up to {}; use a newer release of aurora-engine",
+                FeatureLevel::SUPPORTED.number()
+            )),
+        })
     }
 }
 

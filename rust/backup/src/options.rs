@@ -41,8 +41,8 @@ pub struct BackupOptions {
     pub bytes_per_s: Option<u64>,
     /// The pause between two upload rounds. Commits made meanwhile are uploaded together.
     pub interval: Option<Duration>,
-    /// The id of the cluster whose backup to read, if the location holds several. `None` selects the most recently
-    /// changed one.
+    /// The id of the cluster whose backup to read, if the location holds several. `None` selects the one that
+    /// continues the others.
     pub cluster: Option<String>,
     /// The name prefix of that cluster's backup within the location. A restore sets this field.
     pub prefix: String,

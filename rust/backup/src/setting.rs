@@ -3,18 +3,25 @@
 //!
 //! The setting stores no secrets, only enough to detect that one is missing. The backup then pauses, because continuing
 //! would upload plaintext or fetch credentials from a different source.
+//!
+//! It also names the directory that writes to the location, and the backup's manifests repeat it. Any other directory
+//! with the same cluster uploads nothing until someone confirms it.
 
-use std::path::{Path, PathBuf};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::time::Duration;
 
+use aurora_control::directory_id::DirectoryId;
 use aurora_page::Lsn;
 use aurora_proto::Manifest;
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
+use crate::format::manifest::BackupManifest;
 use crate::format::pack::Key;
 use crate::object_store::address::{Address, address, directory};
 use crate::object_store::s3::{CredentialKind, configured_endpoint};
+use crate::objects::{StepError, StepResult};
 use crate::options::BackupOptions;
 use crate::redact::redact;
 use crate::upload::lineage::newest_writer;
@@ -37,8 +44,11 @@ struct Setting {
     retention_days: Option<u32>,
     bytes_per_s: Option<u64>,
     interval: Option<Duration>,
-    /// The cluster's directory, which distinguishes a copy of the cluster from the original.
+    /// The path and identity of the directory that writes to the location. Empty for a distributed cluster.
     home: String,
+    home_id: Option<DirectoryId>,
+    /// Whether someone has confirmed that this directory succeeds the location's earlier writer.
+    is_confirmed: bool,
     /// Whether the uploader stopped because the location's existing backup did not match this cluster or its key. If
     /// so, the stored key fingerprint may be that of a wrong key.
     refused: bool,
@@ -61,16 +71,23 @@ struct StatusAtClose {
     snapshots: Vec<String>,
 }
 
+/// The directory of an embedded cluster.
+#[derive(Clone, Debug)]
+pub struct Home {
+    /// Its canonical path.
+    pub path: String,
+    /// Its identity, if the file system has one for it.
+    pub id: Option<DirectoryId>,
+}
+
 /// The facts about a cluster that decide, while it opens, whether its backup resumes.
 pub struct Opening<'a> {
     /// Its manifest.
     pub manifest: &'a Manifest,
-    /// Its directory.
-    pub dir: &'a Path,
+    /// Its directory. A distributed cluster has none: the writer's lease in etcd keeps out a second writer.
+    pub home: Option<&'a Home>,
     /// Whether it accepts no writes, and so uploads nothing.
     pub read_only: bool,
-    /// Whether another directory holds a cluster with the same id.
-    pub is_also_at: &'a dyn Fn(&Path) -> bool,
 }
 
 /// The backup configuration that applies until the cluster closes. The default is no backup.
@@ -80,6 +97,8 @@ pub struct BackupSetup {
     pub options: Option<BackupOptions>,
     /// The status of a backup that uploads nothing until the cluster is reopened: `paused` or `stopped`.
     pub inactive: Option<BackupStatus>,
+    /// The directory in which the cluster was opened.
+    pub home: Option<Home>,
     setting: Option<Setting>,
 }
 
@@ -104,7 +123,8 @@ impl BackupSetup {
             options.bytes_per_s = options.bytes_per_s.or(stored.bytes_per_s);
             options.interval = options.interval.or(stored.interval);
         }
-        let mut wanted = Setting::of(&options, cluster.dir);
+        let mut wanted = Setting::of(&options);
+        wanted.set_home(cluster.home);
         let writer = newest_writer(cluster.manifest);
         wanted.writer_before = stored.as_ref().map_or(writer, |it| it.writer_before);
         let mut pause = None;
@@ -113,6 +133,10 @@ impl BackupSetup {
             let has_written = writer != stored.writer_before || stored.at_close.manifest > 0;
             options.must_exist = has_written && !is_explicit;
             wanted.at_close = stored.at_close.clone();
+            wanted.is_confirmed = stored.is_confirmed;
+            if stored.check_home(cluster.home).is_err() {
+                (wanted.home, wanted.home_id) = (stored.home.clone(), stored.home_id);
+            }
             // If the backup has a key of its own, a derived key means that the caller has passed none.
             let lacks_key =
                 options.is_key_derived && stored.key_fingerprint != wanted.key_fingerprint;
@@ -122,7 +146,7 @@ impl BackupSetup {
                 .take_if(|_| lacks_key && stored.key_fingerprint.is_some());
             pause = match is_explicit {
                 true => stored.missing_secret_reason(&passed),
-                false => stored.pause_reason(&passed, cluster),
+                false => stored.pause_reason(&passed),
             };
             options.is_key_derived &= !(lacks_key && pause.is_some());
             if !is_explicit {
@@ -143,6 +167,7 @@ impl BackupSetup {
         Ok(BackupSetup {
             setting: if pause.is_some() { stored } else { wanted },
             options: Some(options),
+            home: cluster.home.cloned(),
             inactive,
         })
     }
@@ -193,9 +218,49 @@ pub fn record_backup_status(closed: &mut Manifest, status: &BackupStatus) {
     closed.config.insert(SETTING_KEY.into(), setting.encode());
 }
 
+/// Fails if the cluster's own setting names another directory as the writer. Needs no request.
+pub(crate) fn check_home(manifest: &Manifest, home: Option<&Home>) -> StepResult<()> {
+    Setting::read(manifest)?.map_or(Ok(()), |stored| stored.check_home(home))
+}
+
+/// Fails if another directory wrote the backup last. This catches a copy that has dropped its setting and made a new
+/// one, or that spells the location differently.
+pub(crate) fn check_last_writer(
+    manifest: &Manifest,
+    backup: &BackupManifest,
+    home: Option<&Home>,
+) -> StepResult<()> {
+    if backup.number == 0 || is_confirmed(manifest)? {
+        return Ok(());
+    }
+    Setting::in_config(&backup.volume.config)?.map_or(Ok(()), |last| last.check_home(home))
+}
+
+/// Whether the cluster may succeed another writer of its location. Passing a store as an object, for which no setting
+/// is saved, counts as a confirmation.
+pub(crate) fn is_confirmed(manifest: &Manifest) -> Result<bool> {
+    Ok(Setting::read(manifest)?.is_none_or(|setting| setting.is_confirmed))
+}
+
+/// The next manifest, in which `home` is the confirmed writer of the stored location.
+pub(crate) fn with_confirmed(manifest: &Manifest, home: Option<&Home>) -> Manifest {
+    let mut next = manifest.clone();
+    next.version += 1;
+    if let Ok(Some(mut setting)) = Setting::read(manifest) {
+        setting.set_home(home);
+        setting.is_confirmed = true;
+        next.config.insert(SETTING_KEY.into(), setting.encode());
+    }
+    next
+}
+
 impl Setting {
     fn read(manifest: &Manifest) -> Result<Option<Setting>> {
-        let text = manifest.config.get(SETTING_KEY);
+        Setting::in_config(&manifest.config)
+    }
+
+    fn in_config(config: &BTreeMap<String, String>) -> Result<Option<Setting>> {
+        let text = config.get(SETTING_KEY);
         let read = text.map(|text| serde_json::from_str(text)).transpose();
         let expected = "a location or False, because the stored setting is unreadable";
         read.map_err(|error| Error::invalid("backup", expected, format!("none ({error})")))
@@ -205,7 +270,7 @@ impl Setting {
         serde_json::to_string(self).expect("strings and numbers are valid JSON")
     }
 
-    fn of(options: &BackupOptions, dir: &Path) -> Setting {
+    fn of(options: &BackupOptions) -> Setting {
         let url = redact(&options.url);
         Setting {
             url_had_password: url != options.url,
@@ -215,10 +280,28 @@ impl Setting {
             retention_days: options.retention_days,
             bytes_per_s: options.bytes_per_s,
             interval: options.interval,
-            home: dir.to_string_lossy().into(),
             url,
             ..Setting::default()
         }
+    }
+
+    fn set_home(&mut self, home: Option<&Home>) {
+        self.home = home.map(|home| home.path.clone()).unwrap_or_default();
+        self.home_id = home.and_then(|home| home.id);
+    }
+
+    /// Fails unless `home` is the directory that the setting names. An equal identity at another path is not enough,
+    /// because a snapshot of a whole disk preserves it.
+    fn check_home(&self, home: Option<&Home>) -> StepResult<()> {
+        let what = match home {
+            Some(home) if DirectoryId::differ(self.home_id, home.id) => "is a copy of",
+            Some(home) if self.home != home.path => "was moved or copied from",
+            _ => return Ok(()),
+        };
+        Err(StepError::Unconfirmed(format!(
+            "this directory {what} the cluster that wrote the backup, which was in {}",
+            self.home
+        )))
     }
 
     /// Returns the reason to pause the backup, if any, when the caller passed the stored location explicitly: the
@@ -242,13 +325,7 @@ impl Setting {
     }
 
     /// Returns the reason to pause the backup, if any, when the caller passed no location and the stored one applies.
-    fn pause_reason(&self, now: &Setting, cluster: &Opening<'_>) -> Option<String> {
-        if self.home != now.home && (cluster.is_also_at)(Path::new(&self.home)) {
-            return Some(format!(
-                "this directory is a copy of the cluster in {}, which owns the backup; pass another location as backup=, or backup=False",
-                self.home
-            ));
-        }
+    fn pause_reason(&self, now: &Setting) -> Option<String> {
         if self.url_had_password {
             return Some(
                 "the URL had a password, which is not stored; pass the full URL as backup=".into(),

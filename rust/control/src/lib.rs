@@ -40,12 +40,16 @@
 //! | `degraded_quorum` | whether writes need four of six copies, or three of four |
 //! | `repair` | how lost nodes are rebuilt: order, budget and back-off |
 //! | `moves` | which copies start to move next, and how moves end |
+//! | `backfill` | which nodes need a copy of the abandoned timelines, and which moves wait for that |
+//! | `directory_id` | whether a directory is a copy of another |
 //! | `nodes` | whether a new node is full or log-only, how a node is removed, and which nodes hold a new group |
 
+pub mod backfill;
 pub mod backup;
 pub mod clock;
 mod covering_sets;
 pub mod degraded_quorum;
+pub mod directory_id;
 pub mod displaced;
 pub mod growth;
 pub mod health;

@@ -103,6 +103,8 @@ owner_calls! {
     Read BackupWait { lsn: Option<Lsn>, limit: Duration } -> Lsn = |at| at.cluster.backup_wait(lsn, limit, at.interrupt)?;
     /// Takes a base backup.
     Write BackupBase { limit: Duration } -> Lsn = |at| at.cluster.backup_base(limit, at.interrupt)?;
+    /// Confirms the cluster as the writer of its backup location.
+    Write BackupConfirm {} -> () = |at| at.cluster.backup_confirm(at.interrupt)?;
     /// Stores the digests of a snapshot's tables.
     Write RecordTables { snapshot: String, tables: Vec<TableChecksum> } -> () = |at| at.cluster.record_tables(&snapshot, tables)?;
     /// Copies a snapshot to another backup.

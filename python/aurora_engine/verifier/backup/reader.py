@@ -28,6 +28,7 @@ from aurora_engine.verifier.backup.manifest import BackupManifest, Base, LogRang
 from aurora_engine.verifier.backup.objects import Key, Store
 from aurora_engine.verifier.backup.packed import unpack
 from aurora_engine.verifier.checked import Checks, ProgressCallback
+from aurora_engine.verifier.cluster.manifest import FEATURE_LEVEL
 from aurora_engine.verifier.commits import Moment, newest_commit, next_commit, resolve_commit
 from aurora_engine.verifier.damage import Problem, check, damaged, within
 from aurora_engine.verifier.encoding.cipher import KEY_BYTES, DataKey, hkdf, open_file
@@ -165,10 +166,14 @@ class Backup:
             return found
 
     def _check_manifest(self, found: dict[str, Any], number: int) -> None:
-        form = found.get("format")
+        form, volume = found.get("format"), found.get("volume")
+        level = volume.get("feature_level") if isinstance(volume, dict) else None
+        if isinstance(level, int) and level > FEATURE_LEVEL:
+            message = f"{self._store.url}: expected feature level {FEATURE_LEVEL} or lower, got {level}"
+            raise NewerFormat(message, expected=FEATURE_LEVEL, got=level)
         if isinstance(form, int) and form > 1:
             raise NewerFormat(f"{self._store.url}: expected manifest format 1, got {form}", expected=1, got=form)
-        check(form == 1, "manifest format 1", form)
+        check(form in (1, f"1, feature level {level}"), "manifest format 1", form)
         check(found.get("number") == number, f"manifest {number}", found.get("number"))
         check(
             found.get("cluster") == self.format.get("cluster"),

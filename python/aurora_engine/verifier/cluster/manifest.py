@@ -62,7 +62,7 @@ from aurora_engine.verifier.pages.extents import Geometry
 
 PREFIX: Final = "manifest-"
 _HEADER: Final = struct.Struct("<8sIIII")
-_FORMAT: Final = 17
+FEATURE_LEVEL: Final = 17
 #: The number of node ids in a quorum slot that is held, moving or excluded.
 _NODES_PER_SLOT: Final = (1, 2, 1)
 
@@ -125,8 +125,10 @@ class Manifest:
         magic, form, length, body_crc, header_crc = _HEADER.unpack_from(data)
         check(magic == b"AURORAMF", "magic AURORAMF", magic, 0)
         expect_crc(header_crc, data[:20], "a manifest's header", 20)
-        if form > _FORMAT:
-            raise NewerFormat(f"expected format {_FORMAT}, got {form}", path=None, expected=_FORMAT, got=form)
+        if form > FEATURE_LEVEL:
+            raise NewerFormat(
+                f"expected format {FEATURE_LEVEL}, got {form}", path=None, expected=FEATURE_LEVEL, got=form
+            )
         check(_HEADER.size + length == len(data), f"{_HEADER.size + length} bytes", len(data), 12)
         expect_crc(body_crc, data[_HEADER.size :], "a manifest's body", 16)
         return cls._body(Postcard(data[_HEADER.size :], "a manifest"))

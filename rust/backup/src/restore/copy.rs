@@ -37,7 +37,7 @@ pub fn copy_snapshot(
     let (from, mut to) = (from.bound_to(&source), to.bound_to(&target));
     run_with_progress(&[&source, &target], watch, |task| {
         // Pass 0 as the current time, which a snapshot lookup does not use.
-        let (catalog, found) = histories::find(&from, &RestoreAt::Snapshot(name.into()), 0)?;
+        let (catalog, found) = histories::find_only(&from, &RestoreAt::Snapshot(name.into()), 0)?;
         let plan = catalog.plan(&found)?;
         task.expect(plan.objects.iter().map(|object| object.bytes).sum());
         // The copy of an encrypted cluster's snapshot is never plain. Without a key of its own, it keeps the source's.
@@ -97,7 +97,7 @@ impl SnapshotCopy<'_> {
             objects.insert(object.name.clone(), self.object(&object.name)?);
         }
         let manifest = self.manifest(name, wanted, plan, objects)?;
-        let json = serde_json::to_vec(&manifest).map_err(std::io::Error::other)?;
+        let json = crate::format::manifest::encode(&manifest).map_err(std::io::Error::other)?;
         let name = manifest_name(manifest.number);
         let (object, _) = pack(&name, self.to.key(), &json)?;
         self.task.disable_cancellation()?;

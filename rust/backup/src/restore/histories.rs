@@ -1,17 +1,19 @@
 //! Chooses which history to restore. A history is one cluster's backup. A location holds that of the first cluster that
 //! wrote there, and those of the clusters restored from it.
 //!
-//! The most recently changed history wins. A restore to a time considers only the histories that had begun by then. A
-//! restore to an LSN or a snapshot considers only those that contain it.
+//! A restore to a time considers only the histories that had begun by then. A restore to an LSN or a snapshot considers
+//! only those that contain it. Of these it takes the most recently changed one if that continues all the others, and
+//! otherwise stops.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use super::catalog::{BackupList, Catalog, ResolvedTarget, RestoreAt};
-use crate::error::{Error, Result};
+use crate::error::{Error, HistorySummary, Result};
 use crate::format::manifest::{CLUSTERS, FORMAT_NAME, history_of_manifest, history_prefix};
 use crate::objects::at;
 use crate::options::BackupOptions;
+use crate::redact::redact;
 
 /// Describes the history that a restore of the latest commit would take.
 pub(super) fn list(from: &BackupOptions) -> Result<BackupList> {
@@ -56,6 +58,32 @@ pub(super) fn find(
     let alternatives = others.iter().filter(is_alternative);
     found.alternatives = alternatives.map(|it| it.manifest.cluster.clone()).collect();
     Ok((catalog, found))
+}
+
+/// Like [`find`], but fails if the point could be meant in another history too.
+pub(super) fn find_only(
+    from: &BackupOptions,
+    to: &RestoreAt,
+    now_us: i64,
+) -> Result<(Catalog, ResolvedTarget)> {
+    let (catalog, found) = find(from, to, now_us)?;
+    if found.alternatives.is_empty() {
+        return Ok((catalog, found));
+    }
+    let is_candidate = |it: &Catalog| {
+        let id = &it.manifest.cluster;
+        *id == catalog.manifest.cluster || found.alternatives.contains(id)
+    };
+    let summary = |it: Catalog| HistorySummary {
+        restored_us: (!it.options.prefix.is_empty()).then(|| begun_us(&it)),
+        latest_us: it.latest_us(),
+        cluster: it.manifest.cluster,
+    };
+    let candidates = open(from)?.into_iter().filter(is_candidate);
+    Err(Error::SeveralHistories {
+        url: redact(&from.url),
+        histories: candidates.map(summary).collect(),
+    })
 }
 
 /// Returns the first catalog that contains the target, the resolved target, and the remaining catalogs.

@@ -59,7 +59,7 @@ pub fn restore<T: Send>(
     create: impl Fn(&Restore<'_>) -> Result<T> + Send,
 ) -> Result<(T, RestorePlan)> {
     as_task(from, watch, move |from, task| {
-        let (mut catalog, found) = histories::find(from, to, now_us)?;
+        let (mut catalog, found) = histories::find_only(from, to, now_us)?;
         loop {
             let plan = catalog.plan(&found)?;
             let created = create(&Restore {

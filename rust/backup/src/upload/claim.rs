@@ -19,6 +19,7 @@ use crate::objects::{
     of_another_cluster, read_format,
 };
 use crate::options::BackupOptions;
+use crate::setting::is_confirmed;
 
 /// The manifest setting that records a cluster's origin: `clone`, or the time of its restore.
 const BRANCHED_KEY: &str = "branched";
@@ -71,6 +72,13 @@ pub(super) fn claim(
     if let Some(created_us) = restored_us
         && descends_from(manifest, &others, options, &wanted)?
     {
+        // Nothing shows whether the source has ended for good, or whether this cluster is meant to replace it.
+        if !is_confirmed(manifest)? {
+            return Err(StepError::Unconfirmed(format!(
+                "this cluster was restored from the location, where cluster {} may still write",
+                other.cluster
+            )));
+        }
         let wanted = FormatObject {
             created_us,
             ..wanted

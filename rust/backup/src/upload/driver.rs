@@ -21,13 +21,14 @@ use super::lineage;
 use super::progress::MetadataVersion;
 use super::source::{BackupSource, SourceNode};
 use crate::error::Error;
-use crate::format::manifest::{BackupManifest, ObjectEntry, TableChecksum};
+use crate::format::manifest::{BackupManifest, ObjectEntry, TableChecksum, encode};
 use crate::format::pack::{CHUNK_BYTES, Packer, pack, random_id};
 use crate::object_store::BackupStore;
 use crate::objects::{
     Objects, StepError, StepResult, at, check_arrived, check_present, existing_entry,
 };
 use crate::options::BackupOptions;
+use crate::setting::check_last_writer;
 
 pub(super) type Node = Arc<dyn SourceNode>;
 
@@ -179,7 +180,8 @@ impl Driver for ClusterDriver {
     }
 
     fn check_lineage(&self, manifest: &Manifest, backup: &BackupManifest) -> StepResult<()> {
-        lineage::check(manifest, backup)
+        lineage::check(manifest, backup)?;
+        check_last_writer(manifest, backup, self.source.home())
     }
 
     fn register(&self, backup: &BackupManifest) -> StepResult<()> {
@@ -319,7 +321,7 @@ impl Driver for ClusterDriver {
     }
 
     fn pack_manifest(&self, name: &str, manifest: BackupManifest) -> StepResult<Vec<u8>> {
-        let json = serde_json::to_vec(&manifest).map_err(std::io::Error::other)?;
+        let json = encode(&manifest).map_err(std::io::Error::other)?;
         Ok(self.pack_range(name, &json)?.0)
     }
 

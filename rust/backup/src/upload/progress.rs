@@ -58,6 +58,8 @@ pub(super) struct UploadState {
     pub(super) snapshots: Vec<String>,
     /// The number of finished rounds, including failed ones.
     pub(super) rounds: u64,
+    /// Whether the writer was confirmed since a round last found that it was not.
+    pub(super) is_newly_confirmed: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -67,6 +69,15 @@ pub(super) enum State {
     Running,
     Failing,
     Refused,
+    /// The uploader waits for someone to confirm that this cluster is the location's writer.
+    Unconfirmed,
+}
+
+impl State {
+    /// Whether nothing is uploaded until the user acts.
+    pub(super) fn is_blocked(self) -> bool {
+        matches!(self, State::Refused | State::Unconfirmed)
+    }
 }
 
 impl UploadState {
@@ -211,7 +222,7 @@ impl Progress {
                 return Err(WaitError::Closed);
             }
             let left = limit.saturating_sub(begun.elapsed());
-            if left.is_zero() || upload_state.state == State::Refused {
+            if left.is_zero() || upload_state.state.is_blocked() {
                 return Err(WaitError::TimedOutOrRejected(
                     upload_state.last_error.clone(),
                 ));

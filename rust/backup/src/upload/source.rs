@@ -11,11 +11,14 @@ use aurora_store::{CommitPoint, ImmutableFile, Sealed, StoreError};
 
 use super::state::BackupState;
 use crate::error::Result;
+use crate::setting::Home;
 
 /// A cluster that is being backed up.
 pub trait BackupSource: Send + Sync {
     /// The state that the cluster shares with its uploader.
     fn state(&self) -> &BackupState;
+    /// The directory of an embedded cluster.
+    fn home(&self) -> Option<&Home>;
     /// Whether the cluster has been closed.
     fn is_closed(&self) -> bool;
     /// Fails if this process may no longer write: the volume is fenced, failed or closed.

@@ -21,7 +21,7 @@ pub struct BackupStatus {
     /// The backup's location.
     pub url: String,
     /// `starting`, `running`, `failing`, or `refused` (the location's content is not this cluster's backup). Nothing is
-    /// uploaded in the states `paused` (a secret is missing) and `stopped` (a read-only open).
+    /// uploaded in the states `paused` (a secret or a confirmation is missing) and `stopped` (a read-only open).
     #[serde(with = "wire::static_text")]
     pub state: StaticText,
     /// The last error, unless the backup has recovered since.
@@ -111,6 +111,7 @@ impl BackupState {
                 State::Running => "running",
                 State::Failing => "failing",
                 State::Refused => "refused",
+                State::Unconfirmed => "paused",
             },
             last_error: upload_state.last_error.clone(),
             restorable: upload_state.restorable,

@@ -16,6 +16,7 @@ use crate::object_store::address::directory;
 use crate::objects::{StepError, StepResult, disappeared, run};
 use crate::options::BackupOptions;
 use crate::redact::redact;
+use crate::setting::{check_home, with_confirmed};
 use crate::wrapped_keys;
 
 /// The pause after a failed round. It doubles with each consecutive failure.
@@ -23,6 +24,8 @@ const BACK_OFF: Duration = Duration::from_millis(500);
 const BACK_OFF_MAX: Duration = Duration::from_secs(30);
 /// An unchanged wrapped key is written again after this time, because no restore works if its object is lost.
 const KEY_REFRESH: Duration = Duration::from_secs(60);
+/// The pause while a confirmation is missing. The confirmation itself wakes the loop.
+const UNCONFIRMED_PAUSE: Duration = Duration::from_secs(3600);
 const SECOND_US: u64 = 1_000_000;
 
 /// The body of the backup thread. Dropping it stops a base that is being uploaded.
@@ -61,6 +64,7 @@ impl<'a> UploadLoop<'a> {
         let (state, pause) = match &done {
             Ok(()) => (State::Running, Some(self.options.interval())),
             Err(StepError::Refused(_)) => (State::Refused, None),
+            Err(StepError::Unconfirmed(_)) => (State::Unconfirmed, Some(UNCONFIRMED_PAUSE)),
             Err(_) => (State::Failing, Some(back_off)),
         };
         self.publish(state, done.err().map(|error| redact(&error.to_string())));
@@ -90,16 +94,37 @@ impl<'a> UploadLoop<'a> {
             .as_ref()
             .map_or(0, |_| self.failures.saturating_add(1));
         self.source.state().progress.update(|upload_state| {
+            // This round may have read the manifest before the confirmation, which has asked for another round.
+            if state == State::Unconfirmed && std::mem::take(&mut upload_state.is_newly_confirmed) {
+                (self.source.state().progress.wake)();
+                return;
+            }
             upload_state.state = state;
             upload_state.last_error = error;
             upload_state.rounds += 1;
-            // The location's content does not match this cluster, and nothing more will be uploaded, so stop holding
-            // back garbage collection for it.
-            if state == State::Refused {
+            // Nothing may ever be uploaded, so stop holding back garbage collection for it.
+            if state.is_blocked() {
                 upload_state.pinned = Some(Lsn::MAX);
             }
         });
     }
+}
+
+/// Records that this cluster is the writer of its backup location, and resumes a backup that has waited for that.
+///
+/// # Errors
+/// Those of writing the cluster's manifest.
+pub fn confirm_writer(source: &dyn BackupSource) -> Result<(), crate::Error> {
+    source.edit_manifest(&|manifest| with_confirmed(manifest, source.home()))?;
+    source.state().progress.update(|upload_state| {
+        upload_state.is_newly_confirmed = true;
+        if upload_state.state == State::Unconfirmed {
+            (upload_state.state, upload_state.rounds) = (State::Starting, 0);
+            upload_state.last_error = None;
+        }
+    });
+    source.state().wake();
+    Ok(())
 }
 
 /// Stores a cluster's current wrapped data key in its backup now, without waiting for the next round.
@@ -110,6 +135,12 @@ pub fn store_wrapped_key(
     source: &dyn BackupSource,
     options: &BackupOptions,
 ) -> Result<(), crate::Error> {
+    // A copy has the id of its original, and would overwrite the key that a restore of the original needs.
+    let progress = &source.state().progress;
+    if progress.read(|it| it.caught_up.is_none() || it.state.is_blocked()) {
+        let cause = progress.read(|it| it.last_error.clone());
+        return Err(options.failed(cause.as_deref().unwrap_or("it has not been reached yet")));
+    }
     refresh_wrapped_key(source, options).map_err(|error| error.of(options))
 }
 
@@ -134,6 +165,8 @@ fn connect(
     source: &Arc<dyn BackupSource>,
     options: &BackupOptions,
 ) -> StepResult<Uploader<ClusterDriver>> {
+    let cluster = cluster_state(&**source);
+    check_home(&cluster.manifest, source.home())?;
     let is_gone = |path: PathBuf| matches!(path.try_exists(), Ok(false));
     if options.must_exist && directory(&options.url).is_some_and(is_gone) {
         return Err(disappeared());
@@ -141,7 +174,6 @@ fn connect(
     let root = options.open_store(!options.must_exist)?;
     let progress = &source.state().progress;
     progress.register_store(&root, || source.is_closed());
-    let cluster = cluster_state(&**source);
     let store = claim(root, &cluster.manifest, options, source.now_us())?;
     let rules = Rules {
         fan_in: aurora_control::backup::FAN_IN,

@@ -101,6 +101,9 @@ pub struct VolumeFacts {
     pub segments: u32,
     pub created_us: i64,
     pub config: BTreeMap<String, String>,
+    /// Zero if the release that wrote the manifest did not record it.
+    #[serde(default)]
+    pub feature_level: u32,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -176,6 +176,14 @@ impl LocalNode<'_> {
         })
     }
 
+    /// Runs `work` while no compaction or garbage collection does. It must not call this node's other methods.
+    pub fn without_collection<T>(&self, work: impl FnOnce() -> T) -> Option<T> {
+        self.with(|served| {
+            let _background = served.background.lock();
+            Some(work())
+        })
+    }
+
     /// Has the upkeep thread flush the node within about a second.
     pub fn flush_soon(&self) -> Option<()> {
         self.with(|served| {

@@ -588,6 +588,10 @@ impl Cluster {
         self.db.ask(py, admin::BackupAwaitStart {})
     }
 
+    fn _backup_confirm(&self, py: Python<'_>) -> PyResult<()> {
+        self.db.ask(py, admin::BackupConfirm {})
+    }
+
     fn _backup_base(&self, py: Python<'_>, seconds: f64) -> PyResult<u64> {
         let limit = duration(py, "timeout", seconds)?;
         Ok(self.db.ask(py, admin::BackupBase { limit })?.0)

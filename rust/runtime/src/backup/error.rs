@@ -1,6 +1,6 @@
 //! Converts between the errors of the runtime and those of the backup crate, without loss.
 
-use aurora_backup::Error as BackupError;
+use aurora_backup::{Error as BackupError, HistorySummary};
 
 use crate::error::Error;
 use crate::util::clock::utc;
@@ -34,6 +34,15 @@ impl From<BackupError> for Error {
                 last,
             } => Error::doubtful_time(time_us, &period, last),
             BackupError::Backup { url, detail } => Error::Backup { url, detail },
+            BackupError::SeveralHistories { url, histories } => {
+                let listed: Vec<String> = histories.iter().map(describe).collect();
+                let detail = format!(
+                    "the restore could mean {} histories; pass one as cluster= or --cluster: {}",
+                    listed.len(),
+                    listed.join(", ")
+                );
+                Error::Backup { url, detail }
+            }
             BackupError::Incomplete { url, detail } => Error::Incomplete { url, detail },
             BackupError::Corrupt { detail } => Error::Corrupt { detail },
             BackupError::NewerFormat {
@@ -54,6 +63,13 @@ impl From<BackupError> for Error {
             },
         }
     }
+}
+
+fn describe(history: &HistorySummary) -> String {
+    let restored = |time_us| format!("restored at {}", utc(time_us));
+    let origin = history.restored_us.map_or("the original".into(), restored);
+    let (cluster, latest) = (&history.cluster, utc(history.latest_us));
+    format!("{cluster} ({origin}, last commit at {latest})")
 }
 
 impl From<Error> for BackupError {

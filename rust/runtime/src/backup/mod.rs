@@ -7,12 +7,11 @@ mod remote_node;
 pub(crate) mod restore;
 mod source;
 
-use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use aurora_backup::{
-    BackupOptions, BackupSetup, BackupSource, BackupState, BackupStatus, BackupWait, Opening,
+    BackupOptions, BackupSetup, BackupSource, BackupState, BackupStatus, BackupWait, Home, Opening,
     RestorePlan, RestoreProgress, UploadLoop,
 };
 use aurora_page::Lsn;
@@ -20,7 +19,7 @@ use aurora_proto::{Manifest, Volume};
 
 use crate::encryption::ClusterKey;
 use crate::error::{Error, Result};
-use crate::meta::manifest_store::DirMetaStore;
+use crate::io::directory_id::directory_id;
 use crate::options::OpenOptions;
 use crate::repair::Repair;
 use crate::storage::Storage;
@@ -62,17 +61,14 @@ pub(crate) fn setup_of(
     if options.backup_off {
         return Ok(BackupSetup::default());
     }
-    let is_also_at = |dir: &Path| {
-        let found = DirMetaStore::discover(&site.disk, dir).ok().flatten();
-        // After a move, the old path may be a link to the new one.
-        let is_link = dir.canonicalize().is_ok_and(|dir| dir == site.dir);
-        !is_link && found.is_some_and(|found| found.cluster == manifest.cluster)
-    };
+    let home = options.remote.is_none().then(|| Home {
+        path: site.dir.to_string_lossy().into(),
+        id: directory_id(&site.dir),
+    });
     let opening = Opening {
         manifest,
-        dir: &site.dir,
+        home: home.as_ref(),
         read_only,
-        is_also_at: &is_also_at,
     };
     let mut requested = options.backup.clone();
     // The backup of an encrypted cluster is never plain.

@@ -3,7 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use aurora_backup::{BackupSource, BackupState, Error, PinnedBase, SourceNode, known_as, redact};
+use aurora_backup::{
+    BackupSource, BackupState, Error, Home, PinnedBase, SourceNode, known_as, redact,
+};
 use aurora_control::backup::has_abandoned_timelines;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeInfo, Snapshot, Volume};
@@ -18,6 +20,10 @@ use crate::util::clock::{retention_clock_us, wall_us};
 impl BackupSource for Backups {
     fn state(&self) -> &BackupState {
         &self.state
+    }
+
+    fn home(&self) -> Option<&Home> {
+        self.setup.home.as_ref()
     }
 
     fn is_closed(&self) -> bool {

@@ -49,6 +49,18 @@ impl Cluster {
         backups.await_backup(options, limit, interrupt, |wait| wait.commits(lsn))
     }
 
+    /// Confirms that this cluster is the writer of its backup location. A copy, a moved directory, and a cluster that
+    /// was restored from that location upload nothing until then. Waits as [`Cluster::backup_await_start`] does.
+    ///
+    /// # Errors
+    /// [`Error::Unavailable`] without a backup; [`Error::ReadOnly`].
+    pub fn backup_confirm(&self, interrupt: &dyn Fn() -> bool) -> Result<()> {
+        self.backup_options()?;
+        self.parts().storage.check_not_read_only()?;
+        aurora_backup::confirm_writer(&*self.parts().backups)?;
+        self.backup_await_start(interrupt).map(drop)
+    }
+
     /// Takes a base backup now, and waits until it has been uploaded.
     ///
     /// # Errors

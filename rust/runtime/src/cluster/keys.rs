@@ -39,6 +39,7 @@ impl Cluster {
         let Some(backup) = backups.options().filter(|it| it.is_key_derived) else {
             return Ok(());
         };
+        backups.await_start(&|| false)?;
         let cause = match backups.active() {
             None => "the backup is paused".into(),
             Some(_) => match aurora_backup::store_wrapped_key(&**backups, backup) {

@@ -321,6 +321,12 @@ impl Cluster {
             ..node_status(parts, info, vdl, &uptos)
         };
         let mut nodes: Vec<NodeStatus> = manifest.nodes.iter().map(status).collect();
+        let awaiting_backfill = parts.repair.awaiting_backfill(manifest);
+        for node in &mut nodes {
+            if node.state == NodeState::Healthy && awaiting_backfill.contains(node.id) {
+                node.state = NodeState::Repairing;
+            }
+        }
         merge_fault_domains(parts, manifest, &mut nodes);
         let devices: BTreeSet<u64> = nodes.iter().map(|node| node.device).collect();
         let used_bytes = used_bytes(parts, &nodes);

@@ -4,6 +4,7 @@ pub(crate) mod access;
 pub(crate) mod aio;
 pub(crate) mod dir_lock;
 pub(crate) mod direct_io;
+pub(crate) mod directory_id;
 pub(crate) mod external_sort;
 pub(crate) mod fault_domains;
 pub(crate) mod io_size;

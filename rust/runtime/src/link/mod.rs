@@ -9,8 +9,10 @@
 //! | `read_pool` | threads that read for scans |
 //! | `local` | reads from the nodes in this process |
 //! | `blob` | writes a blob to the nodes of its protection group |
+//! | `backfill` | copies the pages of abandoned timelines between nodes |
 //! | `scan` | the reads of one scan |
 
+pub(crate) mod backfill;
 pub(crate) mod blob;
 mod local;
 pub(crate) mod pace;

@@ -235,7 +235,10 @@ impl Maintenance {
             true => Pace::Unthrottled,
             false => Pace::of_repairs(self.storage.options.repair_bytes_per_s, state.last_round),
         };
-        let repaired = repair_pace.runs(|| self.repair.repair_some(granted));
+        let repaired = repair_pace.runs(|| {
+            let repaired = self.repair.repair_some(granted);
+            repaired + self.repair.backfill_some(granted.saturating_sub(repaired))
+        });
         state.repairs.spend(repaired);
         self.instances.warm_some();
         self.repair.fetch_missing_blobs();

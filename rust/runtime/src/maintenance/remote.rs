@@ -21,7 +21,9 @@ const IDLE_PAUSE_MAX: Duration = Duration::from_secs(1);
 impl Maintenance {
     /// The pause until the next round, if a distributed cluster is idle. The control thread ends it when work arrives.
     pub(super) fn idle_pause(&self, state: &RoundState) -> Option<Duration> {
-        let has_work = state.has_more_to_sweep || self.instances.warmup.is_pending();
+        let has_work = state.has_more_to_sweep
+            || self.instances.warmup.is_pending()
+            || !self.repair.backfills.is_empty();
         // The GC horizon must keep up with a short backtrack window.
         let pause = || (self.timeline.window() / 4).clamp(TICK, IDLE_PAUSE_MAX);
         (self.storage.is_idle() && !has_work).then(pause)
@@ -86,6 +88,9 @@ impl Maintenance {
             };
             self.storage
                 .note_failure(self.repair.rebalance_around(&absent));
+            let earned = self.storage.options.repair_bytes_per_s as f64 * TICK.as_secs_f64();
+            let granted = state.repairs.grant((earned as u64).max(1));
+            state.repairs.spend(self.repair.backfill_some(granted));
             self.repack_some(&mut state.next_repack);
             self.timeline.check_clock();
         }

@@ -2,13 +2,13 @@
 
 use std::time::{Duration, Instant};
 
-use aurora_node::Seed;
 use aurora_node::wire::{self, Called};
+use aurora_node::{Blob, Seed};
 use aurora_page::{Lsn, ObjectId, PageId};
 use aurora_proto::Manifest;
 use aurora_redo::{BlobId, History, PgId};
 use aurora_scan::{Counters, WireBatch, WirePartial};
-use aurora_store::{CommitPoint, NodeFile};
+use aurora_store::{CommitPoint, Export, NodeFile};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +17,7 @@ use crate::node::condition::DiskFault;
 use crate::remote::client::Route;
 pub(crate) use crate::remote::endpoint::Lane;
 use crate::remote::{Remote, TICK};
+use crate::storage::abandoned_pages::PartRequest;
 
 /// A request is repeated after this long, because it may have been lost. The pause then grows, because the node
 /// may just be slow.
@@ -86,6 +87,14 @@ pub(crate) enum Work {
     /// Returns the node's copy of the manifest and its epochs, as a `Testimony`. With `promise`, the node first
     /// promises that epoch.
     ReportManifest { promise: Option<u64> },
+    /// Reads a part of a backfill. Returns it as an [`Export`], and the bytes that were examined.
+    ExportAbandoned(RequiredState, PartRequest),
+    /// Stores such a part, unless the node lacks some of its blobs. Returns their ids.
+    ImportAbandoned(RequiredState, Export),
+    /// Reads a blob of a group. Returns a [`Blob`].
+    BlobPages(PgId, BlobId),
+    /// Stores a blob, which is not garbage collected during the epoch.
+    StoreBlob(RequiredState, Blob),
 }
 
 /// The preconditions of a request: the epoch that the node must have installed, and its minimum SCL in some groups

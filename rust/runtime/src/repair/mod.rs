@@ -4,6 +4,7 @@
 //! is then *hydrated*: filled from its peers. These modules drive the procedures of `aurora_node`, `aurora_coordinator`
 //! and `aurora_control`. `docs/design/repair-and-membership.md` has worked examples.
 
+mod backfill;
 pub(crate) mod corruption;
 pub(crate) mod degraded_quorum;
 pub(crate) mod empty_node;
@@ -31,6 +32,7 @@ use parking_lot::Mutex;
 
 use crate::error::Result;
 use crate::faults::Faults;
+use crate::repair::backfill::Backfills;
 use crate::repair::hung_nodes::HungNodes;
 use crate::repair::hydrate::Progress;
 use crate::repair::node_rebuild::Rebuilds;
@@ -51,6 +53,7 @@ pub(crate) struct Repair {
     /// The running membership change, if any. Lock the manifest before this.
     member_change: Mutex<Option<MemberChange>>,
     pub(crate) rebuilds: Rebuilds,
+    pub(crate) backfills: Backfills,
     wal_faults: WalFaults,
     hung_nodes: HungNodes,
     rebalancer: Rebalancer,
@@ -69,6 +72,7 @@ impl Repair {
             began: Instant::now(),
             member_change: Mutex::default(),
             rebuilds: Rebuilds::default(),
+            backfills: Backfills::default(),
             wal_faults: WalFaults::default(),
             hung_nodes: HungNodes::default(),
             rebalancer: Rebalancer::default(),
@@ -133,6 +137,7 @@ impl Repair {
         // Corruption is repaired even if a hydration has failed.
         self.repair_corruption(None);
         self.rebuild_lost(true);
+        self.backfill_while(|_| !self.storage.is_closed());
         filled
     }
 }

@@ -5,6 +5,7 @@
 //! like a rebuilt node. Commits go on, because four of the five other copies are a quorum of both the old and the new
 //! membership [14].
 
+use aurora_control::backfill::Holdings;
 use aurora_control::displaced::displaced_groups;
 use aurora_control::moves::{Availability, Mover, Step};
 use aurora_coordinator::Change;
@@ -99,10 +100,16 @@ impl Repair {
             across_zones: self.storage.options.repair_across_zones,
         };
         let has_all = |pg, id| self.has_all(pg, id);
-        self.rebalancer
-            .0
-            .lock()
-            .next_steps(manifest, &nodes, has_all)
+        let mut steps = (self.rebalancer.0.lock()).next_steps(manifest, &nodes, has_all);
+        if !steps.is_empty() {
+            let available = &self.storage.link.available_nodes(manifest);
+            Holdings {
+                manifest,
+                available,
+            }
+            .retain_safe(&mut steps);
+        }
+        steps
     }
 
     /// Queues the hydration of the targets of moves.

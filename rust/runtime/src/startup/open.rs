@@ -97,9 +97,8 @@ fn probe_backup(options: &OpenOptions) -> Result<()> {
     {
         let opening = Opening {
             manifest: &manifest,
-            dir,
+            home: None,
             read_only: false,
-            is_also_at: &|_| false,
         };
         let key = (options.encryption).unlock(wrapped_key(&manifest), dir.display());
         let mut backup = backup.clone();

@@ -13,15 +13,21 @@
 //! ```
 //! The WAL is written before the mark, so a crash never leaves the original's WAL behind the mark. The mark's path is
 //! only a hint, because a cluster may be moved.
+//!
+//! After a crash the mark is only a lower bound, so a copy that was made since the last open may pass. The mark
+//! therefore comes with the directory's identity. Another directory then opens only if the original is there to compare
+//! with, or if the caller accepts the risk.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use aurora_control::directory_id::DirectoryId;
 use aurora_proto::{Manifest, NodeInfo, NodeSet, VolumeState};
 use aurora_store::{KnownEnd, LogEntry, WalSet};
 
 use crate::error::{Error, Result};
+use crate::io::directory_id::directory_id;
 use crate::io::readonly_disk::ReadOnlyDisk;
 use crate::meta::{layout, wal_layout};
 use crate::storage::Storage;
@@ -30,6 +36,7 @@ use crate::util::text::plural;
 use crate::volume::log_device::Device;
 
 const HOME_KEY: &str = "home";
+const HOME_ID_KEY: &str = "home-id";
 
 /// A WAL's progress: its epoch and its number of writes. A WAL with an older epoch is behind, however long it is.
 #[derive(Clone, Copy, Default)]
@@ -66,6 +73,22 @@ fn encode(mark: WalProgress, dir: &Path) -> String {
     format!("{} {} {}", mark.epoch, mark.groups, dir.display())
 }
 
+/// Stores a mark, and the identity of the directory that it describes.
+fn note(manifest: &mut Manifest, mark: WalProgress, dir: &Path) {
+    manifest.config.insert(HOME_KEY.into(), encode(mark, dir));
+    match directory_id(dir).and_then(|id| serde_json::to_string(&id).ok()) {
+        Some(id) => manifest.config.insert(HOME_ID_KEY.into(), id),
+        None => manifest.config.remove(HOME_ID_KEY),
+    };
+}
+
+/// Whether `dir` is known not to be the directory that the mark describes.
+fn is_copy(manifest: &Manifest, dir: &Path) -> bool {
+    let recorded = manifest.config.get(HOME_ID_KEY);
+    let recorded = recorded.and_then(|text| serde_json::from_str(text).ok());
+    DirectoryId::differ(recorded, directory_id(dir))
+}
+
 fn shared_log(devices: &[Arc<Device>]) -> Option<&Arc<Device>> {
     devices.iter().find(|device| device.is_home)
 }
@@ -82,8 +105,7 @@ pub(crate) fn known_end(manifest: &Manifest) -> KnownEnd {
 /// Sets the mark for a new, empty home WAL. If that replaces a lost WAL, the mark must be durable before the new WAL is
 /// used.
 pub(crate) fn note_new(manifest: &mut Manifest, dir: &Path) {
-    let mark = encode(WalProgress::default(), dir);
-    manifest.config.insert(HOME_KEY.into(), mark);
+    note(manifest, WalProgress::default(), dir);
 }
 
 /// Records the home WAL's progress under the new epoch. Does nothing unless a node that uses this WAL is in `fenced`,
@@ -98,8 +120,7 @@ pub(crate) fn note_opened(
         && !device.nodes().intersection(fenced).is_empty()
     {
         let (epoch, groups) = (manifest.epoch, device.log().position().groups());
-        let mark = encode(WalProgress { epoch, groups }, dir);
-        manifest.config.insert(HOME_KEY.into(), mark);
+        note(manifest, WalProgress { epoch, groups }, dir);
     }
 }
 
@@ -176,7 +197,7 @@ fn serves_one_zone(dir: &Path, manifest: &Manifest) -> bool {
         .is_none_or(|first| zones.all(|zone| zone == first))
 }
 
-/// Fails if the home WAL is known to be stale. Writes nothing. A lost WAL is left to recovery.
+/// Fails if the home WAL is stale, or is a copy that may be. Writes nothing. A lost WAL is left to recovery.
 pub(crate) fn check(site: &Site, manifest: &Manifest, salvage: bool) -> Result<()> {
     let Some((recorded, last)) = read(manifest) else {
         return Ok(());
@@ -186,16 +207,29 @@ pub(crate) fn check(site: &Site, manifest: &Manifest, salvage: bool) -> Result<(
     };
     // A copy that shares no node with the original cannot harm it.
     let is_shared = |info| canonical_node_dir(last, info) == canonical_node_dir(&site.dir, info);
-    let has_rival = last != site.dir && manifest.nodes.iter().any(is_shared);
+    let shares_nodes = manifest.nodes.iter().any(is_shared);
+    let has_rival = last != site.dir && shares_nodes;
     let other_progress = has_rival.then(|| read_wal_progress(site, last, manifest, recorded));
     // Ignore the last used directory if its WAL is also behind the recorded progress.
     let other_progress = other_progress
         .flatten()
         .filter(|other_progress| !other_progress.is_behind(recorded));
     let expected = other_progress.unwrap_or(recorded);
-    if !own_progress.is_behind(expected)
-        || !has_rival && (salvage || serves_one_zone(&site.dir, manifest))
-    {
+    let accepts_loss = salvage || serves_one_zone(&site.dir, manifest);
+    if !own_progress.is_behind(expected) {
+        let is_end_known = manifest.state == VolumeState::Closed
+            || other_progress.is_some() && !is_copy(manifest, last);
+        if is_end_known || accepts_loss || !shares_nodes || !is_copy(manifest, &site.dir) {
+            return Ok(());
+        }
+        return Err(Error::corrupt(format!(
+            "{} is a copy of the directory of a cluster that was not closed cleanly, and may lack its newest commits; \
+             open the original, which was at {}, or pass salvage=True if the copy was made after the cluster stopped",
+            site.dir.display(),
+            last.display()
+        )));
+    }
+    if !has_rival && accepts_loss {
         return Ok(());
     }
     let remedy = match has_rival {

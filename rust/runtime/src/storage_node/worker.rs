@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use aurora_net::{LocalNode, NodeView, Worker};
-use aurora_node::{Node, SuspectedLoss, wire};
+use aurora_node::{Blob, Node, SuspectedLoss, wire};
 use aurora_page::Lsn;
 use aurora_proto::Manifest;
 use aurora_redo::{BlobId, History};
@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 use serde::Serialize;
 
 use crate::remote::work::{Bytes, PinnedLayerList, RequiredState, Work};
-use crate::storage::discarded;
+use crate::storage::{abandoned_pages, discarded};
 use crate::storage_node::faults::ServerFaults;
 use crate::storage_node::fold::Scanner;
 use crate::storage_node::rows::rows;
@@ -116,6 +116,21 @@ impl Worker for NodeWorker {
             }
             Work::StoreManifest(manifest) => encode(node.keep(&manifest).map(text)),
             Work::ReportManifest { promise } => encode(node.testify(promise).map(Ok)),
+            Work::ExportAbandoned(state, request) => encode(self.read(node, &state, |view| {
+                Some(text(abandoned_pages::export(&view.store, &request)))
+            })),
+            Work::ImportAbandoned(state, export) => encode(self.read(node, &state, |view| {
+                node.without_collection(|| text(abandoned_pages::import(&view.store, &export)))
+            })),
+            Work::BlobPages(pg, id) => {
+                let store = node.store()?;
+                let pages = store.blob_pages(id).inspect_err(|it| store.report(it));
+                encode(Some(text(pages).map(|pages| Blob { id, pg, pages })))
+            }
+            Work::StoreBlob(state, blob) => encode(self.read(node, &state, |view| {
+                let store = || view.store.put_blob(blob.id, state.epoch, &blob.pages);
+                node.without_collection(|| text(store().map(drop)))
+            })),
             Work::Erase => {
                 self.pins.lock().clear();
                 encode(node.erase().map(text))

@@ -455,5 +455,6 @@ fn facts(manifest: &Manifest) -> VolumeFacts {
         segments: manifest.pgs.len() as u32,
         created_us: manifest.created_us,
         config: manifest.config.clone(),
+        feature_level: manifest.feature_level().number(),
     }
 }
