@@ -202,7 +202,7 @@ pub use schema::definition::{
 };
 pub use schema::enforcement::{
     DELETE_SETS, FOREIGN_KEYS_DISABLED, HAS_TRIGGERS, MATCH_FULL, NEEDS_SESSION, NOT_VALID,
-    PARTITION_BY, PARTITION_CHANGES, PARTITION_OF, UNCHECKED_DOMAIN, VARYING,
+    PARTITION_BY, PARTITION_CHANGES, PARTITION_OF, TRIGGER_NOTE, UNCHECKED_DOMAIN, VARYING,
 };
 pub use schema::evolve::{Alter, NewConstraint};
 pub use schema::exclusion::{ClaimPart, ClaimedRange};

@@ -100,3 +100,7 @@ create view v as select 1 n ;; b> begin ;; b> table v ;; begin ;; create or repl
 create table t(n int) ;; insert into t values (1) ;; begin ;; drop table t ;; b> table t ;; create table t as select 5 k ;; commit
 -- And for the policies of a table that gets row security
 create role ann login password 'secret' ;; create table t(n int) ;; insert into t values (1) ;; grant select on t to ann ;; begin ;; alter table t enable row level security ;; ann> table t ;; create policy p on t using (n > 1) ;; insert into t values (2) ;; commit
+-- A change of one row that has waited for CREATE TRIGGER fires the trigger
+create table t(id int primary key, n int) ;; insert into t values (1, 0) ;; create function f() returns trigger language plpgsql as $$ begin new.n := 5; return new; end $$ ;; begin ;; create trigger f before insert or update on t for each row execute function f() ;; b> insert into t values (2, 1) returning n ;; c> begin ;; c> update t set n = 1 where id = 1 returning n ;; commit ;; c> commit
+-- An upsert that has waited for CREATE UNIQUE INDEX uses the index
+create table t(id int primary key, n int) ;; begin ;; create unique index on t (n) ;; insert into t values (1, 1) ;; b> insert into t values (2, 1) on conflict do nothing returning id ;; commit

@@ -19,6 +19,8 @@ pub const FOREIGN_KEYS_DISABLED: &str = "foreign keys disabled";
 
 /// Marks a table whose writers must fire triggers, which only the SQL layer can run. It needs feature level 13.
 pub const HAS_TRIGGERS: &str = "has triggers";
+/// Starts the label of each trigger's annotation, which ends with the trigger's name. The SQL layer reads the text.
+pub const TRIGGER_NOTE: &str = "trigger:";
 /// Marks a check whose functions may read tables. The SQL layer tests it, so its table counts as having triggers.
 pub const NEEDS_SESSION: &str = "needs session";
 /// Marks a column whose domain has a constraint that no check of the table enforces. The SQL layer tests it, so the
@@ -38,6 +40,11 @@ impl Definition {
     pub fn has_unchecked_domain(&self, column: u16) -> bool {
         self.annotation(Subject::Column(column), UNCHECKED_DOMAIN)
             .is_some()
+    }
+
+    /// The annotations that define the table's triggers.
+    pub(crate) fn triggers(&self) -> impl Iterator<Item = (&(Subject, String), &String)> {
+        (self.annotations.iter()).filter(|((_, label), _)| label.starts_with(TRIGGER_NOTE))
     }
 
     /// Looks up the annotation with this label on the index or constraint named `member`.

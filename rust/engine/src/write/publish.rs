@@ -170,13 +170,14 @@ impl<V: Volume> Engine<V> {
             });
             schema = schema.next_version();
         }
-        // If the name, columns and constraints are unchanged, keep `since`, so that open transactions and handles stay
-        // valid. Setting the auto-increment counter does change `since`, because an insert that waits for the table's
+        // If the name, columns, constraints and triggers are unchanged, keep `since`, so that open transactions and handles
+        // stay valid. Setting the auto-increment counter does change `since`, because an insert that waits for the table's
         // lock has taken its values from the old counter.
         let keeps_since = |head: &&Table| {
             let constraints = |of: &Definition| (of.checks.clone(), of.references.clone());
             (head.id, &head.name, &head.schema) == (table.id, &table.name, &schema)
                 && constraints(&head.definition) == constraints(&definition)
+                && head.definition.triggers().eq(definition.triggers())
                 && table.draft_counter.is_none()
         };
         let since = head

@@ -20,7 +20,7 @@ use crate::syntax::tables::{TriggerEvent, TriggerMode, TriggerTiming};
 use crate::syntax::with_column_names;
 
 /// The label of a trigger's annotation is this prefix and its name. The text is JSON.
-pub const TRIGGER_NOTE: &str = "trigger:";
+pub const TRIGGER_NOTE: &str = aurora_engine::TRIGGER_NOTE;
 
 /// The OIDs and the names of the built-in trigger functions.
 pub const BUILT_IN_TRIGGERS: [(u32, &str); 3] = [

@@ -54,6 +54,11 @@ impl Ddl<'_> {
             (self.lock_beside_writers(&on)?, "CREATE INDEX CONCURRENTLY")
         } else {
             crate::execute::check_not_in_use(&on, "CREATE INDEX")?;
+            // An upsert then waits before it is planned, and so finds the index.
+            self.step(|engine, txn| match *unique && !txn.has_created(&on) {
+                true => engine.announce_table_lock(txn, &on),
+                false => Ok(()),
+            })?;
             (self.lock_owned(&on)?, "CREATE INDEX")
         };
         if *concurrently && table.table().is_partitioned {
