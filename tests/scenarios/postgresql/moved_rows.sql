@@ -40,3 +40,6 @@ create table t(id int primary key, who text, n int) ;; insert into t values (1, 
 create table t(id int primary key, who text) ;; insert into t values (1, 'ann'), (2, 'bob') ;; begin ;; declare c cursor for select * from t order by id for update ;; fetch c ;; update t set id = 9 where current of c ;; update t set id = 1 where id = 2 ;; update t set who = upper(who) where current of c returning * ;; commit
 -- It does not mean a new row that has the key
 create table t(id text primary key, who text) ;; insert into t values ('a', 'ann') ;; begin ;; declare c cursor for select * from t for update ;; fetch c ;; delete from t ;; insert into t values ('a', 'bob') ;; delete from t where current of c returning * ;; commit
+
+-- FOR UPDATE drops the partner of a left join that the changed row no longer has
+create table a(id int primary key, k int, n int) ;; create table d(k int primary key, s text) ;; insert into a values (1, 1, 0), (2, 1, 0) ;; insert into d values (1, 'x'), (2, 'y') ;; begin ;; update a set k = 3 - id, n = 1 ;; b> select a.*, s, e.k from a left join d using (k) left join (select k, s t from d) e on t = s order by id for update of a ;; c> select id from a left join d using (k) where coalesce(s, '') = 'x' order by id for update of a ;; commit

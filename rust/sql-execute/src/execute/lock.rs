@@ -13,7 +13,9 @@ use super::rows::{Rows, is_identical, restore};
 use super::scan::searched::ReadLocks;
 use crate::catalog::SqlTable;
 use crate::error::OrSql;
-use crate::plan::{Comparison, Expr, ExprKind, Plan, Quantifier, RowLock, Slot, SubqueryKind};
+use crate::plan::{
+    Comparison, Expr, ExprKind, OuterMatch, Plan, Quantifier, RowLock, Slot, SubqueryKind,
+};
 
 /// How often a statement of MySQL's dialect reads again because a new lock has moved its snapshot. Locks that it holds
 /// do not move it, so only rows that keep arriving reach this limit. They would otherwise keep the statement from
@@ -128,6 +130,7 @@ pub(super) struct LockRows<'p> {
     plan: &'p Plan,
     input: Node<'p>,
     locks: &'p [RowLock],
+    outer_joins: &'p [OuterMatch],
     recheck: &'p [Expr],
     /// The slots of its input, in ascending order.
     slots: Vec<Slot>,
@@ -147,6 +150,7 @@ impl<'p> LockRows<'p> {
         run: &'p Run,
         input: &'p Plan,
         locks: &'p [RowLock],
+        outer_joins: &'p [OuterMatch],
         recheck: &'p [Expr],
     ) -> LockRows<'p> {
         let notes = (run.read_locks.as_ref()).filter(|notes| notes.add_clause(locks, input));
@@ -158,6 +162,7 @@ impl<'p> LockRows<'p> {
             plan: input,
             input: Node::new(run, input),
             locks,
+            outer_joins,
             recheck,
             slots,
             rows,
@@ -234,7 +239,19 @@ impl<'p> LockRows<'p> {
             };
             has_moved |= at != self.read_at || env.reads_xmin(table);
         }
-        Ok(!has_moved || still_passes(env, self.recheck, (&self.slots, row))?)
+        if !has_moved {
+            return Ok(true);
+        }
+        for join in self.outer_joins {
+            if !still_passes(env, &join.conditions, (&self.slots, row))? {
+                let read = join
+                    .right
+                    .iter()
+                    .filter(|slot| self.slots.binary_search(slot).is_ok());
+                read.for_each(|slot| env.slots[*slot] = Datum::Null);
+            }
+        }
+        still_passes(env, self.recheck, (&self.slots, row))
     }
 }
 

@@ -343,8 +343,9 @@ fn build<'p>(run: &'p Run, plan: &'p Plan, above: &'p [Expr]) -> Box<dyn Operato
         Plan::Lock {
             input,
             locks,
+            outer_joins,
             recheck,
-        } => Box::new(LockRows::new(run, input, locks, recheck)),
+        } => Box::new(LockRows::new(run, input, locks, outer_joins, recheck)),
     }
 }
 

@@ -102,12 +102,20 @@ pub enum Plan {
         id: usize,
         slots: Vec<Slot>,
     },
-    /// FOR UPDATE. `recheck` is tested again on a row that changed before it was locked.
+    /// FOR UPDATE. `recheck` is tested again on a row that changed before it was locked, after `outer_joins`.
     Lock {
         input: Box<Plan>,
         locks: Vec<RowLock>,
+        outer_joins: Vec<OuterMatch>,
         recheck: Vec<Expr>,
     },
+}
+
+/// A left join below FOR UPDATE. If a changed row no longer meets the conditions, the right side becomes null.
+#[derive(Clone, Debug, PartialEq)]
+pub struct OuterMatch {
+    pub conditions: Vec<Expr>,
+    pub right: Vec<Slot>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -408,7 +416,11 @@ macro_rules! traversal {
                 }
                 Plan::Values { rows, .. } => all.extend(rows.$iter().flatten()),
                 Plan::Functions { calls, .. } => all.extend(calls.$iter().flat_map(|call| call.arguments.$iter())),
-                Plan::Filter { conditions, .. } | Plan::Lock { recheck: conditions, .. } => all.extend(conditions),
+                Plan::Filter { conditions, .. } => all.extend(conditions),
+                Plan::Lock { outer_joins, recheck, .. } => {
+                    all.extend(outer_joins.$iter().flat_map(|join| join.conditions.$iter()));
+                    all.extend(recheck);
+                }
                 Plan::Compute { columns, .. } => all.extend(columns.$iter().map(|(_, value)| value)),
                 Plan::Sort { keys, first, .. } => all.extend(keys.$iter().map(|key| &$($mutable)? key.value).chain(first)),
                 Plan::Limit { offset, count, .. } => all.extend(offset.$iter().chain(count)),
@@ -518,6 +530,25 @@ impl Plan {
             ]
             .concat(),
             Plan::Join(join) if join.kind == JoinKind::Left => join.left.row_conditions(),
+            _ => Vec::new(),
+        }
+    }
+
+    /// The left joins of an unoptimized FROM clause that are on no nullable side, innermost first.
+    pub fn outer_matches(&self) -> Vec<OuterMatch> {
+        match self {
+            Plan::Filter { input, .. } => input.outer_matches(),
+            Plan::Join(join) if join.kind == JoinKind::Inner => {
+                [join.left.outer_matches(), join.right.outer_matches()].concat()
+            }
+            Plan::Join(join) if join.kind == JoinKind::Left => {
+                let mut all = join.left.outer_matches();
+                all.push(OuterMatch {
+                    conditions: join.conditions.clone(),
+                    right: join.right.slots().into_iter().collect(),
+                });
+                all
+            }
             _ => Vec::new(),
         }
     }

@@ -35,6 +35,7 @@ fn test_before_locks(plan: &mut Plan) {
         input: rows,
         locks,
         recheck,
+        ..
     } = below
     else {
         return;

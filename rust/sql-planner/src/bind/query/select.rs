@@ -713,14 +713,21 @@ impl Binder<'_> {
             plan.row_conditions(),
         );
         recheck.extend_from_slice(&inner.conditions);
+        // MySQL reads its rows again after a wait.
+        let mut outer_joins = match self.is_mysql() {
+            true => Vec::new(),
+            false => plan.outer_matches(),
+        };
         inner.inline(
             outputs
                 .iter_mut()
                 .map(|output| &mut output.value)
+                .chain(outer_joins.iter_mut().flat_map(|of| &mut of.conditions))
                 .chain(&mut recheck),
         )?;
         Ok(Plan::Lock {
             locks,
+            outer_joins,
             recheck,
             input: Box::new(plan.computing(computed).sorted(keys)),
         })
