@@ -129,6 +129,18 @@ def test_a_writer_can_lock_its_table_and_no_other(old):
         assert errors(server, "bob", *locks) == [1044, 1044]
 
 
+def test_a_grant_on_one_database_does_not_become_a_pattern(old):
+    with au.open(old, create=False) as db, serving(db) as server:
+        run(db, "admin", "CREATE DATABASE my_app", "CREATE DATABASE myxapp", "CREATE TABLE myxapp.t (n int)")
+        # A user who may grant only on the one database makes the form that earlier releases stored.
+        run(db, "admin", "CREATE TABLE my_app.t (n int)", r"GRANT ALL ON `my\_app`.* TO ann WITH GRANT OPTION")
+        run(db, "ann", "GRANT SELECT ON my_app.* TO cy")
+        run(db, "admin", "GRANT DELETE ON my_app.* TO cy")
+        assert errors(server, "cy", "TABLE my_app.t", "DELETE FROM my_app.t", "TABLE myxapp.t") == [None, None, 1142]
+        run(db, "admin", r"REVOKE SELECT ON `my\_app`.* FROM cy")
+        assert errors(server, "cy", "TABLE my_app.t") == [1142]
+
+
 def test_a_later_owner_is_not_converted(old):
     with au.open(old, create=False) as db:
         db.sql("ALTER TABLE pay OWNER TO cy")

@@ -129,3 +129,14 @@ def test_a_read_only_default_holds(served, admin, holder):
     assert on_mysql(served, "ann", "TABLE t", *writes, "BEGIN", writes[0]) == [None, 1792, 1792, 1792, None, 1792]
     assert on_postgres(served, "ann", writes[0]) == "25006"
     assert on_mysql(served, "ann", "SET SESSION TRANSACTION READ WRITE", writes[0]) == [None, None]
+
+
+def test_a_database_can_hide_its_catalog_from_other_accounts(served, admin):
+    for statement in ("CREATE DATABASE shop", "CREATE TABLE shop.t (n int)", "CREATE USER bob"):
+        ask(admin, statement)
+    ask(admin, "GRANT SELECT ON shop.* TO ann")
+    served.db.sql("REVOKE CONNECT ON DATABASE shop FROM PUBLIC")
+    served.db.sql("GRANT CONNECT ON DATABASE shop TO ann")
+    assert [on_mysql(served, user, "USE shop") for user in ("ann", "bob")] == [[None], [1044]]
+    with pytest.raises(psycopg.OperationalError, match="permission denied"):
+        psycopg.connect(host=HOST, port=served.server.port, dbname="shop", user="bob")

@@ -79,4 +79,4 @@ create user ann identified by 'secret' ;; create table t(n int) ;; grant select 
 -- The grant option on a pattern reaches only what that matches
 create user ann identified by 'secret' ;; create user bob ;; grant select on `ca%`.* to ann with grant option ;; ann> grant select on caveat.* to bob ;; ann> grant select on `cav%`.* to bob ;; ann> grant select on `c%`.* to bob ;; ann> grant select on `_aveat`.* to bob
 -- PROCESS allows no use of a database
-create user ann identified by 'secret' ;; grant process on *.* to ann ;; ann> use caveat ;; ann> show databases like 'caveat' ;; grant show databases on *.* to ann ;; ann> show databases like 'caveat'
+create user ann identified by 'secret' ;; grant process on *.* to ann ;; ann> use caveat ;; ann> show databases like 'caveat' ;; create user bob identified by 'secret' ;; grant show databases on *.* to bob ;; bob> show databases like 'caveat'
