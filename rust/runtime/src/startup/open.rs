@@ -328,7 +328,7 @@ fn reject_stale_copy(site: &Site, known: &Manifest, options: &OpenOptions) -> Re
         // Allow a read-only open of a stale copy. It destroys nothing, and the copy may be all that is left.
         true => Ok(()),
         // Read again: until the nodes were locked, another owner may have written.
-        false => stale_copy::check(site, &peek()?, options.salvage),
+        false => stale_copy::check(site, &peek()?, options),
     }
 }
 

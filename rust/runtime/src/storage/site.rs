@@ -73,13 +73,24 @@ impl Site {
 
     /// Encrypts the disk from here on, if the volume is encrypted. Fails unless the options have the right key.
     pub(crate) fn unlock(&mut self, options: &OpenOptions, manifest: &Manifest) -> Result<()> {
-        let key = (options.encryption).unlock(wrapped_key(manifest), self.dir.display())?;
-        if key.is_encrypted() {
-            let disk = EncryptedDisk::over(self.disk.clone());
-            disk.set_key(&key);
-            self.disk = Arc::new(disk);
-        }
+        self.disk = self.unlocked(self.disk.clone(), options, manifest)?;
         Ok(())
+    }
+
+    /// Wraps a disk in the volume's encryption, if it has any.
+    pub(crate) fn unlocked(
+        &self,
+        disk: Arc<dyn Disk>,
+        options: &OpenOptions,
+        manifest: &Manifest,
+    ) -> Result<Arc<dyn Disk>> {
+        let key = (options.encryption).unlock(wrapped_key(manifest), self.dir.display())?;
+        if !key.is_encrypted() {
+            return Ok(disk);
+        }
+        let disk = EncryptedDisk::over(disk);
+        disk.set_key(&key);
+        Ok(Arc::new(disk))
     }
 
     /// Notes an event about a file or directory.

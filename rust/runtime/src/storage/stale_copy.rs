@@ -24,12 +24,13 @@ use std::sync::Arc;
 
 use aurora_control::directory_id::DirectoryId;
 use aurora_proto::{Manifest, NodeInfo, NodeSet, VolumeState};
-use aurora_store::{KnownEnd, LogEntry, WalSet};
+use aurora_store::{Disk, KnownEnd, LogEntry, WalSet};
 
 use crate::error::{Error, Result};
 use crate::io::directory_id::directory_id;
 use crate::io::readonly_disk::ReadOnlyDisk;
 use crate::meta::{layout, wal_layout};
+use crate::options::OpenOptions;
 use crate::storage::Storage;
 use crate::storage::site::Site;
 use crate::util::text::plural;
@@ -172,13 +173,13 @@ pub(crate) fn is_spread(dir: &Path, manifest: &Manifest) -> bool {
 /// Reads the progress of the home WAL in `dir`, or returns `None` if it is unreadable. If no entry has an epoch, the
 /// `recorded` epoch is assumed.
 fn read_wal_progress(
-    site: &Site,
+    (site, disk): (&Site, &Arc<dyn Disk>),
     dir: &Path,
     manifest: &Manifest,
     recorded: WalProgress,
 ) -> Option<WalProgress> {
     let mut layout = site.wal_layout(manifest, &wal_layout::home(dir, manifest)?);
-    layout.disk = Arc::new(ReadOnlyDisk(layout.disk));
+    layout.disk = disk.clone();
     let found = WalSet::inspect(layout, KnownEnd::default()).ok()?;
     let epochs = found.entries.iter().filter_map(LogEntry::epoch);
     found.is_complete.then(|| WalProgress {
@@ -198,24 +199,26 @@ fn serves_one_zone(dir: &Path, manifest: &Manifest) -> bool {
 }
 
 /// Fails if the home WAL is stale, or is a copy that may be. Writes nothing. A lost WAL is left to recovery.
-pub(crate) fn check(site: &Site, manifest: &Manifest, salvage: bool) -> Result<()> {
+pub(crate) fn check(site: &Site, manifest: &Manifest, options: &OpenOptions) -> Result<()> {
     let Some((recorded, last)) = read(manifest) else {
         return Ok(());
     };
-    let Some(own_progress) = read_wal_progress(site, &site.dir, manifest, recorded) else {
+    let disk = site.unlocked(Arc::new(ReadOnlyDisk(site.disk.clone())), options, manifest)?;
+    let progress_in = |dir: &Path| read_wal_progress((site, &disk), dir, manifest, recorded);
+    let Some(own_progress) = progress_in(&site.dir) else {
         return Ok(());
     };
     // A copy that shares no node with the original cannot harm it.
     let is_shared = |info| canonical_node_dir(last, info) == canonical_node_dir(&site.dir, info);
     let shares_nodes = manifest.nodes.iter().any(is_shared);
     let has_rival = last != site.dir && shares_nodes;
-    let other_progress = has_rival.then(|| read_wal_progress(site, last, manifest, recorded));
+    let other_progress = has_rival.then(|| progress_in(last));
     // Ignore the last used directory if its WAL is also behind the recorded progress.
     let other_progress = other_progress
         .flatten()
         .filter(|other_progress| !other_progress.is_behind(recorded));
     let expected = other_progress.unwrap_or(recorded);
-    let accepts_loss = salvage || serves_one_zone(&site.dir, manifest);
+    let accepts_loss = options.salvage || serves_one_zone(&site.dir, manifest);
     if !own_progress.is_behind(expected) {
         let is_end_known = manifest.state == VolumeState::Closed
             || other_progress.is_some() && !is_copy(manifest, last);
