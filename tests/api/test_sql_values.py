@@ -348,3 +348,108 @@ def test_an_index_of_sql_is_read_in_the_order_of_its_enum(typed, table, directio
     check(two, "v < 'happy'", "NULLS FIRST", lo=("ok", "sad"), hi=("ok", "happy"))
     with pytest.raises(ex.InvalidOption):
         typed.scan(one, lo="angry")
+
+
+@pytest.mark.parametrize("key", ["v, id", "v, n", "w, v, id"])
+@pytest.mark.parametrize("reverse", [False, True])
+def test_a_primary_key_is_read_in_the_order_of_its_enum(db, key, reverse):
+    # With the numeric column, the primary key is an index.
+    run(db, f"{TYPES[0]}; CREATE TABLE t (id int, v mood, w int, n numeric, PRIMARY KEY ({key}))")
+    db.insert_many("t", [(at, v, 1, at) for at, v in enumerate(["ok", "happy", "sad", "happy", "sad", "ok"])])
+    t, fixed = db.table("t"), (1,) if key.startswith("w") else ()
+
+    def check(condition, **bounds):
+        expected = selected(db, f"SELECT id FROM t WHERE {condition} ORDER BY v, id")[:: -1 if reverse else 1]
+        with db.view() as view:
+            assert ids(view.range(t, reverse=reverse, **bounds)) == expected
+            assert ids(view.range(t, reverse=reverse, limit=3, **bounds)) == expected[:3]
+        if bounds or reverse:
+            scan = db.scan(t, reverse=reverse, **bounds)
+            assert ids(scan) == ids(scan.to_dicts()) == expected
+            assert ids(scan.limit(3).to_dicts()) == expected[:3]
+            assert scan.count() == len(expected)
+
+    check("true", **({"prefix": fixed} if fixed else {}))
+    check("v < 'happy'", lo=(*fixed, "sad"), hi=(*fixed, "happy"))
+    check("false", lo=(*fixed, "happy"), hi=(*fixed, "sad"))
+    check("v = 'ok'", prefix=(*fixed, "ok"))
+    if not fixed:
+        check("(v, id) >= ('ok', 1)", lo=("ok", 1))
+
+
+@pytest.mark.parametrize("way", ["insert", "insert_many", "load", "upsert_many"])
+def test_a_row_keeps_the_null_of_json_under_a_new_key(db, documents, way):
+    t = db.table("t")
+    copies = [au.replace(row, id=row.id + 10) for row in list(db.scan(t))[:2]]
+    copies.append(au.replace(db.get(t, 0), id=12, a=None))
+    if way == "insert":
+        for row in copies:
+            write(db, way, t, row)
+    else:
+        getattr(db, way)(t, copies)
+    assert documents()[-3:] == [(10, "null", "null", "null"), (11, None, None, "1"), (12, None, "null", "null")]
+
+
+def test_a_row_keeps_the_null_of_json_in_another_table(db, documents):
+    db.sql("CREATE TABLE p (LIKE t) PARTITION BY LIST (id)")
+    db.sql("CREATE TABLE rest PARTITION OF p DEFAULT")
+    db.insert_many("p", [db.get("t", 0), db.get("t", 1)])
+    assert db.sql("SELECT id, a::text, b::text, c::text FROM p ORDER BY id").to_list() == documents()[:2]
+
+
+class Word(au.Row, key="word"):
+    word: str
+    other: str
+
+
+@pytest.mark.parametrize("mode", ["off", "force"])
+def test_text_has_the_collation_of_its_database(db, mode):
+    db.sql("CREATE DATABASE shop TEMPLATE template0 LOCALE_PROVIDER icu ICU_LOCALE 'en-US'")
+    options = {"indexes": [au.index("by_other", "other")], "database": "shop"}
+    db.create_table("words", Word, **options)
+    t = db.create_table("words", Word, exist_ok=True, **options)
+    words = ["a", "b", "B", "é", "Z"]
+    db.insert_many(t, [(word, word) for word in words])
+    with db.sql_session(database="shop") as shop:
+        assert selected(shop, "SELECT word FROM words ORDER BY word") == words
+        shop.sql("""CREATE TABLE more (id int PRIMARY KEY, v varchar(3), t text, c text COLLATE "C", n name)""")
+        shop.sql("INSERT INTO more VALUES (1, 'a', 'B', 'a', 'a'), (2, 'B', 'a', 'B', 'B')")
+
+    def found(rows):
+        return [row["word"] for row in rows]
+
+    scan = db.scan(t, parallel_query=mode)
+    assert found(scan.sort("word").to_dicts()) == found(db.scan(t.index("by_other"))) == words
+    assert sorted(found(scan.filter(col("word") < "c").to_dicts())) == ["B", "a", "b"]
+    assert scan.agg(low=col("word").min(), high=col("word").max()).to_dicts() == [{"low": "a", "high": "Z"}]
+    assert found(scan.select(word=col("word") + "!").sort("word").to_dicts()) == [f"{word}!" for word in words]
+    with db.view() as view:
+        assert sorted(found(view.range(t, where=col("word") > "c"))) == ["Z", "é"]
+    more = db.scan(db.table("more", database="shop"), parallel_query=mode)
+    assert ids(more.filter(col("v") < col("t")).to_dicts()) == [1]
+    assert [ids(more.sort(name).to_dicts()) for name in "vcn"] == [[1, 2], [2, 1], [2, 1]]
+
+
+def test_a_new_table_gets_the_default_privileges(db):
+    class Ticket(au.Row, key="id"):
+        title: str
+        id: int = au.auto()
+
+    run(db, "CREATE USER ann; CREATE SCHEMA private; ALTER DEFAULT PRIVILEGES GRANT USAGE ON SEQUENCES TO ann")
+    db.sql("ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT SELECT, INSERT ON TABLES TO ann")
+    db.create_table("tickets", Ticket)
+    db.create_table("tickets", Ticket, schema="private")
+    db.load("loaded", pa.table({"id": [1]}), key="id")
+    with db.sql_session(user="ann") as ann:
+        assert selected(ann, "INSERT INTO tickets (title) VALUES ('a') RETURNING id") == [1]
+        assert selected(ann, "TABLE loaded") == [1]
+    assert selected(db, "SELECT has_table_privilege('ann', 'private.tickets', 'select')") == [False]
+
+
+def test_a_domain_binds_the_action_of_a_foreign_key(db):
+    run(db, "CREATE DOMAIN d AS int; CREATE TABLE p (k int PRIMARY KEY); INSERT INTO p VALUES (1)")
+    run(db, "CREATE TABLE c (k d REFERENCES p ON DELETE SET NULL); INSERT INTO c VALUES (1)")
+    db.sql("ALTER DOMAIN d ADD CHECK (VALUE IS NOT NULL) NOT VALID")
+    with pytest.raises(au.AuroraError, match="violates"):
+        write(db, "delete", "p", 1)
+    assert selected(db, "TABLE c") == [1]

@@ -32,7 +32,7 @@ pub(crate) static CITEXT: CustomType = CustomType {
 pub(crate) struct Citext {
     pub text: Arc<str>,
     /// The text in lower case, by which it compares.
-    folded: String,
+    pub folded: String,
 }
 
 fn parse(_: &Context, text: &str, _: Type) -> Result<Datum> {

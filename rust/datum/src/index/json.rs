@@ -133,7 +133,7 @@ pub(super) fn push_name(path: &mut Vec<u8>, name: &str) {
 /// Ends a path with its value.
 pub(super) fn push_value(path: &mut Vec<u8>, value: &Jsonb) -> Result<()> {
     path.push(PATH_END);
-    sort_key::jsonb(value, path)
+    sort_key::jsonb(value, None, path)
 }
 
 /// Finds the documents that have a path, with or without arrays along it.

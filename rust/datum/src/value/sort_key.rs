@@ -5,6 +5,7 @@
 
 use super::Datum;
 use super::array::Array;
+use crate::custom::citext::Citext;
 use crate::error::Result;
 use crate::interrupt::spend;
 use crate::json::descend;
@@ -29,7 +30,7 @@ impl Datum {
         self.collated_sort_key(None, out)
     }
 
-    /// The same with another order for a text, or for the texts in an array or a row.
+    /// The same with another order for a text, or for the texts in an array, a row or a document.
     pub fn collated_sort_key(&self, order: Option<TextOrder<'_>>, out: &mut Vec<u8>) -> Result<()> {
         spend(16)?;
         out.push(if self.is_null() { NULL } else { PRESENT });
@@ -52,13 +53,16 @@ impl Datum {
             Datum::Jsonb(value) => {
                 // At the top, the empty array sorts before every scalar.
                 out.push((!value.as_items().is_empty()).into());
-                jsonb(value, out)?;
+                jsonb(value, order, out)?;
             }
             Datum::Array(value) => {
                 list(value.items(), order, out)?;
                 dimensions(value, out);
             }
             Datum::Record(record) => list(&record.values, order, out)?,
+            Datum::Custom(_) if order.is_some() && self.downcast::<Citext>().is_some() => {
+                text(&self.get::<Citext>().folded, order, out)?;
+            }
             Datum::Custom(value) => {
                 let mut bytes = Vec::new();
                 value.sort_key(&mut bytes)?;
@@ -188,13 +192,13 @@ fn dimensions(value: &Array, out: &mut Vec<u8>) {
         .for_each(|of| integer(of.lower.into(), out));
 }
 
-pub(crate) fn jsonb(value: &Jsonb, out: &mut Vec<u8>) -> Result<()> {
+pub(crate) fn jsonb(value: &Jsonb, order: Option<TextOrder<'_>>, out: &mut Vec<u8>) -> Result<()> {
     spend(16)?;
     match value.node() {
         Node::Null => out.push(1),
-        Node::String(text) => {
+        Node::String(own) => {
             out.push(2);
-            string(text.as_bytes(), out)?;
+            text(own, order, out)?;
         }
         Node::Number(number) => {
             out.push(3);
@@ -204,14 +208,14 @@ pub(crate) fn jsonb(value: &Jsonb, out: &mut Vec<u8>) -> Result<()> {
         Node::Array(items) => {
             out.push(6);
             count(items.len(), out);
-            descend(|| items.iter().try_for_each(|item| jsonb(item, out)))?;
+            descend(|| items.iter().try_for_each(|item| jsonb(item, order, out)))?;
         }
         Node::Object(members) => {
             out.push(7);
             count(members.len(), out);
             for (name, member) in members {
-                string(name.as_bytes(), out)?;
-                descend(|| jsonb(member, out))?;
+                text(name, order, out)?;
+                descend(|| jsonb(member, order, out))?;
             }
         }
     }

@@ -21,6 +21,9 @@ pub const STRATEGY: &str = aurora_engine::PARTITION_BY;
 pub const GENERATION: &str = aurora_engine::PARTITION_CHANGES;
 /// The stable id of a partition's parent.
 pub const PARENT: &str = aurora_engine::PARTITION_OF;
+/// Marks a table whose ranges follow the collation also for the texts within a row, `citext` or `jsonb`. Without it, those
+/// have the order of code points.
+pub const INNER_COLLATION: &str = "partition inner collation";
 /// A [`StoredBound`] as JSON.
 pub const BOUND: &str = "partition bound";
 /// The names of the hidden checks.

@@ -9,6 +9,7 @@ use aurora_memory::Allowance;
 use rustc_hash::FxHasher;
 
 use crate::plan::Slot;
+pub(super) use crate::plan::is_identical;
 
 /// A reservation takes at most this much more than it needs, so that threads seldom touch the shared counter.
 const SPARE_BYTES_MAX: usize = 64 << 10;
@@ -134,25 +135,6 @@ pub(super) fn bytes_of(values: &[Datum]) -> usize {
         value => value.heap_bytes(),
     };
     size_of_val(values) + values.iter().map(heap_bytes).sum::<usize>()
-}
-
-/// Whether no expression can tell two values apart. Equal values can differ, as 1.0 and 1.00 do.
-pub(super) fn is_identical(a: &Datum, b: &Datum) -> bool {
-    match (a, b) {
-        (Datum::Numeric(a), Datum::Numeric(b)) => a == b && a.scale() == b.scale(),
-        (Datum::Float4(a), Datum::Float4(b)) => a.to_bits() == b.to_bits(),
-        (Datum::Float8(a), Datum::Float8(b)) => a.to_bits() == b.to_bits(),
-        (Datum::Char(a), Datum::Char(b)) => a == b,
-        (
-            Datum::Interval(_)
-            | Datum::Jsonb(_)
-            | Datum::Custom(_)
-            | Datum::Array(_)
-            | Datum::Record(_),
-            _,
-        ) => a == b && format!("{a:?}") == format!("{b:?}"),
-        _ => a == b,
-    }
 }
 
 /// As `<[Datum]>::starts_with`, but quicker for integers, which most keys are.

@@ -16,6 +16,8 @@ pub enum Derivation {
     #[default]
     Inherited,
     Database,
+    /// From a value of type `name`, which has the order of code points in every database.
+    Name,
     /// The value is an anonymous row or an array of such rows, and not all of its texts have the database's collation.
     Fields(&'static FieldCollations),
     /// From a column.
@@ -51,9 +53,7 @@ impl Derivation {
     pub fn of_row(fields: impl Iterator<Item = (Type, Derivation)>) -> Derivation {
         let fields = Vec::from_iter(fields.map(|(ty, of)| (ty, of.as_column())));
         let is_plain = |(ty, of): &(Type, Derivation)| {
-            *of == Derivation::Database
-                && !matches!(ty.scalar(), Type::Name | Type::Letter)
-                && !ty.scalar().is_row_type()
+            *of == Derivation::Database && ty.scalar() != Type::Letter && !ty.scalar().is_row_type()
         };
         match fields.iter().all(is_plain) {
             true => Derivation::Database,
@@ -71,6 +71,7 @@ impl Derivation {
             (Implicit(one), Implicit(other)) if one != other => Conflict,
             (Implicit(one), _) | (_, Implicit(one)) => Implicit(one),
             (Fields(one), _) | (_, Fields(one)) => Fields(one),
+            (Derivation::Name, _) | (_, Derivation::Name) => Derivation::Name,
             _ => Database,
         }
     }
@@ -116,6 +117,7 @@ impl Expr {
             known => merged = known,
         }
         match merged {
+            Derivation::Database if self.ty.scalar() == Type::Name => Derivation::Name,
             Derivation::Fields(_) => Derivation::Database,
             other => other,
         }
@@ -227,11 +229,11 @@ fn title(letter: char, language: &str) -> String {
     own.to_string()
 }
 
-/// Whether a letter belongs to a script without spaces, such as Thai or Chinese. It ends a word of another script. Such
-/// scripts have no case, so their own words do not matter.
-fn is_unspaced(letter: char) -> bool {
+/// Whether a letter is Chinese, Japanese or Korean. It ends a word of another script. These scripts have no case, so
+/// their own words do not matter.
+fn is_east_asian(letter: char) -> bool {
     matches!(letter,
-        '\u{E00}'..='\u{EFF}' | '\u{1000}'..='\u{109F}' | '\u{1780}'..='\u{17FF}' | '\u{3005}'..='\u{30FF}'
+        '\u{3005}'..='\u{30FF}'
         | '\u{31F0}'..='\u{9FFF}' | '\u{AC00}'..='\u{D7A3}' | '\u{F900}'..='\u{FAFF}' | '\u{FF66}'..='\u{FF9F}'
         | '\u{20000}'..='\u{3FFFF}')
 }
@@ -246,10 +248,10 @@ fn is_accent(char: char) -> bool {
 
 /// The bytes of the word with which a text begins. In ICU, some punctuation between two letters or digits continues a word.
 fn word_length(text: &str, is_ascii: bool) -> usize {
-    if text.starts_with(is_unspaced) {
+    if text.starts_with(is_east_asian) {
         return 0;
     }
-    let is_letter: fn(char) -> bool = |c| is_alphabetic(c) && !is_unspaced(c);
+    let is_letter: fn(char) -> bool = |c| is_alphabetic(c) && !is_east_asian(c);
     let is_digit: fn(char) -> bool = |c| c.is_ascii_digit();
     let continues = |&(at, char): &(usize, char)| {
         let is_between = |class: fn(char) -> bool| {
@@ -264,7 +266,7 @@ fn word_length(text: &str, is_ascii: bool) -> usize {
             ',' | ';' => is_between(is_digit),
             // Fractions and superscripts are no digits.
             '²' | '³' | '¹' | '¼'..='¾' => false,
-            _ => is_alphanumeric(char) && !is_unspaced(char),
+            _ => is_alphanumeric(char) && !is_east_asian(char),
         }
     };
     text.char_indices()

@@ -26,7 +26,31 @@ pub struct Expr {
 /// The shape has no part in the value.
 impl PartialEq for Expr {
     fn eq(&self, other: &Expr) -> bool {
-        self.ty == other.ty && self.kind == other.kind
+        self.ty == other.ty
+            && match (&self.kind, &other.kind) {
+                // `1 mon` equals `30 days`, but one cannot stand for the other.
+                (ExprKind::Constant(own), ExprKind::Constant(other)) => is_identical(own, other),
+                (own, other) => own == other,
+            }
+    }
+}
+
+/// Whether no expression can tell two values apart. Equal values can differ, as 1.0 and 1.00 do.
+pub(crate) fn is_identical(a: &Datum, b: &Datum) -> bool {
+    match (a, b) {
+        (Datum::Numeric(a), Datum::Numeric(b)) => a == b && a.scale() == b.scale(),
+        (Datum::Float4(a), Datum::Float4(b)) => a.to_bits() == b.to_bits(),
+        (Datum::Float8(a), Datum::Float8(b)) => a.to_bits() == b.to_bits(),
+        (Datum::Char(a), Datum::Char(b)) => a == b,
+        (
+            Datum::Interval(_)
+            | Datum::Jsonb(_)
+            | Datum::Custom(_)
+            | Datum::Array(_)
+            | Datum::Record(_),
+            _,
+        ) => a == b && format!("{a:?}") == format!("{b:?}"),
+        _ => a == b,
     }
 }
 

@@ -94,9 +94,12 @@ impl KeyRule {
         KeyRule(UNWEIGHTED.to_owned())
     }
 
-    /// Whether a text is a rule that needs feature level 17.
-    pub fn needs_level_17(rule: &str) -> bool {
-        rule == UNWEIGHTED || rule.starts_with(FIELDS)
+    /// Whether a text is a rule that needs feature level 17. Before it, a collation did not reach the texts within `citext`
+    /// and `jsonb`.
+    pub fn needs_level_17(rule: &str, has_inner_texts: impl FnOnce() -> bool) -> bool {
+        rule == UNWEIGHTED
+            || rule.starts_with(FIELDS)
+            || rule.starts_with(COLLATED) && has_inner_texts()
     }
 
     /// The outside rules on which the keys of the rule with this text depend.

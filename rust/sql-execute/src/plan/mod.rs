@@ -36,6 +36,7 @@ pub use change::{
 };
 pub use collated::{CASE_FUNCTIONS, Derivation, FieldCollations};
 pub use estimates::Estimates;
+pub(crate) use expr::is_identical;
 pub use expr::{
     Comparison, Expr, ExprKind, Quantifier, Subquery, SubqueryKind, XMIN_FUNCTION, equality,
     substitute,

@@ -201,7 +201,9 @@ impl Code {
         self.steps.iter().any(|(step, ..)| match step {
             Step::Constant(Some(text)) => {
                 text.starts_with(aurora_datum::ASCII_PATTERN)
-                    || crate::plan::KeyRule::needs_level_17(text)
+                    || crate::plan::KeyRule::needs_level_17(text, || {
+                        self.names_type("citext") || self.names_type("jsonb")
+                    })
             }
             Step::Routine { collation, .. } => !collation.is_empty(),
             _ => false,

@@ -58,8 +58,9 @@ impl TextColumn {
         };
         // The collation may be that of the database, which does not apply to every type.
         let is_collated = |ty: Type| TextCollation::applies_to(ty) && ty != Type::Name;
-        let collation =
-            collation.filter(|_| is_collated(ty.base()) || ty.base().scalar().fields().is_some());
+        let own = ty.base().scalar();
+        let has_texts = own.fields().is_some() || own.extension() == Some("citext");
+        let collation = collation.filter(|_| is_collated(own) || has_texts);
         let column = SqlColumn::new(String::new(), ty, modifier).ok()?;
         let is_typed = !column.is_native() || collation.is_some();
         (column.stored == DataType::Text && is_typed).then(|| TextColumn {

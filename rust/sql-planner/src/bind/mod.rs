@@ -176,6 +176,7 @@ pub use changing::trigger_condition::{
     bind_new_trigger_condition, bind_trigger_condition, marked_trigger_condition,
 };
 pub use changing::{columns_of_tables, writable_columns};
+pub use expr::collate::has_inner_texts;
 pub use function::overloads::{marked_default, marked_on_row, marked_query};
 pub use names::Namespace;
 pub use partial_index::{conjuncts, stored_form, unproven_parts};

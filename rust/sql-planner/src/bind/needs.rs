@@ -144,7 +144,7 @@ impl Binder<'_> {
         }
     }
 
-    /// A function of an extension needs EXECUTE, and so does an operator. A subscript calls a hidden one, and does not.
+    /// A function of an extension needs EXECUTE, and so does an operator. A hidden one does not.
     pub(crate) fn need_to_call(&mut self, function: &'static Function, count: usize) {
         if let Some(extension) = function.extension
             && !function.name.starts_with('_')

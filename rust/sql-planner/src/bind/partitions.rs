@@ -5,19 +5,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use aurora_datum::text_search::TSQUERY;
 use aurora_datum::{Context, Datum, Result, SqlState, Styles, Type};
+use aurora_engine::Subject;
 use sqlparser::ast;
 
 use crate::bind::changing::insert::arbiters;
-use crate::bind::expr::collate::is_row;
 use crate::bind::from::Source;
 use crate::bind::system_columns::is_absent;
 use crate::bind::{Binder, Namespace, bind_default, bind_on_row};
-use crate::catalog::partitions::{StoredBound, bound_of, counterpart, strategy_of};
+use crate::catalog::partitions::{
+    INNER_COLLATION, StoredBound, bound_of, counterpart, strategy_of,
+};
 use crate::catalog::{
-    Catalog, ColumnDefault, FullName, SearchPath, SqlColumn, SqlTable, hashed_oid, no_relation,
-    short_name,
+    Catalog, ColumnDefault, FullName, SearchPath, SqlColumn, SqlTable, TextCollation, hashed_oid,
+    no_relation, short_name,
 };
 use crate::error::{fail, no_column_in};
 use crate::execute::{evaluate_alone, resolve_external};
@@ -26,6 +27,7 @@ use crate::plan::{
     Partitioning, Routes, Slot, Target, UniqueKey,
 };
 use crate::settings::Settings;
+use crate::syntax::overloads::with_citext_mark;
 use crate::syntax::tables::{PartitionBound, RangeLimit, Strategy};
 use crate::syntax::{Dialect, parse_expr, with_large_stack};
 use crate::system::Directory;
@@ -54,6 +56,8 @@ pub fn bind_partition_key(
         )
     };
     let strategy = strategy_of(table.table());
+    let definition = &table.table().definition;
+    let has_inner_collation = (definition.annotation(Subject::Table, INNER_COLLATION)).is_some();
     let part = |text: String| {
         let (value, slots) = bind(&text)?;
         // The comparison fails for a type without one, and shows whether a collation applies.
@@ -62,9 +66,11 @@ pub fn bind_partition_key(
         } else {
             "="
         };
-        let rule = match bind(&format!("{text} {operator} {text}"))?.0.kind {
-            // Stored rows were divided by the plain order of these types.
-            _ if is_row(value.ty) || value.ty == TSQUERY.ty() => None,
+        let rule = match bind(&with_citext_mark(&format!("{text} {operator} {text}")))?
+            .0
+            .kind
+        {
+            _ if !TextCollation::applies_to(value.ty) && !has_inner_collation => None,
             ExprKind::Compare(_, left, _) => left.as_key().map(|(_, rule)| rule),
             _ => None,
         };

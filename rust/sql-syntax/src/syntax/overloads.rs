@@ -144,6 +144,11 @@ pub fn marked(call: &ast::Function) -> Option<&Tree> {
     (name.starts_with(MARK) || name == OPERATION).then_some(inner)
 }
 
+/// A generated condition whose comparisons are those of `citext` under every search path.
+pub fn with_citext_mark(condition: &str) -> String {
+    format!("{MARK}citext({condition})")
+}
+
 /// The extension that a mark names.
 pub fn marked_extension(mark: &ast::Function) -> Option<&str> {
     mark.name.0.last()?.as_ident()?.value.strip_prefix(MARK)

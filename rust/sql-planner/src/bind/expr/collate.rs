@@ -46,7 +46,7 @@ pub(crate) fn collation_name(value: &Expr) -> Result<Expr> {
         }
         (Derivation::Explicit(of) | Derivation::Implicit(of), _) => &*of.name,
         (Derivation::Conflict, _) | (_, Type::Unknown) => return Ok(Expr::null(Type::Text)),
-        (_, Type::Name) => "C",
+        (Derivation::Name, _) => "C",
         _ => "default",
     };
     Ok(Expr::constant(Datum::text(quoted(name)), Type::Text))
@@ -59,9 +59,11 @@ fn text_rule(comparison: Comparison, collation: Option<&TextCollation>) -> KeyRu
     }
 }
 
-/// Whether the values of a type are rows, or arrays of rows.
-pub(crate) fn is_row(ty: Type) -> bool {
-    ty.scalar() == Type::Record || ty.scalar().fields().is_some()
+/// Whether a type takes no COLLATE, although a collation orders the texts within its values.
+pub fn has_inner_texts(ty: Type) -> bool {
+    matches!(ty.scalar(), Type::Record | Type::Jsonb)
+        || ty.scalar().fields().is_some()
+        || ty.scalar().extension() == Some("citext")
 }
 
 /// What a value is compared by.
@@ -166,8 +168,7 @@ impl Binder<'_> {
             );
             return Err(error.with_hint("Use the COLLATE clause to set the collation explicitly."));
         }
-        // The type `name` has the order of code points in every database.
-        let names = self.names.filter(|_| types().all(|ty| ty != Type::Name));
+        let names = self.names.filter(|_| derivation != Derivation::Name);
         Ok(derivation
             .collation()
             .or_else(|| names?.objects.database_collation(&names?.path.database))
@@ -181,7 +182,7 @@ impl Binder<'_> {
         values: impl IntoIterator<Item = &'e Expr> + Clone,
     ) -> Result<KeyRule> {
         let mut all = values.clone().into_iter();
-        match all.find(|of| is_row(of.ty) || of.ty == TSQUERY.ty()) {
+        match all.find(|of| has_inner_texts(of.ty) || of.ty == TSQUERY.ty()) {
             Some(first) if !self.is_mysql() => {
                 Ok(self.rule_within(comparison, first.ty, Derivation::of_all(values)))
             }
@@ -212,8 +213,8 @@ impl Binder<'_> {
             (Type::Record, Derivation::Fields(all)) => {
                 KeyRule::for_fields(all.0.iter().copied().map(rule).collect())
             }
-            (Type::Name, _) => text_rule(comparison, of.collation()),
-            (own, _) if own == Type::Record || TextCollation::applies_to(own) => {
+            (Type::Name, _) | (_, Derivation::Name) => text_rule(comparison, of.collation()),
+            (own, _) if has_inner_texts(own) || TextCollation::applies_to(own) => {
                 let default = || database().or(self.in_domain.collation);
                 text_rule(comparison, of.collation().or_else(default))
             }
@@ -287,6 +288,12 @@ impl Binder<'_> {
                     );
                 }
                 _ => {}
+            }
+        }
+        if let ("width_bucket", [value, bounds]) = (function.name, &arguments[..]) {
+            let rule = self.key_rule(Comparison::Lt, &arguments)?;
+            if !rule.is_plain() {
+                arguments = vec![rule.key(value.clone()), rule.keys(bounds.clone())];
             }
         }
         let arguments = self.with_collated_pattern(function, arguments)?;

@@ -527,7 +527,11 @@ impl Binder<'_> {
         {
             let key = self.expr(index)?;
             let key = self.expect(key, Type::Text, "an hstore subscript")?;
-            return self.operator("->", vec![value, key]);
+            // Unlike the operator, a subscript needs no privilege.
+            let calls = self.needs.extension_calls.len();
+            let element = self.operator("->", vec![value, key]);
+            self.needs.extension_calls.truncate(calls);
+            return element;
         }
         if ty == Type::Jsonb {
             return subscripts

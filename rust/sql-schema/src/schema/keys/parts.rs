@@ -10,6 +10,7 @@ use sqlparser::ast::{self, OrderBySort};
 use super::classes::{check_has_class, declared_class, shown_class};
 use super::exclusion::check_operator;
 use super::expressions::check_immutable;
+use crate::bind::has_inner_texts;
 use crate::catalog::{SqlColumn, TextCollation, note, type_declaration};
 use crate::error::fail;
 use crate::plan::{Derivation, Expr, ExprKind, KeyRule};
@@ -249,8 +250,10 @@ impl Ddl<'_> {
             );
         }
         let default = self.objects()?.database_collation(&self.path().database);
-        let default =
-            default.filter(|_| TextCollation::applies_to(value.ty) && value.ty != Type::Name);
+        // The index of a composite type keeps the order of code points, because its fields can change.
+        let is_text = TextCollation::applies_to(value.ty)
+            || has_inner_texts(value.ty) && value.ty.scalar().fields().is_none();
+        let default = default.filter(|_| is_text && value.derivation() != Derivation::Name);
         let collation = value.derivation().collation().or(default);
         let is_deterministic = KeyRule::for_equality(collation).is_plain();
         match class.filter(|class| class.ends_with("_pattern_ops")) {

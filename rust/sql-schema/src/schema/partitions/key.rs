@@ -4,8 +4,8 @@ use aurora_datum::{Datum, Error, Modifier, Result, SqlState};
 use aurora_engine::{Subject, Table};
 use sqlparser::ast;
 
-use crate::bind::bind_partition_key;
-use crate::catalog::partitions::{NO_ROWS_CHECK, key_column, key_texts};
+use crate::bind::{bind_partition_key, has_inner_texts};
+use crate::catalog::partitions::{INNER_COLLATION, NO_ROWS_CHECK, key_column, key_texts};
 use crate::catalog::{SqlTable, note, primary_index, short_name, type_declaration, visible_column};
 use crate::error::{fail, undefined_object};
 use crate::plan::PartitionKeyPart;
@@ -57,7 +57,8 @@ impl Ddl<'_> {
         }
         self.set_hidden_check(name, NO_ROWS_CHECK, Some("false"), false)?;
         let table = self.table(name)?;
-        self.partition_key(&table)
+        let parts = self
+            .partition_key(&table)
             .map_err(|error| match error.state() {
                 SqlState::UNDEFINED_FUNCTION => Error::new(
                     SqlState::UNDEFINED_OBJECT,
@@ -65,6 +66,14 @@ impl Ddl<'_> {
                 ),
                 _ => error.without_position(),
             })?;
+        let collation = self.objects()?.database_collation(&self.path().database);
+        if key.strategy == Strategy::Range
+            && collation.is_some()
+            && parts.iter().any(|part| has_inner_texts(part.value().ty))
+        {
+            self.allow_format_17()?;
+            self.annotate(name, Subject::Table, INNER_COLLATION, Some(String::new()))?;
+        }
         check_constraints(table.table())
     }
 

@@ -23,6 +23,7 @@ use super::Ddl;
 use super::constraints::unstorable;
 use crate::catalog::{FullName, SqlTable};
 use crate::error::OrSql;
+use crate::syntax::overloads::with_citext_mark;
 use crate::syntax::parse_expr;
 
 pub(super) fn qualified(table: &Table) -> String {
@@ -95,6 +96,7 @@ impl Ddl<'_> {
         let Some(text) = condition else {
             return Ok(());
         };
+        let text = &with_citext_mark(text);
         let tree = parse_expr(text)?;
         let condition = self.with_generated_text(text, |ddl| {
             let (bound, slots) = ddl.bind_stored(&tree, table, &stored.columns, true)?;

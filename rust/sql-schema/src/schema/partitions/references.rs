@@ -16,6 +16,7 @@ use crate::catalog::{SqlColumn, SqlTable, constraint_name};
 use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
 use crate::schema::constraints::Target;
+use crate::syntax::overloads::with_citext_mark;
 use crate::syntax::{parse_expr, refuse};
 
 /// The hidden parts of a table's foreign key.
@@ -179,6 +180,7 @@ impl Ddl<'_> {
             columns,
             ..Target::of(child, &[])
         };
+        let text = &with_citext_mark(text);
         self.with_generated_text(text, |ddl| ddl.index_condition(&target, &parse_expr(text)?))
     }
 }

@@ -1,0 +1,39 @@
+-- Whole rows sort, group and compare by the collations of their columns
+create collation ci (provider = icu, locale = 'und-u-ks-level2', deterministic = false) ;; create table t(a text collate "en-x-icu", b text collate ci, c text collate "C") ;; insert into t values ('b', 'X', 'a'), ('B', 'x', 'a'), ('a', 'x', 'a'), ('a', 'X', 'B'), ('a', 'X', 'a'), ('a', null, 'a') ;; select lower(t::text) from t order by t ;; select count(*) from (select distinct t from t) s ;; select count(*) from t group by t order by 1 ;; select count(distinct t) from t ;; select count(*) from (select t as r from t) x, (select t as r from t) y where x.r < y.r ;; select array_agg(a order by t desc) from t
+-- A field of a subquery's row has the collation of its column
+create table t(a text collate "en-x-icu", c text collate "C") ;; insert into t values ('a', 'a'), ('B', 'B') ;; select (r).a from (select t as r from t) s order by (r).a ;; select (r).c from (select t as r from t) s order by (r).c ;; select max((r).a), collation for (max((r).c)) from (select t as r from t) s ;; select a from (select (r).* from (select t as r from t) s) u order by a
+-- So has a field of a table's row type
+create table t(a text collate "en-x-icu") ;; insert into t values ('a'), ('B') ;; create function f() returns setof t language plpgsql as $$ begin return query table t; end $$ ;; select a from f() order by a ;; select (r).a from (select f() as r) s order by 1 ;; select r from (select f() as r) s order by 1 ;; select a from unnest(array(select t::t from t)) order by a ;; select a from json_populate_recordset(null::t, '[{"a":"a"},{"a":"B"}]') order by a
+-- Constructed rows and their arrays sort by the collations of their fields
+create table t(a text collate "en-x-icu", n int) ;; insert into t values ('a', 1), ('B', 1), ('b', 0) ;; select a from t order by (n, a) ;; select r from (select (a, n) as r from t) s order by r ;; select array[(a, n)] from t order by 1 ;; select array_agg(distinct (a, n)) from t ;; select min(array[(a, n)]) from t
+-- The functions of a user's aggregate get the collation of its arguments
+create table t(a text collate "en-x-icu") ;; insert into t values ('a'), ('B'), ('b') ;; create function later(x text, y text) returns text strict language plpgsql as $$ begin return greatest(x, y); end $$ ;; create aggregate latest(text) (sfunc = later, stype = text) ;; select latest(a), latest(a collate "C"), latest(a) > 'b' from t ;; select latest(a) over (order by a collate "C") from t ;; create aggregate joined(text) (sfunc = textcat, stype = text) ;; select joined(distinct a) from t
+
+-- A domain's check that is NOT VALID binds a cascade, but not an update of another column
+create domain d as int ;; create table p(k int primary key) ;; create table c(k d references p on update cascade on delete set null, n int) ;; insert into p values (1), (200) ;; insert into c values (1), (200) ;; alter domain d add constraint small check (value is not null and value < 100) not valid ;; update p set k = 300 where k = 1 ;; delete from p where k = 1 ;; update p set k = 2 where k = 1 ;; update c set n = 1 ;; alter domain d drop constraint small ;; update p set k = 300 where k = 2 ;; select * from c order by 1
+-- So does a check that is not immutable
+create table banned(k int) ;; insert into banned values (7) ;; create function ok(int) returns bool stable language sql as 'select $1 not in (table banned)' ;; create domain d as int check (ok(value)) ;; create table p(k int primary key) ;; create table c(k d references p on update cascade) ;; insert into p values (1) ;; insert into c values (1) ;; update p set k = 7 ;; update p set k = 8 ;; table c
+
+-- citext compares as text if the search path lacks its schema
+create schema x ;; create extension citext schema x ;; create table t(a x.citext unique) ;; insert into t values ('Ann'), ('bob') ;; select a = 'ann', a in ('ann', 'x'), a = any('{ann}'::x.citext[]), a like 'a%', a ~ '^a', a is distinct from 'ann', a < 'a', nullif(a, 'ann'), strpos(a, 'a'::x.citext), a operator(x.=) 'ann', x.strpos(a, 'a'::x.citext) from t order by a ;; select count(*) from t where a = 'ann' ;; insert into t values ('ANN') on conflict (a) do nothing ;; select count(*) from t join (select 'ANN'::x.citext a) u using (a) ;; set search_path = public, x ;; select a = 'ann', a like 'a%', a operator(pg_catalog.=) 'ann', strpos(a, 'a'::citext), pg_catalog.strpos(a, 'a'::citext) from t order by a
+-- A definition keeps that choice
+create schema x ;; create extension citext schema x ;; create table t(a x.citext check (a <> 'root')) ;; create view plain as select count(*) from t where a = 'ann' ;; set search_path = public, x ;; create view folded as select count(*) from t where a in ('ann', 'z') ;; alter table t add check (a <> 'admin'), add b bool generated always as (a = 'ann') stored ;; create unique index on t ((1)) where a = 'ann' ;; insert into t values ('Ann'), ('ROOT') ;; table plain ;; reset search_path ;; table folded ;; insert into t values ('ADMIN') ;; insert into t values ('ANN') ;; create table u(like t including all) ;; insert into u values ('ADMIN') ;; insert into u values ('ROOT'), ('ANN') returning b ;; insert into t values ('Root') ;; select * from t order by a::text
+-- Keys of citext do not depend on the search path
+create schema x ;; create extension citext schema x ;; create table p(a x.citext primary key) ;; create table c(a x.citext) ;; insert into p values ('Ann') ;; insert into c values ('ANN') ;; alter table c add foreign key (a) references p on delete cascade ;; create table l(a x.citext) partition by list (a) ;; create table l1 partition of l for values in ('ann') ;; insert into l values ('ANN') ;; create table r(a x.citext) partition by range (a) ;; create table r1 partition of r for values from ('a') to ('c') ;; insert into r values ('B') ;; select count(*) from r where a = 'B' ;; alter table r add primary key (a) ;; create table k(a x.citext references r) ;; insert into k values ('B') ;; insert into k values ('b') ;; insert into k values ('A') ;; create materialized view m as table p ;; create unique index on m (a) ;; refresh materialized view concurrently m ;; delete from p ;; table c
+
+-- Queries that differ only in weights or prefixes are equal
+select 'a:*'::tsquery = 'a', 'a:A & b'::tsquery < 'a:B & b', 'a'::tsquery = 'b', 'a:*'::tsquery in ('a', 'b') ;; select count(distinct q), count(*) filter (where to_tsvector('simple', 'ab') @@ q) from (values ('a:*'::tsquery), ('a'), ('b')) t(q)
+-- "char" keeps one byte
+create table t(c "char") ;; insert into t values ('é'), ('a'), ('é'::text) ;; select c, c::int, c = 'é', 'éa'::"char", '{é}'::"char"[] from t
+-- Groups beside a back-reference follow the preferences
+select regexp_match('abcab', '(a|ab)(.*)\1'), regexp_match('aaaa', '(a|aa)(a*)\1'), regexp_match('abab', '^(a|ab)(b?)\1\2'), regexp_match('aaaaaa', '(a+?)(a*)\1+$'), regexp_match('xAax', '(x)(?:(a)\2)+\1', 'i'), regexp_replace('<b>x</b><b>y</b>', '<(\w+)>(.*?)</\1>', '\2', 'g')
+-- initcap finds the words of ICU
+select initcap(t collate "und-x-icu") from unnest(array['中abc', 'ไทยabc', 'あa', '3.5abc', '1,000ton', 'ǆungla', 'ßeta', 'ﬁsh', 'ΑΣ', 'o''neil x_y', 'a²b', '한abc']) t
+-- Normalization leaves the characters of later Unicode versions
+select normalize(U&'e\0301\+01E030\+01E08F\0323e\0301', nfkc)::bytea, U&'\+01CCD6' is nfkd normalized, normalize(U&'\+0105D2\0307', nfc)::bytea
+-- pg_sleep_for adds its interval to the clock
+set statement_timeout = '20s' ;; select pg_sleep_for('-1 year 364 days')
+-- Equal constants do not stand for each other
+select sum(1.0), sum(1.00), max(d + interval '1 mon'), max(d + interval '30 days'), max(f * 0), max(f * '-0') from (values (date '2024-02-01', 1::float8)) t(d, f) ;; select d + interval '1 mon' from (values (date '2024-02-01')) t(d) group by d + interval '30 days'
+-- width_bucket follows the collation
+select width_bucket('B' collate "en-x-icu", array['a', 'b', 'c'])
