@@ -234,7 +234,12 @@ def test_a_node_repairs_its_corrupt_files_from_its_peers(cluster: Deployment, fi
 
 
 def test_an_abandoned_timeline_names_the_stopped_nodes_that_have_it(cluster: Deployment) -> None:
-    db = cluster.open()
+    def has_the_present() -> bool:
+        status = db.status()
+        return all(node.complete_to == status.points.vdl for node in status.nodes)
+
+    # This budget ends with a node's first part, so no backfill finishes.
+    db = cluster.open(repair_bytes_per_s=1)
     insert(db, range(3))
     before = db.vdl
     insert(db, range(3, 6))
@@ -242,16 +247,17 @@ def test_an_abandoned_timeline_names_the_stopped_nodes_that_have_it(cluster: Dep
     wait_until_whole(db)
     db.backtrack(before)
     for zone in (1, 2):
-        wait_until_whole(db)
+        eventually(has_the_present)
         cluster.wipe(f"az{zone}-a", f"az{zone}-b")
         wait_for_event(db, "node replaced", 2 * zone)
-    wait_until_whole(db)
+    eventually(has_the_present)
+    assert [node.state for node in db.status().nodes].count("repairing") == 4
     cluster.kill("az3-a", "az3-b")
     assert eventually(lambda: sum(node.state == "unreachable" for node in db.status().nodes) == 2)
     with pytest.raises(ex.QuorumLost, match="retry when these nodes") as refused:
         db.backtrack("later")
     assert cluster.addresses["az3-a"] in str(refused.value)
     cluster.start("az3-a", "az3-b")
-    wait_until_whole(db)
+    eventually(lambda: sum(node.state == "healthy" for node in db.status().nodes) == 2)
     db.backtrack("later")
     assert keys(db) == list(range(6))

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import aurora_engine as au
-from tests.storage.test_random_losses import NODES, ZONES, Model, Note, is_whole, put, seen, without
+from tests.storage.test_random_losses import NODES, ZONES, Model, Note, is_whole, put, without
 from tests.support import eventually
 
 SEGMENT_BYTES = 1 << 20
@@ -17,6 +17,10 @@ SEGMENT_BYTES = 1 << 20
 def notes(version: int, step: int = 1) -> Model:
     """Enough for several protection groups."""
     return {key: f"{version} {key} ".encode() * 150 for key in range(0, 2_000, step)}
+
+
+def stored(db: au.Cluster) -> Model:
+    return {row.id: row.text for row in db.scan(db.table("notes", Note))}
 
 
 def snapshot_and_backtrack(db: au.Cluster) -> Model:
@@ -37,10 +41,10 @@ def snapshot_and_backtrack(db: au.Cluster) -> Model:
 
 def check_snapshots(db: au.Cluster, later: Model) -> None:
     db.backtrack(to="later")
-    assert seen(db) == later
+    assert stored(db) == later
     assert db.sql("SELECT sum(id) FROM loaded").to_list() == [(sum(range(20_000)),)]
     db.backtrack(to="earlier")
-    assert seen(db) == notes(1)
+    assert stored(db) == notes(1)
 
 
 @pytest.mark.parametrize("tails", [False, True])
