@@ -29,8 +29,7 @@ def test_a_level_that_older_releases_would_ignore_changes_the_format_field(tmp_p
         db.backup_now()
         _, manifest = newest(place)
         assert (manifest["format"], 0 < manifest["volume"]["feature_level"] < 17) == (1, True)
-        db.sql("CREATE TABLE t (id int CHECK (id > 0))")
-        db.sql("CREATE VIEW v AS SELECT * FROM t")
+        db.sql("CREATE FUNCTION total() RETURNS bigint RETURN (SELECT count(*) FROM numbers)")
         db.snapshot("bound")
         db.copy_snapshot("bound", tmp_path / "archive")
     for backup in (place, tmp_path / "archive"):
