@@ -97,7 +97,7 @@ pub use function::{Accumulator, Body, Declared, Function, RowIter, Volatility};
 pub use identifier::{NAME_BYTES_MAX, quoted, truncated};
 pub use implied::{Implied, ROWS_PER_BLOCK, key_limit, row_id};
 pub use json::jsonb::{Jsonb, Node as JsonbNode};
-pub use mysql::json_floats::shown_json;
+pub use json::subtype::JsonSubtype;
 pub use numeric::Numeric;
 pub use pattern::ASCII_PATTERN;
 pub use resolve::{

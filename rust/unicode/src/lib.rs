@@ -97,6 +97,12 @@ pub fn lowercase(text: &str) -> String {
     out
 }
 
+/// Whether a character's upper case has several characters.
+#[inline]
+pub fn has_long_upper(c: char) -> bool {
+    !c.is_ascii() && long_form(LONG_UPPER, c).is_some()
+}
+
 /// The full upper case of a text.
 pub fn uppercase(text: &str) -> String {
     if text.is_ascii() {

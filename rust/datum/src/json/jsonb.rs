@@ -8,6 +8,7 @@ use std::sync::Arc;
 use rustc_hash::FxHashSet;
 
 use super::reader::Kind;
+use super::subtype::JsonSubtype;
 use super::{check_depth, descend, write_string};
 use crate::chunked;
 use crate::comparison::partial_ord_from_ord;
@@ -23,6 +24,10 @@ pub struct Jsonb(Arc<Tree>);
 struct Tree {
     node: Node,
     depth: u32,
+    /// Equality and order ignore it, as PostgreSQL's dialect must.
+    subtype: Option<JsonSubtype>,
+    /// Whether it or any value within it has one.
+    has_subtypes: bool,
     /// The size in memory or as text. A shared part counts each time, so this bounds every walk.
     bytes: usize,
 }
@@ -55,6 +60,9 @@ pub enum Node {
     Object(Vec<Member>),
 }
 
+/// Returns whether it has appended the value.
+type Writer<'w> = &'w dyn Fn(&Jsonb, &mut String) -> bool;
+
 const NODE_BYTES: usize = size_of::<Tree>() + 24;
 
 pub(crate) fn key_order(a: &str, b: &str) -> Ordering {
@@ -63,6 +71,12 @@ pub(crate) fn key_order(a: &str, b: &str) -> Ordering {
 
 impl Jsonb {
     pub(crate) fn scalar(node: Node) -> Jsonb {
+        Jsonb::of_subtype(node, None)
+    }
+
+    /// A scalar. A subtype that does not fit it is dropped.
+    pub(crate) fn of_subtype(node: Node, subtype: Option<JsonSubtype>) -> Jsonb {
+        let subtype = subtype.filter(|of| of.fits(&node));
         let bytes = match &node {
             Node::String(text) => text.len(),
             Node::Number(number) => number.heap_bytes() * 3 + usize::from(number.scale()),
@@ -71,6 +85,8 @@ impl Jsonb {
         Jsonb(Arc::new(Tree {
             node,
             depth: 0,
+            subtype,
+            has_subtypes: subtype.is_some(),
             bytes: NODE_BYTES + bytes,
         }))
     }
@@ -79,9 +95,16 @@ impl Jsonb {
         let depth = child_depth.unwrap_or(0) + 1;
         check_depth(depth as usize)?;
         check_size(bytes)?;
+        let has_subtypes = match &node {
+            Node::Array(items) => items.iter().any(Jsonb::has_subtypes),
+            Node::Object(members) => members.iter().any(|(_, value)| value.has_subtypes()),
+            _ => false,
+        };
         let tree = Tree {
             node,
             depth,
+            subtype: None,
+            has_subtypes,
             bytes: NODE_BYTES + bytes,
         };
         // The children are shared, so only the list of them was made.
@@ -124,6 +147,15 @@ impl Jsonb {
     /// Its top level.
     pub fn node(&self) -> &Node {
         &self.0.node
+    }
+
+    /// What MySQL takes it for, if that is not its type in JSON.
+    pub fn subtype(&self) -> Option<JsonSubtype> {
+        self.0.subtype
+    }
+
+    pub(crate) fn has_subtypes(&self) -> bool {
+        self.0.has_subtypes
     }
 
     pub(crate) fn heap_bytes(&self) -> usize {
@@ -245,17 +277,40 @@ impl Jsonb {
     pub(crate) fn pretty(&self) -> Result<String> {
         check_size(self.0.bytes / NODE_BYTES * 4 * self.0.depth as usize)?;
         let mut out = String::new();
-        self.write(&mut out, Some(0)).map(|()| out)
+        self.write(&mut out, Some(0), &|_, _| false).map(|()| out)
     }
 
     /// As `to_string`, but it fails if the statement should stop.
     pub(crate) fn text(&self) -> Result<String> {
-        let mut out = String::new();
-        self.write(&mut out, None).map(|()| out)
+        self.text_with(&|_, _| false)
     }
 
-    fn write(&self, out: &mut String, indent: Option<usize>) -> Result<()> {
+    /// The same, but `own` may write any value instead.
+    pub(crate) fn text_with(&self, own: Writer<'_>) -> Result<String> {
+        let mut out = String::new();
+        self.write(&mut out, None, own).map(|()| out)
+    }
+
+    /// A text from which the subtypes can be read too.
+    pub(crate) fn stored_text(&self) -> String {
+        if !self.has_subtypes() {
+            return self.to_string();
+        }
+        let marked = |json: &Jsonb, out: &mut String| {
+            let subtype = json.subtype().inspect(|subtype| {
+                _ = write!(out, "{json}");
+                subtype.mark(out);
+            });
+            subtype.is_some()
+        };
+        JsonSubtype::sealed(unwatched(|| self.text_with(&marked)))
+    }
+
+    fn write(&self, out: &mut String, indent: Option<usize>, own: Writer<'_>) -> Result<()> {
         spend(32 + indent.unwrap_or(0))?;
+        if own(self, out) {
+            return Ok(());
+        }
         let inner = indent.map(|indent| indent + 4);
         let new_line = |out: &mut String, indent: Option<usize>| {
             if let Some(indent) = indent {
@@ -271,7 +326,7 @@ impl Jsonb {
                 write_string(out, key)?;
                 out.push_str(": ");
             }
-            descend(|| value.write(out, inner))
+            descend(|| value.write(out, inner, own))
         };
         match self.node() {
             Node::Null => out.push_str("null"),

@@ -3,6 +3,7 @@
 pub(crate) mod edit;
 pub(crate) mod jsonb;
 pub(crate) mod reader;
+pub(crate) mod subtype;
 
 use std::fmt::Write;
 

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use super::jsonb::{Jsonb, Node};
+use super::subtype::{JsonSubtype, TRAILER};
 use super::{check_depth, descend, write_string};
 use crate::chunked;
 use crate::error::{Error, Result, SqlState, check_size, ensure};
@@ -91,6 +92,7 @@ pub(crate) fn validate(text: &str) -> Result<()> {
 
 pub(crate) fn parse(text: &str) -> Result<Jsonb> {
     let mut reader = Reader::new(text);
+    reader.has_subtypes = text.ends_with(TRAILER);
     let value = reader.jsonb()?;
     reader.end().map(|()| value)
 }
@@ -160,6 +162,7 @@ struct Reader<'a> {
     depth: usize,
     /// The memory of the scalars that were built. A short number such as `1e100000` takes much.
     bytes: usize,
+    has_subtypes: bool,
 }
 
 /// Reads one child of a container. It is given the quoted key, if the container is an object.
@@ -171,6 +174,7 @@ impl<'a> Reader<'a> {
             scanner: Scanner::new(text),
             depth: 0,
             bytes: 0,
+            has_subtypes: false,
         }
     }
 
@@ -266,7 +270,7 @@ impl<'a> Reader<'a> {
     }
 
     fn jsonb(&mut self) -> Result<Jsonb> {
-        let scalar = Jsonb::scalar(match self.kind() {
+        let node = match self.kind() {
             Kind::Null => self.value().map(|_| Node::Null)?,
             Kind::Boolean => Node::Bool(self.value()? == "true"),
             Kind::Number => Node::Number(Numeric::parse(self.value()?)?),
@@ -284,7 +288,12 @@ impl<'a> Reader<'a> {
                 })?;
                 return Jsonb::object(members);
             }
-        });
+        };
+        let subtype = match self.has_subtypes {
+            true => JsonSubtype::numbered(chunked::leading(self.scanner.rest, |of| of == b' ')),
+            false => None,
+        };
+        let scalar = Jsonb::of_subtype(node, subtype);
         spend(scalar.heap_bytes())?;
         self.bytes += scalar.heap_bytes();
         check_size(self.bytes).map(|()| scalar)

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use super::json_floats::marked;
+use super::json_floats::{marked, scientific};
 use super::number::shortest;
 use crate::chunked;
 use crate::error::{Error, Result, SqlState, check_size, ensure};
@@ -11,6 +11,7 @@ use crate::interrupt::{paced, spend};
 use crate::json::descend;
 use crate::json::jsonb::{Jsonb, Node};
 use crate::json::reader;
+use crate::json::subtype::JsonSubtype;
 use crate::numeric::Numeric;
 use crate::scanner::Scanner;
 use crate::time::Context;
@@ -46,64 +47,94 @@ pub(crate) struct Path(Vec<Step>);
 
 /// Parses a document. MySQL keeps any number but an integer of 64 bits as a float.
 pub(crate) fn parse(text: &str) -> Result<Jsonb> {
-    let json = parse_without_exponents(text)?;
+    let text = text.trim_end_matches(['\t', ' ']);
+    let json = parse_with(text, float)?;
     match marked(text) {
         Cow::Borrowed(_) => Ok(json),
-        Cow::Owned(text) => parse_without_exponents(&text),
+        Cow::Owned(text) => parse_with(&text, float),
     }
 }
 
-/// The same, but only a number with a fraction becomes a float.
+/// The same, but only a number with a fraction becomes a float, and it has no subtype.
 pub(crate) fn parse_without_exponents(text: &str) -> Result<Jsonb> {
-    let json = reader::parse(text)?;
-    if text.contains('.') {
-        with_floats(&json)
-    } else {
-        Ok(json)
-    }
+    parse_with(text, |value| Ok(Jsonb::scalar(float_node(value)?)))
 }
 
-fn with_floats(json: &Jsonb) -> Result<Jsonb> {
-    spend(if json.is_scalar() {
-        json.heap_bytes()
-    } else {
-        0
-    })?;
-    descend(|| match json.node() {
+fn parse_with(text: &str, float: fn(f64) -> Result<Jsonb>) -> Result<Jsonb> {
+    let json = reader::parse(text)?;
+    if !text.contains('.') {
+        return Ok(json);
+    }
+    with_scalars(&json, &|json| match json.node() {
         Node::Number(number) if number.scale() > 0 => float(number.to_f64()),
-        Node::Array(items) => Jsonb::array(items.iter().map(with_floats).collect::<Result<_>>()?),
-        Node::Object(members) => {
-            let members = members
-                .iter()
-                .map(|(key, value)| Ok((key.clone(), with_floats(value)?)));
-            Jsonb::object(members.collect::<Result<_>>()?)
-        }
         _ => Ok(json.clone()),
     })
 }
 
-fn float(value: f64) -> Result<Jsonb> {
+/// A document with each of its scalars replaced.
+pub(crate) fn with_scalars(json: &Jsonb, new: &dyn Fn(&Jsonb) -> Result<Jsonb>) -> Result<Jsonb> {
+    descend(|| match json.node() {
+        Node::Array(items) => {
+            let items = items.iter().map(|item| with_scalars(item, new));
+            Jsonb::array(items.collect::<Result<_>>()?)
+        }
+        Node::Object(members) => {
+            let members = members
+                .iter()
+                .map(|(key, value)| Ok((key.clone(), with_scalars(value, new)?)));
+            Jsonb::object(members.collect::<Result<_>>()?)
+        }
+        _ => new(json.visited()?),
+    })
+}
+
+fn float_node(value: f64) -> Result<Node> {
     if !value.is_finite() {
         return Err(Error::out_of_range("a JSON number"));
     }
     let number = shortest(value)?;
-    Ok(Jsonb::scalar(Node::Number(
-        number.round(number.scale().max(1).into())?,
-    )))
+    Ok(Node::Number(number.round(number.scale().max(1).into())?))
 }
 
-/// Any value as JSON. A text becomes a string, and is not parsed.
-pub(crate) fn of_value(c: &Context, value: &Datum) -> Result<Jsonb> {
-    Ok(Jsonb::scalar(match value {
-        Datum::Jsonb(json) => return Ok(json.clone()),
-        Datum::Float4(_) | Datum::Float8(_) => return float(value.float()),
+fn float(value: f64) -> Result<Jsonb> {
+    let subtype = match value == 0.0 && value.is_sign_negative() {
+        true => Some(JsonSubtype::NegativeZero),
+        false => scientific(value).map(|_| JsonSubtype::Scientific),
+    };
+    Ok(Jsonb::of_subtype(float_node(value)?, subtype))
+}
+
+fn node_of(c: &Context, value: &Datum) -> Result<Node> {
+    Ok(match value {
+        Datum::Float4(_) | Datum::Float8(_) => float_node(value.float())?,
         Datum::Null => Node::Null,
         Datum::Bool(value) => Node::Bool(*value),
         Datum::Int(value) => Node::Number(Numeric::integer(*value)),
         Datum::Numeric(number) if number.is_finite() => Node::Number(number.clone()),
         Datum::Bytes(_) => return Err(Error::unsupported("a binary string in JSON")),
         _ => Node::String(value.to_mysql_text(6, c).unwrap_or_default().into()),
-    }))
+    })
+}
+
+/// Any value as JSON. A text becomes a string, and is not parsed.
+pub(crate) fn of_value(c: &Context, value: &Datum) -> Result<Jsonb> {
+    match value {
+        Datum::Jsonb(json) => Ok(json.clone()),
+        _ => node_of(c, value).map(Jsonb::scalar),
+    }
+}
+
+/// The same with the subtype of the value's type. That of a float or a signed integer depends on its size.
+pub(crate) fn of_typed_value(
+    c: &Context,
+    value: &Datum,
+    subtype: Option<JsonSubtype>,
+) -> Result<Jsonb> {
+    match (value, subtype) {
+        (Datum::Float4(_) | Datum::Float8(_), _) => float(value.float()),
+        (Datum::Int(..=0xffff_ffff), Some(JsonSubtype::Signed)) => of_value(c, value),
+        _ => Ok(Jsonb::of_subtype(node_of(c, value)?, subtype)),
+    }
 }
 
 fn place(rest: &mut Scanner<'_>) -> Option<Place> {

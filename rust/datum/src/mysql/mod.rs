@@ -5,6 +5,7 @@
 pub(crate) mod format;
 pub(crate) mod json;
 pub(crate) mod json_floats;
+pub(crate) mod json_order;
 pub(crate) mod letters;
 pub(crate) mod moment;
 pub(crate) mod number;

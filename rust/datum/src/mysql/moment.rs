@@ -400,26 +400,33 @@ pub(crate) fn to_interval(c: &Context, value: &Datum, unit: &str) -> Result<Opti
     Ok((counts.len() <= fields.len()).then_some(interval))
 }
 
-/// Adds an interval so many times. A day beyond the end of its month becomes the last.
+/// Adds an interval so many times. A day beyond the end of its month becomes the last. Years are months that are added
+/// twelve times, and move only February 29.
 pub(crate) fn moved(us: i64, interval: Interval, times: i64) -> Option<i64> {
-    let (days, time) = split(us);
-    moved_from(Civil::from_days(days), time, interval, times)
-}
-
-/// The same from a date that may be beyond the end of its month, and a time of day.
-pub(crate) fn moved_from(date: Civil, time: i64, interval: Interval, times: i64) -> Option<i64> {
-    let date = match interval.months {
-        0 if !date.is_valid() => Civil::from_days(date.days()),
-        _ => date,
-    };
-    let months = (date.year * 12 + date.month - 1)
-        .checked_add(i64::from(interval.months).checked_mul(times)?)?;
-    let mut date = Civil::new(months.div_euclid(12), months.rem_euclid(12) + 1, date.day);
-    date.day = date.day.min(date.month_length());
-    let start = from_fields([date.year, date.month, date.day, 0, 0, 0])? + time;
-    start
-        .checked_add(interval.micros.checked_mul(times)?)
-        .filter(|us| DATETIME_US.contains(us))
+    let ([year, month, day], time) = datetime_fields(us);
+    // MySQL's year 0 is not a leap year.
+    let month_length = |year: i64, month| Civil::new(year.max(1), month, 1).month_length();
+    if interval.months != 0 || times.abs() == 12 {
+        let months = i64::from(interval.months).checked_mul(times)?;
+        let months = (year * 12 + month - 1).checked_add(months)?;
+        let (year, month) = (months / 12, months % 12 + 1);
+        return (0..120_000).contains(&months).then(|| {
+            let keeps_day = times.abs() == 12 && (month, day) != (2, 29);
+            let last = if keeps_day {
+                day
+            } else {
+                month_length(year, month)
+            };
+            datetime_of([year, month, day.min(last)], time)
+        });
+    }
+    let days = Civil::new(year.max(1), month, day).days() - if year == 0 { 365 } else { 0 };
+    let sum = (days * DAY_US + time).checked_add(interval.micros.checked_mul(times)?)?;
+    // Counting days, MySQL gives the zero date for all of the year 0.
+    match (DATETIME_US.start - 366 * DAY_US..DATETIME_US.start).contains(&sum) {
+        true => Some(datetime_of([0; 3], sum.rem_euclid(DAY_US))),
+        false => DATETIME_US.contains(&sum).then_some(sum),
+    }
 }
 
 /// The year and the number of a day's week, in one of the eight modes of `WEEK`.

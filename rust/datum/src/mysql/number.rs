@@ -3,6 +3,7 @@
 use super::truncated;
 use crate::error::{Result, check_small_input};
 use crate::json::jsonb::Node;
+use crate::json::subtype::JsonSubtype;
 use crate::numeric::Numeric;
 use crate::scanner::is_space;
 use crate::time::Context;
@@ -69,6 +70,16 @@ pub(crate) fn string_of(c: &Context, value: &Datum) -> Option<String> {
     }
 }
 
+/// The same for reading a number. A date or a time in JSON has none, so it keeps its quotes.
+fn number_string(c: &Context, value: &Datum) -> Option<String> {
+    match value {
+        Datum::Jsonb(json) if json.subtype().is_some() => {
+            string_of(c, value).map(|_| json.to_string())
+        }
+        _ => string_of(c, value),
+    }
+}
+
 /// Refuses a value that is too long to be read as a number, a date or a time.
 #[inline]
 pub(crate) fn check_length(value: &Datum, kind: &str) -> Result<()> {
@@ -103,7 +114,7 @@ pub(crate) fn digits_of(text: &str) -> String {
 /// A date or a time counts as its digits. `kind` names the wanted type in a warning.
 pub(crate) fn to_decimal(c: &Context, value: &Datum, kind: &str) -> Result<Numeric> {
     check_length(value, kind)?;
-    if let Some(text) = string_of(c, value) {
+    if let Some(text) = number_string(c, value) {
         return decimal_of(checked_prefix(c, &text, kind)?);
     }
     Ok(match value {
@@ -124,7 +135,7 @@ pub(crate) fn to_decimal(c: &Context, value: &Datum, kind: &str) -> Result<Numer
 
 pub(crate) fn to_float(c: &Context, value: &Datum) -> Result<f64> {
     check_length(value, "DOUBLE")?;
-    Ok(match (value, string_of(c, value)) {
+    Ok(match (value, number_string(c, value)) {
         (_, Some(text)) => float_of(checked_prefix(c, &text, "DOUBLE")?),
         (Datum::Int(value), _) => *value as f64,
         (Datum::Float4(_) | Datum::Float8(_), _) => value.float(),
@@ -137,7 +148,10 @@ pub(crate) fn to_integer(c: &Context, value: &Datum) -> Result<i128> {
     Ok(match value {
         Datum::Int(value) => (*value).into(),
         Datum::Float4(_) | Datum::Float8(_) => value.float().round_ties_even() as i128,
-        Datum::Jsonb(json) if matches!(json.node(), Node::Number(number) if number.scale() > 0) => {
+        Datum::Jsonb(json)
+            if matches!(json.node(), Node::Number(number) if number.scale() > 0)
+                && json.subtype() != Some(JsonSubtype::Decimal) =>
+        {
             to_float(c, value)?.round_ties_even() as i128
         }
         _ => rounded(&to_decimal(c, value, "INTEGER")?)?,

@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 
+use crate::interrupt::unwatched;
 use crate::time::Context;
 use crate::time::calendar::{clock, is_finite};
 use crate::time::mysql_dates::{ZERO_DATE, ZERO_DATETIME, date_fields, datetime_fields};
@@ -24,6 +25,7 @@ impl Datum {
             Datum::Float8(value) => write_float(&mut out, &format!("{value:e}")),
             Datum::Char(text) => out.push_str(text.trim_end_matches(' ')),
             Datum::Bytes(bytes) => out.push_str(&String::from_utf8_lossy(bytes)),
+            Datum::Jsonb(json) => out = unwatched(|| json.mysql_text()),
             Datum::Time(us) => write_time(&mut out, *us, digits),
             Datum::Interval(time) if (time.months, time.days) == (0, 0) => {
                 write_time(&mut out, time.micros, digits);

@@ -117,6 +117,14 @@ impl Datum {
         })
     }
 
+    /// The text from which [`Datum::parse`] gives the same value again, in any session.
+    pub fn to_stored_text(&self) -> Option<String> {
+        match self {
+            Datum::Jsonb(json) => Some(json.stored_text()),
+            _ => self.to_text(&Context::default()),
+        }
+    }
+
     /// As [`Datum::to_text`], but it fails if the statement should stop.
     pub fn try_text(&self, context: &Context) -> Result<Option<String>> {
         Ok(Some(match self {

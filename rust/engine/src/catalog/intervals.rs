@@ -36,8 +36,9 @@ impl Intervals {
 
     /// Gives the value of a row that is not inserted to the next one.
     pub fn reuse(&mut self) {
-        if let Some(value) = self.tentative.take() {
-            self.unused.start = value;
+        match self.tentative.take() {
+            Some(value) => self.unused.start = value,
+            None => self.rows_left -= 1,
         }
     }
 

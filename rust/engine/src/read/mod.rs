@@ -48,6 +48,43 @@ impl<V: Volume> Engine<V> {
         }
     }
 
+    /// Whether the transaction has inserted a row, or has changed any of these columns of it.
+    pub fn has_changed_columns(
+        &self,
+        txn: &Txn,
+        table: &Arc<Table>,
+        key: &[u8],
+        columns: &[u16],
+    ) -> Attempt<bool> {
+        match txn.writes.get(table, key)?.as_deref() {
+            None => return Ok(false),
+            Some(Write::Update { changes, .. }) => {
+                return Ok(changes.iter().any(|(at, _)| columns.contains(at)));
+            }
+            Some(_) => {}
+        }
+        let (Some(old), Some(new)) = (self.stored(txn, table, key)?, self.get(txn, table, key)?)
+        else {
+            return Ok(true);
+        };
+        let (mut old, new) = (old.values()?, new.values()?);
+        for column in columns {
+            let at = usize::from(*column);
+            if let aurora_page::Value::Overflow(reference) = old[at] {
+                old[at] = crate::index::maintain::long_value(
+                    &self.view_of(&txn.point),
+                    table,
+                    *column,
+                    reference,
+                )?;
+            }
+            if old[at] != new[at] {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Reads the latest durable version of a row [15], without a transaction.
     ///
     /// This skips opening a read point, which is most of a short transaction's cost. So nothing protects the page

@@ -224,7 +224,9 @@ impl<V: Volume> Engine<V> {
         self.lock(txn, table, key, LockWaitPolicy::Wait)?;
         match txn.writes.get(table, key)?.as_deref() {
             Some(Write::Delete) => return Ok(false),
-            Some(Write::Put { new: true, .. }) => {
+            Some(Write::Put { new: true, .. })
+                if !self.is_in_repeatable_read(txn, table, key)? =>
+            {
                 self.spill_if_full(txn)?;
                 let entries = self.derive_entry_writes(txn, table, key, &Write::Delete)?;
                 txn.writes.remove(table, key);

@@ -128,6 +128,23 @@ impl<V: Volume> Engine<V> {
         self.put_entries(txn, entries)
     }
 
+    /// Whether the snapshot of the plain reads has a row with a key. Deleting a newer row must then hide that one too.
+    pub(super) fn is_in_repeatable_read(
+        &self,
+        txn: &Txn,
+        table: &Table,
+        key: &[u8],
+    ) -> Attempt<bool> {
+        match &txn.repeatable_point {
+            Some(point)
+                if table.since <= point.at && !table.is_draft() && point.at < txn.snapshot() =>
+            {
+                Ok(self.look_up_at(point, table, key)?.is_some())
+            }
+            _ => Ok(false),
+        }
+    }
+
     /// Whether others may have changed a row between an earlier snapshot of the transaction and its present one.
     pub fn may_have_changed(
         &self,

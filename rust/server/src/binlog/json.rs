@@ -8,7 +8,9 @@
 
 use std::fmt::Write;
 
-use aurora_datum::{Body, Context, Datum, Jsonb, JsonbNode, Result, Type, mysql_function};
+use aurora_datum::{
+    Body, Context, Datum, JsonSubtype, Jsonb, JsonbNode, Result, Type, mysql_function,
+};
 use bytes::BufMut;
 use mysql_common::constants::ColumnType;
 
@@ -47,20 +49,14 @@ pub(crate) fn encode(json: &Jsonb) -> Option<Vec<u8>> {
 
 fn encoded(json: &Jsonb, depth: usize) -> Option<Encoded> {
     let child = |json| encoded(json, depth + 1);
+    if let Some(own) = encoded_subtype(json) {
+        return Some(own);
+    }
     match json.node() {
         JsonbNode::Null => Some((LITERAL, vec![0])),
         JsonbNode::Bool(value) => Some((LITERAL, vec![2 - u8::from(*value)])),
         JsonbNode::Number(number) => encoded_number(&number.to_string()),
-        JsonbNode::String(text) => {
-            let (mut body, mut length) = (Vec::new(), text.len());
-            while length >= 0x80 {
-                body.push(length as u8 | 0x80);
-                length >>= 7;
-            }
-            body.push(length as u8);
-            body.put_slice(text.as_bytes());
-            Some((STRING, body))
-        }
+        JsonbNode::String(text) => Some((STRING, with_length(Vec::new(), text.as_bytes()))),
         _ if depth == DEPTH_MAX => None,
         JsonbNode::Array(items) => {
             let values: Vec<_> = items.iter().map(child).collect::<Option<_>>()?;
@@ -74,6 +70,78 @@ fn encoded(json: &Jsonb, depth: usize) -> Option<Encoded> {
             container(SMALL_OBJECT, &keys, &values)
         }
     }
+}
+
+fn with_length(mut body: Vec<u8>, bytes: &[u8]) -> Vec<u8> {
+    let mut length = bytes.len();
+    while length >= 0x80 {
+        body.push(length as u8 | 0x80);
+        length >>= 7;
+    }
+    body.push(length as u8);
+    body.put_slice(bytes);
+    body
+}
+
+/// A scalar in the type that its subtype stands for.
+fn encoded_subtype(json: &Jsonb) -> Option<Encoded> {
+    use ColumnType as C;
+    let (subtype, text) = (json.subtype()?, json.to_string());
+    let text = text.trim_matches('"');
+    let (ty, bytes) = match subtype {
+        JsonSubtype::Unsigned => {
+            return Some((UINT64, text.parse::<u64>().ok()?.to_le_bytes().to_vec()));
+        }
+        JsonSubtype::Signed => return encoded_number(text),
+        JsonSubtype::Scientific => {
+            return Some((DOUBLE, text.parse::<f64>().ok()?.to_le_bytes().to_vec()));
+        }
+        JsonSubtype::NegativeZero => return Some((DOUBLE, (-0.0_f64).to_le_bytes().to_vec())),
+        JsonSubtype::Decimal => {
+            let scale = text
+                .split_once('.')
+                .map_or(0, |(_, fraction)| fraction.len());
+            let precision = text.bytes().filter(u8::is_ascii_digit).count();
+            let (precision, scale) = (
+                u8::try_from(precision).ok().filter(|of| *of <= 65)?,
+                scale as u8,
+            );
+            let mut bytes = vec![precision, scale];
+            decimal::put(&mut bytes, text, precision, scale)?;
+            (C::MYSQL_TYPE_NEWDECIMAL, bytes)
+        }
+        JsonSubtype::Bit => match applied("from_base64", Datum::text(text.rsplit(':').next()?)) {
+            Ok(Datum::Bytes(bytes)) => (C::MYSQL_TYPE_BIT, bytes.to_vec()),
+            _ => return None,
+        },
+        JsonSubtype::Date => (C::MYSQL_TYPE_DATE, packed(&format!("{text} 0:0:0.0"))?),
+        JsonSubtype::Time => (C::MYSQL_TYPE_TIME, packed(text)?),
+        JsonSubtype::DateTime => (C::MYSQL_TYPE_DATETIME, packed(text)?),
+        JsonSubtype::Timestamp => (C::MYSQL_TYPE_TIMESTAMP, packed(text)?),
+    };
+    Some((OPAQUE, with_length(vec![ty as u8], &bytes)))
+}
+
+/// A time, or a date and time, whose fraction has six digits.
+fn packed(text: &str) -> Option<Vec<u8>> {
+    let fields = text.trim_start_matches('-').split(['-', ' ', ':', '.']);
+    let fields: Vec<i64> = fields.map(|of| of.parse().ok()).collect::<Option<_>>()?;
+    let (days, &[hour, minute, second, fraction]) = (match &fields[..] {
+        [year, month, day, time @ ..] if time.len() == 4 => ((year * 13 + month) << 5 | day, time),
+        time => (0, time),
+    }) else {
+        return None;
+    };
+    let packed = (days << 17 | hour << 12 | minute << 6 | second) << 24 | fraction;
+    let sign = if text.starts_with('-') { -1 } else { 1 };
+    Some((sign * packed).to_le_bytes().to_vec())
+}
+
+fn applied(function: &str, argument: Datum) -> Result<Datum> {
+    let Some(Body::Scalar(body)) = mysql_function(function).map(|of| of.body) else {
+        unreachable!("it is declared")
+    };
+    body(&Context::default(), &[argument])
 }
 
 /// The type is the one that MySQL gives the number's text. Returns `None` if that type would change the number.
@@ -173,15 +241,20 @@ pub(super) fn decode(bytes: &[u8]) -> Result<String> {
     let mut printer = Printer {
         out: String::new(),
         bytes_max: 32 * bytes.len(),
+        has_subtypes: false,
     };
     printer.value(*ty, Input(body, "JSON value"), 0)?;
-    Ok(printer.out)
+    Ok(match printer.has_subtypes {
+        true => JsonSubtype::sealed(printer.out),
+        false => printer.out,
+    })
 }
 
 struct Printer {
     out: String,
     /// Offsets that lead to the same value again and again would fill the memory.
     bytes_max: usize,
+    has_subtypes: bool,
 }
 
 fn counted<'b>(input: &mut Input<'b>) -> Result<&'b [u8]> {
@@ -196,11 +269,37 @@ fn counted<'b>(input: &mut Input<'b>) -> Result<&'b [u8]> {
     Err(input.malformed())
 }
 
+/// The subtype of a value, unless its text implies it.
+fn subtype_of(ty: u8, body: &[u8]) -> Option<JsonSubtype> {
+    let wide = || body.first_chunk().copied().map(u64::from_le_bytes);
+    let is_long = |number: u64| number > u32::MAX.into();
+    Some(match ty {
+        UINT16 | UINT32 => JsonSubtype::Unsigned,
+        UINT64 if !is_long(wide()?) => JsonSubtype::Unsigned,
+        INT64 if wide()?.cast_signed() > 0 && is_long(wide()?) => JsonSubtype::Signed,
+        DOUBLE if wide()? == (-0.0_f64).to_bits() => JsonSubtype::NegativeZero,
+        DOUBLE if wide()? != 0 && !(1e-15..1e15).contains(&f64::from_bits(wide()?).abs()) => {
+            JsonSubtype::Scientific
+        }
+        OPAQUE => match ColumnType::try_from(*body.first()?).ok()? {
+            ColumnType::MYSQL_TYPE_NEWDECIMAL => JsonSubtype::Decimal,
+            ColumnType::MYSQL_TYPE_DATE => JsonSubtype::Date,
+            ColumnType::MYSQL_TYPE_TIME => JsonSubtype::Time,
+            ColumnType::MYSQL_TYPE_DATETIME => JsonSubtype::DateTime,
+            ColumnType::MYSQL_TYPE_TIMESTAMP => JsonSubtype::Timestamp,
+            ColumnType::MYSQL_TYPE_BIT => JsonSubtype::Bit,
+            _ => return None,
+        },
+        _ => return None,
+    })
+}
+
 impl Printer {
     fn value(&mut self, ty: u8, mut input: Input<'_>, depth: usize) -> Result<()> {
         if depth > DEPTH_MAX || self.out.len() > self.bytes_max {
             return Err(input.malformed());
         }
+        let subtype = subtype_of(ty, input.0);
         let text = match ty {
             SMALL_OBJECT..=LARGE_ARRAY => return self.container(ty, input, depth),
             STRING => {
@@ -223,6 +322,10 @@ impl Printer {
             _ => return Err(input.malformed()),
         };
         self.out += &text;
+        if let Some(subtype) = subtype {
+            subtype.mark(&mut self.out);
+            self.has_subtypes = true;
+        }
         Ok(())
     }
 
@@ -287,12 +390,8 @@ fn opaque(ty: u8, mut input: Input<'_>) -> Result<String> {
             ty @ (MYSQL_TYPE_DATE | MYSQL_TYPE_DATETIME | MYSQL_TYPE_TIMESTAMP | MYSQL_TYPE_TIME),
         ) => ty,
         _ => {
-            let Some(Body::Scalar(encode)) = mysql_function("to_base64").map(|of| of.body) else {
-                unreachable!("it is declared")
-            };
-            let context = Context::default();
-            let text = encode(&context, &[Datum::Bytes(input.0.into())])?
-                .to_text(&context)
+            let text = applied("to_base64", Datum::Bytes(input.0.into()))?
+                .to_text(&Context::default())
                 .unwrap_or_default();
             return Ok(format!("\"base64:type{ty}:{}\"", text.replace('\n', "\\n")));
         }

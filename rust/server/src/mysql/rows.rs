@@ -88,12 +88,9 @@ impl RowFormat {
                 out.put_lenenc_str(value.to_fixed_text(field.decimals).as_bytes());
             }
             _ => {
-                let text = value
-                    .to_mysql_text(field.decimals, context)
-                    .unwrap_or_default();
                 let text = match value {
-                    Datum::Jsonb(_) => aurora_datum::shown_json(&text),
-                    _ => text.as_str().into(),
+                    Datum::Jsonb(json) => json.shown_by_mysql(),
+                    _ => (value.to_mysql_text(field.decimals, context)).unwrap_or_default(),
                 };
                 out.put_lenenc_str(&encoded(&text, field.collation.charset(), self.charset));
             }

@@ -288,7 +288,7 @@ impl SqlColumn {
             if let Some(vector) = datum.downcast::<Embedding>() {
                 return Ok(Value::Bytes(vector.bytes().to_vec()));
             }
-            let text = datum.to_text(&Context::default()).unwrap_or_default();
+            let text = datum.to_stored_text().unwrap_or_default();
             return Ok(if self.stored == DataType::Json {
                 Value::Json(text)
             } else {

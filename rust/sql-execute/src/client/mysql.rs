@@ -126,6 +126,9 @@ pub struct MySqlState {
     /// The system variables that functions and triggers have set, until the client's session takes them over.
     pub set_by_programs: std::collections::BTreeMap<&'static str, String>,
     pub user_variables: UserVariables,
+    /// The calls of `GET_LOCK` that still hold, each with its number and the lock's name.
+    pub user_locks: Vec<(u64, String)>,
+    pub user_locks_taken: u64,
 }
 
 /// What a statement can change in a [`MySqlState`], so that a repeated one does so only once.
@@ -135,9 +138,21 @@ pub struct Checkpoint {
     last_insert_id: u64,
     generated_id: Option<u64>,
     given_id: Option<u64>,
+    user_locks_taken: u64,
 }
 
 impl MySqlState {
+    pub fn note_lock(&mut self, name: String) {
+        self.user_locks.push((self.user_locks_taken, name));
+        self.user_locks_taken += 1;
+    }
+
+    pub fn forget_lock(&mut self, name: &str) {
+        if let Some(at) = self.user_locks.iter().rposition(|(_, own)| own == name) {
+            self.user_locks.remove(at);
+        }
+    }
+
     /// Assigns all of these user variables, or none. The collation is that of a text.
     pub fn assign(&mut self, values: Vec<(&str, (Datum, Collation))>) -> Result<()> {
         let variables = Arc::make_mut(&mut self.user_variables);
@@ -181,13 +196,17 @@ impl MySqlState {
             last_insert_id: self.last_insert_id,
             generated_id: self.current.generated_id,
             given_id: self.current.given_id,
+            user_locks_taken: self.user_locks_taken,
         }
     }
 
-    pub fn restore(&mut self, to: &Checkpoint) {
+    /// Returns the locks that were taken since, which the caller must release.
+    pub fn restore(&mut self, to: &Checkpoint) -> Vec<(u64, String)> {
         self.user_variables = to.user_variables.clone();
         self.current.warnings.truncate(to.warning_count as usize);
         (self.current.warning_count, self.last_insert_id) = (to.warning_count, to.last_insert_id);
         (self.current.generated_id, self.current.given_id) = (to.generated_id, to.given_id);
+        let kept = (self.user_locks).partition_point(|(number, _)| *number < to.user_locks_taken);
+        self.user_locks.split_off(kept)
     }
 }

@@ -56,6 +56,7 @@ impl Reassigned {
 impl Env<'_, '_> {
     /// Takes on the changes of settings that wait for the end of the statement.
     pub(super) fn follow_assignments(&mut self) -> Result<()> {
+        self.follow_programs();
         let run = self.run;
         let is_new = |call: &&Assignment| {
             READ_BY_EXPRESSIONS.contains(&&*call.name)
@@ -91,8 +92,34 @@ impl Env<'_, '_> {
                 self.waiter.host,
             )?;
         }
+        self.go_on_with(settings);
+        Ok(())
+    }
+
+    /// Takes on the system variables that MySQL's functions and triggers have set.
+    pub(super) fn follow_programs(&mut self) {
+        let own = &self.run.settings;
+        let Some(session) = own.session.as_ref().filter(|_| own.is_mysql()) else {
+            return;
+        };
+        let mut changes = session.mysql.lock().set_by_programs.clone();
+        changes.retain(|name, text| own.others.get(*name) != Some(text));
+        if changes.is_empty() {
+            return;
+        }
+        let mut settings = Settings::clone(own);
+        for (name, text) in changes {
+            // The SET itself has reported an invalid value.
+            let _ = settings.set_mysql(name, text);
+        }
+        if settings.others != own.others {
+            self.go_on_with(settings);
+        }
+    }
+
+    fn go_on_with(&mut self, settings: Settings) {
+        let run = self.run;
         run.reassigned.push(run, Arc::new(settings));
         self.caches.catalog.directory = None;
-        Ok(())
     }
 }

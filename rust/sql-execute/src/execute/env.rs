@@ -143,7 +143,19 @@ pub(super) struct Caches<'p> {
     pub versions: Option<Reservation<'p>>,
     /// Set on a helper thread, which must not run a subquery.
     pub is_helper: bool,
+    pub rehearsal: Rehearsal,
     ticks: u32,
+}
+
+/// `SLEEP` and `GET_LOCK` must run once, and after the locks of their rows. So they do nothing in a read that may have to
+/// be repeated, and the statement reads once more when it has its locks.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(super) enum Rehearsal {
+    #[default]
+    Off,
+    On,
+    /// Such a call has been left out.
+    Incomplete,
 }
 
 /// What a statement has read of the catalog while it runs.

@@ -93,9 +93,11 @@ pub fn expanded(search: Expr, documents: Expr) -> Expr {
 /// If an expression is a relevance, the condition that its search finds the row. An index can serve that.
 pub fn as_condition(relevance: &Expr) -> Option<Expr> {
     match &relevance.kind {
-        ExprKind::Call(function, arguments) if function.name == "mysql_relevance" => Some(
-            Expr::new(ExprKind::Call(&FUNCTIONS[2], arguments.clone()), Type::Bool),
-        ),
+        ExprKind::Call(function, arguments) if function.name == "mysql_relevance" => {
+            let (is_searchable, search) = arguments.split_last()?;
+            let matches = Expr::call(&FUNCTIONS[2], search.to_vec(), Type::Bool);
+            Some(Expr::all(vec![matches, is_searchable.clone()]))
+        }
         _ => None,
     }
 }

@@ -94,6 +94,9 @@ pub struct Shape {
     pub zero_fill: u8,
     /// The labels of an `ENUM` or a `SET`, which sorts by their positions.
     pub labels: Option<&'static EnumType>,
+    /// For a result of a `CASE`, whose other fields are those of all results: its own `labels` and `bit_bytes`.
+    pub own_labels: Option<&'static EnumType>,
+    pub own_bit_bytes: u8,
     /// In PostgreSQL's dialect, where the fields above mean nothing.
     pub collation: Derivation,
     /// The domain that the value, or each of its elements, was declared with.
@@ -129,6 +132,16 @@ impl MySqlField {
 }
 
 impl Shape {
+    /// The shape of a `CASE`, from that of one of its results.
+    #[must_use]
+    pub fn of_all_results(self) -> Shape {
+        Shape {
+            own_labels: None,
+            own_bit_bytes: 0,
+            ..self
+        }
+    }
+
     /// That of a text in MySQL's dialect.
     pub fn of_text(text_collation: Collation, firmness: Firmness) -> Shape {
         Shape {

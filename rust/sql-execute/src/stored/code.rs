@@ -270,7 +270,7 @@ impl Step {
         Some(match kind {
             ExprKind::Constant(value) => match value.downcast::<Configuration>() {
                 Some(of) => Step::Configuration(of.stored()),
-                None => Step::Constant(value.to_text(&Context::default())),
+                None => Step::Constant(value.to_stored_text()),
             },
             ExprKind::Slot(slot) => Step::Slot(*slot),
             ExprKind::Call(function, of) => {

@@ -3,6 +3,7 @@
 use crate::builtins::binary::{narrowed, widened};
 use crate::error::{Result, SqlState};
 use crate::function::{Declaration, scalar};
+use crate::json::subtype::JsonSubtype;
 use crate::mysql::moment::{
     DATETIME_US, fraction_unit, is_irregular, time_value, to_any_datetime, to_time,
 };
@@ -123,6 +124,13 @@ pub(super) const FUNCTIONS: &[Declaration] =
         }),
         scalar("_json_scalar(any) jsonb", |c, a| {
             json::of_value(c, &a[0]).map(Datum::Jsonb)
+        }),
+        // The number is that of a subtype.
+        scalar("_json_typed(any, int8) jsonb", |c, a| {
+            let subtype = usize::try_from(a[1].int())
+                .ok()
+                .and_then(JsonSubtype::numbered);
+            json::of_typed_value(c, &a[0], subtype).map(Datum::Jsonb)
         }),
         // Tables from before feature level 17 have stored it, and their indexes hold its results.
         scalar("_json(text) jsonb", |_, a| {

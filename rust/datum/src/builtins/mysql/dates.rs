@@ -5,9 +5,9 @@ use crate::error::{Error, Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::mysql::format;
 use crate::mysql::moment::{
-    DATETIME_US, clamped_time, fraction_unit, full_year, is_allowed, is_irregular, moved,
-    moved_from, now, read_irregular, read_offset, read_time, read_value, time_value, to_datetime,
-    to_interval, to_parts, to_time, unit_fields, week,
+    DATETIME_US, Read, clamped_time, fraction_unit, full_year, is_allowed, is_irregular, moved,
+    now, read_irregular, read_offset, read_time, read_value, time_value, to_datetime, to_interval,
+    to_parts, to_time, unit_fields, week,
 };
 use crate::mysql::number::micros_of;
 use crate::numeric::Numeric;
@@ -153,7 +153,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("_interval(any, text) interval", |c, a| {
         Ok(to_interval(c, &a[0], a[1].str())?.map_or(Datum::Null, Datum::Interval))
     }),
-    // The interval is added so many times. The flag says whether it has a time of day.
+    // The interval is added so many times: see `moved`. The flag says whether it has a time of day.
     scalar(
         "_add_to_datetime(any, interval, int8, bool) timestamp",
         |c, a| Ok(add(c, a)?.map_or(Datum::Null, |(us, _)| Datum::Timestamp(us))),
@@ -162,7 +162,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         Ok(add(c, a)?.map_or(Datum::Null, |(us, has_time)| {
             match has_time || a[3].bool() {
                 true => as_text(c, &Datum::Timestamp(us), us),
-                false => as_text(c, &date(split(us).0), 0),
+                false => as_text(c, &Datum::Date(day_of(us)), 0),
             }
         }))
     }),
@@ -393,20 +393,18 @@ fn is_datetime(c: &Context, value: &Datum) -> bool {
 /// The sum, and whether the first argument has a time of day.
 fn add(c: &Context, a: &[Datum]) -> Result<Option<(i64, bool)>> {
     let (interval, times) = (a[1].interval(), a[2].int());
-    let (start, sum) = if c.sql_mode.has(SqlMode::ALLOW_INVALID_DATES)
-        && let Some(start) = read_irregular(c, &a[0])
-        && let ([year @ 1..=9999, month @ 1..=12, day @ 1..=31], time) = datetime_fields(start.us)
-    {
-        (
-            start,
-            moved_from(Civil::new(year, month, day), time, interval, times),
-        )
-    } else if let Some(start) = to_datetime(c, &a[0])? {
-        let sum = moved(start.us, interval, times);
-        (start, sum)
-    } else {
+    let is_movable = |start: &Read| {
+        let ([_, month, day], _) = datetime_fields(start.us);
+        month > 0 && day > 0 && is_allowed(c.sql_mode, start.us)
+    };
+    let start = match read_irregular(c, &a[0]).filter(is_movable) {
+        None => to_datetime(c, &a[0])?,
+        irregular => irregular,
+    };
+    let Some(start) = start else {
         return Ok(None);
     };
+    let sum = moved(start.us, interval, times);
     if sum.is_none() {
         c.warn(
             SqlState::DATETIME_FIELD_OVERFLOW

@@ -1,6 +1,5 @@
 //! Functions on JSON.
 
-use std::cmp::Ordering;
 use std::sync::Arc;
 
 use super::json_search::wants_all;
@@ -10,6 +9,7 @@ use crate::interrupt::{spend, try_all, try_any};
 use crate::json::jsonb::{Jsonb, Member, Node};
 use crate::json::{descend, reader};
 use crate::mysql::json::{Path, depth};
+use crate::mysql::json_order::{comparand, order, plain_type_name, rank_of, type_name};
 use crate::numeric::Numeric;
 use crate::value::Datum;
 
@@ -62,16 +62,15 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
             other => matches!(other, Datum::Jsonb(_)),
         }))
     }),
+    // Tables from before feature level 17 have stored it. The binder calls the next one.
     scalar("json_type(jsonb) text", |_, a| {
-        Ok(Datum::text(match a[0].jsonb().node() {
-            Node::Null => "NULL",
-            Node::Bool(_) => "BOOLEAN",
-            Node::Number(number) if number.scale() == 0 => "INTEGER",
-            Node::Number(_) => "DOUBLE",
-            Node::String(_) => "STRING",
-            Node::Array(_) => "ARRAY",
-            Node::Object(_) => "OBJECT",
-        }))
+        Ok(Datum::text(plain_type_name(a[0].jsonb())))
+    }),
+    scalar("_json_type(jsonb) text", |_, a| {
+        Ok(Datum::text(type_name(a[0].jsonb())))
+    }),
+    scalar("_json_comparand(jsonb) jsonb", |_, a| {
+        comparand(a[0].jsonb()).map(Datum::Jsonb)
     }),
     scalar("json_depth(jsonb) int8", |_, a| {
         Ok(Datum::Int(depth(a[0].jsonb())))
@@ -97,7 +96,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     }),
     scalar("json_contains(jsonb, jsonb, text?) bool", |_, a| {
         part(&a[0], a.get(2))?.map_or(Ok(Datum::Null), |json| {
-            contains(json, a[1].jsonb()).map(Datum::Bool)
+            contains(&comparand(json)?, &comparand(a[1].jsonb())?).map(Datum::Bool)
         })
     }),
     scalar("json_contains_path(jsonb, text, text...) bool", |_, a| {
@@ -109,7 +108,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         }))
     }),
     scalar("json_overlaps(jsonb, jsonb) bool", |_, a| {
-        let (own, other) = (a[0].jsonb(), a[1].jsonb());
+        let (own, other) = (comparand(a[0].jsonb())?, comparand(a[1].jsonb())?);
         Ok(Datum::Bool(match (own.node(), other.node()) {
             (Node::Object(members), Node::Object(_)) => try_any(members, |(key, value)| {
                 other
@@ -123,7 +122,8 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         }))
     }),
     scalar("_member_of(jsonb, jsonb) bool", |_, a| {
-        try_any(a[1].jsonb().as_items(), |item| item.equals(a[0].jsonb())).map(Datum::Bool)
+        let (wanted, all) = (comparand(a[0].jsonb())?, comparand(a[1].jsonb())?);
+        try_any(all.as_items(), |item| item.equals(&wanted)).map(Datum::Bool)
     }),
     scalar("json_set(jsonb, json, json...) jsonb", |_, a| {
         edit(a, |_, new| Ok(Some(new.clone())))
@@ -183,37 +183,9 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     // A value that sorts as MySQL sorts the kinds of JSON.
     scalar("_json_key(jsonb) jsonb", |_, a| {
         let rank = Jsonb::scalar(Node::Number(Numeric::integer(rank_of(a[0].jsonb()))));
-        Jsonb::array(vec![rank, a[0].jsonb().clone()]).map(Datum::Jsonb)
+        Jsonb::array(vec![rank, comparand(a[0].jsonb())?]).map(Datum::Jsonb)
     }),
 ];
-
-fn rank_of(json: &Jsonb) -> i64 {
-    match json.node() {
-        Node::Null => 0,
-        Node::Number(_) => 1,
-        Node::String(_) => 2,
-        Node::Object(_) => 3,
-        Node::Array(_) => 4,
-        Node::Bool(_) => 5,
-    }
-}
-
-/// How `<` and `>` compare documents. Unlike a sort, they look at the elements of arrays before their lengths.
-fn order(one: &Jsonb, other: &Jsonb) -> Result<Ordering> {
-    spend(8)?;
-    let (Node::Array(own), Node::Array(others)) = (one.node(), other.node()) else {
-        return Ok(rank_of(one)
-            .cmp(&rank_of(other))
-            .then_with(|| one.cmp(other)));
-    };
-    for (one, other) in own.iter().zip(others) {
-        let found = descend(|| order(one, other))?;
-        if found.is_ne() {
-            return Ok(found);
-        }
-    }
-    Ok(own.len().cmp(&others.len()))
-}
 
 fn pairs(values: &[Datum]) -> Result<&[[Datum; 2]]> {
     match values.as_chunks() {
@@ -227,7 +199,7 @@ fn pairs(values: &[Datum]) -> Result<&[[Datum; 2]]> {
 pub(super) fn unquoted(json: &Jsonb) -> Result<Arc<str>> {
     Ok(match json.node() {
         Node::String(text) => text.clone(),
-        _ => json.text()?.into(),
+        _ => json.mysql_text()?.into(),
     })
 }
 
@@ -299,7 +271,7 @@ fn write_pretty(json: &Jsonb, depth: usize, out: &mut String) -> Result<()> {
                 .map(|(key, value)| (Some(key), value))
                 .collect(),
         ),
-        _ => return json.text().map(|text| out.push_str(&text)),
+        _ => return json.mysql_text().map(|text| out.push_str(&text)),
     };
     let begin_line = |depth: usize, out: &mut String| {
         out.push('\n');

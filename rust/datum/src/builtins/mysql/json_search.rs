@@ -65,6 +65,7 @@ fn search(a: &[Datum]) -> Result<Datum> {
     for root in if roots.is_empty() { &whole[..] } else { roots } {
         Path::parse(root.str())?.visit_within(a[0].jsonb(), &mut |json, place| {
             if let Node::String(text) = json.node()
+                && json.subtype().is_none()
                 && (wants_all || found.is_empty())
                 && is_like(text.as_bytes(), &pattern)?
                 && seen.insert(place.to_owned())

@@ -105,8 +105,10 @@ fn cell(kind: &str, found: &[&Jsonb], number: u64) -> Result<Result<Datum, i64>>
         ("exists", _) => flag(!found.is_empty()),
         (_, []) => return Ok(Err(MISSING)),
         ("json", [only]) if matches!(only.node(), Node::Null) => Datum::Null,
-        ("json", [only]) => Datum::text(only.text()?),
-        ("json", _) => Datum::text(Jsonb::array(found.iter().copied().cloned().collect())?.text()?),
+        ("json", [only]) => Datum::text(only.mysql_text()?),
+        ("json", _) => {
+            Datum::text(Jsonb::array(found.iter().copied().cloned().collect())?.mysql_text()?)
+        }
         (_, [only]) => match only.node() {
             Node::Null => Datum::Null,
             Node::Bool(holds) if kind == "number" => flag(*holds),

@@ -478,7 +478,7 @@ impl Search {
         let root = match (splitting, is_boolean) {
             (Splitting::Words, true) => parser.boolean(0)?,
             (Splitting::Words, false) => parser.natural(),
-            (Splitting::Ngrams, true) => ngram::Parser::new(key_of).boolean(&mut parser.rest, 0)?,
+            (Splitting::Ngrams, true) => ngram::Parser::new(key_of).boolean(text)?,
             (Splitting::Ngrams, false) => ngram::Parser::new(key_of).natural(text),
         };
         Ok(Search::new(text, root))

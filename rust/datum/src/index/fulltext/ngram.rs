@@ -45,8 +45,15 @@ impl<'a> Parser<'a> {
         )
     }
 
+    /// A search in boolean mode. It finds nothing if a parenthesis has no partner, or if it ends in the operator `+`.
+    pub fn boolean(&self, mut text: &str) -> Result<Clause> {
+        Ok(self
+            .group(&mut text, 0)?
+            .unwrap_or(Clause::Group(Vec::new())))
+    }
+
     /// Each term is the phrase of its pairs. An operator counts only before a term, and a misplaced one is ignored.
-    pub fn boolean(&self, rest: &mut &str, depth: usize) -> Result<Clause> {
+    fn group(&self, rest: &mut &str, depth: usize) -> Result<Option<Clause>> {
         ensure(depth <= DEPTH_MAX, too_large)?;
         let (mut clauses, mut role, mut follows_space) = (Vec::new(), Role::Optional, true);
         while let Some(next) = rest.chars().next() {
@@ -54,8 +61,12 @@ impl<'a> Parser<'a> {
             let text = &whole[next.len_utf8()..];
             *rest = text;
             let clause = match next {
-                '(' => self.boolean(rest, depth + 1)?,
-                ')' if depth > 0 => break,
+                '(' => match self.group(rest, depth + 1)? {
+                    Some(group) => group,
+                    None => return Ok(None),
+                },
+                ')' => return Ok((depth > 0).then_some(Clause::Group(clauses))),
+                '+' if follows_space && text.is_empty() => return Ok(None),
                 '"' => {
                     let (phrase, after) = text.split_once('"').unwrap_or((text, ""));
                     *rest = after;
@@ -84,7 +95,7 @@ impl<'a> Parser<'a> {
             clauses.push((role, clause));
             (role, follows_space) = (Role::Optional, false);
         }
-        Ok(Clause::Group(clauses))
+        Ok((depth == 0).then_some(Clause::Group(clauses)))
     }
 
     /// A phrase begins at its first indexed pair. No document has a single character.

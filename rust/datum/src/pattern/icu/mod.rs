@@ -33,6 +33,8 @@ struct Form {
     has_exact_anchors: bool,
     /// If set, the named classes have only ASCII and these characters.
     alphabet: Option<String>,
+    /// The letters of the text that equal several others without case, each with those.
+    ligatures: Vec<(char, Vec<char>)>,
 }
 
 enum Engine {
@@ -80,6 +82,15 @@ impl Regex {
             spend(text.len())?;
             let others = BTreeSet::from_iter(text.chars().filter(|char| !char.is_ascii()));
             form.alphabet = Some(others.into_iter().collect());
+        }
+        if (flags.ignores_case || pattern.contains("(?")) && !text.is_ascii() {
+            spend(text.len())?;
+            let all = text
+                .chars()
+                .filter_map(|of| Some((of, translate::long_fold(of)?)));
+            let mut known = BTreeSet::new();
+            known.extend(all);
+            form.ligatures = known.into_iter().collect();
         }
         if form != regex.form {
             regex = Regex::compiled(pattern, &form)?;

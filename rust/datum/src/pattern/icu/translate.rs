@@ -2,6 +2,8 @@
 
 use std::rc::Rc;
 
+use aurora_unicode::{has_long_upper, lower_char, lowercase, uppercase};
+
 use super::classes::{Escape, LINE_END, literal};
 use super::{Form, invalid};
 use crate::error::{Error, Result, check_size};
@@ -90,6 +92,29 @@ fn case_flag(flags: Flags) -> &'static str {
     if flags.ignores_case { "(?i)" } else { "(?-i)" }
 }
 
+/// The letters that a letter equals without case, if they are several.
+pub(super) fn long_fold(char: char) -> Option<Vec<char>> {
+    let is_long = char == 'İ' || char == 'ẞ' || has_long_upper(char);
+    is_long.then(|| {
+        lowercase(&uppercase(&lowercase(&char.to_string())))
+            .chars()
+            .collect()
+    })
+}
+
+/// A group that matches some letters, with or without ligatures.
+fn spellings(letters: &[char], ligatures: &[(char, Vec<char>)]) -> String {
+    let Some((first, rest)) = letters.split_first() else {
+        return String::new();
+    };
+    let mut ways = vec![literal(*first) + &spellings(rest, ligatures)];
+    for (ligature, joined) in ligatures {
+        let rest = letters.strip_prefix(&joined[..]);
+        ways.extend(rest.map(|rest| literal(*ligature) + &spellings(rest, ligatures)));
+    }
+    format!("(?:{})", ways.join("|"))
+}
+
 fn unbalanced() -> Error {
     invalid(3691, "a parenthesis has no partner")
 }
@@ -150,19 +175,38 @@ impl Translator<'_> {
         }
     }
 
-    /// Without case, `ß` equals `ss`.
+    /// Without case, some letters equal several others, as `ß` equals `ss`.
     fn letter(&mut self, char: char) {
-        let mut after = self.rest;
-        let is_pair = matches!(char, 's' | 'S')
-            && after.eat_ignoring_case("s")
-            && !after.sees(|next| "*+?{".contains(next))
-            && !self.flags.ignores_space;
-        if self.flags.ignores_case && (is_pair || matches!(char, 'ß' | 'ẞ')) {
-            self.out.push_str("(?:ss|ß)");
-            self.rest = if is_pair { after } else { self.rest };
-        } else {
-            self.out.push_str(&literal(char));
+        const AHEAD_MAX: usize = 3;
+        if !self.flags.ignores_case || char.is_ascii() && self.form.ligatures.is_empty() {
+            return self.out.push_str(&literal(char));
         }
+        let mut letters = long_fold(char).unwrap_or_else(|| vec![lower_char(char)]);
+        let (own, mut after) = (letters.len(), self.rest);
+        while letters.len() < own + AHEAD_MAX
+            && let Some(next) = after.take()
+            && (next.is_ascii_alphabetic() || !next.is_ascii() && long_fold(next).is_none())
+            && !after.sees(|next| "*+?{".contains(next))
+            && !(self.flags.ignores_space && after.sees(|next| next == ' '))
+        {
+            letters.push(lower_char(next));
+        }
+        // The letters that follow belong to it as far as ligatures may join them.
+        let (ligatures, mut end, mut at) = (&self.form.ligatures, own, 0);
+        while at < end {
+            let joining = ligatures
+                .iter()
+                .filter(|(_, of)| letters[at..].starts_with(of));
+            end = joining.fold(end, |end, (_, of)| end.max(at + of.len()));
+            at += 1;
+        }
+        for _ in own..end {
+            self.rest.take();
+        }
+        self.out.push_str(&match end {
+            1 => literal(char),
+            _ => spellings(&letters[..end], ligatures),
+        });
     }
 
     fn quantifier(&mut self, first: char) -> Result<()> {

@@ -42,3 +42,40 @@ pub(super) fn complete_update(
     }
     Ok(())
 }
+
+/// An input of each stored column of MySQL that has another value in the session's time zone. MySQL computes such a column
+/// in every update, and writing that input makes the engine do so.
+#[inline]
+pub(super) fn outdated_inputs(
+    table: &SqlTable,
+    (values, slots): (&[Datum], &[Slot]),
+) -> Result<Vec<usize>> {
+    let mut inputs = Vec::new();
+    for column in &table.table().generated {
+        let own = &table.columns[column.position];
+        if !own
+            .mysql_generated()
+            .is_some_and(|of| of.is_in_zone && of.is_stored)
+        {
+            continue;
+        }
+        let mut row = vec![Value::Null; slots.len()];
+        for read in column.expr.columns() {
+            row[*read] = table.columns[*read].to_value(&values[slots[*read]])?;
+        }
+        // The update may replace the input that fails.
+        if column.value(table.table(), &row).ok()
+            != Some(own.to_value(&values[slots[column.position]])?)
+        {
+            let key = table.key();
+            inputs.extend(
+                column
+                    .expr
+                    .columns()
+                    .iter()
+                    .min_by_key(|at| key.contains(at)),
+            );
+        }
+    }
+    Ok(inputs)
+}

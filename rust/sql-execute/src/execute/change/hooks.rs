@@ -71,7 +71,12 @@ impl<'p> Changer<'p> {
         event: RowEvent,
         old: Option<&[Datum]>,
     ) -> Result<bool> {
-        Ok(!self.table.has_triggers() || self.fire_before_row(env, event.into(), old)?)
+        if !self.table.has_triggers() {
+            return Ok(true);
+        }
+        let goes_on = self.fire_before_row(env, event.into(), old)?;
+        env.follow_programs();
+        Ok(goes_on)
     }
 
     /// Called with a complete new row before it is written or found to conflict, and with the old row of a conflict or a MERGE.
@@ -107,6 +112,7 @@ impl<'p> Changer<'p> {
     ) -> Result<()> {
         if self.table.has_triggers() {
             self.queue_after_row(env, event.into(), old)?;
+            env.follow_programs();
         }
         self.capture_for_target(env, event.into(), old.map(|old| (old, self.slots)))?;
         match event {

@@ -3,14 +3,17 @@
 //! MySQL reads the newest rows in a change. So an update or a delete first locks all its rows and computes their values,
 //! and starts again if what it has read is stale by then. It writes only after that.
 
+use std::borrow::Cow;
+
 use aurora_datum::{Datum, Field, Result, SqlState};
-use aurora_engine::LockMode;
+use aurora_engine::{Check, LockMode};
 use aurora_page::{KeyBuf, Value};
 
 use super::append::append;
+use super::generated::outdated_inputs;
 use super::hooks::RowEvent;
 use super::late::Late;
-use super::read_locks::Pass;
+use super::read_locks::{Pass, with_locks};
 use super::row::Assigned;
 use super::update_time::update_times;
 use super::write::{Write, assign_auto_increment, stored_value};
@@ -26,6 +29,7 @@ use crate::execute::spill::{RowKeys, RowQueue};
 use crate::plan::{
     Change, ChangeKind, CheckedRow, ConflictAction, Expr, InTurn, OnConflict, Plan, Query,
 };
+use crate::system::check_violation;
 
 /// Up to this size, `INSERT ... SELECT` keeps its rows while it locks their sources. A larger one reads them again.
 const KEPT_BYTES_MAX: usize = 256 << 10;
@@ -61,15 +65,16 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change, rules: &InTurn)
             pass,
         )?;
     } else {
+        Pass::rehearse(env);
         let locked = loop {
-            if let Some(locked) = lock_targets(env, change, &mut changers, &pass)? {
+            if let Some(locked) = lock_targets(env, change, &mut changers, &pass)?
+                && Pass::end_rehearsal(env)
+            {
                 break locked;
             }
             pass.repeat(env)?;
         };
-        for (changer, rows) in changers.iter_mut().zip(locked) {
-            changer.write_locked(env, rules, rows)?;
-        }
+        write_targets(env, rules, &mut changers, locked)?;
     }
     Pass::keep(env, writes)?;
     end_statement(env, &mut changers)?;
@@ -135,6 +140,55 @@ struct Locked<'p> {
     rows: RowQueue<'p>,
     /// The same for each row of the source as it was read, if an assignment has a subquery.
     early: Option<RowQueue<'p>>,
+    /// If several targets have late values: the number of each row in the source.
+    origins: Vec<usize>,
+}
+
+/// Writes one target after another. Late values are computed for all targets as the first one is written, as in MySQL.
+fn write_targets<'p>(
+    env: &mut Env<'_, 'p>,
+    rules: &InTurn,
+    changers: &mut [Changer<'p>],
+    mut locked: Vec<Locked<'p>>,
+) -> Result<()> {
+    let mut late = Late::of(env, changers[0].change)?;
+    if let (Some(late), [_, _, ..]) = (&mut late, &*changers) {
+        let widths = changers.iter().zip(&locked);
+        let widths = widths.map(|(changer, of)| changer.target.slots.len() + of.assignments.len());
+        let mut computed = Vec::from_iter(widths.map(|width| RowQueue::new(env.run, width)));
+        // The next row of each target, and its number among the rows of the source.
+        let mut next = vec![0; changers.len()];
+        let origin = |at: usize, next: &[usize], locked: &[Locked<'p>]| {
+            Some((*locked[at].origins.get(next[at])?, at))
+        };
+        while let Some((_, at)) = (0..next.len())
+            .filter_map(|at| origin(at, &next, &locked))
+            .min()
+        {
+            let (changer, of) = (&mut changers[at], &mut locked[at]);
+            if at == 0 {
+                changer.write_locked(env, rules, (of, next[at]), Some(&mut *late))?;
+            } else {
+                let (old, read) = of.rows.row(next[at])?.split_at(changer.target.slots.len());
+                restore(env.slots, &changer.change.source.slots, read);
+                restore(env.slots, &changer.target.slots, old);
+                let values =
+                    late.complete(env, |env| changer.values_in_turn(env, of.assignments))?;
+                computed[at].push(old.iter().cloned().chain(values.into_iter().flatten()))?;
+            }
+            next[at] += 1;
+        }
+        for (of, rows) in locked.iter_mut().zip(computed) {
+            of.rows = rows;
+        }
+    }
+    let mut late = late.filter(|_| changers.len() == 1);
+    for (changer, of) in changers.iter_mut().zip(&mut locked) {
+        for number in 0..of.rows.len() {
+            changer.write_locked(env, rules, (of, number), late.as_mut())?;
+        }
+    }
+    Ok(())
 }
 
 /// Locks the rows of an update or a delete. Gives `None` if it must read a newer snapshot.
@@ -160,11 +214,13 @@ fn lock_targets<'p>(
             assignments,
             rows: RowQueue::new(run, changer.locked_width(assignments)),
             early: changer.assign_early(env, assignments, &mut rows)?,
+            origins: Vec::new(),
         });
     }
     if pass.lock_reads(env)? {
         return Ok(None);
     }
+    let is_interleaved = changers.len() > 1 && changers[0].is_late();
     for number in 0..rows.len() {
         // The locks of several targets alternate.
         if let [changer] = changers {
@@ -176,6 +232,9 @@ fn lock_targets<'p>(
             restore(env.slots, &source.slots, row);
             if changer.lock(env, locked.kind, (row, read_at))?.is_none() {
                 continue;
+            }
+            if is_interleaved {
+                locked.origins.push(number);
             }
             match locked
                 .early
@@ -220,7 +279,9 @@ fn insert<'p>(
         !rules.skips_violations && pass.writes.is_none() && changer.appended_values(env).is_some();
     let Some(mut rows) = locked_source(env, (source, table), may_stream, pass)? else {
         changer.count = append(env, change, &|env| {
-            let (row, is_generated) = new_row(env, table, values, false)?;
+            let (mut row, is_generated) = new_row(env, table, values, false)?;
+            assign_auto_increment(env, table, &mut row)?;
+            table.table().generate(&mut row).or_sql()?;
             note_id(env, table, &row, is_generated);
             Ok(row)
         })?;
@@ -242,6 +303,11 @@ fn insert<'p>(
             continue;
         }
         let (mut row, is_generated) = new_row(env, table, values, has_hooks)?;
+        if is_generated && !has_hooks && !took_effect(env, rules, check_unnumbered(table, &row))? {
+            continue;
+        }
+        changer.number_before_write(env, &mut row)?;
+        table.table().generate(&mut row).or_sql()?;
         if has_hooks {
             restore(env.slots, &change.target.slots, &datums_of(table, &row)?);
             let prepared = changer.prepare_insert(env, &mut row, RowEvent::Insert);
@@ -276,6 +342,7 @@ fn locked_source<'p>(
     };
     let tables = run.statement.tables.iter().map(|of| of.table());
     let sources = tables.filter(|of| of.id != target.table().id);
+    Pass::rehearse(env);
     loop {
         let mut input = Node::new(run, &source.plan);
         let mut rows = Some(RowQueue::new(run, source.slots.len()));
@@ -287,7 +354,7 @@ fn locked_source<'p>(
             rows.take_if(|kept| may_stream && kept.memory_bytes() > KEPT_BYTES_MAX);
         }
         drop(input);
-        let is_stale = pass.lock_reads(env)?;
+        let is_stale = pass.lock_reads(env)? || !Pass::end_rehearsal(env);
         if is_stale || rows.is_none() {
             pass.repeat(env)?;
         }
@@ -297,7 +364,7 @@ fn locked_source<'p>(
     }
 }
 
-/// The row to insert, and whether its number was generated. If it `has_hooks`, a trigger may still replace a null.
+/// The row to insert, and whether it asks for a number. If it `has_hooks`, a trigger may still replace a null.
 fn new_row<'p>(
     env: &mut Env<'_, 'p>,
     table: &SqlTable,
@@ -322,9 +389,30 @@ fn new_row<'p>(
         );
     }
     let is_generated = auto.is_some_and(|auto| row[auto].is_null());
-    assign_auto_increment(env, table, &mut row)?;
-    table.table().generate(&mut row).or_sql()?;
     Ok((row, is_generated))
+}
+
+/// Tests the checks of a row that has no number yet. In MySQL, a row that fails one uses up none.
+pub(super) fn check_unnumbered(table: &SqlTable, row: &[Value]) -> Result<bool> {
+    let stored = table.table();
+    let Some(auto) = id_position(table).filter(|_| !stored.checks.is_empty()) else {
+        return Ok(true);
+    };
+    let mut row = Cow::Borrowed(row);
+    if !stored.generated.is_empty() && stored.generate(row.to_mut()).is_err() {
+        return Ok(true);
+    }
+    let is_violated = |check: &&Check| {
+        !check.condition.columns().contains(&auto)
+            && matches!(
+                check.condition.test(&|at| row[at].as_ref()),
+                Ok(Some(false))
+            )
+    };
+    match stored.checks.iter().find(is_violated) {
+        Some(check) => Err(check_violation(table.name(), &check.name)),
+        None => Ok(true),
+    }
 }
 
 /// The position of the auto-increment column that a client can see.
@@ -408,42 +496,40 @@ impl<'p> Changer<'p> {
         &mut self,
         env: &mut Env<'_, 'p>,
         rules: &InTurn,
-        mut locked: Locked<'p>,
+        (locked, number): (&mut Locked<'p>, usize),
+        late: Option<&mut Late<'p>>,
     ) -> Result<()> {
-        let mut late = Late::of(env, self.change)?;
-        for number in 0..locked.rows.len() {
-            env.tick()?;
-            let (old, values) = locked.rows.row(number)?.split_at(self.target.slots.len());
-            restore(env.slots, &self.target.slots, old);
-            let Some(key) = self.locate(env)? else {
-                continue;
-            };
-            let mut current = None;
-            if let Some(late) = &mut late {
-                restore(env.slots, &self.change.source.slots, values);
-                current = late.complete(env, |env| self.values_in_turn(env, locked.assignments))?;
-                if current.is_none() {
-                    continue;
+        env.tick()?;
+        let (old, values) = locked.rows.row(number)?.split_at(self.target.slots.len());
+        restore(env.slots, &self.target.slots, old);
+        let Some(key) = self.locate(env)? else {
+            return Ok(());
+        };
+        let mut current = None;
+        if let Some(late) = late {
+            restore(env.slots, &self.change.source.slots, values);
+            current = late.complete(env, |env| self.values_in_turn(env, locked.assignments))?;
+            if current.is_none() {
+                return Ok(());
+            }
+        }
+        self.tried += 1;
+        let written = match locked.kind {
+            ChangeKind::Update { .. } => {
+                let values = current.as_deref().unwrap_or(values);
+                match self.changes_of(env, locked.assignments, values)? {
+                    Some(assigned) => self
+                        .update_in_turn(env, key, assigned)
+                        .inspect(|is_changed| self.overwritten += u64::from(*is_changed)),
+                    None => Ok(env.run.settings.mysql.counts_found_rows),
                 }
             }
-            self.tried += 1;
-            let written = match locked.kind {
-                ChangeKind::Update { .. } => {
-                    let values = current.as_deref().unwrap_or(values);
-                    match self.changes_of(env, locked.assignments, values)? {
-                        Some(assigned) => self
-                            .update_row(env, key, assigned)
-                            .inspect(|is_changed| self.overwritten += u64::from(*is_changed)),
-                        None => Ok(env.run.settings.mysql.counts_found_rows),
-                    }
-                }
-                _ => self.delete_row(env, key),
-            };
-            let is_found = written.is_err()
-                && !locked.assignments.is_empty()
-                && env.run.settings.mysql.counts_found_rows;
-            self.count += u64::from(took_effect(env, rules, written)? || is_found);
-        }
+            _ => self.delete_row(env, key),
+        };
+        let is_found = written.is_err()
+            && !locked.assignments.is_empty()
+            && env.run.settings.mysql.counts_found_rows;
+        self.count += u64::from(took_effect(env, rules, written)? || is_found);
         Ok(())
     }
 
@@ -486,16 +572,18 @@ impl<'p> Changer<'p> {
                 changes.push((*position, value.clone()));
             }
         }
+        let outdated = outdated_inputs(table, (env.slots, &self.target.slots))?;
+        let is_changed = !changes.is_empty() || !outdated.is_empty();
         // A BEFORE trigger sees the new time, and may replace it.
-        if table.sets_on_update && !changes.is_empty() {
+        if table.sets_on_update && is_changed {
             changes.extend(update_times(table, &env.run.context, |at| assigns(0, at))?);
         }
         if table.has_triggers() && self.follows_mysql_order(env)? {
-            changes = self.changes_after_triggers(env, changes)?;
-            if changes.is_empty() {
+            changes = self.changes_after_triggers(env, changes, !outdated.is_empty())?;
+            if !self.has_fired {
                 return Ok(None);
             }
-        } else if changes.is_empty() {
+        } else if !is_changed {
             // Triggers fire for such a row too, and may change it.
             let unchanged = assignments
                 .iter()
@@ -503,13 +591,10 @@ impl<'p> Changer<'p> {
                 .map(|(at, _)| (*at, env.slots[self.target.slots[*at]].clone()));
             return Ok(self.table.has_triggers().then(|| unchanged.collect()));
         }
-        // A later insert must not get this number, or an upsert would overwrite the row.
-        if let Some(auto) = id_position(table)
-            && let Some((_, id @ Datum::Int(_))) = changes.iter().find(|(at, _)| *at == auto)
-        {
-            let mut row = vec![Value::Null; table.columns.len()];
-            row[auto] = stored_value(table, auto, id)?;
-            assign_auto_increment(env, table, &mut row)?;
+        for input in outdated {
+            if changes.iter().all(|(at, _)| *at != input) {
+                changes.push((input, env.slots[self.target.slots[input]].clone()));
+            }
         }
         Ok(Some(changes))
     }
@@ -568,7 +653,48 @@ impl<'p> Changer<'p> {
         }
         self.count += 1;
         note_id(env, table, row, is_generated);
-        Ok(())
+        match insert {
+            Write::Insert(mut row) if !is_generated && self.numbers_after_write() => {
+                assign_auto_increment(env, table, &mut row)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether an explicit value moves the counter only once its row is written. InnoDB moves it for any row of a query.
+    fn numbers_after_write(&self) -> bool {
+        self.target.routes.is_none() && matches!(self.change.source.plan, Plan::Values { .. })
+    }
+
+    /// Gives a new row its number, if it asks for one.
+    pub(super) fn number_before_write(&self, env: &Env<'_, 'p>, row: &mut [Value]) -> Result<()> {
+        let table = &*self.target.table;
+        match table.table().auto.map(usize::from) {
+            Some(auto) if row[auto].is_null() || !self.numbers_after_write() => {
+                assign_auto_increment(env, table, row)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Writes the changes of the locked row in the slots. Returns false if it was skipped.
+    fn update_in_turn(
+        &mut self,
+        env: &mut Env<'_, 'p>,
+        key: KeyBuf,
+        changes: Assigned,
+    ) -> Result<bool> {
+        let table = &*self.target.table;
+        let id =
+            id_position(table).and_then(|auto| changes.iter().find(|(at, _)| *at == auto).cloned());
+        let is_changed = self.update_row(env, key, changes)?;
+        // A later insert must not get this number, or an upsert would overwrite the row.
+        if let Some((auto, id @ Datum::Int(_))) = id.filter(|_| is_changed) {
+            let mut row = vec![Value::Null; table.columns.len()];
+            row[auto] = stored_value(table, auto, &id)?;
+            assign_auto_increment(env, table, &mut row)?;
+        }
+        Ok(is_changed)
     }
 
     fn update_duplicate(
@@ -577,22 +703,14 @@ impl<'p> Changer<'p> {
         key: KeyBuf,
         assignments: &'p [(usize, Expr)],
     ) -> Result<()> {
-        let mut pass = Pass::begin(env)?;
-        let values = loop {
-            let values = self.values_in_turn(env, assignments)?;
-            if !pass.lock_reads(env)? {
-                break values;
-            }
-            pass.repeat(env)?;
-        };
-        Pass::keep(env, pass.writes)?;
+        let values = with_locks(env, |env| self.values_in_turn(env, assignments))?;
         let Some(assigned) = self.changes_of(env, assignments, &values)? else {
             let found = u64::from(env.run.settings.mysql.counts_found_rows);
             self.count += found;
             self.overwritten += found;
             return Ok(());
         };
-        let changed = u64::from(self.update_row(env, key, assigned)?);
+        let changed = u64::from(self.update_in_turn(env, key, assigned)?);
         self.count += 2 * changed;
         self.overwritten += changed;
         if !matches!(self.change.source.plan, Plan::Values { .. }) {

@@ -6,9 +6,9 @@ use aurora_page::Value;
 
 use super::Changer;
 use super::hooks::RowEvent;
-use super::in_turn::id_position;
+use super::in_turn::{check_unnumbered, id_position};
 use super::row::Assigned;
-use super::write::{assign_auto_increment, stored_value};
+use super::write::stored_value;
 use crate::execute::env::Env;
 use crate::execute::rows::{is_identical, restore};
 use crate::plan::{CheckedRow, Expr, OnConflict};
@@ -46,7 +46,13 @@ impl<'p> Changer<'p> {
                 }
                 given => row[at] = stored_value(table, at, given)?,
             }
-            assign_auto_increment(env, table, &mut row)?;
+            if is_generated && !table.table().checks.is_empty() {
+                env.slots[slots[at]] = Datum::Int(0);
+                let mut unnumbered = Vec::new();
+                self.store_row(env, &mut unnumbered)?;
+                check_unnumbered(table, &unnumbered)?;
+            }
+            self.number_before_write(env, &mut row)?;
             env.slots[slots[at]] = table.columns[at].to_datum(row[at].as_ref())?;
         }
         self.store_row(env, &mut row)?;
@@ -55,11 +61,13 @@ impl<'p> Changer<'p> {
             .map(|()| true)
     }
 
-    /// What is left of the changes to the row in the slots. If nothing is, the AFTER triggers have fired too.
+    /// What is left of the changes to the row in the slots. If nothing is, and the row `is_written` for no other
+    /// reason, the AFTER triggers have fired too.
     pub(super) fn changes_after_triggers(
         &mut self,
         env: &mut Env<'_, 'p>,
         assigned: Assigned,
+        is_written: bool,
     ) -> Result<Assigned> {
         let old = self.row_in_slots(env);
         for (position, value) in assigned {
@@ -71,8 +79,8 @@ impl<'p> Changer<'p> {
             .filter(|(at, value)| goes_on && !is_identical(&old[*at], value))
             .collect();
         restore(env.slots, self.slots, &old);
-        self.has_fired = !changes.is_empty();
-        if goes_on && changes.is_empty() {
+        self.has_fired = !changes.is_empty() || goes_on && is_written;
+        if goes_on && !self.has_fired {
             self.after_row(env, RowEvent::Update, Some(&old))?;
         }
         Ok(changes)

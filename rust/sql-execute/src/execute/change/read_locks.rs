@@ -12,7 +12,7 @@ use aurora_engine::{
 };
 
 use crate::client::Checkpoint;
-use crate::execute::env::Env;
+use crate::execute::env::{Env, Rehearsal};
 use crate::execute::lock::MAX_REREADS;
 use crate::execute::scan::searched::{Read, ReadLocks};
 
@@ -25,9 +25,10 @@ pub(crate) fn with_locks<'p, T>(
     mut read: impl FnMut(&mut Env<'_, 'p>) -> Result<T>,
 ) -> Result<T> {
     let mut pass = Pass::begin(env)?;
+    Pass::rehearse(env);
     loop {
         let rows = read(env)?;
-        if !pass.lock_reads(env)? {
+        if !pass.lock_reads(env)? && Pass::end_rehearsal(env) {
             return Pass::keep(env, pass.writes).map(|()| rows);
         }
         drop(rows);
@@ -62,6 +63,16 @@ impl Pass {
             unlocked: RefCell::default(),
             session: session.map(|session| session.mysql.lock().checkpoint()),
         })
+    }
+
+    /// Begins a [`Rehearsal`].
+    pub fn rehearse(env: &mut Env<'_, '_>) {
+        env.caches.rehearsal = Rehearsal::On;
+    }
+
+    /// Call it when a pass has all its locks. Returns false if the pass must be repeated for the calls that it has left out.
+    pub fn end_rehearsal(env: &mut Env<'_, '_>) -> bool {
+        std::mem::take(&mut env.caches.rehearsal) != Rehearsal::Incomplete
     }
 
     /// Keeps the writes of the last pass.

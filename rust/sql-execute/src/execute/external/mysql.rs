@@ -8,7 +8,7 @@ use aurora_engine::{LockMode, LockWaitPolicy};
 use super::call::{Scalar, integer, optional, text};
 use super::session::{connection_id, session, sleep};
 use crate::client::MySqlState;
-use crate::execute::env::Env;
+use crate::execute::env::{Env, Rehearsal};
 use crate::execute::host::Timed;
 use crate::settings::MYSQL_VERSION;
 use crate::syntax::mysql::AccountName;
@@ -38,17 +38,36 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         Ok(a[0].clone())
     }),
     ("within_group_concat_max_len(text, bool) text stable", cut_concatenation),
-    ("mysql_sleep(float8) int8 volatile", |env, a| sleep(env, a).map(|_| Datum::Int(0))),
+    ("mysql_sleep(float8) int8 volatile", |env, a| match is_left_out(env) {
+        true => Ok(Datum::Int(0)),
+        false => sleep(env, a).map(|_| Datum::Int(0)),
+    }),
     ("mysql_get_lock(text, float8) int8 volatile nulls", |env, a| {
         let seconds = if let Datum::Float8(seconds) = a[1] { seconds } else { 0.0 };
-        Ok(Datum::Int(take_lock(env, lock_name(&a[0])?, seconds)?.into()))
+        let name = lock_name(&a[0])?;
+        if is_left_out(env) {
+            return Ok(Datum::Int(1));
+        }
+        let is_taken = take_lock(env, name.clone(), seconds)?;
+        if is_taken {
+            session(env, "GET_LOCK()")?.mysql.lock().note_lock(name);
+        }
+        Ok(Datum::Int(is_taken.into()))
     }),
     ("mysql_release_lock(text) int8 volatile nulls", |env, a| {
         let name = lock_name(&a[0])?;
+        if is_left_out(env) {
+            return Ok(Datum::Int(1));
+        }
+        session(env, "RELEASE_LOCK()")?.mysql.lock().forget_lock(&name);
         let was_held = session(env, "RELEASE_LOCK()")?.advisory_locks.lock().unlock(&name, LockMode::Exclusive);
         Ok(if !was_held && is_free(env, &name)? { Datum::Null } else { Datum::Int(was_held.into()) })
     }),
     ("mysql_release_all_locks() int8 volatile", |env, _| {
+        if is_left_out(env) {
+            return Ok(Datum::Int(0));
+        }
+        session(env, "RELEASE_ALL_LOCKS()")?.mysql.lock().user_locks.clear();
         let mut locks = session(env, "RELEASE_ALL_LOCKS()")?.advisory_locks.lock();
         Ok(Datum::Int(locks.unlock_where(|name| name.starts_with(LOCK_PREFIX)).cast_signed()))
     }),
@@ -59,6 +78,15 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
 fn database(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {
     let name = &env.run.settings.path.database;
     Ok(optional((!name.is_empty()).then(|| name.clone())))
+}
+
+/// Whether a call must not take effect yet: see [`Rehearsal`].
+fn is_left_out(env: &mut Env<'_, '_>) -> bool {
+    let is_on = env.caches.rehearsal != Rehearsal::Off;
+    if is_on {
+        env.caches.rehearsal = Rehearsal::Incomplete;
+    }
+    is_on
 }
 
 fn current_role(env: &mut Env<'_, '_>, _: &[Datum]) -> Result<Datum> {

@@ -7,23 +7,29 @@ use aurora_datum::index::fulltext::Search;
 use aurora_datum::{Datum, Result};
 use aurora_engine::{KeySearch, Table};
 
-use super::call::{Scalar, text};
+use super::call::{Scalar, integer, text};
 use crate::catalog::{Catalog, missing};
+use crate::error::OrSql;
 use crate::execute::env::Env;
 use crate::plan::fulltext::search_in;
 use crate::syntax::ObjectKind;
 
-/// The arguments are a document, a search, and the engine's names of the table and the index.
-pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[(
-    "mysql_relevance(bytea, bytea, text, text) float8 stable",
-    relevance,
-)];
+#[rustfmt::skip]
+pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
+    // A document, a search, the engine's names of the table and the index, and the result of the next function.
+    ("mysql_relevance(bytea, bytea, text, text, bool) float8 stable", relevance),
+    // The engine's name of a table, the key of a row, and the positions of the document's columns.
+    ("mysql_is_searchable(text, any...) bool stable", is_searchable),
+];
 
 /// The size of a larger table is estimated, as it is in InnoDB.
 const COUNTED_ROWS_MAX: f64 = 10_000.0;
 
 fn relevance(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
-    let (search, key) = (search_in(&a[1])?, &a[1..]);
+    if a[4] == Datum::Bool(false) {
+        return Ok(Datum::Float8(0.0));
+    }
+    let (search, key) = (search_in(&a[1])?, &a[1..4]);
     if !env.caches.catalog.word_shares.contains_key(key) {
         let shares = word_shares(env, search, text(&a[2]), text(&a[3]))?;
         env.caches.catalog.word_shares.insert(key.to_vec(), shares);
@@ -33,6 +39,24 @@ fn relevance(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
             .relevance(&a[0], &env.caches.catalog.word_shares[key])?
             .into(),
     ))
+}
+
+/// InnoDB indexes a document when its transaction commits.
+fn is_searchable(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    if env.step(|_, txn| Ok(txn.edits()))? == 0 {
+        return Ok(Datum::Bool(true));
+    }
+    let name = text(&a[0]);
+    let found = (env.catalog()?.table(name)?).ok_or_else(|| missing(ObjectKind::Table, name))?;
+    let (table, parts) = (found.table(), found.key());
+    let (key, columns) = a[1..].split_at(parts.len());
+    let values = parts.iter().zip(key);
+    let values = values.map(|(at, value)| found.columns[*at].to_value(value));
+    let key = table.key(&values.collect::<Result<Vec<_>>>()?).or_sql()?;
+    let columns = Vec::from_iter(columns.iter().map(|of| integer(of) as u16));
+    let is_changed =
+        env.step(|engine, txn| engine.has_changed_columns(txn, table, &key, &columns))?;
+    Ok(Datum::Bool(!is_changed))
 }
 
 fn word_shares(

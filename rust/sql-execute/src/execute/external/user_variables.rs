@@ -6,6 +6,7 @@ use super::call::{Scalar, text};
 use super::session::session;
 use crate::catalog::mysql::Collation;
 use crate::execute::env::Env;
+use crate::settings::SystemVariable;
 
 /// A variable may get a value of another type at any row, so each read converts to the type that the plan expects.
 #[rustfmt::skip]
@@ -18,6 +19,9 @@ pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
         value @ (Datum::Null | Datum::Bytes(_)) => value,
         other => Datum::Bytes(text(&as_text(env, &other)).as_bytes().into()),
     })),
+    // The second argument is the value from the statement's start.
+    ("current_system_variable(text, int8) int8 volatile nulls", system_variable),
+    ("current_system_variable(text, text) text volatile nulls", system_variable),
     ("assign_user_variable(text, int8, text) int8 volatile nulls", assign),
     ("assign_user_variable(text, numeric, text) numeric volatile nulls", assign),
     ("assign_user_variable(text, float8, text) float8 volatile nulls", assign),
@@ -31,6 +35,17 @@ fn read(env: &Env<'_, '_>, name: &Datum) -> Result<Datum> {
         .user_variables
         .get(text(name))
         .map_or(Datum::Null, |(value, ..)| value.clone()))
+}
+
+fn system_variable(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
+    let variable = SystemVariable::named(text(&a[0]))?;
+    let state = session(env, "a system variable")?.mysql.lock();
+    let set = state.set_by_programs.get(variable.name);
+    let value = set.map(|text| variable.typed(text.clone()).0);
+    // A number beyond the range of a `BIGINT` does not have the type that the plan expects.
+    Ok(value
+        .filter(|of| !matches!(of, Datum::Numeric(_)))
+        .unwrap_or_else(|| a[1].clone()))
 }
 
 fn as_text(env: &Env<'_, '_>, value: &Datum) -> Datum {

@@ -63,7 +63,11 @@ pub(super) fn encode(value: &Datum, out: &mut Vec<u8>) {
         }
         Datum::Uuid(bytes) => put(out, UUID, *bytes),
         Datum::Json(text) => put_bytes(out, JSON, text.as_bytes()),
-        Datum::Jsonb(_) => put_bytes(out, JSONB, text().as_bytes()),
+        Datum::Jsonb(_) => put_bytes(
+            out,
+            JSONB,
+            value.to_stored_text().unwrap_or_default().as_bytes(),
+        ),
         Datum::Custom(custom) => {
             put_bytes(out, CUSTOM, text().as_bytes());
             let ty = custom.ty();

@@ -196,7 +196,10 @@ impl Settings {
     /// Returns to a [`Settings::checkpoint`].
     pub fn return_to(&self, checkpoint: Option<&Checkpoint>) {
         if let (Some(session), Some(checkpoint)) = (&self.session, checkpoint) {
-            session.mysql.lock().restore(checkpoint);
+            let taken = session.mysql.lock().restore(checkpoint);
+            for (_, name) in taken {
+                (session.advisory_locks.lock()).unlock(&name, aurora_engine::LockMode::Exclusive);
+            }
         }
     }
 

@@ -431,7 +431,7 @@ impl Binder<'_> {
             let otherwise = results.remove(0);
             let shape = Shape {
                 collation: Derivation::Inherited,
-                ..otherwise.shape
+                ..otherwise.shape.of_all_results()
             };
             let pairs = conditions
                 .into_iter()

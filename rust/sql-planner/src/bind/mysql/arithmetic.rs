@@ -4,7 +4,8 @@ use aurora_datum::{Datum, Result, Type};
 use sqlparser::ast::BinaryOperator as Binary;
 
 use super::convert::{
-    call, cast, converted, is_read_as_number, number, shared_call, whole_number, wrong_count,
+    call, cast, chooses_labels, converted, is_read_as_number, number, shared_call, whole_number,
+    wrong_count,
 };
 use super::types::{
     Class, SCALE_MAX, decimal_shape, fixed, fixed_digits, integer, scale_of, scaled, wide,
@@ -59,7 +60,7 @@ pub(super) fn signed_difference(left: Expr, right: Expr) -> Result<Expr> {
 pub(super) fn bits(value: Expr) -> Result<Expr> {
     match Class::of(&value) {
         Class::Bytes if !value.shape.is_bits => unsupported("a bit operation on a binary string"),
-        Class::Text if is_read_as_number(&value) => Ok(value),
+        Class::Text if is_read_as_number(&value) && !chooses_labels(&value) => Ok(value),
         _ => within_signed(whole_number(value)?),
     }
 }

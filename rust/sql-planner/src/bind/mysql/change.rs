@@ -244,6 +244,8 @@ impl Binder<'_> {
                 None => changed.push((relation, vec![value])),
             }
         }
+        // MySQL updates the first table while it reads, and the others afterwards.
+        changed.sort_by_key(|(relation, _)| *relation);
         let target = |(relation, assignments)| {
             Ok((
                 self.target(relation)?,

@@ -177,6 +177,12 @@ pub fn unified(mut values: Vec<Expr>) -> Result<(Vec<Expr>, Type)> {
         shape.is_unrounded = values.iter().any(|value| value.shape.is_unrounded);
     }
     let model = Expr::null(ty).with_shape(shape);
-    let values = values.into_iter().map(|value| conformed(value, &model));
+    let values = values.into_iter().map(|value| {
+        let own = value.shape;
+        let mut result = conformed(value, &model)?;
+        result.shape.own_labels = own.labels.filter(|_| ty == Type::Text);
+        result.shape.own_bit_bytes = own.bit_bytes.min(shape.bit_bytes);
+        Ok(result)
+    });
     Ok((values.collect::<Result<_>>()?, ty))
 }

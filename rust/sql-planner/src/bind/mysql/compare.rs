@@ -40,7 +40,8 @@ pub fn equality_key(value: Expr) -> Result<Expr> {
             compared_in([&value]).map_err(|error| error.mysql(1271))?;
             collation_key(value, order)
         }
-        (_, Type::Record | Type::Json) => plain(value),
+        (_, Type::Record) => plain(value),
+        (_, Type::Json | Type::Jsonb) => call("_json_comparand", [value]),
         _ => Ok(value),
     }
 }
@@ -241,6 +242,7 @@ fn comparand(value: Expr, class: Class, order: Option<Order>) -> Result<Expr> {
             None => converted(value, class),
         },
         Class::Wide => converted(value, Class::Decimal),
+        Class::Json => call("_json_comparand", [converted(value, class)?]),
         // A FLOAT(m,d) equals the number that it shows.
         Class::Double if is_column(&value) => match value.shape.fixed_digits {
             Some(digits) => call("_shown_float", [value, integer(digits)]),

@@ -1,8 +1,8 @@
 //! Converts a value to another class, and calls functions with converted arguments.
 
 use aurora_datum::{
-    Body, Context, Datum, EnumType, Error, Function, Result, SqlState, Type, Volatility,
-    mysql_function,
+    Body, Context, Datum, EnumType, Error, Function, JsonSubtype, Result, SqlState, Type,
+    Volatility, mysql_function,
 };
 
 pub(super) use super::digits::rounded;
@@ -140,6 +140,10 @@ pub(super) fn set_bits(value: Expr, labels: &EnumType) -> Result<Expr> {
 
 /// A value in the class in which arithmetic sees it.
 pub(super) fn number(value: Expr) -> Result<Expr> {
+    if chooses_labels(&value) {
+        let numbers = with_results(value, Type::Float8, &|of| converted(of, Class::Double))?;
+        return Ok(scaled(numbers, None));
+    }
     let (scale, mut value) = (scale_of(&value), as_operand(plain(value)?));
     value.shape.zero_fill = 0;
     if let Some(labels) = value.shape.labels {
@@ -190,22 +194,50 @@ pub(super) fn is_read_as_number(value: &Expr) -> bool {
 pub(super) fn bit_string(value: Expr) -> Result<Expr> {
     let count = integer(value.shape.bit_bytes);
     match is_bit(&value) {
+        true if matches!(value.kind, ExprKind::Case(_)) => {
+            with_results(value, Type::Bytea, &|of| converted(of, Class::Bytes))
+        }
         true => call("_bytes_of", [value, count]),
         false => Ok(value),
     }
 }
 
-/// A `BIT` as the string that JSON shows for it, and a truth value as a number unless it is a condition itself.
-fn for_json(value: Expr) -> Result<Expr> {
-    match is_bit(&value) {
+/// What a value is in a document, if its text there would not tell.
+fn json_subtype(value: &Expr) -> Option<JsonSubtype> {
+    Some(match Class::of(value) {
+        _ if is_bit(value) => JsonSubtype::Bit,
+        Class::Int if value.ty == Type::Bool => return None,
+        Class::Int if value.shape.is_unsigned => JsonSubtype::Unsigned,
+        Class::Int if value.shape.field_for(value.ty) == FieldType::LongLong => JsonSubtype::Signed,
+        Class::Wide => JsonSubtype::Unsigned,
+        Class::Decimal => JsonSubtype::Decimal,
+        Class::Double => JsonSubtype::Scientific,
+        Class::Date => JsonSubtype::Date,
+        Class::Time => JsonSubtype::Time,
+        Class::DateTime if value.shape.field == Some(FieldType::Timestamp) => {
+            JsonSubtype::Timestamp
+        }
+        Class::DateTime => JsonSubtype::DateTime,
+        _ => return None,
+    })
+}
+
+/// A value as a scalar of JSON, or null. A truth value is a number unless it is a condition itself.
+fn json_scalar(value: Expr) -> Result<Expr> {
+    let subtype = json_subtype(&value);
+    let value = match is_bit(&value) {
         false if value.ty == Type::Bool && value.shape.field == integer_shape().field => {
-            number(value)
+            number(value)?
         }
         true => call(
             "concat",
             [text_constant("base64:type16:"), call("to_base64", [value])?],
-        ),
-        false => Ok(value),
+        )?,
+        false => value,
+    };
+    match subtype {
+        Some(subtype) => call("_json_typed", [value, integer(subtype as u8)]),
+        None => Ok(value),
     }
 }
 
@@ -232,7 +264,7 @@ pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
         (Class::Int, Class::Int) | (Class::Double, Class::Double) => number(value)?,
         _ if from == to => value,
         (_, Class::Int | Class::Wide | Class::Decimal | Class::Double) => {
-            let value = if is_read_as_number(&value) {
+            let value = if is_read_as_number(&value) && !chooses_labels(&value) {
                 value
             } else {
                 number(value)?
@@ -250,7 +282,7 @@ pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
             let scale = scale.filter(|_| to == Class::Decimal);
             value.with_shape(decimal_shape(scale, is_unrounded && scale.is_some()))
         }
-        (_, Class::Json) => call("_json_scalar", [for_json(value)?])?,
+        (_, Class::Json) => call("_json_scalar", [json_scalar(value)?])?,
         _ if is_bit(&value) => converted(bit_string(value)?, to)?,
         (Class::Date, Class::DateTime) => scaled(cast(value, Type::Timestamp), scale),
         (Class::DateTime, Class::Date) => scaled(cast(value, Type::Date), None),
@@ -296,19 +328,46 @@ pub(super) fn converted(value: Expr, to: Class) -> Result<Expr> {
 
 /// The text of a `CASE` is that of the result which it has chosen, so a `FLOAT` shows only its own digits.
 fn text_of_results(case: Expr) -> Result<Expr> {
+    with_results(case, Type::Text, &|result| match result.kind {
+        ExprKind::Cast(own) => converted(*own, Class::Text),
+        _ => converted(result, Class::Text),
+    })
+}
+
+fn is_result(at: usize, count: usize) -> bool {
+    at % 2 == 1 || at + 1 == count
+}
+
+/// A `CASE` with its results converted to a type. Each has its own labels and its own width again.
+fn with_results(case: Expr, ty: Type, convert: &dyn Fn(Expr) -> Result<Expr>) -> Result<Expr> {
     let ExprKind::Case(parts) = case.kind else {
         return Ok(case);
     };
-    let last = parts.len() - 1;
-    let parts = parts
-        .into_iter()
-        .enumerate()
-        .map(|(at, part)| match part.kind {
-            _ if at % 2 == 0 && at < last => Ok(part),
-            ExprKind::Cast(own) => converted(*own, Class::Text),
-            _ => converted(part, Class::Text),
-        });
-    Ok(Expr::case(parts.collect::<Result<_>>()?, Type::Text))
+    let count = parts.len();
+    let parts = parts.into_iter().enumerate().map(|(at, mut part)| {
+        if !is_result(at, count) {
+            return Ok(part);
+        }
+        part.shape.labels = part.shape.own_labels.take();
+        part.shape.bit_bytes = part.shape.own_bit_bytes;
+        crate::recurse(|| convert(part))
+    });
+    Ok(Expr::case(parts.collect::<Result<_>>()?, ty))
+}
+
+/// Whether it is a `CASE` that may give an `ENUM` or a `SET`, whose number is not that of its text.
+pub(super) fn chooses_labels(value: &Expr) -> bool {
+    let ExprKind::Case(parts) = &value.kind else {
+        return false;
+    };
+    let has_labels = |of: &Expr| match of.kind {
+        ExprKind::Case(_) if crate::recurse(|| chooses_labels(of)) => true,
+        _ => of.shape.own_labels.is_some(),
+    };
+    let mut results = parts.iter().enumerate();
+    value.ty == Type::Text
+        && value.shape.labels.is_none()
+        && results.any(|(at, of)| is_result(at, parts.len()) && has_labels(of))
 }
 
 /// A value as text in a character set. Bytes keep their values, and text its characters. `column` is the name of the
@@ -353,7 +412,7 @@ pub fn converted_to(value: Expr, ty: Type) -> Result<Expr> {
             Some(condition) => Ok(condition),
             None => compare_with_zero(number(value)?),
         },
-        (Type::Json, _) => call("_json_value", [for_json(value)?]),
+        (Type::Json, _) => call("_json_value", [json_scalar(value)?]),
         (Type::Jsonb, Class::Text) => call("_json_document", [value]),
         (Type::Jsonb, Class::Null | Class::Json) => converted(value, Class::Json),
         (Type::Jsonb, Class::Bytes) => fault(

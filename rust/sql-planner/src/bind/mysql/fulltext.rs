@@ -5,6 +5,7 @@ use sqlparser::ast;
 
 use super::convert::converted_to;
 use super::fault;
+use super::types::integer;
 use crate::bind::expr::literal::text_constant;
 use crate::bind::expr::subquery::subquery;
 use crate::bind::function::resolve;
@@ -12,7 +13,7 @@ use crate::bind::{Binder, unsupported};
 use crate::catalog::mysql::{MySqlKey, notes};
 use crate::execute::evaluate_constant;
 use crate::plan::{
-    Aggregate, AggregateCall, Comparison, Expr, ExprKind, Plan, Query, SortKey, SubqueryKind,
+    Aggregate, AggregateCall, Comparison, Expr, ExprKind, Plan, Query, Slot, SortKey, SubqueryKind,
     fulltext, substitute,
 };
 
@@ -26,7 +27,7 @@ fn relevance(arguments: Vec<Expr>) -> Result<Expr> {
 /// Without ORDER BY, the rows of a search come with the most relevant first.
 pub fn relevance_order(conditions: &[Expr]) -> Result<Option<SortKey>> {
     let value = fulltext::required_search(conditions)
-        .map(|arguments| relevance(arguments.to_vec()))
+        .map(|arguments| relevance([arguments, &[Expr::boolean(true)]].concat()))
         .transpose()?;
     Ok(value.map(|value| SortKey {
         descending: true,
@@ -76,16 +77,34 @@ impl Binder<'_> {
                 search.ty,
             );
         }
+        let is_searchable = self.is_searchable(&columns, &table)?;
         let mut arguments = vec![
             fulltext::document(order, has_ngrams, columns),
             search,
             table,
             index,
+            is_searchable,
         ];
         if expands {
             arguments[1] = self.expanded_search(arguments.clone())?;
         }
         relevance(arguments)
+    }
+
+    /// The condition that the transaction has not written the document of these columns.
+    fn is_searchable(&self, columns: &[Expr], table_name: &Expr) -> Result<Expr> {
+        let found = columns[0].as_slot().and_then(|slot| self.table_of(slot));
+        let found = found.and_then(|(relation, ..)| relation.table.as_ref());
+        let Some((table, slots)) = found.filter(|_| self.is_statement) else {
+            return Ok(Expr::boolean(true));
+        };
+        let key = (table.key().into_iter()).map(|at| Expr::slot(slots[at], table.columns[at].ty));
+        let is_read = |slot: &Slot| columns.iter().any(|of| of.as_slot() == Some(*slot));
+        let positions = (0_i64..).zip(slots).filter(|(_, slot)| is_read(slot));
+        let mut arguments = vec![table_name.clone()];
+        arguments.extend(key.chain(positions.map(|(at, _)| integer(at))));
+        let function = resolve("mysql_is_searchable", &arguments)?.function;
+        Ok(Expr::call(function, arguments, Type::Bool))
     }
 
     /// A subquery that runs the search with these arguments, and adds the words of the rows that it finds.
@@ -100,10 +119,9 @@ impl Binder<'_> {
         };
         let (rows, own) = self.table_rows(table.clone(), table.short_name());
         let own = own.into_iter().map(|slot| Expr::slot(slot, Type::Unknown));
-        substitute(
-            &mut arguments[0],
-            &Vec::from_iter(slots.into_iter().zip(own)),
-        );
+        let own = Vec::from_iter(slots.into_iter().zip(own));
+        substitute(&mut arguments[0], &own);
+        substitute(&mut arguments[4], &own);
         let (documents, result) = (self.new_slot("documents"), self.new_slot("search"));
         let search = fulltext::expanded(arguments[1].clone(), Expr::slot(documents, Type::Bytea));
         let joined = vec![arguments[0].clone(), Expr::null(Type::Bytea)];

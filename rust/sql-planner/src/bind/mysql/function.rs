@@ -204,7 +204,7 @@ impl Binder<'_> {
             ("if", 3) => {
                 let (results, ty) = unified(arguments.split_off(1))?;
                 let (shape, condition) = (
-                    results[0].shape,
+                    results[0].shape.of_all_results(),
                     converted_to(arguments.remove(0), Type::Bool)?,
                 );
                 let parts = std::iter::once(condition).chain(results).collect();
@@ -247,6 +247,10 @@ impl Binder<'_> {
                 call("_rand", arguments)
             }
             ("json_merge_patch", 2..) => call("_json_patched", arguments),
+            ("json_type", 1) => {
+                let shape = Shape::of_text(Collation::JSON, Firmness::Column);
+                Ok(call("_json_type", arguments)?.with_shape(shape))
+            }
             ("uuid", 0) => Ok(of_system(call(name, arguments)?)),
             ("uuid_short", 0) => Ok(wide(call(name, arguments)?)),
             ("json_search", 3..)

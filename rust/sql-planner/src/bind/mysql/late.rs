@@ -8,7 +8,9 @@ use aurora_datum::{Type, Volatility};
 use super::types::integer;
 use crate::bind::Binder;
 use crate::catalog::{Routine, SqlTable};
-use crate::plan::{Change, ChangeKind, Comparison, Expr, ExprKind, LateWork, Plan, Slot, SlotSet};
+use crate::plan::{
+    Change, ChangeKind, Comparison, Expr, ExprKind, JoinKind, LateWork, Plan, Slot, SlotSet,
+};
 use crate::recurse;
 use crate::syntax::mysql::ddl::programs::ProgramKind;
 
@@ -34,7 +36,8 @@ fn chosen(position: &Expr, first: i64, mut values: Vec<Expr>, ty: Type) -> Expr 
 }
 
 fn uses_variable(expr: &Expr) -> bool {
-    expr.reads_user_variable() || expr.assigns_user_variable()
+    let is_of_system = |of: &Expr| matches!(&of.kind, ExprKind::Call(function, _) if function.name == "current_system_variable");
+    expr.reads_user_variable() || expr.assigns_user_variable() || expr.contains(&is_of_system)
 }
 
 fn add_parts(condition: Expr, parts: &mut Vec<Expr>) {
@@ -46,16 +49,46 @@ fn add_parts(condition: Expr, parts: &mut Vec<Expr>) {
     }
 }
 
-/// Removes the parts of the conditions that are late. A deterministic function stays, because an index may search for it.
+/// Removes the parts of the conditions that are late. MySQL calls a deterministic function only once if its arguments are
+/// constant. It also stays in a comparison with a column, because an index or a join may search for its result.
 fn take_conditions(conditions: &mut Vec<Expr>, is_late: Test<'_>) -> Vec<Expr> {
     for condition in std::mem::take(conditions) {
         add_parts(condition, conditions);
     }
+    let varies = |of: &Expr| matches!(of.kind, ExprKind::Routine(..)) && !of.slots().is_empty();
+    let is_key = |of: &Expr| {
+        matches!(&of.kind, ExprKind::Compare(Comparison::Eq, left, right)
+            if !left.slots().is_empty() && !right.slots().is_empty())
+    };
     conditions
         .extract_if(.., |of| {
-            is_late(of) && of.contains(&Expr::is_volatile_routine)
+            is_late(of)
+                && (of.contains(&Expr::is_volatile_routine) || of.contains(&varies) && !is_key(of))
         })
         .collect()
+}
+
+/// The same for the conditions at the top of a plan, and for those of its inner joins.
+fn take_from_joins(plan: &mut Plan, is_late: Test<'_>) -> Vec<Expr> {
+    let mut late = Vec::new();
+    match plan {
+        Plan::Filter { input, conditions } => {
+            if matches!(**input, Plan::Join(_)) {
+                late = recurse(|| take_from_joins(input, is_late));
+            }
+            late.extend(take_conditions(conditions, is_late));
+        }
+        Plan::Join(join) if matches!(join.kind, JoinKind::Inner | JoinKind::Left) => {
+            if matches!(join.left, Plan::Join(_)) {
+                late = recurse(|| take_from_joins(&mut join.left, is_late));
+            }
+            if join.kind == JoinKind::Inner {
+                late.extend(take_conditions(&mut join.conditions, is_late));
+            }
+        }
+        _ => {}
+    }
+    late
 }
 
 /// Leaves the number of each row in a new column of a list, and returns its late columns.
@@ -100,9 +133,7 @@ fn take_steps(plan: &mut Plan, mut kept: Option<SlotSet>, is_late: Test<'_>, lat
             recurse(|| take_steps(input, kept, is_late, late));
             late.columns.extend(own.into_iter().rev());
         }
-        Plan::Filter { conditions, .. } if kept.is_none() => {
-            late.conditions = take_conditions(conditions, is_late);
-        }
+        _ if kept.is_none() => late.conditions = take_from_joins(plan, is_late),
         _ => {}
     }
 }
@@ -198,12 +229,8 @@ fn of_search(change: &mut Change, is_late: Test<'_>) -> LateWork {
             Plan::Sort { input, .. } if is_in_key_order && is_limited && !is_update => &mut **input,
             plan => plan,
         };
-        let conditions = match plan {
-            Plan::Filter { conditions, .. } => take_conditions(conditions, is_late),
-            _ => Vec::new(),
-        };
         LateWork {
-            conditions,
+            conditions: take_from_joins(plan, is_late),
             ..LateWork::default()
         }
     });
@@ -239,32 +266,53 @@ impl Binder<'_> {
             || stored.calls.iter().any(is_stored)
     }
 
-    pub(super) fn separate_late_work(&mut self, change: &mut Change) {
-        if self.needs.routines.is_none() || change.targets().count() > 1 {
-            return;
-        }
-        let (table, position) = (change.target.table.clone(), self.new_slot("row"));
-        let is_late = |expr: &Expr| {
-            table.has_triggers() && uses_variable(expr)
-                || expr.contains(&|part| {
-                    matches!(&part.kind, ExprKind::Routine(call, _) if self.may_see_writes(call.routine(), &table))
-                })
-        };
-        let is_target = |plan: &Plan| matches!(plan, Plan::Scan(scan) if scan.table.table().id == table.table().id);
-        // A subquery must not see the statement's writes.
-        let reads_target = |expr: &Expr| expr.has_operator(&is_target);
-        let is_read_late = match &change.kind {
-            ChangeKind::Update { assignments, .. } => {
-                assignments.iter().any(|(_, value)| reads_target(value))
+    /// Moves the subqueries of a value into `computed`.
+    fn take_subqueries(&mut self, value: &mut Expr, computed: &mut Vec<(Slot, Expr)>) {
+        match value.kind {
+            ExprKind::Subquery(_) => {
+                let slot = self.new_slot("subquery");
+                let result = Expr::slot(slot, value.ty).with_shape(value.shape);
+                computed.push((slot, std::mem::replace(value, result)));
             }
-            _ => false,
-        };
-        let mut shared = self.shared.iter();
-        if is_read_late || shared.any(|query| query.plan.has_operator(&is_target)) {
+            _ => {
+                value.each_operand_mut(&mut |part| recurse(|| self.take_subqueries(part, computed)))
+            }
+        }
+    }
+
+    pub(super) fn separate_late_work(&mut self, change: &mut Change) {
+        if self.needs.routines.is_none() {
             return;
         }
+        let tables = Vec::from_iter(change.targets().map(|(target, _)| target.table.clone()));
+        let position = self.new_slot("row");
+        let is_late = |expr: &Expr| {
+            tables.iter().any(|table| {
+                table.has_triggers() && uses_variable(expr)
+                    || expr.contains(&|part| {
+                        matches!(&part.kind, ExprKind::Routine(call, _) if self.may_see_writes(call.routine(), table))
+                    })
+            })
+        };
+        let is_target = |plan: &Plan| matches!(plan, Plan::Scan(scan) if tables.iter().any(|of| scan.table.table().id == of.table().id));
+        // A subquery must not see the statement's writes.
+        let shares_target = self
+            .shared
+            .iter()
+            .any(|of| of.plan.has_operator(&is_target));
+        let reads_target =
+            |expr: &Expr| expr.has_operator(&is_target) || shares_target && expr.has_subquery();
+        let assigned = |test: Test<'_>| {
+            change.targets().any(|(_, kind)| {
+                matches!(kind, ChangeKind::Update { assignments, .. } if assignments.iter().any(|(_, value)| test(value)))
+            })
+        };
+        let (assigns_late, assigns_from_target) = (assigned(&is_late), assigned(&reads_target));
         let late = match (&change.kind, &mut change.source.plan) {
-            (ChangeKind::Insert { .. }, plan) if plan.has_operator(&is_target) => None,
+            _ if tables.len() > 1 => assigns_late.then(LateWork::default),
+            (ChangeKind::Insert { .. }, plan) if shares_target || plan.has_operator(&is_target) => {
+                None
+            }
             (ChangeKind::Insert { .. }, Plan::Values { rows, slots }) => {
                 (rows.len() > 1 && rows.iter().flatten().any(is_late)).then(|| LateWork {
                     columns: take_values(rows, slots, position),
@@ -272,16 +320,26 @@ impl Binder<'_> {
                 })
             }
             (ChangeKind::Insert { .. }, plan) => of_query(plan, &is_late),
-            (kind, _) => {
-                let assigns_late = matches!(kind, ChangeKind::Update { assignments, .. }
-                    if assignments.iter().any(|(_, value)| is_late(value)));
-                Some(of_search(change, &|of| is_late(of) && !reads_target(of)))
-                    .filter(|late| assigns_late || !late.conditions.is_empty())
-            }
+            _ => Some(of_search(change, &|of| is_late(of) && !reads_target(of)))
+                .filter(|late| assigns_late || !late.conditions.is_empty()),
         };
-        if let (Some(rules), true) = (&mut change.in_turn, late.is_some()) {
-            drop_empty_steps(&mut change.source.plan);
-            rules.late = late;
+        let (Some(rules), true) = (&mut change.in_turn, late.is_some()) else {
+            return;
+        };
+        drop_empty_steps(&mut change.source.plan);
+        rules.late = late;
+        if assigns_from_target {
+            let mut computed = Vec::new();
+            let others = rules.others.iter_mut().map(|(_, kind)| kind);
+            for kind in others.chain([&mut change.kind]) {
+                if let ChangeKind::Update { assignments, .. } = kind {
+                    for (_, value) in assignments {
+                        self.take_subqueries(value, &mut computed);
+                    }
+                }
+            }
+            let plan = std::mem::replace(&mut change.source.plan, Plan::one_row());
+            change.source.plan = plan.computing(computed);
         }
     }
 }

@@ -44,6 +44,19 @@ pub fn check_derived(has_alias: bool, columns: &[Column]) -> Result<()> {
     Ok(())
 }
 
+/// The `CASE` that computes a column of bits, whose results may have several widths. It must be safe to compute again.
+fn chosen_bits(plan: &Plan, column: &Column) -> Option<Expr> {
+    match plan {
+        Plan::Sort { input, .. } | Plan::Limit { input, .. } => chosen_bits(input, column),
+        Plan::Compute { columns, .. } => {
+            let (_, value) = columns.iter().find(|(slot, _)| *slot == column.slot)?;
+            let is_plain = !value.is_volatile() && !value.has_subquery() && !value.has_routine();
+            (matches!(value.kind, ExprKind::Case(_)) && is_plain).then(|| value.clone())
+        }
+        _ => None,
+    }
+}
+
 /// Makes the outermost limit count all rows, if the statement has `SQL_CALC_FOUND_ROWS`.
 pub fn count_found_rows(plan: &mut Plan, text: &str) {
     match plan {
@@ -105,7 +118,10 @@ impl Binder<'_> {
         let mut computed = Vec::new();
         for column in &mut columns {
             let value = match column.ty {
-                _ if column.shape.bit_bytes > 0 => converted(column.expr(), Class::Bytes)?,
+                _ if column.shape.bit_bytes > 0 => {
+                    let value = chosen_bits(&plan, column).unwrap_or_else(|| column.expr());
+                    converted(value, Class::Bytes)?
+                }
                 Type::Int2 | Type::Int4 | Type::Varchar => continue,
                 Type::Bool => number(column.expr())?,
                 Type::Numeric | Type::Float8 => {

@@ -50,6 +50,10 @@ fn added(start: Expr, count: Expr, unit: &str, times: i64) -> Result<Expr> {
     let has_months = ["year", "quarter", "month"]
         .iter()
         .any(|field| unit.contains(field));
+    let (unit, times) = match unit {
+        "year" => ("month", 12 * times),
+        _ => (unit, times),
+    };
     let (interval, class) = (interval_of(count, unit)?, Class::of(&start));
     let scale = interval.shape.scale.max(Some(fraction_digits(&start)));
     let (name, start) = match class {

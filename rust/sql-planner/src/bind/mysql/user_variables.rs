@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use aurora_datum::{Result, Volatility};
+use aurora_datum::{Result, Type, Volatility};
 use rustc_hash::FxHashMap;
 use sqlparser::ast;
 use sqlparser::tokenizer::Token;
@@ -18,7 +18,9 @@ use crate::bind::{Binder, Rows, syntax_error};
 use crate::catalog::mysql::Collation;
 use crate::plan::{Expr, Firmness, Plan, Shape};
 use crate::syntax::mysql::ddl::programs::ProgramKind;
-use crate::syntax::mysql::{Scope, is_assignment, placeholder_count, tokens, variables_in};
+use crate::syntax::mysql::{
+    Scope, Variable, is_assignment, placeholder_count, tokens, variables_in,
+};
 
 /// The user variables in the text of a statement.
 #[derive(Default)]
@@ -26,8 +28,8 @@ pub struct UserVariables {
     /// By the placeholders that have replaced them.
     names: FxHashMap<String, String>,
     assigned: BTreeSet<String>,
-    /// The placeholders of the system variables.
-    system: BTreeSet<String>,
+    /// The system variables, by their placeholders.
+    system: FxHashMap<String, Variable>,
     /// Whether the statement calls a stored function that may assign any of them.
     calls_function: bool,
 }
@@ -82,7 +84,7 @@ impl Binder<'_> {
                     );
                     found.names.insert(format!("${number}"), variable.name);
                 } else {
-                    found.system.insert(format!("${number}"));
+                    found.system.insert(format!("${number}"), variable);
                 }
             }
             found.calls_function = self.calls_volatile_function();
@@ -131,7 +133,7 @@ impl Binder<'_> {
     /// Gives a literal or a parameter the connection's collation. A variable keeps that of the text which it was given.
     pub(super) fn in_own_collation(&self, written: &ast::Value, value: Expr) -> Expr {
         let (Some(name), Some(names)) = (self.user_variable_name(written), self.names) else {
-            let is_system = matches!(written, ast::Value::Placeholder(number) if self.user_variables().system.contains(number));
+            let is_system = matches!(written, ast::Value::Placeholder(number) if self.user_variables().system.contains_key(number));
             return match is_system {
                 true => of_system(value),
                 false => self.of_connection(value, Firmness::Literal),
@@ -147,18 +149,30 @@ impl Binder<'_> {
 
     /// Replaces the parameter of a variable that may change. As in MySQL, a condition does not see what programs assign.
     pub(super) fn with_current_value(&self, written: &ast::Value, parameter: Expr) -> Result<Expr> {
-        let Some(name) = self.user_variable_name(written) else {
+        let ast::Value::Placeholder(number) = written else {
             return Ok(parameter);
         };
         let all = self.user_variables();
         let is_result = matches!(
             self.level.clause,
-            Clause::Output | Clause::Plain("UPDATE" | "VALUES" | "a statement of a stored program")
+            Clause::Output
+                | Clause::AggregateArgument
+                | Clause::Plain("UPDATE" | "VALUES" | "a statement of a stored program")
         );
         let may_fire = self.is_mysql_change && self.tables.iter().any(|of| of.has_triggers());
-        match all.assigned.contains(name) || is_result && (all.calls_function || may_fire) {
-            true => read(text_constant(name), Class::of(&parameter)),
-            false => Ok(parameter),
+        let may_be_set = is_result && (all.calls_function || may_fire);
+        match (all.names.get(number), all.system.get(number)) {
+            (Some(name), _) if may_be_set || all.assigned.contains(name) => {
+                read(text_constant(name), Class::of(&parameter))
+            }
+            (_, Some(Variable { scope, name }))
+                if may_be_set
+                    && *scope != Scope::Global
+                    && matches!(parameter.ty, Type::Int8 | Type::Text) =>
+            {
+                shared_call("current_system_variable", [text_constant(name), parameter])
+            }
+            _ => Ok(parameter),
         }
     }
 

@@ -1,5 +1,7 @@
 //! Runs `LOAD DATA LOCAL` as a series of inserts in one transaction, so conversions, triggers and privileges are theirs.
 
+use std::sync::Arc;
+
 use aurora_datum::{Datum, Error, Result, SqlState, Type};
 
 use super::records::{Field, Records};
@@ -9,6 +11,7 @@ use crate::error::OrSql;
 use crate::execute::{Host, Via};
 use crate::plan::{FieldType, MySqlField, OutputColumn};
 use crate::session::planning::Command;
+use crate::session::prepared::Prepared;
 use crate::session::{Outcome, Parameter, Request, Session};
 use crate::syntax::mysql::{FieldTarget, LoadData};
 
@@ -205,15 +208,31 @@ impl Session {
 
     /// It only plans a query, so the user needs no privilege to read the table.
     fn columns_of(&mut self, table: &str, host: &dyn Host) -> Result<Vec<OutputColumn>> {
-        let text = format!("SELECT * FROM {table}");
-        let request = Request::new(&text, &[], host);
+        let plan = self.plan_of(Request::new(&format!("SELECT * FROM {table}"), &[], host))?;
+        Ok(plan.columns().unwrap_or_default())
+    }
+
+    /// Whether the insert runs a trigger or a stored function.
+    fn runs_program(&mut self, insert: &Insert, host: &dyn Host) -> Result<bool> {
+        let text = insert.head.clone() + &insert.row.text;
+        let own = Vec::from_iter(
+            insert
+                .row
+                .fields
+                .iter()
+                .map(|at| insert.parameter(&[], *at)),
+        );
+        let all = self.with_variables(Request::new(&text, &own, host))?;
+        let plan = self.plan_of(Request::new(&text, all.as_ref().unwrap_or(&own), host))?;
+        Ok(plan.statement.needs.routines.is_some())
+    }
+
+    fn plan_of(&mut self, request: Request<'_>) -> Result<Arc<Prepared>> {
         let Command::Data(data) = self.admit(request)? else {
             return Err(Error::unsupported("this table name in LOAD DATA"));
         };
-        let plan =
-            self.source()
-                .plan(request, data, None, &self.settings.path, &self.context()?)?;
-        Ok(plan.columns().unwrap_or_default())
+        self.source()
+            .plan(request, data, None, &self.settings.path, &self.context()?)
     }
 
     fn file_charset(&self, load: &LoadData, host: &dyn Host) -> Result<Charset> {
@@ -250,10 +269,16 @@ impl Session {
             Some(FieldTarget::Variable(name)) => Some(name),
             _ => None,
         };
-        let mut last_line: Option<Vec<Field>> = None;
+        // A program may read the variables, so each line is then inserted by itself.
+        let has_variables = (0..width).any(|at| variable_at(at).is_some());
+        let text_bytes = match has_variables && self.runs_program(insert, host)? {
+            true => 1,
+            false => TEXT_BYTES,
+        };
         loop {
+            let mut last_line = None;
             let (mut rows, mut parameters, mut bytes) = (Vec::new(), Vec::new(), 0);
-            while rows.len() * insert.row.text.len() < TEXT_BYTES
+            while rows.len() * insert.row.text.len() < text_bytes
                 && bytes < VALUE_BYTES
                 && let Some((line, has_more)) = file.next_line(width)?
             {
@@ -283,25 +308,23 @@ impl Session {
                 rows.push(insert.row.text.as_str());
                 last_line = Some(line);
             }
-            if rows.is_empty() {
+            let Some(line) = last_line.take() else {
                 break;
-            }
+            };
+            let collation = self.settings.path.collation.current();
+            let field = |at| {
+                Some((
+                    variable_at(at)?,
+                    (insert.parameter(&line, at).value, collation),
+                ))
+            };
+            self.assign_user_variables((0..width).filter_map(field).collect())?;
             let text = insert.head.clone() + &rows.join(",");
             affected += self
                 .fetch_mysql(Request::new(&text, &parameters, host))?
                 .row_count()
                 .unwrap_or(0);
         }
-        let last_field = |at| {
-            Some((
-                variable_at(at)?,
-                (
-                    insert.parameter(last_line.as_ref()?, at).value,
-                    self.settings.path.collation.current(),
-                ),
-            ))
-        };
-        self.assign_user_variables((0..width).filter_map(last_field).collect())?;
         self.settings.note_tally(Some(Tally::Loaded {
             records,
             deleted: affected.saturating_sub(records),

@@ -95,7 +95,10 @@ impl Session {
                     .map(|_| format!("DROP TEMPORARY TABLE {qualified}")),
             );
             if let Some(table) = &change.table {
-                let text = MySqlTable::of(table, &|_| None)?.create_table(&change.name, None);
+                let shape = MySqlTable::of(table, &|_| None)?;
+                let counter = (table.draft_counter.as_ref())
+                    .filter(|_| shape.columns.iter().any(|of| of.is_auto));
+                let text = shape.create_table(&change.name, counter.map(|of| of.get().next));
                 statements.push(text.replacen(&short, &qualified, 1));
             }
         }
