@@ -20,6 +20,7 @@ use aurora_proto::Volume;
 
 use crate::engine::Engine;
 use crate::error::{Attempt, Stop};
+use crate::index::maintain::long_value;
 use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
 use crate::storage::btree::{corrupt_row, descend, descend_from, tree_page};
@@ -70,13 +71,8 @@ impl<V: Volume> Engine<V> {
         let (mut old, new) = (old.values()?, new.values()?);
         for column in columns {
             let at = usize::from(*column);
-            if let aurora_page::Value::Overflow(reference) = old[at] {
-                old[at] = crate::index::maintain::long_value(
-                    &self.view_of(&txn.point),
-                    table,
-                    *column,
-                    reference,
-                )?;
+            if let Value::Overflow(reference) = old[at] {
+                old[at] = long_value(&self.view_of(&txn.point), table, *column, reference)?;
             }
             if old[at] != new[at] {
                 return Ok(true);

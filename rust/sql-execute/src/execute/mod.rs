@@ -81,7 +81,7 @@ pub use expression::invocation::{
     Invocation, Returned, RoutineRunner, Series, SetRows, TriggerData, Unread, check_routine_depth,
     in_routine, install_default_runner, routine_depth, trigger_depth,
 };
-pub use expression::nested::{Running, check_not_in_use, is_within_write};
+pub use expression::nested::{Running, check_not_in_use, is_within_write, locks_as_expression};
 pub use expression::standalone::{Evaluator, display_alone, evaluate_alone, within_limit};
 pub use external::{resolve_external, session_functions, target_of, with_present_names};
 pub use host::{Host, Timed, Via};
@@ -344,6 +344,7 @@ fn run_without_tables(
         assumed: Vec::new(),
         writes: false,
         uses_insert_id: false,
+        is_expression: false,
         forgives: false,
         needs: Needs::default(),
         procedure: None,

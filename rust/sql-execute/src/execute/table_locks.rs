@@ -225,7 +225,9 @@ impl TableLocks {
                 is_stale |= engine.hold_table_as(txn, WRITERS_ENTRY, mode)?;
                 entry = Some(None);
             }
-            is_stale |= engine.lock_for_reading(txn, &self.read, LockWaitPolicy::Wait)?;
+            if !is_mysql {
+                is_stale |= engine.lock_for_reading(txn, &self.read, LockWaitPolicy::Wait)?;
+            }
             while let Some(table) = written.get(next) {
                 // A retry must take the answer to its request, although the announcement has ended.
                 is_asked = is_asked
@@ -236,6 +238,10 @@ impl TableLocks {
                     is_stale |= engine.hold_table_as(txn, &table.name, table.mode)?;
                 }
                 (next, is_asked) = (next + 1, false);
+            }
+            // MySQL's ALTER TABLE waits for the readers at its end, so a writer must not wait for it as one of them.
+            if is_mysql {
+                is_stale |= engine.lock_for_reading(txn, &self.read, LockWaitPolicy::Wait)?;
             }
             Attempt::Ok(())
         }))?;

@@ -164,6 +164,8 @@ pub struct Statement {
     pub writes: bool,
     /// Whether it calls MySQL's `LAST_INSERT_ID`.
     pub uses_insert_id: bool,
+    /// Whether it is a query that computes the values for another statement of MySQL, such as `SET`, `IF` or `CALL`.
+    pub is_expression: bool,
     /// Whether an invalid value gives a warning in place of an error: see [`aurora_datum::Context::warn`].
     pub forgives: bool,
     pub needs: Needs,

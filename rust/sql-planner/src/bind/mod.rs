@@ -59,6 +59,7 @@ use crate::plan::{
     Action, Change, ColumnOrigin, Expr, OutputColumn, PartitionTree, Plan, Query, Slot, SlotSet,
     Statement,
 };
+use crate::syntax::mysql::is_of_expressions;
 use crate::syntax::tables::TriggerEvent;
 use crate::syntax::{Dialect, position, refuse};
 
@@ -558,6 +559,8 @@ impl<'a> Binder<'a> {
             assumed: self.assumed,
             writes: self.writes,
             uses_insert_id: self.uses_insert_id,
+            is_expression: self.dialect == Dialect::MySql
+                && (self.procedure.is_some() || is_of_expressions(self.text)),
             procedure: self.procedure,
             needs: Needs {
                 objects: self.names.map(|names| names.objects.clone()),

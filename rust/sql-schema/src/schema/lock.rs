@@ -97,9 +97,13 @@ impl Ddl<'_> {
         {
             return Ok(());
         }
+        let mode = match self.settings.is_mysql() {
+            true => LockMode::AccessExclusive,
+            false => LockMode::Redefine,
+        };
         self.step(|engine, txn| match txn.has_created(name) {
             true => Ok(()),
-            false => engine.lock_table(txn, name, LockMode::Redefine, LockWaitPolicy::Wait),
+            false => engine.lock_table(txn, name, mode, LockWaitPolicy::Wait),
         })
     }
 

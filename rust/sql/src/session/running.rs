@@ -201,8 +201,10 @@ impl SqlDatabase {
             }
             Command::Empty | Command::Control(_) => unreachable!("the caller runs these"),
         };
-        let is_repeatable = settings.modes.keeps_snapshot
-            && (txn.options.read_only || !settings.modes.locks_all_reads);
+        let locks_reads = settings.modes.locks_all_reads
+            || matches!(&data, Data::Planned(of) if execute::locks_as_expression(&of.statement, settings));
+        let is_repeatable =
+            settings.modes.keeps_snapshot && (txn.options.read_only || !locks_reads);
         let mut replans = RETRIES_MAX;
         loop {
             let begin = |data| match is_repeatable {

@@ -55,10 +55,18 @@ impl SchemaChange {
         matches!(self, SchemaChange::Tree(tree) if tree.with(has_query))
     }
 
-    /// Whether PostgreSQL takes `ACCESS EXCLUSIVE` locks for it, and its tables' readers could tell.
+    /// Whether PostgreSQL or MySQL begins it with an exclusive lock, and its tables' readers could tell.
     fn excludes_readers(&self) -> bool {
         match self {
-            SchemaChange::Fault(_) | SchemaChange::MySql(_) => false,
+            SchemaChange::Fault(_) => false,
+            // ALTER TABLE may take long, so it waits for the readers only at its end.
+            SchemaChange::MySql(statement) => matches!(
+                **statement,
+                MySqlStatement::RenameTables(_)
+                    | MySqlStatement::Truncate(_)
+                    | MySqlStatement::Drop { .. }
+                    | MySqlStatement::Program(_)
+            ),
             SchemaChange::Tree(tree) => tree.with(|tree| {
                 matches!(
                     tree,
@@ -231,7 +239,9 @@ fn apply(
         client: request.client,
         context,
         settings,
-        excludes_readers: !settings.is_mysql() && tree.excludes_readers(),
+        excludes_readers: tree.excludes_readers()
+            && settings.is_mysql() == matches!(tree, SchemaChange::MySql(_))
+            && settings.mysql.logged.is_none(),
         states: None,
     };
     let run = |ddl: &Ddl<'_>| {

@@ -10,7 +10,8 @@ use crate::catalog::short_name;
 use crate::error::fail;
 use crate::execute::change::triggers::is_within_trigger_of;
 use crate::execute::env::Env;
-use crate::plan::{RoutineCall, Statement};
+use crate::plan::{Action, RoutineCall, Statement};
+use crate::settings::Settings;
 
 thread_local! {
 /// The statements that are running on this thread and call routines.
@@ -120,7 +121,22 @@ impl Env<'_, '_> {
     }
 }
 
-/// Whether a statement around the running routine changes or locks rows.
+/// Whether a statement around the running routine changes or locks rows, or may do so as an expression.
 pub fn is_within_write() -> bool {
-    RUNNING.with_borrow(|all| all.iter().any(|of| of.writes))
+    RUNNING.with_borrow(|all| {
+        all.iter()
+            .any(|of| of.writes || of.is_expression && !of.tables.is_empty())
+    })
+}
+
+/// Whether a query gets shared locks because it is no `SELECT`. InnoDB goes by the client's statement too, so the
+/// expressions of a function that a `SELECT` calls take none.
+#[inline]
+pub fn locks_as_expression(statement: &Statement, settings: &Settings) -> bool {
+    let is_select =
+        |of: &Arc<Statement>| matches!(of.action, Action::Query(_)) && !of.is_expression;
+    statement.is_expression
+        && settings.modes.locks_ranges
+        && !statement.tables.is_empty()
+        && !RUNNING.with_borrow(|all| all.first().is_some_and(is_select))
 }

@@ -3,7 +3,7 @@
 //! | Scan | REPEATABLE READ, SERIALIZABLE | READ COMMITTED |
 //! |---|---|---|
 //! | Of a target, or with a locking clause | Locks the rows and gaps of its ranges | Waits for their writers |
-//! | Of another table in a change, or in any query of a SERIALIZABLE transaction | The same, with shared locks | Nothing |
+//! | Of another table in a change, in `SET`, `IF` or the like, or in any query of a SERIALIZABLE transaction | The same, with shared locks | Nothing |
 //!
 //! A lock may move the snapshot, so the locks are taken after the scans: see `change::read_locks`.
 
@@ -19,8 +19,8 @@ use smallvec::SmallVec;
 
 use super::key_of;
 use super::key_ranges::{Interval, intervals};
-use crate::execute::Inputs;
 use crate::execute::env::{Env, address};
+use crate::execute::{Inputs, locks_as_expression};
 use crate::plan::{Action, ChangeKind, Plan, RowLock, Scan, Slot};
 
 /// Beyond this many searches or single rows of a table, one lock of the table takes their place.
@@ -131,6 +131,7 @@ impl ReadLocks {
         let mut noted = Noted::default();
         let shares_others = match &statement.action {
             _ if !is_wanted => return None,
+            Action::Query(_) if locks_as_expression(statement, settings) => true,
             Action::Query(_) if statement.writes || modes.locks_all_reads => modes.locks_all_reads,
             Action::Query(_) => return None,
             Action::Change(change) => {

@@ -9,6 +9,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use aurora_datum::SqlMode;
+use aurora_engine::LockMode;
 
 pub use logged::LoggedSettings;
 pub use variables::{SystemVariable, unsigned};
@@ -198,7 +199,7 @@ impl Settings {
         if let (Some(session), Some(checkpoint)) = (&self.session, checkpoint) {
             let taken = session.mysql.lock().restore(checkpoint);
             for (_, name) in taken {
-                (session.advisory_locks.lock()).unlock(&name, aurora_engine::LockMode::Exclusive);
+                (session.advisory_locks.lock()).unlock(&name, LockMode::Exclusive);
             }
         }
     }

@@ -291,7 +291,9 @@ impl Binder<'_> {
         let source = crate::recurse(|| self.unlocated_factor(factor));
         self.passed_locks.clear();
         let mut source = source.map_err(|error| self.locate(error, factor))?;
-        self.note_derived(&mut source, first_need);
+        if !self.is_mysql() {
+            self.note_derived(&mut source, first_need);
+        }
         self.note_item(factor, &mut source);
         Ok(self.without_partitions(source, factor))
     }
@@ -440,13 +442,18 @@ impl Binder<'_> {
             |alias| name_of(&alias.name),
         );
         self.pass_locks(Some(&shown));
+        let first_need = self.needs.privileges.len();
         let named = self.relation_rows(&parts, &shown);
         self.passed_locks.clear();
         let named = named.map_err(|error| self.locate(error, name))?;
         let stored = self.is_mysql().then(|| named.name.clone());
         let mut source = source_of(named, alias)?;
         self.note_relation(name, alias, &mut source.scope.relations[0], false);
-        let source = self.with_kept_digits(source)?;
+        let mut source = self.with_kept_digits(source)?;
+        // MySQL locks the rows of a view, but not those of a subquery.
+        if self.is_mysql() {
+            self.note_derived(&mut source, first_need);
+        }
         Ok(self.with_origins(source, stored))
     }
 

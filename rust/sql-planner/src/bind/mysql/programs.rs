@@ -143,6 +143,7 @@ impl Binder<'_> {
         let (action, columns) = self.row_query(vec![value]);
         Ok(Statement {
             forgives: target.is_none(),
+            is_expression: true,
             ..self.finish(action, columns)?
         })
     }

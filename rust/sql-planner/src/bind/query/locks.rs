@@ -105,7 +105,6 @@ impl Binder<'_> {
             && !self.level.locks.is_empty()
             && relation.derived.is_none()
             && relation.table.is_none()
-            && !self.is_mysql()
             && !matches!(
                 source.plan,
                 Plan::Functions { .. } | Plan::Shared { .. } | Plan::WithScan { .. }
@@ -189,11 +188,17 @@ impl Binder<'_> {
             let mut plan = derived.plan.clone();
             plan.reduce_outer_joins(&Vec::from_iter(&from.row_conditions()));
             let Some(flat) = Flat::to_lock(&plan) else {
+                // MySQL computes such a view first, and locks nothing.
+                if self.is_mysql() {
+                    continue;
+                }
                 return unsupported(
                     "FOR UPDATE on a view or a subquery with groups, set operations or a table on the nullable side of an outer join",
                 );
             };
-            self.need_to_lock(&flat, derived.needs.clone());
+            if mode != LockMode::Share {
+                self.need_to_lock(&flat, derived.needs.clone());
+            }
             for scan in &flat.scans {
                 let (table, slots) = (
                     scan.table.clone(),

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use aurora_datum::Result;
+use aurora_datum::{Result, SqlState};
 use aurora_engine::{LockMode, LockWaitPolicy, temporary_owner};
 
 use super::columns::Column;
@@ -373,7 +373,11 @@ impl Ddl<'_> {
         let names = self.step(|_, txn| Ok(txn.redefined_tables()))?;
         names
             .iter()
-            .try_for_each(|name| self.keep_readers_out(name))
+            .try_for_each(|name| match self.keep_readers_out(name) {
+                // A reader waits to write. The change must not give way, or it would never end on a busy table.
+                Err(error) if error.state() == SqlState::DEADLOCK_DETECTED => Ok(()),
+                locked => locked,
+            })
     }
 
     fn keep_readers_out(&self, name: &str) -> Result<()> {

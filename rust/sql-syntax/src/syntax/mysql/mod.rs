@@ -45,7 +45,8 @@ pub use outline::Outline;
 pub(crate) use session_reader::{count_until, text_of, user_variable};
 pub use session_tree::{BinlogStatement, Given, SessionStatement, Shown};
 pub use variables::{
-    Scope, Variable, for_variables, is_assignment, is_for_variables, variables_in,
+    Scope, Variable, for_variables, is_assignment, is_for_variables, is_of_expressions,
+    of_expressions, variables_in,
 };
 pub use view_text::{UsedRelation, spelled_out};
 

@@ -140,7 +140,20 @@ pub(super) fn as_parameters(text: &str, tokens: Vec<TokenWithSpan>) -> Result<Ve
 /// Ends a query whose result is assigned to variables.
 const FOR_VARIABLES: &str = "\n/* INTO variables */";
 
-/// Marks the query of `SET` or `SELECT ... INTO`. Its numbers keep the digits that a result does not show.
+/// Ends the query that computes the expressions of `SET` or `DO`.
+const OF_EXPRESSIONS: &str = "\n/* of expressions */\n/* INTO variables */";
+
+/// Marks the query of `SET` or `DO`. It is also one [`for_variables`].
+pub fn of_expressions(query: &str) -> String {
+    [query, OF_EXPRESSIONS].concat()
+}
+
+/// Whether [`of_expressions`] has marked a query.
+pub fn is_of_expressions(query: &str) -> bool {
+    query.ends_with(OF_EXPRESSIONS)
+}
+
+/// Marks the query of `SELECT ... INTO`. Its numbers keep the digits that a result does not show.
 pub fn for_variables(query: &str) -> String {
     [query, FOR_VARIABLES].concat()
 }

@@ -10,7 +10,7 @@ use crate::execute::{Host, Via};
 use crate::session::{Outcome, Request, Session};
 use crate::settings::{Modes, Settings};
 use crate::syntax::Control;
-use crate::syntax::mysql::SessionStatement;
+use crate::syntax::mysql::{SessionStatement, of_expressions};
 
 impl Session {
     /// As [`Session::control_mysql`], but if it `may_defer`, a `COMMIT` need not wait until it is durable.
@@ -75,7 +75,7 @@ impl Session {
             S::SelectInto { query, variables } => {
                 return self.select_into(request, query, variables);
             }
-            S::Do(query) => drop(self.evaluate(request, query)?),
+            S::Do(query) => drop(self.evaluate(request, &of_expressions(query))?),
             S::Load(load) => return self.load_data(request, load),
             S::Program(text) => self.run_as_program(request, text)?,
             S::Use(name) => self.use_database(name, host)?,

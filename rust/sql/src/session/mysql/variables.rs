@@ -10,7 +10,7 @@ use crate::execute::Host;
 use crate::session::{Outcome, Parameter, Request, Session};
 use crate::settings::{Settings, SystemVariable, unsigned};
 use crate::syntax::mysql::{
-    Given, Scope, Variable, for_variables, placeholder_count, variables_in,
+    Given, Scope, Variable, for_variables, of_expressions, placeholder_count, variables_in,
 };
 
 const OF_BINARY_LOG: [&str; 6] = [
@@ -165,7 +165,7 @@ impl Session {
         query: Option<&str>,
     ) -> Result<()> {
         let computed = query
-            .map(|query| first_row(&self.evaluate(request, &for_variables(query))?))
+            .map(|query| first_row(&self.evaluate(request, &of_expressions(query))?))
             .transpose()?;
         let mut computed = computed.unwrap_or_default().into_iter();
         let (mut settings, mut of_user) = (Settings::clone(&self.settings), Vec::new());

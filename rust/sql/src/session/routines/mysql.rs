@@ -4,6 +4,8 @@ use std::mem::{replace, take};
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState, Volatility};
+use aurora_engine::{Attempt, Txn};
+use aurora_session::Engine;
 
 use super::backend::{Caller, Entry, InSession};
 use super::detached::WithoutTables;
@@ -12,8 +14,8 @@ use crate::bind::Namespace;
 use crate::catalog::routines::StoredProgram;
 use crate::catalog::{Objects, RoutineKind};
 use crate::client::SessionState;
-use crate::error::Signaled;
-use crate::execute::{Host, Invocation, Returned, TriggerData, is_within_write};
+use crate::error::{OrSql, Signaled};
+use crate::execute::{Host, Invocation, Returned, TriggerData, Via, is_within_write};
 use crate::interpreter::{Answer, Instance, MySqlBackend, Wanted};
 use crate::plan::RoutineCall;
 use crate::session::connection::Session;
@@ -69,11 +71,17 @@ impl Session {
             Arc::make_mut(&mut Arc::make_mut(&mut self.settings).path).dialect = Dialect::MySql;
         }
         self.adopt_variables();
-        // Within a change, MySQL's reads see the newest rows. A function that only reads has its caller's snapshot.
+        // A function that only reads has its caller's snapshot. Within a change, the queries of any other program read the
+        // transaction's snapshot, if it has one.
         let is_volatile = call.routine().volatility == Volatility::Volatile;
-        if self.settings.modes.keeps_snapshot
-            && (trigger.is_some() || !is_volatile || is_within_write())
-        {
+        let is_in_change = trigger.is_some() || is_within_write();
+        let txn = invocation.txn.filter(|txn| {
+            is_in_change
+                && is_volatile
+                && self.settings.modes.keeps_snapshot
+                && txn.keeps_snapshot()
+        });
+        if self.settings.modes.keeps_snapshot && txn.is_none() && (is_in_change || !is_volatile) {
             Arc::make_mut(&mut self.settings).modes.keeps_snapshot = false;
         }
         let mut state = self.state.mysql.lock();
@@ -86,6 +94,15 @@ impl Session {
         );
         drop(state);
         let returned = self.run_stored_program(call, arguments, trigger, invocation.host);
+        // The caller goes on to write.
+        let left = txn.map_or(Ok(()), |txn| {
+            let begin = |engine: &Engine, txn: &mut Txn| {
+                engine.begin_statement(txn);
+                Attempt::Ok(())
+            };
+            txn.later_step(Via(invocation.host), begin).or_sql()
+        });
+        let returned = returned.and_then(|returned| left.map(|()| returned));
         let state = &mut *self.state.mysql.lock();
         (
             state.previous,
