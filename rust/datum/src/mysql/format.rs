@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::moment::{first_week, from_any_fields, from_fields, full_year, week};
+use super::moment::{day_of_year, first_week, from_any_fields, from_fields, full_year, week};
 use crate::scanner::{Scanner, is_space};
 use crate::time::calendar::{Civil, DAY_US, MONTHS, WEEKDAYS, clock, weekday};
 
@@ -49,7 +49,7 @@ pub(crate) fn write(date: Civil, time: i64, template: &str) -> Option<String> {
             'c' => (date.month, 1),
             'd' => (date.day, 2),
             'e' | 'D' => (date.day, 1),
-            'j' => (days.map(|_| date.day_of_year())?, 3),
+            'j' => (days.map(|_| day_of_year(date))?, 3),
             'w' => (weekday(days?), 1),
             'U' => (week(days?, 0).1, 2),
             'u' => (week(days?, 1).1, 2),

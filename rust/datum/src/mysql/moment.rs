@@ -400,12 +400,19 @@ pub(crate) fn to_interval(c: &Context, value: &Datum, unit: &str) -> Result<Opti
     Ok((counts.len() <= fields.len()).then_some(interval))
 }
 
+/// MySQL's year 0 is not a leap year.
+pub(crate) fn month_length(year: i64, month: i64) -> i64 {
+    Civil::new(year.max(1), month, 1).month_length()
+}
+
+pub(crate) fn day_of_year(date: Civil) -> i64 {
+    Civil::new(date.year.max(1), date.month, date.day).day_of_year()
+}
+
 /// Adds an interval so many times. A day beyond the end of its month becomes the last. Years are months that are added
 /// twelve times, and move only February 29.
 pub(crate) fn moved(us: i64, interval: Interval, times: i64) -> Option<i64> {
     let ([year, month, day], time) = datetime_fields(us);
-    // MySQL's year 0 is not a leap year.
-    let month_length = |year: i64, month| Civil::new(year.max(1), month, 1).month_length();
     if interval.months != 0 || times.abs() == 12 {
         let months = i64::from(interval.months).checked_mul(times)?;
         let months = (year * 12 + month - 1).checked_add(months)?;

@@ -5,9 +5,9 @@ use crate::error::{Error, Result, SqlState};
 use crate::function::{Declaration, scalar};
 use crate::mysql::format;
 use crate::mysql::moment::{
-    DATETIME_US, Read, clamped_time, fraction_unit, full_year, is_allowed, is_irregular, moved,
-    now, read_irregular, read_offset, read_time, read_value, time_value, to_datetime, to_interval,
-    to_parts, to_time, unit_fields, week,
+    DATETIME_US, Read, clamped_time, day_of_year, fraction_unit, full_year, is_allowed,
+    is_irregular, month_length, moved, now, read_irregular, read_offset, read_time, read_value,
+    time_value, to_datetime, to_interval, to_parts, to_time, unit_fields, week,
 };
 use crate::mysql::number::micros_of;
 use crate::numeric::Numeric;
@@ -16,7 +16,9 @@ use crate::time::Context;
 use crate::time::calendar::{
     Civil, DAY_US, HOUR_US, MINUTE_US, MONTHS, SECOND_US, WEEKDAYS, clock, split, weekday,
 };
-use crate::time::mysql_dates::{ZERO_DATE, ZERO_DATETIME, date_fields, datetime_fields, day_of};
+use crate::time::mysql_dates::{
+    ZERO_DATE, ZERO_DATETIME, date_fields, date_of, datetime_fields, day_of,
+};
 use crate::time::zone::Zone;
 use crate::value::Datum;
 
@@ -60,7 +62,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         Ok(Datum::Int(civil(a).day))
     }),
     scalar("dayofyear(date) int8", |_, a| {
-        of_day(a, |_| civil(a).day_of_year())
+        of_day(a, |_| day_of_year(civil(a)))
     }),
     scalar("dayofweek(date) int8", |_, a| {
         of_day(a, |days| weekday(days) + 1)
@@ -96,7 +98,11 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     scalar("_extract(text, any) int8", extract),
     scalar("last_day(any) date", |c, a| {
         Ok(with_month(c, &a[0])?.map_or(Datum::Null, |of| {
-            date(Civil::new(of.year, of.month, of.month_length()).days())
+            Datum::Date(date_of([
+                of.year,
+                of.month,
+                month_length(of.year, of.month),
+            ]))
         }))
     }),
     scalar("to_days(date) int8", |_, a| {
@@ -378,15 +384,20 @@ fn zone(name: &str) -> Option<Zone> {
     }
 }
 
+/// Reads a text or a date that would be valid but for its year 0.
+fn read_in_year_zero(c: &Context, value: &Datum) -> Option<Read> {
+    let is_written = matches!(value, Datum::Text(_) | Datum::Date(_) | Datum::Timestamp(_));
+    read_irregular(c, value)
+        .filter(|read| is_written && matches!(datetime_fields(read.us).0, [0, 1.., 1..]))
+}
+
 /// Whether a value that may be either is a date and time rather than a `TIME`.
 fn is_datetime(c: &Context, value: &Datum) -> bool {
+    let read = || read_value(c, value).or_else(|| read_in_year_zero(c, value));
     match value {
-        Datum::Text(text) => {
-            text.contains([' ', 'T']) && read_value(c, value).is_some_and(|read| read.has_time)
-        }
+        Datum::Text(text) => text.contains([' ', 'T']) && read().is_some_and(|read| read.has_time),
         Datum::Interval(_) => false,
-        _ => read_value(c, value)
-            .is_some_and(|read| read.has_time || matches!(value, Datum::Date(_))),
+        _ => read().is_some_and(|read| read.has_time || matches!(value, Datum::Date(_))),
     }
 }
 
@@ -427,7 +438,10 @@ fn add_to_time(c: &Context, a: &[Datum]) -> Result<Datum> {
 
 fn timediff(c: &Context, a: &[Datum]) -> Result<Datum> {
     let us = |value: &Datum| match (is_datetime(c, &a[0]), is_datetime(c, value)) {
-        (true, true) => Ok(read_value(c, value).map(|read| read.us)),
+        (true, true) => Ok(
+            (read_value(c, value).or_else(|| read_in_year_zero(c, value)))
+                .and_then(|read| micros(&Datum::Timestamp(read.us))),
+        ),
         (false, false) => to_time(c, value).map(|time| time.non_null().map(span)),
         _ => Ok(None),
     };
