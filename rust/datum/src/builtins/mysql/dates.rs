@@ -388,7 +388,7 @@ fn zone(name: &str) -> Option<Zone> {
 fn read_in_year_zero(c: &Context, value: &Datum) -> Option<Read> {
     let is_written = matches!(value, Datum::Text(_) | Datum::Date(_) | Datum::Timestamp(_));
     read_irregular(c, value)
-        .filter(|read| is_written && matches!(datetime_fields(read.us).0, [0, 1.., 1..]))
+        .filter(|read| is_written && matches!(datetime_fields(read.us).0, [0, 1..=12, 1..=31]))
 }
 
 /// Whether a value that may be either is a date and time rather than a `TIME`.

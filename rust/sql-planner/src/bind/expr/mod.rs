@@ -412,8 +412,8 @@ impl Binder<'_> {
             }
             // MySQL compares in the collation that all the values have in common.
             if let Some(operand) = operand.filter(|_| binder.is_mysql()) {
-                let operand =
-                    crate::bind::mysql::collated_with(operand.clone(), conditions.iter())?;
+                let operand = crate::bind::mysql::without_json(operand.clone(), conditions.iter())?;
+                let operand = crate::bind::mysql::collated_with(operand, conditions.iter())?;
                 let tests = conditions
                     .into_iter()
                     .map(|value| binder.equals_listed(&operand, value));

@@ -214,8 +214,20 @@ pub(super) fn collated_as(value: Expr, model: &Expr) -> Result<Expr> {
     Ok(text)
 }
 
+/// `BETWEEN` and `CASE` do not compare as JSON. They read a document as a number, as a time, or as its text with the quotes.
+pub fn without_json<'e>(value: Expr, others: impl Iterator<Item = &'e Expr>) -> Result<Expr> {
+    let least = others.map(Class::of).filter(|of| *of != Class::Null).min();
+    match least.filter(|_| Class::of(&value) == Class::Json) {
+        Some(class) if class.is_number() => converted(value, Class::Double),
+        Some(Class::Date | Class::DateTime) => converted(value, Class::DateTime),
+        Some(class @ (Class::Time | Class::Text)) => converted(value, class),
+        _ => Ok(value),
+    }
+}
+
 /// The value that `BETWEEN` compares with its bounds. Both comparisons are made in one class and one collation.
 pub fn between_operand(value: Expr, bounds: [&Expr; 2]) -> Result<Expr> {
+    let value = without_json(value, bounds.into_iter())?;
     if bounds.iter().any(|bound| meets_text(&value, bound)) {
         return converted(value, Class::Double);
     }

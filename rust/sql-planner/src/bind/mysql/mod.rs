@@ -56,7 +56,7 @@ use aurora_datum::{Error, Result, SqlState};
 pub(super) use common::{as_column, column_type, conformed_column, unified};
 pub(super) use compare::{
     between_operand, collated_with, comparands, compare, constant_for, equality_key, order_key,
-    order_of,
+    order_of, without_json,
 };
 pub(super) use convert::converted_to;
 pub(super) use digits::materialized;
