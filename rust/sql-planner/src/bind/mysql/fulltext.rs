@@ -5,6 +5,7 @@ use sqlparser::ast;
 
 use super::convert::converted_to;
 use super::fault;
+use super::group::any_value_marker;
 use super::types::integer;
 use crate::bind::expr::literal::text_constant;
 use crate::bind::expr::subquery::subquery;
@@ -98,7 +99,11 @@ impl Binder<'_> {
         let Some((table, slots)) = found.filter(|_| self.is_statement) else {
             return Ok(Expr::boolean(true));
         };
-        let key = (table.key().into_iter()).map(|at| Expr::slot(slots[at], table.columns[at].ty));
+        // A query may group by the document's columns alone.
+        let key = table.key().into_iter().map(|at| {
+            let ty = table.columns[at].ty;
+            Expr::call(any_value_marker(), vec![Expr::slot(slots[at], ty)], ty)
+        });
         let is_read = |slot: &Slot| columns.iter().any(|of| of.as_slot() == Some(*slot));
         let positions = (0_i64..).zip(slots).filter(|(_, slot)| is_read(slot));
         let mut arguments = vec![table_name.clone()];

@@ -213,6 +213,10 @@ fn of_search(change: &mut Change, is_late: Test<'_>) -> LateWork {
         ChangeKind::Delete { recheck } => (false, recheck),
         _ => return LateWork::default(),
     };
+    // A row that a join gives twice is tested once, so a late condition may read only that row.
+    let has_join = (change.source.plan).has_operator(&|of| matches!(of, Plan::Join(_)));
+    let is_of_target = |of: &Expr| of.slots().iter().all(|slot| slots.contains(slot));
+    let is_late = &|of: &Expr| is_late(of) && (!has_join || is_of_target(of));
     let is_limited = matches!(change.source.plan, Plan::Limit { .. });
     let late = below_limit(&mut change.source.plan, |plan, _| {
         let is_in_key_order = match &*plan {
