@@ -3,7 +3,7 @@
 //! A lock may move the snapshot, so scans only note what they read. The statement locks all of it afterwards, and reads
 //! again if any of it has changed meanwhile. It keeps its locks, so it comes to an end.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
 use aurora_datum::Result;
@@ -18,6 +18,8 @@ use crate::execute::scan::searched::{Read, ReadLocks};
 
 /// At READ COMMITTED a search keeps no locks on its ranges, so they may never stop changing. It reads again at most so often.
 const WAITING_PASSES: usize = 3;
+/// How often a search may lose the race for a row that others keep replacing, before it risks a deadlock to win it.
+const QUEUEING_PASSES: usize = 64;
 
 /// Reads something, and again until all that it has searched is locked and unchanged.
 pub(crate) fn with_locks<'p, T>(
@@ -41,6 +43,8 @@ pub(crate) struct Pass {
     pub snapshot: Snapshot,
     /// How often it was repeated.
     pub rereads: usize,
+    /// How many of the passes have found their rows unchanged, but new keys between them.
+    arrivals: Cell<usize>,
     session: Option<Checkpoint>,
     /// Set if it calls a routine, whose writes must not be repeated. See [`Pass::keep`].
     pub writes: Option<Savepoint>,
@@ -60,6 +64,7 @@ impl Pass {
                 .transpose()?,
             snapshot: env.step(|_, txn| Ok(txn.hold_snapshot()))?,
             rereads: 0,
+            arrivals: Cell::new(0),
             unlocked: RefCell::default(),
             session: session.map(|session| session.mysql.lock().checkpoint()),
         })
@@ -168,7 +173,7 @@ impl Pass {
         }
         // The next pass may wait for a row whose holder then inserts into the range. So it keeps no gaps, unless rows that
         // keep arriving would keep it from ending.
-        let keeps_gaps = self.rereads >= MAX_REREADS;
+        let keeps_gaps = self.arrivals.get() >= MAX_REREADS || self.rereads >= QUEUEING_PASSES;
         if has_changed && !keeps_gaps {
             return Ok(true);
         }
@@ -181,6 +186,7 @@ impl Pass {
             }
         }
         if has_changed && !keeps_gaps {
+            self.arrivals.set(self.arrivals.get() + 1);
             env.step(|_, txn| {
                 txn.unlock_keys_since(mark);
                 Ok(())
