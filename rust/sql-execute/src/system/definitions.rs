@@ -8,7 +8,7 @@ use super::shown::{Definition, Style};
 use crate::catalog::{FullName, ObjectBody, OwnRange, PG_CATALOG};
 use crate::plan::SortKey;
 use crate::syntax::{
-    marked_types, parenthesized, type_of, with_function_names, with_object_literals,
+    marked_types, parenthesized, parse_type, type_of, with_function_names, with_object_literals,
     with_relations, with_types, without_type_marks,
 };
 
@@ -55,9 +55,17 @@ impl Directory {
 
     /// A stored text, with names in place of OIDs.
     pub fn readable(&self, stored: &str) -> String {
-        let stored = &with_object_literals(&self.with_extension_names(stored), &|value, ty| {
-            self.object_literal(value.parse().ok()?, ty)
-        });
+        let stored = &with_object_literals(
+            &self.with_extension_names(stored),
+            &|value, ty| match (value.parse(), ty) {
+                (Ok(oid), _) => self.object_literal(oid, ty),
+                (Err(_), Type::RegType) => {
+                    let (built_in, _) = type_of(&parse_type(value).ok()?, &|_| Ok(None)).ok()?;
+                    Some(built_in.to_string())
+                }
+                _ => None,
+            },
+        );
         if !stored.contains("::regclass") {
             return stored.to_owned();
         }

@@ -300,3 +300,44 @@ SELECT viewname, definition FROM pg_views WHERE viewname IN ('v03', 'v09', 'v12'
 | v33 | " SELECT a.id\n   FROM public.a\n  WHERE ((a.id IN ( SELECT lines.a_id\n           FROM public.lines)) AND (NOT ((a.label)::text IN ( SELECT c.note\n           FROM public.c))) AND (a.price > ALL ( SELECT 0)));"
 | v39 | " SELECT a.id,\n    l.qty\n   FROM (public.a\n     LEFT JOIN LATERAL ( SELECT lines.qty\n           FROM public.lines\n          WHERE (lines.a_id = a.id)\n          ORDER BY lines.id\n         LIMIT 1) l ON (true));"
 | v48 | " WITH x(k) AS MATERIALIZED (\n         SELECT a_1.id\n           FROM public.a a_1\n        ), y AS (\n         SELECT (x.k + 1) AS k\n           FROM x\n        )\n SELECT a.label AS name\n   FROM (public.a\n     JOIN y ON ((y.k = a.id)));"
+-- Extensions, and the operators, types and collations of users.
+RESET search_path;
+= RESET
+CREATE EXTENSION citext;
+= CREATE EXTENSION
+CREATE EXTENSION hstore;
+= CREATE EXTENSION
+CREATE EXTENSION pg_trgm;
+= CREATE EXTENSION
+CREATE SCHEMA other;
+= CREATE SCHEMA
+CREATE TYPE other."Kind" AS ENUM ('a', 'b');
+= CREATE TYPE
+CREATE COLLATION other.bytes FROM "C";
+= CREATE COLLATION
+CREATE FUNCTION other.near(bigint, text) RETURNS bool IMMUTABLE RETURN $1 > length($2);
+= CREATE FUNCTION
+CREATE OPERATOR <~> (LEFTARG = bigint, RIGHTARG = text, FUNCTION = other.near);
+= CREATE OPERATOR
+CREATE TABLE other.e (id int, mail citext, h hstore, k other."Kind", v varchar(9), at timestamptz, t time, list varchar(9)[]);
+= CREATE TABLE
+CREATE VIEW x1 AS SELECT mail = 'a' AS a, h -> 'k' AS b, h ? v AS c, lower(mail), v % 'abc' AS d, similarity(v, 'a'), mail::text AS e FROM other.e;
+= CREATE VIEW
+CREATE VIEW x2 AS SELECT id <~> v AS a, other.near(id, 'a'), k = 'a' AS b, v::other."Kind" AS c, v COLLATE other.bytes AS d FROM other.e ORDER BY v COLLATE "C";
+= CREATE VIEW
+CREATE VIEW x3 AS SELECT at > '2020-01-01 00:00+00' AS a, t + '1 hour' AS b, list @> ARRAY['a']::varchar[] AS c, 'a' = ANY (list) AS d, list[1] || 'x' AS e, at AT TIME ZONE v AS f, (id + 1)::varchar(3) AS g, 2147483648 - -2147483648 AS h FROM other.e;
+= CREATE VIEW
+SELECT viewname, definition, pg_get_viewdef(viewname::text, true) FROM pg_views WHERE viewname LIKE 'x_' ORDER BY 1;
+: viewname name | definition text | pg_get_viewdef text
+| x1 | " SELECT (e.mail = 'a'::citext) AS a,\n    (e.h -> 'k'::text) AS b,\n    (e.h ? (e.v)::text) AS c,\n    lower((e.mail)::text) AS lower,\n    ((e.v)::text % 'abc'::text) AS d,\n    similarity((e.v)::text, 'a'::text) AS similarity,\n    (e.mail)::text AS e\n   FROM other.e;" | " SELECT e.mail = 'a'::citext AS a,\n    e.h -> 'k'::text AS b,\n    e.h ? e.v::text AS c,\n    lower(e.mail::text) AS lower,\n    e.v::text % 'abc'::text AS d,\n    similarity(e.v::text, 'a'::text) AS similarity,\n    e.mail::text AS e\n   FROM other.e;"
+| x2 | " SELECT ((e.id)::bigint <~> (e.v)::text) AS a,\n    other.near((e.id)::bigint, 'a'::text) AS near,\n    (e.k = 'a'::other.\"Kind\") AS b,\n    (e.v)::other.\"Kind\" AS c,\n    (e.v COLLATE other.bytes) AS d\n   FROM other.e\n  ORDER BY (e.v COLLATE \"C\");" | " SELECT e.id::bigint <~> e.v::text AS a,\n    other.near(e.id::bigint, 'a'::text) AS near,\n    e.k = 'a'::other.\"Kind\" AS b,\n    e.v::other.\"Kind\" AS c,\n    e.v COLLATE other.bytes AS d\n   FROM other.e\n  ORDER BY (e.v COLLATE \"C\");"
+| x3 | " SELECT (e.at > '2020-01-01 00:00:00+00'::timestamp with time zone) AS a,\n    (e.t + '01:00:00'::interval) AS b,\n    (e.list @> ARRAY['a'::character varying]) AS c,\n    ('a'::text = ANY ((e.list)::text[])) AS d,\n    ((e.list[1])::text || 'x'::text) AS e,\n    (e.at AT TIME ZONE e.v) AS f,\n    ((e.id + 1))::character varying(3) AS g,\n    ('2147483648'::bigint - '-2147483648'::integer) AS h\n   FROM other.e;" | " SELECT e.at > '2020-01-01 00:00:00+00'::timestamp with time zone AS a,\n    e.t + '01:00:00'::interval AS b,\n    e.list @> ARRAY['a'::character varying] AS c,\n    'a'::text = ANY (e.list::text[]) AS d,\n    e.list[1]::text || 'x'::text AS e,\n    (e.at AT TIME ZONE e.v) AS f,\n    ((e.id + 1))::character varying(3) AS g,\n    '2147483648'::bigint - '-2147483648'::integer AS h\n   FROM other.e;"
+SET search_path = '';
+= SET
+SET TimeZone = 'Asia/Tokyo';
+= SET
+SELECT pg_get_viewdef(oid) FROM pg_class WHERE relname LIKE 'x_' ORDER BY relname;
+: pg_get_viewdef text
+| " SELECT (e.mail OPERATOR(public.=) 'a'::public.citext) AS a,\n    (e.h OPERATOR(public.->) 'k'::text) AS b,\n    (e.h OPERATOR(public.?) (e.v)::text) AS c,\n    lower((e.mail)::text) AS lower,\n    ((e.v)::text OPERATOR(public.%) 'abc'::text) AS d,\n    public.similarity((e.v)::text, 'a'::text) AS similarity,\n    (e.mail)::text AS e\n   FROM other.e;"
+| " SELECT ((e.id)::bigint OPERATOR(public.<~>) (e.v)::text) AS a,\n    other.near((e.id)::bigint, 'a'::text) AS near,\n    (e.k = 'a'::other.\"Kind\") AS b,\n    (e.v)::other.\"Kind\" AS c,\n    (e.v COLLATE other.bytes) AS d\n   FROM other.e\n  ORDER BY (e.v COLLATE \"C\");"
+| " SELECT (e.at > '2020-01-01 09:00:00+09'::timestamp with time zone) AS a,\n    (e.t + '01:00:00'::interval) AS b,\n    (e.list @> ARRAY['a'::character varying]) AS c,\n    ('a'::text = ANY ((e.list)::text[])) AS d,\n    ((e.list[1])::text || 'x'::text) AS e,\n    (e.at AT TIME ZONE e.v) AS f,\n    ((e.id + 1))::character varying(3) AS g,\n    ('2147483648'::bigint - '-2147483648'::integer) AS h\n   FROM other.e;"

@@ -133,8 +133,8 @@ pub fn computed_count(tree: &ast::Expr) -> Option<&str> {
 
 /// A query as valid SQL.
 pub fn query_text(query: &impl std::fmt::Display) -> String {
-    // For each open parenthesis, the exclusion that belongs before its end.
-    let mut open: Vec<Option<&str>> = Vec::new();
+    // For each open parenthesis, what replaces its end.
+    let mut open: Vec<Option<String>> = Vec::new();
     edited(&query.to_string(), |pieces, at| {
         let has = |from: usize, words: &str| {
             (from..)
@@ -143,7 +143,11 @@ pub fn query_text(query: &impl std::fmt::Display) -> String {
         };
         match pieces[at].token {
             Token::LParen => open.push(None),
-            Token::RParen => return Some((1, format!(" {})", open.pop()??))),
+            Token::RParen => return Some((1, open.pop()??)),
+            _ if has(at, PART_OF) && has(at + 2, "(") => {
+                open.push(Some(String::new()));
+                return Some((3, String::new()));
+            }
             _ if has(at, "from") && has(at + 1, traversal::PREFIX) => {
                 return Some((3, String::new()));
             }
@@ -161,7 +165,7 @@ pub fn query_text(query: &impl std::fmt::Display) -> String {
             }
             _ if has(at, "partition by") => {
                 let exclusion = EXCLUSIONS.into_iter().find(|words| has(at + 2, words))?;
-                *open.last_mut()? = Some(exclusion);
+                *open.last_mut()? = Some(format!(" {exclusion})"));
                 let count = 2 + exclusion.split(' ').count();
                 return Some(match has(at + count, ",") {
                     true => (count + 1, "PARTITION BY".to_owned()),

@@ -220,6 +220,15 @@ impl Printer<'_> {
         let operand = match &value.form {
             Form::Constant(bare) if value.ty == to => bare.as_str().into(),
             Form::Row => value.doc,
+            // The length is applied to a hidden cast, which has parentheses too.
+            _ if self.is_pretty
+                && modifier != Modifier::None
+                && value.ty != to
+                && !has_cast_function(value.ty, to)
+                && !value.is_simple(Parent::Other) =>
+            {
+                value.doc.enclosed().enclosed()
+            }
             _ => self.grouped(self.within(value, Parent::Other)),
         };
         Operand {

@@ -96,18 +96,13 @@ impl Ddl<'_> {
         for item in bodies_naming(&directory, table, old) {
             if let Item::Object(oid) = item
                 && let Some(object) = directory.objects.get(oid)
+                && let Some(mut routine) = object.as_routine().cloned()
             {
-                let mut object = Object::clone(object);
-                if let ObjectBody::Routine(routine) = &mut object.body {
-                    let uses = Arc::make_mut(routine)
-                        .names
-                        .iter_mut()
-                        .flat_map(|of| &mut of.uses);
-                    for used in uses.filter(|used| is_constraint(used, table, old)) {
-                        new.clone_into(&mut used.name.name);
-                    }
+                let uses = routine.names.iter_mut().flat_map(|of| &mut of.uses);
+                for used in uses.filter(|used| is_constraint(used, table, old)) {
+                    new.clone_into(&mut used.name.name);
                 }
-                self.store(&object)?;
+                self.store_changed_routine(object, routine)?;
             }
         }
         Ok(())
