@@ -235,6 +235,43 @@ def test_a_delete_follows_a_moved_row_and_spares_new_ones(sessions, layout):
     assert sessions.monitor.execute("SELECT id FROM big ORDER BY id").fetchall() == [(12,), (14,)]
 
 
+def test_a_waiting_statement_fails_if_too_many_keys_have_changed_hands(cluster_dir):
+    with au.open(cluster_dir) as db, serving(db) as running, contextlib.closing(Sessions(running.connect)) as sessions:
+        sessions.monitor.execute(f"CREATE TABLE big (id int PRIMARY KEY, v int); {fill(66_001)}")
+        # One row stays, so that the insert does not build a new table.
+        sessions.connections[0].execute(f"BEGIN; DELETE FROM big WHERE id <= 66000")
+        sessions.connections[0].execute("INSERT INTO big SELECT generate_series(1, 66000), 7")
+        assert sessions.step(1, "SELECT FROM big WHERE id = 66000 FOR UPDATE") == {1: WAITS}
+        assert sessions.step(2, "UPDATE big SET v = 1 WHERE id = 65999") == {1: WAITS, 2: WAITS}
+        assert sessions.step(0, "COMMIT") == {0: "COMMIT", 1: NOT_SERIALIZABLE, 2: NOT_SERIALIZABLE}
+
+
+def test_a_change_fails_instead_of_repeating_volatile_calls_for_a_moved_row(sessions):
+    sessions.monitor.execute(f"{fill(2)}; CREATE SEQUENCE calls OWNED BY big.v")
+    sessions.step(0, "BEGIN; UPDATE big SET id = 3 WHERE id = 1")
+    assert sessions.step(1, "DELETE FROM big WHERE nextval('calls') > v") == {1: WAITS}
+    assert sessions.step(0, "COMMIT")[1] == NOT_SERIALIZABLE
+    assert sessions.monitor.execute("SELECT count(*), nextval('calls') FROM big").fetchall() == [(2, 3)]
+
+
+def test_a_schema_change_and_a_reader_with_one_snapshot_do_not_wait_for_each_other(sessions):
+    sessions.monitor.execute(fill(1))
+    assert sessions.step(0, "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE big") == {0: [[b"1", b"0"]]}
+    assert sessions.step(1, "BEGIN; TRUNCATE big") == {1: "TRUNCATE TABLE"}
+    assert sessions.step(2, "BEGIN ISOLATION LEVEL SERIALIZABLE; TABLE big") == {2: [[b"1", b"0"]]}
+    assert sessions.step(1, "COMMIT") == {1: "COMMIT"}
+    assert sessions.step(0, "TABLE big") == {0: [[b"1", b"0"]]}
+    assert sessions.step(1, "BEGIN; LOCK big NOWAIT") == {1: "55P03"}
+
+
+def test_a_writer_with_a_snapshot_from_before_a_trigger_does_not_skip_it(sessions):
+    sessions.step(0, "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE big")
+    sessions.step(
+        1, "CREATE TRIGGER t BEFORE UPDATE ON big FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger()"
+    )
+    assert sessions.step(0, fill(1)) == {0: NOT_SERIALIZABLE}
+
+
 def test_a_statement_goes_on_after_its_second_partition_was_altered(sessions):
     sessions.monitor.execute(PARTITIONED)
     sessions.step(0, "BEGIN; TRUNCATE high; ALTER TABLE high ALTER v SET NOT NULL")

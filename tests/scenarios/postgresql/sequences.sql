@@ -22,3 +22,14 @@ create table u as select generate_series(1, 6000) n ;; alter table u add id seri
 create table u(id serial, n int) ;; create function f() returns trigger language plpgsql as $$ begin if new.n = 1 then new.id = 500; end if; return new; end $$ ;; create trigger f before insert on u for each row execute function f() ;; insert into u(n) values (1), (2) returning id ;; insert into u values (900, 3) ;; insert into u(n) values (4) returning id
 -- An explicit value defines neither currval nor last_value
 create table u(id serial) ;; insert into u values (5) ;; select currval('u_id_seq') ;; select last_value, is_called from u_id_seq ;; select setval('u_id_seq', (select max(id) from u)) ;; b> insert into u default values returning id
+
+-- An upsert draws for the rows that conflict, and MERGE does not
+create table t(id serial primary key, k int unique, n int) ;; insert into t(k) values (1),(2) ;; insert into t(k) values (1),(3) on conflict do nothing returning id ;; insert into t(k) values (1),(4) on conflict (k) do update set n=1 returning id ;; insert into t(k) select 1 where false ;; merge into t using (values (1),(5)) s(k) on t.k=s.k when not matched then insert (k) values (s.k) ;; select * from t order by id
+-- A rollback undoes RESTART, but not setval
+create table t(id serial primary key) ;; insert into t default values ;; insert into t default values ;; begin ;; truncate t restart identity ;; insert into t default values returning id ;; rollback ;; insert into t default values returning id ;; begin ;; alter sequence t_id_seq restart with 50 ;; b> insert into t default values returning id ;; commit ;; begin ;; select setval('t_id_seq', 70, false) ;; rollback ;; b> insert into t default values returning id
+-- Each session has its own cache
+create sequence s cache 5 ;; select nextval('s') ;; b> select nextval('s') ;; select nextval('s') ;; select last_value from s ;; select setval('s', 50) ;; b> select nextval('s') ;; select nextval('s')
+-- Partitions share the serial of their parent
+create table m(id serial, k int) partition by list (k) ;; create table m1 partition of m for values in (1) ;; create table m2 partition of m default ;; insert into m(k) values (1),(2),(1) returning id ;; b> insert into m1(k) values (1) returning id ;; update m set id = default where k = 2 returning id ;; truncate m1 restart identity ;; insert into m(k) values (1) returning id
+-- lastval sees a trigger's sequence, and no other session's
+create table t(id serial, n int) ;; create table log(id serial, n int) ;; select setval('log_id_seq', 100) ;; create function f() returns trigger language plpgsql as $$ begin insert into log(n) values (new.id); return new; end $$ ;; create trigger f after insert on t for each row execute function f() ;; insert into t(n) values (1),(2) ;; select lastval(), currval(pg_get_serial_sequence('t','id')) ;; b> select lastval() ;; b> select currval('t_id_seq')

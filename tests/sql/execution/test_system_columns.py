@@ -69,3 +69,26 @@ def test_a_ctid_changes_with_each_step_of_a_counter(db):
         db.sql("DELETE FROM t WHERE ctid = ANY ($1::tid[]) RETURNING n", [[old for (old,) in seen[:-1]]]).to_list()
         == []
     )
+
+
+@pytest.mark.parametrize(
+    ("query", "is_shown"),
+    [
+        ("SELECT ctid AS c, n FROM t", True),
+        ("SELECT c, n FROM (SELECT ctid::text AS c, n FROM t) s", True),
+        ("SELECT min(ctid) AS c, n FROM t GROUP BY n", True),
+        ("SELECT n FROM t WHERE ctid IN (SELECT min(ctid) FROM t GROUP BY n)", False),
+    ],
+)
+def test_a_view_shows_a_ctid_only_to_those_who_may_read_the_table(db, query, is_shown):
+    session = db.sql_session()
+    session.sql("CREATE TABLE t (email text PRIMARY KEY, salary int, n int)")
+    session.sql("INSERT INTO t VALUES ('ann@example.com', 100, 1)")
+    for statement in (f"CREATE VIEW v AS {query}", "CREATE ROLE bob", "GRANT SELECT ON v TO bob", "SET ROLE bob"):
+        session.sql(statement)
+    if is_shown:
+        with pytest.raises(au.AuroraError, match="permission denied for table t"):
+            session.sql("TABLE v")
+        for statement in ("RESET ROLE", "GRANT SELECT ON t TO bob", "SET ROLE bob"):
+            session.sql(statement)
+    assert session.sql("SELECT n FROM v").to_list() == [(1,)]
