@@ -239,7 +239,7 @@ def test_a_waiting_statement_fails_if_too_many_keys_have_changed_hands(cluster_d
     with au.open(cluster_dir) as db, serving(db) as running, contextlib.closing(Sessions(running.connect)) as sessions:
         sessions.monitor.execute(f"CREATE TABLE big (id int PRIMARY KEY, v int); {fill(66_001)}")
         # One row stays, so that the insert does not build a new table.
-        sessions.connections[0].execute(f"BEGIN; DELETE FROM big WHERE id <= 66000")
+        sessions.connections[0].execute("BEGIN; DELETE FROM big WHERE id <= 66000")
         sessions.connections[0].execute("INSERT INTO big SELECT generate_series(1, 66000), 7")
         assert sessions.step(1, "SELECT FROM big WHERE id = 66000 FOR UPDATE") == {1: WAITS}
         assert sessions.step(2, "UPDATE big SET v = 1 WHERE id = 65999") == {1: WAITS, 2: WAITS}
