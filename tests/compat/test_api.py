@@ -13,6 +13,8 @@ from tests.compat.releases import each_api, each_release
 
 # Parts of `Cluster` that no program can instantiate. Their methods are compared on `Cluster`.
 MIXINS = {"Definitions", "Moments"}
+REMOVED = ("unlimited_read_at", "--unlimited-read-at")
+"""The parameters and flags whose removal is on the upgrade page."""
 
 
 def breaks(old: list[str] | None, new: list[str] | None) -> bool:
@@ -21,6 +23,7 @@ def breaks(old: list[str] | None, new: list[str] | None) -> bool:
         return False
     if new is None:
         return True
+    old = [one for one in old if one.split()[1].partition("=")[0] not in REMOVED]
     positional = [one for one in old if one.startswith("POSITIONAL")]
     required = [one for one in new if one not in old and "=" not in one and not one.startswith("VAR_")]
     return new[: len(positional)] != positional or not set(old) <= set(new) or bool(required)
@@ -70,7 +73,7 @@ def test_every_name_and_signature_is_still_offered(release):
 def test_every_command_and_flag_is_still_offered(release):
     now = surface.commands()
     for command, flags in json.loads((release / "api.json").read_text())["commands"].items():
-        assert set(flags) <= set(now[command])
+        assert set(flags) - set(REMOVED) <= set(now[command])
 
 
 @each_release

@@ -401,16 +401,14 @@ def test_an_ordinary_role_has_no_actions_and_is_logged_out(browser: Browser, db:
         assert "good" not in page.content()
 
 
-def test_a_backtrack_past_ones_own_login_offers_the_way_back(browser: Browser, db: au.Cluster, server: Server) -> None:
+def test_a_backtrack_past_a_new_password_keeps_the_login(browser: Browser, db: au.Cluster, server: Server) -> None:
     db.snapshot("early")
     db.sql("ALTER ROLE admin PASSWORD 'newer'")
     with visit(browser, server.console_url) as page:
         log_in(page, password="newer")
         go(page, "History")
         click(page, "Backtrack to early")
-        expect(page.get_by_role("dialog")).to_contain_text("could not log in as now")
-        click(page, "Backtrack")
-        expect(page.get_by_role("dialog")).to_contain_text("has undone your login")
-        confirm(page, "Go forward again")
+        expect(page.get_by_role("dialog")).to_contain_text("Roles and passwords stay as they are")
+        confirm(page, "Backtrack")
         go(page, "Cluster")
         assert ask(server.url, "SELECT 1", password="newer") == 1

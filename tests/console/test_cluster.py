@@ -109,7 +109,6 @@ def test_a_backtrack_is_previewed_and_can_be_reversed(admin: Client) -> None:
 
     def effects(**target: object) -> tuple[dict[str, tuple[int, ...]], set[tuple[str, ...]]]:
         found = admin.post("backtrack/preview", **target)
-        assert found["keeps_login"]
         assert all(one["complete"] for one in found["tables"])
         rows = {one["name"]: (one["restored"], one["reverted"], one["removed"]) for one in found["tables"]}
         return rows, {tuple(one.values()) for one in found["objects"]}
@@ -117,7 +116,6 @@ def test_a_backtrack_is_previewed_and_can_be_reversed(admin: Client) -> None:
     undone = {"shared": (0, 1, 2), "secret": (2, 0, 0), "other.s.log": (1, 0, 0)}
     objects = {
         ("table", "secret", "restored"), ("column", "extra on shared", "removed"), ("view", "v", "removed"),
-        ("role", "ann", "reverted"),
     }  # fmt: skip
     for target in ({"snapshot": "good"}, {"lsn": point["lsn"]}, {"time": point["created"]}):
         assert effects(**target) == (undone, objects)
@@ -170,9 +168,7 @@ def test_a_preview_names_privileges_that_would_return(db: au.Cluster, admin: Cli
         ALTER POLICY p ON secret USING (false)
     """)
     objects = admin.post("backtrack/preview", lsn=before)["objects"]
-    assert {one["name"]: one["effect"] for one in objects} == dict.fromkeys(
-        ("ann", "shared", "v", "p on secret"), "reverted"
-    )
+    assert {one["name"]: one["effect"] for one in objects} == dict.fromkeys(("shared", "v", "p on secret"), "reverted")
 
 
 def test_a_preview_that_runs_out_of_time_says_so(db: au.Cluster, admin: Client, monkeypatch) -> None:
@@ -181,16 +177,12 @@ def test_a_preview_that_runs_out_of_time_says_so(db: au.Cluster, admin: Client, 
     assert {one["name"]: one["complete"] for one in tables} == {"secret": False, "shared": False}
 
 
-def test_a_backtrack_that_undoes_its_own_login_can_only_be_reversed(db: au.Cluster, visitor: Client) -> None:
+def test_a_backtrack_keeps_the_login_of_a_newer_role(db: au.Cluster, visitor: Client) -> None:
     before = db.vdl
     db.sql(f"CREATE ROLE late SUPERUSER LOGIN PASSWORD '{PASSWORD}'")
-    late, bystander = visitor.log_in("late"), visitor.log_in("late")
-    assert not late.post("backtrack/preview", lsn=before)["keeps_login"]
-    assert not late.post("backtrack", lsn=before)["keeps_login"]
-    assert bystander.try_post("backtrack/forward").status == 401
-    for answer in (late.try_get("cluster"), late.try_post("sql", sql="SELECT 1"), late.try_post("backtrack", lsn=1)):
-        assert answer.status == 401
-    late.post("backtrack/forward")
+    late = visitor.log_in("late")
+    assert late.post("backtrack/preview", lsn=before)["objects"] == []
+    late.post("backtrack", lsn=before)
     assert late.rows("SELECT current_user") == [["late"]]
 
 

@@ -1,5 +1,7 @@
 """Passwords, TLS, changing the user, and the endpoints of MySQL's clients."""
 
+import hashlib
+import json
 import logging
 from urllib.parse import urlsplit
 
@@ -51,6 +53,27 @@ def test_the_shell_verifies_the_certificate(guarded, tls, method):
     options = [f"--default-auth={method}", "--ssl-mode=VERIFY_IDENTITY", f"--ssl-ca={tls['tls_cert']}"]
     done = guarded.run("mysql", *options, "-Ne", "select length(repeat('x', 100000))")
     assert (done.stdout, done.stderr) == ("100000\n", "")
+
+
+@pytest.mark.parametrize("method", METHODS)
+def test_sha_1_is_stored_only_for_an_account_that_asks_for_it(tmp_path, method):
+    def is_stored(password):
+        hashed = hashlib.sha1(hashlib.sha1(password.encode()).digest()).digest()
+        text = json.dumps(list(hashed), separators=(",", ":")).encode()
+        return any(text in path.read_bytes() for path in (tmp_path / "db").rglob("*") if path.is_file())
+
+    with au.open(tmp_path / "db") as db, serving(db, trust=False, password="of admin") as server:
+        admin = log_in(server)
+        for statement, password, has_sha_1 in [
+            ("create user ann identified by 'first'", "first", False),
+            ("alter user ann identified with mysql_native_password by 'second'", "second", True),
+            ("set password for ann = 'third'", "third", True),
+            ("alter user ann identified with caching_sha2_password by 'fourth'", "fourth", False),
+        ]:
+            ask(admin, statement)
+            assert is_stored(password) is has_sha_1
+            log_in(server, user="ann", password=password, auth_plugin=method, ssl_disabled=True).close()
+        assert not is_stored("of admin")
 
 
 def test_a_password_without_the_hashes_of_mysql_works_only_with_tls(guarded, caplog):

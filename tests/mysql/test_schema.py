@@ -264,7 +264,7 @@ def test_users_and_roles(served, admin, ann):
         ask(admin, "CREATE USER bob IDENTIFIED 'hidden'")
     assert "hidden" not in str(raised.value)
     run(admin, "CREATE USER IF NOT EXISTS ann", "ALTER USER ann ACCOUNT LOCK", "GRANT ALL ON *.* TO reader")
-    roles = "SELECT rolname, rolsuper, rolcanlogin FROM pg_roles WHERE rolname !~ '^(admin$|pg_)' ORDER BY 1"
+    roles = "SELECT rolname, rolsuper, rolcanlogin FROM pg_roles WHERE rolname !~ '^(admin$|aurora_|pg_)' ORDER BY 1"
     assert [tuple(row.values()) for row in served.db.sql(roles).to_dicts()] == [
         ("ann", False, False),
         ("reader", True, False),

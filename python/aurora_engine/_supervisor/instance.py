@@ -53,7 +53,6 @@ class InstanceOptions:
     direct_commits: bool = False
     share_queries: bool = False
     takeover: bool = False
-    unlimited_read_at: bool = False
     audit_log: str | None = None
     statement_stats: bool = True
     recovery_wait: float | None = None
@@ -136,7 +135,7 @@ def _join(options: InstanceOptions) -> tuple[Cluster, str]:
                 tier=options.tier, writers=options.writers, cache_bytes=options.cache_bytes, backup=options.backup,
                 backup_key=key, lease=options.lease, listen=options.listen, direct_commits=options.direct_commits,
                 share_queries=options.share_queries, takeover=options.takeover, memory_bytes=options.memory_bytes,
-                unlimited_read_at=options.unlimited_read_at, recovery_wait=options.recovery_wait,
+                recovery_wait=options.recovery_wait,
                 encryption_key=read_encryption_key(options.encryption_key_file),
                 audit_log=options.audit_log, statement_stats=options.statement_stats,
             ), name  # fmt: skip

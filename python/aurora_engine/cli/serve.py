@@ -112,7 +112,6 @@ def add_commands(commands: Commands) -> None:
     add("--trust", action="store_true", help="ask for no password; only on a loopback address")
     add("--tls-cert", metavar="FILE", help="the PEM certificate chain; required except on a loopback address")
     add("--tls-key", metavar="FILE", help="its PEM private key")
-    add("--unlimited-read-at", action="store_true", help="let SELECT read the past before its grant, too")
     add("--max-connections", type=int, default=MAX_CONNECTIONS, metavar="N", help="per instance (default: %(default)s)")
     add("--max-message-bytes", type=int, default=MAX_MESSAGE_BYTES, metavar="N", help="default: %(default)s")
     add("--login-timeout", type=float, default=LOGIN_TIMEOUT_S, metavar="SECONDS", help="default: %(default)s")

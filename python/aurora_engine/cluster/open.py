@@ -61,7 +61,6 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
     direct_commits: bool = False,
     share_queries: bool = False,
     takeover: bool = False,
-    unlimited_read_at: bool = False,
     audit_log: str | os.PathLike[str] | None = None,
     statement_stats: bool = True,
     private: bool = True,
@@ -138,8 +137,6 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         takeover: Terminate the process that has the directory open, wait for it to exit, then open the cluster. In a
             shared cluster: terminate an owner whenever it has been unresponsive for a ``lease``. In a distributed
             cluster: fence that process instead of terminating it.
-        unlimited_read_at: Let a role with ``SELECT`` on a table read all of its past through ``aurora_read_at`` in this
-            handle's SQL sessions and servers, including dropped columns. By default it reads back to its grant.
         audit_log: A file to which this handle and its servers append JSON lines: logins, refused statements, changes of
             roles, grants and schemas, failovers, backtracks and snapshots.
         statement_stats: Count this handle's SQL statements for ``pg_stat_statements``.
@@ -256,7 +253,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         check_size(option, size)
     for option, flag in (
         ("tails", False if tails is None else tails), ("private", private), ("salvage", salvage), ("repack", repack),
-        ("repair_across_zones", repair_across_zones), ("shared", shared), ("unlimited_read_at", unlimited_read_at),
+        ("repair_across_zones", repair_across_zones), ("shared", shared),
         ("statement_stats", statement_stats),
     ):  # fmt: skip
         check_flag(option, flag)
@@ -315,7 +312,6 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         restore_bytes_per_s=restore_bytes_per_s,
     )
     cluster.set_parallel_query(parallel_query, instance_class)
-    cluster._set_opens_any_past(unlimited_read_at)  # noqa: SLF001
     if placed is not None:
         there = [(node.az, node.path) for node in cluster.status().nodes]
         if _resolved(directory, there) != _resolved(directory, placed):

@@ -38,6 +38,8 @@ class TimeTravel(_engine.Cluster):
         on it. A datetime refers to the timeline that was active at that time. Commits in flight become durable first.
         Open transactions raise ``HistoryChanged``, which ``run`` retries.
 
+        Roles and their passwords stay as they are, and so does whether the cluster is a replica. Grants are rewound.
+
         Args:
             to: A commit, an LSN, a timezone-aware datetime, a snapshot or a snapshot name. The target is the newest
                 commit at or before it.

@@ -143,10 +143,10 @@ These need a superuser. Unlike the page, the API does not ask first. A *target* 
 - ``POST /api/snapshots/delete`` takes ``name``. It returns ``name``.
 - ``POST /api/backtrack/preview`` takes a target. It returns a preview, and changes nothing.
 - ``POST /api/backtrack`` takes a target, [``from_lsn``]. It returns ``lsn``, ``time``, ``from_lsn``, ``from_time``,
-  ``requested``, ``unseen_commits`` and ``keeps_login``. It gives 409 if rows or objects have changed since
+  ``requested`` and ``unseen_commits``. It gives 409 if rows or objects have changed since
   ``from_lsn``. ``unseen_commits`` is true if a commit arrived after that check, and was undone too.
 - ``POST /api/backtrack/forward`` takes [``from_lsn``]. It reverses ``last_backtrack``, unless that has another
-  ``from_lsn``. It returns the same fields, without ``keeps_login``.
+  ``from_lsn``. It returns the same fields.
 - ``POST /api/faults`` takes a node or a zone as ``target``, and up to 3,600 ``seconds``. It returns the fault.
 - ``POST /api/faults/end`` takes ``id``. It returns ``id`` and ``description``.
 
@@ -157,7 +157,6 @@ A preview has these fields:
   ``complete``.
 - ``examples`` of a table: Up to five rows, each as it is ``now`` and as it was ``then``
 - ``objects``: Up to 200, each with ``kind``, ``name`` and ``effect``. ``more_objects`` counts the others.
-- ``keeps_login``: Whether the caller's role was a superuser with the same password at that time
 - ``unavailable``: Null, or why there is no preview. A distributed cluster reads an abandoned timeline only on its
   writer, and up to 64 MiB.
 

@@ -133,11 +133,11 @@ class Agent:
             db.delete_snapshot(name)
         return {"name": name}
 
-    def preview(self, user: str, **target: Any) -> dict[str, Any]:
+    def preview(self, **target: Any) -> dict[str, Any]:
         """Returns what a backtrack would undo."""
         moment = _moment(self._db, target)
         lsn, time = self._db._find(moment)  # noqa: SLF001 - the backtrack must go to this very commit
-        return {"lsn": lsn, "time": time, **preview(self._db, lsn, moment if isinstance(moment, str) else lsn, user)}
+        return {"lsn": lsn, "time": time, **preview(self._db, lsn, moment if isinstance(moment, str) else lsn)}
 
     def backtrack(self, seen_lsn: int | None, **target: Any) -> dict[str, Any]:
         """Rewinds the cluster. With ``seen_lsn``, only if nothing has changed since then."""

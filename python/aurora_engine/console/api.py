@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import datetime as dt
 import logging
-import time
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from http import HTTPStatus
@@ -23,8 +21,6 @@ from aurora_engine.console.sessions import DEFAULT_DATABASE, Session, Sessions, 
 from aurora_engine.console.wire import ServerError
 
 FAULT_S_MAX = 3600
-GO_FORWARD_S = 600
-"""How long a session may reverse a backtrack that has undone its login."""
 _ACTION_S = 120.0
 _OUTAGE_S = 5.0
 """A cluster that has not read a role within this time counts as being in an outage."""
@@ -92,18 +88,14 @@ class Api:
             _log.warning("an audit record of the console is lost (%s, %s): %s", event, outcome, error)
 
     def _authorize(self, session: Session, route: Route) -> None:
-        may_go_forward = time.monotonic() < session.may_go_forward_until
-        if may_go_forward and route.handle in (Api._go_forward, Api._log_out):
-            return
         try:
             is_valid = self.sessions.refresh(session, _OUTAGE_S if route.works_in_outage else READ_S)
         except ApiError as error:
-            if may_go_forward or not route.works_in_outage or error.status != HTTPStatus.SERVICE_UNAVAILABLE:
+            if not route.works_in_outage or error.status != HTTPStatus.SERVICE_UNAVAILABLE:
                 raise
             is_valid = True
         if not is_valid:
-            if not may_go_forward:
-                self.sessions.end(session)
+            self.sessions.end(session)
             message = "the role was dropped, may no longer log in, or has another password; log in again"
             raise ApiError(HTTPStatus.UNAUTHORIZED, message)
         if route.needs_superuser and not session.role["superuser"]:
@@ -205,28 +197,23 @@ class Api:
     def _delete_snapshot(self, request: Request, session: Session) -> Document:
         return self._act(request, session, "delete_snapshot", name=request.text("name"))
 
-    def _preview(self, request: Request, session: Session) -> Document:
-        found: Document = self._instances.pick().call("preview", _ACTION_S, user=session.user, **_target(request))
+    def _preview(self, request: Request, _session: Session) -> Document:
+        found: Document = self._instances.pick().call("preview", _ACTION_S, **_target(request))
         return found
 
     def _backtrack(self, request: Request, session: Session) -> Document:
         seen_lsn = request.integer("from_lsn", 0, 2**63 - 1) if request.has("from_lsn") else None
         done = self._last_backtrack = self._rewind(request, session, _target(request), seen_lsn)
-        keeps_login = True
-        with suppress(ApiError):
-            keeps_login = self.sessions.refresh(session) and session.role["superuser"]
-        session.undone_by = None if keeps_login else done
-        session.may_go_forward_until = 0.0 if keeps_login else time.monotonic() + GO_FORWARD_S
-        return {**done, "keeps_login": keeps_login}
+        return done
 
     def _go_forward(self, request: Request, session: Session) -> Document:
         last = self._last_backtrack
-        if last is None or (time.monotonic() < session.may_go_forward_until and last is not session.undone_by):
+        if last is None:
             raise ApiError(HTTPStatus.CONFLICT, "there is no backtrack to reverse; backtrack to a time or a snapshot")
         if request.has("from_lsn") and request.integer("from_lsn", 0, 2**63 - 1) != last["from_lsn"]:
             raise ApiError(HTTPStatus.CONFLICT, "there has been another backtrack since; look at the history again")
         done = self._rewind(request, session, {"lsn": last["from_lsn"]})
-        self._last_backtrack, session.may_go_forward_until = None, 0.0
+        self._last_backtrack = None
         return done
 
     def _rewind(self, request: Request, session: Session, target: Document, seen_lsn: int | None = None) -> Document:

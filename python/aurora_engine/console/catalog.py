@@ -92,11 +92,6 @@ _SETTINGS = (
     "SELECT d.datname, s.setrole, s.setconfig::text FROM pg_catalog.pg_db_role_setting s "
     "JOIN pg_catalog.pg_database d ON d.oid = s.setdatabase"
 )
-_ROLES = "SELECT rolname, a::text FROM pg_catalog.pg_authid a"
-_MEMBERSHIPS = (
-    "SELECT r.rolname, m.roleid, m.admin_option FROM pg_catalog.pg_auth_members m "
-    "JOIN pg_catalog.pg_authid r ON r.oid = m.member"
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -118,11 +113,8 @@ class Catalog:
 
 
 def catalog_of(view: _engine.View) -> Catalog:
-    """Reads the catalogs of all databases that exist in the view."""
+    """Reads the catalogs of all databases that exist in the view. It leaves out the roles, which a backtrack keeps."""
     found = Catalog()
-    for query in (_ROLES, _MEMBERSHIPS):
-        for name, *definition in view.sql(query):
-            found.add(("role", name), definition)
     for database, *definition in view.sql(_DATABASES).to_list():
         found.add(("database", database), definition)
         if database != "template0":

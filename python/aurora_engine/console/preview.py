@@ -15,21 +15,17 @@ from aurora_engine import _engine
 from aurora_engine._util.urls import is_url
 from aurora_engine.console.catalog import Catalog, catalog_of, shown
 from aurora_engine.console.operated import Operated
-from aurora_engine.console.roles import role_in
 from aurora_engine.exceptions import OutsideWindow
 
 COMPARE_S = 20.0
 COPY_BYTES_MAX = 64 << 20
-_NO_PREVIEW = {"tables": (), "objects": (), "more_objects": 0, "keeps_login": None}
+_NO_PREVIEW = {"tables": (), "objects": (), "more_objects": 0}
 _TABLE_S_MIN = 0.5
 _OBJECTS_MAX = 200
 
 
-def preview(db: Operated, lsn: int, moment: int | str, user: str) -> dict[str, Any]:
-    """Compares the present with the commit at ``lsn``, which a clone finds by ``moment``.
-
-    ``keeps_login`` says whether ``user`` keeps its session.
-    """
+def preview(db: Operated, lsn: int, moment: int | str) -> dict[str, Any]:
+    """Compares the present with the commit at ``lsn``, which a clone finds by ``moment``."""
     with ExitStack() as stack:
         now = stack.enter_context(closing(db.view(at=db.vdl)))
         try:
@@ -47,7 +43,6 @@ def preview(db: Operated, lsn: int, moment: int | str, user: str) -> dict[str, A
             "tables": list(_table_changes(sorted(present.tables | former.tables), now, then)),
             "objects": objects[:_OBJECTS_MAX],
             "more_objects": max(len(objects) - _OBJECTS_MAX, 0),
-            "keeps_login": role_in(then, user) == role_in(now, user),
             "unavailable": None,
         }
 

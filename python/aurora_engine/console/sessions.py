@@ -65,10 +65,6 @@ class Session:
         """As of the latest request."""
         self.editor = Editor()
         self.started = self.used = time.monotonic()
-        self.undone_by: object = None
-        """The session's own backtrack, if that has undone its login."""
-        self.may_go_forward_until = 0.0
-        """Until then, the session can still reverse that backtrack. It can do nothing else."""
         self._lock = threading.Lock()
         self._kept: dict[str, tuple[Connection, float]] = {}
         """By instance. The page asks every few seconds, and a login each time would fill the audit log."""

@@ -198,6 +198,7 @@ pub use storage_node::{
 pub use telemetry::events::Event;
 pub use telemetry::metrics::Activity;
 pub use timeline::backtrack::{AbandonedTimeline, Backtracked, SnapshotInfo, Window};
+pub use timeline::kept::{Keeper, install_keeper};
 pub use timeline::lookup::Target;
 pub use util::clock::{utc, wall_us};
 pub use util::deadline::stretch_deadlines;

@@ -1,5 +1,5 @@
 //! What is stored of a password: a SCRAM-SHA-256 verifier (RFC 5802 and RFC 7677), in PostgreSQL's text form,
-//! and a hash for each of MySQL's two login methods.
+//! and the hashes of MySQL's login methods.
 
 use std::fmt;
 use std::num::NonZeroU32;
@@ -39,8 +39,9 @@ pub struct Verifier {
 /// What MySQL's challenges are checked against. They allow no salt.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MySqlVerifier {
-    /// For `mysql_native_password`: SHA-1, applied twice.
-    pub native: [u8; digest::SHA1_OUTPUT_LEN],
+    /// For `mysql_native_password`: SHA-1, applied twice. It is stored only for an account that asks for it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub native: Option<[u8; digest::SHA1_OUTPUT_LEN]>,
     /// For `caching_sha2_password`: SHA-256, applied twice.
     pub sha2: [u8; KEY_BYTES],
 }
@@ -56,7 +57,7 @@ impl MySqlVerifier {
             twice(&digest::SHA256),
         );
         MySqlVerifier {
-            native: std::array::from_fn(|at| native.as_ref()[at]),
+            native: Some(std::array::from_fn(|at| native.as_ref()[at])),
             sha2: std::array::from_fn(|at| sha2.as_ref()[at]),
         }
     }
@@ -105,8 +106,9 @@ impl Verifier {
     /// MySQL's hashes as a text that is useless without this verifier, so that a dump without passwords can have it.
     pub fn masked(&self, hashes: &MySqlVerifier) -> String {
         // The zeros after the hashes tell whether a text belongs to a verifier.
-        let plain = hashes
-            .native
+        // Zeros also stand for a missing SHA-1 hash.
+        let native = hashes.native.unwrap_or_default();
+        let plain = native
             .iter()
             .chain(&hashes.sha2)
             .chain(std::iter::repeat(&0));
@@ -121,11 +123,11 @@ impl Verifier {
             self.mask(),
         );
         let bytes = Vec::from_iter(masked.iter().zip(mask.as_ref()).map(|(a, b)| a ^ b));
-        let (native, rest) = bytes.split_first_chunk()?;
+        let (native, rest) = bytes.split_first_chunk::<{ digest::SHA1_OUTPUT_LEN }>()?;
         let (sha2, zeros) = rest.split_first_chunk()?;
         let fits = masked.len() == mask.as_ref().len() && zeros.iter().all(|byte| *byte == 0);
         fits.then_some(MySqlVerifier {
-            native: *native,
+            native: Some(*native).filter(|native| native.iter().any(|byte| *byte != 0)),
             sha2: *sha2,
         })
     }

@@ -1,4 +1,4 @@
-"""How far back a role reads through ``aurora_read_at`` and old snapshots."""
+"""Who may read the past, through ``aurora_read_at`` and old snapshots."""
 
 import pytest
 from psycopg.errors import InsufficientPrivilege
@@ -50,44 +50,44 @@ def read(db, user, lsn, *statements, dialect=None):
 
 @pytest.mark.parametrize("reader", [None, "mysql"])
 @pytest.mark.parametrize(
-    ("dialect", "earlier", "grant", "revoke"),
+    ("dialect", "grant", "revoke"),
     [
-        (None, "GRANT INSERT ON t TO ann", "GRANT SELECT ON t TO ann", "REVOKE SELECT ON t FROM ann"),
-        (None, "SELECT 1", "GRANT ALL ON ALL TABLES IN SCHEMA public TO PUBLIC", "REVOKE ALL ON t FROM PUBLIC"),
-        (None, "GRANT readers TO ann", "GRANT SELECT ON t TO readers", "REVOKE SELECT ON t FROM readers"),
-        (None, "GRANT SELECT ON t TO readers", "GRANT readers TO ann", "REVOKE readers FROM ann"),
-        ("mysql", "SELECT 1", "GRANT SELECT ON t TO ann", "REVOKE SELECT ON t FROM ann"),
-        (
-            "mysql",
-            "GRANT INSERT ON aurora.* TO ann",
-            "GRANT SELECT ON aurora.* TO ann",
-            "REVOKE SELECT ON aurora.* FROM ann",
-        ),
-        ("mysql", "SELECT 1", "GRANT SELECT ON *.* TO ann", "REVOKE SELECT ON *.* FROM ann"),
+        (None, "GRANT SELECT ON t TO ann", "REVOKE SELECT ON t FROM ann"),
+        (None, "GRANT ALL ON ALL TABLES IN SCHEMA public TO PUBLIC", "REVOKE ALL ON t FROM PUBLIC"),
+        (None, "GRANT pg_read_all_data TO ann", "REVOKE pg_read_all_data FROM ann"),
+        ("mysql", "GRANT SELECT ON t TO ann", "REVOKE SELECT ON t FROM ann"),
+        ("mysql", "GRANT SELECT ON aurora.* TO ann", "REVOKE SELECT ON aurora.* FROM ann"),
+        ("mysql", "GRANT SELECT ON *.* TO ann", "REVOKE SELECT ON *.* FROM ann"),
     ],
 )
-def test_a_grant_reaches_back_to_its_commit(db, reader, dialect, earlier, grant, revoke):
-    before, granted = after(db, earlier, dialect=dialect), after(db, grant, dialect=dialect)
-    after(db, grant, "DELETE FROM t", dialect=dialect)
-    assert [read(db, "ann", lsn, COUNT, dialect=reader) for lsn in (before, granted)] == [DENIED, [(1,)]]
-    revoked, again = after(db, revoke, dialect=dialect), after(db, grant, dialect=dialect)
-    found = [read(db, "ann", lsn, COUNT, dialect=reader) for lsn in (granted, revoked, again)]
-    assert found == [DENIED, DENIED, [(0,)]]
+def test_a_reader_needs_both_select_and_the_predefined_role(db, reader, dialect, grant, revoke):
+    points = [db.vdl, after(db, grant, dialect=dialect)]
+    run(db, "DELETE FROM t")
+    for change, changing, expected in [
+        ("SELECT 1", None, DENIED),
+        ("GRANT aurora_read_past TO ann", None, [(1,)]),
+        (revoke, dialect, DENIED),
+    ]:
+        after(db, change, dialect=changing)
+        assert [read(db, "ann", lsn, COUNT, dialect=reader) for lsn in points] == [expected] * 2
 
 
-def test_a_grant_does_not_reach_the_time_of_its_own_transaction(db):
-    run(db, "CREATE TABLE other (n int)")
-    with db.sql_session() as admin:
-        run(admin, "BEGIN", "GRANT SELECT ON t TO ann", "UPDATE t SET secret = NULL")
-        meanwhile = after(db, "INSERT INTO other VALUES (1)")
-        run(admin, "COMMIT")
-    assert read(db, "ann", meanwhile, "TABLE t") == DENIED
+def test_mysql_counts_the_role_while_it_is_active(db):
+    granted = after(db, "GRANT SELECT ON t TO ann", "GRANT aurora_read_past TO ann", dialect="mysql")
+    assert read(db, "ann", granted, COUNT, dialect="mysql") == DENIED
+    assert read(db, "ann", granted, "SET ROLE aurora_read_past", COUNT, dialect="mysql") == [(1,)]
 
 
-def test_set_role_reaches_no_further_than_the_membership(db):
-    before, joined = after(db, "GRANT SELECT ON t TO readers"), after(db, "GRANT readers TO ann")
-    assert [read(db, "ann", lsn, "SET ROLE readers", COUNT) for lsn in (before, joined)] == [DENIED, [(1,)]]
-    assert read(db, "admin", before, "SET ROLE readers", COUNT) == [(1,)]
+def test_both_the_login_and_the_role_that_is_set_must_qualify(db):
+    lsn = after(db, "GRANT SELECT ON t TO readers", "GRANT readers TO ann, bob", "GRANT aurora_read_past TO ann")
+    assert read(db, "ann", lsn, COUNT) == [(1,)]
+    for user in ("ann", "admin"):
+        assert read(db, user, lsn, "SET ROLE readers", COUNT) == DENIED
+    assert read(db, "admin", lsn, "SET SESSION AUTHORIZATION bob", COUNT) == DENIED
+    run(db, "GRANT aurora_read_past TO readers", "ALTER ROLE bob NOINHERIT", "GRANT admin TO bob")
+    assert read(db, "ann", lsn, "SET ROLE readers", COUNT) == [(1,)]
+    for role in ("readers", "admin"):
+        assert read(db, "bob", lsn, f"SET ROLE {role}", COUNT) == DENIED
 
 
 def test_the_present_owner_reads_everything(db):
@@ -99,28 +99,91 @@ def test_the_present_owner_reads_everything(db):
     assert read(db, "ann", before, COUNT) == read(db, "ann", owned, COUNT) == DENIED
 
 
-def test_a_view_reaches_as_far_as_its_grant_and_its_owner(db):
-    run(db, "CREATE VIEW of_admin AS SELECT n FROM t")
-    with db.sql_session(user="bob") as bob:
-        run(bob, "CREATE VIEW of_bob AS SELECT n FROM t", "GRANT SELECT ON of_bob TO ann")
-    before, granted = db.vdl, after(db, "GRANT SELECT ON of_admin TO ann", "GRANT SELECT ON t TO bob")
-    for user, view in [("ann", "of_admin"), ("ann", "of_bob"), ("bob", "of_bob")]:
-        assert [read(db, user, lsn, f"TABLE {view}") for lsn in (before, granted)] == [DENIED, [(7,)]]
+def test_a_new_role_reads_a_schema_and_rows_that_were_closed_then(db):
+    before = after(db, "CREATE SCHEMA s", "ALTER TABLE t ENABLE ROW LEVEL SECURITY", "ALTER TABLE t SET SCHEMA s")
+    run(db, "CREATE USER cat IN ROLE aurora_read_past", "GRANT SELECT ON s.t TO cat", "DELETE FROM s.t")
+    for missing in ("ALTER ROLE cat BYPASSRLS", "GRANT USAGE ON SCHEMA s TO cat"):
+        assert read(db, "cat", before, "SELECT n FROM s.t") == DENIED
+        run(db, missing)
+    assert read(db, "cat", before, "SELECT n FROM s.t") == [(7,)]
 
 
-def test_a_view_gains_no_past_from_a_new_owner_or_a_new_member(db):
-    run(db, "GRANT SELECT ON t TO readers")
+@pytest.mark.parametrize("owner", ["admin", "bob"])
+@pytest.mark.parametrize(
+    "query",
+    ["TABLE v", "SELECT in_sql()", "SELECT in_plpgsql()", "SELECT dynamic()", "SELECT n FROM (TABLE v) AS v"],
+)
+def test_views_and_routines_lend_no_rights(db, owner, query):
+    run(db, f"ALTER TABLE t OWNER TO {owner}", "GRANT aurora_read_past TO ann")
+    with db.sql_session(user=owner) as session:
+        run(session, "CREATE VIEW v AS SELECT n FROM t", "GRANT SELECT ON v TO ann")
+        for name, language, body in [
+            ("in_sql", "sql", "SELECT n FROM t"),
+            ("in_plpgsql", "plpgsql", "BEGIN RETURN (SELECT n FROM t); END"),
+            ("dynamic", "plpgsql", "DECLARE n int; BEGIN EXECUTE 'TABLE v' INTO n; RETURN n; END"),
+        ]:
+            run(session, f"CREATE FUNCTION {name}() RETURNS int SECURITY DEFINER LANGUAGE {language} AS $${body}$$")
+    before = db.vdl
+    run(db, "UPDATE t SET n = 8")
     with db.sql_session(user="ann") as ann:
-        run(ann, "CREATE VIEW v AS SELECT n FROM t", "GRANT SELECT ON v TO PUBLIC")
-        before = after(db, "CREATE VIEW w AS SELECT n FROM t", "ALTER VIEW w OWNER TO readers")
-        run(db, "GRANT readers TO ann")
-        run(ann, "ALTER VIEW v OWNER TO readers")
-    assert read(db, "ann", before, "TABLE v") == read(db, "ann", before, "TABLE w") == DENIED
-    assert read(db, "ann", db.vdl, "TABLE v") == read(db, "ann", db.vdl, "TABLE w") == [(7,)]
+        assert run(ann, query) == [(8,)]
+    assert read(db, "ann", before, query) == DENIED
+    run(db, "GRANT SELECT ON t TO ann")
+    assert read(db, "ann", before, query) == [(7,)]
+
+
+def test_programs_and_views_of_mysql_lend_no_rights(db):
+    before = after(
+        db,
+        "CREATE VIEW v AS SELECT n FROM t",
+        "CREATE FUNCTION f() RETURNS int READS SQL DATA RETURN (SELECT n FROM t)",
+        "CREATE PROCEDURE p() SELECT n FROM t",
+        "GRANT SELECT, EXECUTE ON aurora.* TO ann",
+        dialect="mysql",
+    )
+    run(db, "UPDATE t SET n = 8")
+    for query in ("SELECT * FROM v", "SELECT f()", "CALL p()"):
+        assert read(db, "ann", before, query, dialect="mysql") in (DENIED, "42000"), query
+
+
+def test_a_routine_of_a_superuser_opens_no_other_past(db):
+    run(db, "ALTER ROLE bob PASSWORD 'old'", "CREATE SEQUENCE s", "ANALYZE t")
+    bodies = ["count(rolpassword) FROM pg_authid", "last_value FROM s", "count(*) FROM pg_stats"]
+    for number, body in enumerate(bodies):
+        run(db, f"CREATE FUNCTION f{number}() RETURNS bigint SECURITY DEFINER LANGUAGE sql AS 'SELECT {body}'")
+    found = [read(db, "ann", db.vdl, f"SELECT f{number}()") for number in range(3)]
+    assert found == [DENIED, DENIED, [(0,)]]
+
+
+def test_a_former_member_of_a_team_cannot_read_its_rows(db):
+    member = after(
+        db,
+        "CREATE TABLE team AS SELECT 'ann' AS name",
+        "GRANT SELECT ON t, team TO ann",
+        "GRANT aurora_read_past TO ann",
+        "CREATE POLICY members ON t USING (current_user IN (TABLE team))",
+        "ALTER TABLE t ENABLE ROW LEVEL SECURITY",
+    )
+    run(db, "DELETE FROM team")
+    assert read(db, "ann", member, COUNT) == read(db, "ann", member, COUNT, dialect="mysql") == DENIED
+    run(db, "DELETE FROM t", "ALTER TABLE t DISABLE ROW LEVEL SECURITY")
+    assert read(db, "ann", member, COUNT) == DENIED
+    run(db, "ALTER TABLE t OWNER TO ann", "ALTER TABLE t ENABLE ROW LEVEL SECURITY")
+    assert read(db, "ann", member, COUNT) == [(1,)]
+    run(db, "ALTER TABLE t FORCE ROW LEVEL SECURITY")
+    assert read(db, "ann", member, COUNT) == DENIED
+
+
+@pytest.mark.parametrize("back", ["RESET aurora_read_at", "RESET ALL", "ROLLBACK", "ROLLBACK TO start"])
+def test_policies_apply_again_in_the_present(db, back):
+    run(db, "GRANT SELECT ON t TO ann", "ALTER TABLE t ENABLE ROW LEVEL SECURITY")
+    with db.sql_session(user="ann") as ann:
+        run(ann, "BEGIN", "SAVEPOINT start", f"SET aurora_read_at = {db.vdl}")
+        assert run(ann, back, COUNT) == [(0,)]
 
 
 def test_a_dropped_column_is_refused_wherever_it_is_read(db):
-    granted = after(db, "GRANT SELECT ON t TO ann")
+    granted = after(db, "GRANT SELECT (id, n, secret) ON t TO ann", "GRANT aurora_read_past TO ann")
     run(db, "ALTER TABLE t DROP secret", "ALTER TABLE t RENAME n TO m")
     for query in (
         "SELECT secret FROM t",
@@ -157,16 +220,16 @@ def test_a_dropped_column_is_refused_wherever_it_is_read(db):
     ],
 )
 def test_a_new_column_does_not_stand_for_a_dropped_one(db, dialect, changes):
-    granted = after(db, "GRANT SELECT ON t TO ann")
+    granted = after(db, "GRANT aurora_read_past TO ann")
     after(db, *(f"ALTER TABLE t {change}" for change in ["DROP secret", *changes]), dialect=dialect)
+    run(db, "GRANT SELECT (n, secret) ON t TO ann")
     assert read(db, "ann", granted, "SELECT secret FROM t") == DENIED
     assert read(db, "ann", granted, "SELECT n FROM t") == [(7,)]
 
 
-def test_a_grant_on_a_database_opens_nothing_that_was_dropped(db):
-    granted = after(db, "CREATE VIEW v AS SELECT secret FROM t", "GRANT SELECT ON aurora.* TO ann", dialect="mysql")
-    after(db, "ALTER TABLE t DROP secret", dialect="mysql")
-    assert read(db, "ann", granted, "SELECT * FROM v", dialect="mysql") == DENIED
+def test_a_grant_on_a_database_opens_no_dropped_table(db):
+    run(db, "GRANT aurora_read_past TO ann")
+    granted = after(db, "GRANT SELECT ON aurora.* TO ann", dialect="mysql")
     assert read(db, "ann", granted, COUNT) == [(1,)]
     after(db, "DROP TABLE t", dialect="mysql")
     assert read(db, "ann", granted, COUNT) == DENIED
@@ -190,32 +253,21 @@ def test_an_open_transaction_gets_no_dropped_column_from_a_new_grant(db):
 
 
 def test_copy_cursors_and_prepared_statements_are_checked_too(db):
-    before, granted = db.vdl, after(db, "GRANT SELECT ON t TO ann")
+    granted = after(db, "GRANT SELECT ON t TO ann")
     with serving(db) as running, running.connect(user="ann") as ann:
         ann.execute("PREPARE named AS SELECT secret FROM t")
         assert ann.execute("EXECUTE named").fetchall() == ann.execute("SELECT secret FROM t", prepare=True).fetchall()
-        for lsn, change in [(before, "SELECT 1"), (granted, "ALTER TABLE t DROP secret")]:
-            run(db, change)
-            ann.execute(f"SET aurora_read_at = {lsn}")
-            for statement in ("EXECUTE named", "SELECT secret FROM t", "DECLARE c CURSOR WITH HOLD FOR TABLE t"):
-                with pytest.raises(InsufficientPrivilege):
-                    ann.execute(statement)
-            with pytest.raises(InsufficientPrivilege), ann.cursor().copy("COPY t TO STDOUT") as copy:
-                list(copy)
+        ann.execute(f"SET aurora_read_at = {granted}")
+        for statement in ("EXECUTE named", "SELECT secret FROM t", "DECLARE c CURSOR WITH HOLD FOR TABLE t"):
+            with pytest.raises(InsufficientPrivilege):
+                ann.execute(statement)
+        with pytest.raises(InsufficientPrivilege), ann.cursor().copy("COPY t TO STDOUT") as copy:
+            list(copy)
 
 
-def test_an_option_restores_the_old_rule():
-    with au.open(memory=True, unlimited_read_at=True) as db:
-        create_sample(db)
-        before = db.vdl
-        run(db, "ALTER TABLE t DROP secret", "GRANT SELECT ON t TO ann")
-        assert read(db, "ann", before, "SELECT secret FROM t") == [("erased",)]
-        assert read(db, "bob", before, COUNT) == DENIED
-
-
-def test_the_grants_of_an_earlier_release_keep_their_reach(tmp_path):
+def test_the_grants_of_an_earlier_release_open_no_past(tmp_path):
     # A read-only open collects nothing, however old the sample is.
     with au.open(unpack(FORMAT_4, "roles", tmp_path), read_only=True) as db:
-        question = "SELECT n, has_table_privilege('readers', 't', 'SELECT') FROM t"
-        before = next(lsn for lsn in range(db.vdl, 0, -1) if read(db, "admin", lsn, question) == [(7, False)])
-        assert read(db, "ann", before, "SELECT n FROM t") == [(7,)]
+        with db.sql_session(user="ann") as ann:
+            assert run(ann, "SELECT n FROM t") == [(7,)]
+        assert read(db, "ann", db.vdl, "SELECT n FROM t") == DENIED

@@ -174,7 +174,7 @@ def test_createrole_is_no_way_to_a_superuser(db):
 
 
 def test_the_past_is_read_with_the_present_privileges(db):
-    run(db, "CREATE USER cat", "GRANT SELECT ON t TO cat")
+    run(db, "CREATE USER cat", "GRANT SELECT ON t TO cat", "GRANT aurora_read_past TO ann, cat")
     [(lsn,)] = run(db, "CREATE TABLE gone AS SELECT 1", "GRANT SELECT ON gone TO PUBLIC", "SELECT aurora_lsn()")
     run(db, "DROP TABLE gone", "UPDATE t SET n = 8", "ALTER TABLE t RENAME TO u", "REVOKE SELECT ON u FROM readers")
     run(db, "CREATE TABLE t ()", "GRANT SELECT ON t TO ann")
@@ -184,13 +184,13 @@ def test_the_past_is_read_with_the_present_privileges(db):
         assert state(ann, "SELECT n FROM t") == state(ann, "TABLE gone") == state(ann, "TABLE pg_authid") == DENIED
 
 
-def test_a_backtrack_brings_roles_and_passwords_back(db):
+def test_a_backtrack_keeps_roles_and_passwords(db):
     run(db, "SELECT aurora_snapshot('before')", "ALTER ROLE ann PASSWORD 'newer'", "CREATE USER cat")
-    run(db, "SELECT aurora_snapshot('abandoned')")
+    run(db, "GRANT aurora_read_past TO ann", "SELECT aurora_snapshot('abandoned')")
     with db.sql_session(user="cat") as cat, db.sql_session(user="ann") as ann:
         run(db, "SELECT aurora_backtrack('before')", "CREATE USER root SUPERUSER")
-        assert has_password(db, "ann", "secret")
-        assert state(cat, "TABLE t") == "28000"
+        assert has_password(db, "ann", "newer")
+        assert state(cat, "TABLE t") == DENIED
         run(ann, "SET aurora_read_at = 'abandoned'")
         assert state(ann, "TABLE t") == DENIED
 
@@ -297,8 +297,9 @@ def test_reading_all_data_begins_with_a_superusers_grant():
         run(db, "CREATE USER ann CREATEROLE", "CREATE TABLE t AS SELECT 1 AS n", "SELECT aurora_snapshot('before')")
         with db.sql_session(user="ann") as ann:
             assert state(ann, "GRANT pg_read_all_data TO ann") == DENIED
-            run(db, "GRANT pg_read_all_data TO ann", "SELECT aurora_snapshot('after')")
-            assert run(ann, "SET aurora_read_at = 'after'", "TABLE t") == [(1,)]
+            run(db, "GRANT pg_read_all_data TO ann")
+            assert run(ann, "TABLE t") == [(1,)]
+            assert state(ann, "GRANT aurora_read_past TO ann") == DENIED
             ann.sql("SET aurora_read_at = 'before'")
             assert state(ann, "TABLE t") == state(ann, "TABLE pg_authid") == DENIED
 

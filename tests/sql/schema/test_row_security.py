@@ -40,24 +40,24 @@ def test_policies_hold_in_mysql(db):
     assert run(db, "SELECT body FROM notes ORDER BY id") == [("secret",), ("other",)]
 
 
-def test_the_past_is_closed_before_the_present_policies(db):
-    run(db, "ALTER TABLE notes DISABLE ROW LEVEL SECURITY")
+def test_the_past_is_closed_under_policies(db):
+    run(db, "ALTER TABLE notes DISABLE ROW LEVEL SECURITY", "GRANT aurora_read_past TO ann")
     opened, old = db.vdl, db.sql_session(user="ann")
     assert len(run(old, "BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT 1")) == 1
     run(db, "ALTER TABLE notes ENABLE ROW LEVEL SECURITY")
     closed, ann = db.vdl, db.sql_session(user="ann")
     run(db, "DELETE FROM notes")
     assert state(old, IDS) == "40001"
-    assert run(ann, f"SET aurora_read_at = '{closed}'", IDS) == [(1,)]
-    run(ann, f"SET aurora_read_at = '{opened}'")
-    assert state(ann, IDS) == DENIED
+    for lsn in (closed, opened):
+        run(ann, f"SET aurora_read_at = '{lsn}'")
+        assert state(ann, IDS) == DENIED
 
 
-def test_a_grant_on_a_column_reaches_back_to_its_commit(db):
+def test_a_grant_on_a_column_opens_only_its_past(db):
     run(db, "REVOKE ALL ON notes FROM ann", "GRANT SELECT (id) ON notes TO ann")
     then, ann = db.vdl, db.sql_session(user="ann")
-    run(db, "GRANT SELECT (body) ON notes TO ann")
-    assert run(ann, f"SET aurora_read_at = '{then}'", IDS) == [(1,)]
+    run(db, "GRANT aurora_read_past TO ann", "ALTER ROLE ann BYPASSRLS")
+    assert run(ann, f"SET aurora_read_at = '{then}'", IDS) == [(1,), (2,), (3,)]
     assert state(ann, "SELECT body FROM notes") == DENIED
 
 

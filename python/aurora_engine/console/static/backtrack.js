@@ -30,13 +30,11 @@ function tableChanges(tables) {
   ];
 }
 
-function summary({ lsn, time, tables, objects, more_objects: more, keeps_login: keepsLogin, unavailable }, remark) {
+function summary({ lsn, time, tables, objects, more_objects: more, unavailable }, remark) {
   const object = (one) => h("li", null, badge(EFFECT_TONES[one.effect], one.effect), h("span", null, `${capitalized(one.kind)} `, h("b", null, one.name)));
   return [
     h("p", null, "The whole cluster returns to its commit of ", h("b", null, dateTime(time)),
-      ` (LSN ${number(lsn)}), and open transactions fail. ${remark}`),
-    keepsLogin === false && h("p", { class: "notice bad" },
-      `At that time, ${state.session.user} could not log in as now. You will need the roles and passwords of that time.`),
+      ` (LSN ${number(lsn)}), and open transactions fail. Roles and passwords stay as they are. ${remark}`),
     unavailable ? h("p", { class: "notice warn" }, `There is no preview, because ${unavailable}.`)
       : tables.length ? tableChanges(tables) : h("p", { class: "notice info" }, objects.length ? "Only these definitions would change." : "No row would change."),
     objects.length > 0 && h("ul", { class: "examples", "aria-label": "Changed objects" }, objects.map(object), more > 0 && h("li", null, `and ${number(more)} more`)),
@@ -47,21 +45,6 @@ const comparing = () => h("p", { class: "empty busy" }, "Comparing the present w
 
 async function forward(last) {
   return `Went forward to ${dateTime((await post("backtrack/forward", { from_lsn: last.from_lsn })).time)}.`;
-}
-
-/** The backtrack has undone the user's own login, so going forward is all that the session can still do. */
-async function offerLastWayForward(last) {
-  const hasGoneForward = await ask({
-    title: "The backtrack has undone your login",
-    body: h("p", null, "You can go forward again within ten minutes. Otherwise, log in with a role and password of that time."),
-    cancel: "Stay, and log out",
-    confirm: "Go forward again",
-    act: () => forward(last),
-  });
-  if (!hasGoneForward) {
-    await post("logout").catch(() => {});
-    events.dispatchEvent(new CustomEvent("logout", { detail: "" }));
-  }
 }
 
 function tellOfUnseenCommits(done) {
@@ -96,8 +79,7 @@ async function rewind(target, { title, confirm, remark, message }) {
       return `${message} ${dateTime(done.time)}.`;
     },
   });
-  if (done?.keeps_login === false) await offerLastWayForward(done);
-  else if (done?.unseen_commits) await tellOfUnseenCommits(done);
+  if (done?.unseen_commits) await tellOfUnseenCommits(done);
   state.isRewinding = false;
   events.dispatchEvent(new Event("changed"));
 }

@@ -40,6 +40,8 @@ pub enum Update {
     Mtr(Box<MtrUpdate>),
     /// The volume has switched to another timeline, as in a backtrack.
     Branch(BranchUpdate),
+    /// Transactions must not begin below this LSN; see [`Engine::begin_hold`].
+    Hold(Lsn),
 }
 
 /// An MTR with its LSNs, and the keys and tables that it changes.
@@ -202,6 +204,13 @@ impl Feed {
         drop(state);
         if let Some(subscriber) = subscriber {
             subscriber.publish(Update::Mtr(Box::new(update)));
+        }
+    }
+
+    pub fn publish_hold(&self, until: Lsn) {
+        let subscriber = self.state.lock().subscriber.clone();
+        if let Some(subscriber) = subscriber {
+            subscriber.publish(Update::Hold(until));
         }
     }
 

@@ -3,6 +3,7 @@
 pub(crate) mod claims;
 pub(crate) mod counters;
 pub(crate) mod feed;
+mod hold;
 pub(crate) mod log_head;
 pub(crate) mod ranges;
 pub(crate) mod replica;
@@ -20,6 +21,7 @@ use aurora_redo::History;
 use crate::engine::claims::{Claimed, MtrConcurrency};
 use crate::engine::counters::RowCounts;
 use crate::engine::feed::{BranchUpdate, Feed};
+use crate::engine::hold::Hold;
 use crate::engine::log_head::LogHead;
 use crate::engine::ranges::Ranges;
 use crate::engine::replica::{Role, RoleCell};
@@ -165,6 +167,7 @@ struct SharedState {
     branch: Arc<AtomicU64>,
     locks: Arc<Locks>,
     feed: Arc<Feed>,
+    hold: Arc<Hold>,
 }
 
 /// Operations outside transactions share one set of page pins. An operation that commits nothing releases the set only
@@ -195,6 +198,7 @@ pub struct Engine<V: Volume> {
     pub(crate) points: ReadPoints,
     pub(crate) locks: Arc<Locks>,
     pub(crate) feed: Arc<Feed>,
+    hold: Arc<Hold>,
     /// All commits up to this LSN are completely in the buffer pool.
     pub(crate) published: AtomicU64,
     /// The current branch, shared by all instances. A timeline switch updates it last.
@@ -263,6 +267,7 @@ impl<V: Volume> Engine<V> {
             branch: self.branch.clone(),
             locks: self.locks.clone(),
             feed: self.feed.clone(),
+            hold: self.hold.clone(),
         };
         let made = Engine::with(self.volume.clone(), config, role, known, (joined, readable))?;
         made.pool.join(&self.pool);
@@ -286,6 +291,7 @@ impl<V: Volume> Engine<V> {
             branch,
             locks,
             feed,
+            hold,
         } = known;
         let geometry = volume.geometry();
         let began = branch.load(Ordering::Acquire);
@@ -305,6 +311,7 @@ impl<V: Volume> Engine<V> {
             points,
             locks,
             feed,
+            hold,
             published: AtomicU64::new(published.0),
             branch,
             role: RoleCell::new(role),
@@ -362,16 +369,16 @@ impl<V: Volume> Engine<V> {
         if writable {
             self.check_begin()?;
         }
-        if isolation == Isolation::Serializable && writable {
-            return Ok(self.begin_serializable());
+        let mut txn = match (isolation, writable) {
+            (Isolation::Serializable, true) => self.begin_serializable(),
+            (_, true) => self.begin_txn(isolation, true, || self.published()),
+            (_, false) => self.begin_txn(isolation, false, || self.readable()),
+        };
+        if txn.point.at < self.held_until() {
+            self.check_hold(txn.point.at)?;
+            txn.skips_commit_gate = self.is_held();
         }
-        Ok(self.begin_txn(isolation, writable, || {
-            if writable {
-                self.published()
-            } else {
-                self.readable()
-            }
-        }))
+        Ok(txn)
     }
 
     /// Starts to retain changed keys before it chooses the read point, so that range reads can be validated at commit.

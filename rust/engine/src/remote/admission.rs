@@ -25,6 +25,8 @@ pub struct FeedStart {
     /// Identifies the owner's current timeline. Starts at a random value and increases by one with each timeline
     /// switch.
     pub branch: u64,
+    /// The last [`crate::Update::Hold`].
+    pub held_until: Lsn,
 }
 
 /// The owner's reply to a joining member.
@@ -82,6 +84,20 @@ impl<V: Volume> Engine<V> {
     ///
     /// Unless `admission.is_resumed`, open transactions can still read, but their writes fail with a retryable error.
     pub fn join_feed(
+        &self,
+        admission: &Admission,
+        (old, applied): (&History, Option<Lsn>),
+        switch: impl FnOnce(),
+    ) -> bool {
+        // Neither the old state nor the new one may be seen without its hold.
+        let until = admission.start.held_until;
+        self.follow_hold(until.max(self.held_until()));
+        let is_discarded = self.move_to_start(admission, (old, applied), switch);
+        self.follow_hold(until);
+        is_discarded
+    }
+
+    fn move_to_start(
         &self,
         admission: &Admission,
         (old, applied): (&History, Option<Lsn>),

@@ -70,7 +70,7 @@ impl<F: Clone> Publisher<F> {
     /// is held back, because their read points are still unknown, and updates are buffered for replay to them.
     pub fn begin_grace<V: Volume>(&mut self, engine: &Engine<V>) {
         skip_if_bug!(ReadPointsNotAwaited, self.grace = Some(engine.guest(0, "")));
-        self.now.durable = self.now.at;
+        (self.now.durable, self.now.held_until) = (self.now.at, engine.held_until());
         self.backlog = Some(Backlog {
             start: self.now.clone(),
             frames: Vec::new(),
@@ -100,6 +100,7 @@ impl<F: Clone> Publisher<F> {
             .take_if(|backlog| frame.is_none() || backlog.bytes > BACKLOG_BYTES_MAX);
         match update {
             Update::Mtr(mtr) => self.now.at = mtr.numbered.last,
+            Update::Hold(until) => self.now.held_until = *until,
             Update::Branch(update) => {
                 self.start(update.at, self.now.branch.wrapping_add(1));
                 (self.now.durable, self.now.history) = (update.at, update.history.clone());

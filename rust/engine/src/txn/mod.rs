@@ -106,6 +106,8 @@ pub struct Txn {
     pub(crate) point: Arc<ReadPoint>,
     /// The fixed snapshot for plain reads under InnoDB-style REPEATABLE READ (`write::repeatable`).
     pub(crate) repeatable_point: Option<Arc<ReadPoint>>,
+    /// Whether it began during a hold. A session that has closed the commit gate may be waiting for it.
+    pub(crate) skips_commit_gate: bool,
     /// The names of the tables whose locks another transaction holds on its behalf.
     pub(crate) borrowed: Vec<String>,
     pub(crate) isolation: Isolation,
@@ -184,6 +186,7 @@ impl Txn {
         Txn {
             point,
             repeatable_point: None,
+            skips_commit_gate: false,
             borrowed: Vec::new(),
             isolation,
             writable,

@@ -423,8 +423,9 @@ impl Txn {
     pub(crate) fn pass_commit_gate(&mut self, waiting: LockWaitPolicy) -> Attempt<()> {
         let drafted =
             (self.writes.drafts.iter()).flat_map(|draft| draft.base.iter().chain(&draft.table));
-        if !(self.writes.tables().chain(drafted))
-            .any(|table| table.index_of.is_none() && is_replicated(&table.name))
+        if self.skips_commit_gate
+            || !(self.writes.tables().chain(drafted))
+                .any(|table| table.index_of.is_none() && is_replicated(&table.name))
         {
             return Ok(());
         }

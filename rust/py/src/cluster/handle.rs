@@ -320,11 +320,6 @@ impl Cluster {
         })
     }
 
-    /// Sets whether SELECT reads all of a table's past, whenever it was granted.
-    fn _set_opens_any_past(&self, is_open: bool) {
-        self.db.sql.set_opens_any_past(is_open);
-    }
-
     /// Stops counting statements for `pg_stat_statements`.
     fn _turn_statement_stats_off(&self) {
         self.db.sql.turn_statement_stats_off();

@@ -39,7 +39,7 @@ use crate::storage::growth::{Growth, segments_max};
 use crate::storage::site::StartupEvent;
 use crate::storage::{Background, Storage};
 use crate::telemetry::events::Events;
-use crate::timeline::Timeline;
+use crate::timeline::{Timeline, kept};
 use crate::util::clock::wall_us;
 use crate::volume::members::first_acks;
 use crate::volume::{EmbeddedVolume, Failure};
@@ -149,6 +149,10 @@ impl Cluster {
             ..EngineConfig::default()
         };
         let engine = Engine::new(Arc::new(InstanceVolume::Embedded(volume.clone())), config)?;
+        let saved = kept::pending(&manifest, &key)?;
+        if saved.is_some() {
+            engine.begin_hold();
+        }
         prepare(&engine, &history);
 
         let writer = Instance::new(0, first, engine, volume.last_assigned_lsn());
@@ -230,6 +234,9 @@ impl Cluster {
                 pid: std::process::id(),
             }),
         };
+        if let Some(saved) = saved {
+            cluster.complete_backtrack(&saved)?;
+        }
         if cluster.read_only().is_none() {
             // Readers see only durable data, so if this creates the system tables, wait until they are durable.
             if let Some(made) = cluster.run(&|| false, |engine| engine.bootstrap(wall_us()))? {

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use aurora_page::Lsn;
 use aurora_store::Disk;
@@ -17,16 +17,20 @@ use crate::remote::Remote;
 use crate::startup::open::{prepare_site, site_on};
 use crate::storage::site::Site;
 use crate::timeline::backtrack::{AbandonedTimeline, Backtracked, SnapshotInfo, Window};
+use crate::timeline::kept;
 use crate::timeline::lookup::Target;
+use crate::util::interrupt::check_interrupt;
+use crate::volume::INTERRUPT_EVERY;
 
 impl Cluster {
     /// Moves the whole cluster back, or forward again, to a point in time. It works in place, and its duration does not
     /// depend on how much is undone. Open transactions fail and must restart. The abandoned timeline is kept for the
     /// length of the backtrack window. With `use_earliest`, a target before the window means the window's start.
+    /// What the [`crate::Keeper`] saves stays as it is.
     ///
     /// # Errors
     /// [`Error::OutsideWindow`] with the limits, [`Error::UnknownSnapshot`], or a failure that keeps commits from
-    /// becoming durable. Nothing has changed then.
+    /// becoming durable. Nothing has changed then, unless the cluster has stopped: its next open completes the backtrack.
     pub fn backtrack(
         &self,
         to: &Target,
@@ -36,7 +40,61 @@ impl Cluster {
         self.check_open()?;
         self.check_writable()?;
         self.parts().storage.check_restored("a backtrack")?;
-        self.parts().timeline.backtrack(to, use_earliest, interrupt)
+        let (timeline, begun) = (&self.parts().timeline, Instant::now());
+        // Validate the target before locking anything. It is resolved again under the locks.
+        timeline.check_target(to, use_earliest)?;
+        let _backtracking = loop {
+            match timeline.backtracking.try_lock_for(INTERRUPT_EVERY) {
+                Some(guard) => break guard,
+                None => check_interrupt(interrupt)?,
+            }
+        };
+        let present = kept::keeper().map(|keeper| keeper.save(self, interrupt));
+        let (saved, guard) = present.transpose()?.unzip();
+        let done = timeline.backtrack((to, use_earliest), saved.as_deref(), interrupt);
+        drop(guard);
+        if let Some(saved) = saved.filter(|_| self.engine().is_held()) {
+            let completed = self.complete_backtrack(&saved);
+            // The first error is the cause of the second.
+            if done.is_ok() {
+                completed?;
+            }
+        }
+        done.map(|done| Backtracked {
+            took: begun.elapsed(),
+            ..done
+        })
+    }
+
+    /// Commits the state that a backtrack has saved, and ends the hold. After an error the cluster serves nobody,
+    /// and its next open tries again.
+    pub(crate) fn complete_backtrack(&self, saved: &[u8]) -> Result<()> {
+        let storage = &self.parts().storage;
+        let complete = || {
+            if let Some(reason) = self.read_only() {
+                let reason = format!(
+                    "{reason}, and a backtrack was interrupted; open the cluster for writing to complete it"
+                );
+                return Err(Error::ReadOnly { reason });
+            }
+            let unknown = || {
+                Error::corrupt("a backtrack was interrupted, and this program cannot complete it")
+            };
+            kept::keeper().ok_or_else(unknown)?.restore(self, saved)?;
+            storage
+                .edit(|manifest| Ok(kept::cleared(manifest)))
+                .map(drop)
+        };
+        let completed = complete();
+        match &completed {
+            Ok(()) => self.engine().end_hold(),
+            Err(error) => {
+                self.engine().fail_hold();
+                let detail = format!("the end of a backtrack: {error}");
+                self.parts().volume.fail_in_doubt(detail);
+            }
+        }
+        completed
     }
 
     /// Resolves a target to its commit's LSN and time.

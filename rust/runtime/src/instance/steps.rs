@@ -45,6 +45,14 @@ fn wait_for_large_commit(instance: &Instance, interrupt: &dyn Fn() -> bool) -> R
     Ok(())
 }
 
+/// Services [`Stop::Yield`]. While the instance is held, an immediate retry would only spin.
+pub(crate) fn yield_step(instance: &Instance, interrupt: &dyn Fn() -> bool) -> Result<()> {
+    if instance.is_held() {
+        std::thread::sleep(std::time::Duration::from_millis(1));
+    }
+    check_interrupt(interrupt)
+}
+
 impl Instances {
     pub(crate) fn run<T>(
         &self,
@@ -123,7 +131,7 @@ impl Instances {
             Stop::StoreBlobs(id) => (instance.upload_of(id)).map_or(Ok(()), |upload| {
                 self.storage.store_commit_pages(&upload, interrupt)
             }),
-            Stop::Yield => check_interrupt(interrupt),
+            Stop::Yield => yield_step(instance, interrupt),
             Stop::NeedAutoValues { .. } => {
                 Err(Error::corrupt("the owner's engine acted as a follower"))
             }

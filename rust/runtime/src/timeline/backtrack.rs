@@ -21,11 +21,11 @@ use crate::error::{Error, Result};
 use crate::meta::manifest_store::WINDOW_KEY;
 use crate::options::check_window;
 use crate::storage::edit_error;
-use crate::timeline::Timeline;
 use crate::timeline::lookup::{Target, TimelineRef, history_of, unknown_snapshot};
 use crate::timeline::space_budget::{
     CONFIGURED_WINDOW_DIVISOR, DEFAULT_WINDOW_DIVISOR, SpaceBudget,
 };
+use crate::timeline::{Timeline, kept};
 use crate::util::clock::{retention_clock_us, wall_us};
 
 /// The default backtrack window, if the disk has space for it.
@@ -95,16 +95,21 @@ pub struct SnapshotInfo {
 }
 
 impl Timeline {
+    /// Fails unless a backtrack can reach a target now.
+    pub(crate) fn check_target(&self, to: &Target, use_earliest: bool) -> Result<()> {
+        self.check_clock();
+        let manifest = self.storage.manifest();
+        self.resolve(&manifest, to, use_earliest).map(drop)
+    }
+
+    /// Switches timelines. With a `saved` state it leaves the engine held if it has switched, even after an error.
     pub(crate) fn backtrack(
         &self,
-        to: &Target,
-        use_earliest: bool,
+        (to, use_earliest): (&Target, bool),
+        saved: Option<&[u8]>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Backtracked> {
         let (begun, requested_us) = (Instant::now(), wall_us());
-        self.check_clock();
-        // Validate the target before pausing commits. It is resolved again under the locks.
-        self.resolve(&self.storage.manifest(), to, use_earliest)?;
         let branching = self.begin_branch(interrupt)?;
         let manifest = branching.manifest();
         let (timeline_ref, lsn) = self.resolve(manifest, to, use_earliest)?;
@@ -134,7 +139,7 @@ impl Timeline {
             TimelineRef::Abandoned(past) => manifest.forwarded(*past, lsn, from, now_us),
             TimelineRef::Snapshot(name) => manifest.backtracked_to(name, from, now_us),
         };
-        let next = edited
+        let mut next = edited
             .map_err(edit_error)?
             .with_complete(branching.complete());
         let complete_nodes = self.complete_nodes_of(manifest, &timeline_ref);
@@ -145,8 +150,17 @@ impl Timeline {
         }
         // A distributed cluster takes one more epoch for its recovery.
         let epoch = next.epoch + u64::from(self.storage.remote.is_some());
-        branching.finish(next, lsn, &complete_nodes)?;
-        Ok(done(epoch))
+        let writer = self.instances.writer();
+        let branch = writer.branch();
+        if let Some(saved) = saved {
+            kept::record(&mut next, &self.storage.key, saved)?;
+            writer.begin_hold();
+        }
+        let finished = branching.finish(next, lsn, &complete_nodes);
+        if saved.is_some() && writer.branch() == branch {
+            writer.end_hold();
+        }
+        finished.map(|()| done(epoch))
     }
 
     fn info(&self, snapshot: &aurora_proto::Snapshot) -> Result<SnapshotInfo> {

@@ -4,6 +4,7 @@ pub(crate) mod backtrack;
 pub(crate) mod branch;
 pub(crate) mod clone;
 mod doubtful_times;
+pub(crate) mod kept;
 pub(crate) mod lookup;
 pub(crate) mod space_budget;
 
@@ -30,6 +31,8 @@ pub(crate) struct Timeline {
     /// The backtrack window that the caller chose, which overrides the manifest's.
     window_override: Mutex<Option<Duration>>,
     clocks: Mutex<Clocks>,
+    /// Held for all steps of a backtrack.
+    pub(crate) backtracking: Mutex<()>,
     /// In an in-memory clone: the hard links to its parent's files, until it is closed.
     pub(crate) parent_links: Mutex<Option<CloneLinks>>,
 }
@@ -46,6 +49,7 @@ impl Timeline {
             volume: storage.volume.clone(),
             window_override: Mutex::new(storage.options.window),
             clocks: Mutex::new(Clocks::new()),
+            backtracking: Mutex::new(()),
             storage,
             instances,
             faults,

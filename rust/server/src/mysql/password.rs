@@ -49,42 +49,49 @@ fn unmasks(
     answer.len() == stored.len() && digest::digest(algorithm, &hash).as_ref() == stored
 }
 
-/// Does the rest of the exchange, and returns the role of the account. The exchange is the same for a user that does not exist.
+/// Does the rest of the exchange, and returns the role of the account. A user that does not exist gets the
+/// exchange of an account with `caching_sha2_password`.
 pub(super) fn check(
     place: &Place,
     peer: &Peer,
     claim: &Claim<'_>,
     challenge: &mut Challenge,
 ) -> Result<String> {
-    let is_sha2 = claim.method == Some(SHA2);
-    let mut answer = claim.answer.to_vec();
+    let server = &place.server;
+    let is_trusted = peer.is_local() && server.config.trust;
+    let account = server
+        .database
+        .account_for(claim.user, peer.activity.peer.ip(), peer)?;
+    let find_stored = || {
+        let role = account.as_ref();
+        role.map_or(Ok(None), |role| server.database.verifier(role, peer))
+    };
+    let (mut is_sha2, mut answer) = (claim.method == Some(SHA2), claim.answer.to_vec());
     // A client that prefers another method than the one that was announced waits for a new challenge.
     if !is_sha2 && claim.method.is_some() {
+        let native = find_stored()?.and_then(|of| of.mysql?.native);
+        // Where no password is checked, a client may know nothing but the older method.
+        is_sha2 = native.is_none() && !is_trusted;
         *challenge = self::challenge()?;
-        let request = AuthSwitchRequest::new(NATIVE, [&challenge[..], &[0]].concat());
+        let method = if is_sha2 { SHA2 } else { NATIVE };
+        let request = AuthSwitchRequest::new(method, [&challenge[..], &[0]].concat());
         peer.out().packet(|out| request.serialize(out));
         peer.flush()?;
         answer = peer.message(LOGIN_BYTES_MAX)?.to_vec();
     }
     let has_password = !matches!(*answer, [] | [0]);
-    let server = &place.server;
-    let account = server
-        .database
-        .account_for(claim.user, peer.activity.peer.ip(), peer)?;
-    let stored = account
-        .as_ref()
-        .map_or(Ok(None), |role| server.database.verifier(role, peer))?;
+    // The client may have taken its time, so the password is read after its answer.
+    let stored = find_stored()?;
     let is_right = stored
         .as_ref()
         .and_then(|of| of.mysql.as_ref())
         .is_some_and(|of| match is_sha2 {
             true => unmasks(&SHA256, [&of.sha2, &challenge[..]], &answer, &of.sha2),
-            false => unmasks(&SHA1, [&challenge[..], &of.native], &answer, &of.native),
+            false => of
+                .native
+                .is_some_and(|native| unmasks(&SHA1, [&challenge[..], &native], &answer, &native)),
         });
-    if let Some(role) = account
-        .clone()
-        .filter(|_| is_right || peer.is_local() && server.config.trust)
-    {
+    if let Some(role) = account.clone().filter(|_| is_right || is_trusted) {
         if is_sha2 && has_password {
             peer.out().packet(|out| out.extend(IS_ACCEPTED));
         }

@@ -1,6 +1,6 @@
 //! Switches the change log on and off, and stores the state of replication. Each is an ordinary transaction.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,6 +22,14 @@ pub type ReplicationState = BTreeMap<String, String>;
 pub type StateChanges = Vec<(String, Option<String>)>;
 
 const IDENTITY: &str = "identity";
+/// The names that say which of the source's commits the data has. They mean nothing beside the data of another time.
+const PROGRESS: [&str; 5] = [
+    "position",
+    "binlog position",
+    "time",
+    "behind since",
+    "promoted",
+];
 
 owner_calls! {
     Read ReplicationIdentity {} -> Option<String> = |at| at.cluster.replication_identity();
@@ -177,6 +185,36 @@ impl Transaction {
             })?;
         }
         Ok(true)
+    }
+
+    /// Locks and reads the state of replication.
+    pub fn lock_state(&self, interrupt: &dyn Fn() -> bool) -> Result<ReplicationState> {
+        let waiter = Interruptible(interrupt);
+        let table = self.schema(waiter).lock(LOG_STATE)?;
+        let state = table.map(|table| self.read_state(waiter, &table));
+        Ok(state.transpose()?.unwrap_or_default())
+    }
+
+    /// After a backtrack: makes the cluster read-only or writable, as it was in the state `before` the backtrack.
+    pub fn keep_read_only(
+        &self,
+        before: &ReplicationState,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<()> {
+        let rewound = self.lock_state(interrupt)?;
+        if rewound.contains_key(READ_ONLY) == before.contains_key(READ_ONLY) {
+            return Ok(());
+        }
+        let editor = self.schema(Interruptible(interrupt));
+        editor.ensure_table(LOG_STATE, &state_spec()?)?;
+        let change = |name: &String| {
+            let text = before.get(name).filter(|_| !PROGRESS.contains(&&**name));
+            (name.clone(), text.cloned())
+        };
+        let names = BTreeSet::from_iter(before.keys().chain(rewound.keys()));
+        let changes = names.into_iter().map(change).collect();
+        self.update_state(&Vec::new(), &changes, interrupt)
+            .map(drop)
     }
 
     /// Lets it change the tables of a read-only cluster. Foreign keys have no actions and are not checked.

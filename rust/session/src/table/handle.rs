@@ -45,8 +45,13 @@ impl TableHandle {
             db.catch_up(waiter)?;
         }
         let branch = db.cluster()?.engine().branch();
-        let table = db.step(waiter, |engine| {
-            engine.table(name, at.unwrap_or_else(|| engine.readable()))
+        let table = db.step(waiter, |engine| match at {
+            Some(at) => engine.table(name, at),
+            None => {
+                let at = engine.readable();
+                engine.check_hold(at)?;
+                engine.table(name, at)
+            }
         })?;
         Ok(table.map(|table| TableHandle::new(db.clone(), table, branch)))
     }

@@ -1,7 +1,7 @@
 //! Decides what a session may do.
 //!
 //! It judges by the present roles and privileges, also in a transaction whose snapshot is older. Otherwise an open
-//! transaction, or a read of the past, would outlast a REVOKE. [`Reach`] keeps a new GRANT from opening the past.
+//! transaction, or a read of the past, would outlast a REVOKE.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -14,20 +14,20 @@ use aurora_session::{Database, Transaction, Waiter};
 use super::extension_rights::{OTHER_FUNCTIONS, extension_function_oid};
 use super::guarded::{ExtensionCall, Guarded, Need, Needs};
 use super::identity::Identity;
+use super::members::column_with_id;
 use super::membership::Actor;
 use super::mysql::{LOCK_TABLES, Scope, no_definer};
 use super::names::{ADMIN, FullName, MAINTENANCE_DATABASE, User};
 use super::objects::{Objects, denied};
 use super::policies::Policy;
-use super::predefined::{DATABASE_OWNER, READ_ALL_DATA, SIGNAL_BACKEND};
-use super::reach::{Reach, dropped_column};
+use super::predefined::{DATABASE_OWNER, READ_ALL_DATA, READ_PAST, SIGNAL_BACKEND};
 use super::rights::{EVERYONE, Rights};
 use super::role::Role;
 use super::temporary::TemporarySchema;
 use super::{Catalog, EngineCatalog, with_edits};
 use crate::error::fail;
 use crate::syntax::routines::marked_routines;
-use crate::syntax::{Privileges, Securable};
+use crate::syntax::{ObjectKind, Privileges, Securable};
 
 pub struct Authority<'a, W: Waiter> {
     /// The OID of the current user.
@@ -51,13 +51,15 @@ pub fn present_objects(
 
 /// The role of a session, which must still exist.
 pub fn living_role<'o>(objects: &'o Objects, user: &User) -> Result<&'o Role> {
-    objects.role_of(user).ok_or_else(|| {
-        let message = format!(
-            "role \"{}\" was dropped or renamed; connect again",
-            user.name
-        );
-        Error::new(SqlState::INVALID_AUTHORIZATION, message)
-    })
+    objects.role_of(user).ok_or_else(|| role_is_gone(user))
+}
+
+fn role_is_gone(user: &User) -> Error {
+    let message = format!(
+        "role \"{}\" was dropped or renamed; connect again",
+        user.name
+    );
+    Error::new(SqlState::INVALID_AUTHORIZATION, message)
 }
 
 impl<'a, W: Waiter> Authority<'a, W> {
@@ -111,7 +113,14 @@ impl<'a, W: Waiter> Authority<'a, W> {
                 "the session's database was dropped or replaced; connect again",
             );
         }
-        living_role(&objects, identity.current())?;
+        let (current, login) = (identity.current(), identity.login.oid);
+        // A session may act as a role that a backtrack has brought back only if it could become that role now.
+        if living_role(&objects, current)?.was_dropped
+            && identity.definer.is_none()
+            && (login == current.oid || !objects.can_become(login, current.oid, ""))
+        {
+            return Err(role_is_gone(current));
+        }
         Ok(Authority {
             role: identity.current().oid,
             is_superuser: objects.is_superuser(identity.current()),
@@ -236,49 +245,95 @@ impl<'a, W: Waiter> Authority<'a, W> {
 
     /// `is_time_travel` says that the session has chosen a point in the past to read.
     pub fn check_all(&self, needs: &Needs, is_time_travel: bool) -> Result<()> {
-        if self.is_superuser && (is_time_travel || !needs.borrows_rights()) {
+        let is_superuser = |user: &User| self.objects.is_superuser(user);
+        let is_exempt = match is_time_travel {
+            true => self.identity.callers().all(is_superuser),
+            false => !needs.borrows_rights(),
+        };
+        if self.is_superuser && is_exempt {
             return Ok(());
         }
         for call in &needs.extension_calls {
             self.check_extension_call(call)?;
         }
-        let mut readers = needs.password_reads.iter().map(|view| self.actor(*view));
-        let may_read = |role: Actor<'_>| {
-            self.objects.is_superuser(role)
-                || !is_time_travel && self.objects.has_privileges_of(role, READ_ALL_DATA)
+        let may_read_passwords = |view: &Option<u32>| match self.actor(*view) {
+            role if is_time_travel => is_exempt && self.objects.is_superuser(role),
+            role => self.objects.has_privileges_of(role, READ_ALL_DATA),
         };
         permit_if(
-            readers.all(may_read),
+            needs.password_reads.iter().all(may_read_passwords),
             "permission denied for table pg_authid; it needs a superuser",
         )?;
-        let is_limited =
-            self.present.is_some() && !self.identity.reads_any_past && !self.is_superuser;
-        let reach = needs
-            .objects
-            .as_deref()
-            .filter(|_| is_limited)
-            .map(|then| Reach {
-                now: &self.objects,
-                then,
-            });
         for need in &needs.privileges {
-            if self.is_superuser && self.objects.is_superuser(self.actor(need.view)) {
+            if !is_time_travel
+                && self.is_superuser
+                && self.objects.is_superuser(self.actor(need.view))
+            {
                 self.check_definer(need)?;
                 continue;
             }
             let present = self.as_it_is_now(&need.on)?;
             self.check(need, present.as_ref())?;
             self.check_definer(need)?;
-            if let (Some(_), Some(then), Some(Guarded::Table(table))) =
+            if is_time_travel {
+                self.check_past(need, present.as_ref())?;
+            } else if let (Some(_), Some(then), Some(Guarded::Table(table))) =
                 (&self.present, &needs.objects, &present)
             {
-                self.check_policies_unchanged(need, then, table, is_time_travel)?;
-            }
-            if let Some(reach) = reach.as_ref().filter(|_| need.any_of == Privileges::SELECT) {
-                self.check_reach(reach, (need, present.as_ref()), is_time_travel)?;
+                self.check_policies_unchanged(need, then, table)?;
+                self.check_dropped_columns(need, then, table)?;
             }
         }
         Ok(())
+    }
+
+    /// Refuses a read of the past of a table or a sequence, unless each role behind the session may read it directly.
+    /// A view or a routine lends no rights here: its filter might test data that has changed since, such as a team.
+    fn check_past(&self, need: &Need, present: Option<&Guarded>) -> Result<()> {
+        let (objects, on) = (&self.objects, &need.on);
+        let has_rows = match on {
+            Guarded::Object(object) => object.kind() == ObjectKind::Sequence,
+            Guarded::Table(_) | Guarded::Serial(_) => true,
+        };
+        if !has_rows {
+            return Ok(());
+        }
+        let callers = || self.identity.callers().map(Actor::from);
+        let readers = || callers().chain([self.actor(need.view)]);
+        let Some(present) = present else {
+            return permit_if(
+                readers().all(|role| objects.is_superuser(role)),
+                format_args!(
+                    "permission denied for {on}, which was dropped or replaced; only a superuser can read it"
+                ),
+            );
+        };
+        let rights = present.rights();
+        let qualifies = |role: Actor<'_>| {
+            objects.owns(role, present)
+                || objects.has_privileges_of(role, READ_PAST)
+                    && holds(objects, role, need, (present, &rights))
+        };
+        permit_if(
+            callers().all(qualifies),
+            format_args!(
+                "permission denied to read the past of {on}; it needs the owner, or SELECT and membership in aurora_read_past"
+            ),
+        )?;
+        // The plan has no policies. Those of the past count too, because they were in force for its rows.
+        let (Guarded::Table(then), Guarded::Table(now)) = (on, present) else {
+            return Ok(());
+        };
+        let is_limited = |role: Actor<'_>| {
+            objects.is_limited_by_policies(role, now)
+                || objects.is_limited_by_policies(role, then) && !objects.owns(role, present)
+        };
+        permit_if(
+            !readers().any(is_limited),
+            format_args!(
+                "permission denied to read the past of {on}, which has row security; it needs a role that bypasses the policies"
+            ),
+        )
     }
 
     fn check_extension_call(&self, call: &ExtensionCall) -> Result<()> {
@@ -317,13 +372,7 @@ impl<'a, W: Waiter> Authority<'a, W> {
     }
 
     /// A plan has the policies of its snapshot. If others apply by now, it might show rows that those hide.
-    fn check_policies_unchanged(
-        &self,
-        need: &Need,
-        then: &Objects,
-        present: &Table,
-        is_time_travel: bool,
-    ) -> Result<()> {
+    fn check_policies_unchanged(&self, need: &Need, then: &Objects, present: &Table) -> Result<()> {
         let (Guarded::Table(planned), Some(now)) = (
             &need.on,
             self.objects.policies_for(self.actor(need.view), present)?,
@@ -351,72 +400,39 @@ impl<'a, W: Waiter> Authority<'a, W> {
             return Ok(());
         }
         let on = &need.on;
-        match is_time_travel {
-            true => fail(
-                SqlState::INSUFFICIENT_PRIVILEGE,
-                format!(
-                    "permission denied for {on} at a point before its present row security policies; read a later point"
-                ),
+        fail(
+            SqlState::SERIALIZATION_FAILURE,
+            format!(
+                "the row security policies of {on} have changed since the snapshot; run the transaction again"
             ),
-            false => fail(
-                SqlState::SERIALIZATION_FAILURE,
-                format!(
-                    "the row security policies of {on} have changed since the snapshot; run the transaction again"
-                ),
-            ),
-        }
+        )
     }
 
-    /// Refuses a read from before a grant, and one of a dropped column.
+    /// Refuses a transaction with an old snapshot a column that was dropped before it got its grant.
     ///
-    /// A transaction whose snapshot is merely old is refused only for both together. As in PostgreSQL, it can use a new
-    /// grant, and a schema change does not fail the readers that it overtakes.
-    fn check_reach(
+    /// As in PostgreSQL, it can use a new grant, and a schema change does not fail the readers that it overtakes.
+    fn check_dropped_columns(
         &self,
-        reach: &Reach<'_>,
-        (need, present): (&Need, Option<&Guarded>),
-        is_time_travel: bool,
+        need: &Need,
+        then: &Objects,
+        present: &Arc<Table>,
     ) -> Result<()> {
-        let refuse = |what: String| {
-            fail(
-                SqlState::INSUFFICIENT_PRIVILEGE,
-                format!("permission denied for {what}"),
-            )
-        };
-        let (on, actor) = (&need.on, self.actor(need.view));
-        let Some(present) = present else {
-            return match is_time_travel {
-                true => refuse(format!(
-                    "{on}, which was dropped or replaced; only a superuser can read it"
-                )),
-                false => Ok(()),
-            };
-        };
-        let dropped = match present {
-            Guarded::Table(table) => dropped_column(need, table),
-            _ => None,
-        };
-        if dropped.is_none() && !is_time_travel {
+        let (Guarded::Table(planned), true) = (&need.on, need.any_of == Privileges::SELECT) else {
             return Ok(());
-        }
-        let owns_table = |role: Actor<'_>| {
-            matches!(present, Guarded::Table(_)) && self.objects.owns(role, present)
         };
-        let session = need.view.map_or(self.identity.session.oid, |_| actor.oid);
-        let has_lasted = reach.did_view_work(need)
-            && (self.objects.is_superuser(actor)
-                || owns_table(actor)
-                || reach.has_lasted((session, actor), need, present));
-        match dropped {
-            _ if owns_table(self.user()) => Ok(()),
-            Some(column) if is_time_travel || !has_lasted => refuse(format!(
-                "column \"{column}\" of {on}, which was dropped; name only columns that still exist"
-            )),
-            None if !has_lasted => refuse(format!(
-                "{on} at a point before SELECT was granted; set aurora_read_at to a later point"
-            )),
-            _ => Ok(()),
-        }
+        let mut read = need.columns.iter().map(|at| &planned.schema.columns()[*at]);
+        let Some(dropped) = read.find(|old| column_with_id(present, old.id).is_none()) else {
+            return Ok(());
+        };
+        let (actor, on) = (self.actor(need.view), &need.on);
+        permit_if(
+            self.objects.owns(actor, &Guarded::Table(present.clone()))
+                || holds(then, actor, need, (on, &need.rights)),
+            format_args!(
+                "permission denied for column \"{}\" of {on}, which was dropped; name only columns that still exist",
+                dropped.name
+            ),
+        )
     }
 
     fn check(&self, need: &Need, present: Option<&Guarded>) -> Result<()> {
@@ -433,14 +449,7 @@ impl<'a, W: Waiter> Authority<'a, W> {
         {
             return Err(denied(&need.on, need.any_of));
         }
-        match objects.allows(actor, (on, &rights), need.any_of)
-            || objects.allows_by_name(actor, on, need.any_of)
-            || need.is_by_column
-                && rights.covers(
-                    &objects.inherited_on(actor, (on, &rights)),
-                    &need.column_ids(),
-                    &|_, grant| grant.privileges.intersects(need.any_of),
-                ) {
+        match holds(objects, actor, need, (on, &rights)) {
             true => Ok(()),
             false
                 if need
@@ -496,6 +505,23 @@ impl<'a, W: Waiter> Authority<'a, W> {
                 .map(Guarded::Object),
         })
     }
+}
+
+/// Whether a role has what a need asks for, on one state of its object.
+fn holds(
+    objects: &Objects,
+    role: Actor<'_>,
+    need: &Need,
+    (on, rights): (&Guarded, &Rights),
+) -> bool {
+    objects.allows(role, (on, rights), need.any_of)
+        || objects.allows_by_name(role, on, need.any_of)
+        || need.is_by_column
+            && rights.covers(
+                &objects.inherited_on(role, (on, rights)),
+                &need.column_ids(),
+                &|_, grant| grant.privileges.intersects(need.any_of),
+            )
 }
 
 fn permit_if(is_allowed: bool, refusal: impl fmt::Display) -> Result<()> {

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::names::{ADMIN, FullName};
 use super::objects::Objects;
-use super::rights::{EVERYONE, Grant, Rights};
+use super::rights::{EVERYONE, Rights};
 use crate::syntax::Securable;
 
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -98,13 +98,7 @@ impl Objects {
     }
 
     /// The rights on a new object with this name.
-    pub fn first_rights(
-        &self,
-        owner: u32,
-        kind: Securable,
-        name: &FullName,
-        now_us: i64,
-    ) -> Rights {
+    pub fn first_rights(&self, owner: u32, kind: Securable, name: &FullName) -> Rights {
         let defaults = |schema| {
             let holder = self.schema(&name.database, schema)?;
             Some(&holder.config.default_privileges_of(owner, kind)?.rights)
@@ -118,9 +112,6 @@ impl Objects {
         }
         if let Some(grants) = &mut rights.grants {
             grants.sort_by_key(|grant| grant.grantee);
-            for Grant { since_us, .. } in grants {
-                *since_us = Some(now_us);
-            }
         }
         rights
     }

@@ -155,6 +155,8 @@ pub struct Needs {
     pub unpopulated: Option<String>,
     /// The name of a table whose policies are a part of the plan.
     pub limited_table: Option<String>,
+    /// Whether it was planned for the past, and so without policies.
+    pub skips_policies: bool,
     /// If any of its tables has row security: the user for whom the policies were chosen.
     pub policy_user: Option<u32>,
     /// The highest volatility among the routines that it calls.

@@ -24,8 +24,6 @@ pub struct Identity {
     pub may_change_database: bool,
     /// The cluster whose roles these are. A statement that reads the past may run in a clone of it.
     pub home: Option<Database>,
-    /// Whether SELECT opens all of a table's past, whenever it was granted.
-    pub reads_any_past: bool,
 }
 
 impl Identity {
@@ -36,6 +34,18 @@ impl Identity {
             .as_ref()
             .or(self.role.as_ref())
             .unwrap_or(&self.session)
+    }
+
+    /// The roles that must each be allowed to read the past, whichever routine or view reads it for them.
+    pub fn callers(&self) -> impl Iterator<Item = &User> {
+        // Only `session` has the roles that MySQL's SET ROLE has activated.
+        let login = Some(&self.login).filter(|login| login.oid != self.session.oid);
+        login.into_iter().chain([&self.session]).chain(&self.role)
+    }
+
+    /// Whether it is the built-in superuser in every respect, and not just within a routine of that role.
+    pub fn is_only_admin(&self) -> bool {
+        self.is_admin() && self.callers().all(|user| user.oid == ADMIN)
     }
 
     pub fn session_user(&self) -> &str {

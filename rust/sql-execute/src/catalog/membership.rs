@@ -43,7 +43,7 @@ impl<'a> From<&'a User> for Actor<'a> {
 
 impl Actor<'_> {
     /// Whether privileges pass along a membership of `member`, whose OID is given. An active role brings all of its own.
-    pub(super) fn inherits(self, oid: u32, member: &Role, of: &Membership) -> bool {
+    fn inherits(self, oid: u32, member: &Role, of: &Membership) -> bool {
         match self.active_roles {
             _ if oid != self.oid => member.inherits,
             Some(active) => active.contains(&of.role),
@@ -69,7 +69,7 @@ impl Objects {
             .filter_map(|object| Some((object, object.as_role()?)))
     }
 
-    /// The role of a session, unless it was dropped or renamed. After a backtrack, another may have its OID.
+    /// The role of a session, unless it was dropped or renamed.
     pub fn role_of(&self, user: &User) -> Option<&Role> {
         self.get(user.oid)
             .filter(|object| object.name.name == user.name)?
@@ -91,11 +91,7 @@ impl Objects {
     }
 
     /// A role, and those that a chain of accepted memberships leads to. `follows` also gets the member and its OID.
-    pub(super) fn reach(
-        &self,
-        start: u32,
-        follows: impl Fn(u32, &Role, &Membership) -> bool,
-    ) -> Roles {
+    fn reach(&self, start: u32, follows: impl Fn(u32, &Role, &Membership) -> bool) -> Roles {
         let (mut found, mut next): (Roles, _) = (smallvec![start], 0);
         while let Some(&oid) = found.get(next) {
             if let Some(role) = self.role(oid) {

@@ -22,7 +22,6 @@ mod objects;
 mod own_range;
 pub mod partitions;
 pub mod predefined;
-mod reach;
 mod references;
 mod rights;
 mod role;
@@ -58,7 +57,7 @@ pub use members::{
     is_unique_constraint, key_name, member_relations, note, part_collation, position_of_id,
     primary_index, primary_key, signature_oid, visible_indexes,
 };
-pub use membership::Actor;
+pub use membership::{Actor, Roles};
 pub use multimap::{Multimap, hash_of};
 pub use names::{
     ADMIN, AccessPaths, DEFAULT_DATABASE, FullName, INFORMATION_SCHEMA, MAINTENANCE_DATABASE,

@@ -182,6 +182,9 @@ pub struct SearchPath {
     pub schemas: Vec<String>,
     /// Set once the session has asked for a temporary object.
     pub temporary: Option<Arc<TemporarySchema>>,
+    /// Whether the session reads the past. Its catalog has the roles of that time, so only the present ones can say
+    /// who may use a schema and who bypasses policies.
+    pub is_past: bool,
 }
 
 impl Default for SearchPath {
@@ -198,6 +201,7 @@ impl Default for SearchPath {
             text: "\"$user\", public".to_owned(),
             schemas: vec![USER.to_owned(), PUBLIC.to_owned()],
             temporary: None,
+            is_past: false,
         }
     }
 }

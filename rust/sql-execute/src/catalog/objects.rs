@@ -508,6 +508,7 @@ impl Objects {
 
     fn may_use(&self, path: &SearchPath, schema: &str) -> bool {
         path.user.oid == ADMIN
+            || path.is_past
             || self.named(&path.name(schema, "")).is_none_or(|schema| {
                 self.allows(
                     &path.user,

@@ -1,4 +1,4 @@
-//! PostgreSQL's predefined roles, with its OIDs. No volume stores one unless a statement has changed it.
+//! PostgreSQL's predefined roles, with its OIDs, and one of our own. No volume stores one unless a statement has changed it.
 
 use super::names::ADMIN;
 use super::role::{Membership, Role};
@@ -19,9 +19,11 @@ const EXECUTE_SERVER_PROGRAM: u32 = 4571;
 pub const DATABASE_OWNER: u32 = 6171;
 pub const READ_ALL_DATA: u32 = 6181;
 const WRITE_ALL_DATA: u32 = 6182;
+/// Its members may read the past of what they may read now. PostgreSQL leaves this OID unused.
+pub const READ_PAST: u32 = 9001;
 
 /// Each has the roles that it is a member of.
-const ALL: [(u32, &str, &[u32]); 12] = [
+const ALL: [(u32, &str, &[u32]); 13] = [
     (
         MONITOR,
         "pg_monitor",
@@ -38,6 +40,7 @@ const ALL: [(u32, &str, &[u32]); 12] = [
     (DATABASE_OWNER, "pg_database_owner", &[]),
     (READ_ALL_DATA, "pg_read_all_data", &[]),
     (WRITE_ALL_DATA, "pg_write_all_data", &[]),
+    (READ_PAST, "aurora_read_past", &[]),
 ];
 
 pub fn is_predefined(role: u32) -> bool {
@@ -51,7 +54,6 @@ pub(super) fn roles() -> impl Iterator<Item = (u32, &'static str, Role)> {
             role,
             grantor: ADMIN,
             is_admin: false,
-            since_us: None,
             is_dormant: false,
         };
         let role = Role {

@@ -3,7 +3,6 @@
 use serde::{Deserialize, Serialize};
 
 use super::mysql::MySqlGrants;
-use super::rights::Since;
 use crate::password::{MySqlVerifier, Verifier};
 use crate::syntax::RoleOptions;
 
@@ -22,6 +21,15 @@ pub struct Role {
     /// A release that does not know it drops it when it changes the role, so it never outlives its password.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mysql_password: Option<MySqlVerifier>,
+    /// The same without SHA-1. It has a name of its own, because earlier releases cannot decode that form.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sha2_password: Option<MySqlVerifier>,
+    /// Whether it has asked for `mysql_native_password`, so that each new password gets that hash too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_native_password: bool,
+    /// Whether a backtrack has brought it back as an owner. Its earlier sessions must stay dead.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_dropped: bool,
     pub member_of: Vec<Membership>,
     #[serde(
         default,
@@ -37,8 +45,6 @@ pub struct Membership {
     pub grantor: u32,
     /// Whether the member may grant and revoke the role.
     pub is_admin: bool,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub since_us: Since,
     /// Whether it counts only after SET ROLE. MySQL's dialect grants a role so, until it becomes a default role.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_dormant: bool,
@@ -55,6 +61,11 @@ impl Role {
             can_log_in: true,
             ..Role::default()
         }
+    }
+
+    /// What MySQL's logins are checked against.
+    pub fn mysql_hashes(&self) -> Option<&MySqlVerifier> {
+        self.mysql_password.as_ref().or(self.sha2_password.as_ref())
     }
 
     /// The roles that are active when it logs in.
@@ -74,6 +85,24 @@ impl Role {
         });
         let both = old.password.as_ref().zip(options.masked_hashes.as_ref());
         let unmasked = both.and_then(|(verifier, text)| verifier.unmasked(text));
+        let has_native_password = options
+            .has_native_password
+            .unwrap_or(old.has_native_password);
+        let new_hashes = match &options.password {
+            Some(new) => Some(new.as_ref().and_then(|new| new.mysql.clone())),
+            None => unmasked.map(Some),
+        };
+        let (mysql_password, sha2_password) = match new_hashes {
+            None => (old.mysql_password, old.sha2_password),
+            Some(Some(new)) if has_native_password && new.native.is_some() => (Some(new), None),
+            Some(new) => (
+                None,
+                new.map(|new| MySqlVerifier {
+                    native: None,
+                    ..new
+                }),
+            ),
+        };
         Role {
             is_superuser: options.is_superuser.unwrap_or(old.is_superuser),
             creates_databases: options.creates_databases.unwrap_or(old.creates_databases),
@@ -81,10 +110,10 @@ impl Role {
             inherits: options.inherits.unwrap_or(old.inherits),
             can_log_in: options.can_log_in.unwrap_or(old.can_log_in),
             password: options.password.clone().unwrap_or(old.password),
-            mysql_password: match &options.password {
-                Some(new) => new.as_ref().and_then(|new| new.mysql.clone()),
-                None => unmasked.or(old.mysql_password),
-            },
+            mysql_password,
+            sha2_password,
+            has_native_password,
+            was_dropped: old.was_dropped && options.can_log_in != Some(true),
             bypasses_policies: options.bypasses_policies.unwrap_or(old.bypasses_policies),
             member_of: old.member_of,
             mysql_grants: old.mysql_grants,

@@ -176,7 +176,7 @@ impl Settings {
             "idle_in_transaction_session_timeout" => self.idle_in_transaction_timeout = timeout(),
             "idle_session_timeout" => self.idle_session_timeout = timeout(),
             "client_min_messages" => self.least_severity = severity_rank(value).unwrap_or(0),
-            "aurora_read_at" => value.trim().clone_into(&mut self.read_at),
+            "aurora_read_at" => self.set_read_at(value.trim()),
             "aurora_query_memory" => {
                 self.memory_bytes = usize::try_from(count("B")).unwrap_or(usize::MAX);
                 self.exceeds_budget = self.memory_bytes > aurora_memory::limit();

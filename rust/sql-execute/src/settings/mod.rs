@@ -193,6 +193,13 @@ impl Settings {
         self.identity = identity;
     }
 
+    pub fn set_read_at(&mut self, point: &str) {
+        point.clone_into(&mut self.read_at);
+        if self.path.is_past == point.is_empty() {
+            Arc::make_mut(&mut self.path).is_past = !point.is_empty();
+        }
+    }
+
     /// Records the value that a sequence has given or was set to.
     pub fn note_value(&self, counter: u64, value: i64, is_next: bool) {
         if let Some(session) = &self.session {

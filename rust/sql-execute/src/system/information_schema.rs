@@ -9,6 +9,7 @@ use super::directory::{
 };
 use super::rows::{Declaration, Rows, relation, row};
 use super::shown::Style;
+use super::standard::Viewer;
 use crate::catalog::FullName;
 use crate::syntax::tables::TriggerEvent::{Delete, Insert, Update};
 
@@ -19,13 +20,13 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST, "schemata",
         "catalog_name:name schema_name:name schema_owner:name default_character_set_catalog:name \
          default_character_set_schema:name default_character_set_name:name sql_path:varchar",
-        |d| d.schemas().map(|(oid, name)| row![d.database(), name, d.role_name(d.owner(oid))]).collect())
+        |d| schemas(d).map(|(oid, name)| row![d.database(), name, d.role_name(d.owner(oid))]).collect())
         .filling("catalog_name schema_name schema_owner"),
     relation(FIRST + 1, "tables",
         "table_catalog:name table_schema:name table_name:name table_type:varchar self_referencing_column_name:name \
          reference_generation:varchar user_defined_type_catalog:name user_defined_type_schema:name \
          user_defined_type_name:name is_insertable_into:varchar is_typed:varchar commit_action:varchar",
-        |d| d.relations().filter(|of| has_rows(of)).map(|of| of_relation(d, of, row![
+        |d| relations(d).map(|of| of_relation(d, of, row![
             if of.name.is_temporary() { "LOCAL TEMPORARY" } else if of.letter() == "r" { "BASE TABLE" } else { "VIEW" }, yes(is_writable(of)), yes(false),
         ])).collect())
         .filling("table_catalog table_schema table_name table_type is_insertable_into is_typed"),
@@ -40,7 +41,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
          dtd_identifier:name is_self_referencing:varchar is_identity:varchar identity_generation:varchar \
          identity_start:varchar identity_increment:varchar identity_maximum:varchar identity_minimum:varchar \
          identity_cycle:varchar is_generated:varchar generation_expression:varchar is_updatable:varchar",
-        |d| d.all_attributes().filter(|(of, ..)| has_rows(of)).map(|(of, number, attribute)| column(d, of, number, attribute)).collect())
+        |d| columns(d).map(|(of, number, attribute)| column(d, of, number, attribute)).collect())
         .filling("table_catalog table_schema table_name column_name ordinal_position column_default is_nullable data_type \
              character_maximum_length numeric_precision numeric_precision_radix numeric_scale datetime_precision \
              collation_catalog collation_schema collation_name domain_catalog domain_schema \
@@ -51,14 +52,14 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "table_catalog:name table_schema:name table_name:name view_definition:varchar check_option:varchar \
          is_updatable:varchar is_insertable_into:varchar is_trigger_updatable:varchar is_trigger_deletable:varchar \
          is_trigger_insertable_into:varchar",
-        |d| d.relations().filter(|of| of.letter() == "v")
-            .map(|of| of_relation(d, of, row![d.view_definition(of, Style::Plain), check_option(of), yes(is_writable(of)), yes(is_writable(of)),
+        |d| relations(d).filter(|of| of.letter() == "v")
+            .map(|of| of_relation(d, of, row![Viewer::of(d).owns(of.oid).then(|| d.view_definition(of, Style::Plain)), check_option(of), yes(is_writable(of)), yes(is_writable(of)),
                 yes(of.has_instead_trigger(Update)), yes(of.has_instead_trigger(Delete)), yes(of.has_instead_trigger(Insert))])).collect()),
     relation(FIRST + 4, "sequences",
         "sequence_catalog:name sequence_schema:name sequence_name:name data_type:varchar numeric_precision:int4 \
          numeric_precision_radix:int4 numeric_scale:int4 start_value:varchar minimum_value:varchar maximum_value:varchar \
          increment:varchar cycle_option:varchar",
-        |d| d.counters().filter(|(_, counter)| !counter.is_identity).map(|(of, counter)| (of, counter.sequence)).map(|(of, s)| named(&of.name, row![
+        |d| d.counters().filter(|(of, counter)| !counter.is_identity && Viewer::of(d).sees(of)).map(|(of, counter)| (of, counter.sequence)).map(|(of, s)| named(&of.name, row![
             s.ty().to_string(), digits(s.ty(), Modifier::None)[0], 2, 0, s.start.to_string(), s.min.to_string(), s.max.to_string(),
             s.increment.to_string(), yes(s.cycles),
         ])).collect()),
@@ -66,10 +67,11 @@ pub(super) const RELATIONS: &[Declaration] = &[
         "constraint_catalog:name constraint_schema:name constraint_name:name table_catalog:name table_schema:name \
          table_name:name constraint_type:varchar is_deferrable:varchar initially_deferred:varchar enforced:varchar \
          nulls_distinct:varchar",
-        |d| constraints(d).map(|(name, table, of)| named(&name, named(&table.name, row![
+        |d| constraints(d).filter(|(_, table, _)| Viewer::of(d).may_change(table)).map(|(name, table, of)| named(&name, named(&table.name, row![
             kind_words(&of.kind), yes(of.timing != Timing::Immediate), yes(of.timing == Timing::Deferred), yes(true),
             matches!(of.kind, ConstraintKind::Unique).then(|| yes(!has_equal_nulls(d, of))),
-        ]))).chain(not_nulls(d).map(|(name, table, _)| named(&name, named(&table.name, row!["CHECK", "NO", "NO", "YES", ()])))).collect()),
+        ]))).chain(not_nulls(d).filter(|(_, table, _)| Viewer::of(d).may_change(table))
+            .map(|(name, table, _)| named(&name, named(&table.name, row!["CHECK", "NO", "NO", "YES", ()])))).collect()),
     relation(FIRST + 6, "key_column_usage",
         "constraint_catalog:name constraint_schema:name constraint_name:name table_catalog:name table_schema:name \
          table_name:name column_name:name ordinal_position:int4 position_in_unique_constraint:int4",
@@ -81,18 +83,20 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST + 8, "referential_constraints",
         "constraint_catalog:name constraint_schema:name constraint_name:name unique_constraint_catalog:name \
          unique_constraint_schema:name unique_constraint_name:name match_option:varchar update_rule:varchar delete_rule:varchar",
-        |d| constraints(d).filter_map(|(name, _, of)| {
-            let referred = d.referred(of)?;
+        |d| constraints(d).filter_map(|(name, table, of)| {
+            let referred = d.referred(of).filter(|_| Viewer::of(d).may_change(table))?;
             Some(named(&name, named(&d.relation(referred.index)?.name, row![
                 if of.state.is_full { "FULL" } else { "NONE" }, action_names(referred.key.on_update).1, action_names(referred.key.on_delete).1,
             ])))
         }).collect()),
     relation(FIRST + 9, "check_constraints", "constraint_catalog:name constraint_schema:name constraint_name:name check_clause:varchar",
         |d| constraints(d).filter_map(|(name, _, of)| match &of.kind {
-            ConstraintKind::Check(_) => Some(named(&name, row![check_clause(d, of.oid)])),
+            ConstraintKind::Check(_) if Viewer::of(d).owns(of.table) => Some(named(&name, row![check_clause(d, of.oid)])),
             _ => None,
-        }).chain(d.domain_checks().map(|(of, check)| named(&of.name.sibling(&check.name), row![check_clause(d, check.oid)])))
-            .chain(not_nulls(d).map(|(name, _, column)| named(&name, row![format!("{} IS NOT NULL", column.name)]))).collect()),
+        }).chain(d.domain_checks().filter(|(of, _)| Viewer::of(d).owns(of.oid))
+            .map(|(of, check)| named(&of.name.sibling(&check.name), row![check_clause(d, check.oid)])))
+            .chain(not_nulls(d).filter(|(_, table, _)| Viewer::of(d).owns(table.oid))
+                .map(|(name, _, column)| named(&name, row![format!("{} IS NOT NULL", column.name)]))).collect()),
 ];
 
 fn check_clause(d: &Directory, oid: u32) -> Option<String> {
@@ -101,6 +105,24 @@ fn check_clause(d: &Directory, oid: u32) -> Option<String> {
 }
 
 type Row = Vec<aurora_datum::Datum>;
+
+fn schemas(d: &Directory) -> impl Iterator<Item = (u32, &str)> {
+    let viewer = Viewer::of(d);
+    d.schemas().filter(move |(oid, _)| viewer.sees_schema(*oid))
+}
+
+fn relations(d: &Directory) -> impl Iterator<Item = &Relation> {
+    let viewer = Viewer::of(d);
+    d.relations()
+        .filter(move |of| has_rows(of) && viewer.sees(of))
+}
+
+/// The columns of tables and views that the current user sees, each with its number.
+pub(super) fn columns(d: &Directory) -> impl Iterator<Item = (&Relation, usize, &Attribute)> {
+    let viewer = Viewer::of(d);
+    d.all_attributes()
+        .filter(move |(of, _, column)| has_rows(of) && viewer.sees_column(of, &column.name))
+}
 
 pub(super) fn parts(name: &FullName) -> Row {
     row![name.database, name.schema, name.name]
@@ -323,7 +345,7 @@ fn kind_words(kind: &ConstraintKind) -> &'static str {
 }
 
 fn key_columns(d: &Directory) -> Rows {
-    let mut rows = Rows::new();
+    let (viewer, mut rows) = (Viewer::of(d), Rows::new());
     for (name, table, of) in
         constraints(d).filter(|(.., of)| !matches!(of.kind, ConstraintKind::Check(_)))
     {
@@ -331,14 +353,19 @@ fn key_columns(d: &Directory) -> Rows {
         let is_foreign = matches!(of.kind, ConstraintKind::ForeignKey(..));
         for (place, number) in (1_usize..).zip(&of.columns) {
             let places = row![place, is_foreign.then_some(place)];
-            rows.push(named(&name, of_column(table, *number, places)));
+            if table
+                .attribute(*number)
+                .is_some_and(|column| viewer.sees_column(table, &column.name))
+            {
+                rows.push(named(&name, of_column(table, *number, places)));
+            }
         }
     }
     rows
 }
 
 fn used_columns(d: &Directory) -> Rows {
-    let mut rows = Rows::new();
+    let (viewer, mut rows) = (Viewer::of(d), Rows::new());
     for (name, table, of) in constraints(d) {
         let (table, columns) = match d.referred(of) {
             Some(referred) => (
@@ -347,8 +374,12 @@ fn used_columns(d: &Directory) -> Rows {
             ),
             None => (table, of.columns.clone()),
         };
-        for number in columns {
-            rows.push(of_column(table, number, parts(&name)));
+        if viewer.owns(table.oid) {
+            rows.extend(
+                columns
+                    .into_iter()
+                    .map(|number| of_column(table, number, parts(&name))),
+            );
         }
     }
     rows

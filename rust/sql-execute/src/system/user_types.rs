@@ -8,6 +8,7 @@ use super::handlers::handler;
 use super::information_schema::{digits, has_rows, lengths, parts, standard_type_name};
 use super::rows::{Declaration, Rows, relation, row};
 use super::shown::{Definition, Style};
+use super::standard::Viewer;
 use super::types::{collation, operator_class};
 use crate::catalog::Object;
 
@@ -52,7 +53,7 @@ pub(super) const VIEWS: &[Declaration] = &[
     relation(FIRST + 3, "column_domain_usage",
         "domain_catalog:name domain_schema:name domain_name:name table_catalog:name table_schema:name table_name:name \
          column_name:name",
-        |d| d.all_attributes().filter(|(of, _, column)| has_rows(of) && column.ty.as_domain().is_some())
+        |d| d.all_attributes().filter(|(of, _, column)| has_rows(of) && column.ty.as_domain().is_some() && Viewer::of(d).owns(column.ty.oid()))
             .map(|(of, _, column)| [parts(&d.type_name(column.ty)), parts(&of.name), row![column.name]].concat()).collect()),
     relation(FIRST + 4, "attributes",
         "udt_catalog:name udt_schema:name udt_name:name attribute_name:name ordinal_position:int4 \

@@ -306,6 +306,10 @@ impl Binder<'_> {
             self.names()?,
             self.security.views.get(&rows.slots[0]).copied(),
         );
+        if names.path.is_past {
+            self.needs.skips_policies = true;
+            return Ok(Vec::new());
+        }
         let role = view
             .and_then(|oid| names.objects.get(oid))
             .map_or(Actor::from(&names.path.user), |view| {

@@ -44,6 +44,7 @@ pub use defaults::{ComputedDefault, computed_default};
 pub use domain_guard::DomainGuard;
 pub use faults::inject_fault;
 pub use mysql::ignoring_foreign_keys;
+pub use objects::KeptRoles;
 pub use row_api::{
     check_row_type_unused, claim_table, default_collation, grant_defaults, has_dependents,
     is_hashed, keyless_spec,

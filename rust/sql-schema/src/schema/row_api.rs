@@ -13,7 +13,6 @@ use super::objects::{self, Item};
 use crate::catalog::{
     ADMIN, Catalog, DEFAULT_DATABASE, EngineCatalog, FullName, TextCollation, note,
 };
-use crate::error::OrSql;
 use crate::execute::{Host, Via};
 use crate::plan::KeyRule;
 use crate::settings::Settings;
@@ -52,9 +51,9 @@ pub fn grant_defaults(
     spec: &mut TableSpec,
 ) -> Result<()> {
     let objects = EngineCatalog::seen_by(db, txn, Via(host))?.objects()?.0;
-    let (name, now_us) = (FullName::of_stored(table), db.cluster().or_sql()?.now_us());
+    let name = FullName::of_stored(table);
     let mut grant = |kind, subject, label: &str| {
-        let rights = objects.first_rights(ADMIN, kind, &name, now_us);
+        let rights = objects.first_rights(ADMIN, kind, &name);
         let text = rights.note().filter(|_| rights.grants.is_some());
         spec.annotations
             .extend(text.map(|text| ((subject, label.to_owned()), text)));

@@ -91,6 +91,8 @@ pub struct RoleOptions {
     pub password: Option<Option<Verifier>>,
     /// MySQL's hashes of the present password, as [`Verifier::masked`] gives them.
     pub masked_hashes: Option<String>,
+    /// Whether MySQL's IDENTIFIED WITH names `mysql_native_password`.
+    pub has_native_password: Option<bool>,
     /// The inner `None` stands for no limit.
     pub connection_limit: Option<Option<u32>>,
     pub valid_until: Option<String>,

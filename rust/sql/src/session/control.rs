@@ -236,7 +236,7 @@ impl Session {
         }
         if block.txn.is_some() && self.settings.read_at != read_at {
             // The transaction stays at the state where it began.
-            Arc::make_mut(&mut self.settings).read_at = read_at;
+            Arc::make_mut(&mut self.settings).set_read_at(&read_at);
         }
         block.after_commit = mark.after_commit.clone();
         block.is_failed = false;

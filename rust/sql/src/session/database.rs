@@ -1,7 +1,6 @@
 //! A database as its sessions share it, in the present or at a point in time, and the transactions that begin on it.
 
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
 use aurora_datum::{Context, Error, Result, SqlState};
@@ -43,7 +42,6 @@ pub struct SqlDatabase {
     pub(super) defaults: Arc<Settings>,
     /// The same for a statement in MySQL's dialect that has no session.
     pub(super) mysql_defaults: Arc<Settings>,
-    opens_any_past: AtomicBool,
 }
 
 impl SqlDatabase {
@@ -84,13 +82,7 @@ impl SqlDatabase {
                 ..defaults.for_mysql(crate::DEFAULT_DATABASE)
             }),
             defaults,
-            opens_any_past: AtomicBool::new(false),
         }
-    }
-
-    /// Sets whether SELECT reads all of a table's past, whenever it was granted. It applies to later logins.
-    pub fn set_opens_any_past(&self, is_open: bool) {
-        self.opens_any_past.store(is_open, Ordering::Relaxed);
     }
 
     /// Sets what `SHOW data_directory` gives. Only the first call has an effect.
@@ -99,10 +91,6 @@ impl SqlDatabase {
             all.data_directory
                 .get_or_init(|| path.display().to_string());
         }
-    }
-
-    pub(super) fn opens_any_past(&self) -> bool {
-        self.opens_any_past.load(Ordering::Relaxed)
     }
 
     /// The functions of the embedding program that its statements can call.
@@ -134,7 +122,7 @@ impl SqlDatabase {
         let (db, at) = match self.db.call(Via(host), admin::CheckReadable { lsn }) {
             // On an abandoned timeline, the id of a table may be that of another in the present, with other privileges.
             Err(aurora_session::Error::Cluster(ClusterError::OutsideWindow { .. }))
-                if !self.is_superuser(identity, host)? =>
+                if !self.has_only_superusers(identity, host)? =>
             {
                 let message =
                     "permission denied to read outside the backtrack window; it needs a superuser";

@@ -28,7 +28,7 @@ impl SqlDatabase {
             .filter(|(of, _)| of.config.valid_until_us.is_none_or(|end| now_us <= end));
         Ok(valid.and_then(|(_, role)| {
             Some(Verifier {
-                mysql: role.mysql_password.clone(),
+                mysql: role.mysql_hashes().cloned(),
                 ..role.password.clone()?
             })
         }))
@@ -69,7 +69,6 @@ impl SqlDatabase {
             session: user,
             is_remote: true,
             home: Some(self.db.clone()),
-            reads_any_past: self.opens_any_past(),
             ..Identity::default()
         })
     }
@@ -110,6 +109,15 @@ impl SqlDatabase {
         })
     }
 
+    /// Whether the roles that a session has logged in as and set are superusers too.
+    pub(super) fn has_only_superusers(&self, identity: &Identity, host: &dyn Host) -> Result<bool> {
+        Ok(identity.is_only_admin()
+            || self.is_superuser(identity, host)? && {
+                let objects = present_objects(&self.db, None, Via(host))?;
+                identity.callers().all(|user| objects.is_superuser(user))
+            })
+    }
+
     pub(super) fn reads_all_settings(&self, identity: &Identity, host: &dyn Host) -> bool {
         identity.is_admin()
             || present_objects(&self.db, None, Via(host)).is_ok_and(|objects| {
@@ -134,7 +142,6 @@ impl SqlDatabase {
         let mut new = Identity {
             role: None,
             home: Some(self.db.clone()),
-            reads_any_past: self.opens_any_past(),
             ..old.clone()
         };
         let Some(name) = value.filter(|name| !is_role || *name != "none") else {

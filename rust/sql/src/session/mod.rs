@@ -25,12 +25,14 @@
 //! | `client` | what a server needs besides |
 //! | `notifications` | `LISTEN` and `NOTIFY` |
 //! | `login` | the role that a session acts as |
+//! | `backtrack` | keeps the roles across a backtrack |
 //! | `measuring`, `auditing` | feed `pg_stat_statements` and the audit log |
 //! | `mysql` | what a session of MySQL does differently |
 //! | `redact`, `violation` | keeps unreadable values out of errors, and names their constraints |
 
 mod auditing;
 mod autocommit;
+mod backtrack;
 mod cache;
 mod client;
 mod committing;

@@ -224,6 +224,7 @@ impl Core {
                     self.instance.applied(pages, wall_us() - time_us);
                 }
             }
+            ToMember::Feed(Update::Hold(until)) => self.instance.follow_hold(until),
             ToMember::Feed(Update::Branch(update)) => {
                 let mut commits = self.commits.lock();
                 commits.next_branch();

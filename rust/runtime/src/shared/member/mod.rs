@@ -404,7 +404,15 @@ impl Member {
             Stop::NeedAutoValues(call) => self.call_for_auto_values(&call, interrupt),
             Stop::WaitLsn(lsn) => self.wait_durable(lsn, interrupt),
             Stop::WaitLock(wait) => self.wait_lock(&wait, Some(LOCK_TIMEOUT_DEFAULT), interrupt),
-            Stop::Yield => crate::util::interrupt::check_interrupt(interrupt),
+            Stop::Yield => {
+                // Only an owner ends a hold.
+                if self.core.instance.is_held()
+                    && let Some(error) = self.core.link.lock().unavailable()
+                {
+                    return Err(error.into());
+                }
+                crate::instance::steps::yield_step(&self.core.instance, interrupt)
+            }
             Stop::NeedSegment
             | Stop::NeedFeatureLevel
             | Stop::WaitCommit

@@ -148,6 +148,7 @@ impl Feed {
                     .push_back((mtr.numbered.last, mtr.time_us()));
             }
             Update::Branch(_) => self.commit_times.clear(),
+            Update::Hold(_) => {}
         }
     }
 

@@ -3,7 +3,6 @@
 use serde::{Deserialize, Serialize};
 
 use super::patterns;
-use crate::catalog::rights::Since;
 use crate::catalog::{FullName, Guarded, PUBLIC, RoutineKind};
 
 /// GRANT gives it on a database. Only the grants of earlier releases have it on a table, beside one of [`CHANGES`].
@@ -128,9 +127,6 @@ pub struct MySqlGrant {
     #[serde(flatten)]
     pub scope: Scope,
     pub privileges: Vec<String>,
-    /// When SELECT was granted.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub since_us: Since,
     /// Unset by the releases in which some privileges [included others](ONCE_INCLUDED).
     #[serde(default)]
     is_exact: bool,
@@ -222,13 +218,11 @@ impl MySqlGrants {
         all.into_iter().flatten()
     }
 
-    /// `since_us` counts only if SELECT is new.
-    pub fn grant(&mut self, scope: &Scope, privileges: &[&str], since_us: Since) {
+    pub fn grant(&mut self, scope: &Scope, privileges: &[&str]) {
         let at = self.position(scope.key()).unwrap_or_else(|at| {
             let new = MySqlGrant {
                 scope: scope.clone(),
                 privileges: Vec::new(),
-                since_us,
                 is_exact: true,
             };
             self.may_have_escapes |= new.is_escaped();
@@ -236,9 +230,6 @@ impl MySqlGrants {
             at
         });
         let grant = &mut self.all[at];
-        if !grant.has("SELECT") {
-            grant.since_us = since_us;
-        }
         for privilege in privileges {
             if !grant.has(privilege) {
                 grant.privileges.push((*privilege).to_owned());
@@ -256,6 +247,12 @@ impl MySqlGrants {
             }
             self.retain(|grant| !grant.privileges.is_empty());
         }
+    }
+
+    /// Adds some grants of another role, on scopes that this one has none on.
+    pub fn extend(&mut self, other: &MySqlGrants, is_wanted: impl Fn(&MySqlGrant) -> bool) {
+        let added = other.iter().filter(|of| is_wanted(of));
+        *self = Vec::from_iter(self.iter().chain(added).cloned()).into();
     }
 
     pub fn retain(&mut self, is_kept: impl Fn(&MySqlGrant) -> bool) {

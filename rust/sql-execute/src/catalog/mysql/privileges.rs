@@ -178,7 +178,6 @@ impl Objects {
                     grantor: rights.owner,
                     privileges: grant.on_kind(kind),
                     options: Privileges::NONE,
-                    since_us: grant.since_us,
                 };
                 if !shown.privileges.is_empty() {
                     rights.grant(kind, shown);

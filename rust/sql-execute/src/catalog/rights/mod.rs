@@ -40,13 +40,7 @@ pub struct Grant {
     pub privileges: Privileges,
     /// Those among them that the grantee may pass on.
     pub options: Privileges,
-    /// When SELECT was granted, which limits [how far back](super::reach) it reads.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub since_us: Since,
 }
-
-/// The time of the statement that made a grant. An owner's defaults and the grants of earlier releases have none.
-pub type Since = Option<i64>;
 
 impl Default for Rights {
     fn default() -> Rights {
@@ -133,7 +127,6 @@ impl Rights {
             grantor: self.owner,
             privileges,
             options: Privileges::NONE,
-            since_us: None,
         }
     }
 
@@ -271,10 +264,6 @@ impl Rights {
 }
 
 impl Grant {
-    pub fn allows_reads(&self) -> bool {
-        self.privileges.intersects(Privileges::SELECT)
-    }
-
     fn is_between(&self, other: &Grant) -> bool {
         (self.grantee, self.grantor) == (other.grantee, other.grantor)
     }
@@ -283,12 +272,6 @@ impl Grant {
 fn merge(grants: &mut Vec<Grant>, new: Grant) {
     match grants.iter_mut().find(|grant| grant.is_between(&new)) {
         Some(grant) => {
-            // Granting SELECT again does not shorten its reach.
-            grant.since_us = match (grant.allows_reads(), new.allows_reads()) {
-                (true, true) => grant.since_us.min(new.since_us),
-                (true, false) => grant.since_us,
-                (false, _) => new.since_us,
-            };
             grant.privileges = grant.privileges | new.privileges;
             grant.options = grant.options | new.options;
         }

@@ -95,7 +95,9 @@ impl Evaluator {
     pub fn check_privileges(&self, statement: &Arc<Statement>, host: &dyn Host) -> Result<()> {
         let needs = &statement.needs;
         if needs.privileges.is_empty() && needs.extension_calls.is_empty()
-            || self.0.settings.identity.is_admin() && !needs.borrows_rights()
+            || self.0.settings.identity.is_admin()
+                && !needs.borrows_rights()
+                && self.0.settings.read_at.is_empty()
         {
             return Ok(());
         }

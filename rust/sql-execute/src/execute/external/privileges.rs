@@ -67,13 +67,15 @@ impl<'a, 'p: 'a> Env<'a, 'p> {
             self.check_row_security(user)?;
         }
         let (identity, needs) = (&self.run.settings.identity, &self.run.statement.needs);
+        let is_time_travel = !self.run.settings.read_at.is_empty() || needs.skips_policies;
         // Only the function of a check has no transaction, and it can reach no table.
-        match identity.is_admin() && !needs.borrows_rights()
+        match identity.is_admin()
+            && !needs.borrows_rights()
+            && (!is_time_travel || identity.is_only_admin())
             || self.run.txn.is_none() && crate::execute::expression::invocation::routine_depth() > 0
         {
             true => Ok(()),
             false => {
-                let is_time_travel = !self.run.settings.read_at.is_empty();
                 let (txn, seen) = (self.run.transaction()?, needs.objects.as_ref());
                 Authority::with_all_roles(identity, txn, self.waiter, seen)?
                     .check_all(needs, is_time_travel)

@@ -138,6 +138,7 @@ impl Settings {
         Settings {
             path: Arc::new(SearchPath {
                 temporary: None,
+                is_past: self.path.is_past,
                 dialect: Dialect::MySql,
                 sql_mode: SqlMode::default(),
                 collation: Collation::DEFAULT,

@@ -214,7 +214,7 @@ fn database_usage(d: &Directory) -> Rows {
 fn column_statistics(d: &Directory, identify: &dyn Fn(&Relation, usize) -> Vec<Datum>) -> Rows {
     let (reader, mut rows) = (d.settings.identity.current().oid, Rows::new());
     // The grants of the past may have been revoked since.
-    if !d.settings.read_at.is_empty() && !d.settings.identity.is_admin() {
+    if !d.settings.read_at.is_empty() && !d.settings.identity.is_only_admin() {
         return rows;
     }
     let roles = d.objects.inherited_in(reader, d.database());

@@ -23,18 +23,19 @@ pub(super) fn added_roles(objects: &Objects) -> impl Iterator<Item = (&Object, &
     all.filter(|(of, _)| of.oid != ADMIN && !is_predefined(of.oid))
 }
 
-fn identified(name: &str, hash: &str) -> String {
+fn identified(name: &str, role: &Role, hash: &str) -> String {
+    let method = match role.mysql_password {
+        Some(_) => "mysql_native_password",
+        None => "caching_sha2_password",
+    };
     let (own, hash) = (account(name), mysql_string(hash));
-    format!("ALTER USER {own} IDENTIFIED WITH caching_sha2_password AS {hash}")
+    format!("ALTER USER {own} IDENTIFIED WITH {method} AS {hash}")
 }
 
 /// The statement that adds MySQL's hashes to a role that has its SCRAM verifier.
 fn hashes(name: &str, role: &Role) -> Option<String> {
-    let masked = role
-        .password
-        .as_ref()?
-        .masked(role.mysql_password.as_ref()?);
-    Some(identified(name, &masked))
+    let masked = role.password.as_ref()?.masked(role.mysql_hashes()?);
+    Some(identified(name, role, &masked))
 }
 
 /// The name of a database becomes the pattern that matches only that.
@@ -158,7 +159,7 @@ impl Listing<'_> {
             ));
             let lock = if role.can_log_in { "UNLOCK" } else { "LOCK" };
             let password = match role.password.clone() {
-                Some(verifier) => identified(name, &String::from(verifier)),
+                Some(verifier) => identified(name, role, &String::from(verifier)),
                 None => format!("ALTER USER {own} IDENTIFIED BY ''"),
             };
             script.push((format!("{password} ACCOUNT {lock}"), false));

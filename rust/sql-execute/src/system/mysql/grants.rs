@@ -54,7 +54,7 @@ pub(super) fn held_by(listing: &Listing<'_>, roles: &[u32]) -> Result<MySqlGrant
     for role in roles.iter().filter_map(|oid| objects.role(*oid)) {
         for grant in role.mysql_grants.iter() {
             let names = Vec::from_iter(grant.privileges.iter().map(String::as_str));
-            all.grant(&grant.scope, &names, None);
+            all.grant(&grant.scope, &names);
         }
     }
     let tables = listing.catalog.tables()?.into_iter().map(Guarded::Table);
@@ -68,7 +68,7 @@ pub(super) fn held_by(listing: &Listing<'_>, roles: &[u32]) -> Result<MySqlGrant
             let names = PrivilegeLevel::of(&scope).privileges();
             let names = names.filter(|name| grant.privileges.intersects(equivalent(kind, name)));
             let option = (!rights.options(kind, grant.grantee).is_empty()).then_some(GRANT_OPTION);
-            all.grant(&scope, &Vec::from_iter(names.chain(option)), None);
+            all.grant(&scope, &Vec::from_iter(names.chain(option)));
         }
     }
     Ok(all)

@@ -114,6 +114,10 @@ pub(super) fn columns(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
             None => *name == "select",
         });
     let privileges = Vec::from_iter(privileges).join(",");
+    // A privilege that no column can have, such as DELETE, shows only the table.
+    if privileges.is_empty() && !of.name.is_temporary() {
+        return Ok(Rows::new());
+    }
     let row = |(number, column): (usize, &MySqlColumn)| {
         let (ty, collation) = (
             &column.ty,

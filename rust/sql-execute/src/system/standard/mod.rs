@@ -9,6 +9,7 @@
 //! | `routines` | functions and their parameters |
 //! | `triggers` | triggers, also for `pg_trigger` |
 //! | `usage` | which object uses which, character sets and collations |
+//! | `viewer` | which rows the current user sees |
 
 mod calls;
 mod empty;
@@ -18,9 +19,11 @@ mod routines;
 pub(super) mod text_search;
 pub(super) mod triggers;
 mod usage;
+mod viewer;
 
 pub use calls::call_rows;
 pub use routines::{defined_routine_rows, routine_rows};
+pub(super) use viewer::Viewer;
 
 use super::rows::Declaration;
 

@@ -3,7 +3,9 @@
 use aurora_datum::{Datum, Type, quoted};
 use aurora_engine::Timing;
 
+use super::Viewer;
 use crate::catalog::{Trigger, TriggerTarget};
+use crate::syntax::Privileges;
 use crate::syntax::tables::{TriggerEvent, TriggerTiming};
 use crate::system::definitions::qualified;
 use crate::system::directory::{Directory, FIRST_VIEW, Relation, RelationKind};
@@ -33,7 +35,9 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST_VIEW + 1522, "triggered_update_columns",
         "trigger_catalog:name trigger_schema:name trigger_name:name event_object_catalog:name event_object_schema:name \
          event_object_table:name event_object_column:name",
-        |d| d.triggers().flat_map(|(on, of)| on.trigger_columns(of.columns.iter().copied()).into_iter().map(move |number| row![
+        |d| d.triggers().flat_map(|(on, of)| on.trigger_columns(of.columns.iter().copied()).into_iter()
+            .filter(move |number| Viewer::of(d).has_on_column(on, &on.attributes[number - 1].name, Privileges::ON_COLUMNS - Privileges::SELECT))
+            .map(move |number| row![
             on.name.database, on.name.schema, of.name, on.name.database, on.name.schema, on.name.name, on.attributes[number - 1].name,
         ])).collect()),
     relation(FIRST_VIEW + 1523, "triggers",
@@ -63,13 +67,14 @@ fn type_bits(trigger: &Trigger) -> u32 {
 #[rustfmt::skip]
 fn standard_triggers(d: &Directory) -> Rows {
     let (mut rows, mut orders) = (Rows::new(), std::collections::BTreeMap::new());
-    for (on, of) in d.triggers() {
+    let viewer = Viewer::of(d);
+    for (on, of) in d.triggers().filter(|(on, _)| viewer.may_change(on)) {
         for event in of.events.iter().filter(|event| **event != TriggerEvent::Truncate) {
             let order = orders.entry((on.oid, *event, of.is_row, of.timing.keywords())).or_insert(0_u32);
             *order += 1;
             rows.push(row![
                 on.name.database, on.name.schema, of.name, event.keyword(), on.name.database, on.name.schema, on.name.name, *order,
-                d.trigger_condition(on, of, Style::Plain), d.trigger_call(of), of.level(), of.timing.keywords(), of.old_table, of.new_table,
+                viewer.owns(on.oid).then(|| d.trigger_condition(on, of, Style::Plain)), d.trigger_call(of), of.level(), of.timing.keywords(), of.old_table, of.new_table,
                 (), (), (),
             ]);
         }

@@ -2,10 +2,11 @@
 
 use aurora_datum::{Datum, Type};
 
+use super::Viewer;
 use crate::catalog::PG_CATALOG;
 use crate::syntax::Mentions;
-use crate::system::directory::{Attribute, ConstraintKind, Directory, FIRST_VIEW, Relation};
-use crate::system::information_schema::{has_rows, of_relation};
+use crate::system::directory::{ConstraintKind, Directory, FIRST_VIEW};
+use crate::system::information_schema::{columns, has_rows, of_relation};
 use crate::system::rows::{Declaration, Rows, relation, row};
 use crate::system::select;
 use crate::system::stored_text::present_name;
@@ -29,13 +30,13 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST + 4, "column_udt_usage",
         "udt_catalog:name udt_schema:name udt_name:name table_catalog:name table_schema:name table_name:name \
          column_name:name",
-        |d| select(d, "columns", ["udt_catalog", "udt_schema", "udt_name", "table_catalog", "table_schema", "table_name", "column_name"])
+        |d| select(&owned(d), "columns", ["udt_catalog", "udt_schema", "udt_name", "table_catalog", "table_schema", "table_name", "column_name"])
             .into_iter().map(Vec::from).collect()),
     relation(FIRST + 5, "constraint_table_usage",
         "table_catalog:name table_schema:name table_name:name constraint_catalog:name constraint_schema:name \
          constraint_name:name",
         |d| d.constraints().filter(|of| !matches!(of.kind, ConstraintKind::Check(..) | ConstraintKind::Trigger | ConstraintKind::Exclusion)).filter_map(|of| {
-            let used = d.relation(d.referred(of).map_or(of.table, |parent| parent.table))?;
+            let used = d.relation(d.referred(of).map_or(of.table, |parent| parent.table)).filter(|used| Viewer::of(d).owns(used.oid))?;
             Some(of_relation(d, used, row![d.database(), d.relation(of.table)?.name.schema, of.name]))
         }).collect()),
     relation(FIRST + 6, "data_type_privileges",
@@ -78,8 +79,15 @@ pub(super) fn data_type(d: &Directory, ty: Type) -> String {
     }
 }
 
-fn columns(d: &Directory) -> impl Iterator<Item = (&Relation, usize, &Attribute)> {
-    d.all_attributes().filter(|(of, ..)| has_rows(of))
+/// The directory of the relations that the current user owns.
+fn owned(d: &Directory) -> Directory {
+    let viewer = Viewer::of(d);
+    d.among(
+        d.families()
+            .filter(|of| viewer.owns(of.head().oid))
+            .cloned()
+            .collect(),
+    )
 }
 
 fn collations(d: &Directory, rest: Vec<Datum>) -> Rows {
@@ -95,11 +103,14 @@ fn collations(d: &Directory, rest: Vec<Datum>) -> Rows {
 }
 
 fn used_by_views(d: &Directory, by_column: bool) -> Rows {
-    let mut rows = Rows::new();
+    let (viewer, mut rows) = (Viewer::of(d), Rows::new());
     for of in d.relations() {
         let mut own = Rows::new();
         for used in of.as_view().into_iter().flat_map(|view| &view.uses) {
-            let Some(table) = d.used_relation(used).filter(|table| has_rows(table)) else {
+            let Some(table) = d
+                .used_relation(used)
+                .filter(|table| has_rows(table) && viewer.owns(table.oid))
+            else {
                 continue;
             };
             let row = |rest| of_relation(d, of, of_relation(d, table, rest));
@@ -122,8 +133,8 @@ fn used_by_views(d: &Directory, by_column: bool) -> Rows {
 }
 
 fn used_by_generated_columns(d: &Directory) -> Rows {
-    let mut rows = Rows::new();
-    for (of, _, column) in columns(d).filter(|(.., column)| column.generated_in.is_some()) {
+    let (owned, mut rows) = (owned(d), Rows::new());
+    for (of, _, column) in columns(&owned).filter(|(.., column)| column.generated_in.is_some()) {
         let named = Mentions::of(column.default.as_deref().unwrap_or_default());
         let used = of
             .attributes

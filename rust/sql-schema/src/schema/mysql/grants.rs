@@ -131,7 +131,7 @@ impl Ddl<'_> {
                 self.change_role(&name, |role| match to.is_revoke {
                     true => revoke(role, scope, &privileges),
                     false => {
-                        grant(role, scope, &privileges, self.context.statement_us);
+                        grant(role, scope, &privileges);
                         Ok(())
                     }
                 })?;
@@ -189,7 +189,7 @@ impl Ddl<'_> {
             return Ok(());
         }
         self.change_role(self.settings.identity.current_user(), |role| {
-            role.mysql_grants.grant(routine, &privileges, None);
+            role.mysql_grants.grant(routine, &privileges);
             Ok(())
         })
     }
@@ -366,10 +366,10 @@ impl Ddl<'_> {
 }
 
 /// CREATE USER is an attribute of the role. So is SUPER together with all the rest, which makes a superuser.
-fn grant(role: &mut Role, scope: &Scope, privileges: &[&str], now_us: i64) {
+fn grant(role: &mut Role, scope: &Scope, privileges: &[&str]) {
     role.creates_roles |= privileges.contains(&"CREATE USER");
     let stored = Vec::from_iter(privileges.iter().copied().filter(|of| *of != "CREATE USER"));
-    role.mysql_grants.grant(scope, &stored, Some(now_us));
+    role.mysql_grants.grant(scope, &stored);
     let everywhere = role.mysql_grants.on(&Scope::default());
     let mut all = PrivilegeLevel::Cluster
         .privileges()

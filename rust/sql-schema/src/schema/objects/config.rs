@@ -218,7 +218,6 @@ impl Ddl<'_> {
                         grantor: owner,
                         privileges,
                         options: privileges,
-                        since_us: None,
                     };
                     apply(how, grant, kind, &mut entry.rights)?;
                 }
@@ -245,7 +244,7 @@ impl Ddl<'_> {
         name: &FullName,
     ) -> Result<Rights> {
         let objects = self.objects()?;
-        let rights = objects.first_rights(owner, kind, name, self.context.statement_us);
+        let rights = objects.first_rights(owner, kind, name);
         for grantee in rights
             .grants
             .iter()

@@ -114,7 +114,6 @@ impl Ddl<'_> {
                     grantor,
                     privileges,
                     options: privileges,
-                    since_us: Some(self.context.statement_us),
                 };
                 apply(how, grant, on.kind(), &mut rights)?;
                 if how.is_revoke && !how.is_option && grantor == rights.owner {
@@ -190,7 +189,6 @@ impl Ddl<'_> {
                     grantor,
                     privileges,
                     options: privileges,
-                    since_us: Some(self.context.statement_us),
                 },
             );
             match how.is_revoke {

@@ -16,6 +16,7 @@ mod grants;
 mod identity;
 mod isolation;
 mod item;
+mod kept_roles;
 mod labels;
 mod materialized;
 mod owned;
@@ -41,6 +42,7 @@ pub(super) use dependents::{check_row_type_unused, has_dependents, has_dependent
 pub(super) use dropping::still_needed;
 pub(super) use find::{Found, Wanted};
 pub(super) use item::Item;
+pub use kept_roles::KeptRoles;
 pub(super) use sequences::no_column;
 
 use super::Ddl;

@@ -246,13 +246,7 @@ impl Ddl<'_> {
         // This waits for the transactions that are giving it a table or a privilege.
         self.edit().lock(&internal_name(object.oid)).or_sql()?;
         let objects = self.objects()?;
-        let is_held = |of: &Guarded| {
-            of.rights().mentions(object.oid)
-                || matches!(of, Guarded::Table(table) if super::policies::has_policy_for(table, object.oid))
-                || matches!(of, Guarded::Object(of) if of.config.functions.iter().any(|of| of.1.mentions(object.oid)))
-                || matches!(of, Guarded::Object(of) if of.config.default_privileges.iter().any(|of| of.rights.mentions(object.oid)))
-        };
-        if let Some(held) = self.guarded_by(&[object.oid])?.into_iter().find(is_held) {
+        if let Some(held) = self.held_by(object.oid)? {
             let message = format!(
                 "role \"{name}\" cannot be dropped, because it owns or has privileges on {held} in database {}; \
                  change the owner, or revoke them",
@@ -284,6 +278,17 @@ impl Ddl<'_> {
             self.store_role(member, role)?;
         }
         self.remove(&object)
+    }
+
+    /// Something that a role owns or has privileges on.
+    pub(super) fn held_by(&self, role: u32) -> Result<Option<Guarded>> {
+        let is_held = |of: &Guarded| {
+            of.rights().mentions(role)
+                || matches!(of, Guarded::Table(table) if super::policies::has_policy_for(table, role))
+                || matches!(of, Guarded::Object(of) if of.config.functions.iter().any(|of| of.1.mentions(role)))
+                || matches!(of, Guarded::Object(of) if of.config.default_privileges.iter().any(|of| of.rights.mentions(role)))
+        };
+        Ok(self.guarded_by(&[role])?.into_iter().find(is_held))
     }
 
     /// The OID of the role after GRANTED BY, unless that is the current role.
@@ -346,7 +351,6 @@ impl Ddl<'_> {
                     role: parent.oid,
                     grantor: grantor.unwrap_or(self.settings.identity.current().oid),
                     is_admin: how.is_option,
-                    since_us: Some(self.context.statement_us),
                     is_dormant: false,
                 }),
             }

@@ -78,7 +78,7 @@ impl Ddl<'_> {
     }
 
     /// The table of all objects that are not temporary. It is not locked, unless this transaction has to create it.
-    fn objects_table(&self) -> Result<Arc<Table>> {
+    pub(super) fn objects_table(&self) -> Result<Arc<Table>> {
         self.edit().begin_changes().or_sql()?;
         self.step(|engine, txn| engine.check_cluster_writable(txn, OBJECTS_TABLE))?;
         if self.catalog()?.table(OBJECTS_TABLE)?.is_none() {

@@ -76,12 +76,12 @@ fn convert(ddl: &Ddl<'_>, seen: &Guarded) -> Result<()> {
     };
     let (old, kind, objects) = (on.rights(), on.kind(), ddl.newest_objects()?);
     let name_of = |role: u32| objects.get(role).map(|of| of.name.name.clone());
-    let give = |role: u32, privileges: Vec<&str>, since_us| match name_of(role) {
+    let give = |role: u32, privileges: Vec<&str>| match name_of(role) {
         Some(name) if !privileges.is_empty() => ddl.change_role(&name, |role| {
-            role.mysql_grants.grant(&scope, &privileges, since_us);
+            role.mysql_grants.grant(&scope, &privileges);
             // Whoever could change a table could lock it, but no other table of its database.
             if privileges.iter().any(|of| CHANGES.contains(of)) {
-                role.mysql_grants.grant(&scope, &[LOCK_TABLES], None);
+                role.mysql_grants.grant(&scope, &[LOCK_TABLES]);
             }
             Ok(())
         }),
@@ -92,7 +92,7 @@ fn convert(ddl: &Ddl<'_>, seen: &Guarded) -> Result<()> {
     let lacking = all()
         .chain([GRANT_OPTION])
         .filter(|of| !objects.allows_at(old.owner, &scope, of));
-    give(old.owner, lacking.collect(), None)?;
+    give(old.owner, lacking.collect())?;
 
     let mut new = old.transferred(ADMIN);
     let mut moved = Vec::new();
@@ -104,7 +104,7 @@ fn convert(ddl: &Ddl<'_>, seen: &Guarded) -> Result<()> {
         let shows = (is_view && taken.intersects(Privileges::SELECT)).then_some("SHOW VIEW");
         let names = names.chain(shows);
         let option = (!grant.options.is_empty()).then_some(GRANT_OPTION);
-        give(grant.grantee, names.chain(option).collect(), grant.since_us)?;
+        give(grant.grantee, names.chain(option).collect())?;
         (grant.privileges, grant.options) = (grant.privileges - taken, grant.options - taken);
         moved.push(grant.grantee);
     }

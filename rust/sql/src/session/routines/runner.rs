@@ -48,11 +48,13 @@ pub(in crate::session) fn runner_of(database: &Weak<SqlDatabase>) -> Arc<dyn Any
     Arc::new(Box::new(Runner(database.clone())) as Box<dyn RoutineRunner>)
 }
 
-/// Lets the engine compute SQL calls and routines. Call it before the process writes to a cluster, through any interface.
+/// Lets the engine compute SQL calls and routines, and keep the roles across a backtrack. Call it before the process
+/// opens a cluster, through any interface.
 pub fn install_sql_calls() {
     static DEFAULT: Runner = Runner(Weak::new());
     aurora_sql_execute::stored::install_sql_calls();
     install_default_runner(&DEFAULT);
+    aurora_runtime::install_keeper(&crate::session::backtrack::RoleKeeper);
 }
 
 impl RoutineRunner for Runner {

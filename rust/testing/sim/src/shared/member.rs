@@ -321,7 +321,7 @@ impl Member {
             ToMember::Committed(slot, reply) => {
                 self.commits.borrow_mut().receive(self, slot, reply)
             }
-            ToMember::Feed(Update::Branch(_)) | ToMember::Welcome(_) => {
+            ToMember::Feed(Update::Branch(_) | Update::Hold(_)) | ToMember::Welcome(_) => {
                 unreachable!("these runs have no backtrack, and a link has one welcome")
             }
         }

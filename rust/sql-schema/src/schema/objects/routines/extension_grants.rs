@@ -103,7 +103,6 @@ impl Ddl<'_> {
                     grantor: rights.owner,
                     privileges: Privileges::EXECUTE,
                     options: Privileges::EXECUTE,
-                    since_us: None,
                 };
                 apply(how, grant, Securable::Function, rights)?;
             }

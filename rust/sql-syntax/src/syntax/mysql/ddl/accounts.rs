@@ -104,6 +104,7 @@ impl Words<'_> {
                     let method = words.word()?.to_ascii_lowercase();
                     let known = ["caching_sha2_password", "mysql_native_password"];
                     refuse(&[(!known.contains(&&*method), "this login method")])?;
+                    options.has_native_password = Some(method == "mysql_native_password");
                 }
                 words.refuse(&["by random password"])?;
                 if words.take("as") {
