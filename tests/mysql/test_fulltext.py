@@ -48,11 +48,11 @@ def test_a_search_uses_the_index(connection, comparison):
     assert "using words" in str(ask(connection, f"EXPLAIN {query}"))
 
 
-def test_a_transaction_finds_its_own_rows(connection):
+def test_an_uncommitted_document_is_not_found(connection):
     query = "SELECT id FROM notes WHERE MATCH (title, body) AGAINST ('unsaved')"
     ask(connection, "BEGIN")
     ask(connection, "UPDATE notes SET body = 'unsaved' WHERE id = 5")
-    assert list(ask(connection, query)) == [(5,)]
+    assert not ask(connection, query)
     ask(connection, "ROLLBACK")
     assert not ask(connection, query)
 

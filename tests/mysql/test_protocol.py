@@ -111,6 +111,22 @@ def test_missing_fields_load_as_in_mysql(reference, served, tmp_path):
     assert loaded(served) == loaded(reference)
 
 
+@needs_mysql
+def test_a_trigger_sees_the_variables_of_its_line(reference, served, tmp_path):
+    (tmp_path / "file").write_bytes(b"1\ta\n2\tb\n3\n")
+    script = f"""create database lines_; use lines_; create table t (id int, note text);
+        create trigger g before insert on t for each row set new.note = concat(@note, new.id);
+        load data local infile '{tmp_path}/file' into table t (id, @note)"""
+
+    def loaded(server):
+        with server.connect(local_infile=True) as connection:
+            for statement in script.split(";"):
+                ask(connection, statement)
+            return ask(connection, "select id, note from t order by id")
+
+    assert loaded(served) == loaded(reference) == [(1, "a1"), (2, "b2"), (3, None)]
+
+
 @pytest.mark.parametrize("autocommit", [True, False])
 def test_a_load_that_fails_leaves_no_row_and_a_usable_connection(served, tmp_path, autocommit):
     lines = [f"{n},a,{'bad' if n == 1000 else 1},{'x' * 100}\n" for n in range(3000)]

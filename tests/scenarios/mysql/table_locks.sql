@@ -24,3 +24,15 @@ create table t(id int primary key, n varchar(9)) ;; alter table t modify n int, 
 create table t(id int primary key, s varchar(9), n int) ;; insert into t values (1,'a',1),(2,'B',1) ;; alter table t add unique k (s), add key (n, s(2)), lock = none ;; show create table t ;; insert into t values (3,'b',1) ;; alter table t add key j (id, n), add unique (n), algorithm = inplace, lock = none ;; show create table t ;; select id from t where s = 'A' ;; drop index k on t lock none ;; create index k on t (n) algorithm = inplace lock = none ;; show create table t
 -- A rollback to a savepoint ends the reads since, as mysqldump needs
 create table t(n int) ;; start transaction with consistent snapshot ;; savepoint s ;; select * from t ;; rollback to savepoint s ;; b> alter table t add m int ;; c> select count(m) from t
+-- RENAME TABLE goes before the writer behind it
+create table a(n int) ;; begin ;; insert into a values (1) ;; b> rename table a to o ;; c> insert into a values (2) ;; commit ;; select * from o
+-- That writer finds the table that has taken the name
+create table a(n int primary key) ;; create table b(n int primary key) ;; begin ;; insert into a values (1) ;; b> rename table a to o, b to a ;; c> insert into a values (2) ;; commit ;; select * from a ;; select * from o
+-- ALTER TABLE goes before the writer behind it
+create table a(n int primary key) ;; begin ;; insert into a values (1) ;; b> alter table a add m int, add key(m) ;; c> insert into a(n) values (2) ;; commit ;; select * from a
+-- So does DROP TABLE
+create table a(n int primary key) ;; begin ;; insert into a values (1) ;; b> drop table a ;; c> insert into a(n) values (2) ;; commit
+-- So does TRUNCATE
+create table a(n int primary key) ;; begin ;; insert into a values (1) ;; b> truncate a ;; c> insert into a(n) values (2) ;; commit ;; select * from a
+-- A new trigger fires for the writer behind it
+create table a(n int primary key) ;; begin ;; insert into a values (1) ;; b> create trigger g before insert on a for each row set new.n=new.n*10 ;; c> insert into a(n) values (2) ;; commit ;; select * from a
