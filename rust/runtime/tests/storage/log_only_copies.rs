@@ -412,7 +412,13 @@ fn back_and_forward_again() {
 #[test]
 fn an_abandoned_timeline_is_kept_for_a_full_copy_that_lacks_it() {
     let dir = TempDir::new();
-    let cluster = filled(&dir);
+    filled(&dir).close().unwrap();
+    // This budget ends with the first part, so no backfill gives the full copy that timeline.
+    let options = OpenOptions {
+        repair_bytes_per_s: 1,
+        ..tailed(&dir)
+    };
+    let cluster = Cluster::open(options).unwrap();
     let table = accounts(&cluster);
     let middle = cluster.vdl();
     let node = "az1/node1".to_owned();
@@ -424,7 +430,11 @@ fn an_abandoned_timeline_is_kept_for_a_full_copy_that_lacks_it() {
         .unwrap();
     cluster.end_fault(fault);
     write(&cluster, &table, 120..122);
-    eventually("all six", || states(&cluster) == HEALTHY);
+    let has_the_present = || {
+        let (vdl, nodes) = (cluster.vdl(), cluster.status().nodes);
+        nodes.iter().all(|node| node.complete_to >= vdl)
+    };
+    eventually("all six", has_the_present);
     cluster.flush_now().unwrap();
     await_maintenance(&cluster);
     assert!(
