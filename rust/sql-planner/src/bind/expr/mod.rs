@@ -227,7 +227,7 @@ impl Binder<'_> {
                 right,
                 is_some: _,
             } => {
-                return self.with_operator(compare_op, |binder| {
+                return self.with_quantifier(|binder| {
                     binder.quantified(left, &symbol_of(compare_op), Quantifier::Any, right)
                 });
             }
@@ -236,7 +236,7 @@ impl Binder<'_> {
                 compare_op,
                 right,
             } => {
-                return self.with_operator(compare_op, |binder| {
+                return self.with_quantifier(|binder| {
                     binder.quantified(left, &symbol_of(compare_op), Quantifier::All, right)
                 });
             }
