@@ -286,7 +286,7 @@ class Regions(ChangeLogging):
         """Opens a source's directory that no process has open, because its log is read through such a process."""
         if "://" not in source and owner_pid(Path(source)) is None:
             with suppress(AlreadyOpen):
-                return type(self)(source, create=False)
+                return closing(type(self)(source, create=False))
         return nullcontext()
 
     def _end_replication(self, at: int | None, *, allow_inexact_keys: bool) -> int | None:  # noqa: ARG002 - for MySQL

@@ -15,8 +15,7 @@
 //! | `options` | the location, key and retention of a backup |
 //! | `objects` | verified reads and idempotent writes of objects |
 //! | `wrapped_keys` | the wrapped data keys of encrypted clusters |
-//! | `upload` | the threads, I/O and progress of the uploader |
-//! | `setting` | the backup setting that a cluster stores, and when a backup pauses |
+//! | `upload` | the uploader, and the stored setting that decides when it pauses |
 //! | `task` | long calls that report progress and can be cancelled |
 //! | `lazy_restore` | serves a restored cluster while its objects are still downloading |
 //! | `restore` | the catalog of a backup, restores and snapshot copies |
@@ -44,7 +43,6 @@ mod objects;
 mod options;
 mod redact;
 mod restore;
-mod setting;
 mod sync;
 mod task;
 mod upload;
@@ -60,10 +58,10 @@ pub use redact::redact;
 pub use restore::catalog::{BackupList, BackupSnapshot, PlannedObject, RestoreAt, RestorePlan};
 pub use restore::copy::copy_snapshot;
 pub use restore::job::{PutPiece, Restore, explain_restore, list_backup, restore, wrapped_keys};
-pub use setting::{BackupSetup, Home, Opening, record_backup_status};
 pub use task::RestoreProgress;
 pub use upload::claim::{record_clone, record_restore};
 pub use upload::lineage::{record_salvage, record_writer_end};
+pub use upload::setting::{BackupSetup, Home, Opening, record_backup_status};
 pub use upload::source::{BackupSource, PinnedBase, SourceNode, known_as};
 pub use upload::state::{BackupState, BackupStatus};
 pub use upload::uploader::{UploadLoop, confirm_writer, store_wrapped_key};

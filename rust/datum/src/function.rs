@@ -190,29 +190,20 @@ pub struct Function {
     /// The extension that it belongs to.
     pub extension: Option<&'static str>,
     /// Of an operator: the name under which it can be called, if it has one.
-    callable_name: Option<&'static str>,
+    pub(crate) callable_name: Option<&'static str>,
     /// The parameters as the signature has them.
-    parameter_text: &'static str,
+    pub(crate) parameter_text: &'static str,
     pub(crate) parameters: Vec<Declared>,
     pub(crate) required: usize,
     pub(crate) is_variadic: bool,
     pub(crate) result: Declared,
 }
 
-fn is_symbol(name: &str) -> bool {
+pub(crate) fn is_symbol(name: &str) -> bool {
     !name.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
 }
 
 impl Function {
-    /// The function whose privileges count: this one, or the one that implements this operator, if that has a name.
-    pub fn callable(&'static self) -> Option<&'static Function> {
-        if !is_symbol(self.name) {
-            return Some(self);
-        }
-        let mut all = crate::builtins::overloads(self.callable_name?).iter();
-        all.find(|of| of.parameter_text == self.parameter_text)
-    }
-
     /// Adds the functions of a signature. Call it once in a process, because it leaks.
     pub fn declare(signature: &'static str, body: Body, functions: &mut Vec<Function>) {
         Declaration { signature, body }.expand(functions);

@@ -73,6 +73,7 @@
 //! | `telemetry` | metrics and the event log | |
 //! | `node` | one storage node, its copies and the state of its link | |
 //! | `volume` | the commit path: group commit, WAL devices, the redo stream [8][9] | [`EmbeddedVolume`] |
+//! | `abandoned_pages` | a node's export and import of the pages that only abandoned timelines need | |
 //! | `remote` | the nodes of a distributed cluster, reached over the network | `Remote` |
 //! | `link` | an instance's interface to the local or remote nodes | `NodeLink` |
 //! | `storage` | the volume with its manifest and disk: page fetches, flush, growth | `Storage` |
@@ -106,6 +107,7 @@
 //! replicas' `applying`, the engine's commit lock, the volume's writer, then each node's copies in
 //! turn.
 
+mod abandoned_pages;
 mod backup;
 mod cluster;
 mod encryption;
@@ -146,6 +148,7 @@ pub use aurora_control::{CLASSES, Candidate};
 pub use aurora_fork::{generation, watch_forks};
 pub use backup::copy_snapshot;
 pub use cluster::Cluster;
+pub use cluster::keeper::{Keeper, install_keeper};
 pub use cluster::keys::unlock_backup;
 pub use cluster::status::{
     BackgroundStatus, CacheStatus, InstanceStatus, NodeState, NodeStatus, Status,
@@ -198,7 +201,6 @@ pub use storage_node::{
 pub use telemetry::events::Event;
 pub use telemetry::metrics::Activity;
 pub use timeline::backtrack::{AbandonedTimeline, Backtracked, SnapshotInfo, Window};
-pub use timeline::kept::{Keeper, install_keeper};
 pub use timeline::lookup::Target;
 pub use util::clock::{utc, wall_us};
 pub use util::deadline::stretch_deadlines;

@@ -19,7 +19,7 @@ use crate::objects::{
     of_another_cluster, read_format,
 };
 use crate::options::BackupOptions;
-use crate::setting::is_confirmed;
+use crate::upload::setting::is_confirmed;
 
 /// The manifest setting that records a cluster's origin: `clone`, or the time of its restore.
 const BRANCHED_KEY: &str = "branched";

@@ -28,7 +28,7 @@ use crate::objects::{
     Objects, StepError, StepResult, at, check_arrived, check_present, existing_entry,
 };
 use crate::options::BackupOptions;
-use crate::setting::check_last_writer;
+use crate::upload::setting::check_last_writer;
 
 pub(super) type Node = Arc<dyn SourceNode>;
 

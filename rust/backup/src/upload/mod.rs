@@ -10,6 +10,7 @@ pub(crate) mod claim;
 mod driver;
 pub(crate) mod lineage;
 pub(crate) mod progress;
+pub(crate) mod setting;
 pub(crate) mod source;
 pub(crate) mod state;
 pub(crate) mod uploader;

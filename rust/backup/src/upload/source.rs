@@ -11,7 +11,7 @@ use aurora_store::{CommitPoint, ImmutableFile, Sealed, StoreError};
 
 use super::state::BackupState;
 use crate::error::Result;
-use crate::setting::Home;
+use crate::upload::setting::Home;
 
 /// A cluster that is being backed up.
 pub trait BackupSource: Send + Sync {

@@ -16,7 +16,7 @@ use crate::object_store::address::directory;
 use crate::objects::{StepError, StepResult, disappeared, run};
 use crate::options::BackupOptions;
 use crate::redact::redact;
-use crate::setting::{check_home, with_confirmed};
+use crate::upload::setting::{check_home, with_confirmed};
 use crate::wrapped_keys;
 
 /// The pause after a failed round. It doubles with each consecutive failure.

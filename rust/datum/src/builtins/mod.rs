@@ -30,7 +30,7 @@ mod variadic;
 
 use std::sync::LazyLock;
 
-use crate::function::Function;
+use crate::function::{Function, is_symbol};
 use crate::types::custom::CustomType;
 
 /// Sorted by name.
@@ -85,6 +85,17 @@ pub fn built_in_functions() -> &'static [Function] {
 pub fn overloads(name: &str) -> &'static [Function] {
     let rest = &FUNCTIONS[FUNCTIONS.partition_point(|function| function.name < name)..];
     &rest[..rest.partition_point(|function| function.name == name)]
+}
+
+impl Function {
+    /// The function whose privileges count: this one, or the one that implements this operator, if that has a name.
+    pub fn callable(&'static self) -> Option<&'static Function> {
+        if !is_symbol(self.name) {
+            return Some(self);
+        }
+        let mut all = overloads(self.callable_name?).iter();
+        all.find(|of| of.parameter_text == self.parameter_text)
+    }
 }
 
 /// Whether PostgreSQL has a function or an operator of this name, which is missing here.

@@ -60,6 +60,10 @@ impl CustomValue for Citext {
         Ok(())
     }
 
+    fn collated_text(&self) -> Option<&str> {
+        Some(&self.folded)
+    }
+
     fn heap_bytes(&self) -> usize {
         self.text.len() + self.folded.len()
     }

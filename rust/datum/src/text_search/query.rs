@@ -229,11 +229,6 @@ impl TsQuery {
         (!self.items.is_empty()).then_some(Tree(&self.items))
     }
 
-    /// The start of its key, by which PostgreSQL compares it.
-    pub fn unweighted_key(&self) -> &[u8] {
-        &self.key[..self.key.len() - self.terms().count()]
-    }
-
     pub fn item_count(&self) -> usize {
         self.items.len()
     }
@@ -317,6 +312,10 @@ impl TsQuery {
 }
 
 impl CustomValue for TsQuery {
+    fn unweighted_key(&self) -> Option<&[u8]> {
+        Some(&self.key[..self.key.len() - self.terms().count()])
+    }
+
     fn ty(&self) -> Type {
         super::TSQUERY.ty()
     }

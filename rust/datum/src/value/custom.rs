@@ -34,6 +34,16 @@ pub trait CustomValue: Any + Debug + Send + Sync {
     /// must never change.
     fn sort_key(&self, out: &mut Vec<u8>) -> Result<()>;
 
+    /// The text by which a collation sorts it, if one does.
+    fn collated_text(&self) -> Option<&str> {
+        None
+    }
+
+    /// The start of its sort key, if PostgreSQL's comparisons ignore the rest.
+    fn unweighted_key(&self) -> Option<&[u8]> {
+        None
+    }
+
     /// What `to_json` gives, unless that is its text as a string.
     fn to_json(&self) -> Option<Result<Datum>> {
         None

@@ -5,13 +5,11 @@
 
 use super::Datum;
 use super::array::Array;
-use crate::custom::citext::Citext;
 use crate::error::Result;
 use crate::interrupt::spend;
 use crate::json::descend;
 use crate::json::jsonb::{Jsonb, Node};
 use crate::numeric::Numeric;
-use crate::text_search::query::TsQuery;
 
 /// Ends a list or a string, and sorts before whatever could continue it.
 const END: u8 = 0;
@@ -60,8 +58,8 @@ impl Datum {
                 dimensions(value, out);
             }
             Datum::Record(record) => list(&record.values, order, out)?,
-            Datum::Custom(_) if order.is_some() && self.downcast::<Citext>().is_some() => {
-                text(&self.get::<Citext>().folded, order, out)?;
+            Datum::Custom(value) if order.is_some() && value.collated_text().is_some() => {
+                text(value.collated_text().unwrap_or_default(), order, out)?;
             }
             Datum::Custom(value) => {
                 let mut bytes = Vec::new();
@@ -93,13 +91,13 @@ impl Datum {
 
     /// The sort key of a `tsquery` without its weights and prefixes, which PostgreSQL's comparisons ignore.
     pub fn unweighted_sort_key(&self, out: &mut Vec<u8>) -> Result<()> {
-        match self.downcast::<TsQuery>() {
-            Some(query) => {
-                out.push(PRESENT);
-                string(query.unweighted_key(), out)
-            }
-            None => self.sort_key(out),
+        if let Datum::Custom(value) = self
+            && let Some(key) = value.unweighted_key()
+        {
+            out.push(PRESENT);
+            return string(key, out);
         }
+        self.sort_key(out)
     }
 }
 

@@ -6,12 +6,11 @@ use aurora_page::{LeafRef, Value, ValueRef, encode_row};
 
 use crate::changes::format::put_row_change;
 use crate::error::{Attempt, EngineError};
-use crate::index::maintain::long_value;
 use crate::naming::is_replicated;
 use crate::schema::table::Table;
 use crate::storage::btree::{Found, Pages, column_map};
 use crate::storage::edit::Edit;
-use crate::storage::overflow::Chains;
+use crate::storage::overflow::{Chains, long_value};
 
 impl Edit<'_> {
     /// Called before a row of `tree` changes. Returns whether the change log needs the row's before and after images.

@@ -12,12 +12,12 @@ use super::EncodedRows;
 use crate::constraint_build::row_violation;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
-use crate::index::maintain::long_value;
 use crate::read::cursor::{Block, Cursor, RangeSpec};
 use crate::schema::constraints::{Check, Reference, check_values};
 use crate::schema::evolve::NewConstraint;
 use crate::schema::index::{Entry, Index};
 use crate::schema::table::Table;
+use crate::storage::overflow::long_value;
 use crate::storage::row::RowView;
 use crate::txn::Txn;
 

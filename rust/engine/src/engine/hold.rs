@@ -4,8 +4,6 @@
 //! nobody else may see the state before that commit. The hold is the lowest LSN at which a transaction may begin. It is
 //! compared after the read point is chosen, so a thread that is delayed in between cannot miss it.
 
-use std::thread::ThreadId;
-
 use aurora_page::Lsn;
 use aurora_proto::Volume;
 
@@ -19,17 +17,19 @@ const HELD: Lsn = Lsn(u64::MAX);
 /// The hold after the driver has given up.
 const FAILED: Lsn = Lsn(u64::MAX - 1);
 
+/// Whether the calling thread is the one that the hold exempts.
+type IsHolder = Box<dyn Fn() -> bool + Send>;
+
 #[derive(Default)]
 pub(crate) struct Hold {
     until: AtomicU64,
-    /// The thread that is exempt.
-    holder: Mutex<Option<ThreadId>>,
+    holder: Mutex<Option<IsHolder>>,
 }
 
 impl<V: Volume> Engine<V> {
     /// Makes the new transactions of all other threads and of all followers wait, until [`Engine::end_hold`].
-    pub fn begin_hold(&self) {
-        *self.hold.holder.lock() = Some(std::thread::current().id());
+    pub fn begin_hold(&self, is_holder: IsHolder) {
+        *self.hold.holder.lock() = Some(is_holder);
         self.publish_hold(HELD);
     }
 
@@ -78,7 +78,7 @@ impl<V: Volume> Engine<V> {
     #[cold]
     fn stop_for_hold(&self, until: Lsn) -> Attempt<()> {
         match until {
-            HELD if *self.hold.holder.lock() == Some(std::thread::current().id()) => Ok(()),
+            HELD if (self.hold.holder.lock().as_ref()).is_some_and(|is_holder| is_holder()) => Ok(()),
             HELD => Err(Stop::Yield),
             FAILED => Err(EngineError::ReadOnlyCluster {
                 reason: "a backtrack could not be completed, so it serves no reads either; open it again".to_owned(),

@@ -11,8 +11,7 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    DataType, KEY_BYTES_MAX, KeyBuf, LeafRef, Lsn, ObjectId, OverflowRef, PageId, Value, ValueRef,
-    encode_row, inject_bug,
+    KEY_BYTES_MAX, KeyBuf, LeafRef, Lsn, ObjectId, PageId, Value, ValueRef, encode_row, inject_bug,
 };
 use aurora_redo::Op;
 use smallvec::SmallVec;
@@ -24,7 +23,7 @@ use crate::schema::inverted::key_head;
 use crate::schema::table::Table;
 use crate::storage::btree::{Found, Pages, column_map, descend_to_prefix};
 use crate::storage::edit::Edit;
-use crate::storage::overflow::read_chain;
+use crate::storage::overflow::long_value;
 use crate::txn::Probes;
 use crate::txn::changed_keys::ChangedKeys;
 use crate::txn::drafts::Draft;
@@ -518,26 +517,4 @@ pub(crate) fn indexed_value(
         return Err(index.too_long(table, reference.len).into());
     }
     long_value(pages, table, column, reference)
-}
-
-/// Reads a value from its overflow pages.
-pub(crate) fn long_value(
-    pages: &impl Pages,
-    table: &Table,
-    column: u16,
-    reference: OverflowRef,
-) -> Attempt<Value> {
-    let bytes = read_chain(pages, reference)?;
-    let data_type = table.schema.columns()[usize::from(column)].data_type;
-    let text = |bytes: Vec<u8>| {
-        String::from_utf8(bytes).map_err(|error| {
-            let got = error.utf8_error().to_string();
-            EngineError::corrupt(reference.first, pages.at(), "UTF-8", got)
-        })
-    };
-    Ok(match data_type {
-        DataType::Text => Value::Text(text(bytes)?),
-        DataType::Json => Value::Json(text(bytes)?),
-        _ => Value::Bytes(bytes),
-    })
 }

@@ -20,12 +20,11 @@ use aurora_proto::Volume;
 
 use crate::engine::Engine;
 use crate::error::{Attempt, Stop};
-use crate::index::maintain::long_value;
 use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
 use crate::storage::btree::{corrupt_row, descend, descend_from, tree_page};
 use crate::storage::edit::View;
-use crate::storage::overflow::OverflowReader;
+use crate::storage::overflow::{OverflowReader, long_value};
 use crate::storage::row::{RowView, slot_of};
 use crate::txn::last_lookup::LastLookup;
 use crate::txn::{Row, Txn, Write};

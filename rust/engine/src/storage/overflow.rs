@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use aurora_page::{
-    LeafRef, Lsn, ObjectId, OverflowRef, OverflowView, Page, PageId, Value, ValueRef,
+    DataType, LeafRef, Lsn, ObjectId, OverflowRef, OverflowView, Page, PageId, Value, ValueRef,
     chunk_capacity, inline_limit, row_heap_max,
 };
 use aurora_redo::Op;
@@ -286,4 +286,26 @@ impl OverflowReader {
         }
         Ok(std::mem::take(&mut self.bytes))
     }
+}
+
+/// Reads a value from its overflow pages.
+pub(crate) fn long_value(
+    pages: &impl Pages,
+    table: &Table,
+    column: u16,
+    reference: OverflowRef,
+) -> Attempt<Value> {
+    let bytes = read_chain(pages, reference)?;
+    let data_type = table.schema.columns()[usize::from(column)].data_type;
+    let text = |bytes: Vec<u8>| {
+        String::from_utf8(bytes).map_err(|error| {
+            let got = error.utf8_error().to_string();
+            EngineError::corrupt(reference.first, pages.at(), "UTF-8", got)
+        })
+    };
+    Ok(match data_type {
+        DataType::Text => Value::Text(text(bytes)?),
+        DataType::Json => Value::Json(text(bytes)?),
+        _ => Value::Bytes(bytes),
+    })
 }

@@ -19,12 +19,12 @@ use aurora_proto::Volume;
 
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
-use crate::index::maintain::long_value;
 use crate::locks::{LockMode, LockWaitPolicy};
 use crate::schema::constraints::as_referring;
 use crate::schema::definition::ReferenceAction;
 use crate::schema::spelling::Spellings;
 use crate::schema::table::Table;
+use crate::storage::overflow::long_value;
 use crate::storage::row::RowView;
 use crate::txn::deferred::{ActionProgress, Cause, ParentChange};
 use crate::txn::savepoint::Savepoint;

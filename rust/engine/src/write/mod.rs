@@ -27,12 +27,11 @@ use aurora_proto::Volume;
 
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
-use crate::index::maintain::long_value;
 use crate::locks::{LockMode, LockWaitPolicy};
 use crate::read::row_values;
 use crate::schema::constraints::{Check, check_values, constraint_fault};
 use crate::schema::table::{Table, same_definition};
-use crate::storage::overflow::{VALUE_BYTES_MAX, spill, var_bytes};
+use crate::storage::overflow::{VALUE_BYTES_MAX, long_value, spill, var_bytes};
 use crate::storage::row::RowView;
 use crate::txn::{Row, Txn, Write};
 

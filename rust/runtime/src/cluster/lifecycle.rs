@@ -151,7 +151,7 @@ impl Cluster {
         let engine = Engine::new(Arc::new(InstanceVolume::Embedded(volume.clone())), config)?;
         let saved = kept::pending(&manifest, &key)?;
         if saved.is_some() {
-            engine.begin_hold();
+            kept::begin_hold(&engine);
         }
         prepare(&engine, &history);
 

@@ -3,6 +3,7 @@
 pub(crate) mod backup;
 pub(crate) mod faults;
 pub(crate) mod instances;
+pub(crate) mod keeper;
 pub(crate) mod keys;
 pub(crate) mod lifecycle;
 pub(crate) mod nodes;

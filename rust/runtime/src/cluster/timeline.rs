@@ -9,6 +9,7 @@ use aurora_store::Disk;
 
 use crate::backup::restore::{check_url_is_new, copy, upload};
 use crate::cluster::Cluster;
+use crate::cluster::keeper::keeper;
 use crate::encryption::{Encryption, wrapped_key};
 use crate::error::{Error, Result};
 use crate::io::memory::available_bytes;
@@ -49,7 +50,7 @@ impl Cluster {
                 None => check_interrupt(interrupt)?,
             }
         };
-        let present = kept::keeper().map(|keeper| keeper.save(self, interrupt));
+        let present = keeper().map(|keeper| keeper.save(self, interrupt));
         let (saved, guard) = present.transpose()?.unzip();
         let done = timeline.backtrack((to, use_earliest), saved.as_deref(), interrupt);
         drop(guard);
@@ -80,7 +81,7 @@ impl Cluster {
             let unknown = || {
                 Error::corrupt("a backtrack was interrupted, and this program cannot complete it")
             };
-            kept::keeper().ok_or_else(unknown)?.restore(self, saved)?;
+            keeper().ok_or_else(unknown)?.restore(self, saved)?;
             storage
                 .edit(|manifest| Ok(kept::cleared(manifest)))
                 .map(drop)

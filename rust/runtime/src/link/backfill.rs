@@ -6,11 +6,11 @@ use aurora_proto::NodeId;
 use aurora_redo::{BlobId, PgId};
 use aurora_store::Export;
 
+use crate::abandoned_pages::{self, PartRequest};
 use crate::error::{Error, Result};
+use crate::link::blob_transfer::{BlobCopyError, copy_blob};
 use crate::link::{NodeLink, Nodes};
 use crate::remote::work::{RequiredState, Work};
-use crate::storage::abandoned_pages::{self, PartRequest};
-use crate::storage::blob_transfer::{BlobCopyError, copy_blob};
 
 /// The most blobs that one step copies.
 const BLOBS_PER_STEP: usize = 4;

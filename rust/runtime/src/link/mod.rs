@@ -14,6 +14,7 @@
 
 pub(crate) mod backfill;
 pub(crate) mod blob;
+pub(crate) mod blob_transfer;
 mod local;
 pub(crate) mod pace;
 mod read_pool;

@@ -12,12 +12,12 @@ use aurora_store::{CommitPoint, Export, NodeFile};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::abandoned_pages::PartRequest;
 use crate::error::{Error, Result};
 use crate::node::condition::DiskFault;
 use crate::remote::client::Route;
 pub(crate) use crate::remote::endpoint::Lane;
 use crate::remote::{Remote, TICK};
-use crate::storage::abandoned_pages::PartRequest;
 
 /// A request is repeated after this long, because it may have been lost. The pause then grows, because the node
 /// may just be slow.

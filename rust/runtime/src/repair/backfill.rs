@@ -15,11 +15,11 @@ use aurora_proto::{Manifest, NodeId, NodeSet, Volume};
 use aurora_redo::{History, PgId};
 use parking_lot::Mutex;
 
+use crate::abandoned_pages::PartRequest;
 use crate::error::Result;
 use crate::link::backfill::Transfer;
 use crate::repair::Repair;
 use crate::storage::TICK;
-use crate::storage::abandoned_pages::PartRequest;
 
 /// The pause after a failed step. The next one asks another source.
 const RETRY_AFTER: Duration = Duration::from_secs(1);

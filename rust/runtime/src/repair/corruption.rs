@@ -16,10 +16,10 @@ use aurora_redo::BlobId;
 use aurora_store::{ImmutableFile, NodeStore, StoreError};
 
 use crate::error::{Error, Result};
+use crate::link::blob_transfer::{BlobCopyError, copy_blob};
 use crate::node::Node;
 use crate::repair::Repair;
 use crate::repair::exchange::Exchange;
-use crate::storage::blob_transfer::{BlobCopyError, copy_blob};
 
 /// The time that one maintenance round spends on a node's corruption. Nothing is flushed meanwhile, and unflushed
 /// records slow the repair down.

@@ -11,8 +11,8 @@ use aurora_store::StoreError;
 
 use crate::error::{Error, Result};
 use crate::io::parallel::parallel_map;
+use crate::link::blob_transfer::{BlobCopyError, copy_blob};
 use crate::node::Node;
-use crate::storage::blob_transfer::{BlobCopyError, copy_blob};
 use crate::volume::log_device::{Device, device_of};
 
 /// Routes repair messages between a volume's local nodes and WAL devices, within one epoch.

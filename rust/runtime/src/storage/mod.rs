@@ -1,8 +1,6 @@
 //! [`Storage`] holds the volume, its manifest, its disk and its event log. All higher layers of the runtime share it.
 
 pub(crate) mod abandoned_blobs;
-pub(crate) mod abandoned_pages;
-pub(crate) mod blob_transfer;
 pub(crate) mod blob_upload;
 pub(crate) mod discarded;
 pub(crate) mod disk_cache;

@@ -13,8 +13,9 @@ use aurora_store::{Disk, ImmutableFile, Roots, Sealed};
 use parking_lot::Mutex;
 use serde::Serialize;
 
+use crate::abandoned_pages;
 use crate::remote::work::{Bytes, PinnedLayerList, RequiredState, Work};
-use crate::storage::{abandoned_pages, discarded};
+use crate::storage::discarded;
 use crate::storage_node::faults::ServerFaults;
 use crate::storage_node::fold::Scanner;
 use crate::storage_node::rows::rows;

@@ -154,7 +154,7 @@ impl Timeline {
         let branch = writer.branch();
         if let Some(saved) = saved {
             kept::record(&mut next, &self.storage.key, saved)?;
-            writer.begin_hold();
+            kept::begin_hold(&writer);
         }
         let finished = branching.finish(next, lsn, &complete_nodes);
         if saved.is_some() && writer.branch() == branch {

@@ -1,6 +1,6 @@
 //! What a backtrack does not rewind: the roles, and whether the cluster is a replica.
 //!
-//! Both are rows, which the switch of timelines rewinds like all others. So a [`Keeper`] commits them again:
+//! Both are rows, which the switch of timelines rewinds like all others. So a [`crate::Keeper`] commits them again:
 //!
 //! ```text
 //!   save      the keeper locks and reads the present state
@@ -11,42 +11,20 @@
 //! ```
 //! An open that finds a saved state in the manifest starts held, and repeats the last two steps.
 
-use std::any::Any;
-use std::sync::OnceLock;
-
-use aurora_proto::Manifest;
+use aurora_proto::{Manifest, Volume};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
-use crate::cluster::Cluster;
 use crate::encryption::ClusterKey;
 use crate::error::{Error, Result};
 
 /// The setting that has the saved state, while a backtrack is incomplete.
 const KEPT_KEY: &str = "kept-by-backtrack";
 
-/// Saves and restores the rows that outlast a backtrack. The layers that know their meaning implement it.
-pub trait Keeper: Sync {
-    /// Returns the present state, and a guard. The state cannot change until the guard is dropped.
-    fn save(
-        &self,
-        cluster: &Cluster,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<(Vec<u8>, Box<dyn Any>)>;
-
-    /// Makes a saved state the present one, durably and on the calling thread. Repeating it must change nothing.
-    fn restore(&self, cluster: &Cluster, saved: &[u8]) -> Result<()>;
-}
-
-static KEEPER: OnceLock<&'static dyn Keeper> = OnceLock::new();
-
-/// Sets the keeper of all clusters in this process. Without one, a backtrack rewinds every row.
-pub fn install_keeper(keeper: &'static dyn Keeper) {
-    KEEPER.get_or_init(|| keeper);
-}
-
-pub(crate) fn keeper() -> Option<&'static dyn Keeper> {
-    KEEPER.get().copied()
+/// Makes the new transactions of all other threads wait.
+pub(crate) fn begin_hold<V: Volume>(engine: &aurora_engine::Engine<V>) {
+    let holder = std::thread::current().id();
+    engine.begin_hold(Box::new(move || std::thread::current().id() == holder));
 }
 
 /// Adds a saved state. It has hashes of passwords, so an encrypted cluster encrypts it.

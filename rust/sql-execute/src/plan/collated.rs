@@ -222,7 +222,8 @@ fn title(letter: char, language: &str) -> String {
         'ŉ' => return "ʼN".to_owned(),
         _ => {
             let capitals = upper(letter.encode_utf8(&mut [0; 4]), language);
-            let (first, others) = capitals.split_at(capitals.ceil_char_boundary(1));
+            let first_bytes = capitals.chars().next().map_or(0, char::len_utf8);
+            let (first, others) = capitals.split_at(first_bytes);
             return first.to_owned() + &lowercase(others);
         }
     };
