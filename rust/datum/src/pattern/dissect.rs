@@ -48,6 +48,12 @@ struct Piece {
     others: Option<Vec<usize>>,
 }
 
+/// The positions within a range that lie between two characters.
+fn boundaries(text: &str, range: RangeInclusive<usize>) -> Result<Vec<usize>> {
+    spend(range.end() - range.start())?;
+    Ok(range.filter(|at| text.is_char_boundary(*at)).collect())
+}
+
 impl Dissector {
     pub fn new(
         root: Part,
@@ -66,17 +72,21 @@ impl Dissector {
         }
     }
 
-    /// Gives a match its groups.
-    pub fn divide(&self, text: &str, found: &mut Match) -> Result<()> {
+    /// Whether the pattern has a back-reference, so that [`Dissector::divide`] may reject what a search has found.
+    pub fn may_reject(&self) -> bool {
+        self.root.refers
+    }
+
+    /// Gives a match its groups. Returns false if only a division that PostgreSQL never tries would fit.
+    pub fn divide(&self, text: &str, found: &mut Match) -> Result<bool> {
         let (mut groups, whole) = (vec![None; self.group_count], found.whole.clone());
         if !self.root.refers {
             self.assign(&self.root, text, whole, &mut groups)?;
         } else if !self.try_part(&self.root, text, whole, &mut groups)? {
-            // Only a division that the preferences rule out fits, so that of the search stays.
-            return Ok(());
+            return Ok(false);
         }
         found.groups = groups;
-        Ok(())
+        Ok(true)
     }
 
     /// Sets the groups within a part if it matches the range, given the groups so far.
@@ -93,6 +103,10 @@ impl Dissector {
         let fits = descend(|| match &part.shape {
             Shape::Reference(group) => {
                 Ok(self.repeated(text, &groups[*group], &range)? == Some(end))
+            }
+            Shape::References(group, counts) => {
+                let ends = self.repeated_ends(text, (&groups[*group], *counts), &range)?;
+                Ok(ends.last() == Some(&end))
             }
             Shape::Rounds(inner, counts) => self.try_rounds((inner, *counts), text, range, groups),
             Shape::Group(group, inner) if part.refers => {
@@ -151,27 +165,52 @@ impl Dissector {
         range: Range<usize>,
         groups: &mut Groups,
     ) -> Result<bool> {
-        if range.is_empty() {
-            return Ok(min == 0 || self.try_part(part, text, range, groups)?);
+        if range.is_empty() && min == 0 && part.is_lazy() {
+            return Ok(true);
         }
-        if max == Some(0) {
-            return Ok(false);
-        }
-        let left = Counts {
-            min: min.saturating_sub(1),
-            max: max.map(|max| max - 1),
+        // A round does not see the groups of the one before, so only its start and its number decide what can follow.
+        let mut before = groups.clone();
+        self.groups_of(part).for_each(|group| before[group] = None);
+        let state = |count: usize, start: usize| (count.min(max.unwrap_or(min)), start);
+        let round = |start: usize| -> Result<(usize, Vec<usize>)> {
+            let mut ends = self.possible_ends(part, text, &(start..range.end), &before)?;
+            ends.reverse();
+            Ok((start, ends))
         };
-        let before = groups.clone();
-        for middle in self.possible_ends(part, text, &range, groups)? {
-            if middle > range.start
-                && self.try_part(part, text, range.start..middle, groups)?
-                && descend(|| self.try_rounds((part, left), text, middle..range.end, groups))?
-            {
+        let (mut rounds, mut tried) = (vec![round(range.start)?], FxHashSet::default());
+        let mut listed = rounds[0].1.len();
+        loop {
+            check_size(size_of::<usize>() * (listed + 8 * tried.len()))?;
+            let count = rounds.len();
+            let Some((start, ends)) = rounds.last_mut() else {
+                return Ok(range.is_empty() && min == 0);
+            };
+            let (start, Some(end)) = (*start, ends.pop()) else {
+                rounds.pop();
+                continue;
+            };
+            listed -= 1;
+            // A round may be empty only if the text is too short for those that must follow.
+            let is_allowed = match end == range.end {
+                true => count >= min,
+                false => max != Some(count) && (end > start || min >= count + (range.end - start)),
+            };
+            if !is_allowed || tried.contains(&state(count, end)) {
+                continue;
+            }
+            let mut own = before.clone();
+            if !self.try_part(part, text, start..end, &mut own)? {
+                continue;
+            }
+            if end == range.end {
+                *groups = own;
                 return Ok(true);
             }
-            groups.clone_from(&before);
+            tried.insert(state(count, end));
+            let next = round(end)?;
+            listed += next.1.len();
+            rounds.push(next);
         }
-        Ok(false)
     }
 
     /// Where a part that begins a range may end, the best first.
@@ -182,21 +221,60 @@ impl Dissector {
         range: &Range<usize>,
         groups: &Groups,
     ) -> Result<Vec<usize>> {
-        let (allowed, mut ends) = (range.start..=range.end, Vec::new());
         check_size(size_of::<usize>() * range.len())?;
-        match part.shape {
-            Shape::Reference(group) => ends.extend(self.repeated(text, &groups[group], range)?),
-            _ if part.refers => {
-                spend(range.len())?;
-                ends.extend(allowed.filter(|end| text.is_char_boundary(*end)));
-            }
-            _ => self.each_end(part, text, range.start, allowed, |end| {
+        let mut ends = self.reach((part, part), text, range, groups)?;
+        if !part.is_lazy() {
+            ends.reverse();
+        }
+        Ok(ends)
+    }
+
+    /// The same in ascending order, for a part within `whole`. Those of a part with a back-reference may be too many,
+    /// because the groups within `whole` are not known yet.
+    fn reach(
+        &self,
+        (part, whole): (&Part, &Part),
+        text: &str,
+        range: &Range<usize>,
+        groups: &Groups,
+    ) -> Result<Vec<usize>> {
+        let (allowed, mut ends) = (range.start..=range.end, Vec::new());
+        let is_known = |group: usize| self.groups_of(whole).all(|own| own != group);
+        let within = |inner: &Part, start: usize| {
+            descend(|| self.reach((inner, whole), text, &(start..range.end), groups))
+        };
+        spend(16)?;
+        match &part.shape {
+            _ if !part.refers => self.each_end(part, text, range.start, allowed, |end| {
                 ends.push(end);
                 true
             })?,
-        }
-        if !part.is_lazy() {
-            ends.reverse();
+            Shape::Reference(group) if is_known(*group) => {
+                ends.extend(self.repeated(text, &groups[*group], range)?);
+            }
+            Shape::References(group, counts) if is_known(*group) => {
+                ends = self.repeated_ends(text, (&groups[*group], *counts), range)?;
+            }
+            Shape::Group(_, inner) => ends = within(inner, range.start)?,
+            Shape::Choice(branches) => {
+                for branch in branches {
+                    ends.extend(within(branch, range.start)?);
+                }
+                ends.sort_unstable();
+                ends.dedup();
+            }
+            Shape::Sequence(parts) => {
+                ends.push(range.start);
+                for inner in parts {
+                    ends = match ends[..] {
+                        [] => break,
+                        [only] => within(inner, only)?,
+                        // Following each would take quadratic time.
+                        [first, ..] => boundaries(text, first..=range.end)?,
+                    };
+                }
+            }
+            _ => ends = boundaries(text, allowed)?,
         }
         Ok(ends)
     }
@@ -215,6 +293,29 @@ impl Dissector {
         repeated_at(earlier, within, range.start, self.ignores_case)
     }
 
+    /// The same for each allowed number of copies, in ascending order. An unset group has none, not even for zero copies.
+    fn repeated_ends(
+        &self,
+        text: &str,
+        (group, Counts { min, max }): (&Option<Range<usize>>, Counts),
+        range: &Range<usize>,
+    ) -> Result<Vec<usize>> {
+        match group {
+            None => return Ok(Vec::new()),
+            Some(group) if group.is_empty() => return Ok(vec![range.start]),
+            Some(_) => {}
+        }
+        let (mut ends, mut at) = (Vec::new(), range.start);
+        for count in 0..=max.unwrap_or(usize::MAX) {
+            ends.extend((count >= min).then_some(at));
+            match self.repeated(text, group, &(at..range.end))? {
+                Some(end) => at = end,
+                None => break,
+            }
+        }
+        Ok(ends)
+    }
+
     /// Sets the groups within a part, which is known to match the range.
     fn assign(
         &self,
@@ -230,7 +331,7 @@ impl Dissector {
         };
         descend(|| {
             match &part.shape {
-                Shape::Plain | Shape::Reference(_) | Shape::Rounds(..) => {}
+                Shape::Plain | Shape::Reference(_) | Shape::References(..) | Shape::Rounds(..) => {}
                 Shape::Group(group, inner) => {
                     groups[*group] = Some(start..end);
                     self.assign(inner, text, range, groups)?;
@@ -405,6 +506,13 @@ impl Dissector {
         };
         _ = program.ends(text, start..limit)?.into_iter().all(visit_new);
         Ok(())
+    }
+
+    fn groups_of(&self, part: &Part) -> impl Iterator<Item = usize> {
+        self.roles_of(part).iter().filter_map(|role| match role {
+            Role::Group(group) => Some(*group),
+            _ => None,
+        })
     }
 
     fn roles_of(&self, part: &Part) -> &[Role] {

@@ -5,6 +5,8 @@
 
 use std::ops::Range;
 
+use super::backtrack::PLACEHOLDER;
+
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Preference {
     Longest,
@@ -37,6 +39,8 @@ pub(super) enum Shape {
     Repetition(Box<Part>, Option<usize>),
     /// A back-reference to a group.
     Reference(usize),
+    /// A back-reference that a quantifier follows directly.
+    References(usize, Counts),
     /// The repetition of a part with a back-reference, whose rounds must each be tested.
     Rounds(Box<Part>, Counts),
 }
@@ -112,12 +116,14 @@ impl Part {
         }
         outer.preference = preference;
         outer.absorb(&self);
-        outer.shape = match counts.min {
-            _ if !self.has_groups() => Shape::Plain,
+        let is_bare = self.span.end.bytes - self.span.start.bytes == PLACEHOLDER.len();
+        outer.shape = match (&self.shape, counts.min) {
+            (Shape::Plain, _) => Shape::Plain,
+            (Shape::Reference(group), _) if is_bare => Shape::References(*group, counts),
             _ if self.refers => Shape::Rounds(Box::new(self), counts),
-            0 => Shape::Repetition(Box::new(self), counts.max),
+            (_, 0) => Shape::Repetition(Box::new(self), counts.max),
             // Only the last round captures.
-            min => {
+            (_, min) => {
                 let earlier = Part {
                     counts: Some(Counts {
                         min: min - 1,

@@ -101,9 +101,41 @@ impl Regex {
         match &self.matcher {
             Matcher::Automata(automata) => automata.leftmost.is_match(text),
             Matcher::Backtracking(program) => {
-                Ok(program.find(text, 0..=text.len(), Goal::Any)?.is_some())
+                Ok(self.search(program, text, 0, Goal::Any)?.is_some())
             }
         }
+    }
+
+    /// The first match of a program. With back-references, that is the first one which can be divided among its groups.
+    fn search(
+        &self,
+        program: &Program,
+        text: &str,
+        mut start: usize,
+        goal: Goal,
+    ) -> Result<Option<Match>> {
+        let Some(dissector) = self.dissector.as_ref().filter(|of| of.may_reject()) else {
+            return program.find(text, start..=text.len(), goal);
+        };
+        while let Some(mut found) = program.find(text, start..=text.len(), goal)? {
+            if dissector.divide(text, &mut found)? {
+                return Ok(Some(found));
+            }
+            let rejected = found.whole.end;
+            let mut ends = program.ends(text, found.whole.start..text.len())?;
+            ends.dedup();
+            if goal == Goal::Longest {
+                ends.reverse();
+            }
+            for end in ends.into_iter().filter(|end| *end != rejected) {
+                found.whole.end = end;
+                if dissector.divide(text, &mut found)? {
+                    return Ok(Some(found));
+                }
+            }
+            start = found.whole.start + 1;
+        }
+        Ok(None)
     }
 
     /// The first match that starts at or after the byte `start`.
@@ -120,9 +152,12 @@ impl Regex {
                 self.is_lazy,
                 with_groups && self.dissector.is_none(),
             )?,
-            Matcher::Backtracking(program) => program.find(text, start..=text.len(), goal)?,
+            Matcher::Backtracking(program) => self.search(program, text, start, goal)?,
         };
-        if with_groups && let (Some(found), Some(dissector)) = (&mut found, &self.dissector) {
+        if with_groups
+            && let (Some(found), Some(dissector)) = (&mut found, &self.dissector)
+            && !dissector.may_reject()
+        {
             dissector.divide(text, found)?;
         }
         Ok(found)
