@@ -20,18 +20,17 @@ enum Conversion {
     Iso(&'static web::Encoding),
     /// One byte for each character. Those bytes are printable or undefined.
     CodePage(&'static web::Encoding),
-    MultiByte(&'static web::Encoding),
     Adapted(&'static Variant),
     /// The library lacks it.
     Unsupported,
 }
 
-use Conversion::{Adapted, CodePage, Identity, Iso, MultiByte, Unsupported};
+use Conversion::{Adapted, CodePage, Identity, Iso, Unsupported};
 
 /// By PostgreSQL's numbers, each with its name and its aliases.
 static ALL: [(&str, &str, Conversion); 42] = [
     ("SQL_ASCII", "", Identity),
-    ("EUC_JP", "", MultiByte(&web::EUC_JP_INIT)),
+    ("EUC_JP", "", Adapted(&variants::EUC_JP)),
     ("EUC_CN", "", Adapted(&variants::EUC_CN)),
     ("EUC_KR", "", Adapted(&variants::EUC_KR)),
     ("EUC_TW", "", Unsupported),
@@ -68,11 +67,11 @@ static ALL: [(&str, &str, Conversion); 42] = [
     (
         "SJIS",
         "shiftjis mskanji win932 windows932",
-        MultiByte(&web::SHIFT_JIS_INIT),
+        Adapted(&variants::SJIS),
     ),
     ("BIG5", "win950 windows950", Adapted(&variants::BIG5)),
-    ("GBK", "win936 windows936", MultiByte(&web::GBK_INIT)),
-    ("UHC", "win949 windows949", MultiByte(&web::EUC_KR_INIT)),
+    ("GBK", "win936 windows936", Adapted(&variants::GBK)),
+    ("UHC", "win949 windows949", Adapted(&variants::UHC)),
     ("GB18030", "", Adapted(&variants::GB18030)),
     ("JOHAB", "", Unsupported),
     ("SHIFT_JIS_2004", "", Unsupported),
@@ -210,25 +209,6 @@ impl Encoding {
             return self.decode_variant(of, bytes);
         }
         let mut text = String::new();
-        if let MultiByte(of) = self.conversion() {
-            let mut decoder = of.new_decoder_without_bom_handling();
-            for piece in byte_pieces(bytes).chain([Ok(&[][..])]) {
-                let piece = piece?;
-                check_size(text.len())?;
-                text.reserve(3 * piece.len() + 16);
-                let (result, read) = decoder.decode_to_string_without_replacement(
-                    piece,
-                    &mut text,
-                    piece.is_empty(),
-                );
-                if result != web::DecoderResult::InputEmpty {
-                    return Err(
-                        self.invalid(piece[..read].last().or(bytes.last()).copied().as_slice())
-                    );
-                }
-            }
-            return Ok(text);
-        }
         let upper = self.upper_half();
         for piece in byte_pieces(bytes) {
             check_size(text.len())?;
@@ -299,11 +279,6 @@ impl Encoding {
         match self.conversion() {
             _ if c.is_ascii() => out.push(c as u8),
             Adapted(of) => of.encode(c, out)?,
-            MultiByte(of) => {
-                let mut buffer = [0; 4];
-                let (bytes, _, is_lacking) = of.encode(c.encode_utf8(&mut buffer));
-                out.extend_from_slice((!is_lacking).then_some(&*bytes)?);
-            }
             _ => out.push(
                 0x80 + self
                     .upper_half()
