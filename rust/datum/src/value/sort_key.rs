@@ -89,6 +89,12 @@ impl Datum {
         Ok(())
     }
 
+    /// The sort key of a `"char"`, or of an array of them, in the order of their bytes.
+    pub fn letter_sort_key(&self, out: &mut Vec<u8>) -> Result<()> {
+        let order = |text: &str| -> Result<Vec<u8>> { Ok(vec![super::letter::byte_of(text)]) };
+        self.collated_sort_key(Some(&order), out)
+    }
+
     /// The sort key of a `tsquery` without its weights and prefixes, which PostgreSQL's comparisons ignore.
     pub fn unweighted_sort_key(&self, out: &mut Vec<u8>) -> Result<()> {
         if let Datum::Custom(value) = self

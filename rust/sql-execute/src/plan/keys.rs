@@ -18,6 +18,7 @@ const NONDETERMINISTIC: &str = "icu-equal:";
 /// This precedes a JSON array with the rule of each field of a row.
 const FIELDS: &str = "fields:";
 const UNWEIGHTED: &str = "unweighted";
+const CHAR_BYTE: &str = "char-byte";
 /// This precedes the method and the name of an operator class.
 const INVERTED: &str = "keys:";
 /// The bytes of SHA-256 that a hashed key keeps.
@@ -94,10 +95,16 @@ impl KeyRule {
         KeyRule(UNWEIGHTED.to_owned())
     }
 
+    /// Keys that sort values of `"char"` by their bytes. Their texts do not, because those above 127 are escapes.
+    pub fn char_byte() -> KeyRule {
+        KeyRule(CHAR_BYTE.to_owned())
+    }
+
     /// Whether a text is a rule that needs feature level 17. Before it, a collation did not reach the texts within `citext`
     /// and `jsonb`.
     pub fn needs_level_17(rule: &str, has_inner_texts: impl FnOnce() -> bool) -> bool {
         rule == UNWEIGHTED
+            || rule == CHAR_BYTE
             || rule.starts_with(FIELDS)
             || rule.starts_with(COLLATED) && has_inner_texts()
     }
@@ -239,6 +246,7 @@ fn write_key(value: &Datum, rule: &str, key: &mut Vec<u8>) -> Result<()> {
     }
     match rule.split_once(':') {
         None if rule == UNWEIGHTED => value.unweighted_sort_key(key),
+        None if rule == CHAR_BYTE => value.letter_sort_key(key),
         None => value.sort_key(key),
         Some((_, tag)) => {
             let order = |text: &str| collated(text, tag, rule.starts_with(COLLATED));

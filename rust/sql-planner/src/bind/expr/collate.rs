@@ -182,7 +182,9 @@ impl Binder<'_> {
         values: impl IntoIterator<Item = &'e Expr> + Clone,
     ) -> Result<KeyRule> {
         let mut all = values.clone().into_iter();
-        match all.find(|of| has_inner_texts(of.ty) || of.ty == TSQUERY.ty()) {
+        let has_own_rule =
+            |ty: Type| has_inner_texts(ty) || ty == TSQUERY.ty() || ty.scalar() == Type::Letter;
+        match all.find(|of| has_own_rule(of.ty)) {
             Some(first) if !self.is_mysql() => {
                 Ok(self.rule_within(comparison, first.ty, Derivation::of_all(values)))
             }
@@ -210,6 +212,9 @@ impl Binder<'_> {
         }
         match (ty.scalar(), of) {
             _ if ty == TSQUERY.ty() => KeyRule::unweighted(),
+            (Type::Letter, _) if !matches!(comparison, Comparison::Eq | Comparison::Ne) => {
+                KeyRule::char_byte()
+            }
             (Type::Record, Derivation::Fields(all)) => {
                 KeyRule::for_fields(all.0.iter().copied().map(rule).collect())
             }
