@@ -250,8 +250,6 @@ pub(super) fn respelled(mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
             && (first.span.end, plus.span.end) == (plus.span.start, last.span.start)
         {
             Some((3, vec![Token::CustomBinaryOperator("<+>".to_owned())]))
-        } else if let Some(operator) = quantified_operator(rest) {
-            Some((6, vec![operator.clone()]))
         } else if is_word(&rest[0], "collation")
             && begins_with(&rest[1..], "for")
             && rest.get(2).is_some_and(|next| next.token == Token::LParen)
@@ -334,20 +332,6 @@ fn rounded_interval(tokens: &[TokenWithSpan]) -> Option<Vec<Token>> {
             .chain(ty)
             .collect()
     })
-}
-
-/// The operator of `OPERATOR(pg_catalog.=) ANY`, if the tokens begin so. The parser takes only a plain one there.
-fn quantified_operator(tokens: &[TokenWithSpan]) -> Option<&Token> {
-    let [word, open, schema, period, operator, close, quantifier, ..] = tokens else {
-        return None;
-    };
-    let is_it = is_word(word, "operator")
-        && matches!(schema.token, Token::Word(_))
-        && is_among(quantifier, "any all some")
-        && [&open.token, &period.token, &close.token]
-            == [&Token::LParen, &Token::Period, &Token::RParen]
-        && !matches!(operator.token, Token::Word(_));
-    is_it.then_some(&operator.token)
 }
 
 /// The parser takes only a literal or a parameter as the count of FETCH. So parentheses around one are dropped, and

@@ -227,7 +227,8 @@ impl Binder<'_> {
                 right,
                 is_some: _,
             } => {
-                return self.with_quantifier(|binder| {
+                self.check_operator_schema(compare_op)?;
+                return self.with_operator(compare_op, |binder| {
                     binder.quantified(left, &symbol_of(compare_op), Quantifier::Any, right)
                 });
             }
@@ -236,7 +237,8 @@ impl Binder<'_> {
                 compare_op,
                 right,
             } => {
-                return self.with_quantifier(|binder| {
+                self.check_operator_schema(compare_op)?;
+                return self.with_operator(compare_op, |binder| {
                     binder.quantified(left, &symbol_of(compare_op), Quantifier::All, right)
                 });
             }

@@ -60,14 +60,6 @@ impl Binder<'_> {
         self.choosing(is_citext, bind)
     }
 
-    /// Binds a comparison with ANY or ALL. The parser drops the schema of its operator, which a dump relies on.
-    pub(crate) fn with_quantifier(
-        &mut self,
-        bind: impl FnOnce(&mut Self) -> Result<Expr>,
-    ) -> Result<Expr> {
-        self.choosing(Some(true), bind)
-    }
-
     fn reaches_citext(&self) -> Result<bool> {
         if let Some(choice) = self.citext_choice.filter(|of| of.depth == self.views.len()) {
             return Ok(choice.is_citext);

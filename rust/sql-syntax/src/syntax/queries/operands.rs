@@ -7,6 +7,7 @@ use sqlparser::tokenizer::Token;
 
 use super::GROUPING_SETS;
 use super::edits::keyword_of;
+use crate::syntax::calls::is_symbol;
 use crate::syntax::tokens::nesting;
 
 type Parsed = Result<Expr, ParserError>;
@@ -104,28 +105,50 @@ pub(in crate::syntax) fn operand(parser: &mut Parser<'_>, between: u8) -> Option
     })
 }
 
-/// Reads `operator ANY (...)` for the operators that the parser refuses there, such as `@>`.
-pub(in crate::syntax) fn quantified(parser: &mut Parser<'_>, left: &Expr) -> Option<Parsed> {
+/// The operator that comes next, and the number of its tokens, unless the parser accepts it before ANY.
+fn refused_operator(parser: &Parser<'_>) -> Option<(BinaryOperator, isize)> {
     const KNOWN: &str = "= <> < <= > >= ~ ~* !~ !~* ~~ ~~* !~~ !~~* [ :: :";
-    let quantifier = keyword(parser, 1);
-    if !is_quantifier(quantifier)
-        || *token(parser, 2) != Token::LParen
-        || matches!(token(parser, 0), Token::Word(_))
-    {
+    let is_quantified =
+        |at| is_quantifier(keyword(parser, at)) && *token(parser, at + 1) == Token::LParen;
+    if keyword(parser, 0) == K::OPERATOR && *token(parser, 1) == Token::LParen {
+        let close = if *token(parser, 3) == Token::Period {
+            5
+        } else {
+            3
+        };
+        if *token(parser, close) != Token::RParen
+            || !is_quantified(close + 1)
+            || !is_symbol(token(parser, close - 1))
+        {
+            return None;
+        }
+        let path = (2..close)
+            .step_by(2)
+            .map(|at| token(parser, at).to_string());
+        return Some((
+            BinaryOperator::PGCustomBinaryOperator(path.collect()),
+            close + 1,
+        ));
+    }
+    if !is_quantified(1) || matches!(token(parser, 0), Token::Word(_)) {
         return None;
     }
     let symbol = token(parser, 0).to_string();
-    if KNOWN.split(' ').any(|known| known == symbol) {
-        return None;
-    }
-    parser.advance_token();
-    parser.advance_token();
+    let is_known = KNOWN.split(' ').any(|known| known == symbol);
+    (!is_known).then_some((BinaryOperator::Custom(symbol), 1))
+}
+
+/// Reads `operator ANY (...)` for the operators that the parser refuses there, such as `@>` and `OPERATOR(public.=)`.
+pub(in crate::syntax) fn quantified(parser: &mut Parser<'_>, left: &Expr) -> Option<Parsed> {
+    let (compare_op, length) = refused_operator(parser)?;
+    let quantifier = keyword(parser, length);
+    (0..=length).for_each(|_| parser.advance_token());
     Some(parser.parse_prefix().map(|right| {
         let right = match right {
             Expr::Nested(inner) => inner,
             other => Box::new(other),
         };
-        let (left, compare_op) = (Box::new(left.clone()), BinaryOperator::Custom(symbol));
+        let left = Box::new(left.clone());
         quantified_test(left, compare_op, quantifier == K::ALL, right)
     }))
 }

@@ -780,17 +780,6 @@ impl Printer<'_> {
         Some(self.array_test(value, symbol, word, array))
     }
 
-    /// The operator before ANY or ALL, if it needs the schema of its extension. The parser drops any schema there.
-    fn qualified(&self, symbol: &str, types: [Type; 2]) -> Option<String> {
-        let extension = match (comparison_of(symbol), types[0]) {
-            (Some(_), ty @ Type::Custom(_)) => ty.extension(),
-            (Some(_), _) => None,
-            (None, _) => resolve_operator(symbol, &types).ok()?.function.extension,
-        };
-        let schema = &self.directory.extension(extension?)?.name.schema;
-        (!self.directory.searches(schema)).then(|| format!("OPERATOR({}.{symbol})", quoted(schema)))
-    }
-
     fn array_test(
         &self,
         value: Operand,
@@ -800,8 +789,6 @@ impl Printer<'_> {
     ) -> Operand {
         let element = array.ty.base().vector_as_array().element();
         let [left, right] = operand_types(symbol.0, value.ty, element.unwrap_or(Type::Unknown));
-        let qualified = self.qualified(symbol.0, [left, right]);
-        let symbol = Symbol(symbol.0, qualified.as_deref());
         let array = match array.ty.is_vector() {
             true => array,
             false => self.coerced(array, right.array().unwrap_or(Type::Unknown)),
@@ -829,7 +816,7 @@ impl Printer<'_> {
         let types = self
             .column_types(&query.body)
             .filter(|of| of.len() == trees.len())?;
-        let (mut values, mut qualified) = (Vec::new(), None);
+        let mut values = Vec::new();
         for (tree, other) in trees.into_iter().zip(types) {
             let value = self.listed(tree)?;
             let other = if other == Type::Unknown {
@@ -837,9 +824,8 @@ impl Printer<'_> {
             } else {
                 other
             };
-            let types = operand_types(symbol.0, value.ty, other);
-            qualified = qualified.or_else(|| self.qualified(symbol.0, types));
-            let value = self.coerced(value, types[0]);
+            let [to, _] = operand_types(symbol.0, value.ty, other);
+            let value = self.coerced(value, to);
             let binds_closely = matches!(value.form, Form::Operator(Some(_))) || is_row;
             values.push(match binds_closely {
                 true => value.doc,
@@ -850,7 +836,7 @@ impl Printer<'_> {
             1 => Doc::list(values),
             _ => Doc::list(values).enclosed(),
         };
-        let test = match (qualified.as_deref().unwrap_or(symbol.text()), word) {
+        let test = match (symbol.text(), word) {
             ("=", "ANY ") => " IN ".to_owned(),
             (symbol, _) => format!(" {symbol} {word}"),
         };
