@@ -1,9 +1,11 @@
 //! Finds relations and types by their names, and expands views.
 
+use std::cell::RefCell;
 use std::sync::Arc;
 
 use aurora_datum::{Context, Error, Extension, Function, Modifier, Result, SqlState, Type};
 use aurora_engine::Table;
+use rustc_hash::FxHashMap;
 use sqlparser::ast;
 
 use crate::bind::expr::literal::text_constant;
@@ -38,6 +40,8 @@ pub struct Namespace<'a> {
     pub context: Option<&'a Context>,
     /// What a plan that uses these names assumes.
     pub(super) assumed: Vec<Assumed>,
+    /// The collations of the columns of the views whose row types have been used, by OID.
+    pub(super) view_collations: RefCell<FxHashMap<u32, Vec<Option<&'static TextCollation>>>>,
 }
 
 impl<'a> Namespace<'a> {
@@ -54,6 +58,7 @@ impl<'a> Namespace<'a> {
             path,
             objects,
             assumed,
+            view_collations: RefCell::default(),
         })
     }
 }

@@ -58,8 +58,11 @@ impl ValueType {
 }
 
 impl Binder<'_> {
-    /// The same type with the collations of a table's columns, if it is the row type of one.
+    /// The same type with the collations of a relation's columns, if it is the row type of a table or a view.
     pub(in crate::bind) fn with_table_collations(&self, ty: ValueType) -> ValueType {
+        if let Some(collations) = self.view_collations(ty.ty) {
+            return ty.with_field_collations(collations.into_iter());
+        }
         let Some(table) = self.table_of_row_type(ty.ty) else {
             return ty;
         };
@@ -67,6 +70,25 @@ impl Binder<'_> {
         let visible = declarations.filter(|of| !of.is_some_and(|of| of.hidden));
         let collations = Vec::from_iter(visible.map(|of| TextCollation::declared(&of?.collation)));
         ty.with_field_collations(collations.into_iter())
+    }
+
+    /// A view stores no collations, so its query is bound for them.
+    fn view_collations(&self, ty: Type) -> Option<Vec<Collation>> {
+        let names = self
+            .names
+            .filter(|_| ty.is_row_type() && ty.element().is_none())?;
+        let object = names.objects.get(ty.oid())?;
+        let view = object.as_view()?;
+        if let Some(known) = names.view_collations.borrow().get(&object.oid) {
+            return Some(known.clone());
+        }
+        // The query may use the view's own row type.
+        (names.view_collations.borrow_mut()).insert(object.oid, Vec::new());
+        let rows = Binder::of_statement("", names, &[]).view_rows(object, view);
+        let columns = rows.ok()?.columns;
+        let all = Vec::from_iter(columns.iter().map(|of| of.expr().derivation().collation()));
+        (names.view_collations.borrow_mut()).insert(object.oid, all.clone());
+        Some(all)
     }
 
     fn table_of_row_type(&self, ty: Type) -> Option<Arc<Table>> {
