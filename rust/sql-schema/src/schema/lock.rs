@@ -1,15 +1,24 @@
 //! LOCK TABLE, a schema change's lock against readers, and the table locks of a query within a schema change.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use aurora_datum::{Result, SqlState};
-use aurora_engine::{INTERNAL_PREFIX, LockMode, LockWaitPolicy, temporary_owner};
+use aurora_engine::{INTERNAL_PREFIX, LockMode, LockWaitPolicy, Table, temporary_owner};
 use sqlparser::ast::{self, LockTableMode};
 
 use super::Ddl;
-use crate::catalog::Catalog;
+use crate::bind::bind_stored_view;
+use crate::catalog::materialized::is_materialized;
+use crate::catalog::{
+    Catalog, FullName, Guarded, Need, Needs, Object, Used, internal_name, no_relation,
+};
 use crate::error::{OrSql, fail};
 use crate::execute::TableLocks;
 use crate::plan::Statement;
 use crate::syntax::Privileges;
+
+type How = (LockMode, LockWaitPolicy);
 
 impl Ddl<'_> {
     pub(super) fn lock_tables(&self, lock: &ast::Lock) -> Result<()> {
@@ -48,22 +57,100 @@ impl Ddl<'_> {
         };
         for target in tables {
             let name = self.table_name(&target.name)?;
+            let how = (mode, waiting);
+            let object = self.objects()?.named(&FullName::of_stored(&name)).cloned();
+            if let Some(view) = object.filter(|of| of.as_view().is_some()) {
+                let need = Need::new(Guarded::Object(view.clone()), any_of);
+                self.lock_view_explicitly(
+                    (&view, need),
+                    how,
+                    &mut Needs::default(),
+                    &mut BTreeSet::new(),
+                )?;
+                continue;
+            }
             self.check_table(&name, |table| self.require_on(table, any_of))?;
             self.lock_explicitly(&name, mode, waiting)?;
             let table = self.table(&name)?.table().clone();
             self.require_on(&table, any_of)?;
-            let mut parents = Vec::from_iter((!target.only).then_some(table));
-            while let Some(parent) = parents.pop_if(|of| of.is_partitioned) {
-                for partition in self.inventory()?.partitions_of(&parent) {
-                    self.lock_explicitly(&partition.name, mode, waiting)?;
-                    parents.extend(Some(partition).filter(|of| of.is_partitioned));
-                }
+            if !target.only {
+                self.lock_partitions_explicitly(table, how)?;
             }
             if matches!(lock_mode, Some(AccessShare)) {
                 crate::system::check_table_for_dump(self.settings, &name, || self.directory())?;
             }
         }
         Ok(())
+    }
+
+    fn lock_partitions_explicitly(&self, table: Arc<Table>, (mode, waiting): How) -> Result<()> {
+        let mut parents = vec![table];
+        while let Some(parent) = parents.pop_if(|of| of.is_partitioned) {
+            for partition in self.inventory()?.partitions_of(&parent) {
+                self.lock_explicitly(&partition.name, mode, waiting)?;
+                parents.extend(Some(partition).filter(|of| of.is_partitioned));
+            }
+        }
+        Ok(())
+    }
+
+    /// Locks a view, and then the tables and views that its query reads. `locked` has the OIDs of the views so far.
+    fn lock_view_explicitly(
+        &self,
+        (object, need): (&Arc<Object>, Need),
+        how: How,
+        needs: &mut Needs,
+        locked: &mut BTreeSet<u32>,
+    ) -> Result<()> {
+        let any_of = need.any_of;
+        self.require_also(needs, need)?;
+        if !locked.insert(object.oid) {
+            return Ok(());
+        }
+        self.lock_explicitly(&internal_name(object.oid), how.0, how.1)?;
+        // It may have been replaced or dropped during the wait.
+        let objects = self.objects()?;
+        let Some(view) = objects.get(object.oid).and_then(|of| of.as_view()) else {
+            return Err(no_relation(&object.name.name));
+        };
+        let bound =
+            self.binding(|names| bind_stored_view(names, object.name.clone(), view.clone()))?;
+        // The needs also cover the views below it and the policies. The uses also have the relations named as types.
+        let is_used = |target: Used, name: &FullName| {
+            (view.uses.iter()).any(|of| of.target == target || view.is_mysql && of.name == *name)
+        };
+        for read in &bound.needs.privileges {
+            let need = Need {
+                view: (!view.is_invoker()).then_some(object.oid),
+                ..Need::new(read.on.clone(), any_of)
+            };
+            match &read.on {
+                Guarded::Table(table)
+                    if is_used(
+                        Used::Table(table.stable_id().0),
+                        &FullName::of_stored(&table.name),
+                    ) && !is_materialized(table) =>
+                {
+                    self.require_also(needs, need)?;
+                    self.lock_explicitly(&table.name, how.0, how.1)?;
+                    self.lock_partitions_explicitly(self.table(&table.name)?.table().clone(), how)?;
+                }
+                Guarded::Object(below)
+                    if below.as_view().is_some()
+                        && is_used(Used::Relation(below.oid), &below.name) =>
+                {
+                    self.lock_view_explicitly((below, need), how, needs, locked)?;
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a need, and checks it together with the earlier ones, which tell whose rights a view lends.
+    fn require_also(&self, needs: &mut Needs, need: Need) -> Result<()> {
+        needs.privileges.push(need);
+        self.authority()?.check_all(needs, false)
     }
 
     fn lock_explicitly(&self, name: &str, mode: LockMode, waiting: LockWaitPolicy) -> Result<()> {
