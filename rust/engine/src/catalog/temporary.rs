@@ -30,6 +30,11 @@ fn lock_name(owner: &str) -> String {
     format!("{TEMPORARY_PREFIX}{owner}")
 }
 
+/// A slash sorts directly after a dot, so a search from this name skips the owner's tables.
+fn after_tables_of(prefix: &str, owner: &str) -> String {
+    format!("{prefix}{owner}/")
+}
+
 impl<V: Volume> Engine<V> {
     /// Locks the name `owner` for a session's temporary tables. Returns `None` if another session holds the name, or if
     /// tables of an earlier holder remain.
@@ -64,6 +69,33 @@ impl<V: Volume> Engine<V> {
         lease.branch == self.branch()
     }
 
+    /// The owners that have internal temporary tables at the transaction's snapshot.
+    pub fn internal_temporary_owners(&self, txn: &Txn) -> Attempt<Vec<String>> {
+        let (view, prefix) = (self.view(txn.snapshot()), INTERNAL_TEMPORARY_PREFIX);
+        let (mut owners, mut from) = (Vec::new(), prefix.to_owned());
+        while let Some((name, _)) = first_named(&view, &self.system.tables, prefix, &from)? {
+            let owner = temporary_owner(&name).unwrap_or_default();
+            from = after_tables_of(prefix, owner);
+            owners.push(owner.to_owned());
+        }
+        Ok(owners)
+    }
+
+    /// Whether a session holds the name `owner`. If none does, `txn` keeps others from leasing it.
+    pub fn is_leased(&self, txn: &mut Txn, owner: &str) -> Attempt<bool> {
+        match self.lock_table(
+            txn,
+            &lock_name(owner),
+            LockMode::Write,
+            LockWaitPolicy::NoWait,
+        ) {
+            Err(Stop::Failed(error)) if matches!(*error, EngineError::LockNotAvailable { .. }) => {
+                Ok(true)
+            }
+            locked => locked.map(|()| false),
+        }
+    }
+
     /// Drops a temporary table whose lease has ended. Returns whether there was one.
     pub fn sweep_temporary(&self, now_us: i64) -> Attempt<bool> {
         let view = self.view(self.published());
@@ -75,8 +107,7 @@ impl<V: Volume> Engine<V> {
                 if !self.locks.table.lock().is_held(lock.lock_id) {
                     return self.drop_linked(&name, id, now_us).map(|()| true);
                 }
-                // A slash sorts directly after a dot, so this skips the owner's other tables.
-                from = format!("{prefix}{owner}/");
+                from = after_tables_of(prefix, owner);
             }
         }
         Ok(false)

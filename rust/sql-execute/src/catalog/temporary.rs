@@ -1,8 +1,9 @@
 //! The schemas of temporary objects.
 //!
 //! A session that creates one leases a number, and its schema is then `pg_temp_NUMBER`. Its tables are the engine's
-//! temporary tables. Its views and sequences are rows of a temporary table of objects, which only that session reads. So
-//! they take no cluster-wide lock, and invalidate no other session's plans.
+//! temporary tables. Its views and sequences are rows of a temporary table of objects, which only that session's queries
+//! read. So they take no cluster-wide lock, and invalidate no other session's plans. A search for dependents reads those of
+//! all sessions.
 
 use std::hash::{Hash, Hasher};
 use std::ops::Range;
@@ -11,12 +12,14 @@ use std::sync::atomic::AtomicBool;
 
 use aurora_datum::{Result, SqlState};
 use aurora_engine::INTERNAL_TEMPORARY_PREFIX;
+use aurora_session::{Transaction, Waiter};
 use parking_lot::Mutex;
 
 use super::names::{DEFAULT_DATABASE, FullName, PUBLIC, SearchPath};
 use super::objects::{Object, Objects};
 use super::rights::Rights;
-use crate::error::fail;
+use super::{Catalog, EngineCatalog};
+use crate::error::{OrSql, fail};
 use crate::syntax::{Privileges, Securable};
 
 /// Stands for the session's own temporary schema.
@@ -56,6 +59,12 @@ impl TemporarySchema {
             has_commit_actions: AtomicBool::new(false),
             last: Mutex::default(),
         }
+    }
+
+    /// The schema with this name, of whichever session.
+    pub fn named(name: &str) -> Option<TemporarySchema> {
+        let oid = TemporarySchema::oid_of(name)?;
+        Some(TemporarySchema::new((oid - FIRST_OID) / OIDS_PER_SCHEMA))
     }
 
     /// The OID of the schema with this name, if that is a temporary one.
@@ -117,6 +126,47 @@ impl TemporarySchema {
             both: both.clone(),
         });
         both
+    }
+}
+
+impl<W: Waiter> EngineCatalog<'_, W> {
+    /// The objects that a session sees, and the temporary ones of the other sessions in its database.
+    pub fn objects_of_all_sessions(&self, path: &SearchPath) -> Result<Arc<Objects>> {
+        let list = |txn: &Transaction| {
+            txn.step(self.waiter, |engine, txn| {
+                engine.internal_temporary_owners(txn)
+            })
+            .or_sql()
+        };
+        let owners = match self.txn {
+            Some(txn) => list(txn)?,
+            None => list(&self.view()?)?,
+        };
+        let mut all = self.objects_for(path)?.0;
+        for schema in owners
+            .iter()
+            .filter_map(|name| TemporarySchema::named(name))
+        {
+            if !path.is_foreign(&path.name(&schema.name, "")) {
+                continue;
+            }
+            let theirs = self.objects_in(&schema.objects_table())?.0;
+            let has_some = theirs.within(&path.database, &schema.name).next().is_some();
+            if has_some && self.is_leased(&schema)? {
+                all = schema.merge(&path.database, all, theirs);
+            }
+        }
+        Ok(all)
+    }
+
+    /// The objects of a session that has vanished last until the sweep, but must hold nothing back.
+    fn is_leased(&self, schema: &TemporarySchema) -> Result<bool> {
+        let probe = Transaction::read_committed(self.db, self.waiter, None).or_sql()?;
+        probe
+            .step(self.waiter, |engine, txn| {
+                engine.is_leased(txn, &schema.name)
+            })
+            .or_sql()
     }
 }
 

@@ -203,6 +203,11 @@ impl<'a> Ddl<'a> {
         Directory::new(&self.catalog()?, self.settings)
     }
 
+    /// The directory in which to look for dependents.
+    fn directory_of_all_sessions(&self) -> Result<Directory> {
+        Directory::of_all_sessions(&self.catalog()?, self.settings)
+    }
+
     fn inventory(&self) -> Result<Arc<Inventory>> {
         Inventory::of(&self.catalog()?, self.path())
     }

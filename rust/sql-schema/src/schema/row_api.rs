@@ -124,7 +124,7 @@ pub fn has_dependents(
         None => Item::Table(table.to_owned()),
     };
     Ok(objects::has_dependents(
-        &Directory::new(&catalog, &settings)?,
+        &Directory::of_all_sessions(&catalog, &settings)?,
         &item,
     ))
 }

@@ -66,7 +66,14 @@ impl Inventory {
     }
 
     pub fn of(catalog: &dyn Catalog, path: &SearchPath) -> Result<Arc<Inventory>> {
-        let (objects, tables) = (catalog.objects_for(path)?.0, catalog.table_list()?);
+        Inventory::with_objects(catalog, catalog.objects_for(path)?.0)
+    }
+
+    pub(super) fn with_objects(
+        catalog: &dyn Catalog,
+        objects: Arc<Objects>,
+    ) -> Result<Arc<Inventory>> {
+        let tables = catalog.table_list()?;
         // A fork may inherit the mutex locked, and must then do without it.
         let lock = || {
             let last = catalog.cluster().ok()?.attached::<Last>()?;

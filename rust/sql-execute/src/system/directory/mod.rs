@@ -22,6 +22,7 @@ use std::sync::Arc;
 
 use aurora_datum::{Datum, Result, Type};
 use aurora_engine::Table;
+use aurora_session::Waiter;
 
 pub use entries::{
     Attribute, Constraint, ConstraintKind, Counter, IndexEntry, IndexPart, Referred, Relation,
@@ -34,8 +35,8 @@ pub use inventory::Inventory;
 pub(super) use members::named_text;
 
 use crate::catalog::{
-    Catalog, FullName, INFORMATION_SCHEMA, Object, Objects, PG_CATALOG, TemporarySchema,
-    constraint_name,
+    Catalog, EngineCatalog, FullName, INFORMATION_SCHEMA, Object, Objects, PG_CATALOG,
+    TemporarySchema, constraint_name,
 };
 use crate::settings::Settings;
 use crate::syntax::ObjectKind;
@@ -59,7 +60,24 @@ pub struct Directory {
 
 impl Directory {
     pub fn new(catalog: &dyn Catalog, settings: &Arc<Settings>) -> Result<Directory> {
-        let inventory = Inventory::of(catalog, &settings.path)?;
+        Directory::with_objects(catalog, settings, catalog.objects_for(&settings.path)?.0)
+    }
+
+    /// One that also has the temporary views of other sessions, which can depend on what this session changes.
+    pub fn of_all_sessions(
+        catalog: &EngineCatalog<'_, impl Waiter>,
+        settings: &Arc<Settings>,
+    ) -> Result<Directory> {
+        let objects = catalog.objects_of_all_sessions(&settings.path)?;
+        Directory::with_objects(catalog, settings, objects)
+    }
+
+    fn with_objects(
+        catalog: &dyn Catalog,
+        settings: &Arc<Settings>,
+        objects: Arc<Objects>,
+    ) -> Result<Directory> {
+        let inventory = Inventory::with_objects(catalog, objects)?;
         Ok(Directory {
             searched: inventory.objects.schemas(&settings.path, true).into(),
             cluster: catalog.cluster().ok().cloned(),

@@ -253,7 +253,8 @@ impl Ddl<'_> {
             generated.map(|of| Item::Column(old.name().to_owned(), of.name.clone())),
         );
         changed.try_for_each(|(_, column)| {
-            let directory = self.directory_of(&design.name.database)?;
+            let directory =
+                self.in_database(&design.name.database, |ddl| ddl.directory_of_all_sessions())?;
             let item = Item::Column(old.name().to_owned(), column.name.clone());
             let what = format!(
                 "this change of column '{}', on which a PostgreSQL view or sequence depends,",

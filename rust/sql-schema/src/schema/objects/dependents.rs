@@ -443,7 +443,8 @@ impl Ddl<'_> {
         position: usize,
     ) -> Result<()> {
         check_no_trigger_names(table, position)?;
-        let (directory, column) = (self.directory()?, &table.schema.columns()[position]);
+        let directory = self.directory_of_all_sessions()?;
+        let column = &table.schema.columns()[position];
         let (views, name) = (views_reading(&directory, table, column.id), &column.name);
         let Some(view) = views.first() else {
             return Ok(());

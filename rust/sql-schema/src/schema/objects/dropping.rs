@@ -15,6 +15,7 @@ use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
 use crate::syntax::{Mentions, ObjectKind};
+use crate::system::Directory;
 
 /// The error for something that cannot be dropped without CASCADE. `reason` is the displayed text, and `links` has each
 /// dependent with what it depends on.
@@ -35,6 +36,39 @@ pub(in crate::schema) fn still_needed(
             Field::Hint,
             "Use DROP ... CASCADE to drop the dependent objects too.",
         )
+}
+
+/// The items with all that goes with them, sorted.
+fn closure(directory: &Directory, items: &[Item], cascade: bool) -> Result<Vec<Item>> {
+    let (mut all, mut needed, mut next) = (items.to_vec(), Vec::new(), 0);
+    while let Some(item) = all.get(next).cloned() {
+        let (owned, others) = dependents(directory, &item);
+        for dependent in owned
+            .into_iter()
+            .chain(others.iter().filter(|_| cascade).cloned())
+        {
+            if !all.contains(&dependent) {
+                all.push(dependent);
+            }
+        }
+        needed.extend(others.into_iter().map(|other| (next, other)));
+        next += 1;
+    }
+    needed.retain(|(_, other)| !all.iter().any(|item| other.is_part_of(item)));
+    if let Some((first, other)) = needed.first() {
+        let theirs = |item: &Item| item.in_postgres_words(directory);
+        let links = needed
+            .iter()
+            .map(|(item, other)| (theirs(other), theirs(&all[*item])));
+        let (item, other) = (all[*first].describe(directory), other.describe(directory));
+        let message = format!(
+            "cannot drop {item}, because {other} depends on it; use CASCADE to drop that too"
+        );
+        return Err(still_needed(&theirs(&all[*first]), message, links));
+    }
+    all.sort();
+    all.dedup();
+    Ok(all)
 }
 
 impl Ddl<'_> {
@@ -143,18 +177,22 @@ impl Ddl<'_> {
     pub(in crate::schema) fn drop_items(&self, items: &[Item], cascade: bool) -> Result<()> {
         let mut doomed = Vec::new();
         // While a lock is awaited, something new can come to depend on an item.
-        loop {
-            let closure = self.closure(items, cascade)?;
+        let objects = loop {
+            let directory = match items.iter().all(Item::is_temporary) {
+                true => self.directory()?,
+                false => self.directory_of_all_sessions()?,
+            };
+            let closure = closure(&directory, items, cascade)?;
             if closure == doomed {
-                break;
+                break directory.objects;
             }
             doomed = closure;
             doomed
                 .iter()
                 .try_for_each(|item| self.edit().lock(&item.lock_name()).map(drop))
                 .or_sql()?;
-        }
-        let (objects, mut tables) = (self.objects()?, Vec::new());
+        };
+        let mut tables = Vec::new();
         let alteration = |table: &str| self.lock(table).map(|table| self.altering(table));
         for item in doomed.iter().filter(|item| {
             !doomed
@@ -201,40 +239,6 @@ impl Ddl<'_> {
             }
         }
         self.drop_tables(&tables, cascade)
-    }
-
-    /// The items with all that goes with them, sorted.
-    fn closure(&self, items: &[Item], cascade: bool) -> Result<Vec<Item>> {
-        let directory = self.directory()?;
-        let (mut all, mut needed, mut next) = (items.to_vec(), Vec::new(), 0);
-        while let Some(item) = all.get(next).cloned() {
-            let (owned, others) = dependents(&directory, &item);
-            for dependent in owned
-                .into_iter()
-                .chain(others.iter().filter(|_| cascade).cloned())
-            {
-                if !all.contains(&dependent) {
-                    all.push(dependent);
-                }
-            }
-            needed.extend(others.into_iter().map(|other| (next, other)));
-            next += 1;
-        }
-        needed.retain(|(_, other)| !all.iter().any(|item| other.is_part_of(item)));
-        if let Some((first, other)) = needed.first() {
-            let theirs = |item: &Item| item.in_postgres_words(&directory);
-            let links = needed
-                .iter()
-                .map(|(item, other)| (theirs(other), theirs(&all[*item])));
-            let (item, other) = (all[*first].describe(&directory), other.describe(&directory));
-            let message = format!(
-                "cannot drop {item}, because {other} depends on it; use CASCADE to drop that too"
-            );
-            return Err(still_needed(&theirs(&all[*first]), message, links));
-        }
-        all.sort();
-        all.dedup();
-        Ok(all)
     }
 
     /// Drops a key with `drop_key`. A view relies on the key if its GROUP BY is valid before, and not afterwards.

@@ -1,6 +1,7 @@
 //! The things that can be dropped, and how errors describe them.
 
 use aurora_datum::Modifier;
+use aurora_engine::temporary_owner;
 
 use crate::catalog::materialized::is_materialized;
 use crate::catalog::{internal_name, short_name};
@@ -35,6 +36,10 @@ impl Item {
             | Item::Table(table) => table.clone(),
             Item::TypePart(oid, _) | Item::Object(oid) => internal_name(*oid),
         }
+    }
+
+    pub(super) fn is_temporary(&self) -> bool {
+        temporary_owner(&self.lock_name()).is_some()
     }
 
     pub(super) fn describe(&self, directory: &Directory) -> String {

@@ -40,7 +40,7 @@ impl Ddl<'_> {
         self.objects()
     }
 
-    /// The same for a change of the one with this name. No other session can change a temporary one.
+    /// The same for a change of the one with this name. No other session can create or replace a temporary one.
     pub(in crate::schema) fn newest_objects_for(&self, name: &FullName) -> Result<Arc<Objects>> {
         match name.is_temporary() {
             true => self.objects(),
@@ -219,9 +219,9 @@ impl Ddl<'_> {
         self.put(object, None)
     }
 
-    /// Replaces or removes an object. Only its session reads a temporary one, so that is written at once.
+    /// Replaces or removes an object. A temporary one has a table for its session, so that is written at once.
     fn put(&self, object: &Object, new: Option<&Object>) -> Result<()> {
-        match self.temporary_schema_of(&object.name) {
+        match TemporarySchema::named(&object.name.schema) {
             Some(schema) => {
                 let table = self.lock_or_create(&schema.objects_table())?;
                 write_objects(self.txn, self.waiter, &table.name, &[(object.oid, new)]).or_sql()

@@ -165,7 +165,7 @@ impl Ddl<'_> {
             ))
             .with_hint("drop that first"))
         };
-        let directory = self.directory()?;
+        let directory = self.directory_of_all_sessions()?;
         if let Some(view) = view_with_type(&directory, changed.oid()) {
             return refuse(format!("view \"{view}\""));
         }
