@@ -38,6 +38,7 @@ impl<V: Volume> Engine<V> {
     /// Begins a statement. At READ COMMITTED this takes a new snapshot. Call it once per statement, not once per retry.
     pub fn begin_statement(&self, txn: &mut Txn) {
         (txn.deferred.until_statement_ends, txn.deferred.actions_wait) = (false, false);
+        txn.deferred.statements.advance();
         if txn.isolation == Isolation::ReadCommitted {
             self.refresh_snapshot(txn);
         }

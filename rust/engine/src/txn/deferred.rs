@@ -13,6 +13,7 @@ use crate::schema::spelling::Spellings;
 use crate::schema::table::Table;
 use crate::spill::{SpillQueue, Spillable};
 use crate::sync::Mutex;
+use crate::txn::suspended::Statements;
 use crate::txn::{Isolation, Txn};
 
 /// A postponed violation. It is rechecked against the current rows later, so a rollback need not remove it.
@@ -25,6 +26,8 @@ pub(crate) struct Pending {
     pub violation: Violation,
     /// The number of savepoints created before the violation.
     pub savepoints: u64,
+    /// The [`Statements::current`] of its write.
+    pub statement: u64,
 }
 
 #[derive(Clone)]
@@ -46,7 +49,7 @@ pub(crate) enum StoredViolation {
 }
 
 impl Spillable for Pending {
-    type Stored = (usize, String, Timing, StoredViolation, u64);
+    type Stored = (usize, String, Timing, StoredViolation, [u64; 2]);
 
     fn store(&self, number_of: &mut dyn FnMut(&Arc<Table>) -> usize) -> Self::Stored {
         let violation = match self.violation.clone() {
@@ -57,11 +60,12 @@ impl Spillable for Pending {
             }
         };
         let (table, constraint) = (number_of(&self.table), self.constraint.clone());
-        (table, constraint, self.timing, violation, self.savepoints)
+        let counts = [self.savepoints, self.statement];
+        (table, constraint, self.timing, violation, counts)
     }
 
     fn load(stored: Self::Stored, tables: &[Arc<Table>]) -> Pending {
-        let (table, constraint, timing, violation, savepoints) = stored;
+        let (table, constraint, timing, violation, [savepoints, statement]) = stored;
         let violation = match violation {
             StoredViolation::Orphans(values, cause) => Violation::Orphans(values, cause),
             StoredViolation::Exclusion(key) => Violation::Exclusion(key),
@@ -77,6 +81,7 @@ impl Spillable for Pending {
             timing,
             violation,
             savepoints,
+            statement,
         }
     }
 }
@@ -225,6 +230,7 @@ pub(crate) struct Deferred {
     pub pending: Mutex<SpillQueue<Pending>>,
     /// The number of entries in `pending` that the last check left for the commit.
     pub seen: usize,
+    pub statements: Statements,
     /// Writes neither check foreign keys nor run their actions.
     pub ignores_foreign_keys: bool,
     /// Whether foreign keys were ever ignored, so that the commit cannot check them either.
@@ -353,6 +359,7 @@ impl Txn {
                 timing,
                 violation,
                 savepoints: self.writes.savepoints,
+                statement: self.deferred.statements.current,
             });
         }
         waits

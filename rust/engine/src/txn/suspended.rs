@@ -9,23 +9,59 @@ use crate::txn::{Frozen, Txn};
 /// write buffer.
 pub struct SuspendedStatement(Deferred, Option<Frozen>);
 
+/// Tells apart the statements that have postponed violations. Not even `SET CONSTRAINTS` checks those of a suspended one,
+/// whose later rows may still repair them.
+#[derive(Default)]
+pub(crate) struct Statements {
+    /// The number of the running statement.
+    pub current: u64,
+    count: u64,
+    /// The number and the [`Deferred::seen`] of each suspended statement, the outermost first.
+    suspended: Vec<(u64, usize)>,
+}
+
+impl Statements {
+    /// Gives later violations a new number.
+    #[inline]
+    pub fn advance(&mut self) {
+        self.count += 1;
+        self.current = self.count;
+    }
+
+    pub fn is_suspended(&self, statement: u64) -> bool {
+        self.suspended.iter().any(|(own, _)| *own == statement)
+    }
+
+    /// Notes that violations from this index on may be removed, which moves those of the suspended statements.
+    pub fn recheck_from(&mut self, index: usize) {
+        for (_, seen) in &mut self.suspended {
+            *seen = index.min(*seen);
+        }
+    }
+}
+
 impl Txn {
     /// Suspends the running statement. The checks at the end of a nested statement then cover only its own writes.
     pub fn suspend_statement(&mut self) -> SuspendedStatement {
-        let mut outer = Deferred {
-            seen: self.deferred.seen,
-            ..Deferred::default()
-        };
-        swap_statements(&mut self.deferred, &mut outer);
-        self.deferred.seen = self.deferred.pending.lock().len();
+        let (mut outer, deferred) = (Deferred::default(), &mut self.deferred);
+        swap_statements(deferred, &mut outer);
+        let statements = &mut deferred.statements;
+        statements
+            .suspended
+            .push((statements.current, deferred.seen));
+        statements.advance();
+        deferred.seen = deferred.pending.lock().len();
         SuspendedStatement(outer, self.read_frozen(None))
     }
 
     /// Resumes a suspended statement. Call it once.
     pub fn resume_statement(&mut self, SuspendedStatement(outer, view): &mut SuspendedStatement) {
         self.read_frozen(view.take());
-        swap_statements(&mut self.deferred, outer);
-        self.deferred.seen = self.deferred.seen.min(outer.seen);
+        let deferred = &mut self.deferred;
+        swap_statements(deferred, outer);
+        if let Some((statement, seen)) = deferred.statements.suspended.pop() {
+            (deferred.statements.current, deferred.seen) = (statement, deferred.seen.min(seen));
+        }
     }
 }
 

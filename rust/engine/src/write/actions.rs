@@ -455,10 +455,13 @@ impl<V: Volume> Engine<V> {
             return Ok(false);
         };
         let mut values = before.values()?;
+        let flips_key = changes.iter().any(|(column, new)| {
+            table.is_key(*column) && flips_zero(&values[usize::from(*column)], new)
+        });
         apply(&mut values, &changes);
         self.queue_actions(txn, table, (&before, Some(&RowView::own(values.clone()))))?;
         let new_key = table.key_of(&values)?;
-        if *new_key == *key {
+        if *new_key == *key && !flips_key {
             changes.retain(|(column, _)| !table.is_key(*column));
             return self.update_in_place(txn, table, key, changes);
         }
@@ -502,12 +505,13 @@ impl<V: Volume> Engine<V> {
             let tree = link.reference().target(parent)?;
             let is_old_key_removed = match &new {
                 None => true,
-                // Compare encoded keys, because different values, such as 0 and -0, can have the same key.
+                // As in PostgreSQL, a change from 0 to -0, or from 1.0 to 1.00, runs the action.
                 Some(new) if link.reference().keys.is_empty() => {
                     tree.key(new).ok() != tree.key(&old).ok()
+                        || old.iter().zip(new).any(|(old, new)| flips_zero(old, new))
                 }
-                // As in PostgreSQL, a change from 1.0 to 1.00 runs the action.
-                Some(new) => *new != values_of(before)?,
+                Some(new) => (values_of(before)?.iter().zip(new))
+                    .any(|(old, new)| !old.as_ref().is_identical(new.as_ref())),
             };
             if is_old_key_removed {
                 let mut kept = Vec::new();
@@ -544,6 +548,11 @@ impl<V: Volume> Engine<V> {
         }
         Ok(())
     }
+}
+
+/// Whether one value is 0 and the other -0. They have the same key.
+fn flips_zero(old: &Value, new: &Value) -> bool {
+    old == new && !old.as_ref().is_identical(new.as_ref())
 }
 
 impl ParentChange {

@@ -182,7 +182,13 @@ impl Change<'_, '_> {
         let old = log_bytes_max.map(|_| self.edit.image(table, &found, Some(&mut *self.chains)));
         let note_miss = |_: &_| txn.has_before_image_miss.store(true, Ordering::Relaxed);
         let old = old.transpose().inspect_err(note_miss)?;
+        let leaf = found.leaf;
         self.apply(found, write, since)?;
+        // A row that was deleted and inserted again is another row, even with the same values. Those who wait for it
+        // learn that only from a commit that has a record.
+        if !txn.rekeyed.is_empty() && self.edit.work.is_empty() {
+            self.edit.work.touch_leaf(leaf)?;
+        }
         let edit = &mut *self.edit;
         if let Some((old, log_bytes_max)) = old.zip(log_bytes_max) {
             let new = match (write, new_row(write)) {
@@ -281,11 +287,9 @@ impl Change<'_, '_> {
             let page = self.edit.page(found.leaf)?;
             let leaf = LeafRef::new(&page)?;
             for (column, value) in values.into_iter().enumerate() {
-                let in_key = self
-                    .table
-                    .key_columns()
-                    .any(|key| usize::from(key) == column);
-                if !in_key && !leaf.value_at(rank, column).is_identical(value) {
+                if !self.table.is_kept_in_key(column)
+                    && !leaf.value_at(rank, column).is_identical(value)
+                {
                     changes.push((column as u16, value.to_owned()));
                 }
             }
@@ -305,8 +309,15 @@ impl Change<'_, '_> {
         let columns = changes.iter().map(|(column, _)| usize::from(*column));
         let dropped = self.edit.overflows(found, rank, columns)?;
         let bytes = encode_changes(&self.table.schema, changes);
-        self.edit
-            .update_at(self.table, self.key, found, rank, &bytes)?;
+        // A float in the key can change its sign, and no record updates a column of the key.
+        match changes.iter().any(|(column, _)| self.table.is_key(*column)) {
+            true => self
+                .edit
+                .rewrite_at(self.table, self.key, found, rank, &bytes)?,
+            false => self
+                .edit
+                .update_at(self.table, self.key, found, rank, &bytes)?,
+        }
         self.edit.free_values(dropped, self.chains)
     }
 

@@ -356,12 +356,12 @@ impl<V: Volume> Engine<V> {
         }
         txn.deferred.until_statement_ends = false;
         self.check_pending(txn, txn.deferred.seen, |txn, pending| {
-            !txn.deferred.defers(
-                pending.table.stable_id(),
-                &pending.constraint,
-                pending.timing,
-            )
+            let table = pending.table.stable_id();
+            !txn.deferred
+                .defers(table, &pending.constraint, pending.timing)
+                && !txn.deferred.statements.is_suspended(pending.statement)
         })?;
+        txn.deferred.statements.advance();
         txn.deferred.seen = txn.deferred.pending.lock().len();
         Ok(true)
     }
@@ -398,6 +398,7 @@ impl<V: Volume> Engine<V> {
             Ok(newest.is_some_and(|mark| mark.is_after(pending.savepoints)))
         });
         txn.deferred.seen = txn.deferred.seen.min(from);
+        txn.deferred.statements.recheck_from(from);
         *txn.deferred.pending.lock() = all;
         checked
     }

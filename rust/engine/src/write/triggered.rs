@@ -1,5 +1,5 @@
 //! Hands the foreign key actions on a table with triggers to the caller, which fires the triggers before and after it
-//! makes each change. So it does with those that may move a row to another partition.
+//! makes each change. So it does with those that may move a row to another partition, or need a session.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use aurora_proto::Volume;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::schema::definition::{ReferenceAction, Subject, Timing};
-use crate::schema::enforcement::PARTITION_OF;
+use crate::schema::enforcement::{PARTITION_OF, VARYING};
 use crate::schema::table::Table;
 use crate::txn::Txn;
 use crate::txn::deferred::{ParentChange, TriggeredAction};
@@ -53,7 +53,8 @@ impl<V: Volume> Engine<V> {
         }
         let child = &action.link.child;
         let may_move = target.id != child.id && action.may_break_a_check();
-        let needs_sql = may_move || action.assigns_unchecked_domain();
+        let needs_sql =
+            may_move || action.assigns_unchecked_domain() || action.meets_varying_check();
         Ok((child.has_triggers || target.has_triggers || needs_sql).then_some(target))
     }
 }
@@ -72,6 +73,13 @@ impl ParentChange {
         !self.deletes()
             && !child.definition.declarations.is_empty()
             && self.link.reference().columns.iter().any(is_unchecked)
+    }
+
+    /// Such a check may read the current role, which during an action is the owner of the child.
+    fn meets_varying_check(&self) -> bool {
+        let child = &self.link.child;
+        let is_varying = |name: &str| child.definition.member_annotation(name, VARYING).is_some();
+        !self.deletes() && (child.checks.iter()).any(|of| !of.is_implied && is_varying(&of.name))
     }
 
     /// Whether it assigns a column that a check of the child reads. A partition's bound is such a check.

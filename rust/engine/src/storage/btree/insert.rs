@@ -103,8 +103,22 @@ impl Edit<'_> {
             let rank = rank as u16;
             return self.change(found.leaf, &Op::LeafUpdate { rank, changes });
         }
-        // The longer row no longer fits. Delete and reinsert it, which may split the leaf.
-        let mut values = leaf.row(rank);
+        // The longer row no longer fits.
+        drop(page);
+        self.rewrite_at(table, key, found, rank, changes)
+    }
+
+    /// As [`Self::update_at`], but deletes the row and inserts it again, which may split the leaf.
+    pub fn rewrite_at(
+        &mut self,
+        table: &Table,
+        key: &[u8],
+        found: &Found,
+        rank: usize,
+        changes: &[u8],
+    ) -> Attempt<()> {
+        let page = self.page(found.leaf)?;
+        let mut values = LeafRef::new(&page)?.row(rank);
         let corrupt = aurora_page::PageError::row(found.leaf);
         for change in aurora_page::read_changes(changes) {
             let change = change.map_err(corrupt)?;

@@ -75,20 +75,20 @@ impl Events {
             None => RowChange::Delete(action.key),
         };
         self.is_in_action = true;
-        let written = Writer {
+        let mut writer = Writer {
             firing,
             table: &table,
             target: &target,
             statement: 0,
             events: self,
             last_key: None,
-        }
-        .write(change);
+        };
+        let written = writing_in(firing.context, firing.settings, || writer.write(change));
         self.is_in_action = false;
         written.map(drop)
     }
 
-    /// A table that an action changes, and the settings for its BEFORE triggers. As in PostgreSQL, those run as its owner.
+    /// A table that an action changes, and the settings for its checks and BEFORE triggers. As in PostgreSQL, those run as its owner.
     pub(super) fn child(
         &mut self,
         firing: Firing<'_>,
