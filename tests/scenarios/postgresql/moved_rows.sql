@@ -43,3 +43,6 @@ create table t(id text primary key, who text) ;; insert into t values ('a', 'ann
 
 -- FOR UPDATE drops the partner of a left join that the changed row no longer has
 create table a(id int primary key, k int, n int) ;; create table d(k int primary key, s text) ;; insert into a values (1, 1, 0), (2, 1, 0) ;; insert into d values (1, 'x'), (2, 'y') ;; begin ;; update a set k = 3 - id, n = 1 ;; b> select a.*, s, e.k from a left join d using (k) left join (select k, s t from d) e on t = s order by id for update of a ;; c> select id from a left join d using (k) where coalesce(s, '') = 'x' order by id for update of a ;; commit
+
+-- A waiting statement skips a row that was deleted and inserted again unchanged
+create table t(id int primary key, n int) ;; insert into t values (1, 0) ;; begin ;; delete from t ;; insert into t values (1, 0) ;; b> update t set n = 1 where id = 1 ;; c> select * from t for update ;; d> delete from t ;; commit ;; table t
