@@ -194,14 +194,16 @@ def test_unrelated_schema_changes_do_not_fail_the_commit(owner, member, isolatio
 @pytest.mark.parametrize("victim", ["owner", "member"])
 def test_the_blobs_of_a_commit_that_never_happened_are_removed(processes, owner, member, victim):
     survivor, before = start(processes), blobs(owner)
-    # The slow disks keep the commit from following its upload at once.
-    owner.run("slow = db.faults.disk_congestion(500, 500)")
+    # Half of the nodes take the blobs. That is no write quorum, so the commit cannot follow its upload.
+    owner.run("from datetime import timedelta")
+    owner.run("held = [db.faults.pause(node, interval=timedelta(hours=1)) for node in db.faults.nodes[:3]]")
     writer = owner if victim == "owner" else member
     commit_until("uploading", writer, owner)
+    assert blobs(owner) - before
     writer.kill()
-    despite_retryable(survivor, "db.sql('UPDATE pairs SET v = v WHERE id = 2'); db.faults.end_all()")
-    if survivor.run("pairs(db)") == AFTER:
-        pytest.skip("the commit was faster than the kill")
+    assert eventually(lambda: writer.worker_name not in despite_retryable(survivor, "db.instances"), every_s=0.05)
+    despite_retryable(survivor, "db.faults.end_all(); db.sql('UPDATE pairs SET v = v WHERE id = 2'); None")
+    assert survivor.run("pairs(db)") == BEFORE
     assert eventually(lambda: blobs(owner) <= before, every_s=0.1)
 
 
