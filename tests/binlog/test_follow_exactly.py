@@ -215,18 +215,17 @@ def test_definitions_follow_the_settings_of_their_session(mysql, monkeypatch):
         assert run(ours, columns) == run(mysql, columns)
 
 
-def test_the_rows_of_a_dump_match_their_before_images(mysql, monkeypatch, tmp_path, caplog):
+def test_the_rows_of_a_dump_match_their_before_images(mysql, monkeypatch, tmp_path):
     spelled_differently = """insert into types (id, single, doc) values
         (9, 1.2345678, json_array(1e15, 1e-7, 1.50, cast('2024-01-01' as date), 1.234567890123457e16))"""
     run(mysql, "create database shop", "use shop", TYPES, *TYPE_ROWS, spelled_differently)
     with follower(mysql, monkeypatch, dump=dumped(mysql, tmp_path / "dump")) as ours:
-        assert "six digits" not in caplog.text
         run(mysql, "update shop.types set tiny = 5", "delete from shop.types where id = 9")
         catch_up(ours)
         assert contents(ours) == contents(mysql)
 
 
-def test_the_floats_of_a_dump_get_all_their_digits(mysql, monkeypatch, tmp_path, caplog):
+def test_the_floats_of_a_dump_get_all_their_digits(mysql, monkeypatch, tmp_path):
     play(
         mysql,
         """create table t (k bigint, s char(3) charset latin1 default 'é,', b binary(2) default 0xff, f float,
@@ -241,30 +240,79 @@ def test_the_floats_of_a_dump_get_all_their_digits(mysql, monkeypatch, tmp_path,
         catch_up(ours)
         exact = "select k, at, f + 0e0 from shop.t order by k"
         assert run(ours, exact) == run(mysql, exact)
-    assert caplog.text.count("six digits") == 1
-    assert "'shop.keyless.cut'" in caplog.text
+        exact = "select short + 0e0, cut + 0e0 from shop.keyless"
+        assert run(ours, exact) == run(mysql, exact)
 
 
-def test_a_float_whose_key_a_cascade_has_changed_gives_a_warning(mysql, monkeypatch, tmp_path, caplog):
+@pytest.mark.parametrize("key", ["", ", primary key (f, n)"])
+def test_the_floats_of_a_table_without_a_usable_key_get_all_their_digits(mysql, monkeypatch, tmp_path, key):
     play(
         mysql,
-        """create table p (k int primary key); insert into p values (1);
-        create table c (k int primary key, f float, foreign key (k) references p (k) on update cascade);
-        insert into c values (1, 1.2345678)""",
+        f"""create table t (n int, f float, g float, fixed float(12, 3) default 12345.678, s text charset latin1,
+            doc json, twice double as (2 * f) stored, at timestamp default '2020-01-01' on update now(){key});
+        insert into t (n, f, g, s, doc) values (1, 1.2345678, null, 'é', '[1e15]'), (2, 1.234569, 16777216, null, null),
+            (3, 1.5, 0, '', null), (4, -1.2345678e-30, 7.6543211, ',', null), (5, 2.5, 2.5, null, null);
+        insert ignore into t (n, f, g) values (2, 1.234569, 16777216)""",
     )
     dump = dumped(mysql, tmp_path / "dump")
-    run(mysql, "update shop.p set k = 2")
-    with follower(mysql, monkeypatch, dump=dump):
-        assert "a cascade may have changed" in caplog.text
+    run(mysql, "insert into shop.t (n, f) values (6, 1.2345678)", "delete from shop.t where n = 5")
+    with follower(mysql, monkeypatch, dump=dump) as ours:
+        run(mysql, "update shop.t set s = 'changed', at = at where n = 4")
+        catch_up(ours)
+        exact = "select n, f + 0e0, g + 0e0, fixed * 1000, s, twice, at from shop.t where n < 6 order by n"
+        assert run(ours, exact) == run(mysql, exact)
 
 
-def test_floats_that_the_user_may_not_read_give_a_warning(mysql, monkeypatch, tmp_path, caplog):
+CHILD = """create table p (k int primary key); insert into p values (1);
+    create table c (k int {}, f float, foreign key (k) references p (k) on update cascade);
+    insert into c values (1, 1.2345678)"""
+
+
+@pytest.mark.parametrize("key", ["", "primary key"])
+def test_floats_below_a_cascade_are_completed_while_rows_are_added(mysql, monkeypatch, tmp_path, key):
+    play(mysql, CHILD.format(key))
+    dump = dumped(mysql, tmp_path / "dump")
+    run(mysql, "insert into shop.p values (2)", "insert into shop.c values (2, 7.6543211)")
+    with follower(mysql, monkeypatch, dump=dump) as ours:
+        catch_up(ours)
+        exact = "select k, f + 0e0 from shop.c order by k"
+        assert run(ours, exact) == run(mysql, exact)
+
+
+@pytest.mark.parametrize(
+    ("script", "change", "cause"),
+    [
+        (CHILD.format("primary key"), "update shop.p set k = 2", "a cascade may have changed"),
+        ("create table t (f float); insert into t values (1.2345678), (1.234569)", "do 1", "only in those digits"),
+        ("create table t (n int, f float); insert into t values (1, pi())", "update shop.t set n = 2", "has changed"),
+    ],
+)
+def test_floats_that_could_stay_rounded_are_refused(mysql, monkeypatch, tmp_path, script, change, cause):
+    play(mysql, script)
+    dump = dumped(mysql, tmp_path / "dump")
+    run(mysql, change)
+    with pytest.raises(ex.ReplicationStopped, match=cause), follower(mysql, monkeypatch, dump=dump):
+        pass
+
+
+def test_a_row_without_a_key_that_has_got_the_digits_of_another_stops_the_replica(mysql, monkeypatch, tmp_path):
+    play(mysql, "create table t (f float); insert into t values (1.2345678)")
+    dump = dumped(mysql, tmp_path / "dump")
+    run(mysql, "update shop.t set f = 1.234569")
+    with follower(mysql, monkeypatch, dump=dump) as ours, pytest.raises(ex.ReplicationStopped, match="lacks a row"):
+        catch_up(ours)
+
+
+def test_floats_that_the_user_may_not_read_are_refused(mysql, monkeypatch, tmp_path):
     play(mysql, f"{ONE_ROW}; alter table t add f float default 1.5")
     run(mysql, "create user log_reader", "grant replication slave on *.* to log_reader")
     try:
         reader = dataclasses.replace(mysql, user="log_reader", password="")
-        with follower(reader, monkeypatch, dump=dumped(mysql, tmp_path / "dump")):
-            assert "six digits of the FLOAT column 'shop.t.f'" in caplog.text
+        with (
+            pytest.raises(ex.ReplicationStopped, match=r"FLOAT in table 'shop\.t'.*denied"),
+            follower(reader, monkeypatch, dump=dumped(mysql, tmp_path / "dump")),
+        ):
+            pass
     finally:
         run(mysql, "drop user log_reader")
 

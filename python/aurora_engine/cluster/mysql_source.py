@@ -50,7 +50,8 @@ class MySqlFollowing(Regions):
 
         Raises:
             InvalidOption: The dump cannot be followed from, or one of its databases has tables here.
-            ReplicationStopped: With a dump, the login to the server has failed. Nothing was restored.
+            ReplicationStopped: With a dump, the login has failed or the server's version is unknown, and nothing was
+                restored. Or the exact values of a ``FLOAT`` column cannot be read, and the cluster does not follow.
         """
         changes: dict[str, str | None] = dict.fromkeys((state.LINK_ERROR, state.APPLY_ERROR))
         source, stored, found = source_of(url, password_file, tls=tls), state.read(self), None
