@@ -8,8 +8,11 @@ import re
 import signal
 import socket
 import sys
+from contextlib import ExitStack
+from urllib.parse import urlsplit
 
 import psycopg
+import pymysql
 import pytest
 
 import aurora_engine as au
@@ -49,7 +52,7 @@ def test_the_password_is_shown_once_and_a_signal_stops_the_server_cleanly(cluste
 def test_a_second_server_is_a_replica_and_libpq_follows_the_writer(cluster_dir):
     with (
         au.open(cluster_dir, shared=True, lease=PATIENCE_S) as application,
-        serving(cluster_dir, "--trust") as first,
+        serving(cluster_dir, "--trust", "--name", "instance-1") as first,
         serving(cluster_dir, "--trust") as second,
     ):
         assert application.instances[0] == "instance-1"
@@ -74,6 +77,44 @@ def test_a_second_server_is_a_replica_and_libpq_follows_the_writer(cluster_dir):
                 eventually(lambda: not old.execute("SELECT 1"))
         assert eventually(lambda: "serves as a replica" in first.log)
         assert [port_of("read-only"), port_of("read-write")] == ports
+
+
+@pytest.mark.crash
+@pytest.mark.parametrize("flags", [(), ("--replicas", "1")], ids=["one", "replicas"])
+def test_the_first_server_takes_writes_while_a_second_one_is_the_writer(cluster_dir, flags):
+    keys = []
+
+    def writes(served):
+        try:
+            ask(served.url, f"INSERT INTO notes VALUES ({len(keys)}) ON CONFLICT DO NOTHING")
+        except (psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction):
+            return False
+        keys.append(len(keys))
+        return True
+
+    with ExitStack() as stack:
+        with serving(cluster_dir, "--trust", *flags) as first:
+            ask(first.url, "CREATE TABLE notes (id int PRIMARY KEY)")
+            second = stack.enter_context(serving(cluster_dir, "--trust"))
+            name = second.announced["instances"][0]["name"]
+            assert main(["failover", str(cluster_dir), "--to", name]) == 0
+            assert eventually(lambda: "is now a replica" in first.log)
+            assert eventually(lambda: writes(first), every_s=0.1)
+            assert ask(second.url, "SELECT count(*) FROM notes") == 1
+        with serving(cluster_dir, "--trust", "--http-port", "0", "--mysql-port", "0", *flags) as first:
+            assert all(one["role"] == "replica" for one in first.announced["instances"])
+            assert writes(first)
+            assert get(f"{first.http_url}/health")[0] == 200
+            port = urlsplit(first.announced["mysql_url"]).port
+            with pymysql.connect(host="127.0.0.1", port=port, user="admin", database="aurora") as connection:
+                assert connection.query("DELETE FROM notes") == 2
+            second.stop(signal.SIGKILL)
+            assert eventually(lambda: "is now the writer" in first.log)
+            assert eventually(lambda: writes(first), every_s=0.1)
+            with au.open(cluster_dir, shared=True) as db:
+                assert db.sql("SELECT id FROM notes ORDER BY id").to_list() == [(key,) for key in keys]
+                # Only this handle is left of the workers.
+                assert eventually(lambda: sum("worker" in one.name for one in db.status().instances) == 1, every_s=0.1)
 
 
 @pytest.mark.parametrize(

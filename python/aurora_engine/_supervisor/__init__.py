@@ -2,6 +2,7 @@
 
 The supervisor accepts each connection and passes its socket to an instance. So there is no proxy on the data path, and
 TLS and the client's address stay end to end. The instances elect the writer among themselves, as in any shared cluster.
+While the writer belongs to another server, one more process, the relay, serves the cluster endpoint as a worker.
 
 | Module | Job |
 |---|---|

@@ -19,7 +19,8 @@ from aurora_engine._util.text import for_commands
 from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import AuroraError
 from aurora_engine.server.options import ServerOptions
-from aurora_engine.server.service import Service
+from aurora_engine.server.probe import Probe
+from aurora_engine.server.service import HEALTH_S, Service
 
 _log = logging.getLogger("aurora_engine.server")
 
@@ -29,6 +30,7 @@ class _Member:
 
     def __init__(self, channel: Channel, db: Cluster, options: ServerOptions, *, must_own: bool) -> None:
         self._channel = channel
+        self._writer = Probe(lambda: db.instances[0], HEALTH_S)
         self.service = Service(db, options, peers=self, must_own=must_own)
 
     def role_changed(self, *, is_writer: bool) -> None:
@@ -50,6 +52,8 @@ class _Member:
                     request_reload()
                 case ["ping"]:
                     self.role_changed(is_writer=self.service.is_writer)
+                case ["writer"]:
+                    threading.Thread(target=self._name_writer, daemon=True).start()
                 case ["console"] if attached is not None:
                     arguments = (attached, partial(open_worker, instance))
                     threading.Thread(target=self.service.answer_console, args=arguments, daemon=True).start()
@@ -70,6 +74,11 @@ class _Member:
                 self.service.adopt(client.fileno(), needs_writer=needs_writer, is_mysql=is_mysql, answer=answer)
             except OSError as error:
                 _log.warning("a connection was dropped: %s", error)
+
+    def _name_writer(self) -> None:
+        # During a failover there is none, and the supervisor asks again.
+        with suppress(AuroraError, TimeoutError):
+            self._channel.send("writer", self._writer())
 
     def _report(self, topic: str, caller: socket.socket) -> None:
         with caller, suppress(OSError, AuroraError):
@@ -92,7 +101,9 @@ def _main() -> int:
         prepare_process(log_level)
         with ExitStack() as stack:
             db = stack.enter_context(open_instance(InstanceOptions(**instance)))
-            member = _Member(channel, db, ServerOptions(**server), must_own=instance["role"] != "writer")
+            member = _Member(
+                channel, db, ServerOptions(**server), must_own=instance["role"] not in ("writer", "worker")
+            )
             stack.callback(member.service.stop)
             # First of all, so that the supervisor sends new connections elsewhere.
             stack.callback(channel.close)

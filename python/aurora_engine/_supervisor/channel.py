@@ -7,6 +7,7 @@
 | member | ``health`` or ``metrics``; socket | Write that as JSON to the socket. |
 | member | ``console``; socket | Answer a request of the web console. |
 | member | ``ping`` | The member answers ``role``. |
+| both | ``writer``, in the answer with a name | Which instance is the writer. |
 | member | ``reload`` | Act as on SIGHUP. |
 | supervisor | ``role``, is a writer | The member serves in this role. |
 | supervisor | ``adopted``, yes or no | The answer to the oldest ``connection``, sent before the client is read. |

@@ -40,7 +40,9 @@ class Child:
         self.instance = instance
         self.role: str | None = None
         """``writer`` or ``replica`` while it serves."""
-        self.has_served = False
+        self.has_served = self.is_leaving = False
+        self.is_relay = instance.role == "worker"
+        """Whether it only stands in for a writer that is no member."""
         self.unanswered_pings = 0
         self.offered: deque[Client] = deque()
         """The clients that were sent to it. They go to another member unless this one answers that it took them."""
@@ -78,6 +80,12 @@ class Child:
         return Instance(
             str(self.instance.name), self.role or "down", lambda peer: self.channel.send("console", attached=peer)
         )
+
+    def leave(self) -> None:
+        """Asks the process to exit. A second signal would interrupt that."""
+        if not self.is_leaving:
+            self.is_leaving = True
+            self.process.terminate()
 
     def wait_or_kill(self, seconds: float) -> None:
         """Waits for the process to exit, and kills it if it does not."""

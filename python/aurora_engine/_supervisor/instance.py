@@ -10,9 +10,11 @@ import resource
 import signal
 import threading
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import Literal
+from functools import partial
+from typing import Literal, TypeVar
 
 from aurora_engine._supervisor.events import log_events
 from aurora_engine._supervisor.hangup import handle_hangups, request_reload
@@ -22,7 +24,17 @@ from aurora_engine._util.urls import is_url
 from aurora_engine.backup import read_encryption_key
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.open import open as open_cluster
-from aurora_engine.exceptions import AlreadyOpen, AuroraError, ClusterUnreachable, InvalidOption, QuorumLost
+from aurora_engine.exceptions import (
+    AlreadyOpen,
+    AuroraError,
+    ClusterUnreachable,
+    InvalidOption,
+    OutcomeUnknown,
+    QuorumLost,
+    Retryable,
+)
+
+T = TypeVar("T")
 
 NAME = "instance"
 """The stem of the default names."""
@@ -36,11 +48,14 @@ _log = logging.getLogger("aurora_engine.server")
 
 @dataclass(frozen=True, slots=True)
 class InstanceOptions:
-    """How an instance opens the cluster. Without a role, it is the writer while it owns the cluster, else a replica."""
+    """How an instance opens the cluster. Without a role, it is the writer while it owns the cluster, else a replica.
+
+    A ``worker`` only passes writes on to the writer.
+    """
 
     directory: str
     name: str | None
-    role: Literal["writer", "replica"] | None
+    role: Literal["writer", "replica", "worker"] | None
     tier: int | None
     writers: int | None
     cache_bytes: int | None
@@ -94,12 +109,14 @@ def _follow_parent() -> None:
 
 def open_instance(options: InstanceOptions) -> Cluster:
     """Joins or creates the cluster."""
+    if options.role == "worker":
+        return despite_outages(options.directory, partial(open_worker, options))
     began = dt.datetime.now(dt.UTC)
     notice = threading.Timer(_NOTICE_S, _log.warning, [_STILL_OPENING])
     if is_url(options.directory):
         notice.start()
     try:
-        db, name = _join(options)
+        db, name = despite_outages(options.directory, partial(_join, options))
     finally:
         notice.cancel()
     if is_url(options.directory):
@@ -117,16 +134,32 @@ def open_instance(options: InstanceOptions) -> Cluster:
 
 
 def open_worker(options: InstanceOptions) -> Cluster:
-    """Joins the cluster as a command does. The console of a replica needs that for its actions."""
+    """Joins the cluster as a command does. A replica needs that for its console's actions, and to relay writes."""
     return open_cluster(
         options.directory, create=False, shared=True, memory_bytes=options.memory_bytes, audit_log=options.audit_log,
-        encryption_key=read_encryption_key(options.encryption_key_file),
+        encryption_key=read_encryption_key(options.encryption_key_file), cache_bytes=options.cache_bytes,
+        statement_stats=options.statement_stats,
     )  # fmt: skip
+
+
+def despite_outages(directory: str, attempt: Callable[[], T]) -> T:
+    """Repeats a step of a server's start while a distributed cluster cannot take it. Members start in any order."""
+    logged, begun = None, time.monotonic()
+    while True:
+        try:
+            return attempt()
+        except (AlreadyOpen, ClusterUnreachable, QuorumLost, OutcomeUnknown, Retryable) as error:
+            if not is_url(directory):
+                raise
+            level = logging.INFO if time.monotonic() - begun < _NOTICE_S else logging.WARNING
+            if logged != (logged := (level, str(error))):
+                _log.log(level, "waiting: %s", for_commands(str(error)))
+            time.sleep(_RETRY_S)
 
 
 def _join(options: InstanceOptions) -> tuple[Cluster, str]:
     key = file_path(options.backup_key_file).read_bytes() if options.backup_key_file else None
-    number, logged, begun = 1, None, time.monotonic()
+    number = 1
     while True:
         name = f"{NAME}-{number}" if options.name is None else options.name
         try:
@@ -143,11 +176,3 @@ def _join(options: InstanceOptions) -> tuple[Cluster, str]:
             if error.option != "name" or options.name is not None:
                 raise
             number += 1
-        except (AlreadyOpen, ClusterUnreachable, QuorumLost) as error:
-            # The members of a distributed cluster start in any order.
-            if not is_url(options.directory):
-                raise
-            level = logging.INFO if time.monotonic() - begun < _NOTICE_S else logging.WARNING
-            if logged != (logged := (level, str(error))):
-                _log.log(level, "waiting: %s", for_commands(str(error)))
-            time.sleep(_RETRY_S)

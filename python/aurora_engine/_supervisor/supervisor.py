@@ -33,6 +33,7 @@ _HELD_MAX = 1024
 _OFFERED_MAX = 32
 _RESTART_PAUSE_S = (0.1, 10.0)
 _STOP_S = 30.0
+_RELAY = "relay"
 _log = logging.getLogger("aurora_engine.server")
 
 
@@ -96,6 +97,7 @@ class Supervisor:
         return [
             {"name": child.instance.name, "role": child.role or "down", "pid": child.process.pid}
             for child in self._children
+            if not child.is_relay
         ]
 
     def for_console(self) -> list[Instance]:
@@ -104,7 +106,7 @@ class Supervisor:
 
     def health(self) -> dict[str, Any]:
         """Returns the answer to a health check: the cluster is healthy while a writer is."""
-        writer = next((child for child in self._children if child.role == "writer"), None)
+        writer = next(iter(self._writers()), None)
         report = None if writer is None else writer.report("health")
         health = {key: report[key] for key in ("status", "backup") if key in report} if report else {}
         return {"status": "no writer answers", **health, "instances": self.instances()}
@@ -183,9 +185,32 @@ class Supervisor:
         """Members take turns. One that is slow to answer is passed over."""
         replicas = [] if client.needs_writer else [child for child in self._children if child.role == "replica"]
         replicas = [child for child in replicas if child.unanswered_pings < _PINGS_BEFORE_PASSED_OVER]
-        able = replicas or [child for child in self._children if child.role == "writer"]
-        able = [child for child in able if len(child.offered) < _OFFERED_MAX]
+        able = [child for child in replicas or self._writers() if len(child.offered) < _OFFERED_MAX]
         return min(able, key=lambda child: (len(child.offered), self._last_offer.get(child, 0)), default=None)
+
+    def _writers(self) -> list[Child]:
+        return [child for child in self._children if child.role == "writer" and not child.is_leaving]
+
+    def _find_writer(self) -> None:
+        """Asks for the writer's name while it is no member, and ends the relay once it is one."""
+        writers, relays = self._writers(), [child for child in self._children if child.is_relay]
+        if any(not child.is_relay for child in writers):
+            for relay in relays:
+                relay.leave()
+        elif not relays:
+            for child in self._children:
+                if child.role == "replica":
+                    child.channel.send("writer")
+
+    def _start_relay(self, writer: str, like: InstanceOptions) -> None:
+        """Starts the process that serves the cluster endpoint while the writer belongs to another server."""
+        if self._writers() or any(child.is_relay or child.instance.name == writer for child in self._children):
+            return
+        _log.info("the writer is %s, of another server; the cluster endpoint passes writes on to it", writer)
+        try:
+            self._children = [*self._children, self._spawn(replace(like, name=_RELAY, role="worker"))]
+        except OSError as error:
+            _log.error("cannot start the %s: %s", _RELAY, error)
 
     def _hear(self, child: Child) -> None:
         try:
@@ -195,6 +220,10 @@ class Supervisor:
         match received and received[0]:
             case ["role", is_writer]:
                 child.role, child.has_served, child.unanswered_pings = "writer" if is_writer else "replica", True, 0
+                if is_writer:
+                    self._find_writer()
+            case ["writer", name]:
+                self._start_relay(name, child.instance)
             case ["adopted", True]:
                 child.offered.popleft().socket.close()
             case ["adopted", False]:
@@ -219,8 +248,13 @@ class Supervisor:
         is_ping_due = now >= self._ping_at
         if is_ping_due:
             self._ping_at = now + _PING_S
+            self._find_writer()
         for child in self._children:
-            if child.channel.fileno() < 0 and child.process.poll() is not None:
+            has_exited = child.channel.fileno() < 0 and child.process.poll() is not None
+            if has_exited and child.is_relay:
+                self._last_offer.pop(child, None)
+                self._children = [other for other in self._children if other is not child]
+            elif has_exited:
                 self._restart_when_due(child, now)
             elif is_ping_due and child.has_served:
                 child.unanswered_pings += 1

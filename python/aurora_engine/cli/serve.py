@@ -14,7 +14,14 @@ from typing import Any
 
 from aurora_engine import audit
 from aurora_engine._engine import default_memory_bytes
-from aurora_engine._supervisor.instance import NAME, InstanceOptions, open_instance, open_worker, prepare_process
+from aurora_engine._supervisor.instance import (
+    NAME,
+    InstanceOptions,
+    despite_outages,
+    open_instance,
+    open_worker,
+    prepare_process,
+)
 from aurora_engine._supervisor.supervisor import Supervisor
 from aurora_engine._util.arguments import REPLICAS_MAX, check_number
 from aurora_engine._util.urls import TLS_VARIABLE, is_url, tls_directory
@@ -51,8 +58,7 @@ from aurora_engine.server.password import (
     announcement,
     apply_password,
     configured_password,
-    generate_missing_password,
-    provide_password,
+    missing_password,
 )
 from aurora_engine.server.starting import starting
 from aurora_engine.status.server import live_status, owner_pid
@@ -245,16 +251,27 @@ def _run_instance(
     with ExitStack() as stack:
         with starting(endpoint, http, tls_cert=server.tls_cert, tls_key=server.tls_key):
             db = stack.enter_context(open_instance(instance))
-            apply_password(db, None)
-        console = {"console": options.console, "open_worker": partial(open_worker, instance)}
-        stack.enter_context(Server(db, server, endpoint[0], http, *endpoint[1:], **console))
+            despite_outages(options.directory, partial(apply_password, db, None))
+        name, _, _ = db._own_instance()  # noqa: SLF001 - made for the server
+        # Applications know the port of a directory's first server as that of the cluster, also after it has restarted.
+        is_first = (options.name, options.role, name) == (None, None, f"{NAME}-1") and not is_url(options.directory)
+        extras = {"console": options.console, "open_worker": partial(open_worker, instance), "relays": is_first}
+        stack.enter_context(Server(db, server, endpoint[0], http, *endpoint[1:], **extras))
         _announce_own(options, db, endpoint, http)
         while True:
             time.sleep(1)
 
 
+def _generate_password(options: argparse.Namespace, db: Cluster) -> str | None:
+    """Each attempt sets the same password, because one that has failed may still take effect."""
+    missing = partial(missing_password, db, trust=options.trust, log_file=options.log_file)
+    if (password := despite_outages(options.directory, missing)) is not None:
+        despite_outages(options.directory, partial(apply_password, db, password))
+    return password
+
+
 def _announce_own(options: argparse.Namespace, db: Cluster, endpoint: list[Binding], http: Binding | None) -> None:
-    password = generate_missing_password(db, trust=options.trust, log_file=options.log_file)
+    password = _generate_password(options, db)
     name, is_writable, _ = db._own_instance()  # noqa: SLF001 - made for the server
     own = {"name": name, "role": "writer" if is_writable else "replica", "pid": os.getpid()}
     _announce(options, [own], endpoint, [], http, password)
@@ -284,8 +301,10 @@ def _run_supervisor(
         with starting(endpoint + reader, http, tls_cert=server.tls_cert, tls_key=server.tls_key):
             supervisor.start([first])
             supervisor.start(others)
-            with opener(options)(options.directory, create=False, shared=True) as db:
-                password = provide_password(db, None, trust=server.trust, log_file=options.log_file)
+            join = partial(opener(options), options.directory, create=False, shared=True)
+            with despite_outages(options.directory, join) as db:
+                despite_outages(options.directory, partial(apply_password, db, None))
+                password = _generate_password(options, db)
         if http is not None:
             from aurora_engine.server.monitor import monitoring  # noqa: PLC0415 - importing HTTP takes 20 ms
 
@@ -294,8 +313,6 @@ def _run_supervisor(
             from aurora_engine.console.web import console  # noqa: PLC0415 - importing HTTP takes 20 ms
 
             stack.enter_context(console(options.console, server, supervisor.for_console))
-        if all(one["role"] != "writer" for one in supervisor.instances()):
-            _log.warning("another process is the writer; only the reader endpoint answers until a failover")
         _announce(options, supervisor.instances(), endpoint, reader, http, password)
         supervisor.run()
 

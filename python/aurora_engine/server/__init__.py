@@ -35,13 +35,15 @@ class Server:
         *,
         console: Binding | None = None,
         open_worker: Callable[[], _engine.Cluster] | None = None,
+        relays: bool = False,
     ) -> None:
         self._console_url = None if console is None else console.web_url(has_tls=options.tls_cert is not None)
         self._postgres, self._mysql, self._http, self._pid = postgres, mysql, http, os.getpid()
         with ExitStack() as stack:
             for binding in filter(None, (postgres, mysql, http, console)):
                 stack.enter_context(binding)
-            service = Service(cluster, options, [postgres, mysql] if mysql else [postgres])
+            bindings = [postgres, mysql] if mysql else [postgres]
+            service = Service(cluster, options, bindings, open_relay=open_worker if relays else None)
             stack.callback(service.stop)
             if http is not None:
                 from aurora_engine.server.monitor import monitoring  # noqa: PLC0415 - importing HTTP takes 20 ms

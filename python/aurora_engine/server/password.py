@@ -19,12 +19,10 @@ _FILE_BYTES_MAX = 4096
 _log = logging.getLogger("aurora_engine.server")
 
 
-def provide_password(
-    cluster: _engine.Cluster, password: str | None, *, trust: bool, log_file: str | None = None
-) -> str | None:
+def provide_password(cluster: _engine.Cluster, password: str | None, *, trust: bool) -> str | None:
     """Applies the chosen password, or generates and returns one if ``admin`` has none."""
     apply_password(cluster, password)
-    return generate_missing_password(cluster, trust=trust, log_file=log_file)
+    return generate_missing_password(cluster, trust=trust)
 
 
 def apply_password(cluster: _engine.Cluster, password: str | None) -> None:
@@ -43,8 +41,15 @@ def apply_password(cluster: _engine.Cluster, password: str | None) -> None:
             _set(cluster, configured)
 
 
-def generate_missing_password(cluster: _engine.Cluster, *, trust: bool, log_file: str | None = None) -> str | None:
-    """Returns a new password if ``admin`` needs one. Call it last, so that no failure keeps it from the user."""
+def generate_missing_password(cluster: _engine.Cluster, *, trust: bool) -> str | None:
+    """Sets and returns a password if ``admin`` needs one. Call it last, so that no failure keeps it from the user."""
+    if (generated := missing_password(cluster, trust=trust)) is not None:
+        _set(cluster, generated)
+    return generated
+
+
+def missing_password(cluster: _engine.Cluster, *, trust: bool, log_file: str | None = None) -> str | None:
+    """Returns a new password if ``admin`` needs one, and does not set it."""
     if trust or has_password(cluster):
         return None
     if not _is_writer(cluster) or _follows(cluster):
@@ -59,9 +64,7 @@ def generate_missing_password(cluster: _engine.Cluster, *, trust: bool, log_file
         )
         raise InvalidOption(message, option="log_file", expected="a file other than standard output", got=log_file)
     # Hexadecimal digits need no quoting in a URL or a shell.
-    generated = secrets.token_hex(16)
-    _set(cluster, generated)
-    return generated
+    return secrets.token_hex(16)
 
 
 def configured_password() -> str | None:

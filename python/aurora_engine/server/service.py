@@ -58,6 +58,9 @@ class Service:
 
     With ``must_own``, the instance counts as a writer only while it owns the storage. A promoted replica gives that up
     at the start of a failover, but refuses writes only at its end.
+
+    With ``open_relay``, the clients of a replica can still write. It serves them from a handle that this function
+    opens, and that passes their commits on to the writer.
     """
 
     def __init__(
@@ -68,6 +71,7 @@ class Service:
         *,
         peers: Peers | None = None,
         must_own: bool = False,
+        open_relay: Callable[[], _engine.Cluster] | None = None,
     ) -> None:
         self._cluster, self._options, self._tls = cluster, options, options.read_tls()
         options.warn_of_readable_key()
@@ -76,7 +80,10 @@ class Service:
         self._cluster_metrics = Probe(lambda: metrics_of(monitored), METRICS_S)
         self._bindings, self._peers, self._must_own = bindings, peers, must_own
         self._lock, self._stopped = threading.Lock(), threading.Event()
+        self._open_relay = open_relay
+        self._relay_fault: str | None = None
         self.name, self.is_writer = self._role()
+        self._relay = self._try_relay()
         self._start_listener()
         self._cluster_tls, self._watched = cluster._tls, ExitStack()  # noqa: SLF001 - made for the server
         if self._cluster_tls is not None:
@@ -171,7 +178,13 @@ class Service:
             try:
                 with self._lock:
                     self._check_role()
-                if not self._cluster._rest_while_role_is_stable(_ROLE_REST_S):  # noqa: SLF001 - made for the server
+                    if self._relay_fault is not None and (relay := self._try_relay()) is not None:
+                        self._stop_listener()
+                        self._relay = relay
+                        self._start_listener()
+                if self._relay_fault is not None:
+                    self._stopped.wait(_PROBE_PAUSE_S)
+                elif not self._cluster._rest_while_role_is_stable(_ROLE_REST_S):  # noqa: SLF001 - made for the server
                     self._stopped.wait(_ROLE_POLL_S)
             except ClusterClosed:
                 return
@@ -209,17 +222,34 @@ class Service:
         self._listener.set_refusal(None)
         if self._peers is not None:
             self._peers.role_changed(is_writer=is_writer)
-        if not is_writer:
+        if not is_writer or self._relay is not None:
             self._stop_listener()
+            self._relay = self._try_relay()
             self._start_listener()
+        if not is_writer:
             _log.info("%s serves as a replica", self.name)
+
+    def _try_relay(self) -> _engine.Cluster | None:
+        """Opens the handle that relays writes, if one is needed. A failure is kept, for another attempt."""
+        known, self._relay_fault = self._relay_fault, None
+        if self._open_relay is None or self.is_writer or self._stopped.is_set():
+            return None
+        try:
+            relay = self._open_relay()
+        except (AuroraError, OSError) as error:
+            self._relay_fault = str(error)
+            if self._relay_fault != known:
+                _log.warning("%s takes no writes until it reaches the writer: %s", self.name, error)
+            return None
+        _log.info("%s passes the writes of its clients on to the writer", self.name)
+        return relay
 
     def _start_listener(self) -> None:
         options = self._options
         self._listener = _engine.Listener(
-            self._cluster, trust=options.trust, tls=self._tls, max_connections=options.max_connections,
-            max_message_bytes=options.max_message_bytes, login_timeout=options.login_timeout,
-            slow_query=options.slow_query,
+            self._cluster if self._relay is None else self._relay, trust=options.trust, tls=self._tls,
+            max_connections=options.max_connections, max_message_bytes=options.max_message_bytes,
+            login_timeout=options.login_timeout, slow_query=options.slow_query,
         )  # fmt: skip
         self._events = threading.Thread(target=self._report, args=(self._listener,), name="aurora-log", daemon=True)
         self._events.start()
@@ -234,6 +264,9 @@ class Service:
     def _stop_listener(self) -> None:
         self._listener.stop()
         self._events.join()
+        if self._relay is not None:
+            relay, self._relay = self._relay, None
+            relay.close()
 
     def _report(self, listener: _engine.Listener) -> None:
         for kind, number, text in iter(listener.next_event, None):

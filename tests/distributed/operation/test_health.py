@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import signal
+import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -102,6 +103,37 @@ def test_a_server_that_waits_for_its_nodes_is_unhealthy(bare, flags):
     bare.start(*NAMES)
     served = announced(process)
     assert eventually(lambda: is_told(served, 200), every_s=0.1)
+
+
+LOSES_NODES = """
+import os, runpy, signal
+from aurora_engine.cli import serve
+
+def apply_password(*arguments, apply=serve.apply_password, pids={pids}):
+    while pids:
+        os.kill(pids.pop(), signal.SIGKILL)
+    apply(*arguments)
+
+serve.apply_password = apply_password
+runpy.run_module("aurora_engine", run_name="__main__", alter_sys=True)
+"""
+"""The command, which kills some nodes just after it has opened its cluster."""
+
+
+@pytest.mark.crash
+@pytest.mark.parametrize("flags", [(), ("--replicas", "0")])
+@pytest.mark.parametrize("password", [None, "secret"])
+def test_a_server_waits_for_a_quorum_that_is_lost_as_it_starts(cluster, monkeypatch, flags, password):
+    monkeypatch.setenv("AURORA_PASSWORD", password or "")
+    program = LOSES_NODES.format(pids=[cluster.nodes[name].pid for name in NAMES[:3]])
+    where = [cluster.url, "--tls", str(cluster.tls), "--pg-port", "0", "--lease", "600"]
+    process = cluster.run("server", sys.executable, "-c", program, "serve", *where, "--json", *flags)
+    assert eventually(lambda: "waiting: " in cluster.log("server") or process.poll() is not None, every_s=0.1)
+    assert process.poll() is None
+    cluster.kill(*NAMES[:3])
+    cluster.start(*NAMES[:3])
+    served = announced(process)
+    assert ask(served["url"], "SELECT 1", password=password or served["password"]) == 1
 
 
 def test_the_status_names_a_promoted_replica(cluster):
