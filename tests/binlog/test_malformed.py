@@ -21,6 +21,7 @@ from tests.mysql.servers import HOST, ask
 from tests.support import PATIENCE_S, size
 
 OK, END = b"\0\0\0\2\0\0\0", b"\xfe\0\0\2\0"
+FORMAT, DELETE_ROWS = 15, 32
 GREETING = struct.pack("<7sI8sxHBHHB10x13s", b"\n8.4.0", 1, b"x" * 8, 0xA201, 255, 2, 8, 21, b"y" * 12)
 GREETING += b"mysql_native_password\0"
 
@@ -137,6 +138,57 @@ def test_a_wrong_checksum_or_a_missing_end_applies_nothing(scripted):
     assert "wrong checksum" in apply()
     source.events = [*events, rows]
     assert "within a transaction" in apply()
+
+
+@pytest.mark.parametrize(
+    ("version", "is_known"),
+    [
+        (b"5.7.44-log", True),
+        (b"9.6.0", True),
+        (b"9.7.0", False),
+        (b"26.1.0", False),
+        (b"5.5.5-10.11.6-MariaDB-log", True),
+        (b"11.8.2-MariaDB", True),
+        (b"12.3.1-MariaDB", False),
+        (b"proxy", False),
+    ],
+)
+def test_an_unknown_version_is_refused_in_the_greeting_and_in_the_log(scripted, version, is_known):
+    source, apply = scripted
+    source.greeting = GREETING.replace(b"8.4.0", version)
+    outcomes = [apply()]
+    source.greeting = GREETING
+    source.events = [
+        event[:21] + version.ljust(50, b"\0") + event[71:] if event[4] == FORMAT else event for event in source.events
+    ]
+    outcomes.append(apply())
+    assert all(outcome == 3 if is_known else "unknown version" in outcome for outcome in outcomes)
+
+
+def test_the_actions_of_foreign_keys_do_not_run_again_if_the_source_has_logged_them(logged):
+    tables = (
+        "create table p (k int primary key)",
+        "create table c (id int primary key, k int, foreign key (k) references p (k) on delete cascade)",
+        "insert into p values (1), (2)",
+    )
+    run(logged, *tables, "insert into c values (1, 1), (2, 2)")
+    file, offset, _ = log_end(logged)
+    run(logged, "set foreign_key_checks = 0", "delete from p where k = 1", "delete from p where k = 2")
+    with au.open(memory=True) as db, contextlib.closing(ScriptedSource()) as source, logged.connect() as connection:
+        ask(connection, "set @source_binlog_checksum = 'CRC32'")
+        # Both end their statement. The first is from a source that logs the actions, and has found none to run.
+        flags = iter((b"\x11\0", b"\x01\0"))
+        for event in raw_events(connection, *request_at(file, offset)):
+            changed = event[:25] + next(flags) + event[27:-4] if event[4] == DELETE_ROWS else None
+            source.events.append(changed + struct.pack("<I", zlib.crc32(changed)) if changed else event)
+        for statement in (*tables, "insert into c values (1, 1), (2, 2)"):
+            db.sql(statement, dialect="mysql")
+        url = source_of(f"mysql://ann@{HOST}:{source.listener.getsockname()[1]}", None, tls=False)
+        state.update(db, stored := {state.SOURCE: url, state.BINLOG_POSITION: ""})
+        applier = MySqlApplier(db, stored, waits=False)
+        while applier.apply(1) is not None:
+            pass
+        assert db.sql("select (select count(*) from p), id from c").to_list() == [(0, 1)]
 
 
 def test_damaged_events_give_errors(scripted):

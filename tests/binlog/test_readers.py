@@ -11,6 +11,8 @@ from pymysqlreplication.event import GtidEvent, QueryEvent
 from pymysqlreplication.row_event import DeleteRowsEvent, RowsEvent, UpdateRowsEvent, WriteRowsEvent
 
 import aurora_engine as au
+from aurora_engine import exceptions as ex
+from aurora_engine.cli import main
 from tests.binlog.peers import log_end, raw_events, read_events, request_at, run
 from tests.mysql.servers import ask, needs_mysql, serving
 
@@ -130,7 +132,7 @@ def test_positions_that_were_purged_or_undone_are_refused(tmp_path):
     [
         ("float8", "'NaN'"),
         ("numeric", "1e40"),
-        ("numeric", "1e-31"),
+        ("date", "'infinity'"),
         ("text unique", "repeat('x', 800)"),
         ("jsonb", "'[12345678901234567.89]'"),
         ("jsonb", "'18446744073709551617'"),
@@ -148,6 +150,31 @@ def test_what_mysql_cannot_hold_stops_only_those_who_need_it(logged, column, val
         assert "MySQL cannot hold the value of column v" in message
     assert inserted(read_events(logged, auto_position=after[2])) == [2]
     assert inserted(read_events(logged, log_file=after[0], log_pos=after[1])) == [2]
+    assert f"--resume-binlog {position}" in message
+    end = log_end(logged)
+    logged.db.resume_binlog(position - 1)
+    assert f"position {position}" in refusal(logged, auto_position=before[2])
+    logged.db.resume_binlog(position)
+    logged.db.resume_binlog(position - 1)
+    for start in ({"auto_position": before[2]}, {"log_file": before[0], "log_pos": before[1]}):
+        events = [event for event in read_events(logged, **start) if isinstance(event, RowsEvent)]
+        assert [event.rows[0]["values"] for event in events] == [{"id": 1, "v": None}, {"id": 2, "v": None}]
+    # The offsets are the same as before.
+    assert end[1] in [row[4] for row in run(logged, f"show binlog events in '{end[0]}'")]
+
+
+def test_only_a_position_of_the_log_can_be_resumed(tmp_path, capsys):
+    with au.open(tmp_path / "db") as db:
+        with pytest.raises(ex.ChangeLogOff):
+            db.resume_binlog(1)
+        db.enable_change_log()
+        db.sql("create table t as select 1 as id, 'NaN'::float8 as v")
+        position = db.change_log().position
+    assert main(["change-log", str(tmp_path / "db"), "--resume-binlog", str(1 << 60)]) == 2
+    assert "position" in capsys.readouterr().err
+    assert main(["change-log", str(tmp_path / "db"), "--resume-binlog", str(position)]) == 0
+    with au.open(tmp_path / "db") as db, serving(db) as server:
+        assert inserted(read_events(server)) == [1]
 
 
 def test_a_waiting_consumer_gets_heartbeats_and_commits_until_it_is_killed(logged):

@@ -10,7 +10,7 @@ import pytest
 import aurora_engine as au
 from tests.binlog.peers import TYPE_ROWS, TYPES, RealReplica, contents, log_end, run
 from tests.changes import workload
-from tests.mysql.servers import Server, serving
+from tests.mysql.servers import Server, ask, serving
 from tests.support import QUICK, eventually
 
 MYSQL_CHANGES = (
@@ -108,6 +108,49 @@ def test_writes_of_every_interface_arrive_across_a_restart(mysql, tmp_path):
         db.sql("create table odd as select 'NaN'::float8 as n")
         assert eventually(replica.fault, every_s=0.05)
         assert "MySQL cannot hold the value of column n" in replica.fault()
+
+
+def test_a_replica_gets_long_fractions_as_mysql_would_store_them(mysql, logged):
+    replica = RealReplica(mysql)
+    replica.follow(logged)
+    logged.db.sql("create table t (id int, v numeric, w numeric(38, 35))")
+    for number, value in enumerate(("(1/3.0) * (1/3.0)", "-5e-31", "-1e-31", "1 - 1e-33")):
+        logged.db.sql(f"insert into t values ({number}, {value}, {value})")
+    # Without a key, the replica finds the row by its rounded values.
+    logged.db.sql("update t set id = id + 10")
+    replica.catch_up(logged)
+    run(mysql, "create table aurora.shown like aurora.t")
+    with mysql.connect() as connection:
+        for row in run(logged, "select * from t"):
+            ask(connection, "insert into aurora.shown values %s", [row])
+    assert run(mysql, "select * from aurora.t order by id") == run(mysql, "select * from aurora.shown order by id")
+
+
+@pytest.mark.parametrize("start", ["gtid", "offset"])
+@pytest.mark.parametrize("key", ["", "primary key"])
+def test_a_replica_resumes_after_values_that_mysql_lacks(mysql, logged, start, key):
+    db, replica, (file, offset, _) = logged.db, RealReplica(mysql), log_end(logged)
+    at_offset = f"source_auto_position = 0, source_log_file = '{file}', source_log_pos = {offset}"
+    replica.follow(logged, at_offset if start == "offset" else "source_auto_position = 1")
+    db.sql(f"""create table t (id int {key}, until date, day date not null, at timestamptz not null,
+        f float8 not null, n numeric not null, doc jsonb not null, name text not null unique)""")
+    good = "'2024-01-01', '2024-01-01', '2024-01-01', 1, 1, '1'"
+    bad = "'infinity', 'infinity', 'infinity', 'NaN', 1e40, '18446744073709551617'"
+    # The fault comes after several events of its transaction.
+    with db.transaction() as tx:
+        tx.sql(f"insert into t select id, {good}, id from generate_series(1, 2000) id")
+        tx.sql(f"insert into t values (9999, {bad}, repeat('x', 800))")
+    position = db.change_log().position
+    assert eventually(replica.fault, every_s=0.05)
+    assert f"--resume-binlog {position}" in replica.fault()
+    db.sql(f"update t set (until, day, at, f, n, doc, name) = ({good}, 'last') where id = 9999")
+    db.resume_binlog(position)
+    run(mysql, "start replica")
+    assert eventually(lambda: not replica.fault(), every_s=0.05)
+    replica.catch_up(logged)
+    assert contents(mysql) == contents(logged)
+    db.sql("update t set f = 'NaN' where id = 1")
+    assert eventually(replica.fault, every_s=0.05)
 
 
 @pytest.mark.parametrize("start", ["gtid", "offset"])

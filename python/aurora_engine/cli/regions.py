@@ -45,6 +45,8 @@ def add_commands(commands: Commands) -> None:
     switch = command.add_mutually_exclusive_group()
     switch.add_argument("--on", action="store_true", help="start to log; this also gives MySQL clients a binary log")
     switch.add_argument("--off", action="store_true", help="delete the log; its consumers cannot resume")
+    text = "let MySQL's consumers pass the values that MySQL lacks, up to this position; they get null or zero"
+    switch.add_argument("--resume-binlog", type=int, metavar="POSITION", help=text)
     command.add_argument("--retention-hours", type=float, metavar="HOURS", help="with --on: how long commits are kept")
     add_output(command, progress=True)
 
@@ -122,6 +124,8 @@ def _change_log(options: argparse.Namespace) -> int:
             db.enable_change_log(None if hours is None else hours * _HOUR)
         elif options.off:
             db.disable_change_log()
+        elif options.resume_binlog is not None:
+            db.resume_binlog(options.resume_binlog)
         log = db.change_log()
     if log is None:
         show(options, None, "The change log is off.")

@@ -7,7 +7,9 @@ import datetime as dt
 from aurora_engine import _engine
 from aurora_engine._util.arguments import check_number, invalid_option
 from aurora_engine.change_log import POSITION_MAX, ChangeLog, ChangeStream, change_log_of
+from aurora_engine.exceptions import ChangeLogOff
 from aurora_engine.notifications import Listener
+from aurora_engine.replication import state
 
 RETENTION = dt.timedelta(days=1)
 RETENTION_MAX = dt.timedelta(days=90)
@@ -47,6 +49,24 @@ class ChangeLogging(_engine.Cluster):
         """Deletes the commits before a position ahead of their retention. The newest commit always stays."""
         check_number("before", before, 0, POSITION_MAX)
         _engine.purge_change_log(self, before)
+
+    def resume_binlog(self, position: int) -> None:
+        """Lets the consumers of the binary log pass the values that MySQL lacks, in the commits up to a position.
+
+        They get null for such a value. If its column takes no null, they get a zero, or the start of a long string.
+        Correct the rows too, so that the consumers end up with the same data.
+
+        Raises:
+            ChangeLogOff: The change log is off.
+        """
+        if (log := self.change_log()) is None:
+            raise ChangeLogOff(
+                "the change log is off, so there is no binary log; switch it on with enable_change_log()"
+            )
+        check_number("position", position, 0, log.position)
+        # A consumer that is further behind still needs what an earlier call has allowed.
+        while int((stored := state.read(self).get(state.BINLOG_RESUMED)) or 0) < position:
+            state.update(self, {state.BINLOG_RESUMED: str(position)}, {state.BINLOG_RESUMED: stored})
 
     def change_stream(self, after: int | None = None, *, timeout: dt.timedelta | float | None = None) -> ChangeStream:
         """Returns an iterator over the durable commits after a position, in commit order.

@@ -99,6 +99,8 @@ def check_login(cluster: _engine.Cluster, source: str, position: str) -> None:
         MySqlApplier(cluster, {state.SOURCE: source, state.BINLOG_POSITION: position}, waits=False)
     except LinkError as error:
         raise ReplicationStopped(f"the source cannot be reached: {error}", position=None) from error
+    except SqlError as error:
+        raise ReplicationStopped(str(error), position=None) from error
 
 
 def query(source: str, text: str) -> Iterator[list[str]]:

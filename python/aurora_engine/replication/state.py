@@ -24,6 +24,8 @@ REPLICAS = "replicas"
 """A JSON object with the region and the place of each of the cluster's own region replicas, by its id."""
 PROMOTED = "promoted"
 """The source's position at the last promotion, and the position of the cluster's own log then."""
+BINLOG_RESUMED = "binlog resumed"
+"""Up to this position, the cluster's own binary log has substitutes for values that MySQL lacks."""
 IDENTITY = "identity"
 """The cluster's id and its timeline. It is not stored."""
 _OWNERS = {SOURCE: "source of", REPLICAS: "replicas of"}

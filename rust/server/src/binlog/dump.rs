@@ -212,7 +212,7 @@ impl Binlog {
             is_known: false,
             expected: 0,
         };
-        cursor.passes_before = from;
+        (cursor.passes_before, cursor.resumed) = (from, self.resumed(interrupt)?);
         filter.announce(cursor.first.file_name(), from, wishes.first_checksum)?;
         if cursor.offset > FIRST_OFFSET {
             cursor.put_file_head(&mut filter)?;

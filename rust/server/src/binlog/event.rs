@@ -171,9 +171,11 @@ impl<'b> Event<'b> {
     }
 }
 
+/// The room for the server's version in a format description.
+const VERSION_BYTES: usize = 50;
+
 pub(crate) fn format_description() -> Vec<u8> {
     const BINLOG_VERSION: u16 = 4;
-    const VERSION_BYTES: usize = 50;
     let mut out = BINLOG_VERSION.to_le_bytes().to_vec();
     out.put_slice(MYSQL_VERSION.as_bytes());
     // A time of creation would tell the replica that the source has restarted.
@@ -182,6 +184,13 @@ pub(crate) fn format_description() -> Vec<u8> {
     out.put_slice(&FIXED_BYTES);
     out.push(CRC32);
     out
+}
+
+/// The version of the server that has written a format description.
+pub(crate) fn read_version(body: &[u8]) -> Result<&[u8]> {
+    let mut input = Input(body, "format description");
+    input.number(2)?;
+    input.bytes(VERSION_BYTES as u64)
 }
 
 pub(crate) fn rotate(file: &str, offset: u64) -> Vec<u8> {

@@ -22,6 +22,8 @@ const FILE_ENTRIES: u64 = 1024;
 const FILE_US: i64 = 3_600_000_000;
 const PREFIX: &str = "binlog.";
 const SIZES_MAX: usize = 1 << 16;
+/// The name in the state of replication for the position up to which the operator has allowed substitutes.
+const RESUMED: &str = "binlog resumed";
 
 /// The error that stops a replica for good.
 pub(super) fn fatal(message: impl std::fmt::Display) -> Error {
@@ -93,6 +95,13 @@ impl Binlog {
     /// `None` while the change log is off.
     pub(super) fn bounds(&self, interrupt: Interrupt<'_>) -> Result<Option<LogBounds>> {
         self.db.change_log(interrupt).or_sql()
+    }
+
+    /// The position up to which consumers get substitutes for the values that MySQL lacks.
+    pub(super) fn resumed(&self, interrupt: Interrupt<'_>) -> Result<u64> {
+        let state = self.db.replication_state(interrupt).or_sql()?;
+        let position = state.get(RESUMED).and_then(|text| text.parse().ok());
+        Ok(position.unwrap_or(0))
     }
 
     fn source(&self) -> LocalSource {
@@ -201,6 +210,7 @@ impl Binlog {
             last: None,
             offset: FIRST_OFFSET,
             passes_before: 0,
+            resumed: 0,
         })
     }
 
@@ -220,6 +230,7 @@ impl Binlog {
                 last: Some(head),
                 offset,
                 passes_before: 0,
+                resumed: 0,
             },
         };
         cursor.passes_before = u64::MAX;
@@ -270,6 +281,8 @@ pub(super) struct Cursor<'a> {
     pub offset: u64,
     /// An entry that MySQL cannot hold is an error, unless it is before this offset of the file.
     pub passes_before: u64,
+    /// See [`Binlog::resumed`]. It changes no offset, because substitutes always count.
+    pub resumed: u64,
 }
 
 impl Cursor<'_> {
@@ -295,6 +308,7 @@ impl Cursor<'_> {
             log: self.log(),
             offset: FIRST_OFFSET,
             time_us: self.first.time_us,
+            allow_substitute: &|_, fault| Err(fault),
             sink,
         };
         out.put(kind::FORMAT, 0, &event::format_description())?;
@@ -315,11 +329,21 @@ impl Cursor<'_> {
         let Some(entry) = self.waiting.take() else {
             return Ok(Step::End);
         };
-        let head = Head::of(&entry);
+        let (head, passes_before) = (Head::of(&entry), self.passes_before);
+        let (position, is_resumed) = (head.position, head.position <= self.resumed);
+        let allow_substitute = |offset: u64, fault: Error| match is_resumed
+            || offset < passes_before
+        {
+            true => Ok(()),
+            false => Err(fatal(format_args!(
+                "the transaction at position {position} cannot be sent: {fault}; correct the row, and run aurora-engine change-log with --resume-binlog {position}"
+            ))),
+        };
         let mut out = Writer {
             log: self.log(),
             offset: self.offset,
             time_us: entry.time_us,
+            allow_substitute: &allow_substitute,
             sink,
         };
         if self.last.is_some_and(|last| head.begins_file_after(last)) {

@@ -19,6 +19,8 @@ const NAME_CHARS_MAX: usize = 64;
 /// The flags of a row event.
 pub(crate) const ENDS_STATEMENT: u16 = 1;
 pub(crate) const WITHOUT_FOREIGN_KEYS: u16 = 2;
+/// The rows that foreign keys have changed have events of their own.
+pub(crate) const WITH_LOGGED_ACTIONS: u16 = 16;
 
 /// The optional fields of a table map.
 mod field {
@@ -148,31 +150,49 @@ impl Layout {
         out
     }
 
-    pub fn put_row(&self, out: &mut Vec<u8>, row: &[Value]) -> Result<()> {
+    /// Appends the image of a row. A value that MySQL lacks becomes null, or else gets a substitute.
+    /// Returns the fault of the first such value.
+    pub fn put_row(&self, out: &mut Vec<u8>, row: &[Value]) -> Result<Option<Error>> {
         let is_null = |at: usize| matches!(row[at], Value::Null);
+        let (nulls, mut fault) = (out.len(), None);
         out.extend(bitmap(
             self.columns.iter().map(|(at, _)| is_null(*at)),
             false,
         ));
-        for (at, column) in self.columns.iter().filter(|(at, _)| !is_null(*at)) {
+        for (bit, (at, column)) in self.columns.iter().enumerate() {
+            if is_null(*at) {
+                continue;
+            }
             let stored = self.table.schema.columns()[*at].data_type;
             let text = self.as_text[*at]
                 .as_ref()
                 .map(|of| of.text(&row[*at]))
                 .transpose()
                 .map_err(unfit)?;
-            if values::put(out, column, stored, text.as_ref().unwrap_or(&row[*at])).is_none() {
-                let key = self.table.key_of(row).map(|key| self.table.show_key(&key));
-                return Err(unfit(format_args!(
-                    "the value of column {} ({}) in the row of table {} with key {}",
-                    column.name,
-                    column.ty,
-                    self.table.name,
-                    key.unwrap_or_default()
-                )));
+            let value = text.as_ref().unwrap_or(&row[*at]);
+            if values::put(out, column, stored, value).is_some() {
+                continue;
             }
+            if column.nullable {
+                out[nulls + bit / 8] |= 1 << (bit % 8);
+            } else {
+                values::put(out, column, stored, &values::substitute(column, value))
+                    .ok_or_else(|| self.unfit_value(column, row))?;
+            }
+            fault = fault.or_else(|| Some(self.unfit_value(column, row)));
         }
-        Ok(())
+        Ok(fault)
+    }
+
+    fn unfit_value(&self, column: &MySqlColumn, row: &[Value]) -> Error {
+        let key = self.table.key_of(row).map(|key| self.table.show_key(&key));
+        unfit(format_args!(
+            "the value of column {} ({}) in the row of table {} with key {}",
+            column.name,
+            column.ty,
+            self.table.name,
+            key.unwrap_or_default()
+        ))
     }
 }
 

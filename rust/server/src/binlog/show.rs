@@ -73,7 +73,7 @@ impl BinaryLog for Binlog {
                     rows: Vec::new(),
                 };
                 let mut cursor = self.open(first, interrupt)?;
-                cursor.passes_before = listing.from;
+                (cursor.passes_before, cursor.resumed) = (listing.from, self.resumed(interrupt)?);
                 while listing.wanted > 0
                     && cursor.step(Duration::ZERO, &mut listing)? == Step::Entry
                 {}

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::sync::Arc;
 
-use aurora_datum::Result;
+use aurora_datum::{Error, Result};
 use aurora_engine::{LogEntry, LogEvent, RowImages, Table};
 use aurora_page::Value;
 use aurora_session::{ChangeReader, LoadCursor};
@@ -37,6 +37,8 @@ pub(super) struct Writer<'a> {
     pub log: u64,
     pub offset: u64,
     pub time_us: i64,
+    /// It is given the offset of an event that has a substitute for a new value, and the fault. An error ends the writing.
+    pub allow_substitute: &'a dyn Fn(u64, Error) -> Result<()>,
     pub sink: &'a mut dyn Sink,
 }
 
@@ -213,7 +215,15 @@ impl<'a, 'w> RowEvents<'a, 'w> {
             self.flush()?;
             (self.kind, self.body) = (kind, self.layout.rows_head(images.len()));
         }
-        (images.iter()).try_for_each(|image| self.layout.put_row(&mut self.body, image))
+        let mut fault = None;
+        for image in images {
+            fault = self.layout.put_row(&mut self.body, image)?;
+        }
+        // Only the image after a change counts. A consumer has the substitute of an old value already.
+        match fault.filter(|_| kind != kind::DELETE_ROWS) {
+            Some(fault) => (self.out.allow_substitute)(self.out.offset, fault),
+            None => Ok(()),
+        }
     }
 
     fn flush(&mut self) -> Result<()> {

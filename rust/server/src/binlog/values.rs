@@ -1,6 +1,9 @@
 //! The values of a row event, in both directions.
 
-use aurora_datum::{Context, Datum, Error, Numeric, Result, SqlState, Type};
+use aurora_datum::mysql_dates::{ZERO_DATE, ZERO_DATETIME};
+use aurora_datum::{
+    Coercion, Context, Datum, Error, Modifier, Numeric, Result, SqlState, Type, apply_modifier,
+};
 use aurora_page::{DataType, Value};
 use aurora_sql::{IntSize, MySqlColumn, MySqlType};
 use bytes::BufMut;
@@ -78,7 +81,7 @@ pub(crate) fn describe(column: &MySqlColumn, out: &mut Vec<u8>) -> u8 {
     ty as u8
 }
 
-/// Appends a stored value that is not null. Returns `None` if the column cannot hold it exactly in MySQL.
+/// Appends a stored value that is not null. Returns `None`, and appends nothing, if MySQL has no value for it.
 pub(super) fn put(
     out: &mut Vec<u8>,
     column: &MySqlColumn,
@@ -99,7 +102,9 @@ pub(super) fn put(
                 (Value::Text(text), _) => text.clone(),
                 _ => return None,
             };
-            decimal::put(out, &text, precision, scale)?;
+            decimal::put(out, &text, precision, scale).or_else(|| {
+                decimal::put(out, &rounded(&text, precision, scale)?, precision, scale)
+            })?;
         }
         (ty, Value::Bool(value)) => put_int(out, ty, (*value).into())?,
         (ty, Value::Int(value)) => put_int(out, ty, (*value).into())?,
@@ -145,6 +150,39 @@ pub(super) fn put(
         _ => return None,
     }
     Some(())
+}
+
+/// A number with more decimal places than MySQL has, rounded as MySQL does when it stores one.
+fn rounded(text: &str, precision: u8, scale: u8) -> Option<String> {
+    let number = Datum::parse(&Context::default(), text, Type::Numeric).ok()?;
+    let modifier = Modifier::Numeric {
+        precision: precision.into(),
+        scale: scale.into(),
+    };
+    let number = apply_modifier(number, modifier, Coercion::Explicit).ok()?;
+    number.to_text(&Context::default())
+}
+
+/// What a column that takes no null gets for a value that MySQL lacks: the start of a string, or else a zero.
+pub(super) fn substitute(column: &MySqlColumn, value: &Value) -> Value {
+    let length = column.ty.length().unwrap_or(0) as usize;
+    match (&column.ty, value) {
+        (MySqlType::Decimal { .. }, _) => Value::Text("0".to_owned()),
+        (MySqlType::Json, _) => Value::Json("null".to_owned()),
+        (MySqlType::Enum(_) | MySqlType::Set(_), _) => Value::Text(String::new()),
+        (_, Value::Text(text) | Value::Json(text)) => {
+            let charset = column.collation.charset();
+            let held = |char| if charset.has(char) { char } else { '?' };
+            Value::Text(text.chars().take(length).map(held).collect())
+        }
+        (_, Value::Bytes(bytes)) => Value::Bytes(bytes[..bytes.len().min(length)].to_vec()),
+        (_, Value::Float32(_)) => Value::Float32(0.0),
+        (_, Value::Float64(_)) => Value::Float64(0.0),
+        (_, Value::Date(_)) => Value::Date(ZERO_DATE),
+        (_, Value::Time(_)) => Value::Time(0),
+        (_, Value::Timestamp(_)) => Value::Timestamp(ZERO_DATETIME),
+        _ => Value::Int(0),
+    }
 }
 
 fn put_int(out: &mut Vec<u8>, ty: &MySqlType, value: i128) -> Option<()> {

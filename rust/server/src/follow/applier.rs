@@ -14,6 +14,7 @@ use super::payload;
 use super::rows::RowApplier;
 use super::settings::{Source, refused};
 use super::statements::{self, Effect};
+use super::version;
 use super::xa::{Branches, Step};
 use crate::binlog::dump::{Request, Start};
 use crate::binlog::event::{self, Event, Query, kind};
@@ -253,8 +254,9 @@ impl MySqlApplier {
         let is_between = self.within == Within::Nothing;
         match event.kind {
             kind::HEARTBEAT | kind::ROWS_QUERY | kind::MARIADB_ANNOTATE_ROWS => {}
-            kind::FORMAT
-            | kind::STOP
+            // The greeting may have been that of a proxy.
+            kind::FORMAT if is_between => version::check(event::read_version(event.body)?)?,
+            kind::STOP
             | kind::PREVIOUS_GTIDS
             | kind::MARIADB_CHECKPOINT
             | kind::MARIADB_GTID_LIST

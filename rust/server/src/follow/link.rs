@@ -1,4 +1,4 @@
-//! A client's connection to a MySQL or MariaDB server. Every failure has the state `CONNECTION_FAILURE`.
+//! A client's connection to a MySQL or MariaDB server. A failure that may pass has the state `CONNECTION_FAILURE`.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
@@ -18,6 +18,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, Stream};
 
+use super::version;
 use crate::incoming::Incoming;
 use crate::mysql::packets::Outgoing;
 
@@ -208,6 +209,7 @@ impl Link {
         let greeting = self.receive(interrupt)?;
         let greeting: HandshakePacket<'_> =
             ParseBuf(&greeting).parse(()).map_err(|_| unexpected())?;
+        version::check(greeting.server_version_ref())?;
         let (mut capabilities, mut response) = (CAPABILITIES, Vec::new());
         capabilities.set(Can::CLIENT_SSL, source.authorities.is_some());
         response.put_u32_le(capabilities.bits());

@@ -2,6 +2,7 @@
 //!
 //! | module | contents |
 //! |---|---|
+//! | `version` | the versions of a source whose logs are known |
 //! | `link` | the connection to the source |
 //! | `query` | reads rows from the source |
 //! | `references` | foreign keys that compare text as the source does |
@@ -22,6 +23,7 @@ mod rows;
 mod settings;
 mod statements;
 mod target;
+mod version;
 mod xa;
 
 pub use applier::{MySqlApplier, is_position};

@@ -1,6 +1,7 @@
 //! Applies row events.
 //!
-//! A source does not log what its foreign keys change, so their actions are carried out here too.
+//! Most sources do not log what their foreign keys change, so those actions are carried out here too. MySQL 9.6 does log
+//! them, children first, and says so in each event.
 
 use std::sync::Arc;
 
@@ -15,7 +16,9 @@ use super::references::{Tables, diverged};
 use super::target::Target;
 use crate::binlog::event::{Event, kind};
 use crate::binlog::input::Input;
-use crate::binlog::layout::{Difference, ENDS_STATEMENT, TableMap, WITHOUT_FOREIGN_KEYS};
+use crate::binlog::layout::{
+    Difference, ENDS_STATEMENT, TableMap, WITH_LOGGED_ACTIONS, WITHOUT_FOREIGN_KEYS,
+};
 
 /// The databases of the source's own accounts and statistics.
 pub(super) fn is_system(database: &str) -> bool {
@@ -134,11 +137,12 @@ impl RowApplier {
             return Ok(());
         };
         self.last_table = Some(target.layout.table.clone());
-        let (tables, has_checked) = (Tables { txn, waiter }, flags & WITHOUT_FOREIGN_KEYS == 0);
-        let checks_here = has_checked && target.reaches_inexact_key;
+        let tables = Tables { txn, waiter };
+        let runs_actions = flags & (WITHOUT_FOREIGN_KEYS | WITH_LOGGED_ACTIONS) == 0;
+        let checks_here = runs_actions && target.reaches_inexact_key;
         txn.step(waiter, |engine, txn| {
             engine.begin_statement(txn);
-            txn.set_checks_foreign_keys(has_checked && !checks_here);
+            txn.set_checks_foreign_keys(runs_actions && !checks_here);
             Attempt::Ok(())
         })
         .or_sql()?;
