@@ -8,6 +8,7 @@
 //! |---|---|
 //! | `config` | the options of a server, and its TLS identity |
 //! | `binlog` | MySQL's binary log, made from the change log |
+//! | `liveness` | finds the clients whose machines are gone |
 //! | `shared` | the connections, counters and events of a server |
 //! | `workers` | the threads that serve the connections |
 //! | `compression` | the compressed form of MySQL's protocol |
@@ -27,6 +28,7 @@ mod config;
 mod conversation;
 mod follow;
 mod incoming;
+mod liveness;
 mod mysql;
 mod peer;
 mod postgres;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use aurora_datum::{Error, Result, SqlState};
 use aurora_memory::Overhead;
 use aurora_session::{Actor, Awaited, Waiting};
-use aurora_sql::{Activity, Host, Signal};
+use aurora_sql::{Activity, Host, Session, Signal, TransactionStatus};
 
 use crate::incoming::Incoming;
 use crate::socket::{Socket, terminated};
@@ -173,6 +173,14 @@ impl<O> Peer<O> {
         // A request to cancel that came while no statement ran is not meant for the next one.
         self.activity.resume();
         Ok(Arrival::Request(request))
+    }
+
+    /// A client that stops reading within a transaction keeps its locks as an idle one does, so the same limit ends it.
+    #[inline]
+    pub fn limit_stalls(&self, session: &Session) {
+        let is_in_block = session.status() != TransactionStatus::Idle;
+        let limit = session.idle_timeout().filter(|_| is_in_block);
+        self.socket.borrow_mut().set_stall_limit(limit);
     }
 
     fn try_fill(&self) -> Result<bool> {

@@ -37,7 +37,8 @@ pub struct Server {
     workers: Arc<Workers>,
     /// It becomes readable at the stop.
     stopped: Arc<OwnedFd>,
-    acceptors: Mutex<Vec<JoinHandle<()>>>,
+    /// Those that end when `stopped` is readable.
+    threads: Mutex<Vec<JoinHandle<()>>>,
     /// A forked child has none of the threads, and must not disturb the parent's sockets.
     process: u32,
 }
@@ -53,13 +54,18 @@ impl Server {
                 shared.tell(Event::Log(Level::Error, line));
             }
         };
-        Ok(Server {
+        let server = Server {
             shared,
             stopped: Arc::new(eventfd(0, EventfdFlags::CLOEXEC)?),
             workers: Workers::start(report)?,
-            acceptors: Mutex::default(),
+            threads: Mutex::default(),
             process: std::process::id(),
-        })
+        };
+        let (shared, stopped) = (server.shared.clone(), server.stopped.clone());
+        let thread = thread::Builder::new().name("aurora-liveness".into());
+        let thread = thread.spawn(move || shared.liveness.run(&stopped))?;
+        server.threads.lock().push(thread);
+        Ok(server)
     }
 
     /// Serves the connections to a listening socket, which may also be a Unix socket.
@@ -69,7 +75,7 @@ impl Server {
         let workers = self.workers.clone();
         let work = move || accept(&shared, &workers, &listener, protocol, &stopped);
         let thread = thread::Builder::new().name("aurora-accept".into());
-        self.acceptors.lock().push(thread.spawn(work)?);
+        self.threads.lock().push(thread.spawn(work)?);
         Ok(())
     }
 
@@ -124,7 +130,7 @@ impl Server {
     pub fn stop(&self) {
         if self.process == std::process::id() {
             let _ = rustix::io::write(&*self.stopped, &1_u64.to_ne_bytes());
-            self.acceptors
+            self.threads
                 .lock()
                 .drain(..)
                 .for_each(|thread| drop(thread.join()));
@@ -187,6 +193,7 @@ fn adopt(
         return;
     };
     let stream = Arc::new(stream);
+    let _ = shared.liveness.watch(&stream);
     let reader = Arc::downgrade(&stream);
     let wake = move || {
         drop(

@@ -14,6 +14,7 @@ use rustc_hash::FxHashMap;
 
 use crate::binlog::Binlog;
 use crate::config::Config;
+use crate::liveness::Liveness;
 
 /// Events that nobody has read. Later ones are dropped.
 const EVENTS_MAX: usize = 10_000;
@@ -105,6 +106,7 @@ pub(crate) struct Shared {
     pub binlog: Arc<Binlog>,
     pub config: Config,
     pub counters: Counters,
+    pub liveness: Liveness,
     /// It makes the salts of users that do not exist.
     pub secret: [u8; 32],
     /// In microseconds since 1970.
@@ -132,6 +134,7 @@ impl Shared {
             database,
             config,
             counters: Counters::default(),
+            liveness: Liveness::default(),
             secret: random()?,
             started_us: aurora_runtime::wall_us(),
             state: Mutex::default(),

@@ -25,6 +25,9 @@ struct Tcp {
     stream: Arc<TcpStream>,
     activity: Arc<Activity>,
     deadline: Option<Instant>,
+    /// How long the client may take no bytes, and since when it has taken none.
+    stall_limit: Option<Duration>,
+    stalled: Option<Instant>,
     /// Set while a read fails instead of waiting.
     is_probing: bool,
     /// Whether the last read has taken all that had arrived. The workers learn of anything later.
@@ -90,7 +93,10 @@ impl Write for Tcp {
             let flags = SendFlags::DONTWAIT | SendFlags::NOSIGNAL;
             match send(&*self.stream, bytes, flags) {
                 Err(Errno::AGAIN | Errno::INTR) => workers::leave_seat(),
-                written => return Ok(written?),
+                written => {
+                    self.stalled = None;
+                    return Ok(written?);
+                }
             }
         }
         loop {
@@ -100,10 +106,19 @@ impl Write for Tcp {
                 {
                     self.time_left()?
                 }
-                written => return written,
+                written => {
+                    self.stalled = None;
+                    return written;
+                }
             };
             if self.is_terminated() {
                 return Err(ErrorKind::ConnectionAborted.into());
+            }
+            // TLS ignores the error of one write and tries again, so the time must outlast this call.
+            let stalled = self.stalled.get_or_insert_with(Instant::now).elapsed();
+            if let Some(limit) = self.stall_limit.filter(|limit| stalled >= *limit) {
+                let message = format!("it has not read its answer for {limit:?}");
+                return Err(io::Error::new(ErrorKind::TimedOut, message));
             }
         }
     }
@@ -132,10 +147,6 @@ pub(crate) fn configure(stream: &TcpStream) -> io::Result<SocketAddr> {
         return Ok((Ipv4Addr::LOCALHOST, 0).into());
     }
     stream.set_nodelay(true)?;
-    // A client whose machine is gone would otherwise keep its locks for hours.
-    rustix::net::sockopt::set_socket_keepalive(stream, true)?;
-    rustix::net::sockopt::set_tcp_keepidle(stream, Duration::from_secs(60))?;
-    rustix::net::sockopt::set_tcp_keepintvl(stream, Duration::from_secs(10))?;
     stream.peer_addr()
 }
 
@@ -153,6 +164,8 @@ impl Socket {
                 stream,
                 activity,
                 deadline: None,
+                stall_limit: None,
+                stalled: None,
                 is_probing: false,
                 is_drained: false,
             },
@@ -166,6 +179,11 @@ impl Socket {
     /// Waits fail once this time has passed.
     pub fn set_timeout(&mut self, limit: Option<Duration>) {
         self.tcp.deadline = limit.and_then(|limit| Instant::now().checked_add(limit));
+    }
+
+    /// Writes fail once the client has taken no bytes for this long.
+    pub fn set_stall_limit(&mut self, limit: Option<Duration>) {
+        self.tcp.stall_limit = limit;
     }
 
     pub fn deadline(&self) -> Option<Instant> {

@@ -219,6 +219,7 @@ impl Connection<'_> {
 
     fn end_answer(&self) -> Result<()> {
         self.session.await_mysql_client();
+        self.peer.limit_stalls(self.session);
         self.peer.out().sequence = 0;
         self.peer.end_answer()
     }
@@ -374,6 +375,8 @@ impl Connection<'_> {
 
     /// Sends the results of a procedure. Its OK packet or its error follows them.
     fn send_call_results(&mut self, is_binary: bool) -> Result<()> {
+        // Every statement comes here before it sends a row, and it may have begun a transaction.
+        self.peer.limit_stalls(self.session);
         for mut result in self.session.take_call_results() {
             if result.is_outputs && !self.client_can(Can::CLIENT_PS_MULTI_RESULTS) {
                 continue;

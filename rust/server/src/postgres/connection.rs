@@ -346,6 +346,7 @@ impl Connection<'_> {
         text: &str,
         run: impl FnOnce(&mut Session, &Peer) -> Result<T>,
     ) -> Result<T> {
+        self.peer.limit_stalls(self.session);
         let result =
             conversation::timed(self.place, self.peer, text, || run(self.session, self.peer));
         self.peer.out().encoding = self.session.encoding();
@@ -371,6 +372,7 @@ impl Connection<'_> {
 
     fn ready(&mut self) -> Result<()> {
         self.progress.offset = 0;
+        self.peer.limit_stalls(self.session);
         self.peer.out().encoding = self.session.encoding();
         for (name, value) in self.session.await_client()? {
             self.peer.out().setting(name, &value);
