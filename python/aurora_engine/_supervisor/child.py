@@ -77,9 +77,9 @@ class Child:
 
     def for_console(self) -> Instance:
         """Returns it as the web console reaches it."""
-        return Instance(
-            str(self.instance.name), self.role or "down", lambda peer: self.channel.send("console", attached=peer)
-        )
+        # The cluster names a worker after its process.
+        name = f"worker-{self.process.pid}" if self.is_relay else str(self.instance.name)
+        return Instance(name, self.role or "down", lambda peer: self.channel.send("console", attached=peer))
 
     def leave(self) -> None:
         """Asks the process to exit. A second signal would interrupt that."""
