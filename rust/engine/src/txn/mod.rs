@@ -106,6 +106,8 @@ pub struct Txn {
     pub(crate) point: Arc<ReadPoint>,
     /// The fixed snapshot for plain reads under InnoDB-style REPEATABLE READ (`write::repeatable`).
     pub(crate) repeatable_point: Option<Arc<ReadPoint>>,
+    /// Until it has one: the point of its last [`Engine::read_plain`](crate::Engine::read_plain).
+    pub(crate) last_plain_read: Option<Arc<ReadPoint>>,
     /// Whether it began during a hold. A session that has closed the commit gate may be waiting for it.
     pub(crate) skips_commit_gate: bool,
     /// The names of the tables whose locks another transaction holds on its behalf.
@@ -186,6 +188,7 @@ impl Txn {
         Txn {
             point,
             repeatable_point: None,
+            last_plain_read: None,
             skips_commit_gate: false,
             borrowed: Vec::new(),
             isolation,
@@ -258,6 +261,19 @@ impl Txn {
         if later.at() > self.snapshot() {
             self.point = later.0.clone();
         }
+    }
+
+    /// Makes the point of its last [`Engine::read_plain`](crate::Engine::read_plain) the snapshot of all later plain
+    /// reads. Returns false if there was no such read.
+    pub fn keep_plain_read(&mut self) -> bool {
+        let point = self.last_plain_read.take();
+        if point.is_none() || self.repeatable_point.is_some() {
+            return false;
+        }
+        self.repeatable_point = point;
+        self.writes.unreconciled = Some(unreconciled::Unreconciled::default());
+        self.writes.unreconcile_all();
+        true
     }
 
     /// Lets this transaction write to these tables without taking their table locks. Another transaction must hold
@@ -420,7 +436,7 @@ impl Txn {
         self.chains = Chains::default();
         self.attached.clear();
         self.reads = None;
-        self.repeatable_point = None;
+        (self.repeatable_point, self.last_plain_read) = (None, None);
         self.spares = None;
         self.spools = None;
         self.prepared = None;

@@ -43,6 +43,28 @@ impl<V: Volume> Engine<V> {
         Ok(())
     }
 
+    /// Reads at the snapshot of the plain reads, within a statement that locks or changes the newest rows.
+    ///
+    /// Without such a snapshot it reads the present one, because the statement may yet wait for a lock and read again.
+    /// [`Txn::keep_plain_read`] must then follow the statement.
+    pub fn read_plain<T>(
+        &self,
+        txn: &mut Txn,
+        read: impl FnOnce(&Txn) -> Attempt<T>,
+    ) -> Attempt<T> {
+        let present = txn.point.clone();
+        if txn.repeatable_point.is_none() {
+            txn.last_plain_read = Some(present);
+            return read(txn);
+        }
+        let frozen = txn.read_frozen(None);
+        let begun = self.begin_repeatable_read(txn);
+        txn.read_frozen(frozen);
+        let found = begun.and_then(|()| read(txn));
+        txn.point = present;
+        found
+    }
+
     /// Reads a table. If the transaction has created it since the snapshot of its plain reads, its pages exist only at a
     /// later one. Nobody else can have changed it.
     #[inline]

@@ -232,6 +232,16 @@ impl Transaction {
         }
     }
 
+    /// Ends a statement that locks or changes rows. If that has made the first plain read, later ones repeat it.
+    pub fn keep_plain_read(&self, waiter: impl Waiter) -> Result<()> {
+        if !self.keeps_snapshot()
+            && self.later_step(waiter, |_, txn| Attempt::Ok(txn.keep_plain_read()))?
+        {
+            self.keeps_snapshot.store(true, Ordering::Release);
+        }
+        Ok(())
+    }
+
     /// Whether it comes from [`Transaction::view`]. A view takes no locks.
     #[inline]
     pub fn is_view(&self) -> bool {

@@ -21,6 +21,7 @@ use super::expression::subquery::SubqueryState;
 use super::host::Timed;
 use super::large_values::reserve_copies;
 use super::rows::{KeySet, Memory, Reservation, Rows};
+use super::scan::plain_reads::has_plain_reads;
 use super::scan::searched::ReadLocks;
 use super::shared::SharedRows;
 use super::spool::Spool;
@@ -46,6 +47,8 @@ pub(super) struct Run {
     pub memory: Memory,
     pub usage: Usage,
     pub read_locks: Option<ReadLocks>,
+    /// See [`has_plain_reads`].
+    pub has_plain_reads: bool,
     pub versions: Mutex<RowVersions>,
 }
 
@@ -56,10 +59,12 @@ impl Run {
             let report = move |fault: Error| settings.warn(mysql_code(&fault).0, fault.to_string());
             inputs.context.warnings = Some(Warnings(Arc::new(report)));
         }
+        let read_locks = ReadLocks::of(&inputs);
         Run {
             memory: Memory::new(inputs.settings.memory_bytes),
             usage: Usage::default(),
-            read_locks: ReadLocks::of(&inputs),
+            has_plain_reads: has_plain_reads(&inputs, read_locks.is_some()),
+            read_locks,
             versions: Mutex::default(),
             reassigned: Reassigned::default(),
             inputs,

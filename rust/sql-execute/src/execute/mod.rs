@@ -410,6 +410,9 @@ impl<'p> State<'p> {
             let calls_reader = |expr: &Expr| {
                 matches!(expr.kind, ExprKind::Routine(..)) && !expr.is_volatile_routine()
             };
+            if may_write {
+                env.prepare_plain_reads()?;
+            }
             *output = if run.read_locks.is_some() {
                 let first_rows = |env: &mut Env<'_, 'p>| RowQueue::first_of(env, query, rows_max);
                 let rows = change::read_locks::with_locks(env, |env| match may_write {

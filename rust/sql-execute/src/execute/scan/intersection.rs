@@ -40,10 +40,11 @@ pub(crate) fn rows_of<'p>(
         .transpose()
 }
 
-/// Whether it reads a temporary table that its transaction has created, at MySQL's REPEATABLE READ. Only single rows of it can
-/// be read, at a snapshot of their own.
-pub(crate) fn is_newer_than_snapshot(env: &Env<'_, '_>, scan: &Scan) -> bool {
-    scan.table.table().is_draft() && env.run.txn.as_ref().is_some_and(|txn| txn.keeps_snapshot())
+/// Whether it reads another snapshot than its statement does, which works only row by row. At MySQL's REPEATABLE READ, that
+/// is so for a temporary table that the transaction has created, and for `plain_reads`.
+pub(crate) fn has_own_snapshot(env: &Env<'_, '_>, scan: &Scan) -> bool {
+    (scan.table.table().is_draft() || env.run.is_plain_read(scan))
+        && env.run.txn.as_ref().is_some_and(|txn| txn.keeps_snapshot())
 }
 
 /// Visits the entries in the ranges of an index, with their count so far, until `visit` returns false. Returns whether it
@@ -57,7 +58,7 @@ pub(crate) fn each_block<'p>(
     let (table, Some(index)) = (scan.table.table(), &search.index) else {
         return Ok(false);
     };
-    if is_newer_than_snapshot(env, scan) {
+    if has_own_snapshot(env, scan) {
         return Ok(false);
     }
     let compute = &mut |expr| env.tick().and_then(|()| env.value(expr));

@@ -69,10 +69,8 @@ impl<'p> Operator<'p> for KeyLookup<'p> {
         let Some(key) = whole_key(table, values) else {
             return Ok(false);
         };
-        let (row, at) = env.step(|engine, txn| {
-            engine.read_in_view(txn, table, |txn| {
-                Ok((engine.get(txn, table, &key)?, txn.snapshot()))
-            })
+        let (row, at) = env.read_step(scan, |engine, txn| {
+            Ok((engine.get(txn, table, &key)?, txn.snapshot()))
         })?;
         let mut passes = None;
         if let Some(row) = row {

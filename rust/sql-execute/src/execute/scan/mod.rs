@@ -5,6 +5,7 @@ pub(super) mod key_lookup;
 pub(super) mod key_ranges;
 pub(super) mod key_search;
 pub(super) mod nearest;
+pub(super) mod plain_reads;
 pub(super) mod probe_scan;
 pub(super) mod scan_method;
 pub(super) mod searched;
@@ -326,9 +327,7 @@ impl Reader {
         self.rows.advance();
         while self.rows.current().is_none() && (self.cursor.is_some() || !self.intervals.is_empty())
         {
-            self.rows = env.step(|engine, txn| {
-                engine.read_in_view(txn, scan.table.table(), |txn| self.fetch(engine, txn, scan))
-            })?;
+            self.rows = env.read_step(scan, |engine, txn| self.fetch(engine, txn, scan))?;
             env.tick()?;
         }
         Ok(())

@@ -168,15 +168,16 @@ impl<'p> Operator<'p> for ProbeScan<'p> {
         let search = Cover::all(covers)
             .rows
             .unwrap_or(KeySearch::all_of(Vec::new()));
-        let mut cursor =
-            env.step(|engine, txn| engine.search_inverted(txn, scan.table.table(), &search))?;
+        let mut cursor = env.read_step(scan, |engine, txn| {
+            engine.search_inverted(txn, scan.table.table(), &search)
+        })?;
         if scan.access.reverse {
             cursor.reverse();
         }
         // All ranges must be opened at one snapshot, which a wait for a lock can move before the first row is read.
         while cursor.is_opening() {
             env.check_interrupt()?;
-            env.step(|engine, txn| cursor.advance(engine, txn))?;
+            env.read_step(scan, |engine, txn| cursor.advance(engine, txn))?;
         }
         reader.cursor = Some(cursor);
         Ok(())
@@ -195,7 +196,7 @@ impl<'p> Operator<'p> for ProbeScan<'p> {
                     return Ok(false);
                 }
                 env.check_interrupt()?;
-                env.step(|engine, txn| reader.fetch(engine, txn))?;
+                env.read_step(scan, |engine, txn| reader.fetch(engine, txn))?;
                 self.tally.rows += (reader.counted + reader.rows.len()) as u64;
                 continue;
             };

@@ -6,7 +6,7 @@ use aurora_runtime::PqMode;
 
 use crate::catalog::SqlColumn;
 use crate::execute::env::{Env, address};
-use crate::execute::scan::intersection::{each_block, is_newer_than_snapshot};
+use crate::execute::scan::intersection::{each_block, has_own_snapshot};
 use crate::execute::scan::key_ranges::intervals;
 use crate::execute::scan::searched::note_pushed;
 use crate::plan::Scan;
@@ -32,6 +32,10 @@ pub(crate) fn starts_pushed<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result
     let is_pushed = found.is_none();
     if is_pushed {
         note_pushed(env, scan)?;
+        if env.run.is_plain_read(scan) {
+            // It may be the read that fixes the transaction's snapshot.
+            env.read_step(scan, |_, _| Ok(()))?;
+        }
     }
     Ok(is_pushed)
 }
@@ -58,8 +62,8 @@ fn present_obstacle<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<Option<
     if scan.reads_first.is_some() {
         return Ok(Some("few rows are read"));
     }
-    if is_newer_than_snapshot(env, scan) {
-        return Ok(Some("the table is newer than the snapshot"));
+    if has_own_snapshot(env, scan) {
+        return Ok(Some("the table is read at another snapshot"));
     }
     Ok(match parallel_query_mode(env)? {
         PqMode::Off => Some("aurora_parallel_query is off"),

@@ -343,6 +343,9 @@ impl Session {
         context.statement_us = self.statement_us.unwrap_or(context.statement_us);
         let changes_rows =
             matches!(statement.action, Action::Change(_)) || statement.calls_volatile_routine();
+        let may_read_plain = self.inner.is_none()
+            && settings.modes.keeps_snapshot
+            && (statement.needs.routines.is_some() || statement.writes && !changes_rows);
         let savepoint = changes_rows
             .then(|| txn.savepoint(waiter, None))
             .transpose()
@@ -357,6 +360,10 @@ impl Session {
             let left = txn.leave_savepoint(waiter, savepoint, outcome.is_err());
             // A part of the statement may remain, so the transaction must not commit.
             left.or_sql().inspect_err(|_| self.rollback())?;
+        }
+        if may_read_plain {
+            let kept = txn.keep_plain_read(waiter).or_sql();
+            return outcome.and_then(|outcome| kept.map(|()| outcome));
         }
         outcome
     }

@@ -71,8 +71,8 @@ impl Session {
             Arc::make_mut(&mut Arc::make_mut(&mut self.settings).path).dialect = Dialect::MySql;
         }
         self.adopt_variables();
-        // A function that only reads has its caller's snapshot. Within a change, the queries of any other program read the
-        // transaction's snapshot, if it has one.
+        // A function that only reads stays at its caller's state. Within a change, the queries of any other program move to
+        // the transaction's snapshot, if it has one. In the remaining cases their scans do so.
         let is_volatile = call.routine().volatility == Volatility::Volatile;
         let is_in_change = trigger.is_some() || is_within_write();
         let txn = invocation.txn.filter(|txn| {
