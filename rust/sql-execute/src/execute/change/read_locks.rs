@@ -150,7 +150,7 @@ impl Pass {
                 (self.unlocked.borrow_mut()).push((table.clone(), ranges.clone()));
             }
             let mut locker = RangeLocker::new(table.clone(), ranges, Vec::new(), role.waiting);
-            if !locks.locks_ranges {
+            if !(locks.locks_ranges || locks.shares_others && read.is_whole) {
                 if is_compared && read.searches.iter().any(|of| of.awaits_writers) {
                     has_changed |= self.await_writers(env, locker, has_rejected)?;
                 }

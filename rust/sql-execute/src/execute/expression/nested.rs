@@ -10,7 +10,7 @@ use crate::catalog::short_name;
 use crate::error::fail;
 use crate::execute::change::triggers::is_within_trigger_of;
 use crate::execute::env::Env;
-use crate::plan::{Action, RoutineCall, Statement};
+use crate::plan::{Action, ChangeKind, Plan, RoutineCall, Statement};
 use crate::settings::Settings;
 
 thread_local! {
@@ -130,13 +130,25 @@ pub fn is_within_write() -> bool {
 }
 
 /// Whether a query gets shared locks because it is no `SELECT`. InnoDB goes by the client's statement too, so the
-/// expressions of a function that a `SELECT` calls take none.
+/// expressions of a function that a `SELECT` calls take none. At READ COMMITTED, nor do those within an `INSERT ... SELECT` or
+/// an update of one table.
 #[inline]
 pub fn locks_as_expression(statement: &Statement, settings: &Settings) -> bool {
-    let is_select =
-        |of: &Arc<Statement>| matches!(of.action, Action::Query(_)) && !of.is_expression;
+    let takes_none = |of: &Arc<Statement>| match &of.action {
+        Action::Query(_) => !of.is_expression,
+        Action::Change(_) if settings.modes.locks_ranges => false,
+        Action::Change(change) => match change.kind {
+            ChangeKind::Insert { .. } => change
+                .source
+                .plan
+                .has_operator(&|part| matches!(part, Plan::Scan(_))),
+            ChangeKind::Update { .. } => {
+                !(change.source.plan).has_operator(&|part| matches!(part, Plan::Join(_)))
+            }
+            _ => false,
+        },
+    };
     statement.is_expression
-        && settings.modes.locks_ranges
         && !statement.tables.is_empty()
-        && !RUNNING.with_borrow(|all| all.first().is_some_and(is_select))
+        && !RUNNING.with_borrow(|all| all.first().is_some_and(takes_none))
 }

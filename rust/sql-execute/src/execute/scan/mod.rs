@@ -167,6 +167,14 @@ impl<'p> TableScan<'p> {
                     given.insert(&key)?;
                 }
             }
+            if let Some(locks) = env
+                .run
+                .read_locks
+                .as_ref()
+                .filter(|of| of.notes_rows_of(scan))
+            {
+                env.step(|_, _| locks.note_row(scan, row))?;
+            }
             reader.note_progress(env, scan, self.rejected > 0);
             return Ok(true);
         }

@@ -62,6 +62,9 @@ fn present_obstacle<'p>(env: &mut Env<'_, 'p>, scan: &'p Scan) -> Result<Option<
     if scan.reads_first.is_some() {
         return Ok(Some("few rows are read"));
     }
+    if (env.run.read_locks.as_ref()).is_some_and(|locks| locks.notes_rows_of(scan)) {
+        return Ok(Some("each row that passes is locked"));
+    }
     if has_own_snapshot(env, scan) {
         return Ok(Some("the table is read at another snapshot"));
     }

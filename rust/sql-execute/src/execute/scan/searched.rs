@@ -3,7 +3,8 @@
 //! | Scan | REPEATABLE READ, SERIALIZABLE | READ COMMITTED |
 //! |---|---|---|
 //! | Of a target, or with a locking clause | Locks the rows and gaps of its ranges | Waits for their writers |
-//! | Of another table in a change, in `SET`, `IF` or the like, or in any query of a SERIALIZABLE transaction | The same, with shared locks | Nothing |
+//! | Of another table in a change, or in any query of a SERIALIZABLE transaction | The same, with shared locks | Nothing |
+//! | In `SET`, `IF` or the like | The same | Waits for their writers, and shares the rows that pass |
 //!
 //! A lock may move the snapshot, so the locks are taken after the scans: see `change::read_locks`.
 
@@ -80,7 +81,7 @@ pub(crate) struct ReadLocks {
     /// Whether the level is above READ COMMITTED.
     pub locks_ranges: bool,
     /// Whether the tables without a role of their own get shared locks.
-    shares_others: bool,
+    pub shares_others: bool,
     noted: Mutex<Noted>,
 }
 
@@ -195,6 +196,15 @@ impl ReadLocks {
             .filter(|_| temporary_owner(scan.table.name()).is_none())
     }
 
+    /// Whether a scan at READ COMMITTED must note each row that passes, because no operator above it locks them.
+    #[inline]
+    pub fn notes_rows_of(&self, scan: &Scan) -> bool {
+        let is_shared = |role: Role| role == Role::of(LockMode::Share, LockWaitPolicy::Wait);
+        self.shares_others
+            && !self.locks_ranges
+            && (self.role_in(&self.noted.lock(), scan)).is_some_and(is_shared)
+    }
+
     /// Whether what a scan reads is to be noted.
     pub fn covers(&self, scan: &Scan) -> bool {
         self.role_in(&self.noted.lock(), scan).is_some()
@@ -264,6 +274,9 @@ impl ReadLocks {
 
     /// Notes a lookup by the primary key. `passes` is `None` if there is no such row.
     pub fn note_lookup(&self, scan: &Scan, key: KeyBuf, passes: Option<bool>) {
+        if passes == Some(true) && self.notes_rows_of(scan) {
+            return self.with_read(scan, |read| read.keys.push(key));
+        }
         let is_direct = || self.noted.lock().direct.contains(&address(scan));
         if passes == Some(true) && (!self.locks_ranges || is_direct()) || !self.covers(scan) {
             return;
@@ -273,11 +286,12 @@ impl ReadLocks {
         self.note_progress(scan, &searched, None, passes == Some(false));
     }
 
-    /// Notes a row that an inverted index has found.
+    /// Notes a row that an inverted index has found, or one for [`ReadLocks::notes_rows_of`].
     pub fn note_row(&self, scan: &Scan, row: &RowView) -> Attempt<()> {
         let key = key_of(scan.table.table(), row)?;
+        let is_wanted = self.locks_ranges || self.notes_rows_of(scan);
         self.with_read(scan, |read| {
-            if self.locks_ranges && read.role.waiting != LockWaitPolicy::Skip {
+            if is_wanted && read.role.waiting != LockWaitPolicy::Skip {
                 read.keys.push(key);
             }
         });
