@@ -34,6 +34,8 @@ pub(crate) enum Target {
     Span(Span),
     /// Ranges of keys, which the transaction has offered with the request (`ranges`).
     Ranges,
+    /// A table, in a request that goes before the waiting requests of other kinds.
+    TableFirst,
 }
 
 /// A lock and the requested mode.
@@ -70,6 +72,14 @@ pub(crate) fn announcement_lock(name: &str) -> LockSpec {
     LockSpec {
         lock_id: !spec.lock_id,
         ..spec
+    }
+}
+
+/// Builds the request that passes the queue of a table, and then keeps everyone out.
+pub(crate) fn first_table_lock(name: &str) -> LockSpec {
+    LockSpec {
+        target: Target::TableFirst,
+        ..table_lock(name, LockMode::AccessExclusive)
     }
 }
 

@@ -331,7 +331,10 @@ impl LockTable {
     #[inline]
     fn is_own(&self, txn: TxnId, target: Target, holder: TxnId) -> bool {
         txn == holder
-            || matches!(target, Target::Advisory | Target::Table) && self.are_grouped(txn, holder)
+            || matches!(
+                target,
+                Target::Advisory | Target::Table | Target::TableFirst
+            ) && self.are_grouped(txn, holder)
     }
 
     #[inline]
@@ -366,7 +369,7 @@ impl LockTable {
     }
 
     /// Returns the queue position for a new request: the end, or else just before the first request that the
-    /// requester's own locks block.
+    /// requester's own locks block, or that [`Target::TableFirst`] passes.
     fn place_in_queue(&self, txn: TxnId, spec: LockSpec) -> usize {
         let queue = self.queue_of(spec.lock_id);
         if queue.is_empty() {
@@ -376,9 +379,13 @@ impl LockTable {
             .possible_holders(spec)
             .filter(|holder| self.is_own(txn, spec.target, holder.txn));
         let held = own.fold(ModeSet::default(), |modes, holder| modes | holder.modes);
+        let is_first = |spec: LockSpec| spec.target == Target::TableFirst;
+        let passes = |waiter: &Waiter| {
+            is_first(spec) && !(self.waits.get(&waiter.txn)).is_some_and(|of| is_first(of.spec))
+        };
         queue
             .iter()
-            .position(|waiter| held.blocks(waiter.mode))
+            .position(|waiter| held.blocks(waiter.mode) || passes(waiter))
             .unwrap_or(queue.len())
     }
 

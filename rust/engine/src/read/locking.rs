@@ -9,8 +9,8 @@ use crate::engine::Engine;
 use crate::error::{Attempt, EngineError};
 use crate::lock_wait::{LockName, LockWait};
 use crate::locks::{
-    Acquisition, LockEntry, LockMode, LockSpec, LockWaitPolicy, LockWaker, key_hash, key_lock,
-    table_lock,
+    Acquisition, LockEntry, LockMode, LockSpec, LockWaitPolicy, LockWaker, first_table_lock,
+    key_hash, key_lock, table_lock,
 };
 use crate::read::merged;
 use crate::schema::table::Table;
@@ -190,6 +190,18 @@ impl<V: Volume> Engine<V> {
         waiting: LockWaitPolicy,
     ) -> Attempt<()> {
         let taken = self.take_table_lock(txn, name, mode, waiting)?;
+        self.refresh_after_lock(txn, taken);
+        Ok(())
+    }
+
+    /// Takes [`LockMode::AccessExclusive`] before the readers and writers that already wait for the table, as MySQL's schema
+    /// changes do.
+    pub fn lock_table_first(&self, txn: &mut Txn, name: &str) -> Attempt<()> {
+        txn.check_writable("lock table")
+            .map_err(|error| self.with_writer(error))?;
+        self.check_keeps_locks(txn)?;
+        let (spec, name) = (first_table_lock(name), || LockName::of_table(name));
+        let taken = txn.locks.take(spec, LockWaitPolicy::Wait, name)?;
         self.refresh_after_lock(txn, taken);
         Ok(())
     }

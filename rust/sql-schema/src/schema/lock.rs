@@ -184,13 +184,10 @@ impl Ddl<'_> {
         {
             return Ok(());
         }
-        let mode = match self.settings.is_mysql() {
-            true => LockMode::AccessExclusive,
-            false => LockMode::Redefine,
-        };
         self.step(|engine, txn| match txn.has_created(name) {
             true => Ok(()),
-            false => engine.lock_table(txn, name, mode, LockWaitPolicy::Wait),
+            false if self.settings.is_mysql() => engine.lock_table_first(txn, name),
+            false => engine.lock_table(txn, name, LockMode::Redefine, LockWaitPolicy::Wait),
         })
     }
 
