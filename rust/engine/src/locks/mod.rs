@@ -46,7 +46,7 @@ pub(crate) use spans::Span;
 pub use spec::ADVISORY_PREFIX;
 pub(crate) use spec::{
     LockId, LockSpec, announcement_lock, first_table_lock, key_hash, key_lock, scratch_lock,
-    span_lock, table_lock,
+    span_lock, table_lock, unchecked_rows_lock,
 };
 pub use table::LockEntry;
 use table::LockTable;

@@ -75,6 +75,16 @@ pub(crate) fn announcement_lock(name: &str) -> LockSpec {
     }
 }
 
+/// Builds the request that announces rows of a table that are written without the checks of their foreign keys.
+#[inline]
+pub(crate) fn unchecked_rows_lock(table: ObjectId) -> LockSpec {
+    LockSpec {
+        lock_id: !key_hash(table, &[]),
+        mode: LockMode::Closing,
+        target: Target::Table,
+    }
+}
+
 /// Builds the request that passes the queue of a table, and then keeps everyone out.
 pub(crate) fn first_table_lock(name: &str) -> LockSpec {
     LockSpec {

@@ -286,6 +286,7 @@ impl<V: Volume> Engine<V> {
             return Ok(None);
         };
         let (link, old) = (&parent_change.link, &parent_change.old);
+        self.await_unchecked_children(txn, link, old)?;
         let spellings = self.spellings(txn, link, old)?;
         // `RESTRICT` locks a child row now. `NO ACTION` does so only when its postponed check runs, except in MySQL's
         // dialect, which postpones nothing.

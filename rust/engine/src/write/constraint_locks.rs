@@ -7,17 +7,20 @@
 //! | finds a duplicate | `AwaitWriter` on the other row | is changing or deleting that row |
 //! | refers to a parent | `KeyShare` on the parent | deletes the parent or changes its keys |
 //! | deletes a row or changes its keys | `Exclusive` on the row | is adding a child to it |
+//! | deletes a row or changes its keys | `AwaitWriter` on its children's range, if unchecked rows are announced | is adding a child without a check |
 //! | would leave a child without its parent | `KeyShare` on the child | is deleting the child |
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Value};
+use aurora_page::{KeyBuf, Value, prefix_end};
 use aurora_proto::Volume;
 
 use super::duplicate;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
-use crate::locks::{KeyRange, LockMode, LockWaitPolicy};
+use crate::lock_wait::LockName;
+use crate::locks::{KeyRange, LockMode, LockWaitPolicy, unchecked_rows_lock};
+use crate::read::range_locking::{RangeLocker, SearchedRange};
 use crate::schema::constraints::Reference;
 use crate::schema::definition::Timing;
 use crate::schema::index::{Entry, Index};
@@ -384,6 +387,48 @@ impl<V: Volume> Engine<V> {
         self.lock_table(txn, &child.name, LockMode::RowShare, LockWaitPolicy::Wait)?;
         let latest = self.latest_linked_table(txn, parent, &child.name)?;
         Ok((latest.id, latest.since) == (child.id, child.since))
+    }
+
+    /// Call it before writes to a table. If they skip its foreign keys, they lock no parents, so it tells those who remove
+    /// one to look for uncommitted children.
+    #[inline]
+    pub fn announce_unchecked_rows(&self, txn: &mut Txn, table: &Table) -> Attempt<()> {
+        if txn.checks_foreign_keys() || table.references.is_empty() {
+            return Ok(());
+        }
+        // This comes first, because a transaction that holds any lock passes the writers' gate.
+        self.hold_table(txn, &table.name)?;
+        let (spec, name) = (unchecked_rows_lock(table.id), || {
+            LockName::of_table(&table.name)
+        });
+        txn.locks.take(spec, LockWaitPolicy::Wait, name).map(drop)
+    }
+
+    /// Waits for the transactions that are adding child rows with these values, if some may hold no lock on the parent.
+    pub(super) fn await_unchecked_children(
+        &self,
+        txn: &mut Txn,
+        link: &Link,
+        values: &[Value],
+    ) -> Attempt<()> {
+        let announcement = unchecked_rows_lock(link.child.id).lock_id;
+        if !txn.waits_for_constraints() || !self.locks.readers.is_closed(announcement) {
+            return Ok(());
+        }
+        let index = &link.child.indexes[link.reference().index];
+        let Ok(low) = index.tree.key(values) else {
+            return Ok(());
+        };
+        let children = SearchedRange {
+            index: Some(index.clone()),
+            high: prefix_end(&low),
+            low,
+            reverse: false,
+        };
+        let (child, waiting) = (link.child.clone(), LockWaitPolicy::Wait);
+        let mut locker = RangeLocker::new(child, vec![children], Vec::new(), waiting);
+        locker.skip_rows();
+        locker.lock_gaps(self, txn, false)
     }
 
     /// Waits until some child row with these values is locked, or none is left.

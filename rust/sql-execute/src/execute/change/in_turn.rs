@@ -38,10 +38,12 @@ const KEPT_BYTES_MAX: usize = 256 << 10;
 pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change, rules: &InTurn) -> Result<u64> {
     let is_upsert =
         matches!(&change.kind, ChangeKind::Insert { on_conflict, .. } if on_conflict.is_some());
-    env.step(|_, txn| {
+    env.step(|engine, txn| {
         txn.wait_for_foreign_keys();
         txn.lock_duplicates(!is_upsert);
-        Ok(())
+        (change.targets())
+            .filter(|(_, kind)| !matches!(kind, ChangeKind::Delete { .. }))
+            .try_for_each(|(target, _)| engine.announce_unchecked_rows(txn, target.table.table()))
     })?;
     let mut changers = Vec::new();
     for (target, kind) in change.targets() {
