@@ -141,6 +141,14 @@ impl SqlTable {
         self.has_triggers() || self.table().is_partitioned
     }
 
+    /// The foreign keys through which deleting one of its rows deletes or changes others of them.
+    pub fn own_delete_actions(&self) -> impl Iterator<Item = &aurora_engine::Reference> {
+        use aurora_engine::ReferenceAction::{Cascade, SetNull};
+        self.table().references.iter().filter(|of| {
+            matches!(of.def.on_delete, Cascade | SetNull) && of.def.parent == self.name()
+        })
+    }
+
     /// The positions of the key's columns.
     pub fn key(&self) -> Vec<usize> {
         members::key_positions(self.table())

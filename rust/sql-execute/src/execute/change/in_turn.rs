@@ -22,6 +22,7 @@ use crate::catalog::SqlTable;
 use crate::client::Tally;
 use crate::error::OrSql;
 use crate::execute::env::Env;
+use crate::execute::expression::integer_of;
 use crate::execute::lock::MAX_REREADS;
 use crate::execute::operator::Node;
 use crate::execute::rows::{is_identical, restore};
@@ -67,21 +68,77 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change, rules: &InTurn)
             pass,
         )?;
     } else {
-        Pass::rehearse(env);
-        let locked = loop {
-            if let Some(locked) = lock_targets(env, change, &mut changers, &pass)?
-                && Pass::end_rehearsal(env)
-            {
-                break locked;
-            }
-            pass.repeat(env)?;
-        };
-        write_targets(env, rules, &mut changers, locked)?;
+        let locked = lock_all(env, change, &mut changers, &mut pass)?;
+        match limit_with_actions(env, change)? {
+            Some(limit) => delete_up_to(env, (&mut changers[0], rules), locked, limit)?,
+            None => write_targets(env, rules, &mut changers, locked)?,
+        }
     }
     Pass::keep(env, writes)?;
     end_statement(env, &mut changers)?;
     env.run.settings.note_tally(tally(change, rules, &changers));
     Ok(changers.iter().map(|changer| changer.count).sum())
+}
+
+/// Locks the rows of an update or a delete, and reads again until they are the newest.
+fn lock_all<'p>(
+    env: &mut Env<'_, 'p>,
+    change: &'p Change,
+    changers: &mut [Changer<'p>],
+    pass: &mut Pass,
+) -> Result<Vec<Locked<'p>>> {
+    Pass::rehearse(env);
+    loop {
+        if let Some(locked) = lock_targets(env, change, changers, pass)?
+            && Pass::end_rehearsal(env)
+        {
+            return Ok(locked);
+        }
+        pass.repeat(env)?;
+    }
+}
+
+/// Whether it is a delete whose foreign key actions can reach its own further rows.
+fn acts_on_own_rows(table: &SqlTable, kind: &ChangeKind) -> bool {
+    matches!(kind, ChangeKind::Delete { .. }) && table.own_delete_actions().next().is_some()
+}
+
+/// The limit of such a delete.
+fn limit_with_actions<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<Option<u64>> {
+    match &change.source.plan {
+        Plan::Limit {
+            count: Some(count), ..
+        } if acts_on_own_rows(&change.target.table, &change.kind) => {
+            Ok(integer_of(&env.value(count)?).map(i64::cast_unsigned))
+        }
+        _ => Ok(None),
+    }
+}
+
+/// A row that an action has deleted, or has moved out of the condition, does not count. So it searches for more rows.
+fn delete_up_to<'p>(
+    env: &mut Env<'_, 'p>,
+    (changer, rules): (&mut Changer<'p>, &InTurn),
+    mut locked: Vec<Locked<'p>>,
+    limit: u64,
+) -> Result<()> {
+    let change = changer.change;
+    let mut late = Late::of(env, change)?;
+    loop {
+        let (found, tried) = (locked[0].rows.len(), changer.tried);
+        for number in 0..found {
+            changer.write_locked(env, rules, (&mut locked[0], number), late.as_mut())?;
+            if changer.count == limit {
+                return Ok(());
+            }
+        }
+        if (found as u64) < limit || changer.tried - tried == found as u64 {
+            return Ok(());
+        }
+        let mut pass = Pass::begin(env)?;
+        locked = lock_all(env, change, std::slice::from_mut(&mut *changer), &mut pass)?;
+        Pass::keep(env, pass.writes)?;
+    }
 }
 
 fn tally(change: &Change, rules: &InTurn, changers: &[Changer<'_>]) -> Option<Tally> {
@@ -507,9 +564,16 @@ impl<'p> Changer<'p> {
         let Some(key) = self.locate(env)? else {
             return Ok(());
         };
+        if late.is_some() {
+            restore(env.slots, &self.change.source.slots, values);
+        }
+        if acts_on_own_rows(self.table, locked.kind)
+            && !self.lock_and_read(env, &key, LockMode::Exclusive)?
+        {
+            return Ok(());
+        }
         let mut current = None;
         if let Some(late) = late {
-            restore(env.slots, &self.change.source.slots, values);
             current = late.complete(env, |env| self.values_in_turn(env, locked.assignments))?;
             if current.is_none() {
                 return Ok(());

@@ -4,12 +4,14 @@
 //! [`LateWork`], unless MySQL would collect the rows first too: for a sort, for groups, or because they come from the target.
 
 use aurora_datum::{Type, Volatility};
+use aurora_engine::ReferenceAction;
 
 use super::types::integer;
 use crate::bind::Binder;
 use crate::catalog::{Routine, SqlTable};
 use crate::plan::{
     Change, ChangeKind, Comparison, Expr, ExprKind, JoinKind, LateWork, Plan, Slot, SlotSet,
+    rejects_nulls,
 };
 use crate::recurse;
 use crate::syntax::mysql::ddl::programs::ProgramKind;
@@ -202,6 +204,90 @@ fn of_query(source: &mut Plan, is_late: Test<'_>) -> Option<LateWork> {
     Some(late)
 }
 
+/// Skips a sort by the primary key. Under a limit, MySQL reads in that order instead.
+fn below_key_order<'p>(plan: &'p mut Plan, key: &[usize], slots: &[Slot]) -> &'p mut Plan {
+    let is_in_key_order = match &*plan {
+        Plan::Sort { keys, .. } => {
+            let sorted = keys
+                .iter()
+                .map(|of| of.value.collated().unwrap_or(&of.value));
+            let mut pairs = sorted.zip(key);
+            pairs.all(|(value, at)| value.as_slot() == Some(slots[*at]))
+        }
+        _ => false,
+    };
+    if !is_in_key_order {
+        return plan;
+    }
+    match plan {
+        Plan::Sort { input, .. } => input,
+        _ => unreachable!("only a sort has an order"),
+    }
+}
+
+/// Whether a condition may become true when these slots become null.
+fn may_pass_with_nulls(condition: &Expr, nulls: &SlotSet) -> bool {
+    match &condition.kind {
+        ExprKind::And(parts) | ExprKind::Or(parts) => {
+            recurse(|| parts.iter().any(|part| may_pass_with_nulls(part, nulls)))
+        }
+        _ => !condition.slots().is_disjoint(nulls) && !rejects_nulls(condition, nulls),
+    }
+}
+
+/// Makes a delete test each row after the `ON DELETE SET NULL` of the rows before it. A condition that no further row can
+/// come to pass also stays in the source, where an index may serve it.
+fn follow_own_actions(change: &mut Change, can_be_late: Test<'_>) {
+    let (table, slots) = (&change.target.table, &change.target.slots);
+    let (ChangeKind::Delete { recheck }, Some(rules)) = (&mut change.kind, &mut change.in_turn)
+    else {
+        return;
+    };
+    let actions = table.own_delete_actions();
+    let nulled = Vec::from_iter(
+        actions
+            .filter(|of| of.def.on_delete == ReferenceAction::SetNull)
+            .map(|of| SlotSet::from_iter(of.columns.iter().map(|at| slots[usize::from(*at)]))),
+    );
+    if nulled.is_empty() {
+        return;
+    }
+    let is_affected =
+        |of: &Expr| nulled.iter().any(|nulls| !of.slots().is_disjoint(nulls)) && can_be_late(of);
+    let take = |conditions: &mut Vec<Expr>| {
+        for condition in std::mem::take(conditions) {
+            add_parts(condition, conditions);
+        }
+        Vec::from_iter(conditions.extract_if(.., |of| {
+            is_affected(of) && nulled.iter().any(|nulls| may_pass_with_nulls(of, nulls))
+        }))
+    };
+    let (is_limited, mut repeated) = (matches!(change.source.plan, Plan::Limit { .. }), Vec::new());
+    let taken = below_limit(&mut change.source.plan, |plan, _| {
+        let plan = match is_limited {
+            true => below_key_order(plan, &table.key(), slots),
+            false => plan,
+        };
+        let mut late = LateWork::default();
+        if let Plan::Filter { input, conditions } = plan
+            && matches!(**input, Plan::Scan(_))
+        {
+            late.conditions = take(conditions);
+            repeated.extend(conditions.iter().filter(|of| is_affected(of)).cloned());
+        }
+        late
+    });
+    if taken.conditions.is_empty() && repeated.is_empty() {
+        return;
+    }
+    take(recheck);
+    let late = rules.late.get_or_insert_default();
+    late.conditions
+        .splice(..0, taken.conditions.into_iter().chain(repeated));
+    late.limit = late.limit.take().or(taken.limit);
+    drop_empty_steps(&mut change.source.plan);
+}
+
 /// MySQL tests each row just before it changes it, unless it sorts the rows or changes the key by which it reads them.
 fn of_search(change: &mut Change, is_late: Test<'_>) -> LateWork {
     let (key, slots) = (change.target.table.key(), &change.target.slots);
@@ -219,19 +305,9 @@ fn of_search(change: &mut Change, is_late: Test<'_>) -> LateWork {
     let is_late = &|of: &Expr| is_late(of) && (!has_join || is_of_target(of));
     let is_limited = matches!(change.source.plan, Plan::Limit { .. });
     let late = below_limit(&mut change.source.plan, |plan, _| {
-        let is_in_key_order = match &*plan {
-            Plan::Sort { keys, .. } => {
-                let sorted = keys
-                    .iter()
-                    .map(|of| of.value.collated().unwrap_or(&of.value));
-                let mut pairs = sorted.zip(&key);
-                pairs.all(|(value, at)| value.as_slot() == Some(slots[*at]))
-            }
-            _ => false,
-        };
-        let plan = match plan {
-            Plan::Sort { input, .. } if is_in_key_order && is_limited && !is_update => &mut **input,
-            plan => plan,
+        let plan = match is_limited && !is_update {
+            true => below_key_order(plan, &key, slots),
+            false => plan,
         };
         LateWork {
             conditions: take_from_joins(plan, is_late),
@@ -285,9 +361,20 @@ impl Binder<'_> {
     }
 
     pub(super) fn separate_late_work(&mut self, change: &mut Change) {
-        if self.needs.routines.is_none() {
-            return;
+        if self.needs.routines.is_some() {
+            self.separate_late_calls(change);
         }
+        let id = change.target.table.table().id;
+        let is_target = |plan: &Plan| match plan {
+            Plan::Scan(scan) => scan.table.table().id == id,
+            _ => matches!(plan, Plan::Shared { .. }),
+        };
+        follow_own_actions(change, &|of| {
+            !of.has_operator(&is_target) && !of.is_volatile()
+        });
+    }
+
+    fn separate_late_calls(&mut self, change: &mut Change) {
         let tables = Vec::from_iter(change.targets().map(|(target, _)| target.table.clone()));
         let position = self.new_slot("row");
         let is_late = |expr: &Expr| {
