@@ -29,7 +29,7 @@ pub(crate) fn is_word(token: &TokenWithSpan, wanted: &str) -> bool {
     matches!(&token.token, Token::Word(word) if word.quote_style.is_none() && word.value.eq_ignore_ascii_case(wanted))
 }
 
-fn is_among(token: &TokenWithSpan, words: &str) -> bool {
+pub(crate) fn is_among(token: &TokenWithSpan, words: &str) -> bool {
     words.split(' ').any(|word| is_word(token, word))
 }
 

@@ -11,6 +11,7 @@ mod lexer;
 mod literals;
 mod load;
 mod modes;
+mod named_tables;
 mod operand;
 mod outline;
 mod respell;
@@ -41,6 +42,7 @@ pub use load::{FieldTarget, FileFormat, LoadData};
 pub use modes::{
     asks_for_found_rows, in_default_syntax, in_syntax_of, is_delete_ignore, with_ansi_quotes,
 };
+pub use named_tables::{NamedTables, named_tables};
 pub use outline::Outline;
 pub(crate) use session_reader::{count_until, text_of, user_variable};
 pub use session_tree::{BinlogStatement, Given, SessionStatement, Shown};

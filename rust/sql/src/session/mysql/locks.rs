@@ -13,7 +13,7 @@ use aurora_engine::{
 };
 use aurora_session::Waiter;
 
-use crate::catalog::{Authority, Guarded, short_name};
+use crate::catalog::{Authority, Catalog, EngineCatalog, Guarded, SqlTable, short_name};
 use crate::error::OrSql;
 use crate::execute::{Host, Timed, Via};
 use crate::plan::{Action, Statement};
@@ -60,28 +60,35 @@ impl Session {
         if let Some(id) = txn.id() {
             self.state.lock_group.get_or_init(|| TxnId(id));
         }
-        let mut modes = BTreeMap::<String, bool>::new();
+        let (mut modes, mut written) = (BTreeMap::<String, bool>::new(), Vec::new());
         for (query, allows_writes) in wanted {
-            let request = Request::new(query, &[], host);
-            let Command::Data(data) = self.database.command(request, &self.settings.path)? else {
-                return Err(Error::new(
-                    SqlState::SYNTAX_ERROR,
-                    "LOCK TABLES needs names of tables",
-                ));
-            };
-            for table in &self.current_plan(request, data)?.statement.tables {
-                if temporary_owner(table.name()).is_some() {
-                    continue;
-                }
+            for table in self.tables_of(query, host)? {
                 authority.require_table_lock(Guarded::Table(table.table().clone()))?;
                 *modes.entry(table.name().to_owned()).or_default() |= allows_writes;
+                written.extend(allows_writes.then_some(table));
             }
         }
+        let (objects, _) = EngineCatalog::of(&txn, Via(host))?.objects()?;
+        self.add_trigger_tables(written, &mut modes, (&objects, host))?;
         let locks = modes.into_iter().map(|(table, allows_writes)| TableLock {
             table,
             allows_writes,
         });
         self.take_table_locks(locks.collect(), host)
+    }
+
+    /// The tables that a query reads, but for the temporary ones.
+    pub(super) fn tables_of(&self, query: &str, host: &dyn Host) -> Result<Vec<Arc<SqlTable>>> {
+        let request = Request::new(query, &[], host);
+        let Command::Data(data) = self.database.command(request, &self.settings.path)? else {
+            return Err(Error::new(
+                SqlState::SYNTAX_ERROR,
+                "LOCK TABLES needs names of tables",
+            ));
+        };
+        let mut tables = self.current_plan(request, data)?.statement.tables.to_vec();
+        tables.retain(|table| temporary_owner(table.name()).is_none());
+        Ok(tables)
     }
 
     /// Closes the commit gate. That waits for running commits, but not for open transactions.

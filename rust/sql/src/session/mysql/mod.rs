@@ -9,7 +9,7 @@
 //! | `variables` | `SET`, and the values of `@name` and `@@name` |
 //! | `extend` | the schema change before the first partial date of a column |
 //! | `temporary` | temporary tables in a transaction |
-//! | `locks` | `LOCK TABLES` and `FLUSH TABLES WITH READ LOCK` |
+//! | `locks`, `trigger_tables` | `LOCK TABLES` and `FLUSH TABLES WITH READ LOCK` |
 //! | `maintenance` | `CHECK TABLE` and its relatives |
 //! | `prepared` | prepared statements |
 //! | `procedures` | `CALL` |
@@ -31,6 +31,7 @@ mod roles;
 mod running;
 mod show;
 mod temporary;
+mod trigger_tables;
 mod variables;
 
 use std::sync::Arc;

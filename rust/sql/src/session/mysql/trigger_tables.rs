@@ -1,0 +1,90 @@
+//! Finds the tables that `LOCK TABLES` adds for the triggers of the tables that it locks for writing.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use aurora_datum::Result;
+
+use crate::catalog::mysql::mysql_name;
+use crate::catalog::{FullName, Objects, Routine, SqlTable, Trigger};
+use crate::execute::Host;
+use crate::session::Session;
+use crate::syntax::mysql::ddl::programs::ProgramKind;
+use crate::syntax::mysql::named_tables;
+use crate::syntax::with_large_stack;
+
+/// What a name means within a program.
+fn resolved(path: &[String], program: &FullName) -> Option<FullName> {
+    let (name, database) = path.split_last()?;
+    Some(FullName {
+        database: database.last().unwrap_or(&program.database).clone(),
+        ..program.sibling(name)
+    })
+}
+
+/// The tables and views that the triggers of a table name, also through the programs that they call. Each comes with whether
+/// it is written.
+fn named_by_triggers(table: &SqlTable, objects: &Objects) -> Result<BTreeSet<(FullName, bool)>> {
+    let bodies = Trigger::of_table(table.table())?
+        .into_iter()
+        .filter_map(|of| of.body);
+    let owner = FullName::of_stored(table.name());
+    let mut pending: Vec<(Routine, FullName)> =
+        bodies.map(|body| (body.routine, owner.clone())).collect();
+    let (mut named, mut seen) = (BTreeSet::new(), BTreeSet::new());
+    while let Some((routine, owner)) = pending.pop() {
+        let program = routine.program(&owner.name, None)?;
+        let functions = program.mysql.iter().flat_map(|of| &of.calls);
+        let mut calls = Vec::from_iter(functions.map(|path| (ProgramKind::Function, path.clone())));
+        for sql in &program.texts {
+            let found = named_tables(&sql.text)?;
+            calls.extend(found.procedure.map(|path| (ProgramKind::Procedure, path)));
+            for (path, is_written) in found.tables {
+                named.extend(resolved(&path, &owner).map(|name| (name, is_written)));
+            }
+        }
+        for (kind, path) in calls {
+            if let Some(name) = resolved(&path, &owner)
+                && let Some(object) = objects.stored_program(kind, &name)
+                && let Some(called) = object.as_routine()
+                && seen.insert(object.oid)
+            {
+                pending.push((Routine::clone(called), name));
+            }
+        }
+    }
+    Ok(named)
+}
+
+impl Session {
+    /// Adds those tables to `modes`, which tells for each table whether it is locked for writing. They need no privilege.
+    pub(super) fn add_trigger_tables(
+        &self,
+        mut written: Vec<Arc<SqlTable>>,
+        modes: &mut BTreeMap<String, bool>,
+        (objects, host): (&Objects, &dyn Host),
+    ) -> Result<()> {
+        while let Some(table) = written.pop() {
+            if !table.has_triggers() {
+                continue;
+            }
+            for (name, is_written) in with_large_stack(|| named_by_triggers(&table, objects))? {
+                let (database, name) = (mysql_name(&name.database), mysql_name(&name.name));
+                let used = match self.tables_of(&format!("SELECT 1 FROM {database}.{name}"), host) {
+                    // A missing table fails only when the trigger reaches it.
+                    Err(error) if matches!(error.state().0.get(..2), Some("42" | "3D" | "3F")) => {
+                        continue;
+                    }
+                    used => used?,
+                };
+                for table in used {
+                    let allows_writes = modes.entry(table.name().to_owned()).or_default();
+                    if is_written && !std::mem::replace(allows_writes, true) {
+                        written.push(table);
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}
