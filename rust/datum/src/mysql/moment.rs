@@ -410,10 +410,10 @@ pub(crate) fn day_of_year(date: Civil) -> i64 {
 }
 
 /// Adds an interval so many times. A day beyond the end of its month becomes the last. Years are months that are added
-/// twelve times, and move only February 29.
-pub(crate) fn moved(us: i64, interval: Interval, times: i64) -> Option<i64> {
+/// twelve times, and move only February 29. If it `counts_months`, an empty interval is one of months too.
+pub(crate) fn moved(us: i64, interval: Interval, times: i64, counts_months: bool) -> Option<i64> {
     let ([year, month, day], time) = datetime_fields(us);
-    if interval.months != 0 || times.abs() == 12 {
+    if interval.months != 0 || counts_months {
         let months = i64::from(interval.months).checked_mul(times)?;
         let months = (year * 12 + month - 1).checked_add(months)?;
         let (year, month) = (months / 12, months % 12 + 1);

@@ -114,6 +114,9 @@ impl Env<'_, '_> {
         }
         if settings.others != own.others {
             self.go_on_with(settings);
+            self.caches.constants.clear();
+            self.caches.lists.clear();
+            self.caches.memos.clear();
         }
     }
 

@@ -88,6 +88,8 @@ pub struct Shape {
     pub is_moment: bool,
     /// Whether it is computed even if a slot holds it, as an aggregate is. A constant does not take its type.
     pub is_computed: bool,
+    /// Whether it is a rank, such as `ROW_NUMBER`. That is unsigned in JSON, but a difference of ranks may be negative.
+    pub is_rank: bool,
     /// Whether it is a column that `*` leaves out.
     pub is_invisible: bool,
     /// The width to which a column with ZEROFILL pads its text, or 0.

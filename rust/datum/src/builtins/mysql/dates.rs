@@ -162,16 +162,19 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
     // The interval is added so many times: see `moved`. The flag says whether it has a time of day.
     scalar(
         "_add_to_datetime(any, interval, int8, bool) timestamp",
-        |c, a| Ok(add(c, a)?.map_or(Datum::Null, |(us, _)| Datum::Timestamp(us))),
+        |c, a| add_to_datetime(c, a, false),
     ),
     scalar("_add_to_text(any, interval, int8, bool) text", |c, a| {
-        Ok(add(c, a)?.map_or(Datum::Null, |(us, has_time)| {
-            match has_time || a[3].bool() {
-                true => as_text(c, &Datum::Timestamp(us), us),
-                false => as_text(c, &Datum::Date(day_of(us)), 0),
-            }
-        }))
+        add_to_text(c, a, false)
     }),
+    scalar(
+        "_add_months_to_datetime(any, interval, int8, bool) timestamp",
+        |c, a| add_to_datetime(c, a, true),
+    ),
+    scalar(
+        "_add_months_to_text(any, interval, int8, bool) text",
+        |c, a| add_to_text(c, a, true),
+    ),
     scalar(
         "_add_to_time(any, interval, int8, bool) interval",
         add_to_time,
@@ -180,7 +183,7 @@ pub(super) const FUNCTIONS: &[Declaration] = &[
         "_add_time_to_text(any, interval, int8, bool) text",
         |c, a| {
             let sum = match is_datetime(c, &a[0]) {
-                true => add(c, a)?.map_or(Datum::Null, |(us, _)| Datum::Timestamp(us)),
+                true => add_to_datetime(c, a, false)?,
                 false => add_to_time(c, a)?,
             };
             Ok(as_text(c, &sum, read_time(c, &sum).map_or(0, |(us, _)| us)))
@@ -402,7 +405,7 @@ fn is_datetime(c: &Context, value: &Datum) -> bool {
 }
 
 /// The sum, and whether the first argument has a time of day.
-fn add(c: &Context, a: &[Datum]) -> Result<Option<(i64, bool)>> {
+fn add(c: &Context, a: &[Datum], counts_months: bool) -> Result<Option<(i64, bool)>> {
     let (interval, times) = (a[1].interval(), a[2].int());
     let is_movable = |start: &Read| {
         let ([_, month, day], _) = datetime_fields(start.us);
@@ -415,7 +418,7 @@ fn add(c: &Context, a: &[Datum]) -> Result<Option<(i64, bool)>> {
     let Some(start) = start else {
         return Ok(None);
     };
-    let sum = moved(start.us, interval, times);
+    let sum = moved(start.us, interval, times, counts_months);
     if sum.is_none() {
         c.warn(
             SqlState::DATETIME_FIELD_OVERFLOW
@@ -424,6 +427,18 @@ fn add(c: &Context, a: &[Datum]) -> Result<Option<(i64, bool)>> {
         )?;
     }
     Ok(sum.map(|us| (us, start.has_time)))
+}
+
+fn add_to_datetime(c: &Context, a: &[Datum], counts_months: bool) -> Result<Datum> {
+    Ok(add(c, a, counts_months)?.map_or(Datum::Null, |(us, _)| Datum::Timestamp(us)))
+}
+
+fn add_to_text(c: &Context, a: &[Datum], counts_months: bool) -> Result<Datum> {
+    Ok(match add(c, a, counts_months)? {
+        None => Datum::Null,
+        Some((us, has_time)) if has_time || a[3].bool() => as_text(c, &Datum::Timestamp(us), us),
+        Some((us, _)) => as_text(c, &Datum::Date(day_of(us)), 0),
+    })
 }
 
 fn add_to_time(c: &Context, a: &[Datum]) -> Result<Datum> {

@@ -177,19 +177,22 @@ impl Translator<'_> {
 
     /// Without case, some letters equal several others, as `ß` equals `ss`.
     fn letter(&mut self, char: char) {
-        const AHEAD_MAX: usize = 3;
+        const AHEAD_MAX: usize = 6;
         if !self.flags.ignores_case || char.is_ascii() && self.form.ligatures.is_empty() {
             return self.out.push_str(&literal(char));
         }
         let mut letters = long_fold(char).unwrap_or_else(|| vec![lower_char(char)]);
         let (own, mut after) = (letters.len(), self.rest);
+        // Where each character of the pattern ends among the letters.
+        let mut ends = vec![own];
         while letters.len() < own + AHEAD_MAX
             && let Some(next) = after.take()
-            && (next.is_ascii_alphabetic() || !next.is_ascii() && long_fold(next).is_none())
+            && (next.is_ascii_alphabetic() || !next.is_ascii())
             && !after.sees(|next| "*+?{".contains(next))
             && !(self.flags.ignores_space && after.sees(|next| next == ' '))
         {
-            letters.push(lower_char(next));
+            letters.extend(long_fold(next).unwrap_or_else(|| vec![lower_char(next)]));
+            ends.push(letters.len());
         }
         // The letters that follow belong to it as far as ligatures may join them.
         let (ligatures, mut end, mut at) = (&self.form.ligatures, own, 0);
@@ -198,9 +201,10 @@ impl Translator<'_> {
                 .iter()
                 .filter(|(_, of)| letters[at..].starts_with(of));
             end = joining.fold(end, |end, (_, of)| end.max(at + of.len()));
+            end = ends[ends.partition_point(|of| *of < end)];
             at += 1;
         }
-        for _ in own..end {
+        for _ in ends.iter().filter(|of| **of < end) {
             self.rest.take();
         }
         self.out.push_str(&match end {

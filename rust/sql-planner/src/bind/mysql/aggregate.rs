@@ -140,6 +140,13 @@ impl Binder<'_> {
             {
                 shape = as_operand(first.clone()).shape;
             }
+            shape.is_rank |= matches!(
+                function,
+                WindowFunction::RowNumber
+                    | WindowFunction::Rank
+                    | WindowFunction::DenseRank
+                    | WindowFunction::Ntile
+            );
             Ok((function, arguments, ty))
         })?;
         Ok(value.with_shape(shape))

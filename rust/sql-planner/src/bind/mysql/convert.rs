@@ -207,7 +207,7 @@ fn json_subtype(value: &Expr) -> Option<JsonSubtype> {
     Some(match Class::of(value) {
         _ if is_bit(value) => JsonSubtype::Bit,
         Class::Int if value.ty == Type::Bool => return None,
-        Class::Int if value.shape.is_unsigned => JsonSubtype::Unsigned,
+        Class::Int if value.shape.is_unsigned || value.shape.is_rank => JsonSubtype::Unsigned,
         Class::Int if value.shape.field_for(value.ty) == FieldType::LongLong => JsonSubtype::Signed,
         Class::Wide => JsonSubtype::Unsigned,
         Class::Decimal => JsonSubtype::Decimal,

@@ -60,7 +60,12 @@ fn added(start: Expr, count: Expr, unit: &str, times: i64) -> Result<Expr> {
         Class::Time if !has_months && !unit.starts_with("day") && unit != "week" => {
             ("_add_to_time", start)
         }
+        _ if class.is_temporal() && has_months => (
+            "_add_months_to_datetime",
+            converted(start, Class::DateTime)?,
+        ),
         _ if class.is_temporal() => ("_add_to_datetime", converted(start, Class::DateTime)?),
+        _ if has_months => ("_add_months_to_text", start),
         _ => ("_add_to_text", start),
     };
     let sum = call(

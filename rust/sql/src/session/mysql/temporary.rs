@@ -20,6 +20,8 @@ pub(super) struct TemporaryChange {
     name: FullName,
     /// The table, unless it was dropped.
     table: Option<Arc<Table>>,
+    /// Its next auto-increment value before the present statement. A rollback takes the counter with the table.
+    next_number: Option<i64>,
 }
 
 impl SchemaChange {
@@ -43,8 +45,19 @@ impl SchemaChange {
 impl Session {
     fn temporary_state(&self, name: FullName, host: &dyn Host) -> Result<TemporaryChange> {
         let catalog = EngineCatalog::seen_by(&self.database.db, self.begun(), Via(host))?;
-        let table = catalog.table(&name.stored())?.map(|of| of.table().clone());
-        Ok(TemporaryChange { name, table })
+        let found = catalog.table(&name.stored())?;
+        let is_numbered = (found.as_ref()).is_some_and(|of| {
+            (of.table().auto).is_some_and(|at| !of.columns[usize::from(at)].hidden)
+        });
+        let table = found.map(|of| of.table().clone());
+        let numbered = table.as_ref().filter(|_| is_numbered);
+        let counter = numbered.map(|of| self.database.db.peek_counter(Via(host), of));
+        let next_number = counter.transpose().or_sql()?.map(|(next, _)| next);
+        Ok(TemporaryChange {
+            name,
+            table,
+            next_number,
+        })
     }
 
     pub(super) fn change_temporary_tables(
@@ -84,7 +97,7 @@ impl Session {
             let id = |of: &TemporaryChange| of.table.as_ref().map(|table| table.stable_id());
             let present = self.temporary_state(change.name.clone(), host)?;
             if id(&present) == id(&change) {
-                kept.extend(self.begun().map(|_| change));
+                kept.extend(self.begun().map(|_| present));
                 continue;
             }
             let short = mysql_name(&change.name.name);
@@ -96,9 +109,7 @@ impl Session {
             );
             if let Some(table) = &change.table {
                 let shape = MySqlTable::of(table, &|_| None)?;
-                let counter = (table.draft_counter.as_ref())
-                    .filter(|_| shape.columns.iter().any(|of| of.is_auto));
-                let text = shape.create_table(&change.name, counter.map(|of| of.get().next));
+                let text = shape.create_table(&change.name, change.next_number);
                 statements.push(text.replacen(&short, &qualified, 1));
             }
         }
