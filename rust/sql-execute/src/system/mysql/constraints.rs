@@ -3,7 +3,7 @@
 use aurora_datum::Result;
 
 use super::listing::{Listed, Listing};
-use super::tables::{CATALOG, named};
+use super::tables::{CATALOG, column_privileges, named};
 use crate::catalog::mysql::{KeyKind, MySqlKey, action_words};
 use crate::system::information_schema::yes;
 use crate::system::rows::{Rows, row};
@@ -52,8 +52,11 @@ pub(super) fn all(_: &Listing<'_>, of: &Listed) -> Result<Rows> {
         .collect())
 }
 
-pub(super) fn key_columns(_: &Listing<'_>, of: &Listed) -> Result<Rows> {
+pub(super) fn key_columns(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
     let mut rows = Vec::new();
+    if column_privileges(listing, of).is_none() {
+        return Ok(rows);
+    }
     let mut add = |name: &str, id, rest| {
         let column = named(of, row![of.shape.column_name(id)]);
         rows.push([row![CATALOG, of.name.database, name], column, rest].concat());

@@ -93,7 +93,8 @@ fn partitions(_: &Listing<'_>, of: &Listed) -> Result<Rows> {
         return Ok(rows);
     }
     let rest = [vec![Datum::Null; 19], row!["", "", ()]];
-    Ok(Vec::from_iter(of.table().map(|_| named(of, rest.concat()))))
+    let is_listed = of.table().is_some() || of.view().is_some();
+    Ok(Vec::from_iter(is_listed.then(|| named(of, rest.concat()))))
 }
 
 #[rustfmt::skip]

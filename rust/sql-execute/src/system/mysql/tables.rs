@@ -106,7 +106,8 @@ fn digits(ty: &MySqlType) -> [Option<u32>; 2] {
     }
 }
 
-pub(super) fn columns(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
+/// What the user may do with the columns. `None` if they are hidden.
+pub(super) fn column_privileges(listing: &Listing<'_>, of: &Listed) -> Option<String> {
     let privileges = ["select", "insert", "update", "references"]
         .into_iter()
         .filter(|name| match &of.source {
@@ -115,9 +116,13 @@ pub(super) fn columns(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
         });
     let privileges = Vec::from_iter(privileges).join(",");
     // A privilege that no column can have, such as DELETE, shows only the table.
-    if privileges.is_empty() && !of.name.is_temporary() {
+    (!privileges.is_empty() || of.name.is_temporary()).then_some(privileges)
+}
+
+pub(super) fn columns(listing: &Listing<'_>, of: &Listed) -> Result<Rows> {
+    let Some(privileges) = column_privileges(listing, of) else {
         return Ok(Rows::new());
-    }
+    };
     let row = |(number, column): (usize, &MySqlColumn)| {
         let (ty, collation) = (
             &column.ty,
