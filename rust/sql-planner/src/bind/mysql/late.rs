@@ -8,7 +8,7 @@ use aurora_engine::ReferenceAction;
 
 use super::types::integer;
 use crate::bind::Binder;
-use crate::catalog::{Routine, SqlTable};
+use crate::catalog::{FullName, Routine, SqlTable, Trigger};
 use crate::plan::{
     Change, ChangeKind, Comparison, Expr, ExprKind, JoinKind, LateWork, Plan, Slot, SlotSet,
     rejects_nulls,
@@ -94,12 +94,17 @@ fn take_from_joins(plan: &mut Plan, is_late: Test<'_>) -> Vec<Expr> {
 }
 
 /// Leaves the number of each row in a new column of a list, and returns its late columns.
-fn take_values(rows: &mut [Vec<Expr>], slots: &mut Vec<Slot>, position: Slot) -> Vec<(Slot, Expr)> {
+fn take_values(
+    rows: &mut [Vec<Expr>],
+    slots: &mut Vec<Slot>,
+    position: Slot,
+    is_late: Test<'_>,
+) -> Vec<(Slot, Expr)> {
     let (number, mut late, mut at) = (Expr::slot(position, Type::Int8), Vec::new(), 0);
     while at < slots.len() {
         if rows
             .iter()
-            .any(|row| row[at].has_routine() || uses_variable(&row[at]))
+            .any(|row| row[at].has_routine() || uses_variable(&row[at]) || is_late(&row[at]))
         {
             let values = Vec::from_iter(rows.iter_mut().map(|row| row.remove(at)));
             let ty = values[0].ty;
@@ -346,6 +351,23 @@ impl Binder<'_> {
             || stored.calls.iter().any(is_stored)
     }
 
+    /// Whether a trigger of the table may set the time zone, itself or through a program of its database.
+    fn may_set_zone(&self, table: &SqlTable) -> bool {
+        let has = |routine: &Routine, word: &str| routine.source.to_lowercase().contains(word);
+        let triggers = Trigger::of_table(table.table()).unwrap_or_default();
+        let bodies = Vec::from_iter(triggers.iter().filter_map(|of| of.body.as_deref()));
+        let owner = FullName::of_stored(table.name());
+        let is_set_by_callee = || {
+            self.names.is_some_and(|names| {
+                let all = names.objects.within(&owner.database, &owner.schema);
+                all.filter_map(|of| of.as_routine())
+                    .any(|of| has(of, "time_zone"))
+            })
+        };
+        bodies.iter().any(|body| has(&body.routine, "time_zone"))
+            || !bodies.is_empty() && is_set_by_callee()
+    }
+
     /// Moves the subqueries of a value into `computed`.
     fn take_subqueries(&mut self, value: &mut Expr, computed: &mut Vec<(Slot, Expr)>) {
         match value.kind {
@@ -377,8 +399,10 @@ impl Binder<'_> {
     fn separate_late_calls(&mut self, change: &mut Change) {
         let tables = Vec::from_iter(change.targets().map(|(target, _)| target.table.clone()));
         let position = self.new_slot("row");
+        let sets_zone = tables.iter().any(|table| self.may_set_zone(table));
+        let may_read_zone = |of: &Expr| matches!(&of.kind, ExprKind::Call(function, _) if function.volatility != Volatility::Immutable);
         let is_late = |expr: &Expr| {
-            tables.iter().any(|table| {
+            sets_zone && expr.contains(&may_read_zone) || tables.iter().any(|table| {
                 table.has_triggers() && uses_variable(expr)
                     || expr.contains(&|part| {
                         matches!(&part.kind, ExprKind::Routine(call, _) if self.may_see_writes(call.routine(), table))
@@ -406,7 +430,7 @@ impl Binder<'_> {
             }
             (ChangeKind::Insert { .. }, Plan::Values { rows, slots }) => {
                 (rows.len() > 1 && rows.iter().flatten().any(is_late)).then(|| LateWork {
-                    columns: take_values(rows, slots, position),
+                    columns: take_values(rows, slots, position, &is_late),
                     ..LateWork::default()
                 })
             }
