@@ -171,3 +171,22 @@ def test_programs_from_a_latin1_connection_keep_their_accents(served_module, mys
         with target.connect("accents") as connection:
             ask(connection, "INSERT INTO t VALUES (greeting())")
             assert ask(connection, "TABLE t")[0] == ("Grüß René",)
+
+
+def test_the_rows_of_postgresqls_partitions_never_arrive_twice(served, mysql):
+    served.db.enable_change_log()
+    served.db.sql("CREATE DATABASE parted")
+    with served.db.sql_session(database="parted") as session:
+        session.sql("CREATE TABLE whole (n int) PARTITION BY LIST (n)")
+        session.sql("CREATE TABLE part PARTITION OF whole DEFAULT")
+        session.sql("INSERT INTO whole VALUES (1), (2)")
+    for choice in (["parted"], ["parted", "whole"], ["--all-databases"]):
+        done = served.run("mysqldump", *choice)
+        assert (done.returncode != 0, "dump it with pg_dump" in done.stderr) == (True, True)
+        assert "INSERT INTO `whole`" not in done.stdout
+    seed = run(served, "mysqldump", "--source-data=2", "--set-gtid-purged=OFF", "parted")
+    create(mysql, "parted", seed)
+    with mysql.connect("parted") as connection:
+        assert ask(connection, "TABLE whole UNION ALL TABLE part") == [(1,), (2,)]
+    create(served, "restored")
+    assert b"ERROR 1235" in served.run("mysql", "restored", input=seed, text=False).stderr
