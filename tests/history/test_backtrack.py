@@ -15,6 +15,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import exceptions as ex
 from tests.readings import Reading, put
+from tests.support import eventually
 
 
 def content(db: au.Cluster, table: au.Table[Reading]) -> dict[int, int]:
@@ -250,3 +251,25 @@ def test_indexes_are_read_by_handles_of_a_table_whose_truncation_was_undone(db: 
     db.backtrack(left.from_lsn)
     for handle in (table, later):
         assert list(db.scan(handle.index("by_value"))) == [Reading(1, 20)]
+
+
+def test_the_present_is_readable_after_a_backtrack_below_the_gc_horizon(tmp_path: Path) -> None:
+    with au.open(tmp_path / "c", replicas=1) as db:
+        table = db.create_table("readings", Reading)
+        put(db, table, {1: 1})
+        old, skipped = db.snapshot("old"), put(db, table, {1: 2})
+        db.set_backtrack_window(dt.timedelta(0))
+        eventually(lambda: put(db, table, {1: 3}) and db.status().points.floor > skipped.lsn, every_s=0.05)
+        db.backtrack("old")
+        assert db.vdl == old.lsn < db.status().points.floor
+        for view in (db.reader.view(after=db.vdl), db.view(at=db.vdl)):
+            with view:
+                assert view.get(table, 1) == Reading(1, 1)
+        db.snapshot("again")
+        db.delete_snapshot("old")
+        put(db, table, {1: 4})
+        eventually(lambda: db.backtrack_window.abandoned == 0)
+        with pytest.raises(ex.OutsideWindow):
+            db.view(at=skipped)
+        db.backtrack("again")
+        assert content(db, table) == {1: 1}

@@ -278,7 +278,8 @@ impl Manifest {
         if self.snapshot(name).is_some() {
             return Err(EditError::SnapshotExists { name: name.into() });
         }
-        if lsn < self.collection_floor {
+        // A backtrack to an old snapshot skips the LSNs around the GC horizon.
+        if lsn < self.history.floor(self.collection_floor) {
             return Err(EditError::Collected {
                 at: lsn,
                 floor: self.collection_floor,

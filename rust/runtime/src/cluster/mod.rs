@@ -437,15 +437,19 @@ impl Cluster {
     /// keeps the horizon from passing `at` later.
     pub fn check_window(&self, at: Lsn) -> Result<()> {
         let floor = self.floor();
-        if at >= floor {
+        // Between the two lie only the commits of other timelines.
+        if at == floor || at >= self.parts().storage.floor() {
             return Ok(());
         }
         Err(Error::lsn_outside(at, floor, self.vdl()))
     }
 
-    /// The lowest LSN that can still be read.
+    /// The lowest LSN that can still be read. After a backtrack to an old snapshot, the GC horizon is among the LSNs
+    /// that the timeline skips, and stands for the last one before them.
     pub fn floor(&self) -> Lsn {
-        self.parts().storage.floor()
+        let parts = self.parts();
+        let horizon = parts.storage.floor();
+        parts.volume.history().floor(horizon)
     }
 
     /// Fails with [`Error::Closed`] on a closed cluster.
