@@ -6,6 +6,7 @@ import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 
 import pytest
 
@@ -202,3 +203,23 @@ def test_a_replica_follows_again_over_changes_of_roles(tmp_path):
             replica.wait_for_replication(source.change_log().position)
             assert run(replica, ROLES) == run(source, ROLES)
             assert reads(replica, "bob") == [(1,)]
+
+
+def test_the_roles_are_kept_in_a_state_that_has_no_room_for_them(tmp_path):
+    options = {"segment_bytes": 1 << 20, "volume_bytes_max": 12 << 20}
+    fill = "INSERT INTO t SELECT repeat(md5(random()::text), 30) FROM generate_series(1, $1)"
+    with au.open(tmp_path / "db", **options) as db:
+        run(db, "CREATE TABLE t (s text)")
+        for rows in (500, 10):
+            with suppress(au.exceptions.VolumeFull):
+                while True:
+                    db.sql(fill, [rows])
+        count = run(db, "SELECT count(*) FROM t")
+        run(db, "SELECT aurora_snapshot('full')", "DROP TABLE t", "CREATE USER ann")
+        db.backtrack("full")
+        assert db.status().segments == 13
+        with pytest.raises(au.exceptions.VolumeFull):
+            db.sql(fill, [5000])
+    with au.open(tmp_path / "db", **options) as db:
+        assert run(db, "SELECT count(*) FROM t") == count
+        assert reads(db, "ann") == DENIED

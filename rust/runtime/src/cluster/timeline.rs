@@ -81,7 +81,14 @@ impl Cluster {
             let unknown = || {
                 Error::corrupt("a backtrack was interrupted, and this program cannot complete it")
             };
-            keeper().ok_or_else(unknown)?.restore(self, saved)?;
+            let keeper = keeper().ok_or_else(unknown)?;
+            match keeper.restore(self, saved) {
+                // Nobody can free space during the hold, so the cluster would never open again.
+                Err(Error::VolumeFull { .. }) => {
+                    storage.without_size_limit(|| keeper.restore(self, saved))?
+                }
+                restored => restored?,
+            }
             storage
                 .edit(|manifest| Ok(kept::cleared(manifest)))
                 .map(drop)

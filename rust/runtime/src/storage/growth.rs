@@ -58,6 +58,15 @@ impl Storage {
         geometry.segment_pages * geometry.page_bytes as u64
     }
 
+    /// Lets the volume grow beyond `volume_bytes_max` while `work` runs.
+    pub(crate) fn without_size_limit<T>(&self, work: impl FnOnce() -> T) -> T {
+        self.volume.set_segments_max(Manifest::PGS_MAX);
+        let done = work();
+        let limit = segments_max(self.options.volume_bytes_max, self.segment_bytes());
+        self.volume.set_segments_max(limit);
+        done
+    }
+
     /// Adds the next segment as soon as the last one is nearly full, so that no commit waits for it.
     pub(crate) fn grow_ahead(&self) -> Result<()> {
         if !self.volume.is_nearly_full() || !self.volume.can_grow() {
