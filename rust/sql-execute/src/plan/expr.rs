@@ -42,6 +42,8 @@ pub(crate) fn is_identical(a: &Datum, b: &Datum) -> bool {
         (Datum::Float4(a), Datum::Float4(b)) => a.to_bits() == b.to_bits(),
         (Datum::Float8(a), Datum::Float8(b)) => a.to_bits() == b.to_bits(),
         (Datum::Char(a), Datum::Char(b)) => a == b,
+        // The text of a configuration is its name, which a stored expression does not keep.
+        (Datum::Custom(own), _) if own.ty() == Type::RegConfig => a == b,
         (
             Datum::Interval(_)
             | Datum::Jsonb(_)
@@ -49,7 +51,7 @@ pub(crate) fn is_identical(a: &Datum, b: &Datum) -> bool {
             | Datum::Array(_)
             | Datum::Record(_),
             _,
-        ) => a == b && format!("{a:?}") == format!("{b:?}"),
+        ) => a == b && a.to_stored_text() == b.to_stored_text(),
         _ => a == b,
     }
 }
