@@ -89,7 +89,15 @@ impl Locks {
             ]
         };
         let (mut rows, mut writers) = (Rows::new(), FxHashSet::default());
+        // A change also reads its table, but PostgreSQL lists only its stronger lock.
+        let is_write = |of: &&LockEntry| of.mode == LockMode::Write && of.blockers.is_empty();
+        let written: FxHashSet<_> = (self.entries.iter().filter(is_write))
+            .map(|of| (of.txn, &of.name.table))
+            .collect();
         for entry in &self.entries {
+            if entry.mode.is_plain_read() && written.contains(&(entry.txn, &entry.name.table)) {
+                continue;
+            }
             rows.push(
                 [
                     target(d, self, entry),

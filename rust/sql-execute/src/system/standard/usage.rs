@@ -30,8 +30,7 @@ pub(super) const RELATIONS: &[Declaration] = &[
     relation(FIRST + 4, "column_udt_usage",
         "udt_catalog:name udt_schema:name udt_name:name table_catalog:name table_schema:name table_name:name \
          column_name:name",
-        |d| select(&owned(d), "columns", ["udt_catalog", "udt_schema", "udt_name", "table_catalog", "table_schema", "table_name", "column_name"])
-            .into_iter().map(Vec::from).collect()),
+        columns_of_own_types),
     relation(FIRST + 5, "constraint_table_usage",
         "table_catalog:name table_schema:name table_name:name constraint_catalog:name constraint_schema:name \
          constraint_name:name",
@@ -77,6 +76,20 @@ pub(super) fn data_type(d: &Directory, ty: Type) -> String {
         _ if d.type_name(ty).schema == PG_CATALOG => ty.to_string(),
         _ => "USER-DEFINED".to_owned(),
     }
+}
+
+/// The columns whose type the current user owns. For a domain, its base type counts.
+fn columns_of_own_types(d: &Directory) -> Rows {
+    let viewer = Viewer::of(d);
+    let all = d.all_attributes().filter(|(of, ..)| has_rows(of));
+    all.filter_map(|(of, _, column)| {
+        let ty = d.type_with(column.ty.oid()).unwrap_or(column.ty).base();
+        viewer.owns(ty.scalar().oid()).then(|| {
+            let udt = row![d.database(), d.type_name(ty).schema, ty.name()];
+            [udt, of_relation(d, of, row![column.name])].concat()
+        })
+    })
+    .collect()
 }
 
 /// The directory of the relations that the current user owns.
