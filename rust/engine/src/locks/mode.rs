@@ -55,7 +55,7 @@ pub enum LockMode {
     AccessExclusive,
     /// Conflicts with nothing, and puts the table on the list of closed ones that every writer has.
     Closing,
-    /// `Read` at the other levels. Its transaction keeps the table's definition and rows through its snapshot.
+    /// `Read` at the other levels, or within the application's own process. Its snapshot keeps the table as it was.
     SnapshotRead,
     /// The `ACCESS EXCLUSIVE` lock of a schema change, which admits `SnapshotRead`.
     Redefine,

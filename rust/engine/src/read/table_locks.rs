@@ -10,8 +10,8 @@ use crate::txn::{Isolation, Txn};
 
 impl<V: Volume> Engine<V> {
     /// Keeps [`LockMode::AccessExclusive`] off these tables until the transaction ends, and waits for anyone who has
-    /// that lock. At READ COMMITTED, the same holds for [`LockMode::Redefine`]. It sends no message unless someone has
-    /// or wants such a lock, and does nothing on a replica.
+    /// that lock. At READ COMMITTED, the same holds for [`LockMode::Redefine`] if the reader `minds_schema_changes`.
+    /// It sends no message unless someone has or wants such a lock, and does nothing on a replica.
     ///
     /// Returns whether the transaction is at READ COMMITTED, and its snapshot may lack what such a holder has written.
     /// The next [`Engine::begin_statement`] sees that.
@@ -20,13 +20,15 @@ impl<V: Volume> Engine<V> {
         &self,
         txn: &mut Txn,
         tables: &[String],
+        minds_schema_changes: bool,
         waiting: LockWaitPolicy,
     ) -> Attempt<bool> {
         if !self.is_writer() || self.locks.readers.is_off() || txn.has_ended_reads {
             return Ok(false);
         }
         let keeps_snapshot = txn.isolation != Isolation::ReadCommitted;
-        (txn.locks).lock_reads(tables, keeps_snapshot, waiting, || self.published())?;
+        let admits_changes = keeps_snapshot || !minds_schema_changes;
+        (txn.locks).lock_reads(tables, admits_changes, waiting, || self.published())?;
         match keeps_snapshot {
             true => Ok(false),
             false => self.lacks_holders_commit(txn),

@@ -220,13 +220,16 @@ impl TableLocks {
         };
         let (mut is_stale, mut next, mut is_asked) = (false, 0, false);
         let mut entry = None;
+        // One thread of an application may have both a schema change and a reader, and would wait for itself.
+        let is_client = settings.identity.is_remote();
         waiter.finish(txn.later_step(waiter, |engine, txn| {
             if let Some(mode) = *entry.get_or_insert_with(|| engine.entry_mode(txn)) {
                 is_stale |= engine.hold_table_as(txn, WRITERS_ENTRY, mode)?;
                 entry = Some(None);
             }
             if !is_mysql {
-                is_stale |= engine.lock_for_reading(txn, &self.read, LockWaitPolicy::Wait)?;
+                is_stale |=
+                    engine.lock_for_reading(txn, &self.read, is_client, LockWaitPolicy::Wait)?;
             }
             while let Some(table) = written.get(next) {
                 // A retry must take the answer to its request, although the announcement has ended.
@@ -241,7 +244,8 @@ impl TableLocks {
             }
             // MySQL's ALTER TABLE waits for the readers at its end, so a writer must not wait for it as one of them.
             if is_mysql {
-                is_stale |= engine.lock_for_reading(txn, &self.read, LockWaitPolicy::Wait)?;
+                is_stale |=
+                    engine.lock_for_reading(txn, &self.read, is_client, LockWaitPolicy::Wait)?;
             }
             Attempt::Ok(())
         }))?;

@@ -164,7 +164,7 @@ impl Ddl<'_> {
                 activity.begin_locking(id);
             }
             let names = [name.to_owned()];
-            self.step(|engine, txn| engine.lock_for_reading(txn, &names, waiting))?;
+            self.step(|engine, txn| engine.lock_for_reading(txn, &names, true, waiting))?;
             return self.begin(false);
         }
         if matches!(mode, Share | ShareRowExclusive | ExclusiveButReads) {
