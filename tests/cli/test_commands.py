@@ -114,21 +114,22 @@ def test_a_cluster_that_one_process_has_for_itself_is_refused(cluster_dir, capsy
 
 def test_every_command_has_help_with_examples(capsys):
     names = commands()
-    assert len(names) == 22
+    assert len(names) == 23
     for name in names:
         with pytest.raises(SystemExit, match="0"):
             main([name, "--help"])
         assert f"examples:\n  aurora-engine {name} " in capsys.readouterr().out
 
 
-def test_a_snapshot_wins_over_an_lsn_and_a_lost_password_is_reported(cluster_dir, tmp_path, run, capsys):
+def test_a_snapshot_wins_over_an_lsn_and_a_backtrack_keeps_the_password(cluster_dir, tmp_path, run):
     with au.open(cluster_dir) as db:
         create(db)
         db.snapshot("1")
         db.sql("ALTER ROLE admin PASSWORD 'later'")
     assert ids(run("clone", cluster_dir, tmp_path / "then", "--at", "1")["path"]) == [1]
     assert main(["backtrack", str(cluster_dir), "1"]) == 0
-    assert "admin had no password" in capsys.readouterr().err
+    with au.open(cluster_dir) as db:
+        assert db.sql("SELECT rolpassword IS NOT NULL FROM pg_authid WHERE rolname = 'admin'").to_list() == [(True,)]
 
 
 def test_load_finds_a_table_in_another_schema(cluster_dir, tmp_path, run):

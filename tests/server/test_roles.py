@@ -94,6 +94,7 @@ def test_psql_lists_roles_and_privileges(shop):
     assert shown.stdout.splitlines() == [
         "admin|Superuser, Create role, Create DB|{}",
         "ann|Create DB|{readers}",
+        "aurora_read_past|Cannot login|{}",
         "odd one||{}",
         "readers|Cannot login|{}",
         "s|v|view|ann=arwdDxt/ann",

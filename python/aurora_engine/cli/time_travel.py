@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import datetime as dt
-import sys
 from dataclasses import asdict
 
 from aurora_engine._util.paths import location
@@ -27,7 +26,6 @@ from aurora_engine.cli.common import (
 )
 from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import InvalidOption
-from aurora_engine.server.password import has_password
 
 
 def add_commands(commands: Commands) -> None:
@@ -107,12 +105,7 @@ def _backtrack(options: argparse.Namespace) -> int:
     if options.to is None and not options.use_earliest:
         return _show_window(options)
     with operating(options, "backtrack") as db:
-        had_password = has_password(db)
         done = db.backtrack(_point(db, options.to), use_earliest=options.use_earliest)
-        has_lost_password = had_password and not has_password(db)
-    if has_lost_password:
-        remedy = "set one with the sql command: ALTER ROLE admin PASSWORD '...'"
-        print(f"admin had no password at that point; {remedy}", file=sys.stderr)
     text = f"Backtracked to {done.backtrack_to.isoformat()} (LSN {done.lsn}). To undo it, backtrack to {done.from_lsn}."
     show(options, asdict(done), text)
     return 0

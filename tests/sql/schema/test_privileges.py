@@ -111,7 +111,7 @@ def test_what_is_not_enforced_is_refused(db):
 
 def test_the_built_in_superuser_stays():
     with au.open(memory=True) as db:
-        own = "SELECT current_user, oid, rolsuper, rolpassword FROM pg_authid WHERE rolname !~ '^pg_'"
+        own = "SELECT current_user, oid, rolsuper, rolpassword FROM pg_authid WHERE rolname !~ '^(pg|aurora)_'"
         assert run(db, own) == [("admin", 10, True, None)]
         run(db, "ALTER ROLE admin PASSWORD 'secret'", "CREATE USER root SUPERUSER")
         assert has_password(db, "admin", "secret")
