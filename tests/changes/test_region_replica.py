@@ -99,13 +99,12 @@ def test_a_promotion_without_its_source_must_be_confirmed(source, replica, capsy
         assert main(["promote", place, "--no-catch-up"]) == 0
 
 
-def test_a_missing_directory_may_be_an_unmounted_disk(source, replica):
+def test_a_promotion_warns_of_a_source_that_is_gone(source, replica, caplog):
     place = source.path
     source.close()
     shutil.rmtree(place)
-    with pytest.raises(ex.ReplicationStopped, match="catch_up=False"):
-        replica.promote()
-    replica.promote(catch_up=False)
+    replica.promote()
+    assert "is gone, so its commits after position" in caplog.text
     assert replica.replication() is None
 
 
