@@ -103,7 +103,7 @@ create table a(id int primary key, n int) ;; create table b(id int primary key, 
 -- The snapshot that it takes follows its wait
 create table a(id int primary key, n int) ;; create table b(id int primary key, n int, k int, key(k)) ;; insert into a values (1,0),(2,0) ;; insert into b values (1,0,1),(2,0,2) ;; b> begin ;; b> update a set n=1 where id=1 ;; b> update b set n=1 ;; begin ;; select n, (select sum(n) from b) from a where id=1 for update ;; b> commit ;; select * from b
 -- It finds a document in the snapshot
-create table a(id int primary key) ;; create table d(id int primary key, s text, fulltext(s)) ;; insert into a values (1) ;; insert into d values (1,'apple') ;; begin ;; select * from a ;; b> insert into d values (2,'apple') ;; select (select count(*) from d where match(s) against('apple')) from a for update
+create table a(id int primary key) ;; create table d(id int primary key, s text, fulltext(s)) ;; insert into a values (1) ;; insert into d values (1,'apple') ;; begin ;; select * from a ;; b> insert into d values (2,'apple') ;; select (select sum(id) from d where match(s) against('apple')) from a for update
 -- It cannot read a table that is newer than the snapshot
 create table a(id int primary key, n int) ;; create table b(id int primary key, n int, k int, key(k)) ;; insert into a values (1,0),(2,0) ;; insert into b values (1,0,1),(2,0,2) ;; begin ;; select * from a ;; b> create table c(n int) ;; b> insert into c values (1) ;; select (select count(*) from c) from a for update
 -- The SELECT of a function reads the snapshot within a change or a locking read

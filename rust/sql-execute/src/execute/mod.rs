@@ -87,6 +87,7 @@ pub use external::{resolve_external, session_functions, target_of, with_present_
 pub use host::{Host, Timed, Via};
 pub use scan::key_ranges::intervals;
 pub use scan::key_search::{Cover, IndexedPart};
+pub use scan::plain_reads::newer_than_snapshot;
 pub use scan::scan_method::SMALL_TABLE_ROWS;
 pub use spill::RowFile;
 pub use table_locks::TableLocks;

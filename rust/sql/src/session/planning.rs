@@ -251,8 +251,7 @@ impl SqlDatabase {
                     return Err(error);
                 }
                 self.begin_statement(request, plan(), txn, context, path)?;
-                let message = "Table definition has changed, please retry transaction";
-                Err(Error::new(SqlState::SERIALIZATION_FAILURE, message).mysql(1412))
+                Err(crate::execute::newer_than_snapshot())
             })
     }
 

@@ -3,7 +3,7 @@
 //! The statement runs at the newest state. But in `SELECT ... FROM a JOIN b FOR UPDATE OF a`, InnoDB reads `b` in the
 //! transaction's snapshot. So does a subquery without a locking clause, and the `SELECT` of a function.
 
-use aurora_datum::Result;
+use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Attempt, Isolation, Txn, temporary_owner};
 use aurora_session::Engine;
 
@@ -29,6 +29,13 @@ pub(crate) fn has_plain_reads(inputs: &Inputs, takes_read_locks: bool) -> bool {
         && !locks_as_expression(statement, settings)
 }
 
+/// The error for a table that the transaction's snapshot lacks.
+#[cold]
+pub fn newer_than_snapshot() -> Error {
+    let message = "Table definition has changed, please retry transaction";
+    Error::new(SqlState::SERIALIZATION_FAILURE, message).mysql(1412)
+}
+
 impl Run {
     /// Whether a scan reads the transaction's snapshot, although its statement does not.
     #[inline]
@@ -48,10 +55,16 @@ impl Env<'_, '_> {
         mut read: impl FnMut(&Engine, &Txn) -> Attempt<T>,
     ) -> Result<T> {
         let is_plain = self.run.is_plain_read(scan);
-        self.step(|engine, txn| match is_plain {
+        let found = self.step(|engine, txn| match is_plain {
             true => engine.read_plain(txn, |txn| read(engine, txn)),
             false => engine.read_in_view(txn, scan.table.table(), |txn| read(engine, txn)),
-        })
+        });
+        found.map_err(
+            |error| match is_plain && error.state() == SqlState::UNDEFINED_TABLE {
+                true => newer_than_snapshot(),
+                false => error,
+            },
+        )
     }
 
     /// Reconciles the transaction's changes with its snapshot. A frozen view of them would not show that later.
