@@ -16,7 +16,7 @@ use super::late::Late;
 use super::read_locks::{Pass, with_locks};
 use super::row::Assigned;
 use super::update_time::update_times;
-use super::write::{Write, assign_auto_increment, stored_value};
+use super::write::{Write, assign_auto_increment, check_constraints, stored_value};
 use super::{Changer, end_statement, has_row};
 use crate::catalog::SqlTable;
 use crate::client::Tally;
@@ -103,9 +103,10 @@ fn acts_on_own_rows(table: &SqlTable, kind: &ChangeKind) -> bool {
     matches!(kind, ChangeKind::Delete { .. }) && table.own_delete_actions().next().is_some()
 }
 
-/// The limit of such a delete.
+/// The limit of such a delete. If it sorts its rows, MySQL applies the limit before the first action.
 fn limit_with_actions<'p>(env: &mut Env<'_, 'p>, change: &'p Change) -> Result<Option<u64>> {
     match &change.source.plan {
+        Plan::Limit { input, .. } if matches!(**input, Plan::Sort { .. }) => Ok(None),
         Plan::Limit {
             count: Some(count), ..
         } if acts_on_own_rows(&change.target.table, &change.kind) => {
@@ -596,6 +597,13 @@ impl<'p> Changer<'p> {
             && !locked.assignments.is_empty()
             && env.run.settings.mysql.counts_found_rows;
         self.count += u64::from(took_effect(env, rules, written)? || is_found);
+        // Actions that reach a table with triggers have been postponed. Only PostgreSQL's triggers rely on that.
+        if acts_on_own_rows(self.table, locked.kind)
+            && env.step(|_, txn| Ok(txn.waiting_actions() > 0))?
+            && (!self.table.has_triggers() || self.follows_mysql_order(env)?)
+        {
+            check_constraints(env)?;
+        }
         Ok(())
     }
 

@@ -240,6 +240,17 @@ fn may_pass_with_nulls(condition: &Expr, nulls: &SlotSet) -> bool {
     }
 }
 
+/// Whether an index on one of these slots can serve a condition.
+fn searches(condition: &Expr, key: &SlotSet) -> bool {
+    let is_key = |of: &Expr| of.as_slot().is_some_and(|slot| key.contains(&slot));
+    match &condition.kind {
+        ExprKind::And(parts) => recurse(|| parts.iter().any(|part| searches(part, key))),
+        ExprKind::IsNull(value) => is_key(value),
+        ExprKind::Compare(_, left, right) => is_key(left) && right.slots().is_empty(),
+        _ => false,
+    }
+}
+
 /// Makes a delete test each row after the `ON DELETE SET NULL` of the rows before it. A condition that no further row can
 /// come to pass also stays in the source, where an index may serve it.
 fn follow_own_actions(change: &mut Change, can_be_late: Test<'_>) {
@@ -269,7 +280,12 @@ fn follow_own_actions(change: &mut Change, can_be_late: Test<'_>) {
     };
     let (is_limited, mut repeated) = (matches!(change.source.plan, Plan::Limit { .. }), Vec::new());
     let taken = below_limit(&mut change.source.plan, |plan, _| {
-        let plan = match is_limited {
+        // MySQL searches the foreign key's index if it can, and must then sort.
+        let plan = match is_limited
+            && !recheck
+                .iter()
+                .any(|of| nulled.iter().any(|key| searches(of, key)))
+        {
             true => below_key_order(plan, &table.key(), slots),
             false => plan,
         };
