@@ -5,6 +5,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::ddl::Path;
 use super::tokens;
+use crate::syntax::tables::TriggerEvent;
 use crate::syntax::tokens::{is_among, is_word};
 
 const BEFORE_TABLE: &str = "from join straight_join using table";
@@ -18,6 +19,8 @@ const AFTER_TABLES: &str =
 pub struct NamedTables {
     /// Each with whether the statement may change it, or lock its rows for that.
     pub tables: Vec<(Path, bool)>,
+    /// The triggers that it may fire on those.
+    pub events: Vec<TriggerEvent>,
     pub procedure: Option<Path>,
 }
 
@@ -32,6 +35,15 @@ fn leading_name(tokens: &[TokenWithSpan]) -> Option<Path> {
     }
 }
 
+fn events_of(verb: &TokenWithSpan) -> &'static [TriggerEvent] {
+    match () {
+        () if is_word(verb, "insert") => &[TriggerEvent::Insert],
+        () if is_word(verb, "replace") => &[TriggerEvent::Insert, TriggerEvent::Delete],
+        () if is_word(verb, "delete") => &[TriggerEvent::Delete],
+        () => &[TriggerEvent::Update],
+    }
+}
+
 pub fn named_tables(text: &str) -> Result<NamedTables> {
     let (all, mut found) = (tokens(text)?, NamedTables::default());
     let locks_rows = (all.windows(2)).any(|of| is_word(&of[0], "for") && is_word(&of[1], "update"));
@@ -41,6 +53,9 @@ pub fn named_tables(text: &str) -> Result<NamedTables> {
     for (at, token) in all.iter().enumerate() {
         let is_expected = std::mem::take(&mut expects_table);
         let is_verb = !has_verb && outer.is_empty() && is_among(token, CHANGES);
+        if is_verb || outer.is_empty() && is_word(token, "duplicate") {
+            found.events.extend_from_slice(events_of(token));
+        }
         match &token.token {
             Token::LParen => {
                 outer.push((is_in_list, is_changed));

@@ -69,7 +69,7 @@ impl Session {
             }
         }
         let (objects, _) = EngineCatalog::of(&txn, Via(host))?.objects()?;
-        self.add_trigger_tables(written, &mut modes, (&objects, host))?;
+        self.add_trigger_tables(&written, &mut modes, (&objects, host))?;
         let locks = modes.into_iter().map(|(table, allows_writes)| TableLock {
             table,
             allows_writes,

@@ -11,6 +11,7 @@ use crate::execute::Host;
 use crate::session::Session;
 use crate::syntax::mysql::ddl::programs::ProgramKind;
 use crate::syntax::mysql::named_tables;
+use crate::syntax::tables::TriggerEvent;
 use crate::syntax::with_large_stack;
 
 /// What a name means within a program.
@@ -22,12 +23,14 @@ fn resolved(path: &[String], program: &FullName) -> Option<FullName> {
     })
 }
 
-/// The tables and views that the triggers of a table name, also through the programs that they call. Each comes with whether
-/// it is written.
-fn named_by_triggers(table: &SqlTable, objects: &Objects) -> Result<BTreeSet<(FullName, bool)>> {
-    let bodies = Trigger::of_table(table.table())?
-        .into_iter()
-        .filter_map(|of| of.body);
+/// The tables and views that a table's triggers for an event name, also through the programs that they call. One that is
+/// written comes with the events of those writes.
+fn named_by_triggers(
+    (table, event): (&SqlTable, TriggerEvent),
+    objects: &Objects,
+) -> Result<BTreeSet<(FullName, Option<Vec<TriggerEvent>>)>> {
+    let triggers = Trigger::of_table(table.table())?.into_iter();
+    let bodies = triggers.filter_map(|of| of.body.filter(|_| of.events.contains(&event)));
     let owner = FullName::of_stored(table.name());
     let mut pending: Vec<(Routine, FullName)> =
         bodies.map(|body| (body.routine, owner.clone())).collect();
@@ -40,7 +43,10 @@ fn named_by_triggers(table: &SqlTable, objects: &Objects) -> Result<BTreeSet<(Fu
             let found = named_tables(&sql.text)?;
             calls.extend(found.procedure.map(|path| (ProgramKind::Procedure, path)));
             for (path, is_written) in found.tables {
-                named.extend(resolved(&path, &owner).map(|name| (name, is_written)));
+                named.extend(
+                    resolved(&path, &owner)
+                        .map(|name| (name, is_written.then(|| found.events.clone()))),
+                );
             }
         }
         for (kind, path) in calls {
@@ -60,15 +66,27 @@ impl Session {
     /// Adds those tables to `modes`, which tells for each table whether it is locked for writing. They need no privilege.
     pub(super) fn add_trigger_tables(
         &self,
-        mut written: Vec<Arc<SqlTable>>,
+        written: &[Arc<SqlTable>],
         modes: &mut BTreeMap<String, bool>,
         (objects, host): (&Objects, &dyn Host),
     ) -> Result<()> {
-        while let Some(table) = written.pop() {
-            if !table.has_triggers() {
+        let all = [
+            TriggerEvent::Insert,
+            TriggerEvent::Update,
+            TriggerEvent::Delete,
+        ];
+        let mut pending = Vec::from_iter(
+            written
+                .iter()
+                .flat_map(|table| all.map(|event| (table.clone(), event))),
+        );
+        let mut seen = BTreeSet::new();
+        while let Some((table, event)) = pending.pop() {
+            if !table.has_triggers() || !seen.insert((table.name().to_owned(), event)) {
                 continue;
             }
-            for (name, is_written) in with_large_stack(|| named_by_triggers(&table, objects))? {
+            for (name, events) in with_large_stack(|| named_by_triggers((&*table, event), objects))?
+            {
                 let (database, name) = (mysql_name(&name.database), mysql_name(&name.name));
                 let used = match self.tables_of(&format!("SELECT 1 FROM {database}.{name}"), host) {
                     // A missing table fails only when the trigger reaches it.
@@ -78,10 +96,8 @@ impl Session {
                     used => used?,
                 };
                 for table in used {
-                    let allows_writes = modes.entry(table.name().to_owned()).or_default();
-                    if is_written && !std::mem::replace(allows_writes, true) {
-                        written.push(table);
-                    }
+                    *modes.entry(table.name().to_owned()).or_default() |= events.is_some();
+                    pending.extend(events.iter().flatten().map(|event| (table.clone(), *event)));
                 }
             }
         }
