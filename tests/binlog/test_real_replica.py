@@ -129,8 +129,8 @@ def test_a_replica_gets_long_fractions_as_mysql_would_store_them(mysql, logged):
 @pytest.mark.parametrize("start", ["gtid", "offset"])
 @pytest.mark.parametrize("key", ["", "primary key"])
 def test_a_replica_resumes_after_values_that_mysql_lacks(mysql, logged, start, key):
-    db, replica, (file, offset, _) = logged.db, RealReplica(mysql), log_end(logged)
-    at_offset = f"source_auto_position = 0, source_log_file = '{file}', source_log_pos = {offset}"
+    db, replica = logged.db, RealReplica(mysql)
+    at_offset = f"source_auto_position = 0, source_log_file = '{log_end(logged)[0]}', source_log_pos = 4"
     replica.follow(logged, at_offset if start == "offset" else "source_auto_position = 1")
     db.sql(f"""create table t (id int {key}, until date, day date not null, at timestamptz not null,
         f float8 not null, n numeric not null, doc jsonb not null, name text not null unique)""")
