@@ -156,15 +156,15 @@ def test_a_rewrite_of_many_rows_computes_them(db):
     assert rows(db, "SELECT half FROM t WHERE n = 4000.0") == [(2000,)]
 
 
-def test_whole_rows_are_refused_where_a_collation_matters(db):
+def test_whole_rows_compare_by_the_collations_of_their_columns(db):
     db.sql("CREATE COLLATION loose (provider = icu, locale = 'und-u-ks-level2', deterministic = false)")
-    db.sql("CREATE TABLE t AS SELECT 'a' COLLATE \"en-x-icu\" AS w")
-    db.sql("CREATE TABLE u AS SELECT w, w COLLATE loose AS v FROM t")
-    assert rows(db, "SELECT count(*), min(r::text) FROM (SELECT DISTINCT t FROM t) s (r)") == [(1, "(a)")]
-    assert rows(db, "SELECT count(DISTINCT t) FROM t") == [(1,)]
-    assert state(db, "SELECT count(DISTINCT u) FROM u") == "0A000"
-    for query in ["SELECT r FROM (SELECT t FROM t) s (r) ORDER BY r", "SELECT DISTINCT u FROM u"]:
-        assert state(db, query) == "0A000"
+    db.sql("CREATE TABLE t AS SELECT w COLLATE \"en-x-icu\" AS w FROM unnest(ARRAY['B', 'a', 'A']) w")
+    db.sql("CREATE TABLE u AS SELECT w COLLATE loose AS v FROM t")
+    assert rows(db, "SELECT count(*), min(r::text) FROM (SELECT DISTINCT t FROM t) s (r)") == [(3, "(A)")]
+    assert rows(db, "SELECT count(DISTINCT t) FROM t") == [(3,)]
+    assert rows(db, "SELECT count(DISTINCT u) FROM u") == [(2,)]
+    assert rows(db, "SELECT count(*) FROM (SELECT DISTINCT u FROM u) s") == [(2,)]
+    assert rows(db, "SELECT r::text FROM (SELECT t FROM t) s (r) ORDER BY s.r") == [("(a)",), ("(A)",), ("(B)",)]
 
 
 def test_a_locale_of_the_operating_system_has_the_order_of_its_language(db):
