@@ -59,7 +59,7 @@ def main(folder: Path) -> None:
             print(f"us-east-1 is gone, after it acknowledged {acknowledged} orders")
 
         # Replication is asynchronous, so the last few orders may not have arrived.
-        replica.promote()
+        replica.promote(catch_up=False)
         kept = count(replica)
         print(f"eu-west-1 is promoted with {kept} orders; lost: {max(0, acknowledged - kept)}")
         number = replica.sql(ORDER).to_list()[0][0]

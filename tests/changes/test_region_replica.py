@@ -99,12 +99,13 @@ def test_a_promotion_without_its_source_must_be_confirmed(source, replica, capsy
         assert main(["promote", place, "--no-catch-up"]) == 0
 
 
-def test_a_promotion_warns_of_a_source_that_is_gone(source, replica, caplog):
+def test_a_missing_directory_may_be_an_unmounted_disk(source, replica):
     place = source.path
     source.close()
     shutil.rmtree(place)
-    replica.promote()
-    assert "is gone, so its commits after position" in caplog.text
+    with pytest.raises(ex.ReplicationStopped, match="catch_up=False"):
+        replica.promote()
+    replica.promote(catch_up=False)
     assert replica.replication() is None
 
 

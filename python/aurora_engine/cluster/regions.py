@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import datetime as dt
-import logging
 import math
 import os
 import shutil
@@ -16,7 +15,6 @@ from typing import Self
 
 from aurora_engine import _engine
 from aurora_engine._util.arguments import check_flag, check_number, cluster_place, invalid_option, path_of, seconds_of
-from aurora_engine._util.paths import holds_data
 from aurora_engine._util.urls import is_url
 from aurora_engine.audit import changing_cluster
 from aurora_engine.change_log import POSITION_MAX
@@ -46,7 +44,6 @@ BATCH = 1024
 _IS_REPLICA = "it is a region replica; write to its source, or promote() it"
 _IS_DEMOTED = "it was demoted; write to the cluster that replaced it, or promote() it"
 _POLL_S = 0.005
-_log = logging.getLogger("aurora_engine")
 
 
 class Regions(ChangeLogging):
@@ -222,7 +219,7 @@ class Regions(ChangeLogging):
         """Applies the rest of the source's log, and makes this read-only cluster writable. Returns the last position.
 
         It does not stop the source, whose later commits never arrive. To lose nothing, stop the source's writers first,
-        or use ``switch_over``. If the source's directory no longer holds a cluster, it logs a warning and goes on.
+        or use ``switch_over``.
 
         Args:
             at: Promote it only if it has applied exactly this position. It then applies nothing more.
@@ -248,13 +245,8 @@ class Regions(ChangeLogging):
             self._start_following(only_as_owner=True)
 
     def _catch_up_to_promote(self) -> None:
-        status = self._replica_status()
-        source = status.source or ""
-        if "://" not in source and not holds_data(Path(source)):
-            _log.warning("the source %r is gone, so its commits after position %s are lost", source, status.position)
-            return
         try:
-            with self._keeping_open(source):
+            with self._keeping_open(self._replica_status().source or ""):
                 while not self._apply_to_end(math.inf):
                     time.sleep(_POLL_S)
         except (LinkError, AuroraError) as error:
