@@ -108,6 +108,8 @@ def test_a_refused_backup_fails_the_check_at_once(tmp_path: Path, capsys: pytest
         assert eventually(lambda: db.backup.status().state == "refused")
         assert main(["status", str(tmp_path / "db"), "--check"]) == 1
     assert "Check failed: the backup is refused: " in capsys.readouterr().err
+    assert main(["status", str(tmp_path / "db"), "--check"]) == 1
+    assert "Check failed: the backup had a fault when the cluster was closed: " in capsys.readouterr().err
 
 
 def test_a_backup_that_fails_at_close_warns(tmp_path: Path) -> None:

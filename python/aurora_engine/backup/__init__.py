@@ -160,9 +160,11 @@ class BackupStatus:
         """Why the backup needs attention: it is refused or paused, or has stalled for a minute beyond its interval."""
         if self.state in ("refused", "paused"):
             return f"the backup is {self.state}"
+        if self.state == "stopped":
+            return None if self.last_error is None else "the backup had a fault when the cluster was closed"
         # The first base backup of a large cluster takes as long as it takes.
         is_first_upload = self.latest_restorable_time is None and self.base_in_progress and self.last_error is None
-        if self.state == "stopped" or is_first_upload or self.lag_s <= self.interval_s + STALL_S:
+        if is_first_upload or self.lag_s <= self.interval_s + STALL_S:
             return None
         return f"the backup has stalled, and lacks the commits of the last {self.lag_s:,.0f} s"
 

@@ -76,6 +76,7 @@ def _view_of_directory(directory: str, open_cluster: Callable[..., Cluster]) -> 
             if not is_open:
                 # That this open is read-only says nothing about the cluster.
                 view["problems"] = problems_of(db._quorum_fault(), view["discarded"])  # noqa: SLF001
+                view["problems"] += backup_problems(db.status().backup)
         if not is_open:
             view["kept_replicas"] = [dict(zip(("name", "tier", "instance_class"), one, strict=True)) for one in kept]
             named = ", ".join(f"{name} (tier {tier}, {size})" for name, tier, size in kept)
