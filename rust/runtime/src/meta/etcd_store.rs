@@ -10,6 +10,7 @@ use aurora_proto::{Manifest, ManifestError, MetaError, MetaStore};
 use parking_lot::Mutex;
 
 use crate::error::Error;
+use crate::meta::KEPT_KEY;
 
 /// The limit on the encoded size of the manifest's snapshots and abandoned timelines. Any change of the manifest may
 /// have to write them all again.
@@ -95,7 +96,14 @@ impl EtcdMetaStore {
         } else {
             return Ok(());
         };
-        let (bytes, with_headroom) = (next.encode().len(), |size: usize| size + size / part);
+        // The saved state of a backtrack may use the headroom, because it is removed before anything else is added.
+        let transient = next
+            .config
+            .get(KEPT_KEY)
+            .map_or(0, |it| KEPT_KEY.len() + it.len());
+        let (bytes, with_headroom) = (next.encode().len() - transient, |size: usize| {
+            size + size / part
+        });
         let lengths = next.histories().map(|it| it.intervals().len());
         let longest = lengths.max().unwrap_or(0);
         if with_headroom(bytes.saturating_sub(longest * INTERVAL_BYTES)) <= RETAINED_BYTES_MAX

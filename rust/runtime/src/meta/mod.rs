@@ -10,3 +10,6 @@ pub(crate) mod mounts;
 pub(crate) mod path_overlap;
 pub(crate) mod placement;
 pub(crate) mod wal_layout;
+
+/// The manifest's setting that has what a backtrack keeps, while the backtrack is incomplete.
+pub(crate) const KEPT_KEY: &str = "kept-by-backtrack";

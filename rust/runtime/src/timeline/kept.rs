@@ -17,9 +17,7 @@ use base64::engine::general_purpose::STANDARD;
 
 use crate::encryption::ClusterKey;
 use crate::error::{Error, Result};
-
-/// The setting that has the saved state, while a backtrack is incomplete.
-const KEPT_KEY: &str = "kept-by-backtrack";
+use crate::meta::KEPT_KEY;
 
 /// Makes the new transactions of all other threads wait.
 pub(crate) fn begin_hold<V: Volume>(engine: &aurora_engine::Engine<V>) {
