@@ -88,7 +88,7 @@ mod waiting;
 pub use audit_log::{Actor, AuditLog, Record};
 pub use backend::Backend;
 pub use call::OwnerCall;
-pub use changes::applier::Applier;
+pub use changes::applier::{Applier, OBJECTS_TABLE};
 pub use changes::reader::{ChangeReader, LoadCursor};
 pub use changes::settings::{ReplicationState, StateChanges};
 pub use changes::source::{LocalSource, LogSource};

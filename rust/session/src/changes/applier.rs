@@ -14,6 +14,9 @@ use crate::error::{Error, LogFault, Result};
 use crate::step::{Interruptible, Tried};
 use crate::transaction::Transaction;
 
+/// SQL's roles and other objects. Its columns are the OID and the object as JSON. It is created with the first object.
+pub const OBJECTS_TABLE: &str = "aurora.internal.objects";
+
 /// The names in the state of replication that an applier writes.
 const POSITION: &str = "position";
 const TIME: &str = "time";
@@ -193,6 +196,9 @@ fn write_rows(
     waiter: Interruptible<'_>,
 ) -> Result<()> {
     let (own, mut checked) = (own_table(txn, source, waiter)?, 0);
+    if own.name == OBJECTS_TABLE {
+        return overwrite_rows(txn, &own, &rows, waiter);
+    }
     // The commit refuses an insert of a row that is there, but would accept a change of one that is not.
     txn.later_step(waiter, |engine, txn| -> Tried<()> {
         for row in &rows[checked..] {
@@ -209,5 +215,27 @@ fn write_rows(
     })?;
     txn.later_step(waiter, |engine, txn| {
         (rows.drain(..)).try_for_each(|row| engine.mirror_row(txn, &own, row.before, row.after))
+    })
+}
+
+/// Applies changes to rows that may have them already. A backtrack of a replica keeps its roles, so the log then
+/// repeats their creation and their removal.
+fn overwrite_rows(
+    txn: &Transaction,
+    own: &Arc<Table>,
+    rows: &[RowImages],
+    waiter: Interruptible<'_>,
+) -> Result<()> {
+    let mut written = 0;
+    txn.later_step(waiter, |engine, txn| -> Tried<()> {
+        for row in &rows[written..] {
+            if let Some(values) = row.after.as_ref().or(row.before.as_ref()) {
+                let key = own.key_of(values).map_err(Error::from)?;
+                let before = engine.get(txn, own, &key)?.map(|_| values.clone());
+                engine.mirror_row(txn, own, before, row.after.clone())?;
+            }
+            written += 1;
+        }
+        Ok(())
     })
 }

@@ -31,8 +31,7 @@ use super::text_search::{DictionarySource, Mapping};
 use super::triggers::Trigger;
 use crate::syntax::{Dialect, ObjectKind, Privileges, Securable};
 
-/// Its columns are the OID and the object as JSON. It is created with the first object.
-pub const OBJECTS_TABLE: &str = "aurora.internal.objects";
+pub use aurora_session::OBJECTS_TABLE;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Object {
