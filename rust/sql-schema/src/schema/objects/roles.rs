@@ -194,8 +194,16 @@ impl Ddl<'_> {
             None if is_only_password && object.oid == self.authority()?.role => Ok(()),
             None => self.require_manager(object),
         })?;
-        check_not_predefined(&object)?;
         let role = Role::with(Some(&old), options);
+        // `pg_dumpall` repeats the attributes of every role whose name does not begin with `pg_`.
+        let is_repetition = || {
+            let is_limited = options.connection_limit.is_some() || options.valid_until.is_some();
+            !is_limited && object.with_body(ObjectBody::Role(role.clone())).row() == object.row()
+        };
+        if is_predefined(object.oid) && !name.starts_with("pg_") && is_repetition() {
+            return Ok(());
+        }
+        check_not_predefined(&object)?;
         if object.oid == ADMIN && !(role.is_superuser && role.can_log_in) {
             return built_in("demoted");
         }
