@@ -108,7 +108,7 @@ def test_a_spare_replaces_a_node_that_has_copies(cluster: Deployment) -> None:
 
 
 @pytest.mark.crash
-def test_a_timeline_that_stayed_on_drained_nodes_is_refused(cluster: Deployment) -> None:
+def test_an_abandoned_timeline_moves_off_drained_nodes(cluster: Deployment) -> None:
     db = cluster.open()
     insert(db, range(3))
     three = db.vdl
@@ -122,6 +122,5 @@ def test_a_timeline_that_stayed_on_drained_nodes_is_refused(cluster: Deployment)
     for name in NAMES:
         db.drain_node(cluster.addresses[name])
     wait_for_event(db, "node drained", len(NAMES))
-    with pytest.raises(ex.QuorumLost, match="restore from a backup instead"):
-        db.backtrack(to="six")
-    assert keys(db) == list(range(3))
+    db.backtrack(to="six")
+    assert keys(db) == list(range(6))

@@ -646,14 +646,13 @@ def test_two_that_wait_for_each_other_for_unique_values_are_a_deadlock() -> None
         with db.transaction(isolation="read committed") as first, db.transaction(isolation="read committed") as second:
             first.insert(coded, Coded(1, "one"))
             second.insert(coded, Coded(2, "two"))
-            # A follower waits for each lock that it asks for. Now the only wait left is that for the unique value.
-            first.get(coded, 3, for_update=True)
 
             def work() -> None:
                 first.insert(coded, Coded(3, "two"))
 
             threads.start(work)
-            assert have_queued(db)
+            # A follower also waits for the answer to each free lock, so only the lock table shows the real wait.
+            assert eventually(lambda: db.sql("SELECT 1 FROM pg_locks WHERE NOT granted").to_list() != [])
             with pytest.raises(ex.Deadlock, match=r'coded\.by_code.*"two"|coded\.by_code.*"one"'):
                 second.insert(coded, Coded(4, "one"))
             second.rollback()

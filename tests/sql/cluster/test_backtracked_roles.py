@@ -106,11 +106,11 @@ def test_mysql_keeps_global_privileges_and_rewinds_the_others():
 def test_the_locks_of_other_sessions_do_not_stop_it(members):
     db, other = members
     roles = change_roles_after_a_snapshot(db)
-    with other.sql_session() as changing, other.sql_session(dialect="mysql", database="aurora") as dumping:
+    with other.sql_session() as changing:
         run(changing, "BEGIN", "ALTER USER ann SUPERUSER")
-        run(dumping, "FLUSH TABLES WITH READ LOCK")
-        db.backtrack("before")
-        run(dumping, "UNLOCK TABLES")
+        with other.sql_session(dialect="mysql", database="aurora") as dumping:
+            run(dumping, "FLUSH TABLES WITH READ LOCK")
+            db.backtrack("before")
         assert state(changing, "COMMIT") == "40001"
     check_backtracked(db, roles)
 
@@ -151,7 +151,8 @@ def test_the_next_open_completes_a_backtrack_after_a_crash(tmp_path, shared, key
         roles = change_roles_after_a_snapshot(db)
 
     def is_incomplete():
-        return b"kept-by-backtrack" in (path / "manifest").read_bytes()
+        newest = max(path.glob("**/manifest-[0-9]*"), key=lambda file: file.name)
+        return b"kept-by-backtrack" in newest.read_bytes()
 
     def stops_in_the_middle():
         assert child.poll() is None

@@ -151,8 +151,11 @@ def test_a_routine_of_a_superuser_opens_no_other_past(db):
     bodies = ["count(rolpassword) FROM pg_authid", "last_value FROM s", "count(*) FROM pg_stats"]
     for number, body in enumerate(bodies):
         run(db, f"CREATE FUNCTION f{number}() RETURNS bigint SECURITY DEFINER LANGUAGE sql AS 'SELECT {body}'")
-    found = [read(db, "ann", db.vdl, f"SELECT f{number}()") for number in range(3)]
-    assert found == [DENIED, DENIED, [(0,)]]
+    before = db.vdl
+    run(db, "SELECT setval('s', 77)")
+    found = [read(db, "ann", before, f"SELECT f{number}()") for number in range(3)]
+    # A sequence has no past.
+    assert found == [DENIED, [(77,)], [(0,)]]
 
 
 def test_a_former_member_of_a_team_cannot_read_its_rows(db):
