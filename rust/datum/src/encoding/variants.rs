@@ -107,7 +107,10 @@ pub(super) static SJIS: Variant = Variant {
 pub(super) static EUC_JP: Variant = Variant {
     base: &web::EUC_JP_INIT,
     layout: Layout::EucJp,
-    preferred: &[(0xadb5, 0x2160, 10), (0xade2, 0x2116, 1), (0xade4, 0x2121, 1), (0xadea, 0x3231, 1)],
+    preferred: &[
+        (0xadb5, 0x2160, 10), (0xade2, 0x2116, 1), (0xade4, 0x2121, 1), (0xadea, 0x3231, 1),
+        (0x8f_a2c3, 0xa6, 1),
+    ],
     gaps: &[0xf9a1..=0xfcfe, 0x8f_a2b7..=0x8f_a2b7],
     changes: &[
         (0x8f_a2c3, 0xffe4, 1), (0x8f_f3f3, 0x2170, 10), (0x8f_f3fd, 0x2160, 2), (0x8f_f4a1, 0x2162, 8),

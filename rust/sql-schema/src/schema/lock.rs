@@ -11,7 +11,7 @@ use super::Ddl;
 use crate::bind::bind_stored_view;
 use crate::catalog::materialized::is_materialized;
 use crate::catalog::{
-    Catalog, FullName, Guarded, Need, Needs, Object, Used, internal_name, no_relation,
+    Authority, Catalog, FullName, Guarded, Need, Needs, Object, Used, internal_name, no_relation,
 };
 use crate::error::{OrSql, fail};
 use crate::execute::TableLocks;
@@ -150,7 +150,8 @@ impl Ddl<'_> {
     /// Adds a need, and checks it together with the earlier ones, which tell whose rights a view lends.
     fn require_also(&self, needs: &mut Needs, need: Need) -> Result<()> {
         needs.privileges.push(need);
-        self.authority()?.check_all(needs, false)
+        Authority::with_all_roles(&self.settings.identity, self.txn, self.waiter, None)?
+            .check_all(needs, false)
     }
 
     fn lock_explicitly(&self, name: &str, mode: LockMode, waiting: LockWaitPolicy) -> Result<()> {

@@ -79,7 +79,16 @@ impl Binder<'_> {
             names.objects.type_with(oid)
         } else if let Some(view) = names.objects.get(oid) {
             let parts = [view.name.schema.clone(), view.name.name.clone()];
-            self.apart(|binder| binder.row_type(&parts))?
+            match self.apart(|binder| binder.row_type(&parts)) {
+                // The view may call this routine, and then needs its own row type.
+                Err(error)
+                    if error.state() == SqlState::STATEMENT_TOO_COMPLEX
+                        && self.routines.depth > 0 =>
+                {
+                    return Ok(declared);
+                }
+                present => present?,
+            }
         } else {
             // Most often the table still has its name, and is in the routine's schema.
             let nearby = names
