@@ -227,10 +227,6 @@ impl TableLocks {
                 is_stale |= engine.hold_table_as(txn, WRITERS_ENTRY, mode)?;
                 entry = Some(None);
             }
-            if !is_mysql {
-                is_stale |=
-                    engine.lock_for_reading(txn, &self.read, is_client, LockWaitPolicy::Wait)?;
-            }
             while let Some(table) = written.get(next) {
                 // A retry must take the answer to its request, although the announcement has ended.
                 is_asked = is_asked
@@ -242,11 +238,9 @@ impl TableLocks {
                 }
                 (next, is_asked) = (next + 1, false);
             }
-            // MySQL's ALTER TABLE waits for the readers at its end, so a writer must not wait for it as one of them.
-            if is_mysql {
-                is_stale |=
-                    engine.lock_for_reading(txn, &self.read, is_client, LockWaitPolicy::Wait)?;
-            }
+            // ALTER TABLE may wait for readers while it keeps writers out, so a writer must not wait for it as a reader.
+            is_stale |=
+                engine.lock_for_reading(txn, &self.read, is_client, LockWaitPolicy::Wait)?;
             Attempt::Ok(())
         }))?;
         Ok(is_stale)
