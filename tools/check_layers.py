@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 # What each layer may depend on: page <- redo <- proto, control <- store, engine <- runtime <- session <- sql <-
 # server <- py.
 _BELOW_SHELL = {"page", "redo", "proto", "control", "store", "vector", "scan", "engine", "node", "coordinator"}
-_BELOW_SQL = _BELOW_SHELL | {"memory", "unicode", "runtime", "session", "datum"}
+_BELOW_SQL = _BELOW_SHELL | {"memory", "stack", "unicode", "runtime", "session", "datum"}
 _SQL_LAYERS = ("sql-syntax", "sql-execute", "sql-planner", "sql-schema", "sql")
 ALLOWED: dict[str, set[str]] = {
     "page": set(),
@@ -42,12 +42,13 @@ ALLOWED: dict[str, set[str]] = {
     "node": {"page", "redo", "proto", "store"},
     "coordinator": {"page", "redo", "proto", "control", "node"},
     "fork": set(),
-    "memory": set(),
+    "stack": set(),
+    "memory": {"fork", "stack"},
     "etcd": {"store", "node", "fork"},
     "net": {"page", "redo", "proto", "store", "node", "fork", "etcd"},
     "vector": set(),
     "unicode": set(),
-    "scan": {"page", "unicode", "vector"},
+    "scan": {"page", "stack", "unicode", "vector"},
     "files": {"page", "scan"},
     "engine": {"page", "redo", "proto", "control", "vector", "scan"},
     "backup": {"page", "redo", "proto", "control", "store"},
@@ -56,7 +57,7 @@ ALLOWED: dict[str, set[str]] = {
     "fuzz": _BELOW_SHELL | {"sim", "sql-syntax"},
     "shuttle": _BELOW_SHELL | {"memory", "runtime"},
     "session": _BELOW_SHELL | {"memory", "runtime"},
-    "datum": {"memory", "unicode", "vector"},
+    "datum": {"memory", "stack", "unicode", "vector"},
     **{layer: _BELOW_SQL | set(_SQL_LAYERS[:rank]) for rank, layer in enumerate(_SQL_LAYERS)},
     "server": _BELOW_SHELL | {"memory", "runtime", "session", "datum", "sql"},
     "py": _BELOW_SHELL | {"files", "memory", "runtime", "session", "datum", "sql", "server"},

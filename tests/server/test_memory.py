@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import os
-import re
 import resource
-import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -15,75 +13,17 @@ import psycopg
 import pymysql
 import pytest
 
-from tests.cli.serving import PROGRAM, Served, ask, connect, serving
+from tests.cli.serving import PROGRAM, ask, connect, serving
+from tests.server.watched import BUDGET, FLAGS, MIB, Watched, at_once, status_bytes
 from tests.support import QUICK, eventually, size
 
-MIB = 1 << 20
-BUDGET = 128 * MIB
-FLAGS = ("--trust", "--mysql-port", "0")
 MYSQL_OUT_OF_MEMORY = 1037
-
-
-def status_bytes(served: Served, name: str) -> int:
-    status = Path(f"/proc/{served.process.pid}/status").read_text()
-    return int(re.search(rf"{name}:\s*(\d+) kB", status)[1]) << 10
-
-
-class Watched:
-    """A server, and what it takes when it is idle."""
-
-    def __init__(self, served: Served, budget: int = BUDGET) -> None:
-        self.served, self.budget = served, budget
-        with connect(served.url) as admin:
-            admin.execute("CREATE TABLE beats (id bigint PRIMARY KEY, n bigint); INSERT INTO beats VALUES (1, 0)")
-            admin.execute("CREATE TABLE notes (id bigint PRIMARY KEY, body text)")
-            admin.execute("CREATE ROLE guest LOGIN; GRANT ALL ON notes TO guest")
-        self.idle_bytes = status_bytes(served, "VmRSS")
-
-    def guest(self) -> psycopg.Connection:
-        return connect(self.served.url, user="guest")
-
-    def mysql(self) -> pymysql.Connection:
-        port = int(re.search(r":(\d+)/", self.served.announced["mysql_url"])[1])
-        return pymysql.connect(host="127.0.0.1", port=port, user="guest", database="aurora", autocommit=True)
-
-    @contextlib.contextmanager
-    def within_budget(self) -> Iterator[Callable[[], None]]:
-        """Another client commits meanwhile, and never fails. The function waits for its next commit."""
-        Path(f"/proc/{self.served.process.pid}/clear_refs").write_text("5")
-        stop, commits = threading.Event(), []
-
-        def commit() -> None:
-            with connect(self.served.url) as connection:
-                while not stop.wait(0.02):
-                    commits.append(connection.execute("UPDATE beats SET n = n + 1 WHERE id = 1").rowcount)
-
-        def await_commit() -> None:
-            wanted = len(commits) + 2
-            assert eventually(lambda: len(commits) >= wanted or committer.done())
-
-        with ThreadPoolExecutor(1) as pool:
-            committer = pool.submit(commit)
-            try:
-                await_commit()
-                yield await_commit
-                await_commit()
-            finally:
-                stop.set()
-            committer.result()
-        assert set(commits) == {1}
-        assert status_bytes(self.served, "VmHWM") < self.idle_bytes + self.budget
 
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Watched]:
     with serving(tmp_path_factory.mktemp("memory") / "db", *FLAGS, "--memory-bytes", str(BUDGET)) as served:
         yield Watched(served)
-
-
-def at_once(count: int, work: Callable[[int], object]) -> list:
-    with ThreadPoolExecutor(count) as pool:
-        return list(pool.map(work, range(count)))
 
 
 WIDE = "SELECT n, repeat('x', 20000) || n AS v FROM generate_series(1, 15000) n"
@@ -203,34 +143,23 @@ def test_parallel_query_leaves_long_texts_to_the_executor(tmp_path: Path) -> Non
                 guest.execute("INSERT INTO notes VALUES (%s, repeat('x', 100000))", [row])
             query = f"SELECT length(max({' || '.join(['body'] * 20)})) FROM notes"
 
-            def fits():
-                # On a busy machine, the budget can be too full for a while after the inserts.
-                with contextlib.suppress(psycopg.errors.OutOfMemory):
-                    assert guest.execute(query).fetchone() == (2_000_000,)
-                    return True
-
             with server.within_budget():
-                assert eventually(fits, every_s=0.5)
+                assert guest.execute(query).fetchone() == (2_000_000,)
 
 
-def test_connections_are_charged(tmp_path: Path) -> None:
-    large = "SELECT length(repeat('x', 20000000))"
-    with serving(tmp_path / "db", *FLAGS, "--memory-bytes", str(BUDGET)) as served, contextlib.ExitStack() as stack:
-        assert ask(served.url, large) == 20_000_000
-        connections = [stack.enter_context(connect(served.url)) for _ in range(400)]
-        with pytest.raises(psycopg.errors.OutOfMemory):
-            connections[0].execute(large.replace("x", "y"))
-        assert connections[0].execute("SELECT 1").fetchone() == (1,)
+def test_idle_connections_leave_the_budget_to_statements(server: Watched) -> None:
+    with server.within_budget(), contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(server.guest()) for _ in range(400)]
+        assert connections[0].execute("SELECT length(repeat('x', 20000000))").fetchone() == (20_000_000,)
 
 
 def test_large_values_wait_for_each_other(server: Watched) -> None:
-    def build(_: int) -> int | None:
-        with server.guest() as connection, contextlib.suppress(psycopg.errors.OutOfMemory):
+    def build(_: int) -> int:
+        with server.guest() as connection:
             return connection.execute("SELECT length(repeat('x', 20000000))").fetchone()[0]
-        return None
 
     with server.within_budget():
-        assert set(at_once(16, build)) - {None} == {20_000_000}
+        assert at_once(16, build) == [20_000_000] * 16
 
 
 def test_wide_rows_are_streamed(server: Watched) -> None:
@@ -332,18 +261,16 @@ def test_the_default_follows_a_limit_on_the_address_space(tmp_path: Path) -> Non
 def test_a_worker_returns_the_stack_of_a_deep_recursion(tmp_path: Path) -> None:
     with serving(tmp_path / "db", *FLAGS) as served, connect(served.url) as connection:
         connection.execute("CREATE FUNCTION deep() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN deep() + 1; END'")
-        with pytest.raises(psycopg.errors.StatementTooComplex):
-            connection.execute("SELECT deep()")
-
-        def largest_stack_bytes() -> int:
-            mappings = Path(f"/proc/{served.process.pid}/smaps").read_text()
-            sizes = re.findall(r"^Size: +(\d+) kB$.*?^Rss: +(\d+) kB$", mappings, re.MULTILINE | re.DOTALL)
-            return max(int(resident) << 10 for size, resident in sizes if 230 << 10 < int(size) < 234 << 10)
-
-        assert eventually(lambda: largest_stack_bytes() < 4 * MIB)
+        before = status_bytes(served, "RssAnon")
+        # A schema change runs on a large stack, which the process keeps.
+        for statement in ("SELECT deep()", "CREATE TABLE t AS SELECT deep()"):
+            with pytest.raises(psycopg.errors.StatementTooComplex):
+                connection.execute(statement)
+            assert eventually(lambda: status_bytes(served, "RssAnon") < before + 40 * MIB)
 
 
-def test_lock_waits_cannot_take_the_last_thread(tmp_path: Path) -> None:
+def test_lock_waits_cannot_take_the_last_thread(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("RUST_MIN_STACK", str(232 * MIB))
     with serving(tmp_path / "db", *FLAGS) as served, contextlib.ExitStack() as stack:
         crowd = 2 * len(os.sched_getaffinity(0)) + 8
         holder, *others = (stack.enter_context(connect(served.url)) for _ in range(1 + crowd))

@@ -351,7 +351,9 @@ impl std::error::Error for Error {
 
 impl From<aurora_memory::Shortage> for Error {
     fn from(shortage: aurora_memory::Shortage) -> Error {
-        SqlState::OUT_OF_MEMORY.error(shortage.to_string())
+        let interrupt = shortage.is_interrupted.then(crate::interrupt::check);
+        (interrupt.and_then(Result::err))
+            .unwrap_or_else(|| SqlState::OUT_OF_MEMORY.error(shortage.to_string()))
     }
 }
 

@@ -111,7 +111,7 @@ pub fn confirm() -> Result<()> {
 
 /// Fails if the statement should stop.
 #[cold]
-pub(crate) fn check() -> Result<()> {
+pub fn check() -> Result<()> {
     // The check may run a signal handler, whose own statements it does not apply to.
     let asked = Replaced::by(None).ask();
     LEFT.set(if asked.is_ok() { UNITS_PER_CHECK } else { 0 });

@@ -2,9 +2,14 @@
 
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
 
-use crate::ledger::{self, own_limit, refusal_mark, small_bytes, spill_mark};
-use crate::shortage::{Shortage, WAIT_MAX, take};
+use crate::ledger::{self, ACCOUNT, Account, own_limit, refusal_mark, small_bytes, spill_mark};
+use crate::queue::Ticket;
+use crate::shortage::{Shortage, take, update};
+
+/// The work of a claim cannot report its progress, so others wait for it this long.
+const CLAIM_LIFETIME: Duration = Duration::from_secs(60);
 
 /// The sum of all claims.
 static CLAIMED: AtomicUsize = AtomicUsize::new(0);
@@ -19,7 +24,11 @@ pub fn free_for_commit() -> usize {
 
 /// Bytes that count as used until it is dropped.
 #[derive(Debug)]
-pub struct Claim(usize);
+pub struct Claim {
+    bytes: usize,
+    /// Its place in the queue, unless it is small.
+    ticket: Option<Ticket>,
+}
 
 impl Claim {
     /// Waits for room, for work that holds `held` bytes already.
@@ -28,16 +37,30 @@ impl Claim {
         bytes: usize,
         interrupted: &dyn Fn() -> bool,
     ) -> Result<Claim, Shortage> {
-        take(held, bytes, WAIT_MAX, interrupted)?;
+        take(held, bytes, interrupted)?;
         CLAIMED.fetch_add(bytes, Relaxed);
-        Ok(Claim(bytes))
+        let ticket = (bytes > small_bytes(ledger::limit())).then(|| {
+            let (group, until) = (
+                ACCOUNT.with(Account::group),
+                Instant::now() + CLAIM_LIFETIME,
+            );
+            update(|queue| {
+                let ticket = queue.new_ticket();
+                queue.run(ticket, group, held + bytes, until);
+                ticket
+            })
+        });
+        Ok(Claim { bytes, ticket })
     }
 }
 
 impl Drop for Claim {
     fn drop(&mut self) {
-        CLAIMED.fetch_sub(self.0, Relaxed);
-        ledger::subtract(self.0);
+        CLAIMED.fetch_sub(self.bytes, Relaxed);
+        ledger::subtract(self.bytes);
+        if let Some(ticket) = self.ticket {
+            update(|queue| queue.leave(ticket));
+        }
     }
 }
 
@@ -73,7 +96,7 @@ impl Allowance {
         // Work holds a second copy while it hands over its result.
         let taken = ledger::used().saturating_add(ALLOWED.load(Relaxed).saturating_mul(2));
         let free = spill_mark(own_limit()).saturating_sub(taken);
-        let bytes = wanted.min((free / 4).max(2 * small_bytes()));
+        let bytes = wanted.min((free / 4).max(2 * small_bytes(ledger::limit())));
         ALLOWED.fetch_add(bytes, Relaxed);
         Allowance(bytes)
     }

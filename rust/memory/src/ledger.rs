@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU8, AtomicUsize};
+use std::time::Instant;
 
 /// About what the interpreter and the code take. The allocator does not see it.
 pub const PROCESS_BYTES: usize = 32 << 20;
@@ -37,6 +38,31 @@ pub(crate) struct Account {
     pub is_statement: Cell<bool>,
     /// The limit that a superuser has given the statement, or zero.
     pub raised_limit: Cell<usize>,
+    /// The part of `held` that is stack.
+    pub frames: Cell<usize>,
+    /// The part of `held` that a helper thread has taken over from the statement's own thread.
+    pub inherited: Cell<usize>,
+    /// The group of that thread, or zero.
+    pub lead_group: Cell<usize>,
+    /// Its place in the queue, or zero.
+    pub ticket: Cell<u64>,
+    /// The size that it last reported to the queue as running, and when.
+    pub reported: Cell<Option<(usize, Instant)>>,
+}
+
+impl Account {
+    /// What the end of this thread's work would free.
+    pub fn own_bytes(&self) -> usize {
+        self.held.get().saturating_sub(self.inherited.get()) + self.promised.get()
+    }
+
+    /// A number that only the threads of one statement share.
+    pub fn group(&self) -> usize {
+        match self.lead_group.get() {
+            0 => std::ptr::from_ref(self).addr(),
+            group => group,
+        }
+    }
 }
 
 thread_local! {
@@ -46,6 +72,11 @@ thread_local! {
             promised: Cell::new(0),
             is_statement: Cell::new(false),
             raised_limit: Cell::new(0),
+            frames: Cell::new(0),
+            inherited: Cell::new(0),
+            lead_group: Cell::new(0),
+            ticket: Cell::new(0),
+            reported: Cell::new(None),
         }
     };
 }
@@ -104,14 +135,24 @@ pub(crate) fn refusal_mark(limit: usize) -> usize {
     heap_bytes(limit) / 4 * 3
 }
 
-/// The size of work that is never refused.
-pub(crate) fn small_bytes() -> usize {
-    (limit() / 1024).max(SMALL_BYTES_MIN)
+/// Modest work may take turns up to this mark.
+pub(crate) fn reserve_mark(limit: usize) -> usize {
+    heap_bytes(limit) / 16 * 15
+}
+
+/// The size of work that may use the reserve.
+pub(crate) fn modest_bytes(limit: usize) -> usize {
+    heap_bytes(limit) / 4
+}
+
+/// The size of work that never waits.
+pub(crate) fn small_bytes(limit: usize) -> usize {
+    (limit / 1024).max(SMALL_BYTES_MIN)
 }
 
 /// Whether memory is far from short.
 #[inline]
-pub(crate) fn is_ample() -> bool {
+pub fn is_ample() -> bool {
     PRESSURE.0.load(Relaxed) == AMPLE
 }
 
@@ -126,7 +167,7 @@ pub fn is_short() -> bool {
 #[inline]
 pub fn is_crowded_by(bytes: usize) -> bool {
     !is_ample()
-        && bytes > small_bytes() / 2
+        && bytes > small_bytes(limit()) / 2
         && bytes > spill_mark(own_limit()).saturating_sub(used())
 }
 

@@ -5,10 +5,10 @@
 //! | in use | what happens |
 //! |---|---|
 //! | towards 5/8 of the budget | Operators that can spill do: [`is_crowded_by`]. |
-//! | 3/4 | Large work waits, and then the largest fails: [`check`], [`reserve`]. Small work goes on. |
+//! | 3/4 | Large work waits: [`check`], [`reserve`]. Small work goes on, and modest work takes turns. |
+//! | 15/16 | Only small work goes on. |
 //!
-//! These are parts of what the interpreter and the code leave. The last quarter is for small work, for stacks, and for
-//! what the allocator wastes.
+//! These are parts of what the interpreter and the code leave. The rest is for what the allocator wastes.
 //! Without [`set_limit`] and the [`Counting`] allocator, everything is granted.
 //!
 //! | module | contents |
@@ -16,10 +16,12 @@
 //! | `ledger` | the bytes in use, and the limits |
 //! | `allocator` | how allocations are counted |
 //! | `recycling` | the reuse of small blocks by the thread that freed them |
-//! | `shortage` | who waits and who fails |
+//! | `queue` | who gets memory next, who waits and who fails |
+//! | `shortage` | the waits |
 //! | `statement` | the work of a thread |
 //! | `claims` | memory for work that other threads do |
 //! | `address_space` | limits on mappings |
+//! | `stacks` | large stacks, and the charge for deep recursion |
 //! | `input_limits` | the switch for the limits on very large inputs |
 
 pub mod address_space;
@@ -27,17 +29,19 @@ mod allocator;
 mod claims;
 mod input_limits;
 mod ledger;
+mod queue;
 mod recycling;
 mod shortage;
+mod stacks;
 mod statement;
 
 pub use allocator::{Counting, purge_with};
 pub use claims::{Allowance, Claim, Overhead, Share, free_for_commit};
 pub use input_limits::limits_inputs;
-pub use ledger::{PROCESS_BYTES, is_crowded_by, is_short, limit, set_limit, used};
+pub use ledger::{PROCESS_BYTES, is_ample, is_crowded_by, is_short, limit, set_limit, used};
 pub use recycling::{Recycling, with_recycling};
-pub use shortage::{Shortage, check_holder};
+pub use shortage::{Shortage, check_holder, interrupt_with, is_awaited, note_progress, note_stall};
+pub use stacks::{Frames, release_stack, with_large_stack, without_large_stack};
 pub use statement::{
-    LARGE_BYTES, Spilling, Statement, can_be_refused, check, end_promise, held, raise_limit,
-    reserve,
+    LARGE_BYTES, Lead, Spilling, Statement, check, end_promise, held, raise_limit, reserve,
 };

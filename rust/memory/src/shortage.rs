@@ -1,27 +1,39 @@
-//! Who waits and who fails when memory is short.
-//!
-//! Work that finds no room announces its size while it waits. That which stays the largest for a while fails, and so
-//! makes room for the others. Nothing is locked, so a fork inherits nothing that could block it.
+//! The waits for memory: it keeps the queue up to date, and does what that decides.
 
 use std::fmt;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
+use aurora_fork::PerProcess;
+
 use crate::allocator::purge_if_due;
-use crate::ledger::{self, is_short, own_limit, refusal_mark, small_bytes};
+use crate::ledger::{
+    self, ACCOUNT, Account, is_short, own_limit, refusal_mark, reserve_mark, small_bytes,
+};
+use crate::queue::{PROGRESS_LIFETIME, Queue, Request, Ticket, Verdict};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(4);
-/// For so many polls the largest waits for running work to end, or to turn out larger.
-const POLLS_AS_LARGEST: u32 = 25;
-/// The longest wait that can be interrupted.
-pub(crate) const WAIT_MAX: Duration = Duration::from_secs(10);
-/// The bits of a rank that tell waiters of one size apart.
-const TICKET_BITS: u32 = 12;
+/// Freeing memory wakes nobody, so the oldest waiter polls. It wakes another that fits.
+const FIRST_POLL_INTERVAL: Duration = Duration::from_millis(4);
+/// The others poll only for their interrupts.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How often a running holder reports to the queue, if its size stays about the same.
+const REPORT_INTERVAL: Duration = Duration::from_millis(200);
+const NOBODY: usize = usize::MAX;
 
-/// The highest rank that a waiter has announced.
-static LARGEST: AtomicUsize = AtomicUsize::new(0);
-static TICKETS: AtomicUsize = AtomicUsize::new(0);
+struct Shared {
+    queue: Mutex<Queue<Thread>>,
+    /// The bytes that the oldest waiter asks for, or [`NOBODY`].
+    wanted: AtomicUsize,
+}
+
+static SHARED: PerProcess<Shared> = PerProcess::new(|| Shared {
+    queue: Mutex::new(Queue::new()),
+    wanted: AtomicUsize::new(NOBODY),
+});
+static INTERRUPT: OnceLock<fn() -> bool> = OnceLock::new();
 
 /// The budget has no room for some work.
 #[derive(Clone, Copy, Debug)]
@@ -30,6 +42,8 @@ pub struct Shortage {
     pub needed: usize,
     /// The budget.
     pub limit: usize,
+    /// Whether an interrupt has ended the wait for room. The caller then reports the interrupt instead.
+    pub is_interrupted: bool,
 }
 
 impl fmt::Display for Shortage {
@@ -45,12 +59,95 @@ impl fmt::Display for Shortage {
 
 impl std::error::Error for Shortage {}
 
+/// Names the function that tells whether the calling thread's statement should stop. Every wait asks it.
+pub fn interrupt_with(is_interrupted: fn() -> bool) {
+    let _ = INTERRUPT.set(is_interrupted);
+}
+
+pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Changes the queue, and wakes the waiter that may go on now.
+pub(crate) fn update<T>(change: impl FnOnce(&mut Queue<Thread>) -> T) -> T {
+    let mut queue = locked(&SHARED.queue);
+    let result = change(&mut queue);
+    let wanted = queue.first_waiter().map(|(_, bytes)| bytes);
+    SHARED.wanted.store(wanted.unwrap_or(NOBODY), Relaxed);
+    if wanted.is_some()
+        && let Some(next) = queue.next_to_wake(ledger::used())
+        && next.id() != thread::current().id()
+    {
+        next.unpark();
+    }
+    result
+}
+
+/// Whether some work waits for memory.
+pub fn is_awaited() -> bool {
+    SHARED.wanted.load(Relaxed) != NOBODY
+}
+
+fn ticket_of(account: &Account, queue: &mut Queue<Thread>) -> Ticket {
+    if account.ticket.get() == 0 {
+        account.ticket.set(queue.new_ticket());
+    }
+    account.ticket.get()
+}
+
+fn report_running(account: &Account, queue: &mut Queue<Thread>, bytes: usize, now: Instant) {
+    let ticket = ticket_of(account, queue);
+    queue.run(ticket, account.group(), bytes, now + PROGRESS_LIFETIME);
+    account.reported.set(Some((bytes, now)));
+}
+
+/// Takes the thread's work out of the queue.
+#[inline]
+pub(crate) fn leave(account: &Account) {
+    if account.ticket.get() != 0 {
+        account.reported.set(None);
+        update(|queue| queue.leave(account.ticket.take()));
+    }
+}
+
+/// Tells the waiters that this thread's statement is getting on, so that they go on waiting for its memory. Returns
+/// whether it holds enough for that to matter.
+pub fn note_progress() -> bool {
+    ACCOUNT.with(|account| {
+        let (bytes, step) = (account.own_bytes(), small_bytes(ledger::limit()) / 4);
+        if !account.is_statement.get() || bytes < step && account.ticket.get() == 0 {
+            return false;
+        }
+        let now = Instant::now();
+        let is_known = |(known, at): (usize, Instant)| {
+            bytes.abs_diff(known) < step.max(known / 16) && now < at + REPORT_INTERVAL
+        };
+        if !account.reported.get().is_some_and(is_known) {
+            update(|queue| report_running(account, queue, bytes, now));
+        }
+        true
+    })
+}
+
+/// Call it now and then while the statement's client has taken no bytes `since` some time. Returns true if the statement
+/// must end, because other work needs its memory.
+pub fn note_stall(since: Instant) -> bool {
+    ACCOUNT.with(|account| {
+        let is_exhausted = ledger::used() > reserve_mark(ledger::limit());
+        let mut queue = locked(&SHARED.queue);
+        let ticket = ticket_of(account, &mut queue);
+        queue.stall(ticket, account.group(), account.own_bytes(), since);
+        account.reported.set(None);
+        queue.is_in_the_way(ticket, is_exhausted, Instant::now())
+    })
+}
+
 /// Lets something that has grown over many statements, such as a write buffer, grow further. If memory is short and
 /// it is large, it waits or fails.
 #[inline]
 pub fn check_holder(held: usize, interrupted: &dyn Fn() -> bool) -> Result<(), Shortage> {
     match is_short() {
-        true => take(held, 0, WAIT_MAX, interrupted),
+        true => take(held, 0, interrupted),
         false => Ok(()),
     }
 }
@@ -59,50 +156,71 @@ pub fn check_holder(held: usize, interrupted: &dyn Fn() -> bool) -> Result<(), S
 pub(crate) fn take(
     held: usize,
     bytes: usize,
-    wait_max: Duration,
     interrupted: &dyn Fn() -> bool,
 ) -> Result<(), Shortage> {
     let (needed, limit) = (held.saturating_add(bytes), own_limit());
-    if needed <= small_bytes() {
+    let small = small_bytes(ledger::limit());
+    if needed <= small {
         ledger::add(bytes);
         return Ok(());
     }
-    let mark = refusal_mark(limit);
-    let is_taken = || {
-        purge_if_due(bytes);
-        ledger::add_within(bytes, mark)
+    let left_for_waiter = match SHARED.wanted.load(Relaxed) {
+        wanted if wanted != NOBODY && held <= small => wanted,
+        _ => 0,
     };
-    if is_taken() || needed <= mark && wait(needed, wait_max, interrupted, is_taken) {
+    purge_if_due(bytes);
+    if ledger::add_within(bytes, refusal_mark(limit).saturating_sub(left_for_waiter)) {
         return Ok(());
     }
-    Err(Shortage { needed, limit })
+    let request = Request {
+        needed,
+        bytes,
+        limit,
+    };
+    let waited = match needed <= refusal_mark(limit) {
+        true => ACCOUNT.with(|account| wait(account, request, interrupted)),
+        false => Err(false),
+    };
+    waited.map_err(|is_interrupted| Shortage {
+        needed,
+        limit,
+        is_interrupted,
+    })
 }
 
-/// Returns false if it gives up.
+/// The error tells whether it was interrupted.
 #[cold]
-fn wait(
-    needed: usize,
-    wait_max: Duration,
-    interrupted: &dyn Fn() -> bool,
-    is_taken: impl Fn() -> bool,
-) -> bool {
-    let ticket = TICKETS.fetch_add(1, Relaxed) % (1 << TICKET_BITS);
-    let rank = needed >> TICKET_BITS << TICKET_BITS | ticket;
-    let (began, mut polls_as_largest) = (Instant::now(), 0);
-    let has_room = loop {
-        polls_as_largest = match LARGEST.fetch_max(rank, Relaxed) <= rank {
-            true => polls_as_largest + 1,
-            false => 0,
-        };
-        if polls_as_largest > POLLS_AS_LARGEST || began.elapsed() > wait_max || interrupted() {
-            break false;
+fn wait(account: &Account, request: Request, interrupted: &dyn Fn() -> bool) -> Result<(), bool> {
+    // An interrupt checks the budget too, and must not wait again.
+    let is_statement = account.is_statement.replace(false);
+    let held = (request.needed - request.bytes).saturating_sub(account.inherited.get());
+    let held = held.max(if is_statement { account.own_bytes() } else { 0 });
+    let mut ticket = 0;
+    let waited = loop {
+        let (verdict, is_first) = update(|queue| {
+            // The statement of a signal handler has used the account meanwhile, if it has lost its ticket.
+            if ticket != ticket_of(account, queue) {
+                ticket = account.ticket.get();
+                queue.wait(ticket, account.group(), held, request, thread::current());
+            }
+            let verdict = queue.decide(ticket, ledger::used(), Instant::now());
+            let first = queue.first_waiter();
+            (verdict, first.is_some_and(|(first, _)| first == ticket))
+        });
+        match verdict {
+            Verdict::Take(mark) if ledger::add_within(request.bytes, mark) => break Ok(()),
+            Verdict::Fail => break Err(false),
+            _ if interrupted() || INTERRUPT.get().is_some_and(|ask| ask()) => break Err(true),
+            _ if is_first => thread::park_timeout(FIRST_POLL_INTERVAL),
+            _ => thread::park_timeout(POLL_INTERVAL),
         }
-        std::thread::sleep(POLL_INTERVAL);
-        if is_taken() {
-            break true;
-        }
+        purge_if_due(request.bytes);
     };
-    // The others announce themselves again at their next poll.
-    let _ = LARGEST.compare_exchange(rank, 0, Relaxed, Relaxed);
-    has_room
+    account.is_statement.set(is_statement);
+    let bytes = held + waited.map_or(0, |()| request.bytes);
+    match is_statement {
+        true => update(|queue| report_running(account, queue, bytes, Instant::now())),
+        false => leave(account),
+    }
+    waited
 }

@@ -1,20 +1,38 @@
 //! The statement that a thread runs. Its size is what the thread has allocated and not freed since it began.
 
 use std::marker::PhantomData;
-use std::time::Duration;
 
 use crate::allocator::purge_if_due;
 use crate::ledger::{self, ACCOUNT, Account};
-use crate::shortage::{Shortage, check_holder, take};
+use crate::shortage::{Shortage, check_holder, leave, note_progress, take};
 
 /// Smaller values need no [`reserve`]: the next [`check`] comes soon enough.
 pub const LARGE_BYTES: usize = 64 << 10;
-/// [`reserve`] cannot be interrupted, and a cancel must take less than a second.
-const RESERVE_WAIT_MAX: Duration = Duration::from_millis(800);
+
+/// A statement, as the threads that help it know it.
+#[derive(Clone, Copy)]
+pub struct Lead {
+    held: usize,
+    group: usize,
+}
+
+impl Lead {
+    /// This thread's statement, unless there is none or it is [`Spilling`].
+    pub fn current() -> Option<Lead> {
+        ACCOUNT.with(|account| {
+            account.is_statement.get().then(|| Lead {
+                held: account.held.get(),
+                group: account.group(),
+            })
+        })
+    }
+}
 
 /// While it lives, the thread's work can be refused.
 pub struct Statement {
     was_statement: bool,
+    /// The thread's `inherited` and `lead_group` before.
+    outer: (usize, usize),
     _stays_on_its_thread: PhantomData<*const ()>,
 }
 
@@ -22,19 +40,23 @@ impl Statement {
     /// Begins a statement that holds nothing yet.
     #[inline]
     pub fn begin() -> Statement {
-        Statement::holding(0)
+        Statement::helping(Lead { held: 0, group: 0 })
     }
 
-    /// Begins a statement, or a helper thread's part of one, that holds so many bytes.
+    /// Begins a helper thread's part of a statement.
     #[inline]
-    pub fn holding(bytes: usize) -> Statement {
-        Statement {
-            was_statement: ACCOUNT.with(|account| {
-                account.held.set(bytes);
-                account.is_statement.replace(true)
-            }),
-            _stays_on_its_thread: PhantomData,
-        }
+    pub fn helping(lead: Lead) -> Statement {
+        ACCOUNT.with(|account| {
+            account.held.set(lead.held);
+            Statement {
+                was_statement: account.is_statement.replace(true),
+                outer: (
+                    account.inherited.replace(lead.held),
+                    account.lead_group.replace(lead.group),
+                ),
+                _stays_on_its_thread: PhantomData,
+            }
+        })
     }
 
     /// Charges this thread's statement with what its helper threads have allocated.
@@ -48,6 +70,9 @@ impl Drop for Statement {
     fn drop(&mut self) {
         ACCOUNT.with(|account| {
             withdraw_promise(account);
+            leave(account);
+            account.inherited.set(self.outer.0);
+            account.lead_group.set(self.outer.1);
             account.raised_limit.set(0);
             account.is_statement.set(self.was_statement);
         });
@@ -76,11 +101,6 @@ impl Drop for Spilling {
     }
 }
 
-/// Whether this thread runs a statement that is not [`Spilling`].
-pub fn can_be_refused() -> bool {
-    ACCOUNT.with(|account| account.is_statement.get())
-}
-
 #[inline]
 fn withdraw_promise(account: &Account) {
     let promised = account.promised.take();
@@ -100,9 +120,10 @@ pub fn raise_limit(bytes: usize) {
     ACCOUNT.with(|account| account.raised_limit.set(bytes));
 }
 
-/// A point at which a statement can wait or fail.
+/// A point at which a statement can wait or fail. It also counts as progress.
 pub fn check(interrupted: &dyn Fn() -> bool) -> Result<(), Shortage> {
     purge_if_due(0);
+    note_progress();
     if !ledger::is_short() {
         return Ok(());
     }
@@ -137,7 +158,8 @@ fn promise(account: &Account, bytes: usize) -> Result<(), Shortage> {
     withdraw_promise(account);
     // With some spare, a value that grows in a loop seldom gets this far.
     let bytes = bytes.saturating_add(bytes / 32);
-    take(account.held.get(), bytes, RESERVE_WAIT_MAX, &|| false)?;
+    take(account.held.get(), bytes, &|| false)?;
     account.promised.set(bytes);
+    note_progress();
     Ok(())
 }

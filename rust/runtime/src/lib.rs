@@ -206,5 +206,6 @@ pub use util::clock::{utc, wall_us};
 pub use util::deadline::stretch_deadlines;
 pub use util::helpers::{HelperScope, with_helpers};
 pub use util::text::plural;
+pub use util::wakeups::{time_to_next_poll, with_deadline, with_wakeups};
 pub use volume::EmbeddedVolume;
 pub use volume::completions::{Completion, CompletionQueue};

@@ -13,10 +13,10 @@ const SEGMENT_BYTES: usize = 4 << 20;
 /// Runs one level of a recursion, on an additional stack if little of the current one is left.
 #[inline]
 pub(crate) fn recurse<T>(level: impl FnOnce() -> T) -> T {
-    stacker::maybe_grow(LEVEL_BYTES, SEGMENT_BYTES, level)
+    aurora_stack::with_room(LEVEL_BYTES, SEGMENT_BYTES, level)
 }
 
 /// Calls a library that recurses deeply, such as the compiler of regular expressions.
 pub(crate) fn with_large_stack<T>(call: impl FnOnce() -> T) -> T {
-    stacker::maybe_grow(LIBRARY_BYTES, SEGMENT_BYTES, call)
+    aurora_stack::with_room(LIBRARY_BYTES, SEGMENT_BYTES, call)
 }

@@ -3,9 +3,11 @@
 use std::net::TcpStream;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState};
+use aurora_session::WaitSlot;
+use aurora_sql::Session;
 
 use crate::audit::record_login;
 use crate::peer::Peer;
@@ -15,6 +17,8 @@ use crate::workers::{Duty, Pause, Task};
 
 /// How long a client has to take the last message.
 const FAREWELL: Duration = Duration::from_secs(1);
+/// How often an idle connection with a large transaction looks whether others wait for its memory.
+const YIELD_INTERVAL: Duration = Duration::from_millis(250);
 
 /// What a protocol knows of a client that has logged in.
 pub(crate) trait Dialogue: Send + Sized {
@@ -32,6 +36,9 @@ pub(crate) trait Dialogue: Send + Sized {
 
     /// Answers the request for which it has returned [`Pause::Committing`].
     fn finish_commit(&mut self, place: &Place, peer: &Peer<Self::Out>) -> Result<()>;
+
+    /// The session in which its statements run.
+    fn session(&self) -> &Session;
 
     /// Ends the session, and rolls its transaction back.
     fn close(self, peer: &Peer<Self::Out>);
@@ -80,7 +87,13 @@ impl<D: Dialogue> Conversation<D> {
         } else {
             peer.begin_turn(has_input)?;
         }
-        dialogue.converse(place, peer)
+        Ok(match dialogue.converse(place, peer)? {
+            Some(Pause::Idle(deadline)) if dialogue.session().yield_memory() => {
+                let next = Instant::now() + YIELD_INTERVAL;
+                Some(Pause::Idle(Some(deadline.map_or(next, |at| at.min(next)))))
+            }
+            pause => pause,
+        })
     }
 
     #[cold]
@@ -98,6 +111,10 @@ impl<D: Dialogue> Conversation<D> {
 }
 
 impl<D: Dialogue> Task for Conversation<D> {
+    fn waits(&self) -> Arc<WaitSlot> {
+        self.peer.activity.waits.clone()
+    }
+
     fn advance(&mut self, duty: Duty, has_input: bool) -> Option<Pause> {
         self.peer.activity.waits.attach();
         let proceeded = catch_unwind(AssertUnwindSafe(|| {

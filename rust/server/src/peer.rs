@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_memory::Overhead;
+use aurora_memory::without_large_stack;
+use aurora_runtime::with_wakeups;
 use aurora_session::{Actor, Awaited, Waiting};
-use aurora_sql::{Activity, Host, Session, Signal, TransactionStatus};
+use aurora_sql::{Activity, Host, Session, Signal, TransactionStatus, statement_timeout};
 
 use crate::incoming::Incoming;
 use crate::socket::{Socket, terminated};
@@ -19,11 +20,6 @@ pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const SEND_BYTES: usize = 32 << 10;
 /// What an idle connection keeps of their buffer.
 const IDLE_BYTES: usize = 4 << 10;
-/// What a thread takes unseen by the allocator: its stack, and the free parts of its own heap pages. Any connection may
-/// need one at any time.
-const THREAD_BYTES: usize = 128 << 10;
-/// The same once it has run a long statement. The thread keeps the pages that it has touched.
-const BUSY_THREAD_BYTES: usize = 384 << 10;
 /// A statement that has run for so long lets the other connections go on.
 const SHORT_STATEMENT: Duration = Duration::from_millis(1);
 
@@ -43,7 +39,8 @@ pub(crate) struct Peer<O> {
     pub incoming: RefCell<Incoming>,
     outgoing: RefCell<O>,
     pub max_message_bytes: usize,
-    thread: Cell<Overhead>,
+    /// How long the running query may take.
+    query_timeout: Cell<Option<Duration>>,
     /// When the running statement began, until it is logged as slow.
     pub began: Cell<Option<Instant>>,
     /// Set from the first wait for a request until that arrives.
@@ -68,7 +65,7 @@ impl<O: Default + AsMut<Vec<u8>>> Peer<O> {
             incoming: RefCell::default(),
             outgoing: RefCell::default(),
             max_message_bytes,
-            thread: Cell::new(Overhead::new(THREAD_BYTES)),
+            query_timeout: Cell::new(None),
             began: Cell::new(None),
             is_idle: Cell::new(false),
             has_answer: Cell::new(false),
@@ -99,6 +96,35 @@ impl<O: Default + AsMut<Vec<u8>>> Peer<O> {
     pub fn flush_if_full(&self) -> Result<()> {
         let is_full = self.out().as_mut().len() >= SEND_BYTES;
         if is_full { self.flush() } else { Ok(()) }
+    }
+
+    /// As [`Peer::flush_if_full`], for the rows of a result. If the client does not read, a statement that `can_stop`
+    /// still obeys a cancel and its timeout, and yields its memory to others. The client gets the error after the rows.
+    #[inline]
+    pub fn flush_result(&self, can_stop: impl FnOnce() -> bool) -> Result<()> {
+        if self.out().as_mut().len() < SEND_BYTES {
+            return Ok(());
+        }
+        if !can_stop() {
+            return self.flush();
+        }
+        let _waiting = Waiting::on(Awaited::ClientWrite);
+        (self.socket.borrow_mut())
+            .write_until(self.out().as_mut(), &|since| self.check_stall(since))
+    }
+
+    fn check_stall(&self, since: Instant) -> Result<()> {
+        self.interruption().map_or(Ok(()), Err)?;
+        let timeout = self.began.get().zip(self.query_timeout.get());
+        if timeout.is_some_and(|(began, limit)| began.elapsed() >= limit) {
+            return Err(statement_timeout());
+        }
+        if aurora_memory::note_stall(since) {
+            let message = "out of memory: the client has stopped reading this result, and other statements need its \
+                           memory; read the rows as they come, or raise memory_bytes (--memory-bytes)";
+            return Err(Error::new(SqlState::OUT_OF_MEMORY, message));
+        }
+        Ok(())
     }
 
     /// Sends the end of an answer, now or at the start of the next turn.
@@ -181,6 +207,7 @@ impl<O> Peer<O> {
         let is_in_block = session.status() != TransactionStatus::Idle;
         let limit = session.idle_timeout().filter(|_| is_in_block);
         self.socket.borrow_mut().set_stall_limit(limit);
+        self.query_timeout.set(session.query_timeout());
     }
 
     fn try_fill(&self) -> Result<bool> {
@@ -217,6 +244,11 @@ impl<O> Peer<O> {
         }
     }
 
+    fn look_for_hang_up(&self) -> bool {
+        self.has_hung_up.set(self.socket.borrow().has_hung_up());
+        self.has_hung_up.get()
+    }
+
     fn is_interrupted(&self) -> bool {
         let elapsed = self.checked.get().elapsed();
         if elapsed >= SHORT_STATEMENT {
@@ -224,8 +256,7 @@ impl<O> Peer<O> {
         }
         if elapsed >= CHECK_INTERVAL {
             self.checked.set(Instant::now());
-            self.thread.set(Overhead::new(BUSY_THREAD_BYTES));
-            self.has_hung_up.set(self.socket.borrow().has_hung_up());
+            self.look_for_hang_up();
         }
         self.activity.signal().is_some() || self.has_hung_up.get()
     }
@@ -251,12 +282,19 @@ impl<O> Host for Peer<O> {
         call: &mut (dyn FnMut(&dyn Fn() -> bool) -> Result<(), aurora_runtime::Error> + Send + '_),
     ) -> aurora_session::Result<()> {
         leave_request_seat();
-        let is_needed = Cell::new(false);
-        let waited = call(&|| {
-            let awaits_lock = self.activity.waits.awaited() == Some(Awaited::Lock);
-            is_needed.set(is_needed.get() || awaits_lock && workers::must_return());
+        let (is_needed, awaited) = (Cell::new(false), self.activity.waits.awaited());
+        let is_interrupted = || {
+            is_needed
+                .set(is_needed.get() || awaited == Some(Awaited::Lock) && workers::must_return());
             is_needed.get() || self.is_interrupted()
-        });
+        };
+        let waited = match awaited.is_some_and(Awaited::can_be_woken) {
+            false => call(&is_interrupted),
+            true => without_large_stack(|| {
+                // The wake-up for a hang-up comes once, so each poll must look for that.
+                with_wakeups(|| call(&|| self.look_for_hang_up() || is_interrupted()))
+            }),
+        };
         waited.map_err(|error| match is_needed.get() {
             true => {
                 let message =

@@ -19,6 +19,8 @@ use crate::workers;
 
 /// How often a write to a client that does not read looks for a reason to give up.
 const WRITE_CHECK: Duration = Duration::from_millis(200);
+/// A write that can be stopped hands over so many bytes at a time.
+const PART_BYTES: usize = 256 << 10;
 
 /// The bytes on the network.
 struct Tcp {
@@ -28,6 +30,10 @@ struct Tcp {
     /// How long the client may take no bytes, and since when it has taken none.
     stall_limit: Option<Duration>,
     stalled: Option<Instant>,
+    /// Set while a write keeps what the system does not take at once, instead of waiting.
+    keeps_unsent: bool,
+    /// It goes before the bytes of any later write.
+    unsent: Vec<u8>,
     /// Set while a read fails instead of waiting.
     is_probing: bool,
     /// Whether the last read has taken all that had arrived. The workers learn of anything later.
@@ -87,38 +93,62 @@ impl Read for Tcp {
     }
 }
 
-impl Write for Tcp {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if workers::duty().is_some() {
-            let flags = SendFlags::DONTWAIT | SendFlags::NOSIGNAL;
-            match send(&*self.stream, bytes, flags) {
-                Err(Errno::AGAIN | Errno::INTR) => workers::leave_seat(),
-                written => {
-                    self.stalled = None;
-                    return Ok(written?);
-                }
+impl Tcp {
+    /// Sends some of the bytes. Returns zero if the client takes none at once or, if it `may_wait`, for a while.
+    fn send_some(&mut self, bytes: &[u8], may_wait: bool) -> io::Result<usize> {
+        let flags = match may_wait {
+            true => SendFlags::NOSIGNAL,
+            false => SendFlags::NOSIGNAL | SendFlags::DONTWAIT,
+        };
+        match send(&*self.stream, bytes, flags) {
+            Err(Errno::AGAIN | Errno::INTR) => workers::leave_seat(),
+            sent => {
+                self.stalled = None;
+                return Ok(sent?);
             }
         }
-        loop {
-            match (&*self.stream).write(bytes) {
-                Err(error)
-                    if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) =>
-                {
-                    self.time_left()?
-                }
-                written => {
-                    self.stalled = None;
-                    return written;
-                }
+        self.time_left()?;
+        if self.is_terminated() {
+            return Err(ErrorKind::ConnectionAborted.into());
+        }
+        // TLS ignores the error of one write and tries again, so the time must outlast this call.
+        let stalled = self.stalled.get_or_insert_with(Instant::now).elapsed();
+        if let Some(limit) = self.stall_limit.filter(|limit| stalled >= *limit) {
+            let message = format!("it has not read its answer for {limit:?}");
+            return Err(io::Error::new(ErrorKind::TimedOut, message));
+        }
+        Ok(0)
+    }
+
+    fn send_unsent(&mut self) -> io::Result<()> {
+        workers::leave_seat();
+        let mut unsent = std::mem::take(&mut self.unsent);
+        let sent = self.send_some(&unsent, true)?;
+        if sent < unsent.len() {
+            unsent.drain(..sent);
+            self.unsent = unsent;
+        }
+        Ok(())
+    }
+}
+
+impl Write for Tcp {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.keeps_unsent {
+            let sent = match self.unsent.is_empty() {
+                true => self.send_some(bytes, false)?,
+                false => 0,
             };
-            if self.is_terminated() {
-                return Err(ErrorKind::ConnectionAborted.into());
-            }
-            // TLS ignores the error of one write and tries again, so the time must outlast this call.
-            let stalled = self.stalled.get_or_insert_with(Instant::now).elapsed();
-            if let Some(limit) = self.stall_limit.filter(|limit| stalled >= *limit) {
-                let message = format!("it has not read its answer for {limit:?}");
-                return Err(io::Error::new(ErrorKind::TimedOut, message));
+            self.unsent.extend_from_slice(&bytes[sent..]);
+            return Ok(bytes.len());
+        }
+        while !self.unsent.is_empty() {
+            self.send_unsent()?;
+        }
+        loop {
+            let sent = self.send_some(bytes, workers::duty().is_none())?;
+            if sent > 0 || bytes.is_empty() {
+                return Ok(sent);
             }
         }
     }
@@ -166,6 +196,8 @@ impl Socket {
                 deadline: None,
                 stall_limit: None,
                 stalled: None,
+                keeps_unsent: false,
+                unsent: Vec::new(),
                 is_probing: false,
                 is_drained: false,
             },
@@ -337,6 +369,48 @@ impl Socket {
         written.map_err(|error| self.lost(&error))
     }
 
+    /// Writes the bytes and removes them. While the client takes none, `check` gets the time since when, and its error
+    /// ends the wait. The stream stays whole, because the next write continues where this one has stopped.
+    pub fn write_until(
+        &mut self,
+        bytes: &mut Vec<u8>,
+        check: &dyn Fn(Instant) -> Result<()>,
+    ) -> Result<()> {
+        let mut taken = 0;
+        let written = bytes.chunks(PART_BYTES).try_for_each(|part| {
+            taken += part.len();
+            self.tcp.keeps_unsent = true;
+            let written = self.write(part);
+            self.tcp.keeps_unsent = false;
+            written.and_then(|()| self.await_reader(check))
+        });
+        bytes.drain(..taken);
+        written
+    }
+
+    fn await_reader(&mut self, check: &dyn Fn(Instant) -> Result<()>) -> Result<()> {
+        let send = |socket: &mut Socket| {
+            let sent = socket.tcp.send_unsent();
+            socket.is_broken = sent.is_err();
+            sent.map_err(|error| socket.lost(&error))
+        };
+        if !self.tcp.unsent.is_empty() {
+            send(self)?;
+        }
+        if self.tcp.unsent.is_empty() {
+            return Ok(());
+        }
+        // This may take hours.
+        aurora_memory::release_stack();
+        aurora_memory::without_large_stack(|| {
+            while !self.tcp.unsent.is_empty() {
+                check(self.tcp.stalled.unwrap_or_else(Instant::now))?;
+                send(self)?;
+            }
+            Ok(())
+        })
+    }
+
     fn lost(&self, error: &io::Error) -> Error {
         match self.tcp.is_terminated() {
             true => terminated(),
@@ -350,7 +424,11 @@ impl Socket {
 
 impl Drop for Socket {
     fn drop(&mut self) {
-        if let Some(tls) = self.tls.as_mut().filter(|_| !self.is_broken) {
+        if let Some(tls) = self
+            .tls
+            .as_mut()
+            .filter(|_| !self.is_broken && self.tcp.unsent.is_empty())
+        {
             tls.send_close_notify();
             let _ = tls.write_tls(&mut &*self.tcp.stream);
         }

@@ -3,6 +3,9 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU8, Ordering};
+use std::thread::{self, Thread};
+
+use parking_lot::Mutex;
 
 thread_local!(static SLOT: RefCell<Option<Arc<WaitSlot>>> = const { RefCell::new(None) });
 
@@ -25,11 +28,20 @@ pub enum Awaited {
     ClientWrite,
 }
 
+impl Awaited {
+    /// Whether [`WaitSlot::wake`] reaches such a wait. These can last for hours, and thousands can be open at once.
+    pub fn can_be_woken(self) -> bool {
+        matches!(self, Awaited::Lock | Awaited::Sleep)
+    }
+}
+
 /// The present wait of one thread.
 #[derive(Debug, Default)]
 pub struct WaitSlot {
     awaited: AtomicU8,
     lock_wait_us: AtomicI64,
+    /// The thread of the last wait that can be woken.
+    thread: Mutex<Option<Thread>>,
 }
 
 impl WaitSlot {
@@ -45,6 +57,11 @@ impl WaitSlot {
         [Lock, Page, Commit, Writer, Sleep, ClientRead, ClientWrite]
             .into_iter()
             .find(|known| *known as u8 == code)
+    }
+
+    /// Has a wait look at its interrupt. Call it after the cause of the interrupt can be seen.
+    pub fn wake(&self) {
+        self.thread.lock().iter().for_each(Thread::unpark);
     }
 
     /// When its present wait for a lock began, in microseconds since 1970.
@@ -65,6 +82,9 @@ impl Waiting {
             if awaited == Awaited::Lock {
                 slot.lock_wait_us
                     .store(aurora_runtime::wall_us(), Ordering::Relaxed);
+            }
+            if awaited.can_be_woken() {
+                *slot.thread.lock() = Some(thread::current());
             }
             slot.awaited.store(awaited as u8, Ordering::Release);
         });

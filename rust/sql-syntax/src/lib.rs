@@ -19,5 +19,5 @@ pub mod syntax;
 /// Runs one level of a recursion over a tree, on an additional stack if little of the current one is left.
 #[inline]
 pub fn recurse<T>(level: impl FnOnce() -> T) -> T {
-    stacker::maybe_grow(256 << 10, 4 << 20, level)
+    aurora_stack::with_room(256 << 10, 4 << 20, level)
 }

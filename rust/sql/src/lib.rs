@@ -43,7 +43,7 @@ pub use client::{
     count_statements_of_thread, is_standby,
 };
 pub use error::{OrSql, mysql_code};
-pub use execute::{Host, RowFile, RowsWritten};
+pub use execute::{Host, RowFile, RowsWritten, statement_timeout};
 pub use password::{MySqlVerifier, Verifier};
 pub use plan::{BaseColumn, ColumnOrigin, FieldType, MySqlField, OutputColumn};
 pub use schema::{
@@ -59,5 +59,5 @@ pub use syntax::mysql::{AccountName, BinlogStatement, Outline};
 pub use syntax::mysql::{
     decode as decode_mysql, first_statement as first_mysql_statement, in_default_syntax,
 };
-pub use syntax::{Dialect, check_syntax, remaining_stack, split, statements};
+pub use syntax::{Dialect, check_syntax, split, statements};
 pub use system::mysql::LoggedProgram;

@@ -23,7 +23,7 @@ fn check_depth(depth: usize) -> Result<()> {
 
 /// Runs one level of a recursion. The caller's thread may have little stack left.
 pub(crate) fn descend<R>(level: impl FnOnce() -> R) -> R {
-    stacker::maybe_grow(32 << 10, 1 << 20, level)
+    aurora_stack::with_room(32 << 10, 1 << 20, level)
 }
 
 /// Writes `text` as a JSON string.

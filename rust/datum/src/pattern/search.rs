@@ -62,7 +62,7 @@ pub(crate) struct Searcher {
 
 /// The compiler recurses over nested groups.
 pub(super) fn with_stack<T>(compile: impl FnOnce() -> T) -> T {
-    stacker::maybe_grow(1 << 20, 4 << 20, compile)
+    aurora_stack::with_room(1 << 20, 4 << 20, compile)
 }
 
 pub(super) fn too_complex<E>(_: E) -> Error {

@@ -78,6 +78,7 @@ pub fn configure() {
     set(GENERIC_COLLECT, COLLECT_EVERY);
     set(PURGE_DELAY, PURGE_DELAY_MS);
     aurora_memory::purge_with(give_back_now);
+    aurora_memory::interrupt_with(|| aurora_datum::interrupt::check().is_err());
 }
 
 fn give_back_now() {

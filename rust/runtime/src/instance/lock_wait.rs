@@ -13,6 +13,7 @@ use crate::error::{Error, Result};
 use crate::instance::set::Instances;
 use crate::sync::{Instant, Mutex, planted};
 use crate::util::waiters::Parker;
+use crate::util::wakeups::time_to_next_poll;
 use crate::volume::INTERRUPT_EVERY;
 use crate::volume::completions::CompletionQueue;
 
@@ -57,8 +58,15 @@ impl LockWaiters {
 
     /// How long a thread sleeps before it polls its interrupt. The interval grows with the number of waiters, because
     /// thousands of threads that woke at the usual rate would leave the lock holders no CPU time.
-    pub(crate) fn poll_interval(&self) -> Duration {
-        INTERRUPT_EVERY.max(POLL_PER_WAITER * self.count() as u32)
+    ///
+    /// A thread that is woken for its interrupt need not poll. But an earlier wake-up may have been for both a lock and
+    /// an interrupt, so that holds only if it `has_polled` since.
+    pub(crate) fn poll_interval(&self, has_polled: bool) -> Duration {
+        let poll = INTERRUPT_EVERY.max(POLL_PER_WAITER * self.count() as u32);
+        match has_polled {
+            true => time_to_next_poll(poll),
+            false => poll,
+        }
     }
 
     /// Ends every wait when the cluster closes.
@@ -98,19 +106,24 @@ impl Instances {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<()> {
         let begun = Instant::now();
-        let parker = Parker::current();
+        let (parker, mut has_polled) = (Parker::current(), false);
         loop {
             self.locks
                 .register(wait.txn, Waiter::Thread(parker.clone()));
+            if self.storage.is_closed() {
+                // The close has woken only those that had registered.
+                has_polled = false;
+            }
             let rechecks = !planted("no look after registering for a lock");
             if rechecks && !self.writer().is_lock_awaited(wait) {
                 self.locks.unregister(wait.txn);
                 return Ok(());
             }
             let left = limit.map(|limit| limit.saturating_sub(begun.elapsed()));
-            let poll = self.locks.poll_interval();
+            let poll = self.locks.poll_interval(has_polled);
             let woken = parker.park(left.unwrap_or(poll).min(poll));
             self.locks.unregister(wait.txn);
+            has_polled = !woken;
             if woken {
                 continue;
             }

@@ -21,7 +21,7 @@ pub struct BatchSize {
 
 impl BatchSize {
     /// The minimum memory budget of a batch. Smaller batches would save little memory and be much slower.
-    pub(crate) const BYTES_MIN: usize = 128 << 10;
+    const BYTES_MIN: usize = 32 << 10;
 
     /// Returns the limits that keep a batch with these columns within about `bytes`.
     pub fn within(schema: &Schema, bytes: usize) -> BatchSize {

@@ -29,6 +29,8 @@ const THREADS_MAX: usize = 16;
 /// The number of batches in memory per thread: two that the thread builds in advance, and about two more that the
 /// consumer holds.
 const BATCHES_PER_THREAD: usize = 4;
+/// A smaller batch is not worth handing to another thread.
+const THREAD_BATCH_BYTES_MIN: usize = 128 << 10;
 
 /// Reads a value from its overflow pages.
 type LongReader<'a> = &'a dyn Fn(OverflowRef) -> Result<Vec<u8>>;
@@ -203,10 +205,15 @@ impl BatchMaker {
 
     /// Returns how many of the `wanted` threads fit in the scan's current share of the memory budget.
     pub(crate) fn threads(&self, wanted: usize) -> usize {
-        let fitting = self.memory_share.bytes() / BATCHES_PER_THREAD / BatchSize::BYTES_MIN;
+        let fitting = self.memory_share.bytes() / BATCHES_PER_THREAD / THREAD_BATCH_BYTES_MIN;
         // Allow at least two threads, so that the consumer can notice an interrupt while a helper thread waits for
         // another process.
         wanted.min(fitting.clamp(2, THREADS_MAX))
+    }
+
+    /// Returns how many parts may be built ahead of the consumer by so many threads. With hundreds of scans it is one.
+    pub(crate) fn parts_ahead(&self, threads: usize) -> usize {
+        (self.memory_share.bytes() / THREAD_BATCH_BYTES_MIN).clamp(1, 2 * threads)
     }
 
     /// Returns the limits of the next batch.

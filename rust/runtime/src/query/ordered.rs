@@ -142,7 +142,7 @@ impl OrderedScan {
                 return Ok(Some(batch));
             }
             let threads = self.work.maker.threads(self.threads);
-            self.plan(step, 2 * threads)?;
+            self.plan(step, self.work.maker.parts_ahead(threads))?;
             self.parts.help(threads - 1);
             let Some(made) = self.parts.next(interrupt)?.transpose()? else {
                 return Ok(None);

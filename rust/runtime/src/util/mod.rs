@@ -12,4 +12,5 @@ pub(crate) mod random;
 pub(crate) mod rng;
 pub(crate) mod text;
 pub(crate) mod waiters;
+pub(crate) mod wakeups;
 pub(crate) mod worker;

@@ -136,6 +136,10 @@ impl Dialogue for State {
         connection.end_answer()
     }
 
+    fn session(&self) -> &Session {
+        &self.session
+    }
+
     fn close(self, peer: &Peer) {
         self.session.close(peer);
     }
@@ -430,7 +434,7 @@ impl Connection<'_> {
                 let row = exact.as_deref().unwrap_or(row);
                 peer.out()
                     .try_packet(|out| format.put(out, row, outcome.context()))?;
-                peer.flush_if_full()?;
+                peer.flush_result(|| outcome.can_be_stopped())?;
             }
         }
         let (summary, mut status) = (self.session.finish(&outcome), self.status());

@@ -81,6 +81,10 @@ impl Dialogue for State {
         Ok(())
     }
 
+    fn session(&self) -> &Session {
+        &self.session
+    }
+
     fn close(self, peer: &Peer) {
         self.session.close(peer);
     }

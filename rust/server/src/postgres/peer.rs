@@ -1,6 +1,9 @@
 //! Where a statement's rows go, and where COPY reads.
 
+use std::time::Duration;
+
 use aurora_datum::{Context, Datum, Error, Result, SqlState};
+use aurora_memory::without_large_stack;
 use aurora_session::{Awaited, Waiting};
 use aurora_sql::{Client, Notice, OutputColumn};
 use bytes::BytesMut;
@@ -8,6 +11,9 @@ use bytes::BytesMut;
 use super::outgoing::{Bare, Outgoing};
 use crate::incoming::{is_shortage, violation};
 use crate::peer::CHECK_INTERVAL;
+
+/// A COPY that waits longer for its data gives up its large stack meanwhile.
+const BRIEF_WAIT: Duration = Duration::from_millis(1);
 
 pub(super) type Peer = crate::peer::Peer<Outgoing>;
 
@@ -44,8 +50,11 @@ impl Client for Peer {
         binary: &[bool],
         context: &Context,
     ) -> Result<()> {
-        self.out().row(row, columns, binary, context)?;
-        self.flush_if_full()
+        self.out().row(row, columns, binary, context)
+    }
+
+    fn flush_rows(&self, can_stop: &dyn Fn() -> bool) -> Result<()> {
+        self.flush_result(can_stop)
     }
 
     fn notice(&self, notice: &Notice) -> Result<()> {
@@ -68,7 +77,9 @@ impl Client for Peer {
                 .awaits_copy_data(self.max_message_bytes)
             {
                 let mut socket = self.socket.borrow_mut();
-                if socket.is_readable(CHECK_INTERVAL) {
+                if socket.is_readable(BRIEF_WAIT)
+                    || without_large_stack(|| socket.is_readable(CHECK_INTERVAL))
+                {
                     let read = self.incoming.borrow_mut().read_copy_data(&mut socket);
                     read.inspect_err(|error| self.is_out_of_step.set(!is_shortage(error)))?;
                 }
@@ -107,7 +118,8 @@ impl Client for Peer {
 
     fn send(&self, record: &[u8]) -> Result<()> {
         self.out().copy_data(record)?;
-        self.flush_if_full()
+        // A COPY commits after its last record.
+        self.flush_result(|| true)
     }
 
     fn end_copy_out(&self) {

@@ -18,7 +18,6 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `stack` | a worker's large stack |
 //! | `gathering` | the size of a group commit |
 //! | `schedule` | the queues and the seats, without threads or I/O |
 //!
@@ -27,7 +26,6 @@
 
 mod gathering;
 mod schedule;
-mod stack;
 
 use std::cell::{Cell, OnceCell};
 use std::io;
@@ -51,6 +49,8 @@ const SEATS_PER_CORE: usize = 2;
 const TICK: Duration = Duration::from_millis(2);
 /// How long a thread without a seat waits for one before it ends.
 const SPARE_LIFETIME: Duration = Duration::from_secs(2);
+/// What a thread takes unseen by the allocator: its stack, and the free parts of its own heap pages.
+const THREAD_BYTES: usize = 256 << 10;
 const EVENTS_MAX: usize = 64;
 /// The token of [`Workers::bell`]. No connection has it.
 const BELL: Token = Token::MAX;
@@ -148,7 +148,7 @@ impl Workers {
     pub fn add(self: &Arc<Self>, socket: impl AsFd, task: Box<dyn Task>) -> io::Result<()> {
         let (token, id) = {
             let mut schedule = self.schedule.lock();
-            (schedule.add(), schedule.new_worker())
+            (schedule.add(task.waits()), schedule.new_worker())
         };
         self.watch(socket, token)
             .and_then(|()| self.spawn(id, Some(Turn::new(token, task))))
@@ -185,6 +185,9 @@ impl Workers {
         let mut schedule = self.schedule.lock();
         schedule.vacate(id);
         (self.needs_thread).store(schedule.is_deserted(), Ordering::Relaxed);
+        if schedule.is_deserted() {
+            schedule.wake_lock_waiter();
+        }
         drop(schedule);
         self.watchdog.notify_one();
         if !self.lacks_threads.swap(true, Ordering::Relaxed) {
@@ -193,9 +196,10 @@ impl Workers {
     }
 
     fn spawn(self: &Arc<Self>, id: WorkerId, first: Option<Turn>) -> io::Result<()> {
-        let thread = stack::with_large_stack(thread::Builder::new().name("aurora-client".into()));
+        let thread = thread::Builder::new().name("aurora-client".into());
         let workers = self.clone();
         let work = move || {
+            let _thread = aurora_memory::Overhead::new(THREAD_BYTES);
             WORKER.with(|worker| {
                 let worker = worker.get_or_init(|| Worker {
                     workers,
@@ -307,7 +311,7 @@ fn take_turn(mut turn: Turn, duty: Duty) -> Result<(Turn, Pause), Token> {
     let pause = turn.task.advance(duty, std::mem::take(&mut turn.has_input));
     // A shorter turn cannot have touched many new pages.
     if duty == Duty::Requests && began.elapsed() >= TICK {
-        stack::release_unused();
+        aurora_memory::release_stack();
     }
     let token = turn.token;
     pause.map(|pause| (turn, pause)).ok_or(token)

@@ -4,9 +4,11 @@
 //! within a short one. A worker that leaves its seat calls another, and the watchdog does so for one that is stuck.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::thread::Thread;
 use std::time::Instant;
 
+use aurora_session::{Awaited, WaitSlot};
 use rustc_hash::FxHashMap;
 
 use super::gathering::Gathering;
@@ -46,6 +48,9 @@ pub(crate) enum Pause {
 
 /// A connection, as its workers see it.
 pub(crate) trait Task: Send {
+    /// What its statement waits for.
+    fn waits(&self) -> Arc<WaitSlot>;
+
     /// Works until it has to pause. Returns `None` at its end. Each arrival of input is reported to one turn only.
     fn advance(&mut self, duty: Duty, has_input: bool) -> Option<Pause>;
 }
@@ -90,6 +95,7 @@ pub(super) enum Help {
 struct Connection {
     /// Set while it is parked.
     task: Option<Box<dyn Task>>,
+    waits: Arc<WaitSlot>,
     deadline: Option<Instant>,
     /// Set if input has arrived since its last turn for requests began.
     has_input: bool,
@@ -146,10 +152,13 @@ impl Schedule {
     }
 
     /// Adds a connection whose first turn the caller starts.
-    pub fn add(&mut self) -> Token {
+    pub fn add(&mut self, waits: Arc<WaitSlot>) -> Token {
         self.last_number += 1;
-        self.connections
-            .insert(self.last_number, Connection::default());
+        let connection = Connection {
+            waits,
+            ..Connection::default()
+        };
+        self.connections.insert(self.last_number, connection);
         self.last_number
     }
 
@@ -185,9 +194,20 @@ impl Schedule {
             if let Some(connection) = self.connections.get_mut(&token) {
                 connection.has_input = true;
                 connection.has_hung_up |= has_hung_up;
+                if has_hung_up {
+                    connection.waits.wake();
+                }
                 let parked = connection.task.take();
                 self.ready.extend(parked.map(|task| Turn::new(token, task)));
             }
+        }
+    }
+
+    /// Has one statement that waits for a lock look whether it must give its thread back.
+    pub fn wake_lock_waiter(&self) {
+        let mut waits = self.connections.values().map(|of| &of.waits);
+        if let Some(waiter) = waits.find(|of| of.awaited() == Some(Awaited::Lock)) {
+            waiter.wake();
         }
     }
 
@@ -425,6 +445,10 @@ mod tests {
     struct Silent;
 
     impl Task for Silent {
+        fn waits(&self) -> Arc<WaitSlot> {
+            Arc::default()
+        }
+
         fn advance(&mut self, _: Duty, _: bool) -> Option<Pause> {
             None
         }
@@ -443,7 +467,7 @@ mod tests {
         let [worker, spare] = [(); 2].map(|()| schedule.new_worker());
         schedule.gathering.tick(began);
         for _ in 0..clients {
-            let turn = Turn::new(schedule.add(), Box::new(Silent));
+            let turn = Turn::new(schedule.add(Arc::default()), Box::new(Silent));
             schedule.pause(turn, Pause::Ready);
         }
         for _ in 1..clients {

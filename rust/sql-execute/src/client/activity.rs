@@ -162,6 +162,7 @@ impl Activity {
     /// Sends it a signal.
     pub fn send(&self, signal: Signal) {
         self.signal.fetch_max(signal as u8, Ordering::AcqRel);
+        self.waits.wake();
         if signal == Signal::Terminate {
             (self.wake)();
         }

@@ -64,7 +64,7 @@ pub trait Client {
     /// Announces the columns of a result. `binary` is as for [`Client::row`].
     fn columns(&self, columns: &[OutputColumn], binary: &[bool]);
 
-    /// Sends a row. `binary` tells for each column whether its form is binary, and is empty if none is.
+    /// Adds a row to the answer. `binary` tells for each column whether its form is binary, and is empty if none is.
     fn row(
         &self,
         row: &[Datum],
@@ -72,6 +72,9 @@ pub trait Client {
         binary: &[bool],
         context: &Context,
     ) -> Result<()>;
+
+    /// Sends the rows if there are many. A statement that `can_stop` may fail while it waits for the client.
+    fn flush_rows(&self, can_stop: &dyn Fn() -> bool) -> Result<()>;
 
     /// Sends a notice at once.
     fn notice(&self, notice: &Notice) -> Result<()>;

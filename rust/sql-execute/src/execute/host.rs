@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState, interrupt};
+use aurora_runtime::with_deadline;
 use aurora_session::Waiter;
 pub use aurora_session::{Host, Via};
 use parking_lot::{Mutex, MutexGuard};
@@ -19,6 +20,12 @@ pub struct Timed<'a> {
 
 fn is_past(deadline: Option<Instant>) -> bool {
     deadline.is_some_and(|deadline| Instant::now() >= deadline)
+}
+
+/// The error of a statement that has run for too long.
+pub fn statement_timeout() -> Error {
+    let message = "canceling statement due to statement timeout";
+    Error::new(SqlState::QUERY_CANCELED, message).mysql(3024)
 }
 
 impl<'a> Timed<'a> {
@@ -51,11 +58,9 @@ impl<'a> Timed<'a> {
     /// An interrupt that the deadline caused names `statement_timeout`.
     pub fn explain(self, error: Error) -> Error {
         match cluster_cause(&error) {
-            Some(aurora_runtime::Error::Interrupted) if is_past(self.deadline) => Error::new(
-                SqlState::QUERY_CANCELED,
-                "canceling statement due to statement timeout",
-            )
-            .mysql(3024),
+            Some(aurora_runtime::Error::Interrupted) if is_past(self.deadline) => {
+                statement_timeout()
+            }
             _ => error,
         }
     }
@@ -68,7 +73,7 @@ impl Waiter for Timed<'_> {
     ) -> aurora_session::Result<T> {
         let deadline = self.deadline;
         Waiter::block(Via(self.host), move |interrupt| {
-            call(&|| is_past(deadline) || interrupt())
+            with_deadline(deadline, || call(&|| is_past(deadline) || interrupt()))
         })
     }
 

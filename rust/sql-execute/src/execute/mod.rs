@@ -84,7 +84,7 @@ pub use expression::invocation::{
 pub use expression::nested::{Running, check_not_in_use, is_within_write, locks_as_expression};
 pub use expression::standalone::{Evaluator, display_alone, evaluate_alone, within_limit};
 pub use external::{resolve_external, session_functions, target_of, with_present_names};
-pub use host::{Host, Timed, Via};
+pub use host::{Host, Timed, Via, statement_timeout};
 pub use scan::key_ranges::intervals;
 pub use scan::key_search::{Cover, IndexedPart};
 pub use scan::plain_reads::newer_than_snapshot;
@@ -107,6 +107,8 @@ use spill::RowQueue;
 
 /// A fetch ends once its rows have so many bytes, so that wide rows are streamed too.
 const FETCH_BYTES_MAX: usize = 16 << 20;
+/// The same while memory is tight. A client that stops reading keeps its last fetch.
+const TIGHT_FETCH_BYTES: usize = 32 << 10;
 
 /// What one execution of a statement is given.
 #[derive(Clone)]
@@ -494,7 +496,10 @@ impl<'p> Output<'p> {
         out: &mut Vec<Datum>,
     ) -> Result<usize> {
         self.open(env)?;
-        let bytes_max = FETCH_BYTES_MAX.min(aurora_memory::limit() / 1024);
+        let bytes_max = match aurora_memory::is_ample() {
+            true => FETCH_BYTES_MAX.min(aurora_memory::limit() / 1024),
+            false => TIGHT_FETCH_BYTES,
+        };
         let (mut count, mut bytes) = (0, 0);
         while count < rows_max && bytes < bytes_max {
             let start = out.len();

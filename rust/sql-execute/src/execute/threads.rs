@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{LazyLock, OnceLock};
 
 use aurora_datum::{Error, Result, interrupt};
-use aurora_memory::{Statement, can_be_refused, held};
+use aurora_memory::{Lead, Statement, held};
 use aurora_runtime::Error::Interrupted;
 use aurora_runtime::with_helpers;
 use aurora_session::Waiter;
@@ -89,10 +89,9 @@ pub(super) fn beside_helpers(
         }
     };
     let (deadline, lock_timeout) = (waiter.deadline, waiter.lock_timeout);
-    let (held_before, held_by_helpers) = (held(), &AtomicUsize::new(0));
-    let can_be_refused = can_be_refused();
+    let (lead, held_by_helpers) = (Lead::current(), &AtomicUsize::new(0));
     let help = || {
-        let _part = can_be_refused.then(|| Statement::holding(held_before));
+        let _part = lead.map(Statement::helping);
         let held_at_start = held();
         run.settings.apply_memory_limit();
         let waiter = Timed {

@@ -4,7 +4,6 @@
 //! `a + b + c` as deep as it is long. So the depth is bounded from the tokens, before a tree exists.
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_memory::address_space::Turn;
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
@@ -15,26 +14,6 @@ const NESTING_MAX: usize = 100;
 const DEPTH_MAX: usize = 2_500;
 /// The limit of the parser's own recursion. A subquery takes up to three levels.
 pub(super) const RECURSION_MAX: usize = 4 * NESTING_MAX;
-
-/// Runs a call on a stack that holds any recursion over a tree within the limits.
-pub fn with_large_stack<T>(call: impl FnOnce() -> T) -> T {
-    // Only the pages that are touched take memory. The margin lets nested calls share one stack.
-    const NEEDED_BYTES: usize = 224 << 20;
-    const MAPPED_BYTES: usize = 256 << 20;
-    if stacker::remaining_stack().is_some_and(|bytes| bytes >= NEEDED_BYTES) {
-        return call();
-    }
-    let (turn, _mapping) = Turn::for_mapping(MAPPED_BYTES).unzip();
-    stacker::grow(MAPPED_BYTES, || {
-        drop(turn);
-        call()
-    })
-}
-
-/// The bytes of this thread's stack below the caller, if the system reports them.
-pub fn remaining_stack() -> Option<usize> {
-    stacker::remaining_stack()
-}
 
 /// Asks the memory budget for the tokens, the tree and the plan of a long statement.
 pub(super) fn reserve_memory(text: &str, count_tokens: impl FnOnce(&str) -> usize) -> Result<()> {

@@ -43,6 +43,7 @@ use sqlparser::ast;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan};
 
+pub use aurora_memory::with_large_stack;
 pub use control::{Control, TransactionModes};
 pub use copy::{CopyArgument, CopyClauses, copy_clauses};
 pub use cursors::{CursorOptions, Direction, Named};
@@ -57,7 +58,6 @@ pub use identity::sequence_name;
 pub use keys::text_search;
 pub use keys::{CollationSource, conflict_elements, names_collation, with_collations};
 pub use labels::with_literals;
-pub use limits::{remaining_stack, with_large_stack};
 pub use literals::{Lifted, lift_literals};
 pub use long_names::{may_have_long_name, with_short_names};
 pub use names::{RESERVED, is_reserved, name_of, name_parts, split_names};

@@ -115,6 +115,18 @@ impl Session {
         }
     }
 
+    /// How long a query may take, with the time that its client needs to read the rows.
+    #[inline]
+    pub fn query_timeout(&self) -> Option<Duration> {
+        (self.settings.mysql.query_timeout).or(self.settings.statement_timeout)
+    }
+
+    /// See [`aurora_session::Transaction::yield_memory`].
+    #[inline]
+    pub fn yield_memory(&self) -> bool {
+        self.begun().is_some_and(|txn| txn.yield_memory())
+    }
+
     /// The encoding of the client's text.
     #[inline]
     pub fn encoding(&self) -> Encoding {

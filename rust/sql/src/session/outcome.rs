@@ -249,6 +249,14 @@ impl Outcome {
         matches!(self.rest, Rest::None)
     }
 
+    /// Whether it is that of a query that is still running, and has changed nothing. An error between two of its rows
+    /// then hides no commit.
+    #[inline]
+    pub fn can_be_stopped(&self) -> bool {
+        !self.is_complete()
+            && (self.statement()).is_some_and(|of| !of.writes && !of.calls_volatile_routine())
+    }
+
     /// Whether it is that of a data change, and has all its rows, which are quick to send.
     pub(super) fn is_of_small_change(&self) -> bool {
         let is_change = |of: &Statement| matches!(of.action, Action::Change(_));

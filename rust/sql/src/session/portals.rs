@@ -649,6 +649,7 @@ fn send_rows(
             cursor.row()?.unwrap_or_default(),
         );
         client.row(row, columns, binary, cursor.outcome.context())?;
+        client.flush_rows(&|| cursor.outcome.can_be_stopped())?;
         sent += 1;
     }
     Ok(sent)

@@ -120,6 +120,7 @@ impl Member {
         let (core, begun, parker) = (&self.core, Instant::now(), Parker::current());
         // Apply the queued messages first. In the owner's process, the grant is already queued if the lock was free.
         core.apply_own_feed();
+        let mut has_polled = false;
         loop {
             core.lock_waiters
                 .register(wait.txn, Waiter::Thread(parker.clone()));
@@ -127,7 +128,9 @@ impl Member {
             if left == Some(Duration::ZERO) {
                 self.cancel_lock_wait(wait, begun.elapsed());
             }
-            let poll = core.lock_waiters.poll_interval();
+            // A timeout is asked for again until the owner answers, and a close wakes only those that had registered.
+            has_polled &= left != Some(Duration::ZERO) && core.check_open().is_ok();
+            let poll = core.lock_waiters.poll_interval(has_polled);
             let pause = left
                 .filter(|left| !left.is_zero())
                 .unwrap_or(poll)
@@ -137,6 +140,7 @@ impl Member {
             if !core.instance.is_lock_awaited(wait) {
                 return Ok(());
             }
+            has_polled = !woken;
             let abort_check = match !woken && interrupt() {
                 true => Err(Error::Interrupted),
                 false => core.check_open(),

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_datum::Result;
-use aurora_memory::{Statement, can_be_refused, held};
+use aurora_memory::{Lead, Statement};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::morsel::{Morsel, Output, Stage};
@@ -203,11 +203,11 @@ impl<'p, T> Board<'_, 'p, T> {
     }
 
     fn help(&self, env: &mut Env<'_, 'p>) -> Result<()> {
-        let (_closing, held_before) = (Closing(self), held());
+        let (_closing, lead) = (Closing(self), Lead::current());
         let mut queue = self.queue.lock();
         while !queue.is_closed {
             // Another thread frees the batches, so they must not add up in the account of this one.
-            let _part = can_be_refused().then(|| Statement::holding(held_before));
+            let _part = lead.map(Statement::helping);
             env.run.settings.apply_memory_limit();
             if !self.work(env, &mut queue)? {
                 self.changed.wait(&mut queue);

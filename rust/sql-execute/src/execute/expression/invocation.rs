@@ -191,6 +191,7 @@ pub fn in_routine<T>(is_trigger: bool, body: impl FnOnce() -> Result<T>) -> Resu
         }
     }
     check_routine_depth(DEPTH_MAX)?;
+    let _frames = aurora_memory::Frames::charge()?;
     let (routines, triggers) = DEPTHS.get();
     let _restore = Restore(DEPTHS.replace((routines + 1, triggers + usize::from(is_trigger))));
     recurse(body)

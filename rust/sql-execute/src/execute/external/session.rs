@@ -263,6 +263,7 @@ fn sleep_until(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
 
 pub(super) fn sleep(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
     const STEP: Duration = Duration::from_millis(20);
+    const REPORT_INTERVAL: Duration = Duration::from_secs(2);
     let seconds = if let Datum::Float8(seconds) = a[0] {
         seconds.max(0.0)
     } else {
@@ -278,7 +279,12 @@ pub(super) fn sleep(env: &mut Env<'_, '_>, a: &[Datum]) -> Result<Datum> {
             if interrupt() {
                 return Err(aurora_runtime::Error::Interrupted);
             }
-            std::thread::sleep(left.min(STEP));
+            // Those that wait for this statement's memory must not take the sleep for a deadlock.
+            let pause = match aurora_memory::note_progress() {
+                true => left.min(REPORT_INTERVAL),
+                false => left,
+            };
+            std::thread::park_timeout(pause.min(aurora_runtime::time_to_next_poll(STEP)));
         }
         Ok(Datum::text(""))
     });

@@ -22,6 +22,7 @@ mod util {
     pub(crate) mod pipeline;
     pub(crate) mod rng;
     pub(crate) mod waiters;
+    pub(crate) mod wakeups;
     pub(crate) mod worker;
     pub(crate) use crate::stand_ins::{clock, cpu_yield, helpers};
 }
