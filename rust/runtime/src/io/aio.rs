@@ -5,6 +5,7 @@
 //! process's locks, so no write of a killed owner can arrive after the next owner has started.
 
 use std::io;
+use std::mem::ManuallyDrop;
 use std::os::fd::{AsRawFd, BorrowedFd};
 
 use aurora_store::{DirectFile, DurableWrite, write_sequentially};
@@ -56,7 +57,7 @@ struct Completion {
 
 struct Context {
     id: libc::c_ulong,
-    /// Holds copies of the data being written, aligned for direct I/O.
+    /// Holds copies of the data being written, aligned for direct I/O. Empty while writes are in flight.
     buffer: Vec<u8>,
 }
 
@@ -85,11 +86,7 @@ pub(crate) fn write_durable_batch(writes: &[DurableWrite<'_>]) -> Vec<io::Result
     };
     let results = match LOG_WRITES.run(write) {
         Ok(results) => results,
-        Err(error) => {
-            // Leak the context, because the kernel may still be reading its buffer.
-            std::mem::forget(context);
-            return writes.iter().map(|_| Err(error.kind().into())).collect();
-        }
+        Err(error) => return writes.iter().map(|_| Err(error.kind().into())).collect(),
     };
     IDLE_CONTEXTS.lock().push(context);
     for ((write, file), result) in writes.iter().zip(&files).zip(results) {
@@ -148,7 +145,8 @@ impl Context {
         })
     }
 
-    /// Submits each write to its descriptor, and waits for them. `meanwhile` runs while the writes are in flight.
+    /// Submits each write to its descriptor, and waits for them. `meanwhile` runs while the writes are in flight. After
+    /// an error or a panic, the context must not be used again.
     fn write(
         &mut self,
         writes: &[DurableWrite<'_>],
@@ -156,7 +154,9 @@ impl Context {
         meanwhile: impl FnOnce(),
     ) -> io::Result<Results> {
         let total = writes.iter().map(|write| write.bytes.len()).sum();
-        let mut room = aligned(&mut self.buffer, total);
+        // An error or a panic leaks the buffer, because the kernel may still be reading it.
+        let mut buffer = ManuallyDrop::new(std::mem::take(&mut self.buffer));
+        let mut room = aligned(&mut buffer, total);
         let mut requests: PerWrite<Request> = SmallVec::new();
         for (index, (write, fd)) in writes.iter().zip(fds).enumerate() {
             let copy;
@@ -175,8 +175,7 @@ impl Context {
         let pointers: PerWrite<*mut Request> =
             requests.iter_mut().map(std::ptr::from_mut).collect();
         // SAFETY: `pointers` holds that many valid requests. Their descriptors are borrowed from `fds`. Their bytes
-        // are in `self.buffer`, which nobody touches until every request has completed below; after an error the caller
-        // leaks it.
+        // are in `buffer`, which is neither changed nor freed unless every request has completed below.
         let submitted = unsafe {
             libc::syscall(
                 libc::SYS_io_submit,
@@ -193,6 +192,7 @@ impl Context {
                 pending -= 1;
             }
         }
+        self.buffer = ManuallyDrop::into_inner(buffer);
         Ok(results)
     }
 
