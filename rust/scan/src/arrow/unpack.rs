@@ -194,7 +194,7 @@ fn pick_each<const WIDTH: usize>(
         ($lane:ty, $lanes:expr, $value:expr) => {{
             let (lanes, _) = $lanes.bytes().as_chunks::<{ size_of::<$lane>() }>();
             for (target, rank) in pairs {
-                let lane = lanes.get(usize::from(*rank)).copied().unwrap_or_default();
+                let lane = lanes[usize::from(*rank)];
                 *target = $value(<$lane>::from_le_bytes(lane));
             }
         }};

@@ -255,9 +255,10 @@ fn lanes_of<'a>(column: &SealedColumn<'a>) -> Option<Lanes<'a>> {
     })
 }
 
+/// The lane at a position. A position out of range is a bug, and any value for it would be a wrong answer.
 #[inline(always)]
 fn chunk<const W: usize>(bytes: &[u8], at: usize) -> [u8; W] {
-    bytes.as_chunks::<W>().0.get(at).copied().unwrap_or([0; W])
+    bytes.as_chunks::<W>().0[at]
 }
 
 /// Sign-extends the low bytes of a number.
@@ -267,7 +268,7 @@ pub(crate) fn extend(bits: u128, width: usize) -> i128 {
 }
 
 impl Lanes<'_> {
-    /// Returns the value at a position, as a signed number.
+    /// Returns the value at a position, as a signed number. Panics if the position is out of range.
     #[inline]
     pub(crate) fn get(&self, at: usize) -> i128 {
         match *self {
@@ -287,6 +288,8 @@ impl Lanes<'_> {
                 _ => i128::from_le_bytes(chunk(bytes, at)),
             },
             Lanes::Dictionary { codes, values, .. } => {
+                let width = codes.width();
+                assert!((at + 1) * width <= codes.bytes().len(), "no code at {at}");
                 let code = codes.get(at) as usize;
                 extend(values.get(code), values.width())
             }
@@ -347,7 +350,7 @@ impl Lanes<'_> {
                 let (lanes, _) = $bytes.as_chunks::<{ size_of::<$type>() }>();
                 let base: i64 = $base;
                 out.extend(positions.iter().map(|at| {
-                    let lane = lanes.get(usize::from(*at)).copied().unwrap_or_default();
+                    let lane = lanes[usize::from(*at)];
                     base.wrapping_add(<$type>::from_le_bytes(lane) as i64)
                 }));
             }};
@@ -400,5 +403,32 @@ pub(crate) fn number_zone(column: &ColumnView<'_>) -> Option<(i128, i128)> {
             Some((low, high))
         }
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::panic::catch_unwind;
+
+    use super::*;
+
+    #[test]
+    fn a_position_out_of_range_gives_no_value() {
+        let (base, width, bytes) = (0, 1, &[1, 0][..]);
+        let (codes, values) = (PackedArray::new(1, bytes), PackedArray::new(1, &[0, 1]));
+        for lanes in [
+            Lanes::Offset { base, width, bytes },
+            Lanes::Native { width, bytes },
+            Lanes::Dictionary {
+                codes,
+                values,
+                len: 2,
+            },
+        ] {
+            assert_eq!([lanes.get(0), lanes.get(1)], [1, 0]);
+            assert!(catch_unwind(|| lanes.get(2)).is_err());
+            assert!(catch_unwind(|| lanes.gather(&[0, 2], &mut Vec::new())).is_err());
+            assert!(catch_unwind(|| lanes.append_first(3, &mut Vec::new())).is_err());
+        }
     }
 }
