@@ -26,9 +26,6 @@ use crate::storage::bugs::Bugs;
 /// The cluster id of every run.
 pub const CLUSTER: ClusterId = ClusterId(7);
 pub(crate) const LOG_DIR: &str = "/disk/log";
-/// From this seed on, pages that a copy receives from one peer are verified against a second peer. Lower seeds skip
-/// that check, like a cluster with older servers.
-const CHECKED_FROM_SEED: u64 = 500;
 
 /// A machine.
 #[derive(Debug)]
@@ -124,7 +121,7 @@ impl Machine {
         };
         // A storage server has a second peer confirm the pages that it copies. Managed runs switch that off, because
         // they imitate an embedded cluster, where the repair queue drives the transfers.
-        machine.host.checks_refills = !config.kind.is_managed() && config.seed >= CHECKED_FROM_SEED;
+        machine.host.checks_refills = !config.kind.is_managed();
         machine.create_log()?;
         for id in ids {
             machine.create_node(id, 1, None)?;
