@@ -12,7 +12,7 @@ use aurora_page::{
 };
 use aurora_proto::Refused;
 use aurora_redo::RedoError;
-use aurora_scan::expr::EvalError;
+use aurora_scan::expr::{CallResults, EvalError};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
@@ -60,6 +60,9 @@ pub enum Stop {
     NeedFeatureLevel,
     /// In a follower: send the request to the sequencer, pass on its answer, call again.
     NeedAutoValues(Box<AutoValueCall>),
+    /// An index needs the results of SQL calls, which may run a user's function for long [24]. Compute them with
+    /// [`CallResults::compute_next`], on a thread that no other client needs, and call again.
+    NeedResults(CallResults),
     /// Wait until the VDL has reached this LSN, call again.
     WaitLsn(Lsn),
     /// A large commit blocks this step. Call again once `Engine::wait_for_large_commit` returns `None`.

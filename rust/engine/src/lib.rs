@@ -63,6 +63,7 @@
 //! 1. [`Stop::NeedPage`]: fetch the page as of that LSN and [`Engine::install`] it.
 //! 2. [`Stop::NeedSegment`]: grow the volume. [`Stop::NeedFeatureLevel`]: try to raise its feature level, and pass the
 //!    outcome to [`Engine::allow_combined_records`]. [`Stop::StoreBlobs`]: store the parts of the [`Upload`].
+//!    [`Stop::NeedResults`]: compute the wanted SQL calls.
 //! 3. [`Stop::WaitLsn`]: wait for the VDL. [`Stop::WaitLock`]: wait until the [`LockWaker`] wakes the transaction, or
 //!    cancel the wait with [`Engine::cancel_lock_wait`]. [`Stop::WaitCommit`]: poll [`Engine::wait_for_large_commit`].
 //!    [`Stop::WaitSpilledCommit`]: poll [`Engine::is_committing`]. [`Stop::Yield`]: check for an interrupt.
@@ -153,6 +154,7 @@ pub use ddl::{
     UncheckedWrites,
 };
 pub use draw::{AutoValueCall, AutoValueRequest, Draw, Drawn};
+pub use engine::blocking::is_blocking_commits;
 pub use engine::feed::{BranchUpdate, MtrUpdate, Subscriber, Update};
 pub use engine::replica::{HandOver, Role};
 pub use engine::shared_ranges::{SHARED_RANGE_WORDS, SharedWords};

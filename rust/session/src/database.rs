@@ -274,15 +274,17 @@ impl Database {
         lock_timeout: Option<Duration>,
     ) -> Result<()> {
         let cluster = self.cluster()?;
-        let _waiting = Waiting::on(match &wait {
-            Wait::Lock(_) => Awaited::Lock,
-            Wait::Failure(_) => Awaited::Commit,
-            Wait::Storage {
-                stop: Stop::NeedPage { .. },
-                ..
-            } => Awaited::Page,
-            Wait::Storage { .. } => Awaited::Writer,
-        });
+        let awaited = match &wait {
+            Wait::Lock(_) => Some(Awaited::Lock),
+            Wait::Failure(_) => Some(Awaited::Commit),
+            Wait::Storage { stop, .. } => match stop {
+                Stop::NeedPage { .. } => Some(Awaited::Page),
+                // This thread computes them.
+                Stop::NeedResults(_) => None,
+                _ => Some(Awaited::Writer),
+            },
+        };
+        let _waiting = awaited.map(Waiting::on);
         waiter.block(|interrupt| match wait {
             Wait::Lock(wait) => cluster.wait_lock(&wait, lock_timeout, interrupt),
             Wait::Failure(held) => cluster.settle(

@@ -313,7 +313,7 @@ impl<'a> Typing<'a> {
                 return Ok(Literal::Null);
             }
             let text = text_of(whole, &*ty, constant)?;
-            match call.apply(vec![Datum::Text(text.into())]) {
+            match call.compute(vec![Datum::Text(text.into())]) {
                 Ok(Datum::Bytes(key)) => Ok(Literal::Bytes(key.into_owned())),
                 _ => Err(unsupported(whole, &*ty)),
             }

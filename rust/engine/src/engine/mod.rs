@@ -1,5 +1,6 @@
 //! The state that all transactions share, and the commit lock under which every MTR is made.
 
+pub(crate) mod blocking;
 pub(crate) mod claims;
 pub(crate) mod counters;
 pub(crate) mod feed;
@@ -18,6 +19,7 @@ use aurora_page::{Geometry, KeyBuf, Lsn, Page, PageId, inject_bug};
 use aurora_proto::Volume;
 use aurora_redo::History;
 
+use crate::engine::blocking::BlockingCommits;
 use crate::engine::claims::{Claimed, MtrConcurrency};
 use crate::engine::counters::RowCounts;
 use crate::engine::feed::{BranchUpdate, Feed};
@@ -35,6 +37,7 @@ use crate::pool::{CacheStats, Pins, Pool};
 use crate::schema::cache::DefinitionCache;
 use crate::schema::table::System;
 use crate::spill::SpillStore;
+use crate::storage::calls::CallSource;
 use crate::storage::combine::CombinePermission;
 use crate::storage::deferred::Deferred;
 use crate::storage::edit::{Edit, View};
@@ -599,6 +602,7 @@ impl<V: Volume> Engine<V> {
             at: self.published(),
             counted: Vec::new(),
             effects: Effects::default(),
+            calls: CallSource::None,
             time_us,
             branch,
         }
@@ -614,6 +618,7 @@ impl<V: Volume> Engine<V> {
         on_commit: impl FnOnce(&mut Conflicts, Lsn, &T),
     ) -> Attempt<(T, Option<Commit>)> {
         let mut committing = self.committing.lock();
+        let _blocking = BlockingCommits::begin();
         let crash_guard = self.begin_change()?;
         committing.end_lapsed_claims(&self.geometry);
         let CommitState {

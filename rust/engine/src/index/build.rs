@@ -10,12 +10,15 @@
 //! Either a row predates the index and the scan reaches it, or its writer has added the entry. So there is no catch-up
 //! phase, and no snapshot is held open. An interrupted build leaves an index in state building. `drop_index` removes
 //! it, and so does `sweep` if an earlier engine began the build.
+//!
+//! If the index has SQL calls, a batch first stops until the driver has computed them [24]. The rows that have changed
+//! meanwhile lack results again, and wait for a later batch.
 
-use std::cell::Cell;
 use std::sync::Arc;
 
 use aurora_page::{KeyBuf, LeafRef, Lsn, ObjectId};
 use aurora_proto::Volume;
+use aurora_scan::expr::CallResults;
 
 use crate::catalog::index_exists;
 use crate::engine::Engine;
@@ -24,6 +27,7 @@ use crate::schema::definition::IndexState;
 use crate::schema::index::{Index, IndexSpec};
 use crate::schema::table::{FIRST_USER_OBJECT, Table};
 use crate::storage::btree::descend_to;
+use crate::storage::calls::{CallSource, Misses};
 use crate::storage::edit::Edit;
 use crate::storage::overflow::Chains;
 use crate::txn::Commit;
@@ -46,6 +50,10 @@ pub struct IndexBuild {
     from: Option<KeyBuf>,
     rows: u64,
     batch_entries: usize,
+    /// The results of the SQL calls for `keys`.
+    results: CallResults,
+    /// The number of steps in a row that have stopped for results.
+    result_stops: u32,
     /// The [`Engine::branch`] when the build began, to detect a timeline switch.
     branch: u64,
 }
@@ -91,6 +99,8 @@ impl<V: Volume> Engine<V> {
             from: Some(KeyBuf::new()),
             rows: 0,
             batch_entries: BATCH,
+            results: CallResults::default(),
+            result_stops: 0,
         })
     }
 
@@ -100,24 +110,26 @@ impl<V: Volume> Engine<V> {
         while build.keys.is_empty() && build.from.is_some() {
             self.read_keys(build)?;
         }
-        let batch = &build.keys[..build.keys.len().min(BATCH)];
-        let (count, most) = (
-            Cell::new(0),
-            std::mem::replace(&mut build.batch_entries, BATCH),
-        );
+        // If all rows change while their calls are computed, a smaller batch leaves them less time for that.
+        let halvings = build.result_stops.saturating_sub(1).min(BATCH.ilog2());
+        let batch = &build.keys[..build.keys.len().min(BATCH >> halvings)];
+        let most = std::mem::replace(&mut build.batch_entries, BATCH);
         let add = |edit: &mut Edit<'_>, _: &_| {
             // Fail after a timeline switch, because the part already scanned may now have different rows.
             edit.check_branch(build.branch)?;
             let head = self.check_still_live(&build.table, edit.at)?;
-            count.set(edit.add_entries(&head, build.index_of(&head, edit.at)?, batch, most)?);
-            Ok(())
+            edit.calls = CallSource::Results(build.results.clone());
+            edit.add_entries(&head, build.index_of(&head, edit.at)?, batch, most)
         };
         if !batch.is_empty() {
-            self.mutate_system(now_us, add, |_, _, ()| {})?;
+            let added = self.mutate_system(now_us, add, |_, _, _| {});
+            build.result_stops += u32::from(matches!(added, Err(Stop::NeedResults(_))));
+            let ((visited, postponed), _) = added?;
+            build.result_stops = 0;
+            build.rows += (visited - postponed.len()) as u64;
+            build.keys.splice(..visited, postponed);
         }
         build.batch_entries = BATCH_ENTRIES_MAX.min(most + BATCH);
-        build.keys.drain(..count.get());
-        build.rows += count.get() as u64;
         Ok(BuildProgress {
             rows: build.rows,
             done: build.keys.is_empty() && build.from.is_none(),
@@ -141,6 +153,7 @@ impl<V: Volume> Engine<V> {
         let ranks = leaf.lower_bound(from)..leaf.len();
         build.keys = ranks.map(|rank| leaf.key_at(rank)).collect();
         build.from = fences.upper;
+        build.results = CallResults::default();
         Ok(())
     }
 
@@ -243,19 +256,26 @@ impl IndexBuild {
 
 impl Edit<'_> {
     /// Adds the missing entries for the latest versions of the first rows with these keys. Returns the number of those
-    /// rows.
+    /// rows, and the keys of the ones that are postponed because their SQL calls have no results.
     fn add_entries(
         &mut self,
         table: &Table,
         index: &Index,
         keys: &[KeyBuf],
         entries_max: usize,
-    ) -> Attempt<usize> {
+    ) -> Attempt<(usize, Vec<KeyBuf>)> {
         let mut entries = Vec::with_capacity(keys.len());
-        let mut rows = 0;
+        let (mut rows, mut postponed, misses) = (0, Vec::new(), Misses::default());
         while rows < keys.len() && entries.len() < entries_max {
-            entries.extend(self.entries_at(table, index, &self.find(table, &keys[rows])?, true)?);
+            let found = self.find(table, &keys[rows])?;
+            match misses.pass(self.entries_at(table, index, &found, true))? {
+                Some(own) => entries.extend(own),
+                None => postponed.push(keys[rows].clone()),
+            }
             rows += 1;
+        }
+        if postponed.len() == rows {
+            misses.check()?;
         }
         // Insert in index order, so that consecutive entries hit the same pages.
         entries.sort_unstable_by(|a, b| a.key.cmp(&b.key));
@@ -266,6 +286,6 @@ impl Edit<'_> {
                 self.check_exclusion((table, index), key, Lsn::MAX)?;
             }
         }
-        Ok(rows)
+        Ok((rows, postponed))
     }
 }

@@ -23,6 +23,7 @@ use crate::schema::exclusion::{CLAIM_PART, Claim};
 use crate::schema::index::{Entry, Index};
 use crate::schema::table::Table;
 use crate::storage::btree::{Pages, descend_at_or_above};
+use crate::storage::calls::Misses;
 use crate::storage::edit::Edit;
 use crate::storage::row::RowView;
 use crate::txn::deferred::Violation;
@@ -91,9 +92,12 @@ impl Edit<'_> {
         let Some(claim) = claim_of(&key[..])? else {
             return Ok(());
         };
-        let Some(other) = claim.find_conflict((&index.tree, &seek), Some(&key[..]), &claim_of)?
+        let misses = Misses::default();
+        let known_claim = |key: &[u8]| misses.pass(claim_of(key)).map(Option::flatten);
+        let Some(other) =
+            claim.find_conflict((&index.tree, &seek), Some(&key[..]), &known_claim)?
         else {
-            return Ok(());
+            return misses.check();
         };
         if snapshot < edit.at {
             return Err(table.write_conflict(&other, snapshot, edit.at).into());

@@ -22,6 +22,7 @@ use crate::schema::index::{Entry, Index};
 use crate::schema::inverted::key_head;
 use crate::schema::table::Table;
 use crate::storage::btree::{Found, Pages, column_map, descend_to_prefix};
+use crate::storage::calls::Misses;
 use crate::storage::edit::Edit;
 use crate::storage::overflow::long_value;
 use crate::txn::Probes;
@@ -192,11 +193,13 @@ impl<'t> IndexChanges<'t> {
             edit.add_entry(index, entry)?;
             changed_keys.push_entry(index.tree.id, &entry.key);
         }
+        let misses = Misses::default();
         for (table, index, entry) in &self.added {
             if let Some(key) = entry.claimant(index) {
-                edit.check_exclusion((table, index), key, snapshot)?;
+                misses.pass(edit.check_exclusion((table, index), key, snapshot))?;
             }
         }
+        misses.check()?;
         for (reference, values) in &self.parents {
             let parent = heads(edit, &reference.def.parent)?;
             edit.check_parent(reference, &parent, values, snapshot)?;
@@ -379,7 +382,11 @@ impl Edit<'_> {
             };
             indexed_value(self, table, index, column, value)
         };
-        match derive(&mut value) {
+        let derived = match index.has_unbounded_calls() {
+            true => self.calls.run(|| derive(&mut value)),
+            false => derive(&mut value),
+        };
+        match derived {
             Err(Stop::Failed(error)) if error.leaves_no_entry() && !strict => Ok(T::default()),
             entry => entry,
         }

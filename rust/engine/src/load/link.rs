@@ -52,6 +52,11 @@ impl<V: Volume> Engine<V> {
                     return Err(table.load_conflict().into());
                 }
             };
+            // Carrying rows over derives their index entries, and writers could change rows faster than the SQL calls
+            // for those are computed outside the lock [24].
+            if !carried.is_empty() && head.indexes.iter().any(|it| it.has_unbounded_calls()) {
+                return Err(table.load_conflict().into());
+            }
             // The vector index of an empty table may still have records.
             let is_merge = merge.is_some();
             let replaces = |tree: &Tree| {

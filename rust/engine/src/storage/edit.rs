@@ -11,6 +11,7 @@ use crate::pool::excerpts::Excerpt;
 use crate::schema::cache::DefinitionCache;
 use crate::schema::table::{System, Table};
 use crate::storage::btree::{Pages, descend};
+use crate::storage::calls::CallSource;
 use crate::storage::deferred::Deferred;
 use crate::storage::effects::Effects;
 use crate::storage::free_space::FreeSpace;
@@ -35,6 +36,7 @@ pub(crate) struct Edit<'e> {
     /// The net change in row count, by table.
     pub counted: Vec<(ObjectId, i64)>,
     pub effects: Effects,
+    pub calls: CallSource,
     /// The time that the commit will have.
     pub time_us: i64,
     /// The engine's count of timeline switches when the edit began.

@@ -1,6 +1,7 @@
 //! Pages as data structures: B+trees, overflow chains and extents, and the MTR that changes them.
 
 pub(crate) mod btree;
+pub(crate) mod calls;
 pub(crate) mod combine;
 pub(crate) mod deferred;
 pub(crate) mod edit;

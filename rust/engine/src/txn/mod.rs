@@ -24,10 +24,12 @@ mod writes;
 
 use std::any::Any;
 use std::borrow::Cow;
+use std::collections::VecDeque;
 use std::ops::Bound;
 use std::sync::Arc;
 
 use aurora_page::{BufferReuseGuard, KeyBuf, Lsn, ObjectId, PageId};
+use aurora_scan::expr::CallResults;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
@@ -37,6 +39,7 @@ use crate::locks::TxnLockSet;
 use crate::pool::Pins;
 use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
+use crate::storage::calls::CallSource;
 use crate::storage::overflow::Chains;
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -120,6 +123,8 @@ pub struct Txn {
     pub(crate) pins: Pins,
     /// Set while the commit fetches the pages that it needs, after a cache miss or when it expects one.
     pub(crate) commit_fetch: Option<Box<CommitFetch>>,
+    /// Set once a commit attempt has needed the result of a SQL call.
+    pub(crate) calls: Option<Box<CommitCalls>>,
     /// The index and foreign key lookups whose pages the commit must fetch. Recorded by a commit attempt that applied
     /// the rows and then had a cache miss.
     pub(crate) probes: Mutex<Probes>,
@@ -198,6 +203,7 @@ impl Txn {
             chains: Chains::default(),
             pins,
             commit_fetch: None,
+            calls: None,
             probes: Mutex::default(),
             has_before_image_miss: AtomicBool::new(false),
             spares: None,
@@ -349,6 +355,14 @@ impl Txn {
         }
     }
 
+    /// Where the edits of the commit get the results of SQL calls.
+    #[inline]
+    pub(crate) fn call_source(&self) -> CallSource {
+        (self.calls.as_ref()).map_or(CallSource::None, |it| {
+            CallSource::Results(it.results.clone())
+        })
+    }
+
     /// Whether the commit builds its pages in a temporary file, a batch at a time (`write::spilled`).
     #[inline]
     pub fn commits_in_batches(&self) -> bool {
@@ -439,6 +453,7 @@ impl Txn {
         (self.repeatable_point, self.last_plain_read) = (None, None);
         self.spares = None;
         self.spools = None;
+        self.calls = None;
         self.prepared = None;
         self.spilled_commit = None;
         self.pins.release();
@@ -477,6 +492,15 @@ impl CommitFetch {
             ..CommitFetch::default()
         }
     }
+}
+
+/// The results of the SQL calls in a commit's indexes, and the progress of the pass that finds them (`write::calls`).
+pub(crate) struct CommitCalls {
+    pub results: CallResults,
+    /// The rows that may still lack results. `None` until they are listed.
+    pub rows: Option<VecDeque<(Arc<Table>, KeyBuf)>>,
+    /// The inverted indexes whose entries the commit takes from the transaction's posting lists.
+    pub listed: Vec<ObjectId>,
 }
 
 /// The state that a transaction commits, in addition to rows and definitions, when it replays another cluster's change

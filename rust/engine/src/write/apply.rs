@@ -36,6 +36,7 @@ impl<V: Volume> Engine<V> {
         published: &Published,
     ) -> Attempt<ChangedKeys> {
         edit.require_number(txn)?;
+        edit.calls = txn.call_source();
         let since = txn.loads_since();
         let mut changed_keys = ChangedKeys::default();
         let mut derived = IndexChanges::for_drafts(&txn.writes.drafts);

@@ -20,6 +20,8 @@
 //! A large commit builds its pages before it takes the lock (`write::large`). One that does not fit in memory builds
 //! them in a temporary file (`write::spilled`).
 //!
+//! The SQL calls of index entries are computed outside the lock (`write::calls`).
+//!
 //! A missing page stops the attempt without any effect. The page is fetched and stays pinned until the commit
 //! completes. Before the retry, all other needed pages are fetched outside the lock (`read::prefetch`), because one
 //! attempt per page would take quadratic time.
@@ -89,9 +91,11 @@ impl<V: Volume> Engine<V> {
             self.verify_reads(txn)?;
         }
         self.spool_drafts(txn, now_us)?;
-        let attempt = match txn.commits_in_batches() {
-            true => self.commit_spilled(txn, now_us, token),
-            false => self.commit_in_memory(txn, now_us, token),
+        let attempt = match self.prepare_calls(txn) {
+            Ok(()) if txn.commits_in_batches() => self.commit_spilled(txn, now_us, token),
+            Ok(()) => self.commit_in_memory(txn, now_us, token),
+            Err(failed @ Stop::Failed(_)) => Err(failed),
+            Err(stop) => return Err(stop),
         };
         match attempt {
             Err(_) if txn.lacks_number.load(Ordering::Relaxed) => {
@@ -99,12 +103,16 @@ impl<V: Volume> Engine<V> {
                 self.supply_number(txn, now_us)?;
                 self.commit(txn, now_us, token)
             }
+            Err(Stop::NeedResults(results)) => {
+                self.begin_calls(txn, results)?;
+                self.commit(txn, now_us, token)
+            }
             Err(Stop::Failed(error))
                 if matches!(*error, EngineError::TransactionTooLarge { .. })
                     && !txn.commits_in_batches()
                     && self.spill_store.get().is_some() =>
             {
-                (txn.has_oversized_commit, txn.commit_fetch) = (true, None);
+                (txn.has_oversized_commit, txn.commit_fetch, txn.calls) = (true, None, None);
                 txn.pins.release();
                 Err(Stop::Yield)
             }
@@ -262,10 +270,12 @@ impl<V: Volume> Engine<V> {
         conflicts: &Conflicts,
         at: Lsn,
     ) -> Attempt<Definitions> {
-        // Skip `check_forwarded` for a spilled commit if the tables that it read are unchanged: it takes too long to be
-        // repeated because of an unrelated change. Like a local commit, it relies on its locks and on the checks below.
+        // A commit that is spilled or has computed SQL calls takes too long to be repeated because of an unrelated
+        // change. It skips `check_forwarded` if the tables that it read are unchanged. Like a local commit, it relies on
+        // its locks and on the checks below.
+        let is_long = txn.commits_in_batches() || txn.calls.is_some();
         if let Some(forwarded) = &txn.forwarded
-            && !(txn.commits_in_batches() && self.has_unchanged_reads(forwarded, conflicts))
+            && !(is_long && self.has_unchanged_reads(forwarded, conflicts))
         {
             skip_if_bug!(
                 ForwardedNotValidated,

@@ -11,6 +11,7 @@ use aurora_page::Lsn;
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
+use crate::engine::blocking::BlockingCommits;
 use crate::engine::claims::MtrConcurrency;
 use crate::error::{Attempt, Stop};
 use crate::storage::combine::CombinePermission;
@@ -56,6 +57,7 @@ impl<V: Volume> Engine<V> {
         token: Option<&str>,
     ) -> Attempt<Option<Commit>> {
         let mut permission = self.large_commit.lock();
+        let _blocking = BlockingCommits::begin();
         let is_refused = matches!(*permission, CombinePermission::Refused(_));
         let kept = (txn.prepared.take())
             .filter(|it| !(is_refused && it.has_combined_records))

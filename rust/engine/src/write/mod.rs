@@ -3,6 +3,7 @@
 pub(crate) mod actions;
 pub(crate) mod apply;
 pub(crate) mod batch;
+mod calls;
 pub(crate) mod commit;
 mod constraint_locks;
 mod delete_locked;

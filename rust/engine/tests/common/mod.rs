@@ -334,6 +334,10 @@ impl Db {
                 self.engine.allow_combined_records(true);
                 Ok(())
             }
+            Stop::NeedResults(results) => {
+                while results.compute_next() {}
+                Ok(())
+            }
             Stop::WaitCommit => {
                 self.engine.wait_for_large_commit();
                 Ok(())

@@ -118,6 +118,12 @@ impl Instances {
                 instance.allow_combined_records(self.storage.record_feature(key).is_ok());
                 Ok(())
             }
+            Stop::NeedResults(results) => {
+                while results.compute_next() {
+                    check_interrupt(interrupt)?;
+                }
+                Ok(())
+            }
             Stop::WaitCommit => wait_for_large_commit(instance, interrupt),
             Stop::WaitSpilledCommit(id) => {
                 // Stop waiting if the writer has crashed or been demoted, because its spilled commit then no longer

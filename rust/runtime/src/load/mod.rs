@@ -311,7 +311,7 @@ impl Ingest {
         let mut is_small = sorter.is_in_memory()
             && sorter.rows() <= SMALL_LOAD_ROWS_MAX
             && sorter.bytes() <= SMALL_LOAD_BYTES_MAX;
-        let mut tries = TRIES;
+        let (mut tries, mut is_contended) = (TRIES, false);
         loop {
             // Saturate, because the loop can run once more after the last attempt: a transaction that proves too large
             // is always retried as a bulk load.
@@ -329,8 +329,11 @@ impl Ingest {
             let may_replace = !empty && on_conflict != OnConflict::Error;
             let by_transaction =
                 |engine: &Engine<InstanceVolume>| engine.loads_by_transaction(&head, may_replace);
-            // A merge builds new trees, so all rows of a vector index would have to be linked again.
-            let may_merge = !is_small && !head.indexes.iter().any(|index| index.is_vector());
+            // A merge builds new trees, so all rows of a vector index would have to be linked again. If an index has
+            // SQL calls, any commit to the table meanwhile fails the merge.
+            let may_merge = !is_small
+                && !(head.indexes.iter())
+                    .any(|index| index.is_vector() || is_contended && index.has_unbounded_calls());
             let written = if (empty || may_merge) && !self.cluster.run(interrupt, by_transaction)? {
                 let rows = Unique::new(&mut sorter, on_conflict, &table)?;
                 match empty {
@@ -344,7 +347,9 @@ impl Ingest {
                 Err(Error::Engine(EngineError::TransactionTooLarge { .. })) if is_small => {
                     is_small = false
                 }
-                Err(Error::Engine(error)) if tries > 0 && is_retryable(&error) => {}
+                Err(Error::Engine(error)) if tries > 0 && is_retryable(&error) => {
+                    is_contended = true
+                }
                 written => return written,
             }
         }

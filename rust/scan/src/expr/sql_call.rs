@@ -8,6 +8,7 @@ use std::fmt;
 use std::sync::OnceLock;
 
 use aurora_page::DataType;
+use sha2::{Digest, Sha256};
 
 use super::datum::Datum;
 use super::error::EvalError;
@@ -41,6 +42,7 @@ pub struct SqlCall {
     /// The compiled code. It is compiled on first use, so that a table can be read and altered even if compilation
     /// fails.
     routine: OnceLock<SqlRoutine>,
+    code_hash: OnceLock<[u8; 32]>,
 }
 
 impl SqlCall {
@@ -55,14 +57,20 @@ impl SqlCall {
             result,
             is_key,
             routine: OnceLock::new(),
+            code_hash: OnceLock::new(),
         }
+    }
+
+    /// The SHA-256 of the code.
+    pub(super) fn code_hash(&self) -> &[u8; 32] {
+        (self.code_hash).get_or_init(|| Sha256::digest(self.code.as_bytes()).into())
     }
 
     /// Evaluates the call, compiling it on first use.
     ///
     /// # Errors
     /// [`EvalError::Sql`].
-    pub fn apply(&self, arguments: Vec<Datum<'_>>) -> Result<Datum<'static>, EvalError> {
+    pub fn compute(&self, arguments: Vec<Datum<'_>>) -> Result<Datum<'static>, EvalError> {
         if let Some(routine) = self.routine.get() {
             return routine(arguments);
         }
@@ -105,6 +113,14 @@ impl Expr {
     pub fn has_sql_call(&self) -> bool {
         let mut found = false;
         self.walk(&mut |part| found |= matches!(part, Expr::Sql(..)));
+        found
+    }
+
+    /// Whether the expression contains a SQL call that can take any length of time. Only a sort key cannot: it runs no
+    /// user's function, and its cost follows the size of its value.
+    pub fn has_unbounded_call(&self) -> bool {
+        let mut found = false;
+        self.walk(&mut |part| found |= matches!(part, Expr::Sql(call, _) if !call.is_key));
         found
     }
 

@@ -499,7 +499,7 @@ fn add_keys<'v>(
     }
     let convert = |(key, value): (&Expr, ValueRef<'v>)| match (key.as_key(), value) {
         (Some((call, _)), ValueRef::Text(text)) => {
-            let key = call.apply(vec![Datum::Text(text.into())]);
+            let key = call.compute(vec![Datum::Text(text.into())]);
             key.and_then(|key| key.into_value(DataType::Bytes))
         }
         _ => Ok(value.to_owned()),

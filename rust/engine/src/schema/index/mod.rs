@@ -80,6 +80,7 @@ pub struct Index {
     primary_key_columns: Vec<usize>,
     filter: Option<BoundExpr>,
     is_outdated: bool,
+    has_unbounded_calls: bool,
 }
 
 impl Index {
@@ -97,6 +98,12 @@ impl Index {
     #[inline]
     pub fn is_outdated(&self) -> bool {
         self.is_outdated
+    }
+
+    /// Whether deriving its entries can take any length of time, and so must not happen under the commit lock [24].
+    #[inline]
+    pub fn has_unbounded_calls(&self) -> bool {
+        self.has_unbounded_calls
     }
 
     /// Whether it is complete, and this release finds its entries.
@@ -276,8 +283,13 @@ impl Index {
             ..Table::plain(def.id, name, tree_schema, def.root, table.created)
         };
         let filter = def.filter.as_ref().map(|filter| bind(table, filter));
+        let filter = filter.transpose().map_err(|got| missing(&got))?;
+        let is_unbounded = |bound: &BoundExpr| bound.expr().has_unbounded_call();
         let mut index = Index {
-            filter: filter.transpose().map_err(|got| missing(&got))?,
+            has_unbounded_calls: filter.iter().any(is_unbounded)
+                || (sources.iter())
+                    .any(|it| matches!(it, IndexSource::Expr(of) if is_unbounded(of))),
+            filter,
             def: def.clone(),
             tree: Arc::new(tree),
             sources,

@@ -18,6 +18,7 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::schema::table::Table;
 use crate::spill::SpillBlock;
 use crate::storage::btree::Found;
+use crate::storage::calls::CallSource;
 use crate::storage::deferred::{Claimant, Deferred, Reservation};
 use crate::storage::edit::Edit;
 use crate::storage::free_space::FreeSpace;
@@ -134,6 +135,7 @@ impl PrivatePages {
         };
         let mut edit = engine.edit(&mut unused, now_us, branch);
         edit.work.detach_unlogged(&source);
+        edit.calls = CallSource::Direct;
         edit.deferred.reservations.extend(open_extent);
         let applied = apply(&mut edit, &mut batch);
         let (deferred, built) = (edit.deferred, edit.work.suspend()?);

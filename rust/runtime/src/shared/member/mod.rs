@@ -415,6 +415,7 @@ impl Member {
             }
             Stop::NeedSegment
             | Stop::NeedFeatureLevel
+            | Stop::NeedResults(_)
             | Stop::WaitCommit
             | Stop::WaitSpilledCommit(_)
             | Stop::StoreBlobs(_) => Err(Error::corrupt("a member's engine acted as the owner")),

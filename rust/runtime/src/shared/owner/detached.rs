@@ -1,7 +1,7 @@
 //! Runs a commit of unbounded duration on a thread of its own, so that it delays no other commit of its member.
 //!
-//! A commit is *detached* in this way if it is spilled, or waits for a spilled commit. A thread of the owner's process
-//! also detaches a commit that would block, so that the thread can still be interrupted.
+//! A commit is *detached* in this way if it is spilled, waits for a spilled commit, or computes SQL calls. A thread of
+//! the owner's process also detaches a commit that would block, so that the thread can still be interrupted.
 
 use std::io;
 use std::sync::Arc;

@@ -268,9 +268,10 @@ impl OwnLink {
     }
 }
 
-/// Whether a commit that has no LSN yet must wait for storage.
+/// Whether a commit that has no LSN yet must wait for storage. SQL calls are no wait: the client's thread computes them,
+/// as it did for its statements.
 fn waits_for_storage(stop: &Stop, set: &WriteSet) -> bool {
-    is_long_wait(stop, set)
+    is_long_wait(stop, set) && !matches!(stop, Stop::NeedResults(_))
         || matches!(stop, Stop::WaitLsn(_) | Stop::NeedSegment)
         || stop.is_back_pressure()
 }

@@ -51,12 +51,12 @@ pub(super) fn is_long_wait(stop: &Stop, set: &WriteSet) -> bool {
     }
 }
 
-/// Whether `stop` shows that the commit is spilled, and so builds its pages in batches, or that it waits for a spilled
-/// commit. Either may take hours.
+/// Whether `stop` shows that the commit is spilled, and so builds its pages in batches, that it waits for a spilled
+/// commit, or that it may run a user's function. Each may take hours.
 pub(super) fn is_unbounded_wait(stop: &Stop) -> bool {
     matches!(
         stop,
-        Stop::Yield | Stop::StoreBlobs(_) | Stop::WaitSpilledCommit(_)
+        Stop::Yield | Stop::StoreBlobs(_) | Stop::WaitSpilledCommit(_) | Stop::NeedResults(_)
     )
 }
 

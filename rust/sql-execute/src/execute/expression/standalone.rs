@@ -12,7 +12,7 @@ use crate::plan::{Expr, Statement};
 use crate::recurse;
 use crate::settings::Settings;
 
-/// The engine computes these while it holds locks, where nothing may interrupt it. So their work has a limit instead.
+/// The engine computes these in the middle of a step, where nothing may interrupt it. So their work has a limit instead.
 const WORK_MAX: usize = 1 << 30;
 
 static RUN: LazyLock<Run> =

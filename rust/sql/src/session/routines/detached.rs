@@ -71,6 +71,10 @@ fn index_owner(invocation: Invocation<'_>) -> Option<&str> {
 }
 
 pub(super) fn run(invocation: Invocation<'_>, arguments: Vec<Datum>) -> Result<Returned> {
+    debug_assert!(
+        !aurora_engine::is_blocking_commits(),
+        "a user's function runs while other commits wait [24]"
+    );
     let call = invocation.call;
     let catalog = WithoutTables(
         call.embedded

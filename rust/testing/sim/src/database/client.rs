@@ -201,6 +201,10 @@ impl Client {
                     member.allow_combined_records(!self.chance(100));
                     continue;
                 }
+                Stop::NeedResults(results) => {
+                    while results.compute_next() {}
+                    continue;
+                }
                 Stop::WaitCommit => {
                     self.count(Occurrence::StagingAwaited);
                     let staged_to = member.wait_for_large_commit();
