@@ -46,3 +46,6 @@ create table a(id int primary key, k int, n int) ;; create table d(k int primary
 
 -- A waiting statement skips a row that was deleted and inserted again unchanged
 create table t(id int primary key, n int) ;; insert into t values (1, 0) ;; begin ;; delete from t ;; insert into t values (1, 0) ;; b> update t set n = 1 where id = 1 ;; c> select * from t for update ;; d> delete from t ;; commit ;; table t
+
+-- A waiting statement acts on a row that a very large delete has updated, and skips one that it has deleted
+create table t(id int primary key, n int) ;; insert into t select i, 0 from generate_series(0, 70001) i ;; begin ;; update t set n = 5 where id < 2 ;; delete from t where id > 1 ;; b> update t set n = n + 1 where id < 3 ;; c> select id from t where id = 2 for update ;; commit ;; b> select * from t order by id

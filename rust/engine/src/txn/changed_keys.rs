@@ -42,6 +42,8 @@ pub(crate) struct ChangedKeys {
     runs: Vec<Run>,
     /// The trees in which the commit changes too many keys to list.
     unlisted: Vec<ObjectId>,
+    /// Those of them that are tables from which it deletes rows.
+    pub unlisted_deletions: Vec<ObjectId>,
     /// The changes of primary keys.
     pub rekeyed: Vec<KeyMove>,
     /// The sorted hashes of the row keys. Built only for a large commit, by [`ChangedKeys::index_if_many`].
@@ -125,6 +127,12 @@ impl ChangedKeys {
             .iter()
             .filter(|run| run.kind == KeyKind::DeletedRow);
         runs.map(|run| run.count as usize).sum()
+    }
+
+    /// The tables of the deleted rows, possibly with repeats.
+    pub fn deleted_from(&self) -> impl Iterator<Item = ObjectId> {
+        let runs = self.runs.iter();
+        runs.filter_map(|run| (run.kind == KeyKind::DeletedRow).then_some(run.tree))
     }
 
     /// The keys of deleted rows, each with its table.

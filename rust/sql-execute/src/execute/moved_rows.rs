@@ -53,12 +53,29 @@ pub(super) fn place_of(
             )),
         };
     };
-    match moves.place_of(stored, key) {
-        None if moves.has_deletions => {
-            let is_gone = env.step(|engine, _| Ok(engine.is_row_deleted(stored, key, read_at)))?;
-            Ok(is_gone.then_some(RowPlace::Gone))
-        }
-        place => Ok(place.cloned()),
+    if let Some(place) = moves.place_of(stored, key) {
+        return Ok(Some(place.clone()));
+    }
+    let unknown_reuse_after = moves.unknown_reuse_after;
+    if moves.has_deletions
+        && env.step(|engine, _| Ok(engine.is_row_deleted(stored, key, read_at)))?
+    {
+        return Ok(Some(RowPlace::Gone));
+    }
+    let Some(since) = unknown_reuse_after else {
+        return Ok(None);
+    };
+    let may_be_new = env.at_newest(|env| {
+        env.step(|engine, txn| {
+            Ok(!engine.is_row_unchanged(stored, key, since)
+                && engine.get(txn, stored, key)?.is_some())
+        })
+    })?;
+    match may_be_new {
+        true => Err(lost_row(
+            "too many rows were deleted to tell an updated row from a new one with its key",
+        )),
+        false => Ok(None),
     }
 }
 

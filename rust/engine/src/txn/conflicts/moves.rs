@@ -96,24 +96,23 @@ pub(super) struct RecentMoves {
     /// The LSN of each table's latest move that has left `listed`.
     evicted: FxHashMap<ObjectId, Lsn>,
     /// The hashes of the keys of deleted rows, in the order of their commits. They are too common for `listed`.
-    deletions: VecDeque<(Lsn, u64)>,
+    deletions: VecDeque<(Lsn, ObjectId, u64)>,
     /// The latest of those for each hash, and for each table.
     deleted_keys: FxHashMap<u64, Lsn>,
     deleted_from: FxHashMap<ObjectId, Lsn>,
+    /// For each table, the last but one and the last commit with deletions for which `deletions` had no room.
+    overflowed: FxHashMap<ObjectId, [Lsn; 2]>,
 }
 
 impl RecentMoves {
     pub fn note(&mut self, keys: &ChangedKeys, lsn: Lsn) {
-        if (1..=LISTED_MAX).contains(&keys.deleted_count()) {
-            for (table, key) in keys.deleted_rows() {
-                if self.deletions.len() == LISTED_MAX {
-                    self.forget_deletion();
-                }
-                let hash = key_hash(table, key);
-                self.deletions.push_back((lsn, hash));
-                self.deleted_keys.insert(hash, lsn);
-                self.deleted_from.insert(table, lsn);
-            }
+        match keys.deleted_count() {
+            0 => {}
+            1..=LISTED_MAX => self.list_deletions(keys, lsn),
+            _ => (keys.deleted_from()).for_each(|table| self.note_overflow(table, lsn)),
+        }
+        for table in &keys.unlisted_deletions {
+            self.note_overflow(*table, lsn);
         }
         for moved in &keys.rekeyed {
             if self.listed.len() == LISTED_MAX
@@ -125,12 +124,40 @@ impl RecentMoves {
         }
     }
 
-    fn forget_deletion(&mut self) {
-        if let Some((lsn, hash)) = self.deletions.pop_front()
-            && self.deleted_keys.get(&hash) == Some(&lsn)
-        {
+    fn list_deletions(&mut self, keys: &ChangedKeys, lsn: Lsn) {
+        for (table, key) in keys.deleted_rows() {
+            if self.deletions.len() == LISTED_MAX
+                && let Some((at, from)) = self.forget_deletion()
+            {
+                self.note_overflow(from, at);
+            }
+            let hash = key_hash(table, key);
+            self.deletions.push_back((lsn, table, hash));
+            self.deleted_keys.insert(hash, lsn);
+            self.deleted_from.insert(table, lsn);
+        }
+    }
+
+    fn note_overflow(&mut self, table: ObjectId, lsn: Lsn) {
+        let [before, last] = self.overflowed.entry(table).or_default();
+        if lsn != *last {
+            (*before, *last) = (lsn.min(*last).max(*before), lsn.max(*last));
+        }
+    }
+
+    /// Drops the oldest deletion, and returns its commit and its table.
+    fn forget_deletion(&mut self) -> Option<(Lsn, ObjectId)> {
+        let (lsn, table, hash) = self.deletions.pop_front()?;
+        if self.deleted_keys.get(&hash) == Some(&lsn) {
             self.deleted_keys.remove(&hash);
         }
+        Some((lsn, table))
+    }
+
+    /// See [`MovedRows::unknown_reuse_after`]. A commit lists the keys that it reuses itself.
+    fn unknown_reuse_after(&self, table: ObjectId, snapshot: Lsn) -> Option<Lsn> {
+        let [before, last] = *self.overflowed.get(&table)?;
+        (last > snapshot).then_some(if before > snapshot { snapshot } else { last })
     }
 
     /// Forgets the deletions that every open snapshot has.
@@ -139,7 +166,7 @@ impl RecentMoves {
         while self
             .deletions
             .front()
-            .is_some_and(|(lsn, _)| *lsn <= oldest)
+            .is_some_and(|(lsn, ..)| *lsn <= oldest)
         {
             self.forget_deletion();
         }
@@ -167,6 +194,9 @@ impl RecentMoves {
         };
         let mut rows = MovedRows {
             has_deletions: tables.iter().any(has_deletions),
+            unknown_reuse_after: (tables.iter())
+                .filter_map(|table| self.unknown_reuse_after(*table, snapshot))
+                .min(),
             ..MovedRows::default()
         };
         for (_, moved) in self.listed.range(first..) {
@@ -202,6 +232,8 @@ pub struct MovedRows {
     places: FxHashMap<u64, RowPlace>,
     /// Whether any row has been deleted, so that a later transaction may have reused its key.
     pub has_deletions: bool,
+    /// Set if not all deleted rows are known. A key that was written after this LSN may then belong to a new row.
+    pub unknown_reuse_after: Option<Lsn>,
 }
 
 /// What has become of a row that has left its key.

@@ -65,6 +65,8 @@ struct Building {
     spools: RowSpools,
     /// The changed trees, each with the net change of its row count.
     changed: BTreeMap<ObjectId, i64>,
+    /// The tables that lose a row.
+    deleted_from: Vec<ObjectId>,
     /// The LSN that must be durable before the next reference is logged. The cache drops a replaced page, so storage
     /// must be able to serve its old version.
     awaited: Lsn,
@@ -146,6 +148,7 @@ impl<V: Volume> Engine<V> {
             checks: CheckList::new(self.sorter()?),
             spools: RowSpools::default(),
             changed: BTreeMap::new(),
+            deleted_from: Vec::new(),
             awaited: Lsn::NONE,
         };
         let phase = self.begin_target(&mut building, txn)?;
@@ -284,6 +287,7 @@ impl<V: Volume> Engine<V> {
                 skip_if_bug!(SpilledKeysNotNoted, keys.push_unlisted(tree));
                 edit.counted.extend((grown != 0).then_some((tree, grown)));
             }
+            keys.unlisted_deletions.clone_from(&building.deleted_from);
             Ok((keys, published))
         });
         committed.inspect_err(|_| pages.upload.forget_references())

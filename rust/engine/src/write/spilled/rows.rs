@@ -91,6 +91,12 @@ impl<V: Volume> Engine<V> {
         });
         let (done, (grown, images)) = applied
             .inspect_err(|stop| self.prefetch_keys(stop, &target.table, &mut rows.keys()))?;
+        let mut written = rows.window.iter().take(done);
+        if !building.deleted_from.contains(&target.head.id)
+            && written.any(|(_, write)| matches!(write, Write::Delete))
+        {
+            building.deleted_from.push(target.head.id);
+        }
         rows.consume(done);
         *building.changed.entry(target.head.id).or_default() += grown;
         building.spools.push(images);
