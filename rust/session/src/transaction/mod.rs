@@ -93,6 +93,10 @@ pub struct Transaction {
     pub(crate) is_single_statement: AtomicBool,
     id: OnceLock<u64>,
     number: OnceLock<i64>,
+    /// Whether that is an early number, which the cluster's counter may not have passed yet.
+    has_early_number: AtomicBool,
+    /// Set once it has locked a row without writing it.
+    has_locked_row: AtomicBool,
     first_snapshot: OnceLock<Lsn>,
     stages: before_commit::Stages,
     /// The tables that have got a vector index, whose build the commit waits for.
@@ -140,6 +144,8 @@ impl Transaction {
             is_single_statement: AtomicBool::new(false),
             id: OnceLock::new(),
             number: OnceLock::new(),
+            has_early_number: AtomicBool::new(false),
+            has_locked_row: AtomicBool::new(false),
             first_snapshot: OnceLock::new(),
             stages: Default::default(),
             unlinked: OnceLock::new(),

@@ -60,6 +60,7 @@ pub(super) fn lock_row(
         })
     })?;
     let Some(row) = row else { return Ok(None) };
+    env.run.transaction()?.note_locked_row();
     let columns = slots.iter().copied().enumerate();
     env.decode(
         table,
