@@ -149,6 +149,8 @@ pub(super) struct Caches<'p> {
     /// Set on a helper thread, which must not run a subquery.
     pub is_helper: bool,
     pub rehearsal: Rehearsal,
+    /// Whether every routine leaves the statement's view, as in MySQL, and not only a volatile one.
+    pub calls_see_writes: bool,
     ticks: u32,
 }
 

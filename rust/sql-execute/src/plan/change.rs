@@ -43,6 +43,8 @@ pub struct LateWork {
     /// The most rows that may pass them.
     pub limit: Option<Expr>,
     pub columns: Vec<(Slot, Expr)>,
+    /// Whether a join of the source has such an expression too, so that each row is written before the next is read.
+    pub is_in_step: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -132,7 +134,7 @@ macro_rules! traversal {
             let mut kinds = Vec::new();
             if let Some(InTurn { others, late, .. }) = &$($mutable)? self.in_turn {
                 kinds.extend(others.$iter().map(|(_, kind)| kind));
-                if let Some(LateWork { conditions, limit, columns }) = late {
+                if let Some(LateWork { conditions, limit, columns, is_in_step: _ }) = late {
                     all.extend(conditions.$iter().chain(limit));
                     all.extend(columns.$iter().map(|(_, value)| value));
                 }

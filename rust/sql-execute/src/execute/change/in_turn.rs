@@ -12,6 +12,7 @@ use aurora_page::{KeyBuf, Value};
 use super::append::append;
 use super::generated::outdated_inputs;
 use super::hooks::RowEvent;
+use super::in_step::{each_row, is_in_step};
 use super::late::Late;
 use super::read_locks::{Pass, with_locks};
 use super::row::Assigned;
@@ -65,11 +66,14 @@ pub(super) fn run<'p>(env: &mut Env<'_, 'p>, change: &'p Change, rules: &InTurn)
             (&mut changers[0], rules),
             values,
             on_conflict.as_ref(),
-            pass,
+            &mut pass,
         )?;
     } else {
         let locked = lock_all(env, change, &mut changers, &mut pass)?;
         match limit_with_actions(env, change)? {
+            _ if is_in_step(change) => {
+                write_in_step(env, (&mut changers[0], rules), locked, &mut pass)?
+            }
             Some(limit) => delete_up_to(env, (&mut changers[0], rules), locked, limit)?,
             None => write_targets(env, rules, &mut changers, locked)?,
         }
@@ -251,6 +255,28 @@ fn write_targets<'p>(
     Ok(())
 }
 
+/// Locks and writes each row of an update before it reads the next. `locked` is from the first pass.
+fn write_in_step<'p>(
+    env: &mut Env<'_, 'p>,
+    (changer, rules): (&mut Changer<'p>, &InTurn),
+    mut locked: Vec<Locked<'p>>,
+    pass: &mut Pass,
+) -> Result<()> {
+    let (change, locked) = (changer.change, &mut locked[0]);
+    let mut late = Late::of(env, change)?;
+    changer.touched = changer.touched.take().map(|_| RowKeys::default());
+    changer.is_group_unchanged = false;
+    let read_at = env.snapshot()?;
+    each_row(env, change, pass, |env, row| {
+        if changer.lock(env, locked.kind, (row, read_at))?.is_none() {
+            return Ok(());
+        }
+        locked.rows.clear();
+        changer.push_with_values(env, locked.assignments, &mut locked.rows)?;
+        changer.write_locked(env, rules, (&mut *locked, 0), late.as_mut())
+    })
+}
+
 /// Locks the rows of an update or a delete. Gives `None` if it must read a newer snapshot.
 fn lock_targets<'p>(
     env: &mut Env<'_, 'p>,
@@ -331,12 +357,14 @@ fn insert<'p>(
     (changer, rules): (&mut Changer<'p>, &InTurn),
     values: &'p [Option<Expr>],
     on_conflict: Option<&'p OnConflict>,
-    pass: Pass,
+    pass: &mut Pass,
 ) -> Result<()> {
     let (change, has_hooks) = (changer.change, changer.has_hooks(env.run));
     let (source, table) = (&change.source, &*change.target.table);
-    let may_stream =
-        !rules.skips_violations && pass.writes.is_none() && changer.appended_values(env).is_some();
+    let may_stream = !rules.skips_violations
+        && pass.writes.is_none()
+        && !is_in_step(change)
+        && changer.appended_values(env).is_some();
     let Some(mut rows) = locked_source(env, (source, table), may_stream, pass)? else {
         changer.count = append(env, change, &|env| {
             let (mut row, is_generated) = new_row(env, table, values, false)?;
@@ -349,22 +377,21 @@ fn insert<'p>(
         return Ok(());
     };
     let mut late = Late::of(env, change)?;
-    for number in 0..rows.len() {
-        restore(env.slots, &source.slots, rows.row(number)?);
+    let mut write = |env: &mut Env<'_, 'p>, read: &[Datum]| {
+        restore(env.slots, &source.slots, read);
         if let Some(late) = &mut late
             && late.complete(env, |_| Ok(()))?.is_none()
         {
-            continue;
+            return Ok(());
         }
         changer.tried += 1;
         if has_hooks && changer.follows_mysql_order(env)? {
             let written = changer.insert_after_triggers(env, values, on_conflict);
-            took_effect(env, rules, written)?;
-            continue;
+            return took_effect(env, rules, written).map(drop);
         }
         let (mut row, is_generated) = new_row(env, table, values, has_hooks)?;
         if is_generated && !has_hooks && !took_effect(env, rules, check_unnumbered(table, &row))? {
-            continue;
+            return Ok(());
         }
         changer.number_before_write(env, &mut row)?;
         table.table().generate(&mut row).or_sql()?;
@@ -372,13 +399,17 @@ fn insert<'p>(
             restore(env.slots, &change.target.slots, &datums_of(table, &row)?);
             let prepared = changer.prepare_insert(env, &mut row, RowEvent::Insert);
             if !took_effect(env, rules, prepared)? {
-                continue;
+                return Ok(());
             }
         }
         let written = changer.insert_in_turn(env, row, is_generated, on_conflict);
-        took_effect(env, rules, written.map(|()| true))?;
+        took_effect(env, rules, written.map(|()| true)).map(drop)
+    };
+    if is_in_step(change) {
+        drop(rows);
+        return each_row(env, change, pass, write);
     }
-    Ok(())
+    (0..rows.len()).try_for_each(|number| write(env, rows.row(number)?))
 }
 
 fn datums_of(table: &SqlTable, row: &[Value]) -> Result<Vec<Datum>> {
@@ -393,7 +424,7 @@ fn locked_source<'p>(
     env: &mut Env<'_, 'p>,
     (source, target): (&'p Query, &SqlTable),
     may_stream: bool,
-    mut pass: Pass,
+    pass: &mut Pass,
 ) -> Result<Option<RowQueue<'p>>> {
     let run = env.run;
     let Some(locks) = &run.read_locks else {

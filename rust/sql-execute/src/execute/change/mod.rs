@@ -13,7 +13,7 @@
 //! | `append`, `upsert`, `merge`, `compound` | INSERT ... SELECT, ON CONFLICT, MERGE and changes within WITH |
 //! | `supplied` | COPY |
 //! | `partitions` | the partition of each row |
-//! | `in_turn`, `late`, `read_locks`, `mysql_triggers` | MySQL's rules |
+//! | `in_turn`, `late`, `in_step`, `read_locks`, `mysql_triggers` | MySQL's rules |
 //! | `view` | what subqueries see meanwhile |
 //! | `writer_context` | the session's settings for the engine's checks |
 
@@ -21,6 +21,7 @@ mod append;
 mod compound;
 mod generated;
 mod hooks;
+mod in_step;
 mod in_turn;
 mod late;
 mod locking;

@@ -84,6 +84,11 @@ impl<'p> Source<'p> {
         self.rows.push_slots(env.slots, &self.query.slots)?;
         Ok(true)
     }
+
+    /// The row that [`Source::read_row`] has read.
+    pub fn last_row(&mut self) -> Result<&[Datum]> {
+        self.rows.row(0)
+    }
 }
 
 impl<'p> Changer<'p> {

@@ -110,6 +110,7 @@ impl Env<'_, '_> {
         };
         let result = match call.routine().volatility {
             Volatility::Volatile => self.at_newest(|_| run(invocation)),
+            _ if self.caches.calls_see_writes => self.at_newest(|_| run(invocation)),
             // A volatile routine that it calls moves the transaction on, so the statement must enter its view again.
             _ if inputs.statement.calls_volatile_routine() => {
                 run(invocation).and_then(|value| self.at_newest(|_| Ok(value)))

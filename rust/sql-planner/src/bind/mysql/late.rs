@@ -8,6 +8,7 @@ use aurora_engine::ReferenceAction;
 
 use super::types::integer;
 use crate::bind::Binder;
+use crate::catalog::routines::StoredProgram;
 use crate::catalog::{FullName, Routine, SqlTable, Trigger};
 use crate::plan::{
     Change, ChangeKind, Comparison, Expr, ExprKind, JoinKind, LateWork, Plan, Slot, SlotSet,
@@ -17,7 +18,7 @@ use crate::recurse;
 use crate::syntax::mysql::ddl::programs::ProgramKind;
 
 /// Tells whether an expression can see what the statement has written, or be seen by its triggers.
-type Test<'a> = &'a dyn Fn(&Expr) -> bool;
+pub(super) type Test<'a> = &'a dyn Fn(&Expr) -> bool;
 
 /// The value at a position, found by bisection. The first value has the position `first`.
 fn chosen(position: &Expr, first: i64, mut values: Vec<Expr>, ty: Type) -> Expr {
@@ -42,7 +43,7 @@ fn uses_variable(expr: &Expr) -> bool {
     expr.reads_user_variable() || expr.assigns_user_variable() || expr.contains(&is_of_system)
 }
 
-fn add_parts(condition: Expr, parts: &mut Vec<Expr>) {
+pub(super) fn add_parts(condition: Expr, parts: &mut Vec<Expr>) {
     match condition.kind {
         ExprKind::And(all) => all
             .into_iter()
@@ -52,15 +53,15 @@ fn add_parts(condition: Expr, parts: &mut Vec<Expr>) {
 }
 
 /// Removes the parts of the conditions that are late. MySQL calls a deterministic function only once if its arguments are
-/// constant. It also stays in a comparison with a column, because an index or a join may search for its result.
-fn take_conditions(conditions: &mut Vec<Expr>, is_late: Test<'_>) -> Vec<Expr> {
+/// constant. In a join it also stays in a comparison with a column, which may be searched for its result.
+fn take_conditions(conditions: &mut Vec<Expr>, is_late: Test<'_>, is_join: bool) -> Vec<Expr> {
     for condition in std::mem::take(conditions) {
         add_parts(condition, conditions);
     }
     let varies = |of: &Expr| matches!(of.kind, ExprKind::Routine(..)) && !of.slots().is_empty();
     let is_key = |of: &Expr| {
         matches!(&of.kind, ExprKind::Compare(Comparison::Eq, left, right)
-            if !left.slots().is_empty() && !right.slots().is_empty())
+            if is_join && !left.slots().is_empty() && !right.slots().is_empty())
     };
     conditions
         .extract_if(.., |of| {
@@ -75,17 +76,18 @@ fn take_from_joins(plan: &mut Plan, is_late: Test<'_>) -> Vec<Expr> {
     let mut late = Vec::new();
     match plan {
         Plan::Filter { input, conditions } => {
-            if matches!(**input, Plan::Join(_)) {
+            let is_join = matches!(**input, Plan::Join(_));
+            if is_join {
                 late = recurse(|| take_from_joins(input, is_late));
             }
-            late.extend(take_conditions(conditions, is_late));
+            late.extend(take_conditions(conditions, is_late, is_join));
         }
         Plan::Join(join) if matches!(join.kind, JoinKind::Inner | JoinKind::Left) => {
             if matches!(join.left, Plan::Join(_)) {
                 late = recurse(|| take_from_joins(&mut join.left, is_late));
             }
             if join.kind == JoinKind::Inner {
-                late.extend(take_conditions(&mut join.conditions, is_late));
+                late.extend(take_conditions(&mut join.conditions, is_late, true));
             }
         }
         _ => {}
@@ -181,7 +183,7 @@ fn below_limit(plan: &mut Plan, take: impl FnOnce(&mut Plan, bool) -> LateWork) 
     late
 }
 
-fn has_groups(plan: &Plan) -> bool {
+pub(super) fn has_groups(plan: &Plan) -> bool {
     let mut found = false;
     plan.walk(&mut |part| {
         found |= matches!(part, Plan::Window(_))
@@ -336,7 +338,7 @@ fn of_search(change: &mut Change, is_late: Test<'_>) -> LateWork {
         }
     });
     if !late.conditions.is_empty() {
-        take_conditions(recheck, is_late);
+        take_conditions(recheck, is_late, has_join);
     }
     late
 }
@@ -353,35 +355,53 @@ impl Binder<'_> {
             return text.contains("select")
                 && (table.has_triggers() || text.contains(&table.short_name().to_lowercase()));
         }
-        let is_stored = |path: &Vec<String>| {
-            let found = self.names.zip(self.program_name(path).ok());
-            path.len() > 1
-                || found.is_some_and(|(names, name)| {
-                    (names.objects.stored_program(ProgramKind::Function, &name)).is_some()
-                })
-        };
         table.has_triggers()
-            || ["select", "call", "insert", "update", "delete", "replace"]
-                .iter()
-                .any(|word| text.contains(word))
-            || stored.calls.iter().any(is_stored)
+            || text.contains("select")
+            || self.may_run_programs(stored, &text, table)
     }
 
-    /// Whether a trigger of the table may set the time zone, itself or through a program of its database.
-    fn may_set_zone(&self, table: &SqlTable) -> bool {
-        let has = |routine: &Routine, word: &str| routine.source.to_lowercase().contains(word);
-        let triggers = Trigger::of_table(table.table()).unwrap_or_default();
-        let bodies = Vec::from_iter(triggers.iter().filter_map(|of| of.body.as_deref()));
-        let owner = FullName::of_stored(table.name());
-        let is_set_by_callee = || {
-            self.names.is_some_and(|names| {
-                let all = names.objects.within(&owner.database, &owner.schema);
-                all.filter_map(|of| of.as_routine())
-                    .any(|of| has(of, "time_zone"))
-            })
+    /// Whether a body may call a stored program, or write a table and so fire a trigger. `text` is in lower case.
+    fn may_run_programs(&self, stored: &StoredProgram, text: &str, table: &SqlTable) -> bool {
+        let is_stored = |name: FullName| {
+            let objects = self.names.map(|names| &names.objects);
+            objects.is_some_and(|of| of.stored_program(ProgramKind::Function, &name).is_some())
         };
-        bodies.iter().any(|body| has(&body.routine, "time_zone"))
-            || !bodies.is_empty() && is_set_by_callee()
+        let is_program = |path: &Vec<String>| match &path[..] {
+            [name] => {
+                is_stored(FullName::of_stored(table.name()).sibling(name))
+                    || self.program_name(path).is_ok_and(is_stored)
+            }
+            _ => true,
+        };
+        ["call", "insert", "update", "delete", "replace"]
+            .iter()
+            .any(|word| text.contains(word))
+            || stored.calls.iter().any(is_program)
+    }
+
+    /// Whether a trigger of the table may set the time zone, itself or through another program.
+    fn may_set_zone(&self, table: &SqlTable) -> bool {
+        let triggers = Trigger::of_table(table.table()).unwrap_or_default();
+        let mut bodies = triggers.iter().filter_map(|of| of.body.as_deref());
+        bodies.any(|body| {
+            let (text, stored) = (body.routine.source.to_lowercase(), &body.routine.mysql);
+            text.contains("time_zone")
+                || (stored.as_ref()).is_some_and(|of| self.may_run_programs(of, &text, table))
+        })
+    }
+
+    /// The routines in the conditions of a change's source that may see its writes.
+    fn routines_that_see(&self, change: &Change) -> Vec<u32> {
+        let found = std::cell::RefCell::new(Vec::new());
+        change.source.plan.contains(&|part| {
+            if let ExprKind::Routine(call, _) = &part.kind
+                && self.may_see_writes(call.routine(), &change.target.table)
+            {
+                found.borrow_mut().push(call.object.oid);
+            }
+            false
+        });
+        found.into_inner()
     }
 
     /// Moves the subqueries of a value into `computed`.
@@ -439,7 +459,8 @@ impl Binder<'_> {
             })
         };
         let (assigns_late, assigns_from_target) = (assigned(&is_late), assigned(&reads_target));
-        let late = match (&change.kind, &mut change.source.plan) {
+        let rereads_target = shares_target || change.source.plan.contains(&reads_target);
+        let mut late = match (&change.kind, &mut change.source.plan) {
             _ if tables.len() > 1 => assigns_late.then(LateWork::default),
             (ChangeKind::Insert { .. }, plan) if shares_target || plan.has_operator(&is_target) => {
                 None
@@ -454,10 +475,19 @@ impl Binder<'_> {
             _ => Some(of_search(change, &|of| is_late(of) && !reads_target(of)))
                 .filter(|late| assigns_late || !late.conditions.is_empty()),
         };
+        if late.is_some() {
+            drop_empty_steps(&mut change.source.plan);
+        }
+        let routines = self.routines_that_see(change);
+        if tables.len() == 1
+            && !(routines.is_empty() || rereads_target || assigns_from_target)
+            && self.prepare_in_step(change, &routines)
+        {
+            late.get_or_insert_default().is_in_step = true;
+        }
         let (Some(rules), true) = (&mut change.in_turn, late.is_some()) else {
             return;
         };
-        drop_empty_steps(&mut change.source.plan);
         rules.late = late;
         if assigns_from_target {
             let mut computed = Vec::new();

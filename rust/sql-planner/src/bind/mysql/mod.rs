@@ -17,7 +17,7 @@
 //! | `modes` | what the SQL modes change in an expression |
 //! | `group`, `query` | `GROUP BY`, `DISTINCT`, set operations and results |
 //! | `store`, `change`, `insert` | data changes |
-//! | `late` | the expressions of a change that must see its earlier rows |
+//! | `late`, `in_step` | the expressions of a change that must see its earlier rows |
 //! | `json_table`, `partitions` | the items of `FROM` that only MySQL has |
 //! | `programs` | calls of stored programs, and their variables |
 
@@ -35,6 +35,7 @@ mod extreme;
 mod fulltext;
 mod function;
 mod group;
+mod in_step;
 mod insert;
 mod json_table;
 mod json_value;
