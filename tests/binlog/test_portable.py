@@ -4,6 +4,7 @@ import pytest
 
 from tests.binlog.peers import RealReplica, play, run, stored_state
 from tests.binlog.test_follow_settings import FOLLOWED
+from tests.mysql.servers import SEED
 
 
 def columns(ty: str, count: int) -> str:
@@ -52,7 +53,7 @@ def test_a_table_of_postgresqls_dialect_arrives(mysql, logged, name, from_dump):
     for statement in TABLES[name].split(";"):
         logged.db.sql(statement)
     if from_dump:
-        dump = logged.run("mysqldump", "--single-transaction", "--source-data=2", "--all-databases")
+        dump = logged.run("mysqldump", SEED, "--single-transaction", "--source-data=2", "--all-databases")
         assert (dump.stderr.count("rror"), mysql.run("mysql", input=dump.stdout).stderr) == (0, "")
     logged.db.sql("insert into t (id) values (1)")
     logged.db.sql("alter table t rename to renamed")

@@ -21,6 +21,8 @@ HOST = "127.0.0.1"
 PROGRAMS = Path(os.environ.get("MYSQL_DIR") or Path(__file__).parents[2] / ".mysql") / "bin"
 NOT_INSTALLED = "MySQL is not installed; run `make mysql`"
 needs_mysql = pytest.mark.skipif(not (PROGRAMS / "mysqld").exists(), reason=NOT_INSTALLED)
+# The option of `mysqldump` that lets a dump lack what a replica does not need.
+SEED = "--init-command=SET aurora_replica_seed = ON"
 
 # A small server that starts quickly, and promises no durability.
 _SETTINGS = {

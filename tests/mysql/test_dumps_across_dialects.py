@@ -7,7 +7,7 @@ import subprocess
 import pytest
 import sqlalchemy
 
-from tests.mysql.servers import HOST, ask, needs_mysql, refusal
+from tests.mysql.servers import HOST, SEED, ask, needs_mysql, refusal, running_mysql
 from tests.support import PATIENCE_S
 
 pytestmark = needs_mysql
@@ -34,6 +34,7 @@ ONLY_IN_POSTGRESQL = {
     "a domain": "CREATE DOMAIN d AS int CHECK (VALUE > 0) ;; CREATE TABLE odd (n d)",
     "a collation": 'CREATE TABLE odd (s text COLLATE "en-x-icu")',
     "an array": "CREATE TABLE odd (a int[])",
+    "an enum": "CREATE TYPE e AS ENUM ('b', 'a') ;; CREATE TABLE odd (e e)",
     "an index on JSON": "CREATE TABLE odd (j jsonb) ;; CREATE INDEX ON odd USING gin (j)",
     "an index on an expression": "CREATE TABLE odd (s text) ;; CREATE INDEX ON odd (md5(s))",
     "an index of trigrams": "CREATE EXTENSION pg_trgm ;; CREATE TABLE odd (s text) ;; "
@@ -135,8 +136,48 @@ def test_mysqldump_carries_the_values_that_the_nearest_types_hold(served_module)
             (2, 3.4028235e38, NULL, NULL)"""
     source, target = database(served_module, script=script.replace(";;\n", ";; ")), database(served_module)
     succeeds(served_module.run("mysql", target, input=succeeds(served_module.run("mysqldump", source))))
-    query = "--command=SELECT trim_scale(n), f, d, j FROM t ORDER BY n"
+    query = "--command=SELECT n, f, d, j FROM t ORDER BY n"
     assert len({succeeds(on_postgres(served_module, "psql", name, query)) for name in (source, target)}) == 1
+
+
+TYPED = """
+    CREATE TABLE up (id uuid PRIMARY KEY DEFAULT gen_random_uuid(), name text UNIQUE, code bytea UNIQUE) ;;
+    CREATE TABLE t (n numeric PRIMARY KEY DEFAULT 1.50, ok bool NOT NULL DEFAULT true, up uuid REFERENCES up,
+        at timestamptz DEFAULT now(), since timestamptz(0) DEFAULT '2020-01-01 00:00+00', j json, o oid, v varchar,
+        c char(300), wide numeric(80, 40), hundreds numeric(5, -2), CHECK (n > 0)) ;;
+    INSERT INTO up VALUES ('a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11', 'é', '\\x00ff') ;;
+    INSERT INTO t SELECT 2.500, false, id, '2021-06-01 12:00+02', NULL, '{"b":  1.0, "a": 2, "a": 3}', 7, 'v ',
+        'c', 1.5, 1234 FROM up""".replace(";;\n", ";; ")
+
+
+def test_mysqldump_carries_the_types_that_mysql_lacks(served_module):
+    source, target = database(served_module, script=TYPED), database(served_module)
+    dump = succeeds(served_module.run("mysqldump", "--hex-blob", source))
+    succeeds(served_module.run("mysql", target, input=dump))
+    columns = """SELECT attrelid::regclass::text, attname, format_type(atttypid, atttypmod), attnotnull,
+            pg_get_expr(adbin, adrelid)
+        FROM pg_attribute LEFT JOIN pg_attrdef ON (adrelid, adnum) = (attrelid, attnum)
+        WHERE attrelid IN ('t'::regclass, 'up'::regclass) AND attnum > 0 ORDER BY 1, attnum"""
+    commands = [f"--command={query}" for query in (columns, "TABLE t", "TABLE up")]
+    before, after = (succeeds(on_postgres(served_module, "psql", name, *commands)) for name in (source, target))
+    assert after == before
+    with served_module.connect(target) as connection:
+        for values in ("(ok) VALUES (2)", "(up) VALUES ('no uuid')", "(up) VALUES (uuid())", "(n) VALUES (2.5)"):
+            assert refusal(connection, f"INSERT INTO t {values}")
+
+
+def test_mysql_restores_those_as_the_nearest_types(served_module):
+    dump = succeeds(served_module.run("mysqldump", "--hex-blob", database(served_module, script=TYPED)))
+    with running_mysql() as mysql:
+        succeeds(mysql.run("mysql", input=f"CREATE DATABASE d; USE d; {dump}"))
+        with mysql.connect("d") as connection:
+            assert ask(connection, "SELECT ok, up FROM t") == [(0, "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11")]
+
+
+@pytest.mark.parametrize("column", ["int DECLARED AS 'uuid'", "char(36) DECLARED AS 'no'", "text DECLARED AS 'inet'"])
+def test_a_column_cannot_claim_an_unrelated_type(served_module, column):
+    with served_module.connect(database(served_module)) as connection, pytest.raises(Exception, match="cannot be decl"):
+        ask(connection, f"CREATE TABLE t (c {column})")
 
 
 @pytest.mark.parametrize(
@@ -209,7 +250,9 @@ def test_pg_dump_carries_a_counter_that_an_explicit_value_moves(served_module, d
 def test_the_seed_of_a_replica_does_not_pass_for_a_backup(served, kind):
     served.db.enable_change_log()
     source = database(served, script=f"CREATE TABLE plain (n int) ;; {ONLY_IN_POSTGRESQL[kind]}")
-    dump = succeeds(served.run("mysqldump", "--source-data=2", "--set-gtid-purged=OFF", "--routines", source))
+    options = ("--source-data=2", "--set-gtid-purged=OFF", "--routines", source)
+    check_stops(served.run("mysqldump", *options), "pg_dump")
+    dump = succeeds(served.run("mysqldump", SEED, *options))
     done = served.run("mysql", database(served), input=dump)
     assert re.search("ERROR 1235 .* seeds a replica, and lacks .*odd", done.stderr), done.stderr
 

@@ -9,7 +9,7 @@ import pymysql
 import pytest
 
 import aurora_engine as au
-from tests.mysql.servers import ask, needs_mysql, running_mysql, serving
+from tests.mysql.servers import SEED, ask, needs_mysql, running_mysql, serving
 
 pytestmark = needs_mysql
 
@@ -184,7 +184,7 @@ def test_the_rows_of_postgresqls_partitions_never_arrive_twice(served, mysql):
         done = served.run("mysqldump", *choice)
         assert (done.returncode != 0, "dump it with pg_dump" in done.stderr) == (True, True)
         assert "INSERT INTO `whole`" not in done.stdout
-    seed = run(served, "mysqldump", "--source-data=2", "--set-gtid-purged=OFF", "parted")
+    seed = run(served, "mysqldump", SEED, "--source-data=2", "--set-gtid-purged=OFF", "parted")
     create(mysql, "parted", seed)
     with mysql.connect("parted") as connection:
         assert ask(connection, "TABLE whole UNION ALL TABLE part") == [(1,), (2,)]

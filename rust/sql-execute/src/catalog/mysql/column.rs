@@ -11,7 +11,7 @@ use super::default::MySqlDefault;
 use super::digits::Digits;
 use super::notes::{self, Declared, Generated};
 use super::types::{IntSize, KEY_BYTES_MAX, MySqlType};
-use crate::catalog::{ColumnDefault, SqlColumn, column_subject, has_key, note};
+use crate::catalog::{ColumnDefault, SqlColumn, column_subject, has_key, note, type_declaration};
 
 /// A column of any table, as MySQL would declare it.
 #[derive(Clone, PartialEq, Debug)]
@@ -46,6 +46,8 @@ pub struct MySqlColumn {
     pub generation_text: String,
     /// Empty if it has none.
     pub comment: String,
+    /// Set in a dump if `ty` is only the nearest type: see [`SqlColumn::carried_type`].
+    pub sql_type: Option<String>,
 }
 
 impl MySqlColumn {
@@ -99,6 +101,7 @@ impl MySqlColumn {
             generated: column.mysql_generated().cloned(),
             generation_text: String::new(),
             comment: String::new(),
+            sql_type: None,
             ty,
         }
     }
@@ -150,6 +153,30 @@ impl SqlColumn {
             },
             (None, _) => MySqlType::of(self.ty, self.modifier),
         }
+    }
+
+    /// The name of its SQL type, if another interface has declared it, and a column that is declared as `shown` would
+    /// have another type. A dump has it in a comment, so that a restore into a cluster creates the same column.
+    pub fn carried_type(&self, shown: &MySqlType) -> Option<String> {
+        let is_same = match shown.sql_type() {
+            (ty, Modifier::Precision(6)) if self.modifier == Modifier::None => ty == self.ty,
+            other => other == (self.ty, self.modifier),
+        };
+        let is_carried = self.mysql.is_none()
+            && matches!(
+                self.ty,
+                Type::Bool
+                    | Type::Oid
+                    | Type::Numeric
+                    | Type::Text
+                    | Type::Varchar
+                    | Type::Char
+                    | Type::Bytea
+                    | Type::TimestampTz
+                    | Type::Uuid
+                    | Type::Json
+            );
+        (is_carried && !is_same).then(|| type_declaration(self.ty, self.modifier))
     }
 
     /// How MySQL's dialect compares its values.

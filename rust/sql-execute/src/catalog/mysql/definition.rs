@@ -12,6 +12,7 @@ use super::table::{
 use super::text::{RowText, mysql_name, mysql_string};
 use super::types::MySqlType;
 use crate::catalog::FullName;
+use crate::syntax::mysql::OWN_CODE;
 
 /// The keywords of a foreign key's action.
 pub fn action_words(action: ReferenceAction) -> &'static str {
@@ -75,6 +76,8 @@ impl MySqlColumn {
             self.is_invisible
                 .then(|| "/*!80023 INVISIBLE */".to_owned()),
             comment_clause("COMMENT ", &self.comment),
+            (self.sql_type.as_ref())
+                .map(|of| format!("{OWN_CODE}DECLARED AS {} */", mysql_string(of))),
         ])
     }
 }

@@ -98,6 +98,7 @@ impl Settings {
         let (is_on, number) = (text == "ON", text.parse().unwrap_or(0));
         match name {
             "aurora_portable_tables" => self.mysql.shows_portable_tables = is_on,
+            "aurora_replica_seed" => self.mysql.is_replica_seed = is_on,
             "aurora_legacy_collations" => {
                 self.mysql.has_legacy_collations = is_on;
                 let path = std::sync::Arc::make_mut(&mut self.path);

@@ -44,6 +44,8 @@ pub struct MySqlSettings {
     pub shows_portable_tables: bool,
     /// Whether the session has asked for the position of the binary log, as one does that seeds a replica.
     pub has_read_log_position: bool,
+    /// Whether its dump may lack what a replica does not need.
+    pub is_replica_seed: bool,
     /// Whether it has set `information_schema_stats_expiry` to 0, as a dump does.
     pub wants_exact_copy: bool,
     /// Whether it has since got the statements that create the accounts.
@@ -91,6 +93,7 @@ impl Default for MySqlSettings {
             has_legacy_collations: false,
             shows_portable_tables: true,
             has_read_log_position: false,
+            is_replica_seed: false,
             wants_exact_copy: false,
             has_copied_accounts: Arc::default(),
             generates_primary_key: false,

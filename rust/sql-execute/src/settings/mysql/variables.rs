@@ -69,6 +69,7 @@ static ALL: &[SystemVariable] = {
         of("aurora_query_memory", Text, Free, "2GB"),
         of("aurora_query_threads", Text, Free, "0"),
         of("aurora_read_at", Text, Free, ""),
+        of("aurora_replica_seed", Flag, Free, "OFF"),
         of("auto_increment_increment", ANY, Fixed, "1"),
         of("auto_increment_offset", ANY, Fixed, "1"),
         of("autocommit", Flag, Free, "ON"),
@@ -239,6 +240,7 @@ impl Settings {
         let flag = |is_on| if is_on { "ON" } else { "OFF" }.to_owned();
         Ok(match variable.name {
             "aurora_legacy_collations" => flag(self.mysql.has_legacy_collations),
+            "aurora_replica_seed" => flag(self.mysql.is_replica_seed),
             "aurora_portable_tables" => flag(self.mysql.shows_portable_tables),
             name if name.starts_with("aurora_") => self.show(name)?,
             "transaction_isolation" => self

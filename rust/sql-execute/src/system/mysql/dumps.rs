@@ -6,8 +6,8 @@
 //! | The session has | It gets |
 //! |---|---|
 //! | set `information_schema_stats_expiry` to 0, for an exact catalog | the accounts, and in `SHOW TABLES` the omitted objects |
-//! | set `character_set_results` to `binary`, for the exact text | an error instead of the nearest definition |
-//! | read the position of the binary log, to seed a replica | the tables as that log defines them, each with a statement that fails here if it differs |
+//! | set `character_set_results` to `binary`, for the exact text | each column's SQL type in a comment, and an error instead of any other nearest definition |
+//! | set `aurora_replica_seed` | the tables as that log defines them, each with a statement that fails here if it differs |
 //!
 //! The list cannot fail by itself, because a client may take a failed list for an empty one.
 
@@ -58,7 +58,18 @@ impl Listing<'_> {
 
     /// Whether it gets a table as the binary log defines it. A replica needs no constraints, because its source has them.
     pub(super) fn seeds_replica(&self) -> bool {
-        self.settings.mysql.has_read_log_position && self.wants_exact_text()
+        self.settings.mysql.is_replica_seed && self.wants_exact_text()
+    }
+
+    /// The error for an object that the seed of a replica may lack.
+    fn needless_for_replica(&self, kind: &str, name: &FullName, lack: &str) -> Error {
+        let error = not_in_mysql(kind, name, lack);
+        if !self.settings.mysql.has_read_log_position {
+            return error;
+        }
+        let option = "--init-command=\"SET aurora_replica_seed = ON\"";
+        let message = format!("{error}; to seed a replica without it, pass {option}");
+        Error::new(error.state(), message)
     }
 
     /// Whether no list of tables, views or routines has an object.
@@ -80,7 +91,7 @@ impl Listing<'_> {
     /// The statements that follow the definition of the database `mysql`.
     pub(super) fn follows_mysql_database(&self) -> Result<Vec<String>> {
         let (mut all, session) = (self.account_statements()?, &self.settings.mysql);
-        if session.wants_exact_copy && session.has_read_log_position && self.lacks_accounts() {
+        if session.wants_exact_copy && session.is_replica_seed && self.lacks_accounts() {
             all.push(seed_refusal("the accounts"));
         }
         Ok(all)
@@ -93,7 +104,7 @@ impl Listing<'_> {
             return Ok(Vec::new());
         }
         // The log has no sequences and no accounts, so a replica needs none.
-        let needs_all = !session.has_read_log_position;
+        let needs_all = !session.is_replica_seed;
         if database == MYSQL_DATABASE {
             let is_missing = needs_all && self.lacks_accounts();
             return Ok(Vec::from_iter(is_missing.then(|| ACCOUNTS.to_owned())));
@@ -194,11 +205,7 @@ impl Listing<'_> {
             }) && self.objects.extension_with(object).is_none()
         });
         found.map_or(Ok(()), |of| {
-            Err(not_in_mysql(
-                "routine",
-                &of.name,
-                "the language of its text",
-            ))
+            Err(self.needless_for_replica("routine", &of.name, "the language of its text"))
         })
     }
 
@@ -219,7 +226,9 @@ impl Listing<'_> {
             lack => lack,
         };
         if !self.seeds_replica() {
-            return lack.map_or(Ok(None), |lack| Err(not_in_mysql("table", &name, &lack)));
+            return lack.map_or(Ok(None), |lack| {
+                Err(self.needless_for_replica("table", &name, &lack))
+            });
         }
         // A dump of one database has no definition of that, so each table tells what the database lacks.
         let other = || {
@@ -242,6 +251,16 @@ impl Listing<'_> {
             .or_else(other)
             .filter(|_| self.settings.mysql.wants_exact_copy);
         Ok(lack.as_deref().map(seed_refusal))
+    }
+
+    /// Adds the SQL types of a table's columns, for a session that wants the exact text.
+    pub(super) fn carry_types(&self, table: &Table, shown: &mut MySqlTable) -> Result<()> {
+        for column in shown.columns.iter_mut().filter(|_| self.wants_exact_text()) {
+            if let Some(at) = position_of_id(table, column.id) {
+                column.sql_type = SqlColumn::of(table, at)?.carried_type(&column.ty);
+            }
+        }
+        Ok(())
     }
 }
 
@@ -302,7 +321,7 @@ fn column_lack(column: &SqlColumn, own: &MySqlColumn, shown: &MySqlColumn) -> Op
         }
         () if column.domain.is_some() => "the domain",
         () if column.collation.is_some() && column.mysql.is_none() => "the collation",
-        () if own.ty != shown.ty || is_only_text => "the type",
+        () if own.ty != shown.ty || is_only_text || column.ty.as_enum().is_some() => "the type",
         () => return None,
     })
 }

@@ -84,6 +84,7 @@ pub(super) fn plain_shape(
         generated: None,
         generation_text: String::new(),
         comment: String::new(),
+        sql_type: None,
     };
     MySqlTable {
         columns: (0..=u16::MAX).zip(columns).map(column).collect(),

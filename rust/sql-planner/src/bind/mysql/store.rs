@@ -285,6 +285,15 @@ impl Binder<'_> {
             }
             MySqlType::Json if class == Class::Json => converted(value, Class::Json)?,
             MySqlType::Json if class == Class::Bytes => converted_to(value, Type::Jsonb)?,
+            // Unlike MySQL's type, PostgreSQL's `json` keeps the text as it was written.
+            MySqlType::Json if column.ty == Type::Json && class == Class::Text => {
+                self.sharing(value, |_, value| {
+                    let is_null = call("_store_json", [value.clone(), name])?.tested_for_null();
+                    let written = cast(value.clone(), Type::Json);
+                    let arms = vec![is_null, Expr::null(Type::Json), written];
+                    Ok(Expr::case(arms, Type::Json))
+                })?
+            }
             MySqlType::Json => call("_store_json", [value, name])?,
             _ => stored_number(value, &ty, column)?,
         };

@@ -13,7 +13,7 @@ use super::{error, fault, is_same_name};
 use crate::bind::{bind_default, bind_new_default};
 use crate::catalog::mysql::notes::Declared;
 use crate::catalog::mysql::{Collation, MySqlType, mysql_string, now_expression};
-use crate::catalog::{ColumnDefault, SqlColumn};
+use crate::catalog::{ColumnDefault, SqlColumn, declared_type};
 use crate::schema::Ddl;
 use crate::schema::alter_column::holds_as_stored;
 use crate::settings::Settings;
@@ -52,6 +52,34 @@ impl Column {
             old_name: None,
             says_null: false,
         })
+    }
+
+    /// Makes it the column of another interface that a dump has described: see [`SqlColumn::carried_type`].
+    fn restore_type(&mut self, sql_type: &str, def: &ColumnDefinition) -> Result<()> {
+        let sql = declared_type(sql_type)
+            .and_then(|(ty, modifier)| SqlColumn::new(def.name.clone(), ty, modifier).ok());
+        let is_plain = !def.is_auto
+            && !def.is_invisible
+            && def.on_update.is_none()
+            && def.generation.is_none();
+        let fits = |sql: &SqlColumn| {
+            // A key gives a string another length.
+            let is_nearest = match (sql.mysql_type(), &self.ty) {
+                (MySqlType::Text(_), MySqlType::Varchar(_))
+                | (MySqlType::Varchar(_), MySqlType::Varchar(_) | MySqlType::Text(_))
+                | (MySqlType::Blob(_), MySqlType::Varbinary(_)) => true,
+                (nearest, written) => nearest == *written,
+            };
+            is_plain && is_nearest && sql.carried_type(&self.ty).is_some()
+        };
+        self.sql = sql.filter(fits).ok_or_else(|| {
+            let message = format!(
+                "column '{}' cannot be declared as {sql_type}; remove its clause DECLARED AS",
+                def.name
+            );
+            error(1063, message)
+        })?;
+        Ok(())
     }
 
     pub fn name(&self) -> &str {
@@ -221,6 +249,9 @@ impl Ddl<'_> {
             }
         }
         let mut column = Column::new(name, ty, collation)?;
+        if let Some(sql_type) = &def.sql_type {
+            column.restore_type(sql_type, def)?;
+        }
         self.follow_labels(&mut column)?;
         self.check_logged_generation(&column, def.generation.as_deref().unwrap_or_default())?;
         column.declare(|of| of.digits = digits_of(def, &of.ty));
@@ -270,6 +301,18 @@ impl Ddl<'_> {
             column.sql.default = ColumnDefault::Auto { always: false };
         }
         self.set_mysql_default(&mut column, def.default.as_ref())?;
+        // A dump has the nearest defaults too.
+        let original = match (&def.default, column.sql.ty) {
+            _ if def.sql_type.is_none() => None,
+            (Some(DefaultClause::Now(_)), _) => Some("now()"),
+            (Some(DefaultClause::Expression(text)), Type::Uuid) if text == "uuid()" => {
+                Some("gen_random_uuid()")
+            }
+            _ => None,
+        };
+        if let Some(text) = original {
+            column.sql.default = ColumnDefault::Expression(text.to_owned());
+        }
         Ok(column)
     }
 

@@ -115,7 +115,7 @@ impl Words<'_> {
         #[rustfmt::skip]
         let phrases = [
             "unsigned", "signed", "binary", "not null", "null", "default", "on update", "auto_increment", "comment",
-            "unique key", "unique", "primary key", "key", "visible", "invisible", "ascii", "zerofill",
+            "unique key", "unique", "primary key", "key", "visible", "invisible", "ascii", "zerofill", "declared as",
         ];
         match self.take_any(&phrases) {
             None => return Ok(false),
@@ -131,6 +131,7 @@ impl Words<'_> {
                 column.on_update = Some(self.now()?.ok_or_else(|| self.unexpected())?);
             }
             Some("auto_increment") => column.is_auto = true,
+            Some("declared as") => column.sql_type = Some(self.string()?),
             Some("comment") => column.comment = self.string()?,
             Some("unique key" | "unique") => more.push(key_on(column, false)),
             Some("primary key" | "key") => more.push(key_on(column, true)),

@@ -175,6 +175,8 @@ pub struct ColumnDefinition {
     pub is_stored: bool,
     pub is_invisible: bool,
     pub comment: String,
+    /// `DECLARED AS`, with which a dump names the SQL type of another interface's column.
+    pub sql_type: Option<String>,
     pub place: Option<Place>,
 }
 
