@@ -30,7 +30,7 @@ from aurora_engine.cli.common import (
 )
 from aurora_engine.cluster.change_log import RETENTION_MAX
 from aurora_engine.exceptions import InvalidOption, ReplicationStopped
-from aurora_engine.server.password import announcement, has_password, provide_password
+from aurora_engine.server.password import announcement, apply_password, generate_missing_password, has_password
 
 _HOUR = dt.timedelta(hours=1)
 
@@ -168,8 +168,10 @@ def _follow_mysql(options: argparse.Namespace) -> int:
         ) as db,
     ):
         # No password can be set once the cluster is read-only.
-        if db.replication() is None and not has_password(db) and (password := provide_password(db, None, trust=False)):
-            print(announcement(password), file=sys.stderr)
+        if db.replication() is None and not has_password(db):
+            apply_password(db, None)
+            if password := generate_missing_password(db, trust=False):
+                print(announcement(password), file=sys.stderr)
         db.follow_mysql(
             options.url, dump=options.dump, after=options.after, password_file=options.password_file, tls=options.tls
         )

@@ -19,12 +19,6 @@ _FILE_BYTES_MAX = 4096
 _log = logging.getLogger("aurora_engine.server")
 
 
-def provide_password(cluster: _engine.Cluster, password: str | None, *, trust: bool) -> str | None:
-    """Applies the chosen password, or generates and returns one if ``admin`` has none."""
-    apply_password(cluster, password)
-    return generate_missing_password(cluster, trust=trust)
-
-
 def apply_password(cluster: _engine.Cluster, password: str | None) -> None:
     """Sets the password to the given one, or to that of the environment. A server does so before its first login.
 
