@@ -2,6 +2,7 @@
 
 import os
 import signal
+import struct
 import subprocess
 import sys
 import threading
@@ -11,6 +12,8 @@ from contextlib import suppress
 import pytest
 
 import aurora_engine as au
+from aurora_engine.cli import main
+from aurora_engine.verifier.encoding.crc import crc32c
 from tests.sql.statements import run, state
 from tests.support import eventually
 
@@ -144,32 +147,77 @@ while True:
 """
 
 
-@pytest.mark.parametrize(("shared", "key"), [(False, b""), (True, b""), (False, bytes(range(32)))], ids=repr)
-def test_the_next_open_completes_a_backtrack_after_a_crash(tmp_path, shared, key):
-    path, options = tmp_path / "db", {"encryption_key": key or None}
-    with au.open(path, **options) as db:
-        roles = change_roles_after_a_snapshot(db)
+def is_incomplete(path):
+    """Whether every replica of the manifest has the saved roles."""
+    replicas = {file.parent for file in path.glob("**/manifest-[0-9]*")}
+    return all(b"kept-by-backtrack" in max(one.glob("manifest-[0-9]*")).read_bytes() for one in replicas)
 
-    def is_incomplete():
-        newest = max(path.glob("**/manifest-[0-9]*"), key=lambda file: file.name)
-        return b"kept-by-backtrack" in newest.read_bytes()
+
+def crash_in_a_backtrack(path, key=b""):
+    """Returns the roles from before."""
+    with au.open(path, encryption_key=key or None) as db:
+        roles = change_roles_after_a_snapshot(db)
 
     def stops_in_the_middle():
         assert child.poll() is None
         child.send_signal(signal.SIGSTOP)
         os.waitpid(child.pid, os.WUNTRACED)
-        return is_incomplete() or child.send_signal(signal.SIGCONT)
+        return is_incomplete(path) or child.send_signal(signal.SIGCONT)
 
     with subprocess.Popen([sys.executable, "-c", BACKTRACK_FOREVER, path, key.hex()]) as child:
         try:
             eventually(stops_in_the_middle)
         finally:
             child.kill()
-    with pytest.raises(au.AuroraError, match="a backtrack was interrupted"):
-        au.open(path, read_only=True, **options)
+    return roles
+
+
+@pytest.mark.parametrize(("shared", "key"), [(False, b""), (True, b""), (False, bytes(range(32)))], ids=repr)
+def test_the_next_open_completes_a_backtrack_after_a_crash(tmp_path, shared, key):
+    path, options = tmp_path / "db", {"encryption_key": key or None}
+    roles = crash_in_a_backtrack(path, key)
     with au.open(path, shared=shared, **options) as db:
         check_backtracked(db, roles)
-    assert not is_incomplete()
+    assert not is_incomplete(path)
+
+
+@pytest.mark.parametrize("key", [b"", bytes(range(32))], ids=["plain", "encrypted"])
+def test_a_full_disk_keeps_logins_closed_and_the_data_within_reach(small_disk, tmp_path, key):
+    path, options = small_disk / "db", {"encryption_key": key or None}
+    roles = crash_in_a_backtrack(path, key)
+    with suppress(OSError), (small_disk / "ballast").open("wb", buffering=0) as ballast:
+        while True:
+            ballast.write(bytes(1 << 16))
+    with pytest.raises(au.AuroraError):
+        au.open(path, **options)
+    with au.open(path, read_only=True, **options) as db:
+        assert run(db, "TABLE t") == [(1,)]
+        assert {reads(db, user) for user in ("admin", "ann", "gone", "newer")} == {NO_LOGIN}
+        with db.clone(tmp_path / "clone") as clone:
+            check_backtracked(clone, roles)
+    assert key or main(["status", str(path), "--check"]) == 1
+    (small_disk / "ballast").unlink()
+    with au.open(path, **options) as db:
+        check_backtracked(db, roles)
+
+
+def test_a_backtrack_that_cannot_be_completed_is_undone(tmp_path):
+    path = tmp_path / "db"
+    roles = crash_in_a_backtrack(path)
+    for file in path.glob("**/manifest-[0-9]*"):
+        # This is the start of a zstd frame in Base64.
+        content = file.read_bytes()
+        if b"KLUv" in content:
+            body = content[24:].replace(b"KLUv", b"AAAA")
+            header = content[:16] + struct.pack("<I", crc32c(body))
+            file.write_bytes(header + struct.pack("<I", crc32c(header)) + body)
+    with au.open(path) as db:
+        assert "backtrack undone" in [event.what for event in db.events()]
+        assert (run(db, ROLES), run(db, MEMBERS)) == roles
+        assert reads(db, "gone") == NO_LOGIN
+        db.backtrack("before")
+        check_backtracked(db, roles)
+    assert not is_incomplete(path)
 
 
 def test_each_region_keeps_its_part_after_a_switchover(tmp_path):

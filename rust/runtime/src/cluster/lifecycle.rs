@@ -149,8 +149,17 @@ impl Cluster {
             ..EngineConfig::default()
         };
         let engine = Engine::new(Arc::new(InstanceVolume::Embedded(volume.clone())), config)?;
-        let saved = kept::pending(&manifest, &key)?;
-        if saved.is_some() {
+        let ends_backtrack = kept::is_pending(&manifest) && !read_only;
+        // The members of a shared cluster could not tell that its roles are those of the past.
+        if let Some(reason) = &opened.read_only
+            && options.shared.is_some()
+            && kept::is_pending(&manifest)
+        {
+            let reason =
+                format!("{reason}, and a backtrack was interrupted; open it with read_only=True");
+            return Err(Error::ReadOnly { reason });
+        }
+        if ends_backtrack {
             kept::begin_hold(&engine);
         }
         prepare(&engine, &history);
@@ -234,8 +243,8 @@ impl Cluster {
                 pid: std::process::id(),
             }),
         };
-        if let Some(saved) = saved {
-            cluster.complete_backtrack(&saved)?;
+        if ends_backtrack {
+            cluster.end_backtrack()?;
         }
         if cluster.read_only().is_none() {
             // Readers see only durable data, so if this creates the system tables, wait until they are durable.

@@ -284,7 +284,8 @@ impl Cluster {
     }
 
     /// Returns a message that names the absent nodes, if too few nodes answer to form a write quorum. A server counts
-    /// as absent after half a second, which is sooner than the commit path marks it as unavailable.
+    /// as absent after half a second, which is sooner than the commit path marks it as unavailable. Otherwise returns
+    /// the [`Cluster::login_fault`].
     pub fn quorum_fault(&self) -> Option<String> {
         let (volume, remote) = (&self.parts().volume, &self.parts().storage.remote);
         let members: NodeSet = volume.members.read().iter().map(|info| info.id).collect();
@@ -294,10 +295,11 @@ impl Cluster {
         let absent = volume
             .unavailable_nodes()
             .union(unresponsive.unwrap_or(NodeSet::EMPTY));
-        volume.is_blocked_without(absent).then(|| {
+        let no_quorum = volume.is_blocked_without(absent).then(|| {
             let paths: Vec<String> = absent.iter().map(|node| volume.path_of(node)).collect();
             format!("no write quorum: {} do not answer", paths.join(", "))
-        })
+        });
+        no_quorum.or_else(|| self.login_fault().map(String::from))
     }
 
     /// A warning, if etcd has granted this writer a longer lease than it asked for.

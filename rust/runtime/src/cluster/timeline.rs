@@ -54,11 +54,13 @@ impl Cluster {
         let (saved, guard) = present.transpose()?.unzip();
         let done = timeline.backtrack((to, use_earliest), saved.as_deref(), interrupt);
         drop(guard);
-        if let Some(saved) = saved.filter(|_| self.engine().is_held()) {
-            let completed = self.complete_backtrack(&saved);
+        if saved.is_some() && self.engine().is_held() {
+            let ended = self.end_backtrack();
             // The first error is the cause of the second.
-            if done.is_ok() {
-                completed?;
+            if done.is_ok()
+                && let Some(cause) = ended?
+            {
+                return Err(cause);
             }
         }
         done.map(|done| Backtracked {
@@ -67,42 +69,69 @@ impl Cluster {
         })
     }
 
-    /// Commits the state that a backtrack has saved, and ends the hold. After an error the cluster serves nobody,
-    /// and its next open tries again.
-    pub(crate) fn complete_backtrack(&self, saved: &[u8]) -> Result<()> {
-        let storage = &self.parts().storage;
-        let complete = || {
-            if let Some(reason) = self.read_only() {
-                let reason = format!(
-                    "{reason}, and a backtrack was interrupted; open the cluster for writing to complete it"
-                );
-                return Err(Error::ReadOnly { reason });
-            }
-            let unknown = || {
-                Error::corrupt("a backtrack was interrupted, and this program cannot complete it")
-            };
-            let keeper = keeper().ok_or_else(unknown)?;
-            match keeper.restore(self, saved) {
-                // Nobody can free space during the hold, so the cluster would never open again.
-                Err(Error::VolumeFull { .. }) => {
-                    storage.without_size_limit(|| keeper.restore(self, saved))?
-                }
-                restored => restored?,
-            }
-            storage
-                .edit(|manifest| Ok(kept::cleared(manifest)))
-                .map(drop)
+    /// Commits the state that a backtrack has saved, or else undoes the backtrack, and ends the hold. Returns the cause
+    /// if it was undone. After an error the cluster serves nobody, and its next open tries again.
+    pub(crate) fn end_backtrack(&self) -> Result<Option<Error>> {
+        let parts = self.parts();
+        let Err(error) = self.commit_saved_state() else {
+            self.engine().end_hold();
+            return Ok(None);
         };
-        let completed = complete();
-        match &completed {
-            Ok(()) => self.engine().end_hold(),
-            Err(error) => {
-                self.engine().fail_hold();
-                let detail = format!("the end of a backtrack: {error}");
-                self.parts().volume.fail_in_doubt(detail);
-            }
+        if parts.timeline.undo_backtrack() {
+            let detail =
+                format!("the present roles could not be stored in the rewound state: {error}");
+            parts
+                .storage
+                .note_event("backtrack undone", "backtrack", detail);
+            self.engine().end_hold();
+            return Ok(Some(error));
         }
-        completed
+        self.engine().fail_hold();
+        parts
+            .volume
+            .fail_in_doubt(format!("the end of a backtrack: {error}"));
+        let cause = match &error {
+            Error::CommitUnknown { source, .. } => source,
+            error => error,
+        };
+        if !matches!(cause, Error::DiskFull { .. } | Error::Corrupt { .. }) {
+            return Err(error);
+        }
+        Err(Error::ReadOnly {
+            reason: format!(
+                "a backtrack can be neither completed nor undone ({cause}); remove that cause and open the cluster \
+                 again, or open it with read_only=True and clone it to another disk"
+            ),
+        })
+    }
+
+    fn commit_saved_state(&self) -> Result<()> {
+        let storage = &self.parts().storage;
+        let Some(saved) = kept::pending(&storage.manifest(), &storage.key)? else {
+            return Ok(());
+        };
+        let unknown =
+            || Error::corrupt("a backtrack was interrupted, and this program cannot complete it");
+        let keeper = keeper().ok_or_else(unknown)?;
+        match keeper.restore(self, &saved) {
+            // Nobody can free space during the hold, so a full state could never be returned to.
+            Err(Error::VolumeFull { .. }) => {
+                storage.without_size_limit(|| keeper.restore(self, &saved))?
+            }
+            restored => restored?,
+        }
+        storage
+            .edit(|manifest| Ok(kept::cleared(manifest)))
+            .map(drop)
+    }
+
+    /// Why no role may log in: this read-only open has found an incomplete backtrack, and so has the roles of the past.
+    pub fn login_fault(&self) -> Option<&'static str> {
+        let storage = &self.parts().storage;
+        let has_old_roles =
+            self.read_only().is_some() && storage.with_recent_manifest(kept::is_pending);
+        has_old_roles
+            .then_some("a backtrack was interrupted; open the cluster for writing to complete it")
     }
 
     /// Resolves a target to its commit's LSN and time.

@@ -18,6 +18,7 @@ use aurora_proto::{Manifest, Volume};
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
+use crate::meta::KEPT_KEY;
 use crate::meta::manifest_store::WINDOW_KEY;
 use crate::options::check_window;
 use crate::storage::edit_error;
@@ -152,6 +153,8 @@ impl Timeline {
         let epoch = next.epoch + u64::from(self.storage.remote.is_some());
         let writer = self.instances.writer();
         let branch = writer.branch();
+        // The state of an incomplete backtrack is there only if this one undoes it.
+        next.config.remove(KEPT_KEY);
         if let Some(saved) = saved {
             kept::record(&mut next, &self.storage.key, saved)?;
             kept::begin_hold(&writer);
@@ -161,6 +164,19 @@ impl Timeline {
             writer.end_hold();
         }
         finished.map(|()| done(epoch))
+    }
+
+    /// Returns to the end of the timeline that an incomplete backtrack has left. The hold has kept out all commits since,
+    /// so this loses none. Returns false if it could not.
+    pub(crate) fn undo_backtrack(&self) -> bool {
+        let manifest = self.storage.manifest();
+        let left = manifest.abandoned.last();
+        let Some(left) = left.filter(|it| it.until_us == manifest.history_since_us) else {
+            return false;
+        };
+        let end = Target::Lsn(left.history.floor(Lsn::MAX));
+        self.backtrack((&end, false), None, &|| false).is_ok()
+            && !kept::is_pending(&self.storage.manifest())
     }
 
     fn info(&self, snapshot: &aurora_proto::Snapshot) -> Result<SnapshotInfo> {

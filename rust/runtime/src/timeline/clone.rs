@@ -11,7 +11,7 @@ use std::sync::Arc;
 use aurora_control::backup::branched;
 use aurora_page::{Lsn, VolumeId};
 use aurora_proto::{
-    ClusterId, CopyState, Manifest, Membership, NewCluster, NodeId, NodeInfo, WriterStart,
+    ClusterId, CopyState, Manifest, Membership, NewCluster, NodeId, NodeInfo, Volume, WriterStart,
 };
 use aurora_redo::{History, PgId};
 use aurora_store::{Fork, ForkTarget, NodeStore, StoreError, fork_linked};
@@ -29,8 +29,8 @@ use crate::startup::create::{
 use crate::startup::open::{Opened, check_empty, clear_unfinished};
 use crate::storage::nodes::CoveringSet;
 use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity, node_config};
-use crate::timeline::Timeline;
 use crate::timeline::lookup::{Target, TimelineRef, history_of};
+use crate::timeline::{Timeline, kept};
 use crate::util::random::random_u64;
 
 /// A parent with this many unflushed bytes is flushed before it is cloned on disk.
@@ -76,6 +76,9 @@ impl Timeline {
         site.defer_syncs(options);
         let mut manifest = clone_manifest(&site, options, parent, &seed)?;
         aurora_backup::record_clone(&mut manifest);
+        if seed.at == self.volume.vdl() {
+            kept::inherit(&mut manifest, parent);
+        }
         site.unlock(options, &manifest)?;
         let parent_links = match &options.path {
             Some(_) => None,

@@ -10,6 +10,9 @@
 //!   clear     the manifest loses it, and the hold ends
 //! ```
 //! An open that finds a saved state in the manifest starts held, and repeats the last two steps.
+//!
+//! If the commit fails, the backtrack is undone: the timeline that it left has the present roles. If nothing can be
+//! written at all, a read-only open still gives the data, but admits no login. A clone of it inherits the saved state.
 
 use aurora_proto::{Manifest, Volume};
 use base64::Engine;
@@ -31,6 +34,18 @@ pub(crate) fn record(manifest: &mut Manifest, key: &ClusterKey, saved: &[u8]) ->
     let text = key.seal_name(&STANDARD.encode(packed));
     manifest.config.insert(KEPT_KEY.into(), text);
     Ok(())
+}
+
+/// Whether a backtrack is incomplete.
+pub(crate) fn is_pending(manifest: &Manifest) -> bool {
+    manifest.config.contains_key(KEPT_KEY)
+}
+
+/// Makes a clone of the newest state complete its parent's backtrack.
+pub(crate) fn inherit(clone: &mut Manifest, parent: &Manifest) {
+    if let Some(saved) = parent.config.get(KEPT_KEY) {
+        clone.config.insert(KEPT_KEY.into(), saved.clone());
+    }
 }
 
 /// The saved state of a backtrack that is incomplete.

@@ -109,7 +109,7 @@ impl Timeline {
         }
         if time_us < earliest_us {
             return match use_earliest {
-                true => Ok((TimelineRef::Current, earliest)),
+                true => Ok((TimelineRef::Current, earliest.min(self.volume.vdl()))),
                 false => Err(outside()),
             };
         }
@@ -126,10 +126,13 @@ impl Timeline {
         let vdl = self.volume.vdl();
         let lsn = found.map_or(earliest, |commit| commit.lsn);
         match past {
+            None if lsn >= vdl && time_us >= manifest.history_since_us => {
+                Ok((TimelineRef::Current, vdl))
+            }
+            _ if lsn < manifest.collection_floor => Err(outside()),
             Some((index, past)) if past.history.common_prefix(&manifest.history) < lsn => {
                 Ok((TimelineRef::Abandoned(index), lsn))
             }
-            _ if lsn < manifest.collection_floor => Err(outside()),
             _ => Ok((TimelineRef::Current, lsn.min(vdl))),
         }
     }
@@ -142,9 +145,13 @@ impl Timeline {
             expected: format!("{earliest} to {vdl}, or an LSN of an abandoned timeline"),
             got: lsn.to_string(),
         };
+        // A backtrack to a snapshot can leave the newest commit below the GC horizon.
+        if lsn == vdl {
+            return Ok((TimelineRef::Current, vdl));
+        }
         if lsn < earliest {
             return match use_earliest {
-                true => Ok((TimelineRef::Current, earliest)),
+                true => Ok((TimelineRef::Current, earliest.min(vdl))),
                 false => Err(outside()),
             };
         }

@@ -10,7 +10,7 @@ use super::connection::Session;
 use super::database::SqlDatabase;
 use crate::catalog::predefined::READ_ALL_SETTINGS;
 use crate::catalog::{FullName, Guarded, Identity, denied, living_role, present_objects};
-use crate::error::fail;
+use crate::error::{OrSql, fail};
 use crate::execute::{Host, Via};
 use crate::password::Verifier;
 use crate::settings::Settings;
@@ -53,6 +53,15 @@ impl SqlDatabase {
 
     /// The identity of a client on the network.
     pub(super) fn remote_identity(&self, user: &str, host: &dyn Host) -> Result<Identity> {
+        let backend = self.db.cluster().or_sql()?;
+        if backend.member().is_none()
+            && let Some(fault) = backend.local().or_sql()?.login_fault()
+        {
+            return fail(
+                SqlState::INVALID_AUTHORIZATION,
+                format!("no role can log in, because {fault}"),
+            );
+        }
         let objects = present_objects(&self.db, None, Via(host))?;
         let user = match objects.named_role(user) {
             Ok((object, role)) if role.can_log_in => object.as_user(),
