@@ -129,8 +129,7 @@ def paused_for_an_hour(home: Path) -> None:
     shift_clock(HOUR_S)
     with pytest.warns(au.BackupWarning, match="is paused"), au.open(path) as db:
         add(db, 2)
-    with pytest.warns(au.BackupWarning, match="last up to date"):
-        assert restored(place, key=KEY, at=now()) == [1]
+    assert_refused("last up to date", lambda: restored(place, key=KEY, at=now()))
     assert restored(place, key=KEY) == [1]
     au.open(path, backup_key=KEY).close()
     assert restored(place, key=KEY, at=now()) == [1, 2]

@@ -84,7 +84,7 @@ def test_the_source_and_a_restored_cluster_run_side_by_side(s3: S3, tmp_path: Pa
                 assert restored(url, key=KEY, cluster=db.status().cluster) == numbers(db)
                 assert au.drill(url, key=KEY, source=db, memory=True).lsn == db.vdl
                 db.copy_snapshot("own", tmp_path / name)
-                assert restored(tmp_path / name) == numbers(db)
+                assert restored(tmp_path / name, key=KEY) == numbers(db)
         assert verified(url, key=KEY) == [1, 3]
 
 
@@ -102,6 +102,12 @@ def test_a_lazy_restore_resumes_from_the_same_history(tmp_path: Path) -> None:
         assert db.scan(db.table("large")).count() == 3000
 
 
+def back_up_in_plaintext(place: Path, path: Path) -> None:
+    au.restore(place, path, key=KEY, wait=True).close()
+    with pytest.warns(au.BackupWarning, match="the backup is encrypted"):
+        au.open(path, backup=place).close()
+
+
 def test_clones_and_plaintext_are_refused(tmp_path: Path) -> None:
     place = tmp_path / "backup"
     with au.open(tmp_path / "db", backup=place, backup_key=KEY) as db:
@@ -110,8 +116,7 @@ def test_clones_and_plaintext_are_refused(tmp_path: Path) -> None:
     before = files(place)
     with pytest.warns(au.BackupWarning, match="another cluster's backup"):
         au.open(tmp_path / "clone", backup=place, backup_key=KEY).close()
-    with pytest.warns(au.BackupWarning, match="the backup is encrypted"):
-        au.restore(place, memory=True, key=KEY, backup=place).close()
+    back_up_in_plaintext(place, tmp_path / "plain")
     assert files(place) == before
 
 
@@ -124,8 +129,7 @@ def test_a_location_keeps_its_key_and_lineage_without_its_first_history(tmp_path
     for entry in set(place.iterdir()) - {place / "clusters"}:
         shutil.move(entry, tmp_path)
     before = files(place)
-    with pytest.warns(au.BackupWarning, match="the backup is encrypted"):
-        au.restore(place, memory=True, key=KEY, backup=place).close()
+    back_up_in_plaintext(place, tmp_path / "plain")
     with pytest.warns(au.BackupWarning, match="another cluster's backup"):
         au.open(memory=True, backup=place, backup_key=KEY).close()
     au.open(memory=True, backup=tmp_path / "unrelated").close()

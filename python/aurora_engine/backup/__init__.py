@@ -288,7 +288,7 @@ class RestorePlan:
     alternatives: tuple[str, ...] = ()
     """Other clusters whose history in the same location could be meant. A restore then needs ``cluster=``."""
     stale_since: dt.datetime | None = None
-    """When the backup was last up to date, if the requested time is more than two minutes later."""
+    """When the backup was last up to date, if the requested time is over two minutes later. A restore then fails."""
 
     @property
     def bytes(self) -> int:
@@ -470,8 +470,7 @@ def copy_snapshot(
         name: The snapshot's name.
         to: A directory or ``s3://bucket/prefix`` that contains no backup and is not a cluster's directory.
         key: The source backup's encryption key.
-        to_key: The encryption key for the copy. Without one, the copy of an encrypted cluster's snapshot has the
-            source's key, and any other copy is not encrypted.
+        to_key: The encryption key for the copy. Defaults to the source's, if it has one.
         private: Let only this user read a new directory ``to``. If false, the umask decides.
         cluster: The ID of the cluster whose history has the snapshot, as in ``restore``.
         progress: Whether to show a progress bar. By default it appears after a second if stderr is a terminal.

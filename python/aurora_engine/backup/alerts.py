@@ -11,7 +11,7 @@ import weakref
 from typing import Any, Protocol
 
 from aurora_engine._util.text import printable
-from aurora_engine.backup import BackupStatus, RestorePlan
+from aurora_engine.backup import BackupStatus
 from aurora_engine.exceptions import AuroraError, BackupWarning, ClusterClosed, OwnerUnavailable
 
 _LOG = logging.getLogger("aurora_engine.backup")
@@ -87,15 +87,6 @@ class Alerts:
             elif status.state == "running" and state in _FAULTY_STATES:
                 _LOG.info("the backup at %s has resumed", printable(status.url))
             state = status.state
-
-
-def warn_of_doubts(plan: RestorePlan) -> None:
-    """Warns if the caller may have meant commits that the backup lacks."""
-    if plan.stale_since is not None:
-        warn(
-            f"the backup was last up to date at {plan.stale_since}, so the restore lacks any commit that the source"
-            " made between then and the requested time; omit at= to confirm the backup's latest commit"
-        )
 
 
 def warn(message: str) -> None:

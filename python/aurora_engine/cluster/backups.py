@@ -87,8 +87,7 @@ class BackupControl(_engine.Cluster):
         Args:
             name: The snapshot's name.
             to: A directory or ``s3://bucket/prefix`` that does not contain a backup yet.
-            key: The encryption key for the copy. Without one, the copy of an encrypted cluster's snapshot has the
-                backup's key, and any other copy is not encrypted.
+            key: The encryption key for the copy. Defaults to the backup's, if it has one.
             private: Let only this user read a new directory ``to``. If false, the umask decides.
             timeout: Seconds to wait for the snapshot to reach the cluster's own backup.
             progress: Whether to show a progress bar. By default it appears after a second if stderr is a terminal.

@@ -21,12 +21,12 @@ from aurora_engine.backup import (
     Place,
     RestorePlan,
     TableProof,
+    explain_restore,
     key_of,
     key_of_backup,
     place_of,
     plan_of,
 )
-from aurora_engine.backup.alerts import warn_of_doubts
 from aurora_engine.backup.digest import digests
 from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.upgrade import upgrade_catalog
@@ -121,7 +121,7 @@ def restore(
         cache_bytes: The size of the buffer pool.
         backup: The backup destination of the new cluster, which inherits none. If it is ``url``, nothing is uploaded
             until ``backup.confirm()``.
-        backup_key: The encryption key of that new backup.
+        backup_key: The encryption key of that new backup. Defaults to ``key``, unless the new cluster is encrypted.
         wait: Download and verify every object before opening. If one is missing or corrupt, leave nothing behind.
         bytes_per_s: The background download rate limit. Unlimited by default. Fetches for reads are never limited.
         progress: Whether to show a progress bar. By default it appears after a second if stderr is a terminal.
@@ -134,7 +134,8 @@ def restore(
     Raises:
         BackupFailed: There is no backup, it needs a newer release, several histories could be meant, or an object is
             missing or corrupt. The message names the histories or the object.
-        OutsideWindow, UnknownSnapshot: The point in time is not in the backup.
+        OutsideWindow, UnknownSnapshot: The point in time is not in the backup, or is a time over two minutes after the
+            backup was last up to date.
         NotACluster: The directory is not empty, or the URL has a cluster already.
     """
     check_path_or_memory("restore", path, memory=memory)
@@ -144,9 +145,13 @@ def restore(
         raise InvalidOption(message, option="token", expected="at or token", got="both")
     place, secret = path_of("url", url), key_of(key)
     cluster_key = key_of(encryption_key, "encryption_key")
+    if backup is not None and backup_key is None and cluster_key is None:
+        backup_key = secret
     directory, remote = cluster_place(path, tls)
     ends = {"backup": audit.without_secrets(place), "to": directory and audit.without_secrets(directory)}
     with audit.restoring(audit_log, directory, **ends), byte_progress("restore", shown=progress) as report:
+        if isinstance(at, dt.datetime):
+            _check_reached(explain_restore(place, at, key=secret, cluster=cluster, encryption_key=cluster_key), at)
         if token is not None:
             source = (place, key_of_backup(place, secret, cluster_key), cluster)
             at = _time_of(token, source, str(Path(gettempdir(), "restored")) if remote else directory, report)
@@ -170,13 +175,23 @@ def restore(
             audit.attach(restored, audit_log)
             plan = restored.plan
             audit.record(restored, "restore", "succeeded", **ends, to_lsn=plan.lsn, to_time=plan.time.isoformat())
-        warn_of_doubts(restored.plan)
         restored._watch_backup()  # noqa: SLF001
     except BaseException:
         # The warning may have been turned into an error.
         restored.close()
         raise
     return restored
+
+
+def _check_reached(plan: RestorePlan, at: dt.datetime) -> None:
+    """Refuses to pass an older state off as that of a time which the backup knows nothing about."""
+    if plan.stale_since is not None:
+        known = plan.stale_since.isoformat()
+        message = (
+            f"the backup was last up to date at {known}, so it may lack commits from before {at.isoformat()}; "
+            "name an earlier time, or none to restore its latest commit"
+        )
+        raise OutsideWindow(message, what="time", expected=f"a time up to {known}", got=at.isoformat())
 
 
 def restore_watched(

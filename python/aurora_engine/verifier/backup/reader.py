@@ -193,7 +193,10 @@ class Backup:
         for name in sorted({name for base in self.manifest.bases for name in base.objects} - set(names)):
             self._checks.problems.append(Problem(name, None, "length and SHA-256 in the manifest", "none"))
         known = {*names, FORMAT, *(name for name in self._object_sizes if name.startswith(_MANIFESTS))}
-        unlisted = sorted(self._object_sizes.keys() - known)
+        disputes = {name for name in self._object_sizes if name.startswith("disputes/")}
+        if disputes:
+            self.notes.append("two instances of one directory have tried to continue this backup")
+        unlisted = sorted(self._object_sizes.keys() - known - disputes)
         if unlisted:
             self.notes.append(f"ignored objects that no manifest lists: {len(unlisted)}, such as {unlisted[0]}")
 

@@ -40,12 +40,15 @@ pub fn copy_snapshot(
         let (catalog, found) = histories::find_only(&from, &RestoreAt::Snapshot(name.into()), 0)?;
         let plan = catalog.plan(&found)?;
         task.expect(plan.objects.iter().map(|object| object.bytes).sum());
-        // The copy of an encrypted cluster's snapshot is never plain. Without a key of its own, it keeps the source's.
+        // The copy of an encrypted backup is never plain. Without a key of its own, it keeps the source's.
         let mut wrapped_keys = Vec::new();
         let settings = &catalog.manifest.volume.config;
-        if to.key.is_none() && settings.contains_key(Manifest::ENCRYPTION_KEY) {
+        if to.key.is_none() {
             to.key.clone_from(&from.key);
-            wrapped_keys = crate::wrapped_keys::read_all(&*source).map_err(|it| it.of(&from))?;
+            if settings.contains_key(Manifest::ENCRYPTION_KEY) {
+                wrapped_keys =
+                    crate::wrapped_keys::read_all(&*source).map_err(|it| it.of(&from))?;
+            }
         }
         let copy = SnapshotCopy {
             wrapped_keys,

@@ -14,6 +14,7 @@ use crate::format::manifest::{CLUSTERS, FORMAT_NAME, history_of_manifest, histor
 use crate::objects::at;
 use crate::options::BackupOptions;
 use crate::redact::redact;
+use crate::upload::disputes::check_settled;
 
 /// Describes the history that a restore of the latest commit would take.
 pub(super) fn list(from: &BackupOptions) -> Result<BackupList> {
@@ -68,6 +69,9 @@ pub(super) fn find_only(
 ) -> Result<(Catalog, ResolvedTarget)> {
     let (catalog, found) = find(from, to, now_us)?;
     if found.alternatives.is_empty() {
+        if from.cluster.is_none() {
+            check_settled(&*catalog.store, &catalog.manifest).map_err(|it| it.of(from))?;
+        }
         return Ok((catalog, found));
     }
     let is_candidate = |it: &Catalog| {

@@ -17,9 +17,9 @@ use aurora_redo::{BlobId, History, Record};
 use aurora_store::{CommitPoint, ImmutableFile};
 
 use super::base::{BaseJob, FilePieces};
-use super::lineage;
 use super::progress::MetadataVersion;
 use super::source::{BackupSource, SourceNode};
+use super::{disputes, lineage};
 use crate::error::Error;
 use crate::format::manifest::{BackupManifest, ObjectEntry, TableChecksum, encode};
 use crate::format::pack::{CHUNK_BYTES, Packer, pack, random_id};
@@ -180,6 +180,10 @@ impl Driver for ClusterDriver {
     }
 
     fn check_lineage(&self, manifest: &Manifest, backup: &BackupManifest) -> StepResult<()> {
+        // A replaced owner of a distributed cluster, which has no home, would mistake its successor for a copy.
+        if let Some(home) = self.source.home() {
+            disputes::raise(&*self.store, manifest, backup, home)?;
+        }
         lineage::check(manifest, backup)?;
         check_last_writer(manifest, backup, self.source.home())
     }

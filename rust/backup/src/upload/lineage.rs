@@ -112,6 +112,20 @@ pub fn record_salvage(manifest: &mut Manifest) {
     manifest.config.remove(WRITERS_KEY);
 }
 
+/// The last epoch that the cluster shares with a backup whose later writers it does not know. `None` if it knows the
+/// last writer, or if it lacks something that those writers started with, which proves that it is the older copy.
+pub(super) fn equal_fork(manifest: &Manifest, backup: &BackupManifest) -> Option<u64> {
+    let (own, theirs) = (read(&manifest.config), read(&backup.volume.config));
+    let find = |id: u64| own.iter().find(|writer| writer.id == id);
+    if find(last_writer(backup)?).is_some() {
+        return None;
+    }
+    let shared = |writer: &Writer| Some((find(writer.id)?.end, writer.end?));
+    let (own_end, (epoch, lsn)) = theirs.iter().rev().find_map(shared)?;
+    let has_all = own_end.is_none_or(|own| own.0 >= epoch && own.1 >= lsn);
+    has_all.then_some(epoch)
+}
+
 /// Rejects a backup that has diverged: its last writer is unknown to this cluster, or uploaded more than the cluster
 /// has.
 pub(super) fn check(manifest: &Manifest, backup: &BackupManifest) -> StepResult<()> {

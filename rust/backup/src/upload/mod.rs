@@ -7,6 +7,7 @@
 
 mod base;
 pub(crate) mod claim;
+pub(crate) mod disputes;
 mod driver;
 pub(crate) mod lineage;
 pub(crate) mod progress;

@@ -29,6 +29,8 @@ use crate::upload::state::BackupStatus;
 
 /// The setting's key in the manifest. Clones and restores do not copy it.
 const SETTING_KEY: &str = "backup";
+/// The key that keeps a chosen retention while the backup is off. The default could expire what the location holds.
+const RETENTION_KEY: &str = "backup_retention_days";
 const RECONFIGURE_HINT: &str = "or open the cluster with backup=False and set the backup up again";
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -47,8 +49,11 @@ struct Setting {
     /// The path and identity of the directory that writes to the location. Empty for a distributed cluster.
     home: String,
     home_id: Option<DirectoryId>,
+    home_hardware: BTreeMap<String, String>,
     /// Whether someone has confirmed that this directory succeeds the location's earlier writer.
     is_confirmed: bool,
+    /// The epoch of the latest confirmation, which settles the earlier disputes (see `upload::disputes`).
+    confirmed_epoch: u64,
     /// Whether the uploader stopped because the location's existing backup did not match this cluster or its key. If
     /// so, the stored key fingerprint may be that of a wrong key.
     refused: bool,
@@ -78,6 +83,8 @@ pub struct Home {
     pub path: String,
     /// Its identity, if the file system has one for it.
     pub id: Option<DirectoryId>,
+    /// The ids of its disk and its machine, by name. Only those that both sides know are compared.
+    pub hardware: BTreeMap<String, String>,
 }
 
 /// The facts about a cluster that decide, while it opens, whether its backup resumes.
@@ -117,9 +124,15 @@ impl BackupSetup {
             Some(stored) => stored.url.clone(),
             None => return Ok(BackupSetup::default()),
         };
-        let stored = stored.filter(|stored| is_same_location(&stored.url, &redact(&options.url)));
+        options.retention_days = (options.retention_days).or(chosen_retention(cluster.manifest));
+        let stored = match stored {
+            Some(stored) if !is_same_location(&stored.url, &redact(&options.url)) => {
+                stored.check_move(&options, cluster.read_only)?;
+                None
+            }
+            same => same,
+        };
         if let Some(stored) = &stored {
-            options.retention_days = options.retention_days.or(stored.retention_days);
             options.bytes_per_s = options.bytes_per_s.or(stored.bytes_per_s);
             options.interval = options.interval.or(stored.interval);
         }
@@ -133,9 +146,11 @@ impl BackupSetup {
             let has_written = writer != stored.writer_before || stored.at_close.manifest > 0;
             options.must_exist = has_written && !is_explicit;
             wanted.at_close = stored.at_close.clone();
-            wanted.is_confirmed = stored.is_confirmed;
+            (wanted.is_confirmed, wanted.confirmed_epoch) =
+                (stored.is_confirmed, stored.confirmed_epoch);
             if stored.check_home(cluster.home).is_err() {
                 (wanted.home, wanted.home_id) = (stored.home.clone(), stored.home_id);
+                wanted.home_hardware.clone_from(&stored.home_hardware);
             }
             // If the backup has a key of its own, a derived key means that the caller has passed none.
             let lacks_key =
@@ -184,11 +199,22 @@ impl BackupSetup {
             return None;
         }
         let mut next = manifest.with_config(SETTING_KEY, text.as_deref().unwrap_or_default());
+        next.config.remove(RETENTION_KEY);
         if text.is_none() {
             next.config.remove(SETTING_KEY);
+            let kept =
+                chosen_retention(manifest).map(|days| (RETENTION_KEY.into(), days.to_string()));
+            next.config.extend(kept);
         }
         Some(next)
     }
+}
+
+/// The retention that was last chosen for any location.
+fn chosen_retention(manifest: &Manifest) -> Option<u32> {
+    let stored = Setting::read(manifest).ok().flatten();
+    let kept = || manifest.config.get(RETENTION_KEY)?.parse().ok();
+    stored.and_then(|it| it.retention_days).or_else(kept)
 }
 
 /// Stores the backup's status in the manifest that is written at close, so that a later read-only open can report it.
@@ -236,6 +262,18 @@ pub(crate) fn check_last_writer(
     Setting::in_config(&backup.volume.config)?.map_or(Ok(()), |last| last.check_home(home))
 }
 
+/// Whether the backup's last writer has recorded a directory that cannot be told from `home`.
+pub(crate) fn is_written_from(backup: &BackupManifest, home: &Home) -> bool {
+    let last = Setting::in_config(&backup.volume.config).ok().flatten();
+    last.is_some_and(|last| last.check_home(Some(home)).is_ok())
+}
+
+/// The epoch in which the backup's last writer was confirmed, or 0.
+pub(crate) fn confirmed_epoch(backup: &BackupManifest) -> u64 {
+    let last = Setting::in_config(&backup.volume.config).ok().flatten();
+    last.map_or(0, |last| last.confirmed_epoch)
+}
+
 /// Whether the cluster may succeed another writer of its location. Passing a store as an object, for which no setting
 /// is saved, counts as a confirmation.
 pub(crate) fn is_confirmed(manifest: &Manifest) -> Result<bool> {
@@ -248,7 +286,7 @@ pub(crate) fn with_confirmed(manifest: &Manifest, home: Option<&Home>) -> Manife
     next.version += 1;
     if let Ok(Some(mut setting)) = Setting::read(manifest) {
         setting.set_home(home);
-        setting.is_confirmed = true;
+        (setting.is_confirmed, setting.confirmed_epoch) = (true, manifest.epoch);
         next.config.insert(SETTING_KEY.into(), setting.encode());
     }
     next
@@ -288,14 +326,30 @@ impl Setting {
     fn set_home(&mut self, home: Option<&Home>) {
         self.home = home.map(|home| home.path.clone()).unwrap_or_default();
         self.home_id = home.and_then(|home| home.id);
+        self.home_hardware = home.map(|home| home.hardware.clone()).unwrap_or_default();
+    }
+
+    /// Fails if the backup is encrypted, and would continue in another location without a key.
+    fn check_move(&self, to: &BackupOptions, is_read_only: bool) -> Result<()> {
+        if self.key_fingerprint.is_none() || self.refused || to.key().is_some() || is_read_only {
+            return Ok(());
+        }
+        let expected = "a key for the new location, because the backup has been encrypted so far (to stop that, open the cluster once with backup=False)";
+        Err(Error::invalid("backup_key", expected, "none"))
     }
 
     /// Fails unless `home` is the directory that the setting names. An equal identity at another path is not enough,
     /// because a snapshot of a whole disk preserves it.
     fn check_home(&self, home: Option<&Home>) -> StepResult<()> {
+        let is_other = |(name, id): (&String, &String)| {
+            self.home_hardware.get(name).is_some_and(|own| own != id)
+        };
         let what = match home {
             Some(home) if DirectoryId::differ(self.home_id, home.id) => "is a copy of",
             Some(home) if self.home != home.path => "was moved or copied from",
+            Some(home) if home.hardware.iter().any(is_other) => {
+                "is on another disk or machine than"
+            }
             _ => return Ok(()),
         };
         Err(StepError::Unconfirmed(format!(

@@ -20,6 +20,7 @@ use aurora_proto::{Manifest, Volume};
 use crate::encryption::ClusterKey;
 use crate::error::{Error, Result};
 use crate::io::directory_id::directory_id;
+use crate::io::hardware_ids::hardware_ids;
 use crate::options::OpenOptions;
 use crate::repair::Repair;
 use crate::storage::Storage;
@@ -64,6 +65,7 @@ pub(crate) fn setup_of(
     let home = options.remote.is_none().then(|| Home {
         path: site.dir.to_string_lossy().into(),
         id: directory_id(&site.dir),
+        hardware: hardware_ids(&site.dir),
     });
     let opening = Opening {
         manifest,

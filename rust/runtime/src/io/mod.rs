@@ -7,6 +7,7 @@ pub(crate) mod direct_io;
 pub(crate) mod directory_id;
 pub(crate) mod external_sort;
 pub(crate) mod fault_domains;
+pub(crate) mod hardware_ids;
 pub(crate) mod io_size;
 pub(crate) mod members_file;
 pub(crate) mod memory;
