@@ -169,6 +169,18 @@ tests:
           - exp_labels: {severity: warning}
             exp_annotations:
               summary: The commits of over 15 minutes cannot be restored yet. Check the backup's store and the network.
+  - name: a region replica stops following
+    interval: 1m
+    input_series:
+      - {series: AuroraBinlogReplicaLag, values: 0x9 61+60x9}
+    alert_rule_test:
+      - {alertname: AuroraRegionReplicaBehind, eval_time: 14m}
+      - alertname: AuroraRegionReplicaBehind
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: This cluster is over a minute behind the one that it follows. The status has the cause.
   - name: the disk of the audit log is full
     interval: 1m
     input_series:

@@ -21,6 +21,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A replica is over 10 s behind. Check its CPU and its network.
+      - alert: AuroraRegionReplicaBehind
+        expr: AuroraBinlogReplicaLag > 60
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: This cluster is over a minute behind the one that it follows. The status has the cause.
       - alert: AuroraCommitsSlow
         expr: CommitLatency > 100
         for: 10m

@@ -12,11 +12,14 @@ from typing import Any, Literal, Self
 from aurora_engine import _engine
 from aurora_engine._schema.sql_text import DATABASE, SCHEMA
 from aurora_engine._util.arguments import check_number, seconds_of
-from aurora_engine.exceptions import SchemaMismatch
+from aurora_engine.exceptions import InvalidOption, SchemaMismatch
 
 POSITION_MAX = 2**63 - 1
 _EPOCH = dt.datetime(1970, 1, 1, tzinfo=dt.UTC)
 _BATCH_ROWS = 65_536
+_HAS_NO_ROWS = """
+    SELECT relkind = 'p' FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+    WHERE nspname = $1 AND relname = $2 AND relkind IN ('p', 'v')"""
 
 _Event = (
     _engine.RowChanges | _engine.LoggedLoad | tuple[_engine.RowChanges | None, _engine.RowChanges | None, bool, bool]
@@ -207,9 +210,16 @@ class ChangeStream:
         self._position, time, token, events = self._commits.popleft()
         return LoggedCommit(self._position, time_of(time), token, events) if events else None
 
-    def _copy(self) -> ChangeStream:
-        """A stream that reads ahead for batches, so that this one moves only when a batch is handed out."""
-        return ChangeStream(self._cluster, self._position, self._timeout_s, self._instance)
+    def _copy_for(self, table: str, *, schema: str = SCHEMA, database: str = DATABASE) -> ChangeStream:
+        """A stream that reads ahead for a table's batches, so that this one moves only when a batch is handed out."""
+        cluster = self._cluster
+        # A name that is unknown is accepted, because its table may have been dropped or be created later.
+        if cluster.sql("SELECT 1 FROM pg_database WHERE datname = $1", [database]).to_list():
+            for (is_partitioned,) in _engine.sql_in_database(cluster, database, _HAS_NO_ROWS, [schema, table]):
+                kind, parts = ("partitioned table", "partitions") if is_partitioned else ("view", "tables")
+                message = f"the {kind} {table!r} has no changes of its own; stream each of its {parts}"
+                raise InvalidOption(message, option="table", expected="a table that stores rows", got=table)
+        return ChangeStream(cluster, self._position, self._timeout_s, self._instance)
 
     def _move_to(self, position: int) -> None:
         self._position, self._reader, self._commits = position, None, deque()
@@ -218,9 +228,10 @@ class ChangeStream:
         """Yields the changes of the table with this name in batches. The columns follow its schema changes.
 
         Raises:
+            InvalidOption: The name is that of a partitioned table or a view, whose rows are logged under other names.
             SchemaMismatch: Another table was renamed to this name, so its rows are not in the stream.
         """
-        ahead = self._copy()
+        ahead = self._copy_for(table, schema=schema, database=database)
         while ahead._commits or ahead._fetch(self._timeout_s):  # noqa: SLF001
             for batch in ahead._batches(table, schema=schema, database=database):  # noqa: SLF001
                 self._move_to(batch.position)

@@ -15,6 +15,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
+from aurora_engine.cli import main
 from tests.readings import Reading, content
 from tests.support import PATIENCE_S, eventually
 
@@ -192,6 +193,7 @@ def test_a_scheduled_drill_leaves_half_of_the_free_space(tmp_path: Path, monkeyp
         usage, shrinking = shutil.disk_usage(tmp_path), (3**power for power in range(10_000, 0, -1))
         monkeypatch.setattr(shutil, "disk_usage", lambda _: usage._replace(free=next(shrinking)))
         assert "more than half of the free space" in str(run_a_drill(db).error)
+        assert main(["status", str(tmp_path / "db"), "--check"]) == 1
 
 
 DRILL_FOREVER = """

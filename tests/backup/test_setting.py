@@ -203,6 +203,7 @@ def test_a_lazy_restore_does_not_show_the_password(s3: S3, tmp_path: Path) -> No
         with pytest.raises(ex.RestoreIncomplete) as caught:
             db.wait_restored(timeout=0.01)
         assert "hunter2" not in f"{caught.value} {vars(caught.value)}"
+        eventually(lambda: main(["status", str(tmp_path / "lazy"), "--check"]) == 1)
 
 
 def test_the_status_of_a_closed_cluster_shows_its_backup(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -245,3 +246,31 @@ def test_invalid_options_are_named(tmp_path: Path, option: str, value: object) -
         au.open(tmp_path / "db", **options)
     assert caught.value.option == option
     assert not list(tmp_path.iterdir())
+
+
+def test_a_chosen_retention_outlasts_a_pause_and_a_move(tmp_path: Path) -> None:
+    path = tmp_path / "db"
+    au.open(path, backup=tmp_path / "first", backup_retention_days=30).close()
+    for _ in range(2):
+        au.open(path, backup=False).close()
+    for name in ("first", "second"):
+        au.open(path, backup=tmp_path / name).close()
+        assert au.backups(tmp_path / name).retention_days == 30
+
+
+def test_an_encrypted_backup_does_not_continue_in_plaintext(tmp_path: Path) -> None:
+    path, place = tmp_path / "db", tmp_path / "backup"
+    with au.open(path, backup=place, backup_key=KEY) as db:
+        add(db, 1)
+        db.snapshot("one")
+        db.copy_snapshot("one", tmp_path / "copied by the cluster")
+    au.copy_snapshot(place, "one", tmp_path / "copied", key=KEY)
+    au.restore(place, memory=True, key=KEY, backup=tmp_path / "of a restore").close()
+    with pytest.raises(ex.InvalidOption, match="backup_key"):
+        au.open(path, backup=tmp_path / "moved")
+    assert not (tmp_path / "moved").exists()
+    au.open(path, backup=tmp_path / "moved", backup_key=KEY).close()
+    for name in ("copied by the cluster", "copied", "of a restore", "moved"):
+        with pytest.raises(ex.BackupFailed, match="encrypted"):
+            restored(tmp_path / name)
+        assert restored(tmp_path / name, key=KEY) == [1]

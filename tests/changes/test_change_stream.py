@@ -312,3 +312,16 @@ def test_the_stream_of_a_random_workload_rebuilds_the_tables(seed):
             for commit in stream:
                 model.apply(commit)
         model.check(db)
+
+
+@pytest.mark.parametrize("name", ["parted", "seen"])
+def test_batches_are_refused_for_a_name_that_would_never_have_any(db, name):
+    db.sql("create table parted (id int primary key) partition by range (id)")
+    db.sql("create table part partition of parted default")
+    db.sql("create view seen as table parted")
+    position = db.enable_change_log().position
+    db.sql("insert into parted values (1)")
+    with pytest.raises(ex.InvalidOption, match="no changes of its own"):
+        next(db.change_stream(position, timeout=0).to_arrow(name))
+    assert len(list(db.change_stream(position, timeout=0).to_arrow("part"))) == 1
+    assert list(db.change_stream(position, timeout=0).to_arrow(name, database="not_yet")) == []

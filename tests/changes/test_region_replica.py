@@ -1,5 +1,6 @@
 """Region replicas: they end equal to their source, refuse writes, and take over."""
 
+import datetime as dt
 import json
 import shutil
 import socket
@@ -14,7 +15,10 @@ import pytest
 import aurora_engine as au
 from aurora_engine import exceptions as ex
 from aurora_engine.cli import main
+from aurora_engine.replication import state
 from tests.changes.workload import Workload, catch_up, contents, rows_of
+from tests.cli.serving import get
+from tests.server.certificates import self_signed
 from tests.support import PATIENCE_S, QUICK, eventually, size
 
 STATE = "select current_setting('transaction_read_only'), pg_is_in_recovery()"
@@ -34,8 +38,8 @@ def replica(source, tmp_path):
         yield db
 
 
-def is_in_state(replica, state):
-    return eventually(lambda: replica.replication().state == state, every_s=0.02)
+def is_in_state(replica, expected):
+    return eventually(lambda: replica.replication().state == expected, every_s=0.02)
 
 
 def test_everything_arrives_and_a_promoted_replica_continues_it(source, replica):
@@ -378,6 +382,61 @@ def test_over_a_network_link_that_breaks(source, tmp_path, monkeypatch):
         assert contents(replica) == contents(source)
         assert is_in_state(replica, "following")
     relay.close()
+
+
+def test_a_source_on_another_machine_must_prove_its_name(source, replica, tmp_path, monkeypatch):
+    monkeypatch.setenv("PGPASSWORD", "secret")
+    for name in ("PGSSLMODE", "PGSSLROOTCERT"):
+        monkeypatch.delenv(name, raising=False)
+    # This spelling of the loopback address counts as a name, which could mean any machine.
+    host = "127.0.1"
+    tls = self_signed(tmp_path, hosts=(host,))
+    plain, secured = (
+        f"postgresql://admin@{host}:{source.serve(port=0, password='secret', **options).port}/aurora"
+        for options in ({}, tls)
+    )
+    for url, fault in ((plain, "does not support SSL"), (secured, "certificate")):
+        replica.follow(url)
+        eventually(lambda fault=fault: fault in (replica.replication().error or ""))
+    for url in (f"{secured}?sslrootcert={tls['tls_cert']}", f"{plain}?sslmode=disable"):
+        replica.follow(url)
+        source.sql("insert into t (body) values ('sent')")
+        catch_up(replica, source)
+    with pytest.raises(ex.InvalidOption, match="would store its password"):
+        replica.follow(f"{secured}?sslpassword=secret")
+
+
+def test_a_replica_that_has_stopped_or_fallen_behind_fails_the_check(source, replica, capsys, monkeypatch):
+    check = ["status", replica.path, "--check"]
+    source.snapshot("before")
+    source.sql("insert into t (body) values ('undone')")
+    catch_up(replica, source)
+    assert main(check) == 0
+    undo = source.backtrack("before").from_lsn
+    assert is_in_state(replica, "stopped")
+    assert main(check) == 1
+    assert "does not follow its source: ChangeLogRewound" in capsys.readouterr().err
+    with replica.serve(port=0, http_port=0, trust=True) as server:
+        status, body = get(f"{server.http_url}/health")
+    assert (status, json.loads(body)["replication"]) == (200, "the replica does not follow its source")
+    source.backtrack(undo)
+    assert is_in_state(replica, "following")
+    assert main(check) == 0
+    source.close()
+    assert is_in_state(replica, "disconnected")
+    monkeypatch.setattr(state, "LAG_MAX", dt.timedelta())
+    assert main(check) == 1
+    assert "lacks its source's commits" in capsys.readouterr().err
+
+
+def test_the_log_of_a_replica_is_not_deleted_by_accident(source, replica):
+    with pytest.raises(ex.InvalidOption, match="forget_region_replica"):
+        source.disable_change_log()
+    source.sql("insert into t (body) values ('still sent')")
+    catch_up(replica, source)
+    source.forget_region_replica(replica.status().cluster)
+    source.disable_change_log()
+    assert source.change_log() is None
 
 
 def test_only_a_superuser_reads_the_log_through_sql(source):

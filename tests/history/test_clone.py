@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import datetime as dt
 import shutil
 from importlib.metadata import entry_points
 from pathlib import Path
@@ -12,6 +13,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import exceptions as ex
 from tests.readings import Reading, content, put
+from tests.support import eventually
 
 pytest_plugins = ["pytester"]
 
@@ -351,3 +353,33 @@ def test_rows_of_every_kind_come_back(db: au.Cluster, kind: au.RowKind) -> None:
     assert pa.table(db.changes(table, since=before))["value"].to_pylist() == [1, 2, 3]
     assert db.run(lambda tx: tx.restore_rows(table, from_=before)) == {"insert": 1, "update": 1, "delete": 0}
     assert content(db) == {1: 1, 2: 2}
+
+
+def test_a_drop_leaves_other_files_in_the_directory(tmp_path: Path) -> None:
+    home = tmp_path / "bank"
+    with au.open(home) as db:
+        put(db, db.create_table("readings", Reading), {1: 1})
+    (home / "bank.key").write_text("mine")
+    au.drop_cluster(home, name="bank", skip_final_snapshot=True)
+    assert [entry.name for entry in home.iterdir()] == ["bank.key"]
+
+
+def test_the_present_is_a_point_in_time_after_a_backtrack_below_the_gc_horizon(tmp_path: Path) -> None:
+    with au.open(tmp_path / "db", window=dt.timedelta(milliseconds=200)) as db:
+        table = db.create_table("readings", Reading)
+        put(db, table, {1: 1})
+        db.snapshot("old")
+        collected = put(db, table, {1: 2})
+        last = put(db, table, {1: 3})
+        eventually(lambda: db.status().points.gc_horizon >= last.lsn)
+        db.set_backtrack_window(dt.timedelta(hours=1))
+        db.backtrack("old")
+        assert db.vdl < db.status().points.gc_horizon
+        for at in (db.vdl, dt.datetime.now(dt.UTC)):
+            with db.clone(memory=True, at=at) as clone:
+                assert content(clone) == {1: 1}
+        assert len(db.changes(table, since=db.vdl)) == 0
+        assert db.backtrack(use_earliest=True).lsn == db.vdl
+        for at in (collected.lsn, collected.time):
+            with pytest.raises(ex.OutsideWindow):
+                db.clone(memory=True, at=at)

@@ -108,7 +108,7 @@ class Supervisor:
         """Returns the answer to a health check: the cluster is healthy while a writer is."""
         writer = next(iter(self._writers()), None)
         report = None if writer is None else writer.report("health")
-        health = {key: report[key] for key in ("status", "backup") if key in report} if report else {}
+        health = {key: report[key] for key in ("status", "backup", "replication") if key in report} if report else {}
         return {"status": "no writer answers", **health, "instances": self.instances()}
 
     def metrics(self) -> list[Metric]:

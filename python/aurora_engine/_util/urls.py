@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ipaddress
 import os
 import re
 from pathlib import Path
@@ -25,6 +26,14 @@ def is_mistyped_url(path: str) -> bool:
 def is_url(path: object) -> TypeGuard[str]:
     """Whether a cluster's path is the URL of a distributed cluster. A directory of that name that has data wins."""
     return isinstance(path, str) and path.startswith("aurora://") and not holds_data(Path(path))
+
+
+def is_loopback(host: str) -> bool:
+    """Whether a host is certain to be this machine, whatever a name server says."""
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
 
 
 def tls_directory(tls: StrPath | None) -> str:

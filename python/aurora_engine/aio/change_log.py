@@ -65,7 +65,7 @@ class AsyncChangeStream:
 
     async def to_arrow(self, table: str, **place: str) -> AsyncIterator[ChangeBatch]:
         """Yields the batches of ``ChangeStream.to_arrow``."""
-        ahead = AsyncChangeStream(await to_thread(self._stream._copy))
+        ahead = AsyncChangeStream(await to_thread(lambda: self._stream._copy_for(table, **place)))
         while ahead._stream._commits or await ahead._wait():
             batches = ahead._stream._batches(table, **place)
             while some := await _take(batches, 1):

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import os
+import re
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -16,6 +17,7 @@ from aurora_engine.exceptions import AuroraError, SqlError
 _FAILED, _INTERRUPTED = 1, 130
 _HISTORY_LINES = 1000
 _CONTEXT_CHARS = 60
+_MAY_HOLD_PASSWORD = re.compile(r"\b(password|identified)\b", re.IGNORECASE)
 _PROMPT_MARKS = {"idle": "", "open": "*", "failed": "!"}
 
 _RELATIONS = """
@@ -71,11 +73,13 @@ class Shell:
         """Reads statements from the terminal until its input ends. Ctrl-C cancels a statement or clears the input."""
         print("End a statement with a semicolon. \\d lists the tables. Type \\q or press Ctrl-D to quit.")
         pending = ""
-        with _history():
+        with _history() as forget_line:
             while True:
                 try:
                     mark = _PROMPT_MARKS[self._session.transaction_status]
                     line = input(f"aurora{'-' if pending else '='}{mark}> ")
+                    if line and _MAY_HOLD_PASSWORD.search(pending + line):
+                        forget_line(line)
                     if not pending and line.strip().rstrip(";") in ("\\q", "quit", "exit"):
                         break
                     if not pending and _is_command(line):
@@ -156,20 +160,28 @@ def _describe(error: AuroraError, statement: str) -> str:
 
 
 @contextmanager
-def _history() -> Iterator[None]:
-    """Enables line editing, and keeps the history in a file that only its owner can read."""
+def _history() -> Iterator[Callable[[str], None]]:
+    """Enables line editing, and keeps the history in a file that only its owner can read.
+
+    It yields a function that takes the line which was just entered out of the history.
+    """
     try:
         import readline  # noqa: PLC0415 - the import changes how input() works
     except ImportError:
-        yield
+        yield lambda _: None
         return
     path = Path(os.environ.get("AURORA_SQL_HISTORY") or Path.home() / ".aurora_sql_history")
     with suppress(OSError):
         path.touch(mode=0o600)
         readline.read_history_file(path)
     readline.set_history_length(_HISTORY_LINES)
+
+    def forget(line: str) -> None:
+        if (count := readline.get_current_history_length()) and readline.get_history_item(count) == line:
+            readline.remove_history_item(count - 1)
+
     try:
-        yield
+        yield forget
     finally:
         # readline replaces the file, which must not happen to /dev/null.
         if path.is_file():

@@ -28,7 +28,7 @@ from aurora_engine.cli.common import (
 from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import AuroraError, MissingExtra, QuorumLost
 from aurora_engine.status import standard_event
-from aurora_engine.status.server import backup_problems, live_status, problems_of, view_of
+from aurora_engine.status.server import background_problems, live_status, problems_of, view_of
 from aurora_engine.status.survey import survey
 
 
@@ -41,7 +41,9 @@ def add_commands(commands: Commands) -> None:
     mode = command.add_mutually_exclusive_group()
     mode.add_argument("--watch", action="store_true", help="refresh the status until Ctrl-C")
     mode.add_argument(
-        "--check", action="store_true", help="exit with 1 if commits or the backup fail, or data may be lost"
+        "--check",
+        action="store_true",
+        help="exit with 1 if commits, the backup or replication fail, or data may be lost",
     )
     command.add_argument("--interval", type=float, default=1.0, help="seconds between refreshes with --watch")
     command.add_argument("--count", "--looks", dest="looks", type=int, metavar="N", help="stop --watch after N updates")
@@ -76,7 +78,7 @@ def _view_of_directory(directory: str, open_cluster: Callable[..., Cluster]) -> 
             if not is_open:
                 # That this open is read-only says nothing about the cluster.
                 view["problems"] = problems_of(db._quorum_fault(), view["discarded"])  # noqa: SLF001
-                view["problems"] += backup_problems(db.status().backup)
+                view["problems"] += background_problems(db.status())
         if not is_open:
             view["kept_replicas"] = [dict(zip(("name", "tier", "instance_class"), one, strict=True)) for one in kept]
             named = ", ".join(f"{name} (tier {tier}, {size})" for name, tier, size in kept)
@@ -92,19 +94,19 @@ def _survey(options: argparse.Namespace) -> int:
         time.sleep(seconds_of("interval", options.interval) if look else 0)
         view = survey(options.directory, tls_directory(options.tls))
         if options.check and view["writer"] and not view["problems"]:
-            view["problems"] += _backup_problems(options)
+            view["problems"] += _problems_of_writer(options)
         show(options, view, view["text"])
         verdict = _verdict(options, view)
     return verdict
 
 
-def _backup_problems(options: argparse.Namespace) -> list[str]:
-    """Asks the writer of a distributed cluster, because only it knows the state of the backup."""
+def _problems_of_writer(options: argparse.Namespace) -> list[str]:
+    """Asks the writer of a distributed cluster, because only it knows the state of the backup and the replication."""
     try:
         with opener(options)(options.directory, read_only=True) as db:
-            return backup_problems(db.status().backup)
+            return background_problems(db.status())
     except AuroraError as error:
-        print(f"The backup was not checked: {printable(str(error))}", file=sys.stderr)
+        print(f"The backup and the replication were not checked: {printable(str(error))}", file=sys.stderr)
         return []
 
 

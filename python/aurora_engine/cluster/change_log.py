@@ -7,7 +7,7 @@ import datetime as dt
 from aurora_engine import _engine
 from aurora_engine._util.arguments import check_number, invalid_option
 from aurora_engine.change_log import POSITION_MAX, ChangeLog, ChangeStream, change_log_of
-from aurora_engine.exceptions import ChangeLogOff
+from aurora_engine.exceptions import ChangeLogOff, InvalidOption
 from aurora_engine.notifications import Listener
 from aurora_engine.replication import state
 
@@ -34,7 +34,17 @@ class ChangeLogging(_engine.Cluster):
         return log
 
     def disable_change_log(self) -> None:
-        """Deletes the change log. Its consumers, region replicas included, cannot resume afterwards."""
+        """Deletes the change log. Its consumers cannot resume afterwards.
+
+        Raises:
+            InvalidOption: The cluster has region replicas. Free their places first, with ``forget_region_replica``.
+        """
+        if ids := ", ".join(one.cluster for one in state.replicas_of(state.read(self))):
+            message = (
+                f"the region replicas {ids} could never follow again without the change log; "
+                "to give them up, call forget_region_replica (region-replicas --forget) first"
+            )
+            raise InvalidOption(message, option="cluster", expected="a cluster without region replicas", got=ids)
         _engine.set_change_log(self, None)
 
     def change_log(self, view: _engine.View | None = None) -> ChangeLog | None:

@@ -42,8 +42,8 @@ def drop_cluster(
 ) -> Path | None:
     """Deletes a cluster. By default a final snapshot is kept next to it as an independent cluster.
 
-    A directory that is a mount point is emptied and stays. The nodes of a distributed cluster are erased and become
-    spares. A warning names those that did not answer.
+    A directory stays if it is a mount point, or if it has other files, such as a key or a backup. The nodes of a
+    distributed cluster are erased and become spares. A warning names those that did not answer.
 
     Args:
         path: The cluster's directory or URL. The cluster must not be open.
@@ -84,7 +84,9 @@ def drop_cluster(
             db.clone(kept).close()
     has_mounts = any(above.is_mount() for node in nodes for above in _between(home, node))
     zones = {wal.parent.parent for wal in home.glob("*/log/log-[0-9]*")}
-    if has_mounts or not _remove(home):
+    ours = {*zones, *(above for node in nodes for above in _between(home, node))}
+    has_others = any(entry not in ours and not OF_CLUSTER.fullmatch(entry.name) for entry in home.iterdir())
+    if has_mounts or has_others or not _remove(home):
         _clear(home, OF_CLUSTER)
         for zone in zones:
             shutil.rmtree(zone / "log")

@@ -122,7 +122,7 @@ class Regions(ChangeLogging):
             region: The replica's region.
             source: The ``postgresql://`` URL at which the replica reaches this cluster's server. By default it reads
                 through the process that has this cluster's directory open, which must be on the same machine. A
-                distributed cluster has no default.
+                distributed cluster has no default. Except on loopback, ``sslmode`` defaults to ``verify-full``.
             private: Let only this user read the replica. If false, the umask decides.
             tls: For a URL as ``place``, as in ``clone``.
 

@@ -144,6 +144,8 @@ def _warnings(status: Status, nodes: list[dict[str, Any]], copies: dict[int, int
         found.append(backup.problem or "the backup is failing")
     if status.replication is not None and status.replication.state in ("disconnected", "stopped"):
         found.append(f"replication from the source is {status.replication.state}")
+    elif status.replication is not None and status.replication.problem:
+        found.append(status.replication.problem)
     return found
 
 

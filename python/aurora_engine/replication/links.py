@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import select
+import ssl
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -14,10 +15,12 @@ from urllib.parse import parse_qs, urlsplit
 from aurora_engine import _engine
 from aurora_engine._util.arguments import invalid_option, path_of
 from aurora_engine._util.paths import location
+from aurora_engine._util.urls import is_loopback
 from aurora_engine.exceptions import AlreadyOpen, InvalidOption, MissingExtra
 
 _SCHEMES = ("postgresql://", "postgres://")
 _TIMEOUT_S = 10
+_OWN_AUTHORITIES = "~/.postgresql/root.crt"
 _BYTEA, _BINARY = 17, 1
 
 
@@ -38,7 +41,7 @@ def source_of(source: str | os.PathLike[str]) -> str:
     if not text.startswith(_SCHEMES):
         raise invalid_option("source", "a directory or a postgresql:// URL", f"a {text.partition(':')[0]}:// URL")
     parts = urlsplit(text)
-    if parts.password is not None or "password" in parse_qs(parts.query):
+    if parts.password is not None or {"password", "sslpassword"} & parse_qs(parts.query).keys():
         message = "the source's URL would store its password in the cluster; put it in ~/.pgpass or PGPASSWORD"
         raise InvalidOption(message, option="source", expected="a URL without a password", got="a password")
     _psycopg()
@@ -81,12 +84,33 @@ def _psycopg() -> Any:
     return psycopg
 
 
+def _tls_defaults(given: dict[str, str]) -> dict[str, str]:
+    """The parameters that verify a server on another machine, unless the user has chosen an ``sslmode``.
+
+    By default libpq falls back to plain text, and gives the superuser's password to whoever asks for it.
+    """
+
+    def setting(name: str) -> str:
+        return given.get(name) or os.environ.get(f"PG{name.upper()}", "")
+
+    hosts = (setting("hostaddr") or setting("host")).split(",")
+    is_local = all(not host or host.startswith(("/", "@")) or is_loopback(host) for host in hosts)
+    # A service may name any host.
+    if setting("sslmode") or (is_local and (hosts != [""] or not setting("service"))):
+        return {}
+    system = ssl.get_default_verify_paths().cafile
+    if system is None or setting("sslrootcert") or os.path.exists(os.path.expanduser(_OWN_AUTHORITIES)):  # noqa: PTH110, PTH111 - a user may have no home
+        return {"sslmode": "verify-full"}
+    return {"sslmode": "verify-full", "sslrootcert": system}
+
+
 class _Server:
     """A connection to ``aurora-engine serve``, as a superuser."""
 
     def __init__(self, url: str) -> None:
         self._psycopg = _psycopg()
-        self._connection = self._psycopg.connect(url, autocommit=True, connect_timeout=_TIMEOUT_S)
+        tls = _tls_defaults(self._psycopg.conninfo.conninfo_to_dict(url))
+        self._connection = self._psycopg.connect(url, autocommit=True, connect_timeout=_TIMEOUT_S, **tls)
 
     def fetch(self, request: bytes) -> bytes:
         # psycopg's own calls wait for ever on a link that drops packets.

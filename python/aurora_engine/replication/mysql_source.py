@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ipaddress
 import os
 import secrets
 import ssl
@@ -13,6 +12,7 @@ from urllib.parse import parse_qsl, unquote, urlencode, urlsplit
 
 from aurora_engine import _engine
 from aurora_engine._util.arguments import invalid_option, path_of
+from aurora_engine._util.urls import is_loopback
 from aurora_engine.exceptions import InvalidOption, ReplicationStopped, SqlError
 from aurora_engine.replication import state
 from aurora_engine.replication.links import LinkError
@@ -22,13 +22,6 @@ _PORT = 3306
 _BATCH_ROWS = 1000
 _CONNECTION_FAILURE = "08006"
 _NO_TLS, _SYSTEM_TLS = "off", "system"
-
-
-def _is_loopback(host: str) -> bool:
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return host == "localhost"
 
 
 def source_of(
@@ -48,7 +41,7 @@ def source_of(
         # It is not shown, as it may have a password.
         raise invalid_option("url", expected, "something else")
     if tls is None:
-        tls = not _is_loopback(parts.hostname)
+        tls = not is_loopback(parts.hostname)
     options = {"tls": _SYSTEM_TLS if tls is True else _NO_TLS if tls is False else _file("tls", tls)}
     if password_file is not None:
         options["password_file"] = _file("password_file", password_file)

@@ -33,6 +33,9 @@ _OWNERS = {SOURCE: "source of", REPLICAS: "replicas of"}
 FOLLOWING = (SOURCE, POSITION, BINLOG_POSITION, TIME, BEHIND_SINCE, LINK_ERROR, APPLY_ERROR)
 """The names that a promotion removes, besides ``READ_ONLY``."""
 
+LAG_MAX = dt.timedelta(minutes=1)
+"""How far a healthy replica may be behind its source."""
+
 State = Mapping[str, str]
 
 
@@ -112,6 +115,15 @@ class ReplicationStatus:
     """Why it does not follow."""
     binlog_position: str | None = None
     """In place of ``position`` for a MySQL or MariaDB source: the applied GTID set, or a file and an offset."""
+
+    @property
+    def problem(self) -> str | None:
+        """Why the replica needs attention: it has stopped following, or is more than a minute behind."""
+        if self.error is not None and self.state in ("stopped", "idle"):
+            return "the replica does not follow its source"
+        if self.lag is not None and self.lag > LAG_MAX:
+            return f"the replica lacks its source's commits of the last {self.lag.total_seconds():,.0f} s"
+        return None
 
     def __str__(self) -> str:
         if self.source is None:

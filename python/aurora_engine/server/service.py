@@ -280,4 +280,5 @@ def _health_of(cluster: Monitored) -> dict[str, str]:
     status = cluster.status()
     # The backup has a field of its own, so that a load balancer keeps a writer whose backup has stalled.
     backup = {} if status.backup is None else {"backup": status.backup.problem or "ok"}
-    return {"status": problem_of(cluster, status) or "ok", **backup}
+    replication = {} if status.replication is None else {"replication": status.replication.problem or "ok"}
+    return {"status": problem_of(cluster, status) or "ok", **backup, **replication}

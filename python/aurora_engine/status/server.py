@@ -24,9 +24,8 @@ from pathlib import Path
 from typing import Any
 
 from aurora_engine._util.unix_server import UnixServer, short_address
-from aurora_engine.backup import BackupStatus
 from aurora_engine.exceptions import AlreadyOpen, AuroraError, OwnerUnavailable
-from aurora_engine.status import Monitored, problem_of
+from aurora_engine.status import Monitored, Status, problem_of
 
 SOCKET = "status.sock"
 """The name of the socket in the cluster's directory."""
@@ -43,11 +42,19 @@ def problems_of(fault: str | None, discarded: Iterable[str]) -> list[str]:
     return [*filter(None, [fault]), *(f"possible data loss: see {folder}" for folder in discarded)]
 
 
-def backup_problems(backup: BackupStatus | None) -> list[str]:
-    """Returns what is wrong with a backup, with its cause."""
-    if backup is None or backup.problem is None:
-        return []
-    return [f"{backup.problem}: {backup.last_error or f'check {backup.url} and the network'}"]
+def background_problems(status: Status) -> list[str]:
+    """Returns what is wrong with the backup, its drill, a restore or the replication, each with its cause."""
+    backup, restore, replication = status.backup, status.restore, status.replication
+    found = []
+    if backup is not None and backup.problem is not None:
+        found.append(f"{backup.problem}: {backup.last_error or f'check {backup.url} and the network'}")
+    if backup is not None and backup.drill is not None and not backup.drill.ok:
+        found.append(str(backup.drill))
+    if restore is not None and not restore.complete and restore.last_error is not None:
+        found.append(f"the restore is incomplete: {restore.last_error}")
+    if replication is not None and replication.problem is not None:
+        found.append(f"{replication.problem}: {replication.error or 'check its load and the network'}")
+    return found
 
 
 def view_of(cluster: Monitored) -> dict[str, Any]:
@@ -59,7 +66,7 @@ def view_of(cluster: Monitored) -> dict[str, Any]:
     return {
         **dataclasses.asdict(status),
         "text": repr(status),
-        "problems": problems_of(problem_of(cluster, status), status.discarded) + backup_problems(status.backup),
+        "problems": problems_of(problem_of(cluster, status), status.discarded) + background_problems(status),
         "pid": os.getpid(),
         "events": [dataclasses.asdict(event) for event in cluster.events()[-EVENTS:]],
     }

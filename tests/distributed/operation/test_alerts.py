@@ -11,6 +11,7 @@ import pytest
 import yaml
 from prometheus_client.parser import text_string_to_metric_families
 
+import aurora_engine as au
 from tests.cli.serving import get, serving
 from tests.server.certificates import self_signed
 
@@ -43,6 +44,8 @@ def test_every_metric_and_state_that_they_name_is_exported(tmp_path: Path, repli
     with serving(tmp_path / "shop", *flags, "--tls-key", tls["tls_key"]) as served:
         families = text_string_to_metric_families(get(f"{served.http_url}/metrics")[1])
     exported = {(sample.name, sample.labels.get("state")) for family in families for sample in family.samples}
+    with au.open(tmp_path / "shop") as db, db.create_region_replica(tmp_path / "eu", region="eu") as replica:
+        exported |= {(metric.name, None) for metric in replica.metrics()}
     for rule in RULES:
         names = set(re.findall(r"[A-Za-z_]\w+", re.sub(r"\{.*?\}|\[.*?\]", "", rule["expr"]))) - NOT_OURS
         assert names or rule["expr"].startswith("up{")

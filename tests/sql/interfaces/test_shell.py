@@ -100,6 +100,8 @@ def test_the_shell_joins_a_shared_cluster_and_survives_errors_and_ctrl_c(cluster
                 enter(b"rollback; delete from t;", b"ROLLBACK")
                 shell.send_signal(signal.SIGINT)
                 assert b"Canceled" in read_until(terminal, b"aurora=> ")
+            enter(b"create user ann password", b"aurora-> ")
+            enter(b"'hunter2';", b"aurora=> ")
             enter(b"insert into t values (2);", b"aurora=> ")
             os.write(terminal, b"\\q\n")
             assert shell.wait(PATIENCE_S) == 0
@@ -109,4 +111,5 @@ def test_the_shell_joins_a_shared_cluster_and_survives_errors_and_ctrl_c(cluster
             os.close(device)
         assert db.sql("SELECT * FROM t ORDER BY id").to_list() == [(1, 1), (2, None)]
     assert "values" in history.read_text()
+    assert "hunter2" not in history.read_text()
     assert history.stat().st_mode & 0o077 == 0
