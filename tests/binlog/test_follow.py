@@ -111,6 +111,34 @@ def test_a_move_from_mysql_loses_nothing(source, tmp_path, gtids):
     assert position == (executed if gtids == "ON" else f"{file}:{offset}")
 
 
+def test_a_dump_and_a_password_file_may_be_saved_on_windows(source, tmp_path, monkeypatch):
+    run(source, "create trigger shop.trims before insert on shop.parent for each row set new.name = trim(new.name)")
+    dump, password = dump_of(source, tmp_path / "dump"), tmp_path / "password"
+    dump.write_text(dump.read_text(), encoding="utf-8-sig", newline="\r\n")
+    password.write_text(f"{source.password}\n", encoding="utf-16", newline="\r\n")
+    monkeypatch.delenv("MYSQL_PWD")
+    with au.open(memory=True) as db, serving(db) as ours:
+        db.follow_mysql(url_of(source), dump=dump, password_file=password)
+        run(source, "insert into shop.parent (name) values (' d ')")
+        db.catch_up_with_mysql(timeout=PATIENCE_S)
+        assert contents(ours) == contents(source)
+
+
+def test_files_in_another_encoding_are_refused_with_the_cause(source, tmp_path):
+    run(source, "insert into shop.parent (name) values ('José')")
+    dump, password = dump_of(source, tmp_path / "dump"), tmp_path / "password"
+    text = dump.read_text()
+    line = text[: text.index("José")].count("\n") + 1
+    password.write_text("sécret", encoding="cp1252")
+    with au.open(memory=True) as db:
+        with pytest.raises(ex.AuroraError, match=r"password, line 1: .* save the password file as UTF-8"):
+            db.follow_mysql(url_of(source), dump=dump, password_file=password)
+        for encoding, fault in (("utf-16", "UTF-16.*--result-file"), ("cp1252", f"line {line} of the dump is not")):
+            dump.write_text(text, encoding=encoding)
+            with pytest.raises(ex.InvalidOption, match=fault):
+                db.follow_mysql(url_of(source), dump=dump)
+
+
 @pytest.fixture
 def mariadb(tmp_path):
     program = shutil.which("mariadbd", path=f"{os.environ['PATH']}:/usr/sbin")

@@ -77,3 +77,9 @@ def test_a_new_table_keeps_the_types_of_json(db, write):
         (1, "12345", True, dt.date(2024, 1, 31), 1, None, "true", None, None),
         (2, "", None, None, "1", None, None, Decimal("0.1"), ["a"]),
     ]
+
+
+def test_an_empty_file_cannot_create_a_table(db, write):
+    with pytest.raises(ex.SchemaError, match="the source is empty"):
+        db.load("new", write("", "new.jsonl"), key="id")
+    assert "new" not in db.tables()

@@ -11,18 +11,10 @@ from contextlib import ExitStack, suppress
 
 from aurora_engine._files.errors import bad_file
 from aurora_engine._files.paths import DECOMPRESSORS, File
+from aurora_engine._util.encodings import Undecodable, decoded, encoding_of, line_breaks
 
 BLOCK_BYTES = 1 << 20
 LINE_END = re.compile(rb"\r\n?|\n")
-
-# UTF-32 comes first, because its little-endian mark begins with that of UTF-16.
-_MARKS = (
-    (codecs.BOM_UTF32_LE, "utf-32"),
-    (codecs.BOM_UTF32_BE, "utf-32"),
-    (codecs.BOM_UTF16_LE, "utf-16"),
-    (codecs.BOM_UTF16_BE, "utf-16"),
-    (codecs.BOM_UTF8, "utf-8"),
-)
 
 
 class Text:
@@ -39,24 +31,24 @@ class Text:
         """
         try:
             yield from self._blocks(on_read)
-        except _Undecodable as error:
+        except Undecodable as error:
             # Only an error needs the line, so the file is read again to count them.
-            line = 1 + _line_breaks(error.before)
-            with suppress(_Undecodable):
+            line = 1 + line_breaks(error.before)
+            with suppress(Undecodable):
                 for block in self._blocks(None):
-                    line += _line_breaks(block)
+                    line += line_breaks(block)
             fault = f'{error}; pass the file\'s encoding, such as encoding="cp1252", "utf-16-le" or "shift_jis"'
             raise bad_file(self.path, fault, line, option="encoding") from None
 
     def _blocks(self, on_read: Callable[[int], None] | None) -> Iterator[bytes]:
         held, is_first = b"", True
         try:
-            for decoded in self._decoded(self._stored(on_read)):
-                block = held + (decoded.removeprefix(codecs.BOM_UTF8) if is_first else decoded)
+            for text in self._decoded(self._stored(on_read)):
+                block = held + (text.removeprefix(codecs.BOM_UTF8) if is_first else text)
                 block, held = (block[:-1], b"\r") if block.endswith(b"\r") else (block, b"")
-                is_first = is_first and not decoded
+                is_first = is_first and not text
                 yield block
-        except _Undecodable as error:
+        except Undecodable as error:
             error.before = held + error.before
             raise
         yield held
@@ -73,31 +65,11 @@ class Text:
 
     def _decoded(self, stored: Iterator[bytes]) -> Iterator[bytes]:
         block = next(stored, b"")
-        encoding = self._encoding or next((name for mark, name in _MARKS if block.startswith(mark)), None)
-        # Latin letters in UTF-16 are valid UTF-8 with zeros between them, so the decoder would not object.
-        if encoding is None and 0 in block[:2]:
-            raise _Undecodable("the text is not UTF-8, and has no byte order mark", "")
-        encoding = encoding or "UTF-8"
+        encoding, blocks = self._encoding or encoding_of(block), itertools.chain([block], stored)
         if self._has_binary and codecs.lookup(encoding).name == "utf-8":
-            yield block
-            yield from stored
-            return
-        try:
-            for text in codecs.iterdecode(itertools.chain([block], stored), encoding):
-                yield text.encode()
-        except UnicodeDecodeError as error:
-            before = error.object[: error.start].decode(error.encoding, "replace")
-            raise _Undecodable(f"the text is not valid {encoding}", before) from None
-
-
-class _Undecodable(Exception):  # noqa: N818 - never leaves this module
-    def __init__(self, fault: str, before: str) -> None:
-        super().__init__(fault)
-        self.before = before.encode()
-
-
-def _line_breaks(text: bytes) -> int:
-    return text.count(b"\n") + text.count(b"\r") - text.count(b"\r\n")
+            yield from blocks
+        else:
+            yield from map(str.encode, decoded(blocks, encoding))
 
 
 def after_lines(blocks: Iterator[bytes], count: int) -> Iterator[bytes]:

@@ -81,7 +81,9 @@ class Inference:
         key = [name for name, _ in self._key]
         for name in (*key, *self._given):
             if name not in self._stated:
-                found = ", ".join(self._stated) or "none"
+                if not self._stated:
+                    raise self._error(name, "the source is empty, so it has no columns; create the table first")
+                found = ", ".join(self._stated)
                 remedy = "correct the name"
                 if self._has_csv:
                     remedy += ", or describe the CSV file with delimiter=, skip_rows= or header="

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import codecs
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Literal, TypedDict
 
 from aurora_engine._util.arguments import invalid_option
+from aurora_engine._util.encodings import is_encoding
 
 Format = Literal["csv", "jsonl", "parquet"]
 
@@ -76,15 +76,6 @@ def _is_character(value: Any) -> bool:
     return isinstance(value, str) and len(value) == 1 and value.isascii() and value not in "\r\n"
 
 
-def _is_encoding(value: Any) -> bool:
-    try:
-        "".encode(value)
-        codecs.getincrementaldecoder(value)
-    except (LookupError, TypeError, ValueError):
-        return False
-    return True
-
-
 def _is_date_format(value: Any) -> bool:
     return isinstance(value, str) and (value in ("DMY", "MDY") or "%" in value)
 
@@ -97,7 +88,7 @@ _RULES: dict[str, tuple[Callable[[Any], bool], str]] = {
     "format": (lambda value: value in ("csv", "jsonl", "parquet"), '"csv", "jsonl" or "parquet"'),
     "recursive": (_is_flag, "True or False"),
     "columns": (_by_name(lambda name: isinstance(name, str | None)), "a dict from names to column names or None"),
-    "encoding": (_is_encoding, 'the name of a text encoding, such as "cp1252"'),
+    "encoding": (is_encoding, 'the name of a text encoding, such as "cp1252"'),
     "delimiter": (_is_character, "one ASCII character"),
     "quote": (lambda value: value == "" or _is_character(value), 'one ASCII character, or "" for none'),
     "skip_rows": (lambda value: type(value) is int and value >= 0, "a number of lines"),

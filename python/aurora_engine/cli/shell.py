@@ -11,6 +11,7 @@ from pathlib import Path
 
 from aurora_engine._engine import SqlSession, split_sql
 from aurora_engine._query.sql_results import format_table
+from aurora_engine._util.encodings import Undecodable
 from aurora_engine._util.text import printable, printable_lines
 from aurora_engine.exceptions import AuroraError, SqlError
 
@@ -63,8 +64,12 @@ class Shell:
         except KeyboardInterrupt:
             print("Canceled.", file=sys.stderr)
             return _INTERRUPTED
+        except Undecodable as error:
+            remedy = "pass the script's encoding, such as --encoding cp1252"
+            print(f"ERROR: {error}; the script stopped before that line; {remedy}", file=sys.stderr)
+            return _FAILED
         except UnicodeError as error:
-            print(f"ERROR: the script is not valid UTF-8: {error}", file=sys.stderr)
+            print(f"ERROR: the statement is not valid UTF-8: {error}", file=sys.stderr)
             return _FAILED
         self._warn_of_open_transaction()
         return 0

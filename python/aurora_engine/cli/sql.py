@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import argparse
+import io
 import sys
 
+from aurora_engine._util.encodings import is_encoding, text_lines
 from aurora_engine._util.urls import is_url
 from aurora_engine.cli.common import (
     Commands,
@@ -31,11 +33,18 @@ def add_commands(commands: Commands) -> None:
     add_directory(command)
     add("-c", "--command", dest="commands", action="append", metavar="SQL", help="run this and exit; may be repeated")
     add("-d", "--database", metavar="NAME", help="the SQL database within the cluster (default: aurora)")
+    add("--encoding", type=_encoding, help="of a script that is not UTF-8 and has no byte order mark, such as cp1252")
     add("--create", action="store_true", help="create the cluster if there is none")
     add("--shared", action="store_true", help="open a closed cluster in shared mode, so that others can join")
     add("--read-only", action="store_true", help="open the cluster read-only, even while another process has it open")
     add_memory(command)
     add_audit_log(command)
+
+
+def _encoding(name: str) -> str:
+    if not is_encoding(name):
+        raise argparse.ArgumentTypeError(f"expected the name of a text encoding, such as cp1252, got {name!r}")
+    return name
 
 
 def _sql(options: argparse.Namespace) -> int:
@@ -48,7 +57,12 @@ def _sql(options: argparse.Namespace) -> int:
         cluster = join_or_open(options.directory, encryption_key(options), **how)
     with cluster as db, db.sql_session(database=options.database) as session:
         attach_audit_log(options, db)
+        # A result that the locale cannot show must not stop a script whose statement has committed.
+        if isinstance(sys.stdout, io.TextIOWrapper):
+            sys.stdout.reconfigure(errors="backslashreplace")
         shell = Shell(session)
         if options.commands:
             return shell.run_script(f"{command}\n;" for command in options.commands)
-        return shell.interact() if sys.stdin.isatty() else shell.run_script(sys.stdin)
+        if sys.stdin.isatty():
+            return shell.interact()
+        return shell.run_script(text_lines(sys.stdin.buffer, options.encoding))

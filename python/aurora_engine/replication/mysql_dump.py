@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import itertools
 import logging
 import re
@@ -41,25 +42,27 @@ _FOREIGN_KEYS = """
 _log = logging.getLogger("aurora_engine")
 
 
-def _statements(path: Path) -> Iterator[bytes]:
-    """A dump ends each statement with its line, and escapes the line breaks in its strings.
+def _statements(path: Path) -> Iterator[tuple[int, bytes]]:
+    """Yields each statement with the number of its first line.
 
+    A dump ends each statement with its line, and escapes the line breaks in its strings.
     A stored program is written as it was typed, and ends with another delimiter.
     """
     lines: list[bytes] = []
-    delimiter = b";"
+    delimiter, first = b";", 1
     with path.open("rb") as file:
-        for line in file:
+        for number, line in enumerate(itertools.chain([file.readline().removeprefix(codecs.BOM_UTF8)], file), 1):
+            first = first if lines else number
             if not lines and line.startswith(b"DELIMITER "):
                 delimiter = line.split()[-1]
-            elif lines or not line.startswith((b"--", b"\n", b"/*M!999999")) or _OFFSET.match(line):
+            elif lines or not (line.isspace() or line.startswith((b"--", b"/*M!999999"))) or _OFFSET.match(line):
                 lines.append(line)
                 if line.rstrip().endswith((b";", b";*/", b"; */") if delimiter == b";" else delimiter):
                     statement = b"".join(lines)
-                    yield statement if delimiter == b";" else statement.rstrip().removesuffix(delimiter)
+                    yield first, statement if delimiter == b";" else statement.rstrip().removesuffix(delimiter)
                     lines.clear()
     if lines:
-        yield b"".join(lines)
+        yield first, b"".join(lines)
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,18 +78,22 @@ class Dump:
 def read(path: Path) -> Dump:
     """Looks through a dump, and refuses one whose restore would fail or mislead."""
     with path.open("rb") as file:
+        # Windows PowerShell writes this for `>`. It has then decoded the output in the console's code page.
+        if file.read(2) in (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE):
+            message = f"{path} was converted to UTF-16, which can alter its text; dump again with --result-file"
+            raise _refusal(message, "a dump in UTF-8", "one in UTF-16")
         file.seek(max(0, path.stat().st_size - 200))
         if _LAST_LINE not in file.read():
             message = f"{path} is incomplete: it does not end with '-- Dump completed'; dump again, with comments"
             raise _refusal(message, "a whole dump, which ends with '-- Dump completed'", repr(str(path)))
     gtids, offset, databases = "", "", set()
-    for statement in _statements(path):
+    for line, statement in _statements(path):
         if found := _GTIDS.match(statement):
             gtids = "".join(found[1].decode(errors="replace").split())
         elif found := _OFFSET.match(statement):
             offset = b":".join(found.groups()).decode(errors="replace")
         elif found := _USE.match(statement):
-            databases.add(_text(found[1]).replace("``", "`"))
+            databases.add(_text(found[1], line).replace("``", "`"))
         elif statement.startswith(_EVENT):
             message = "the dump has events, which are not supported; dump again without --events"
             raise _refusal(message, "a dump without events", "one with some")
@@ -106,11 +113,12 @@ def _refusal(message: str, expected: str, got: str) -> InvalidOption:
     return InvalidOption(message, option="dump", expected=expected, got=got)
 
 
-def _text(statement: bytes) -> str:
+def _text(statement: bytes, line: int) -> str:
     try:
         return statement.decode()
     except UnicodeDecodeError as error:
-        message = "the dump is not valid UTF-8; dump again in UTF-8, with --hex-blob"
+        line += statement.count(b"\n", 0, error.start)
+        message = f"line {line} of the dump is not valid UTF-8; dump again in UTF-8, with --hex-blob"
         raise _refusal(message, "a dump made with --hex-blob, in UTF-8", "other bytes") from error
 
 
@@ -125,11 +133,11 @@ def restore(cluster: _engine.Cluster, dump: Dump) -> list[str]:
         if taken := sorted(dump.databases.intersection(name for (name,) in in_use)):
             message = f"the database {taken[0]!r} has tables already; drop it, or restore the dump into a new cluster"
             raise InvalidOption(message, option="dump", expected="databases without tables", got=taken[0])
-        for statement in _statements(dump.path):
+        for line, statement in _statements(dump.path):
             if any(pattern.match(statement) for pattern in (_OFFSET, _GTIDS, _FOR_REPLICA, _ONLY_A_SEED)):
                 continue
             charset = found[1] if (found := _CHARSET.match(statement)) else charset
-            text = statement.decode("latin1").translate(_LATIN1) if charset == b"latin1" else _text(statement)
+            text = statement.decode("latin1").translate(_LATIN1) if charset == b"latin1" else _text(statement, line)
             if statement.startswith(_PROGRAM_SETTING):
                 text = _REMOVED_MODE.sub("", text)
             if statement.startswith((_TRIGGER, _PROGRAM_SETTING, b"USE ")):

@@ -12,6 +12,7 @@ from urllib.parse import parse_qsl, unquote, urlencode, urlsplit
 
 from aurora_engine import _engine
 from aurora_engine._util.arguments import invalid_option, path_of
+from aurora_engine._util.encodings import Undecodable, text_lines
 from aurora_engine._util.urls import is_loopback
 from aurora_engine.exceptions import InvalidOption, ReplicationStopped, SqlError
 from aurora_engine.replication import state
@@ -67,9 +68,12 @@ def _login(source: str) -> tuple[str, int, str, str, bytes | None, int]:
     options, password = dict(parse_qsl(parts.query)), os.environ.get("MYSQL_PWD", "")
     try:
         if "password_file" in options:
-            password = Path(options["password_file"]).read_text(encoding="utf-8").rstrip("\r\n")
+            with Path(options["password_file"]).open("rb") as file:
+                password = "".join(text_lines(file)).rstrip("\r\n")
         authorities = _authorities(options["tls"])
-    except (OSError, UnicodeError) as error:
+    except Undecodable as error:
+        raise LinkError(f"{options['password_file']}, {error}; save the password file as UTF-8") from error
+    except OSError as error:
         raise LinkError(str(error)) from error
     # A source ends the older of two connections with one id.
     server_id = 2**31 + secrets.randbelow(2**31)

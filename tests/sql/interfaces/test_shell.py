@@ -18,7 +18,8 @@ from tests.support import PATIENCE_S
 @pytest.fixture
 def run(cluster_dir, monkeypatch, capsys):
     def run(*arguments, script=""):
-        monkeypatch.setattr(sys, "stdin", io.StringIO(script))
+        stored = script if isinstance(script, bytes) else script.encode()
+        monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(stored)))
         return main(["sql", str(cluster_dir), *arguments]), *capsys.readouterr()
 
     return run
@@ -57,6 +58,49 @@ def test_commands_list_and_describe_objects(run):
     ):
         assert expected in rows
     assert (status, "unknown command \\x" in err) == (1, True)
+
+
+SAVED_SCRIPT = "-- Names\nCREATE TABLE t (name text);\n\\dt\nINSERT INTO t\nVALUES ('Erdős Pál');\nSELECT name FROM t"
+
+
+@pytest.mark.parametrize(
+    ("encoding", "line_break", "flags"),
+    [
+        ("utf-8-sig", "\r\n", []),
+        ("utf-8-sig", "\n", ["--encoding", "utf-8"]),
+        ("utf-8", "\r", []),
+        ("utf-16", "\r\n", []),
+        ("utf-16-be", "\n", ["--encoding", "utf-16-be"]),
+        ("cp1250", "\r\n", ["--encoding", "cp1250"]),
+    ],
+)
+def test_a_script_is_read_as_an_editor_saves_it(run, encoding, line_break, flags):
+    status, out, err = run("--create", *flags, script=SAVED_SCRIPT.replace("\n", line_break).encode(encoding))
+    assert (status, err, out.splitlines()[-2]) == (0, "", " Erdős Pál")
+
+
+@pytest.mark.parametrize(("encoding", "line", "tables"), [("cp1250", 5, ["t"]), ("utf-16-le", 1, [])])
+def test_a_script_stops_at_a_line_in_another_encoding(run, cluster_dir, encoding, line, tables):
+    status, _, err = run("--create", script=SAVED_SCRIPT.encode(encoding))
+    assert (status, err.startswith(f"ERROR: line {line}: "), "--encoding" in err) == (1, True, True)
+    with au.open(cluster_dir) as db:
+        assert db.sql("SELECT tablename FROM pg_tables WHERE schemaname = 'public'").to_list() == [*zip(tables)]
+        assert not tables or db.sql("SELECT * FROM t").to_list() == []
+
+
+def test_an_unknown_encoding_creates_no_cluster(run, cluster_dir, capsys):
+    with pytest.raises(SystemExit):
+        run("--create", "--encoding", "base64")
+    assert ("the name of a text encoding" in capsys.readouterr().err, cluster_dir.exists()) == (True, False)
+
+
+def test_a_script_is_utf8_in_an_ascii_locale_too(cluster_dir):
+    done = subprocess.run(
+        [sys.executable, "-m", "aurora_engine", "sql", cluster_dir, "--create"],
+        input=SAVED_SCRIPT.encode(), capture_output=True, check=False, timeout=PATIENCE_S,
+        env=os.environ | {"LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"},
+    )  # fmt: skip
+    assert (done.returncode, done.stderr, done.stdout.splitlines()[-2]) == (0, b"", rb" Erd\u0151s P\xe1l")
 
 
 def test_a_missing_cluster_is_not_created(run, cluster_dir):
