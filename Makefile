@@ -39,6 +39,7 @@ MINUTES ?= 1
 INPUTS ?= 10000000
 ORDERS ?= 20000
 CASES ?= 5000
+CUTS ?= 16
 PYTHONS ?=
 # An installation of MySQL 8, with its programs in bin/. The tests read it too.
 export MYSQL_DIR ?= $(CURDIR)/.mysql
@@ -107,9 +108,9 @@ test-full: clients | $(PROTOC) ## Every test, with the full counts of random cas
 	@AURORA_TEST_TIER=full tools/run_steps.sh build+dev-tools test-rust,sim+test-python
 
 .PHONY: test-long
-test-long: ## Hours: 10,000 simulator seeds, a 30-minute soak, fuzzing, thread interleavings, AddressSanitizer
-	@AURORA_TEST_TIER=full SEEDS=10000 SEEDS_BEYOND=1000 SIM_PROFILE=release MINUTES=30 \
-		tools/run_steps.sh sim soak fuzz shuttle test-scans asan
+test-long: ## Hours: 10,000 simulator seeds, a 30-minute soak, fuzzing, thread interleavings, AddressSanitizer, power cuts
+	@AURORA_TEST_TIER=full SEEDS=10000 SEEDS_BEYOND=1000 SIM_PROFILE=release MINUTES=30 CUTS=100 \
+		tools/run_steps.sh sim soak fuzz shuttle test-scans asan test-power
 
 # One build serves the Rust tests, the simulator and the Python tests. The simulator's injected bugs are compiled into
 # it, switched off. `make setup` and the wheel build the binding alone, so they have none.
@@ -136,6 +137,10 @@ test-python: debug-engine ## Python tests, examples and docs; PYTEST_ARGS="tests
 test-scans: debug-engine ## CASES=n new random tables and queries against DuckDB and pyarrow; SEED=n draws the same again
 	AURORA_TEST_TIER=full SCAN_CASES=$(CASES) $(PY) -m pytest tests/query/test_scan_differential.py --numprocesses=2 \
 		--timeout=0 -o faulthandler_timeout=0 $(if $(SEED),--hypothesis-seed=$(SEED)) $(PYTEST_ARGS)
+
+.PHONY: test-power
+test-power: debug-engine etcd disk-tools ## CUTS=n simulated power cuts for each recording, as root; SEED=n; ONLY="kills xfs" for some scenarios
+	PATH="$$PATH:/usr/sbin" $(CACHE_BYTECODE) $(PY) -m tests.power --cuts $(CUTS) $(if $(SEED),--seed $(SEED)) $(ONLY)
 
 .PHONY: test-apps
 test-apps: setup postgres mysql $(VENV)/.lock ## Real applications on PostgreSQL or MySQL and on ours; a full run rewrites the compatibility page; ONLY="rails django:schema"
@@ -286,6 +291,14 @@ mariadb: ## Install Debian's MariaDB, the peer of the MySQL benchmarks, and sysb
 .PHONY: etcd
 etcd: ## Install Debian's etcd, which holds the manifest of a distributed cluster, if there is none
 	@command -v etcd >/dev/null || $(call APT_INSTALL,etcd-server)
+
+.PHONY: disk-tools
+disk-tools: ## Install Debian's programs for the simulated power cuts, where they are missing
+	@PATH="$$PATH:/usr/sbin" command -v mkfs.ext4 >/dev/null || $(call APT_INSTALL,e2fsprogs)
+	@PATH="$$PATH:/usr/sbin" command -v mkfs.xfs >/dev/null || $(call APT_INSTALL,xfsprogs)
+	@PATH="$$PATH:/usr/sbin" command -v mkfs.btrfs >/dev/null || $(call APT_INSTALL,btrfs-progs)
+	@PATH="$$PATH:/usr/sbin" command -v ip >/dev/null || $(call APT_INSTALL,iproute2)
+	@command -v strace >/dev/null || $(call APT_INSTALL,strace)
 
 .PHONY: chromium
 chromium: ## Install Debian's Chromium, which the console's tests drive, if there is none

@@ -148,6 +148,7 @@ nav:
       - contributing/simulator.md
       - contributing/concurrency-tests.md
       - contributing/soak-and-fuzz.md
+      - contributing/power-cuts.md
 validation:
   nav:
     omitted_files: warn
