@@ -18,7 +18,9 @@ import pytest
 import aurora_engine as au
 from aurora_engine.cli import main
 from aurora_engine.server import Server
+from aurora_engine.server.password import configured_password
 from tests.cli.serving import ask, connect, get, serving
+from tests.server.certificates import self_signed
 from tests.support import PATIENCE_S, eventually
 
 
@@ -160,6 +162,25 @@ def test_a_password_file_loses_only_its_line_break(db, monkeypatch, tmp_path, en
     monkeypatch.setenv("AURORA_PASSWORD_FILE", str(tmp_path / "password"))
     with db.serve(port=0) as server:
         assert ask(server.url, "SELECT 1", password=" two words ") == 1
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_password_and_a_certificate_may_have_a_byte_order_mark(db, monkeypatch, tmp_path, encoding):
+    tls = self_signed(tmp_path)
+    for path in map(tmp_path.joinpath, tls.values()):
+        path.write_text(path.read_text(), encoding=encoding, newline="\r\n")
+    (tmp_path / "password").write_text("sécret\r\n", encoding=encoding)
+    monkeypatch.setenv("AURORA_PASSWORD_FILE", str(tmp_path / "password"))
+    assert configured_password() == "sécret"
+    with db.serve(port=0, **tls) as server:
+        assert ask(server.url, "SELECT 1", password="sécret") == 1
+
+
+def test_a_password_file_in_another_encoding_is_refused(monkeypatch, tmp_path, capsys):
+    (tmp_path / "password").write_text("sécret", encoding="cp1252")
+    monkeypatch.setenv("AURORA_PASSWORD_FILE", str(tmp_path / "password"))
+    assert main(["serve", str(tmp_path / "shop"), "--pg-port", "0"]) == 2
+    assert "save the password file as UTF-8" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(

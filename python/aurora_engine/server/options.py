@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from aurora_engine._util.arguments import MIB, check_flag, check_number, invalid_option
+from aurora_engine._util.encodings import Undecodable, text_lines
 from aurora_engine._util.keys import warn_of_readable_key
 from aurora_engine.exceptions import InvalidOption
 from aurora_engine.server.certificates import check_not_expired
@@ -52,7 +53,7 @@ class ServerOptions:
         if self.tls_cert is None or self.tls_key is None:
             return None
         try:
-            return Path(self.tls_cert).read_bytes(), Path(self.tls_key).read_bytes()
+            return _read_pem(self.tls_cert), _read_pem(self.tls_key)
         except OSError as error:
             message = f"cannot read the TLS file {error.filename}: {error.strerror}; pass a PEM certificate and its key"
             raise InvalidOption(message, option="tls_cert", expected="a file", got=str(error.filename)) from None
@@ -76,3 +77,12 @@ class ServerOptions:
             remedy = "pass a certificate for SQL clients and its key, with --tls-cert and --tls-key"
             message = f"{host} is not a loopback address, so it needs TLS; {remedy}"
             raise InvalidOption(message, option="tls_cert", expected="a certificate", got="none")
+
+
+def _read_pem(path: str | Path) -> bytes:
+    content = Path(path).read_bytes()
+    try:
+        return "".join(text_lines([content])).encode()
+    except Undecodable:
+        # The PEM parser skips the text around its sections, and names the fault of a binary file.
+        return content

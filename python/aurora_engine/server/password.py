@@ -9,6 +9,7 @@ import stat
 from pathlib import Path
 
 from aurora_engine import _engine
+from aurora_engine._util.encodings import Undecodable, text_lines
 from aurora_engine.exceptions import InvalidOption
 
 VARIABLE = "AURORA_PASSWORD"
@@ -73,14 +74,17 @@ def configured_password() -> str | None:
     try:
         with Path(path).open("rb") as file:
             content = file.read(_FILE_BYTES_MAX + 1)
+        password = "".join(text_lines([content])).rstrip("\r\n") if len(content) <= _FILE_BYTES_MAX else ""
+    except Undecodable as error:
+        message = f"{path}, {error}; save the password file as UTF-8"
+        raise InvalidOption(message, option="password", expected=expected, got=path) from None
     except OSError as error:
         message = f"cannot read {path}: {error.strerror}; set {FILE_VARIABLE} to {expected}"
         raise InvalidOption(message, option="password", expected=expected, got=path) from error
-    lines = content.rstrip(b"\r\n").splitlines()
-    if len(lines) != 1 or len(content) > _FILE_BYTES_MAX:
+    if not password or "\r" in password or "\n" in password:
         message = f"{path} is empty, too long or has several lines; set {FILE_VARIABLE} to {expected}"
         raise InvalidOption(message, option="password", expected=expected, got=path)
-    return lines[0].decode(errors="surrogateescape")
+    return password
 
 
 def has_password(cluster: _engine.Cluster) -> bool:
