@@ -16,7 +16,7 @@ import hypothesis
 import pytest
 
 import aurora_engine as au
-from aurora_engine.cluster.backups import BackupControl
+from aurora_engine._engine import replace_deadline
 from tests import deadlines
 from tests.distributed.in_process import Storage
 from tests.follower import opening_followers, ways_to_open
@@ -34,10 +34,6 @@ hypothesis.settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "quick" if
 # it waited for ever.
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)
-
-
-def pytest_configure(config: pytest.Config) -> None:
-    config.pluginmanager.register(deadlines)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -60,15 +56,16 @@ def pytest_collection_finish() -> None:
 @pytest.fixture(scope="session", autouse=True)
 def patient_opens() -> Iterator[None]:
     """Lets an open wait for the first upload round however busy the machine is, because its warnings depend on that."""
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(BackupControl, "_backup_await_start", deadlines.patient(BackupControl._backup_await_start))
+    with deadlines.extended("backup start"):
         yield
 
 
 @pytest.fixture
-def impatient_opens(monkeypatch: pytest.MonkeyPatch) -> None:
+def impatient_opens() -> Iterator[None]:
     """Restores the product's limits on that wait, for a test whose store does not answer."""
-    monkeypatch.delattr(BackupControl, "_backup_await_start")
+    replace_deadline("backup start", None)
+    yield
+    deadlines.extend("backup start")
 
 
 @pytest.fixture(autouse=True)

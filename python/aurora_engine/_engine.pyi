@@ -119,6 +119,7 @@ __all__ = [
     "reload_certificates",
     "rename_column",
     "rename_table",
+    "replace_deadline",
     "replication_state",
     "set_actor",
     "set_change_log",
@@ -133,7 +134,6 @@ __all__ = [
     "sql_vector_of",
     "statistics",
     "stored_name",
-    "stretch_deadlines",
     "survey",
     "table_name",
     "table_names",
@@ -702,7 +702,7 @@ def explain_restore(
 ) -> dict[str, Any]: ...
 def lock_waiters(cluster: Cluster) -> int: ...
 def sql_functions() -> list[tuple[str, bool, bool, list[list[str]]]]: ...
-def stretch_deadlines(factor: int) -> None: ...
+def replace_deadline(name: str, seconds: float | None) -> None: ...
 def register_hooks(hooks: dict[str, object], /) -> None: ...
 def analyze(cluster: Cluster, table: str) -> None: ...
 def statistics(
@@ -1745,7 +1745,7 @@ class Cluster:
         shared_wal: bool | None = None,
         salvage: bool = False,
         repair_across_zones: bool = False,
-        shared: tuple[str, str | None, int | None, int | None, float | None, bool, bool] | None = None,
+        shared: tuple[str, str | None, int | None, int | None, float | None, bool, bool, str] | None = None,
         timeout_s: float | None = None,
         repack: bool = True,
         remote: tuple[str, float | None, str | None] | None = None,

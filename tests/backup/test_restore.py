@@ -20,7 +20,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import exceptions as ex
 from aurora_engine import progress
-from tests.deadlines import deadline, growing
+from tests.deadlines import extended
 from tests.interrupts import ctrl_c, is_running
 from tests.support import PATIENCE_S
 
@@ -28,8 +28,6 @@ PART_BYTES = 8 << 20
 """What a restore asks for at once."""
 REQUEST_TIMEOUT_S = 60
 """How long the engine waits for an object store to answer."""
-CLOSE_WAIT_S = 10
-"""How long closing waits for the backup."""
 
 
 class Blob(au.Row, key="id"):
@@ -268,7 +266,7 @@ def test_ctrl_c_ends_the_wait_of_a_cluster_that_closes(silent: str, tmp_path: Pa
     table = db.create_table("blobs", Blob)
     with db.transaction() as tx:
         tx.insert(table, Blob(1, b"one"))
-    with deadline(growing(CLOSE_WAIT_S)), ctrl_c(once=lambda: db.closed, before_s=growing(CLOSE_WAIT_S)):
+    with extended("backup close"), ctrl_c(once=lambda: db.closed):
         db.close()
     assert db.closed
     with au.open(tmp_path / "db", backup=False) as db:

@@ -16,7 +16,7 @@ import pytest
 from aurora_engine._supervisor import supervisor
 from aurora_engine.cli import main
 from tests.cli.serving import ask, connect, get, has_exited, serving
-from tests.deadlines import command_with, deadline, growing
+from tests.deadlines import command_with
 from tests.sql.postgres import NOT_INSTALLED, find_programs
 from tests.support import PATIENCE_S, QUICK, eventually, suspend
 
@@ -102,17 +102,26 @@ def test_the_first_connection_after_a_kill_reaches_the_new_writer(served):
 @pytest.mark.slow
 @pytest.mark.crash
 @pytest.mark.skipif(QUICK, reason="runs in the full tier")
-def test_a_writer_that_hangs_is_unhealthy_and_then_replaced(tmp_path):
-    pings = growing(supervisor._UNANSWERED_PINGS_MAX)
-    program = command_with(supervisor.__name__, _UNANSWERED_PINGS_MAX=pings, HOLD_S=growing(supervisor.HOLD_S))
+def test_a_writer_that_hangs_is_replaced(tmp_path):
+    program = command_with(supervisor.__name__, HOLD_S=PATIENCE_S)
     with serving(tmp_path / "cluster", "--replicas", "2", "--trust", "--http-port", "0", program=program) as served:
         old = served.instances(*ROLES)[0]
         suspend(old["pid"])
-        with deadline(pings * supervisor._PING_S):
-            assert get(f"{served.http_url}/health")[0] == 503
-        with deadline(growing(supervisor.HOLD_S)):
-            assert ask(served.url, IS_REPLICA) is False
+        assert ask(served.url, IS_REPLICA) is False
         assert has_exited(old["pid"])
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(QUICK, reason="runs in the full tier")
+def test_a_writer_that_hangs_is_unhealthy(tmp_path):
+    program = command_with(supervisor.__name__, _UNANSWERED_PINGS_MAX=PATIENCE_S)
+    with serving(tmp_path / "cluster", "--replicas", "2", "--trust", "--http-port", "0", program=program) as served:
+        writer = served.instances(*ROLES)[0]
+        suspend(writer["pid"])
+        try:
+            assert get(f"{served.http_url}/health")[0] == 503
+        finally:
+            os.kill(writer["pid"], signal.SIGCONT)
 
 
 def test_the_reader_endpoint_passes_over_a_replica_that_hangs(served):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import http.client
 import itertools
 import json
 import shutil
@@ -11,6 +12,7 @@ import socket
 import subprocess
 import sys
 import threading
+from base64 import b64encode
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -91,6 +93,19 @@ class Etcd:
     def stop(self) -> None:
         kill(self.process)
 
+    def post(self, path: str, fields: dict[str, str]) -> dict[str, Any]:
+        """Sends a request to the JSON gateway. The member must run without TLS."""
+        with contextlib.closing(http.client.HTTPConnection(self.host, self.port, timeout=PATIENCE_S)) as connection:
+            connection.request("POST", f"/v3/{path}", json.dumps(fields))
+            answer = json.load(connection.getresponse())
+        assert "header" in answer, answer
+        return answer
+
+    def end_writers_lease(self, cluster: str) -> None:
+        """Does what an expiry does. A test can so use a lease that no busy machine lets expire too early."""
+        (writer,) = self.post("kv/range", {"key": b64encode(f"/aurora/{cluster}/writer".encode()).decode()})["kvs"]
+        self.post("lease/revoke", {"ID": writer["lease"]})
+
     def lose_data(self, **flags: Any) -> None:
         """Starts it again without its data, and with these flags."""
         self.stop()
@@ -109,6 +124,8 @@ class Deployment:
         self.url = etcd.url(self.name)
         self.nodes: dict[str, Forked | subprocess.Popen] = {}
         self.addresses: dict[str, str] = {}
+        self.extended: list[str] = []
+        """The deadlines to extend in what ``run_node`` starts."""
         self.stack = contextlib.ExitStack()
 
     def run(self, name: str, *command: str) -> subprocess.Popen:
@@ -119,7 +136,7 @@ class Deployment:
         return process
 
     def run_node(self, name: str, command: list[str]) -> Forked | subprocess.Popen:
-        process = Forked(command[len(COMMAND) :], self.directory / f"{name}.log")
+        process = Forked(command[len(COMMAND) :], self.directory / f"{name}.log", self.extended)
         self.stack.callback(lambda: process.stdout.closed or kill(process))
         return process
 

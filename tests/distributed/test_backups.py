@@ -16,7 +16,6 @@ import pytest
 import aurora_engine as au
 from aurora_engine import exceptions as ex
 from aurora_engine.cli import main
-from tests.deadlines import deadline
 from tests.distributed.deployment import (
     COMMAND,
     NAMES,
@@ -210,12 +209,11 @@ def test_a_restore_names_the_process_that_is_creating_its_target(bare: Deploymen
     with au.open(tmp_path / "shop", backup=backup) as db:
         insert(db, range(3))
     # Without nodes, the first restore waits for them while it holds the lease.
-    with deadline(3):
-        first = bare.run("first", *COMMAND, "restore", str(backup), bare.url, "--tls", str(bare.tls))
-        assert eventually(lambda: bare.survey()["writer"] or first.poll() is not None)
-        first.send_signal(signal.SIGSTOP)
-        with pytest.raises(ex.NotACluster, match=f"process {first.pid} on .* is creating; pass another URL"):
-            au.restore(backup, bare.url, tls=bare.tls)
+    bare.extended = ["creation"]
+    first = bare.run_node("first", [*COMMAND, "restore", str(backup), bare.url, "--tls", str(bare.tls)])
+    assert eventually(lambda: bare.survey()["writer"])
+    with pytest.raises(ex.NotACluster, match=f"process {first.pid} on .* is creating; pass another URL"):
+        au.restore(backup, bare.url, tls=bare.tls)
 
 
 def test_a_drop_that_reaches_no_node_can_be_repeated(cluster: Deployment) -> None:

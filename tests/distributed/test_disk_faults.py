@@ -11,8 +11,7 @@ import pytest
 
 from aurora_engine import exceptions as ex
 from aurora_engine.faults import DiskFailure, DiskFull, Spec
-from tests.deadlines import deadline
-from tests.distributed.deployment import Deployment, insert, keys, wait_for_event, wait_until_whole
+from tests.distributed.deployment import NAMES, Deployment, insert, keys, wait_for_event, wait_until_whole
 from tests.support import eventually, remove
 
 
@@ -130,16 +129,17 @@ def test_a_recovery_passes_over_a_server_that_cannot_create_its_node(cluster: De
     assert keys(db) == list(range(5))
 
 
-def test_a_spare_replaces_a_node_whose_disk_stays_full(cluster: Deployment) -> None:
+def test_a_spare_replaces_a_node_whose_disk_stays_full(bare: Deployment) -> None:
+    # The fault would lapse soon after the node is replaced.
+    cluster, bare.extended = bare, ["disk fault"]
+    cluster.start(*NAMES)
     # A failed node tries to open again every second, so it does that before the spare is due.
     db = cluster.open(replace_after=3)
     insert(db, range(3))
     cluster.start("az1-c")
     with db.faults.start(DiskFull("az1-a")):
         insert(db, range(3, 6))
-        # The fault lapses 3 s after the node is replaced.
-        with deadline(3 + 3):
-            assert eventually(lambda: "created node" in cluster.log("az1-c"))
-            assert "opened node" not in cluster.log("az1-a")
+        assert eventually(lambda: "created node" in cluster.log("az1-c"))
+        assert "opened node" not in cluster.log("az1-a")
     wait_until_whole(db)
     assert keys(db) == list(range(6))

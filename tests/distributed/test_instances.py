@@ -14,7 +14,8 @@ from pathlib import Path
 import pytest
 
 from aurora_engine import exceptions as ex
-from tests.deadlines import deadline, growing
+from aurora_engine._util.process_kind import opening_as
+from tests.deadlines import extended
 from tests.distributed.deployment import (
     Deployment,
     Etcd,
@@ -27,8 +28,6 @@ from tests.distributed.deployment import (
 )
 from tests.support import PATIENCE_S, eventually, suspend
 
-SILENT_AFTER_S = 10
-"""The owner stops counting on a node that has answered no heartbeat for so long."""
 OWNER = """
 import os, sys, time, aurora_engine as au
 with au.open(sys.argv[1], tls=sys.argv[2], shared=True, name="first", writers=2, lease=float(sys.argv[3])):
@@ -76,6 +75,27 @@ def test_four_writers_read_each_others_writes_and_share_locks(cluster: Deploymen
     insert(replica, range(12, 13))
     insert(writers[0], range(13, 14))
     assert keys(reader) == list(range(14))
+
+
+@extended("lock claim")
+@pytest.mark.parametrize("how", ["prompt", "failover", "close"])
+def test_a_planned_hand_over_keeps_locks(cluster: Deployment, how: str) -> None:
+    with opening_as("interactive"):
+        owner, holder = (cluster.open(shared=True) for _ in range(2))
+    insert(owner, range(1))
+    with holder.transaction() as tx:
+        tx.sql("DELETE FROM t WHERE id = 0")
+        if how == "prompt":
+            other = cluster.open(shared=True)
+            assert eventually(lambda: other._own_instance()[2])
+        else:
+            other = cluster.open(shared=True, role="replica", name="heir")
+            getattr(owner, how)()
+            assert eventually(lambda: other._own_instance()[1])
+        with pytest.raises(ex.LockNotAvailable):
+            other.sql("SELECT * FROM t WHERE id = 0 FOR UPDATE NOWAIT")
+        tx.sql("INSERT INTO t VALUES (1, 'row 1')")
+    assert keys(other) == [1]
 
 
 def test_lock_table_waits_for_the_readers_of_writers_only(cluster: Deployment) -> None:
@@ -161,18 +181,16 @@ def test_a_newcomer_leaves_the_election_to_the_members(cluster: Deployment) -> N
 
 
 @pytest.mark.crash
-def test_a_commit_that_a_stopped_owner_holds_goes_to_its_successor(cluster: Deployment) -> None:
-    lease = growing(2)
-    # The owner must keep its lease until it is stopped. A part of the lease has passed at any moment.
-    with deadline(lease / 2):
-        owner = start_owner(cluster, lease_s=lease)
-        member = cluster.open(shared=True, lease=None)
-        insert(member, range(5))
+@pytest.mark.parametrize("own_etcd", ["plain"], indirect=True)
+def test_a_commit_that_a_stopped_owner_holds_goes_to_its_successor(cluster: Deployment, own_etcd: Etcd) -> None:
+    owner = start_owner(cluster, lease_s=PATIENCE_S)
+    member = cluster.open(shared=True, lease=None)
+    insert(member, range(5))
     try:
         with member.transaction() as tx:
-            with deadline(lease / 2):
-                tx.sql("INSERT INTO t VALUES (5, 'row 5')")
+            tx.sql("INSERT INTO t VALUES (5, 'row 5')")
             suspend(owner.pid)
+            own_etcd.end_writers_lease(cluster.name)
     except ex.Retryable:
         insert(member, range(5, 6))
     owner.send_signal(signal.SIGCONT)
@@ -212,6 +230,7 @@ def test_the_owner_commits_without_a_thread_for_replies(cluster: Deployment) -> 
     assert keys(owner) == [0, 1]
 
 
+@extended("hung node")
 def test_a_commit_stops_waiting_for_a_quorum_when_its_owner_is_replaced(cluster: Deployment) -> None:
     owner = cluster.open(shared=True)
     insert(owner, range(3))
@@ -223,7 +242,7 @@ def test_a_commit_stops_waiting_for_a_quorum_when_its_owner_is_replaced(cluster:
             owner.faults.network(loss_percent=100)
             before.append(owner.status().points.allocated)
 
-    with deadline(growing(SILENT_AFTER_S)), ThreadPoolExecutor(1) as pool:
+    with ThreadPoolExecutor(1) as pool:
         committed = pool.submit(commit)
         assert eventually(lambda: committed.done() or (before and owner.status().points.allocated > before[0]))
         successor = cluster.open(takeover=True)

@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-import http.client
-import json
 import re
 import struct
 from base64 import b64decode, b64encode
-from contextlib import closing
 from typing import Any
 
 import pytest
@@ -33,12 +30,8 @@ class Stored:
         self.etcd, self.key = etcd, f"/aurora/{cluster.name}/manifest".encode()
 
     def call(self, verb: str, **fields: bytes) -> list[dict[str, Any]]:
-        body = json.dumps({name: b64encode(value).decode() for name, value in fields.items()})
-        with closing(http.client.HTTPConnection(self.etcd.host, self.etcd.port, timeout=PATIENCE_S)) as connection:
-            connection.request("POST", f"/v3/kv/{verb}", body)
-            answer = json.load(connection.getresponse())
-        assert "header" in answer, answer
-        return answer.get("kvs", [])
+        encoded = {name: b64encode(value).decode() for name, value in fields.items()}
+        return self.etcd.post(f"kv/{verb}", encoded).get("kvs", [])
 
     def value(self) -> bytes:
         return b64decode(self.call("range", key=self.key)[0]["value"])

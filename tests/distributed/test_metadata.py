@@ -18,9 +18,8 @@ from aurora_engine import exceptions as ex
 from aurora_engine._engine import MetadataServer
 from aurora_engine.cli import main
 from aurora_engine.status.survey import survey
-from tests.deadlines import deadline, growing
 from tests.distributed.deployment import Deployment, Etcd, insert, keys
-from tests.support import PATIENCE_S, suspend
+from tests.support import PATIENCE_S, eventually, suspend
 
 
 def test_members_of_etcd_that_refuse_or_hang_are_passed_over(cluster: Deployment, etcd: Etcd) -> None:
@@ -31,6 +30,20 @@ def test_members_of_etcd_that_refuse_or_hang_are_passed_over(cluster: Deployment
         with au.open(url, tls=cluster.tls, lease=PATIENCE_S) as db:
             insert(db, range(3))
             assert keys(db) == [0, 1, 2]
+
+
+def test_the_next_member_of_etcd_is_asked_before_a_request_times_out(cluster: Deployment, etcd: Etcd) -> None:
+    """Otherwise a member that hangs would end a lease of the default length."""
+    request_limit_s = 5
+    with socket.create_server(("127.0.0.1", 0)) as hanging:
+        url = f"aurora://127.0.0.1:{hanging.getsockname()[1]},127.0.0.1:{etcd.port}/{cluster.name}"
+
+        def is_answered_early() -> bool:
+            begun = time.monotonic()
+            assert len(survey(url, str(cluster.tls))["nodes"]) == 6
+            return time.monotonic() - begun < request_limit_s
+
+        assert eventually(is_answered_early)
 
 
 RELAY = """
@@ -51,15 +64,14 @@ while True:
 
 
 def test_a_member_of_etcd_that_falls_silent_does_not_end_the_writers_lease(cluster: Deployment, etcd: Etcd) -> None:
-    relay, lease = cluster.run("relay", sys.executable, "-c", RELAY, str(etcd.port)), growing(3)
+    relay, lease = cluster.run("relay", sys.executable, "-c", RELAY, str(etcd.port)), 15
     url = f"aurora://127.0.0.1:{int(relay.stdout.readline())},127.0.0.1:{etcd.port}/{cluster.name}"
     with au.open(url, tls=cluster.tls, lease=lease):
         suspend(relay.pid)
         end = time.monotonic() + lease + 2
         while time.monotonic() < end:
-            with deadline(lease / 3):
-                time.sleep(0.2)
-                assert cluster.survey()["writer"]
+            time.sleep(0.2)
+            assert cluster.survey()["writer"]
 
 
 def test_the_status_does_not_wait_for_a_change_that_hangs_in_etcd(cluster: Deployment, own_etcd: Etcd) -> None:

@@ -15,9 +15,8 @@ import pytest
 from aurora_engine import exceptions as ex
 from tests.cli.serving import ask, connect
 from tests.compat import test_combined_records
-from tests.deadlines import deadline, growing
 from tests.distributed.deployment import COMMAND, NAMES, Deployment, Etcd, announced, insert, keys
-from tests.support import eventually, remove, suspend
+from tests.support import PATIENCE_S, eventually, remove, suspend
 
 pytestmark = pytest.mark.crash
 
@@ -75,9 +74,9 @@ def test_writers_that_open_at_the_same_moment_never_share_an_epoch(cluster: Depl
     assert set(keys(cluster.open(takeover=True))) >= {key for _, key in committed}
 
 
-def test_a_replica_replaces_a_stopped_server_which_then_commits_nothing(cluster: Deployment) -> None:
-    lease = growing(3)
-    options = ["--tls", str(cluster.tls), "--pg-port", "0", "--lease", str(lease), "--trust", "--json"]
+@pytest.mark.parametrize("own_etcd", ["plain"], indirect=True)
+def test_a_replica_replaces_a_stopped_server_which_then_commits_nothing(cluster: Deployment, own_etcd: Etcd) -> None:
+    options = ["--tls", str(cluster.tls), "--pg-port", "0", "--lease", str(PATIENCE_S), "--trust", "--json"]
 
     def is_writer(url: str) -> bool:
         with contextlib.suppress(psycopg.Error):
@@ -85,18 +84,17 @@ def test_a_replica_replaces_a_stopped_server_which_then_commits_nothing(cluster:
         return False
 
     with contextlib.ExitStack() as stack:
-        # The first server must keep its lease until it is stopped. A part of the lease has passed at any moment.
-        with deadline(lease / 2):
-            first = cluster.run("first", *COMMAND, "serve", cluster.url, *options)
-            urls = [announced(first)["url"]]
-            second = cluster.run("second", *COMMAND, "serve", cluster.url, *options)
-            urls.append(announced(second)["url"])
-            old = stack.enter_context(connect(urls[0]))
-            old.execute("CREATE TABLE t AS SELECT 1 AS n")
-            old.execute("BEGIN")
-            old.execute("INSERT INTO t VALUES (666)")
+        first = cluster.run("first", *COMMAND, "serve", cluster.url, *options)
+        urls = [announced(first)["url"]]
+        second = cluster.run("second", *COMMAND, "serve", cluster.url, *options)
+        urls.append(announced(second)["url"])
+        old = stack.enter_context(connect(urls[0]))
+        old.execute("CREATE TABLE t AS SELECT 1 AS n")
+        old.execute("BEGIN")
+        old.execute("INSERT INTO t VALUES (666)")
         suspend(first.pid)
         try:
+            own_etcd.end_writers_lease(cluster.name)
             # The login needs pages, and so a map from an owner: that wait must not keep the replica from taking over.
             assert eventually(lambda: is_writer(urls[1]), every_s=0.1)
             ask(urls[1], "INSERT INTO t VALUES (2)")

@@ -16,6 +16,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
+from tests.deadlines import extended
 from tests.support import PATIENCE_S, eventually
 
 
@@ -112,16 +113,9 @@ def test_the_policy_chooses_within_a_tenth_of_a_second(db: au.Cluster, counters:
     def ignored() -> list[str]:
         return [str(event.detail) for event in db.events() if event.what == "policy ignored"]
 
-    def answers_in_time() -> bool:
-        """Fails over from the first instance. On a busy machine, even a fast policy can miss its time limit."""
-        if db.instances[0] != "instance-1":
-            db.failover("instance-1")
-        before = len(ignored())
-        db.failover()
-        return not any("did not return" in why for why in ignored()[before:])
-
     db.set_choose(by_name)
-    assert eventually(answers_in_time)
+    with extended("chooser"):
+        db.failover()
     assert db.instances[0] == "last"
     assert {candidate["name"] for candidate in seen} == {"instance-2", "instance-3", "last"}
     assert {candidate["instance_class"] for candidate in seen} == {"large"}
@@ -133,7 +127,8 @@ def test_the_policy_chooses_within_a_tenth_of_a_second(db: au.Cluster, counters:
     release.set()
     assert "did not return within 100ms" in ignored()[-1]
     db.set_choose(lambda _candidates: "nobody")
-    assert eventually(answers_in_time)
+    with extended("chooser"):
+        db.failover()
     assert db.instances[0] in {"instance-2", "instance-3"}
     assert "not a candidate" in ignored()[-1]
     db.set_choose(None)

@@ -23,7 +23,7 @@ from pathlib import Path
 from typing import Any, Self
 
 import aurora_engine as au
-from tests.deadlines import growing
+from tests import deadlines
 from tests.support import PATIENCE_S, eventually, is_still
 
 SHORT_LEASE_S = 1
@@ -72,6 +72,7 @@ NAMESPACE: dict[str, Any] = {
     "balances": balances,
     "begin": begin,
     "col": au.col,
+    "deadlines": deadlines,
     "finish": finish,
     "os": os,
     "put": put,
@@ -232,7 +233,7 @@ class Processes:
 
     def __enter__(self) -> Self:
         self._leader = self._template.fork(self)
-        self._leader.run(f"os.setpgid(0, 0); au._engine.stretch_deadlines({growing(1)})")
+        self._leader.run("os.setpgid(0, 0)")
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -240,6 +241,10 @@ class Processes:
         for process in self.all:
             process.release()
         self._template.run(f"os.waitpid({self._leader.pid}, 0)")
+
+    def extend(self, deadline: str) -> None:
+        """Extends a deadline of the engine in the processes that start from now on."""
+        self._leader.run(f"deadlines.extend({deadline!r})")
 
     def kill_all(self) -> None:
         for process in self.all:

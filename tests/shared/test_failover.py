@@ -10,8 +10,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-from tests.deadlines import CLAIM_S, HEAD_START_S, deadline, growing
-from tests.shared.processes import SHORT_LEASE_S, Process, Processes, despite_retryable
+from tests.shared.processes import Process, Processes, despite_retryable
 from tests.support import PATIENCE_S, eventually
 
 
@@ -33,47 +32,47 @@ def shows(process: Process, source: str, expected: Any) -> bool:
 
 @pytest.mark.parametrize("how", ["exit", "close", "failover"])
 def test_a_hand_over_keeps_transactions_locks_and_views(processes: Processes, how: str) -> None:
+    processes.extend("lock claim")
     owner, holder, other = (processes.open() for _ in range(3))
     epoch = owner.run("put(1, 100); put(2, 100); db.status().epoch")
     holder.run("tx = begin(isolation='serializable'); tx.update(accounts, 1, balance=1)")
     other.run("view = db.view(); tx = begin(); tx.update(accounts, 2, balance=2)")
-    with deadline(growing(CLAIM_S)):
-        if how == "exit":
-            owner.exit()
-        else:
-            owner.run(f"db.{how}(); None")
-        assert other.run("db.instances[0]") in {holder.worker_name, other.worker_name}
-        assert other.run("db.status().epoch") > epoch
-        with pytest.raises(ex.LockNotAvailable):
-            other.run("tx.get(accounts, 1, for_update=True, nowait=True)")
+    if how == "exit":
+        owner.exit()
+    else:
+        owner.run(f"db.{how}(); None")
+    assert other.run("db.instances[0]") in {holder.worker_name, other.worker_name}
+    assert other.run("db.status().epoch") > epoch
+    with pytest.raises(ex.LockNotAvailable):
+        other.run("tx.get(accounts, 1, for_update=True, nowait=True)")
     holder.run("tx.insert(accounts, Account(3, 3)); tx.commit(); None")
     assert other.run("tx.commit(); balances()") == {1: 1, 2: 2, 3: 3}
     assert other.run("[row.balance for row in view.range(accounts)]") == [100, 100]
 
 
 def test_a_hand_over_keeps_conflicts(processes: Processes) -> None:
+    processes.extend("lock claim")
     owner, writer, skewed = (processes.open() for _ in range(3))
     owner.run("put(1, 100)")
     writer.run("tx = begin(); tx.get(accounts, 1); None")
     skewed.run("tx = begin(isolation='serializable'); tx.get(accounts, 1); tx.upsert(accounts, Account(2, 2))")
     owner.run("put(1, 50)")
-    with deadline(growing(CLAIM_S)):
-        owner.exit()
-        with pytest.raises(ex.WriteConflict):
-            writer.run("finish(tx, lambda: tx.update(accounts, 1, balance=101))")
+    owner.exit()
+    with pytest.raises(ex.WriteConflict):
+        writer.run("finish(tx, lambda: tx.update(accounts, 1, balance=101))")
     with pytest.raises(ex.SerializationFailure):
         skewed.run("tx.commit()")
     assert writer.run("balances()") == {1: 50}
 
 
 def test_a_lock_wait_continues_across_a_hand_over(processes: Processes) -> None:
+    processes.extend("lock claim")
     owner, holder, waiter = (processes.open() for _ in range(3))
     holder.run("tx = begin(); tx.upsert(accounts, Account(1, 1))")
     waiter.start("with db.transaction(lock_timeout=None) as tx: tx.update(accounts, 1, balance=col('balance') + 1)")
     assert not waiter.has_result(within_s=0.1)
-    with deadline(growing(CLAIM_S)):
-        owner.exit()
-        holder.run("db.status(); None")
+    owner.exit()
+    holder.run("db.status(); None")
     assert not waiter.has_result()
     holder.run("tx.commit(); None")
     waiter.result()
@@ -81,6 +80,7 @@ def test_a_lock_wait_continues_across_a_hand_over(processes: Processes) -> None:
 
 
 def test_busy_processes_see_no_error_while_owners_exit(processes: Processes) -> None:
+    processes.extend("lock claim")
     leaving = [processes.open(name=f"w{tier}", tier=tier, writers=4) for tier in range(4)]
     leaving[0].run("put(1, 0)")
     workers = [processes.open() for _ in range(2)]
@@ -105,10 +105,9 @@ def test_busy_processes_see_no_error_while_owners_exit(processes: Processes) -> 
         goal = owner.run("balances()[1]") + 20
         has_moved = f"balances()[1] > {goal} or any(thread.done() for thread in busy)"
         assert shows(workers[0], has_moved, True)
-        with deadline(growing(CLAIM_S)):
-            owner.exit()
-            for worker in workers:
-                worker.run("db.status(); None")
+        owner.exit()
+        for worker in workers:
+            worker.run("db.status(); None")
     added = sum(worker.run("done.set(); sum(thread.result() for thread in busy)") for worker in workers)
     assert workers[0].run("balances()") == {1: added}
 
@@ -198,6 +197,7 @@ def test_a_cluster_whose_processes_were_all_killed_opens_again(processes: Proces
 def order_of_promotion(template: Process, path: Path, end) -> list[str]:
     """Ends one owner after the other, and returns the successors. They have joined in the wrong order."""
     with Processes(template, path) as processes:
+        processes.extend("head start")
         owner, worker = processes.open(writers=3), processes.open()
         named = {
             "replica": processes.open(role="replica", name="replica", tier=0),
@@ -210,9 +210,8 @@ def order_of_promotion(template: Process, path: Path, end) -> list[str]:
             assert shows(worker, "len(db.instances)", len(named) + 2)
             for process in (worker, *named.values()):
                 despite_retryable(process, "db.status(); None")
-            with deadline(growing(HEAD_START_S)):
-                end(owner)
-                order.append(owner_seen_by(worker))
+            end(owner)
+            order.append(owner_seen_by(worker))
             owner = named.pop(order[-1], worker)
         return order
 
@@ -226,17 +225,21 @@ def test_writers_are_promoted_by_tier_then_replicas_then_workers(template: Proce
 
 
 def test_a_stopped_member_loses_its_locks_and_rejoins(processes: Processes) -> None:
-    lease = growing(SHORT_LEASE_S)
-    owner, member = processes.open_with_short_lease(lease), processes.open_with_short_lease(lease)
+    owner, member = processes.open_with_short_lease(name="main"), processes.open_with_short_lease()
+    despite_retryable(member, "early = None; early = begin(); early.upsert(accounts, Account(2, 1))")
     despite_retryable(member, "tx = None; tx = begin(); tx.upsert(accounts, Account(1, 1))")
     member.stop()
     despite_retryable(owner, "put(1, 2)")
-    assert shows(owner, "db.instances", (owner.worker_name,))
+    assert shows(owner, "db.instances", ("main",))
     events = despite_retryable(owner, "[(event.what, event.who) for event in db.events()]")
     assert ("lease expired", member.worker_name) in events
     member.resume()
-    # If the owner misses its lease now, the outcome of the commit is unknown instead.
-    with deadline(lease), pytest.raises(ex.Retryable):
+    # This commit may start before the member has noticed. Its outcome is unknown if the owner misses its lease too.
+    with pytest.raises((ex.Retryable, ex.CommitUnknown)) as failed:
+        member.run("early.commit()")
+    assert isinstance(failed.value, ex.Retryable) or "has not answered" in str(failed.value)
+    assert shows(member, "db.instances", ("main", member.worker_name))
+    with pytest.raises(ex.Retryable):
         member.run("tx.commit()")
     assert despite_retryable(member, "balances()") == {1: 2}
     despite_retryable(member, "put(1, 3)")
@@ -244,11 +247,11 @@ def test_a_stopped_member_loses_its_locks_and_rejoins(processes: Processes) -> N
 
 
 def test_a_member_that_was_dropped_does_not_read_its_old_state(processes: Processes) -> None:
-    owner, member = processes.open_with_short_lease(), processes.open_with_short_lease()
+    owner, member = processes.open_with_short_lease(name="main"), processes.open_with_short_lease()
     despite_retryable(owner, "put(1, 1)")
     assert despite_retryable(member, "balances()") == {1: 1}
     member.stop()
-    assert shows(owner, "db.instances", (owner.worker_name,))
+    assert shows(owner, "db.instances", ("main",))
     despite_retryable(owner, "put(1, 2)")
     # The member cannot rejoin before it reads.
     owner.stop()
@@ -260,7 +263,7 @@ def test_a_member_that_was_dropped_does_not_read_its_old_state(processes: Proces
 
 
 def test_a_stopped_owner_is_named_in_errors_until_it_continues(processes: Processes) -> None:
-    owner, member = processes.open_with_short_lease(), processes.open_with_short_lease()
+    owner, member = processes.open_with_short_lease(name="main"), processes.open_with_short_lease()
     despite_retryable(member, "put(1, 1)")
     owner.stop()
     for source in ("put(1, 2)", "db.status()", "db.create_table('notes', Note)"):
@@ -271,13 +274,13 @@ def test_a_stopped_owner_is_named_in_errors_until_it_continues(processes: Proces
         processes.open()
     owner.resume()
     assert despite_retryable(member, "put(2, 2); balances()") == {1: 1, 2: 2}
-    assert despite_retryable(member, "db.instances[0], db.tables()") == (owner.worker_name, ["accounts"])
+    assert despite_retryable(member, "db.instances[0], db.tables()") == ("main", ["accounts"])
 
 
 @pytest.mark.crash
 @pytest.mark.parametrize("who", ["member", "newcomer"])
 def test_takeover_replaces_a_stopped_owner(processes: Processes, who: str) -> None:
-    owner = processes.open_with_short_lease()
+    owner = processes.open_with_short_lease(name="main")
     despite_retryable(owner, "put(1, 1)")
     if who == "member":
         heir = processes.open_with_short_lease(takeover=True)

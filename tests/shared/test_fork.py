@@ -9,7 +9,6 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-from tests.deadlines import CLAIM_S, deadline, growing
 from tests.shared.processes import Process, Processes
 from tests.support import PATIENCE_S, count, eventually
 
@@ -126,6 +125,7 @@ def test_a_multiprocessing_pool_uses_the_inherited_handle(parent: Process, tasks
 
 
 def test_a_multiprocessing_child_that_owns_the_cluster_hands_it_over(processes: Processes) -> None:
+    processes.extend("lock claim")
     launcher = processes.new()
     launcher.run(
         """
@@ -148,9 +148,8 @@ def test_a_multiprocessing_child_that_owns_the_cluster_hands_it_over(processes: 
     )
     member = processes.open()
     member.run("tx = begin(); tx.insert(accounts, Account(1, 1)); None")
-    with deadline(growing(CLAIM_S)):
-        assert launcher.run("leave.set(); owner.join(); owner.exitcode") == 0
-        assert member.run("tx.commit(); balances()") == {1: 1}
+    assert launcher.run("leave.set(); owner.join(); owner.exitcode") == 0
+    assert member.run("tx.commit(); balances()") == {1: 1}
 
 
 @pytest.mark.crash

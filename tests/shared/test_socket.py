@@ -136,7 +136,7 @@ def test_peers_that_stall_delay_nobody_and_get_no_memory_for_the_length_they_cla
 
 
 def test_peers_that_stall_are_dropped_after_a_lease(processes: Processes) -> None:
-    processes.open_with_short_lease()
+    processes.open_with_short_lease(name="main")
     member = processes.open_with_short_lease()
     with contextlib.ExitStack() as stack:
         peers = []

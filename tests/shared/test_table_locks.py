@@ -3,7 +3,6 @@
 import pytest
 
 import aurora_engine as au
-from tests.deadlines import CLAIM_S, deadline, growing
 from tests.shared.processes import Process, Processes
 from tests.support import eventually
 
@@ -109,20 +108,19 @@ def test_a_deadlock_through_the_read_of_another_process_is_found(processes: Proc
 
 
 def test_the_lock_and_the_wait_for_it_outlast_a_hand_over(processes: Processes) -> None:
+    processes.extend("lock claim")
     first, second, reader, locker = (
         with_session(processes.open(name=f"w{tier}", tier=tier, writers=4)) for tier in range(4)
     )
     sql(reader, "BEGIN", "TABLE accounts")
     locker.start(LOCK)
     assert eventually(lambda: waits(first) == 1)
-    with deadline(growing(CLAIM_S)):
-        first.exit()
-        assert eventually(lambda: waits(second) == 1)
+    first.exit()
+    assert eventually(lambda: waits(second) == 1)
     sql(reader, "COMMIT")
     locker.result()
-    with deadline(growing(CLAIM_S)):
-        second.exit()
-        locker.run("db.status(); None")
+    second.exit()
+    locker.run("db.status(); None")
     reader.start(READ)
     assert eventually(lambda: waits(locker) == 1)
     sql(locker, "INSERT INTO accounts VALUES (1, 1)", "COMMIT")

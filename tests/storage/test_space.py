@@ -8,6 +8,7 @@ import random
 import pytest
 
 import aurora_engine as au
+from tests.deadlines import extended
 from tests.storage.test_faults import caught_up
 from tests.support import eventually
 
@@ -90,13 +91,13 @@ def test_status_tells_live_data_from_history(cluster_dir):
         assert "of history per copy" in repr(db.status())
 
 
+@extended("reclaim")
 def test_closing_frees_what_was_just_dropped(cluster_dir):
     with au.open(cluster_dir, window=NO_WINDOW) as db:
         db.load(db.create_table("docs", Doc), ((key, 0, random.randbytes(200)) for key in range(5_000)))
         assert stored_bytes(cluster_dir) > 6 * MB
         db.drop_table("docs")
-    # A close gives up after a second, which a busy machine may need more than once.
-    assert eventually(lambda: stored_bytes(cluster_dir) < MB or au.open(cluster_dir).close())
+    assert stored_bytes(cluster_dir) < MB
 
 
 @pytest.mark.parametrize("how", ["upsert", "update"])

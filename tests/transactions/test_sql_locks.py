@@ -9,6 +9,7 @@ import psycopg
 import pytest
 
 import aurora_engine as au
+from tests.deadlines import extended
 from tests.server.running import Running, serving
 from tests.support import PATIENCE_S
 from tests.transactions.interleavings import DEADLOCK, NOT_SERIALIZABLE, SCHEMA, WAITS, Sessions
@@ -194,7 +195,8 @@ def test_read_committed_never_fails_to_serialize_beside_schema_changes(served, s
     assert sessions.monitor.execute("SELECT code FROM part EXCEPT SELECT code FROM parent").fetchall() == []
 
 
-def test_packed_locks_savepoints_and_lock_groups_survive_a_hand_over(tmp_path, opened_as):
+@extended("lock claim")
+def test_packed_locks_savepoints_and_lock_groups_survive_a_hand_over(tmp_path):
     options = {"shared": True, "lease": PATIENCE_S}
     with (
         au.open(tmp_path / "db", **options) as owner,
@@ -206,12 +208,6 @@ def test_packed_locks_savepoints_and_lock_groups_survive_a_hand_over(tmp_path, o
         sessions.step(0, "BEGIN; DELETE FROM big WHERE id <= 1500; SAVEPOINT s; DELETE FROM big")
         sessions.step(1, "SELECT pg_advisory_lock(1)")
         owner.close()
-        if opened_as == "distributed":
-            # There the locks end with their owner, so their holder must not commit.
-            assert sessions.step(2, "DELETE FROM big WHERE id = 3000") == {2: "DELETE 1"}
-            assert sessions.step(0, "ROLLBACK TO s; COMMIT") == {0: NOT_SERIALIZABLE}
-            assert sessions.monitor.execute("SELECT count(*) FROM big").fetchall() == [(2999,)]
-            return
         assert sessions.step(1, "DELETE FROM big WHERE id = 1500") == {1: WAITS}
         assert sessions.step(2, "DELETE FROM big WHERE id = 3000") == {1: WAITS, 2: WAITS}
         assert sessions.step(0, "SELECT pg_advisory_lock(1)") == {0: DEADLOCK, 1: WAITS, 2: "DELETE 1"}

@@ -19,6 +19,7 @@ from typing import Literal, TypeVar
 from aurora_engine._supervisor.events import log_events
 from aurora_engine._supervisor.hangup import handle_hangups, request_reload
 from aurora_engine._util.paths import file_path
+from aurora_engine._util.process_kind import opening_as
 from aurora_engine._util.text import for_commands, printable, printable_lines
 from aurora_engine._util.urls import is_url
 from aurora_engine.backup import read_encryption_key
@@ -42,6 +43,7 @@ EXIT_WITH_PARENT = "AURORA_EXIT_WITH_PARENT"
 """If this variable is set, the process stops when its standard input ends, and reloads at each byte from there."""
 _RETRY_S = 0.2
 _NOTICE_S = 10.0
+_HAND_OVER_POLL_S, _HAND_OVER_POLLS = 0.02, 500
 _STILL_OPENING = "still opening the cluster; after a crash, it waits for absent nodes (see --recovery-wait)"
 _log = logging.getLogger("aurora_engine.server")
 
@@ -116,7 +118,8 @@ def open_instance(options: InstanceOptions) -> Cluster:
     if is_url(options.directory):
         notice.start()
     try:
-        db, name = despite_outages(options.directory, partial(_join, options))
+        with opening_as("background" if options.role == "replica" else "server"):
+            db, name = despite_outages(options.directory, partial(_join, options))
     finally:
         notice.cancel()
     if is_url(options.directory):
@@ -124,22 +127,31 @@ def open_instance(options: InstanceOptions) -> Cluster:
     else:
         # A directory keeps all events, so the log gets only the new ones about lost and repaired copies.
         log_events(db, lambda event: event.time >= began and event.kind.startswith(("node", "corruption", "member")))
+    if options.role is None:
+        _await_hand_over(db, name)
+    return db
+
+
+def _await_hand_over(db: Cluster, name: str) -> None:
+    """Lets a script or an application that came first hand over, so that the first clients find a writer."""
     try:
-        # A script or an application that came first would otherwise leave the servers without a writer.
-        if options.role is None and re.fullmatch(r"worker-\d+", db.instances[0]):
-            db.failover(name)
+        for _ in range(_HAND_OVER_POLLS):
+            if not re.fullmatch(r"worker-\d+", owner := db.instances[0]):
+                return
+            time.sleep(_HAND_OVER_POLL_S)
+        _log.warning("%s is a replica until %s can hand over; a load or an index build may be running", name, owner)
     except AuroraError as error:
         _log.warning("%s stays a replica: %s", name, error)
-    return db
 
 
 def open_worker(options: InstanceOptions) -> Cluster:
     """Joins the cluster as a command does. A replica needs that for its console's actions, and to relay writes."""
-    return open_cluster(
-        options.directory, create=False, shared=True, memory_bytes=options.memory_bytes, audit_log=options.audit_log,
-        encryption_key=read_encryption_key(options.encryption_key_file), cache_bytes=options.cache_bytes,
-        statement_stats=options.statement_stats,
-    )  # fmt: skip
+    with opening_as("interactive"):
+        return open_cluster(
+            options.directory, create=False, shared=True, memory_bytes=options.memory_bytes,
+            audit_log=options.audit_log, encryption_key=read_encryption_key(options.encryption_key_file),
+            cache_bytes=options.cache_bytes, statement_stats=options.statement_stats,
+        )  # fmt: skip
 
 
 def despite_outages(directory: str, attempt: Callable[[], T]) -> T:

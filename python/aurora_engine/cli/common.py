@@ -14,6 +14,7 @@ from typing import TypeAlias
 from aurora_engine import audit
 from aurora_engine._util.arguments import cluster_path
 from aurora_engine._util.paths import file_path, location
+from aurora_engine._util.process_kind import opening_as
 from aurora_engine._util.progress import time_progress
 from aurora_engine._util.text import printable_lines
 from aurora_engine._util.urls import TLS_VARIABLE, is_url
@@ -143,9 +144,15 @@ def join_or_open(
             return open_cluster(directory, create=create, memory_bytes=memory_bytes, encryption_key=key)
         except AlreadyOpen:
             # A cluster that was never shared has nobody to wait for.
-            if not Path(directory, _MEMBERS_FILE).exists():
+            if not was_shared(directory):
                 raise
-    return open_cluster(directory, create=create, shared=True, memory_bytes=memory_bytes, encryption_key=key)
+    with opening_as("interactive"):
+        return open_cluster(directory, create=create, shared=True, memory_bytes=memory_bytes, encryption_key=key)
+
+
+def was_shared(directory: str) -> bool:
+    """Whether a cluster's directory has ever been opened in shared mode."""
+    return Path(directory, _MEMBERS_FILE).exists()
 
 
 def point(text: str | None, snapshots: Callable[[], Iterable[str]]) -> int | dt.datetime | str | None:

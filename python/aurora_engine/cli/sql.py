@@ -19,6 +19,7 @@ from aurora_engine.cli.common import (
     is_directory,
     join_or_open,
     opener,
+    was_shared,
 )
 from aurora_engine.cli.shell import Shell
 
@@ -54,6 +55,9 @@ def _sql(options: argparse.Namespace) -> int:
     if options.read_only:
         cluster = opener(options)(options.directory, read_only=True, **how)
     else:
+        # A prompt that was opened while a service is down must not keep that service from starting.
+        if not options.commands and sys.stdin.isatty() and was_shared(options.directory):
+            how["shared"] = True
         cluster = join_or_open(options.directory, encryption_key(options), **how)
     with cluster as db, db.sql_session(database=options.database) as session:
         attach_audit_log(options, db)

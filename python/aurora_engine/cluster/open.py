@@ -113,13 +113,14 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
             attach to it and see its commits. Otherwise keep writers out. A distributed cluster must be open in another
             process.
         shared: Share the cluster with other processes that also pass ``shared=True``. One of them owns the storage, and
-            another takes over when it exits or dies. The handle also works in the child of a fork.
+            another takes over when it exits or dies. Ownership also moves to a server, and to a process that writes.
+            The handle works in the child of a fork too.
         role: In a shared cluster: a ``"worker"`` reads and writes, and has no name. A ``"writer"`` does the same as a
             named instance. A ``"replica"`` only reads, may lag, and takes writes once it is promoted. The default is
             ``"writer"`` if ``name``, ``tier`` or ``writers`` is given, and ``"worker"`` otherwise.
         name: The name of a writer or replica. Defaults to ``writer-N`` or ``replica-N``.
         tier: Its promotion priority, from 0 (first) to 15, and 1 by default. Writers take over before replicas, and
-            workers last.
+            workers last. An interactive process comes after all of them, unless it has a ``tier`` or ``role="writer"``.
         writers: How many named writers a shared cluster admits, from 1 (the default) to 4.
         lease: How long a process of a shared cluster may be unresponsive, in seconds or as a ``timedelta``. Then it
             loses its locks, or, if it is the owner, the others raise ``OwnerUnavailable``. The writer of a distributed

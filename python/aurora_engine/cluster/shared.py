@@ -10,6 +10,7 @@ import weakref
 from typing import Literal, Protocol
 
 from aurora_engine._util.arguments import check_flag, check_name, check_number, invalid_option, seconds_of
+from aurora_engine._util.process_kind import ProcessKind, process_kind
 from aurora_engine.exceptions import InvalidOption
 
 TIER_MAX = 15
@@ -18,7 +19,7 @@ WRITERS_MAX = 4
 """The most named writers of a cluster."""
 
 Role = Literal["worker", "writer", "replica"]
-SharedOptions = tuple[str, str | None, int | None, int | None, float | None, bool, bool]
+SharedOptions = tuple[str, str | None, int | None, int | None, float | None, bool, bool, ProcessKind]
 
 
 class _Closeable(Protocol):
@@ -54,6 +55,7 @@ def shared_options(
                 message = f"option {option} applies to a shared cluster; also pass shared=True"
                 raise InvalidOption(message, option=option, expected="shared=True", got="shared=False")
         return None
+    kind = process_kind(may_rank_last=tier is None and role != "writer")
     if role is None:
         role = "worker" if name is None and tier is None and writers is None else "writer"
     if role not in ("worker", "writer", "replica"):
@@ -67,7 +69,7 @@ def shared_options(
     if writers is not None:
         check_number("writers", writers, 1, WRITERS_MAX)
     lease_s = None if lease is None else seconds_of("lease", lease)
-    return role, name, tier, writers, lease_s, direct_commits, share_queries
+    return role, name, tier, writers, lease_s, direct_commits, share_queries, kind
 
 
 def close_at_exit(cluster: _Closeable) -> None:

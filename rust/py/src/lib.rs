@@ -118,7 +118,7 @@ mod _engine {
         table::batches::Batches,
         table::handle::PyTable,
         table::index::PyIndex,
-        testing::{lock_waiters, sql_functions, stretch_deadlines},
+        testing::{lock_waiters, replace_deadline, sql_functions},
         transaction::blocking::Transaction,
         transaction::retry::Retry,
         transaction::savepoint::{AsyncSavepoint, Savepoint},

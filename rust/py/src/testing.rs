@@ -1,13 +1,27 @@
 //! Functions that only the project's tests call.
 
 use aurora_datum::{Body, Function, built_in_functions, mysql_functions};
+use aurora_runtime::Deadline;
 use pyo3::prelude::*;
 
 use crate::cluster::handle::Cluster;
+use crate::exceptions::{choice, duration_if_any};
 
 #[pyfunction]
-pub fn stretch_deadlines(factor: u16) {
-    aurora_runtime::stretch_deadlines(factor);
+pub fn replace_deadline(py: Python<'_>, name: &str, seconds: Option<f64>) -> PyResult<()> {
+    let deadlines = [
+        ("lock claim", Deadline::LockClaim),
+        ("head start", Deadline::HeadStart),
+        ("hung node", Deadline::HungNode),
+        ("creation", Deadline::Creation),
+        ("disk fault", Deadline::DiskFault),
+        ("chooser", Deadline::Chooser),
+        ("reclaim", Deadline::Reclaim),
+        ("backup start", Deadline::BackupStart),
+        ("backup close", Deadline::BackupClose),
+    ];
+    choice(py, "name", &deadlines, name)?.replace(duration_if_any(py, "seconds", seconds)?);
+    Ok(())
 }
 
 #[pyfunction]

@@ -172,7 +172,9 @@ pub use load::bulk::BulkLoad;
 pub use load::{Ingest, LoadOptions, LoadPhase, Loaded, OnConflict};
 pub use meta::layout::NodePlacement;
 pub use meta::wal_layout::WalMode;
-pub use options::{MemberRole, OpenOptions, REPLICAS_MAX, RemoteOptions, SharedOptions};
+pub use options::{
+    MemberRole, OpenOptions, ProcessKind, REPLICAS_MAX, RemoteOptions, SharedOptions,
+};
 pub use query::batch_size::BatchSize;
 pub use query::leaf_batches::OrderedError;
 pub use query::long_reads::LongReads;
@@ -203,7 +205,7 @@ pub use telemetry::metrics::Activity;
 pub use timeline::backtrack::{AbandonedTimeline, Backtracked, SnapshotInfo, Window};
 pub use timeline::lookup::Target;
 pub use util::clock::{utc, wall_us};
-pub use util::deadline::stretch_deadlines;
+pub use util::deadline::Deadline;
 pub use util::helpers::{HelperScope, with_helpers};
 pub use util::text::plural;
 pub use util::wakeups::{time_to_next_poll, with_deadline, with_wakeups};

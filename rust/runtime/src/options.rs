@@ -15,7 +15,7 @@ use crate::error::{Error, Result};
 use crate::meta::layout::NodePlacement;
 use crate::meta::placement::COPIES_PER_GROUP;
 use crate::meta::wal_layout::WalMode;
-use crate::util::deadline::scaled_timeout;
+use crate::util::deadline::Deadline;
 use crate::util::text::plural;
 
 /// The longest backtrack window: 72 hours, the limit in the Amazon Aurora User Guide.
@@ -218,6 +218,21 @@ impl MemberRole {
     }
 }
 
+/// How a process of a shared cluster runs. The kinds listed first make better owners, because all writes stop while the
+/// owner is suspended.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum ProcessKind {
+    /// An instance of `serve` that is meant to take writes.
+    Server,
+    /// A program without a terminal, such as a service.
+    #[default]
+    Background,
+    /// A program that Ctrl-Z can suspend.
+    Terminal,
+    /// A prompt, a notebook or a single command.
+    Interactive,
+}
+
 /// How a process takes part in a shared cluster.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct SharedOptions {
@@ -236,6 +251,10 @@ pub struct SharedOptions {
     pub direct_commits: bool,
     /// In a distributed cluster: whether the replicas run parts of this member's large queries.
     pub share_queries: bool,
+    /// How the process runs.
+    pub kind: ProcessKind,
+    /// The process that opened the handle, which differs from this one in the child of a fork. The open sets it.
+    pub opener_pid: Option<u32>,
 }
 
 impl SharedOptions {
@@ -298,7 +317,7 @@ impl OpenOptions {
             replicas: 0,
             detection: DETECTION_DEFAULT,
             rebuild_after: REBUILD_AFTER_DEFAULT,
-            silent_after: scaled_timeout(HUNG_AFTER_DEFAULT),
+            silent_after: Deadline::HungNode.or(HUNG_AFTER_DEFAULT),
             replace_after: REPLACE_AFTER_DEFAULT,
             repair_across_zones: false,
             narrow_after: EXCLUDE_ZONE_AFTER_DEFAULT,

@@ -176,6 +176,7 @@ pub(crate) fn catch_up_after_write(
     member: &Member,
     interrupt: &dyn Fn() -> bool,
 ) -> Result<(), aurora_runtime::Error> {
+    member.note_write();
     match member.catch_up(interrupt) {
         Err(aurora_runtime::Error::Interrupted) => Err(aurora_runtime::Error::Interrupted),
         _ => Ok(()),

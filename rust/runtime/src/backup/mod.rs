@@ -27,7 +27,7 @@ use crate::storage::Storage;
 use crate::storage::site::Site;
 use crate::timeline::Timeline;
 use crate::util::clock::wall_us;
-use crate::util::deadline::scaled_timeout;
+use crate::util::deadline::Deadline;
 use crate::util::worker::Rounds;
 use crate::volume::EmbeddedVolume;
 
@@ -169,11 +169,13 @@ impl Backups {
         let Some(options) = self.active().filter(|_| !self.storage.is_restoring()) else {
             return Ok(true);
         };
-        match self.await_backup(options, CONTACT_WAIT, interrupt, |wait| wait.contact()) {
+        let [contact_wait, round_wait] =
+            [CONTACT_WAIT, FIRST_ROUND_WAIT].map(|it| Deadline::BackupStart.or(it));
+        match self.await_backup(options, contact_wait, interrupt, |wait| wait.contact()) {
             Err(Error::Backup { .. }) => return Ok(false),
             waited => waited?,
         }
-        match self.await_backup(options, FIRST_ROUND_WAIT, interrupt, |w| w.first_round()) {
+        match self.await_backup(options, round_wait, interrupt, |w| w.first_round()) {
             // A timeout is not a failure here: a large backlog makes the first upload round slow.
             Err(Error::Backup { .. }) => Ok(true),
             waited => waited.map(|()| true),
@@ -210,7 +212,7 @@ impl Backups {
         self.closed_at.get_or_init(|| self.volume.vdl());
         // A failed upload does not fail the close: the commits are durable in the cluster, and the backup status
         // reports the failure.
-        let limit = scaled_timeout(CLOSE_WAIT);
+        let limit = Deadline::BackupClose.or(CLOSE_WAIT);
         let waited = self.await_backup(options, limit, interrupt, |wait| wait.last_commits());
         !matches!(waited, Err(Error::Interrupted))
     }

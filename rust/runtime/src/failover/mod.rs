@@ -35,6 +35,7 @@ use crate::instance::volume::InstanceVolume;
 use crate::repair::Repair;
 use crate::storage::Storage;
 use crate::timeline::Timeline;
+use crate::util::deadline::Deadline;
 use crate::util::helpers::spawn_named;
 use crate::util::interrupt::{check_interrupt, run_interruptible};
 use crate::util::worker::Rounds;
@@ -374,7 +375,9 @@ fn ask(hook: WriterChooser, candidates: Vec<Candidate>) -> Option<Option<String>
         let _ = answer.send(hook(&candidates));
     };
     spawn_named("aurora-choose", body).ok()?;
-    answered.recv_timeout(CHOOSER_TIMEOUT).ok()
+    answered
+        .recv_timeout(Deadline::Chooser.or(CHOOSER_TIMEOUT))
+        .ok()
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use crate::error::Result;
 use crate::maintenance::gc_horizon::SpaceShortage;
 use crate::maintenance::{GC_EVERY, Maintenance};
 use crate::util::clock::{retention_clock_us, wall_us};
+use crate::util::deadline::Deadline;
 
 /// The time limit for reclaiming space during a close. No new step starts after it.
 const CLOSE_MAX: Duration = Duration::from_secs(1);
@@ -102,9 +103,13 @@ impl Maintenance {
         if self.timeline.window() >= GC_EVERY || !has_files || storage.is_restoring() {
             return;
         }
-        let deadline = Instant::now() + CLOSE_MAX;
+        let deadline = Instant::now() + Deadline::Reclaim.or(CLOSE_MAX);
         // Limit the wait for the maintenance lock, because a long repair holds it until the cluster is closed.
-        let Some(_work) = storage.background.work.begin_within(CLOSE_MAX / 2) else {
+        let Some(_work) = storage
+            .background
+            .work
+            .begin_within(Deadline::Reclaim.or(CLOSE_MAX) / 2)
+        else {
             return;
         };
         if self.is_writable_and_healthy() {

@@ -18,6 +18,7 @@ use crate::remote::Remote;
 use crate::remote::placement::Spare;
 use crate::remote::recover::{ANSWER_LIMIT, STRAGGLER_WAIT};
 use crate::remote::work::{Bytes, Work};
+use crate::util::deadline::Deadline;
 
 /// The manifest setting that flags a volume as partly created or partly dropped. Such a volume has no commits that must
 /// be preserved.
@@ -127,7 +128,7 @@ impl Remote {
             if six.len() == ZONES * COPIES_PER_ZONE {
                 return Ok(six);
             }
-            if begun.elapsed() >= ANSWER_LIMIT {
+            if begun.elapsed() >= Deadline::Creation.or(ANSWER_LIMIT) {
                 if unfinished.is_none() {
                     self.check_no_data(1)?;
                 }

@@ -51,7 +51,7 @@ mod writing;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
@@ -104,6 +104,8 @@ pub(crate) struct Remote {
     is_etcd_reachable: AtomicBool,
     /// Whether the previous writer had closed the cluster in order.
     pub(crate) follows_clean_close: AtomicBool,
+    /// The volume's epoch before this writer's recovery, which may take several.
+    pub(crate) previous_epoch: AtomicU64,
     stored: StoredManifest,
     /// By address: the servers that are registered or in the manifest.
     endpoints: RwLock<BTreeMap<String, Arc<Endpoint>>>,
@@ -163,6 +165,7 @@ impl Remote {
             claim: Mutex::new(claim),
             is_etcd_reachable: AtomicBool::new(true),
             follows_clean_close: AtomicBool::new(false),
+            previous_epoch: AtomicU64::new(0),
             stored: StoredManifest::default(),
             endpoints: RwLock::default(),
             client: NodeClient::default(),

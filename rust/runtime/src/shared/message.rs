@@ -1,6 +1,8 @@
 //! The messages between the process that has a shared cluster's storage open (the *owner*) and the processes that use
 //! the cluster through it (the *members*). The *feed* is the owner's stream of changes to the members.
 
+use std::time::Duration;
+
 use aurora_engine::{
     Admission, AutoValueRequest, Commit, CommitRequest, HeldLocks, LockReply, LockRequest,
     OldestReadPoints, Update,
@@ -13,6 +15,7 @@ use crate::error::{Error, Result};
 use crate::options::SharedOptions;
 pub(super) use crate::remote::work::Bytes;
 use crate::scan_cache::extent::UsedPages;
+use crate::shared::ranking::Cause;
 use crate::shared::scan_message::ScanCall;
 use crate::shared::settings::Settings;
 
@@ -89,6 +92,19 @@ pub(super) struct Report {
     pub rejoins: u64,
     pub connections: usize,
     pub direct_bytes: u64,
+    /// The time since the member's last write, if it has made one.
+    pub quiet_for: Option<Duration>,
+}
+
+/// What a leaving owner tells the next one, through the member that takes over.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Succession {
+    /// Why the owner has chosen this member. `None` for the others.
+    pub cause: Option<Cause>,
+    /// The members that hold locks.
+    pub holders: Vec<u32>,
+    /// The owner's epoch. `holders` is void after another owner, which may have granted the locks again.
+    pub epoch: u64,
 }
 
 /// What an owner sends on a link.
@@ -115,7 +131,7 @@ pub(super) enum ToMember {
         slot: u32,
         outcome: Result<Option<Commit>>,
     },
-    /// The member's failover rank: the number of distinct (role, tier) pairs that take over before it.
+    /// The member's failover rank: the number of groups of equal members that take over before it.
     Rank(u32),
     /// Starts a planned failover to the member with this session id. The owner's process also runs a member, which
     /// receives this message and shuts the owner down.
@@ -133,6 +149,8 @@ pub(super) enum ToMember {
     SendRows {
         slot: u32,
     },
+    /// The owner has stopped serving, and is about to close the cluster.
+    Leaving(Succession),
 }
 
 /// A request on a connection for calls.

@@ -17,6 +17,7 @@
 //! | `socket` | the Unix socket, frames, and queues that never block a sender |
 //! | `presence` | the owner's counters (feed position, member ids), which local members read from shared memory |
 //! | `settings` | cluster-wide options, which a member must not contradict and the next owner inherits |
+//! | `ranking` | the failover order, and when an owner gives way to a better one |
 //! | `message` | the protocol |
 //! | `scan_message` | the protocol's messages for queries |
 //! | `owner` | serves members: the feed, locks, commits, calls, and the hand-over |
@@ -37,6 +38,7 @@ pub(crate) mod member;
 mod message;
 pub(crate) mod owner;
 mod presence;
+mod ranking;
 mod scan_message;
 mod settings;
 mod socket;

@@ -60,7 +60,7 @@ impl Presence {
     }
 
     /// Replaces the list of members that hold locks across a change of owner, and returns the old list. In a
-    /// distributed cluster the list is always empty, because locks do not survive the owner.
+    /// distributed cluster it is always empty, because the list travels in a [`crate::shared::message::Succession`].
     pub fn swap_holders(&self, holders: &[u32]) -> Vec<u32> {
         match self {
             Presence::File(file) => file.swap_holders(holders),

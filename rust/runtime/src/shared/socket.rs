@@ -36,7 +36,7 @@ use crate::util::helpers::spawn_named;
 const SOCKET_FILE: &str = "owner.sock";
 /// `AURS`, and the protocol version. Raise the version with every change of a message, or of the rules that index
 /// keys depend on.
-const GREETING: [u8; 8] = *b"AURS\x11\0\0\0";
+const GREETING: [u8; 8] = *b"AURS\x12\0\0\0";
 /// The versions whose members read a refusal as [`Socket::greet_member`] writes it. Release 0.2 has the first.
 const NOTIFIED_VERSIONS: std::ops::RangeInclusive<u32> = 7..=15;
 /// An owner waits this long for a member's greeting before it sends its own, which depends on the member's version.

@@ -102,6 +102,7 @@ pub(crate) fn recover(
     let store = ManifestStore::Etcd(store);
     let was_closed = clean_shutdown::closed_at(&manifest).is_some();
     (remote.follows_clean_close).store(was_closed, Ordering::Relaxed);
+    (remote.previous_epoch).store(manifest.epoch, Ordering::Relaxed);
     let mut meta = Meta { store, manifest };
     let (mut loss, disk) = (None, Arc::new(ModeDisk::new(FileMode::PRIVATE)));
     let accept: &mut dyn FnMut(Error) = &mut |error| loss = Some(error);

@@ -12,6 +12,7 @@ use crate::faults::corrupt::{Corruption, corrupt_one, layers_of};
 use crate::node::condition::DiskFault;
 use crate::remote::faults::DISK_FAULT_TTL;
 use crate::storage::fault_disk::{DiskFaults, DiskRule};
+use crate::util::deadline::Deadline;
 
 /// The injected disk fault of one server.
 pub(super) struct ServerFaults {
@@ -45,7 +46,7 @@ impl ServerFaults {
         let rule = |fault| DiskRule {
             dir: self.directory.path().into(),
             fault,
-            until: Some(Instant::now() + DISK_FAULT_TTL),
+            until: Some(Instant::now() + Deadline::DiskFault.or(DISK_FAULT_TTL)),
         };
         self.faults.set(fault.map(rule).into_iter().collect());
     }

@@ -153,6 +153,7 @@ impl Member {
             lock_timeout,
             ..Progress::default()
         };
+        self.note_write();
         let (core, progress) = (&*self.core, Arc::new(Mutex::new(progress)));
         let (mut commits, mut held) = (core.commits.lock(), None);
         let checked = self.check_writable();

@@ -13,7 +13,7 @@ use crate::io::members_file::{has_members, lease_of_members};
 use crate::io::temp_file::TempLocation;
 use crate::options::{MemberRole, OpenOptions, SharedOptions};
 use crate::shared::member::locator::Locator;
-use crate::shared::message::{Hello, Opening, RejoinState, Welcome};
+use crate::shared::message::{Hello, Opening, RejoinState, Succession, Welcome};
 use crate::shared::owner::Owner;
 use crate::shared::owner::call::Service;
 use crate::shared::settings::Settings;
@@ -82,6 +82,7 @@ impl OwnerFinder {
             backup.make_absolute()?;
         }
         let shared = options.shared.get_or_insert_default();
+        shared.opener_pid.get_or_insert_with(std::process::id);
         if options.read_only {
             shared.role = MemberRole::Reader;
         }
@@ -182,7 +183,8 @@ impl OwnerFinder {
                         false => is_free || !std::mem::replace(&mut has_tried, true),
                     };
                     if self.can_own() && owner.is_none() && is_due {
-                        owner = self.try_own(self.options.clone(), interrupt)?;
+                        owner =
+                            self.try_own(self.options.clone(), Succession::default(), interrupt)?;
                         if owner.is_some() {
                             continue;
                         }
@@ -208,13 +210,14 @@ impl OwnerFinder {
     pub fn try_own(
         &self,
         mut options: OpenOptions,
+        succession: Succession,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Option<Owner>> {
         if let Some((remote, locator)) = options.remote.as_mut().zip(self.locator.as_ref()) {
             remote.replaces = locator.dead();
             locator.free_own_port();
         }
-        match Owner::shared(options, self.service, self.session, interrupt) {
+        match Owner::shared(options, self.service, self.session, succession, interrupt) {
             Ok(owner) => {
                 let remote = owner.cluster().parts().storage.remote.as_deref();
                 self.locator

@@ -20,16 +20,17 @@ use crate::instance::promotions;
 use crate::io::dir_lock::{is_free, kill_owner, last_owner};
 use crate::io::members_file::{MembersFile, has_members};
 use crate::shared::member::Core;
+use crate::shared::member::hand_over::close_in_background;
 use crate::shared::member::join::{Joined, NotJoined, RETRY, unresponsive_message};
 use crate::shared::member::sender::Route;
-use crate::shared::message::{RejoinState, Report, ToMember, ToOwner};
-use crate::shared::owner::Owner;
+use crate::shared::message::{RejoinState, Report, Succession, ToMember, ToOwner};
+use crate::shared::owner::{Owner, Successor};
 use crate::shared::presence::Presence;
+use crate::shared::ranking::Cause;
 use crate::shared::socket::{POLL, malformed};
 use crate::telemetry::events::PLANNED;
 use crate::util::clock::wall_us;
-use crate::util::deadline::scaled_timeout;
-use crate::util::helpers::spawn_named;
+use crate::util::deadline::Deadline;
 
 const REPORT_EVERY: Duration = Duration::from_millis(100);
 /// Before it takes over, a member waits for `rank * delay`, where `rank` is its place in the failover order. The delay
@@ -90,6 +91,7 @@ impl Core {
             }
             if reported.is_none_or(|reported| reported.elapsed() >= REPORT_EVERY) {
                 self.report(is_replica);
+                self.yield_if_outranked();
                 reported = Some(Instant::now());
             }
             self.watch_gate();
@@ -171,7 +173,7 @@ impl Core {
         };
         if let Some(replaced) = self.owner.lock().take_if(is_replaced) {
             self.role_changes.note_activity();
-            hand_over(replaced, None);
+            close_in_background(replaced, None);
         }
     }
 
@@ -257,13 +259,11 @@ impl Core {
                 .begin_fragment(ticket, request)
                 .map_err(io::Error::other)?,
             ToMember::CancelFragment(ticket) => self.end_fragment(ticket),
-            ToMember::StepDown(successor) => {
-                let owner = self.owner.lock().take();
-                self.role_changes.note_activity();
-                owner
-                    .into_iter()
-                    .for_each(|owner| hand_over(owner, Some(successor)));
-            }
+            ToMember::StepDown(session) => self.step_down(Successor {
+                session,
+                cause: Cause::Requested,
+            }),
+            ToMember::Leaving(succession) => self.link.lock().succession = succession,
         }
         Ok(())
     }
@@ -298,6 +298,7 @@ impl Core {
             connections: instance.connections(),
             direct_bytes: (self.direct.as_ref())
                 .map_or(0, |it| it.sent_bytes.load(Ordering::Relaxed)),
+            quiet_for: self.hand_overs.quiet_for(),
         }));
     }
 
@@ -308,7 +309,8 @@ impl Core {
         let settings = self.link.lock().settings.clone();
         let is_closed = || self.check_open().is_err();
         let rank_delay = settings.lease() / RANK_DELAY_LEASE_PART;
-        let head_start = scaled_timeout(rank_delay.clamp(RANK_DELAY.0, RANK_DELAY.1)) * rank;
+        let head_start =
+            Deadline::HeadStart.or(rank_delay.clamp(RANK_DELAY.0, RANK_DELAY.1)) * rank;
         // The rank delay starts when the directory lock is released, because a large process takes long to exit.
         let mut free_since = None;
         // If this process becomes the owner: its new engine and that engine's timeline id. The member's cached pages
@@ -368,8 +370,9 @@ impl Core {
                 Err(NotJoined::NoOwner)
                     if owner_finder.can_own() && self.owner.lock().is_none() && is_turn() =>
                 {
-                    match owner_finder.try_own(settings.inherited(&owner_finder.options), &|| false)
-                    {
+                    let options = settings.inherited(&owner_finder.options);
+                    let succession = self.link.lock().succession.clone();
+                    match owner_finder.try_own(options, succession, &|| false) {
                         Ok(Some(owner)) => {
                             let detail = self.describe_takeover(&owner);
                             promotions::announce(&self.instance, &detail);
@@ -398,7 +401,15 @@ impl Core {
             let is_late = begun.elapsed() > OWNER_WAIT;
             let late = || match owner_finder.locator.as_ref().filter(|it| !it.is_free()) {
                 Some(locator) => format!("cannot be reached: {}", locator.unreachable()),
-                None => format!("has gone, and no process has taken over within {OWNER_WAIT:?}"),
+                None => match last_owner(&owner_finder.dir).filter(|_| !owner_finder.is_free()) {
+                    Some(pid) => format!(
+                        "has gone, and its successor, process {pid}, {}",
+                        unresponsive_message(OWNER_WAIT)
+                    ),
+                    None => {
+                        format!("has gone, and no process has taken over within {OWNER_WAIT:?}")
+                    }
+                },
             };
             let fault = fault
                 .or_else(|| is_late.then(late))
@@ -417,7 +428,11 @@ impl Core {
     }
 
     fn describe_takeover(&self, owner: &Owner) -> String {
-        let detail = format!("took over from {}", self.link.lock().owner_name);
+        let link = self.link.lock();
+        let detail = format!("took over from {}", link.owner_name);
+        if let Some(explanation) = link.succession.cause.and_then(Cause::explanation) {
+            return format!("{detail}, {explanation}, {PLANNED}");
+        }
         let remote = owner.cluster().parts().storage.remote.as_ref();
         match remote.is_some_and(|it| it.follows_clean_close.load(Ordering::Relaxed)) {
             true => format!("{detail}, {PLANNED}"),
@@ -491,7 +506,7 @@ impl Core {
         let mut link = self.link.lock();
         (link.generation, link.is_up, link.fault) = (link.generation + 1, true, None);
         (link.owner_name, link.owner_process) = (welcome.owner.clone(), joined.process.clone());
-        link.settings = welcome.settings.clone();
+        (link.settings, link.succession) = (welcome.settings.clone(), Succession::default());
         self.resend_awaited_sync(&mut link);
         drop(link);
         self.changed.notify_all();
@@ -529,12 +544,4 @@ impl Core {
     pub(super) fn vdl(&self) -> Lsn {
         self.instance.volume().vdl()
     }
-}
-
-/// Runs a hand-over on a new thread, because the member's thread must keep applying the feed meanwhile.
-fn hand_over(owner: Arc<Owner>, successor: Option<u64>) {
-    // Ignore errors, because the successor recovers whatever the close leaves undone. If the thread cannot start,
-    // dropping `owner` closes the cluster.
-    let close = move || drop(owner.hand_over(successor, &|| false));
-    let _ = spawn_named("aurora-handover", close);
 }

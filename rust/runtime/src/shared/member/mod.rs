@@ -6,6 +6,7 @@
 //! | `locator` | finds the owner of a distributed cluster |
 //! | `join` | finds or becomes the owner, and opens a link |
 //! | `link` | the member's thread: applies the feed, and replaces an owner that is gone |
+//! | `hand_over` | gives up ownership when another process should have it |
 //! | `sender` | sends on the link, or serves a request at once in the owner's process |
 //! | `own_feed` | in the owner's process, lets any thread apply the feed |
 //! | `wait` | waits for the feed, for durability and for locks |
@@ -22,6 +23,7 @@ mod auto_values;
 pub(crate) mod call;
 pub(crate) mod commit;
 pub(crate) mod courier;
+mod hand_over;
 mod join;
 mod link;
 mod locator;
@@ -57,10 +59,12 @@ use crate::instance::{Instance, InstanceSpec};
 use crate::io::temp_file::TempLocation;
 use crate::options::{MemberRole, OpenOptions, RemoteOptions, SharedOptions};
 use crate::shared::member::call::{Channel, Hints};
+use crate::shared::member::hand_over::HandOvers;
 use crate::shared::member::join::{Joined, OwnerFinder};
 use crate::shared::member::own_feed::OwnFeed;
 use crate::shared::member::sender::Sender;
 use crate::shared::member::storage::DirectReads;
+use crate::shared::message::Succession;
 use crate::shared::owner::Owner;
 use crate::shared::owner::call::Service;
 use crate::shared::presence::Presence;
@@ -119,6 +123,7 @@ struct Core {
     shares: Mutex<Vec<u64>>,
     /// Set while this process is the owner.
     owner: Mutex<Option<Arc<Owner>>>,
+    hand_overs: HandOvers,
     closed: AtomicBool,
 }
 
@@ -131,6 +136,8 @@ struct Link {
     owner_process: String,
     /// Set while the owner is unavailable: the reason with which waits for it fail.
     fault: Option<String>,
+    /// What the last owner has left for its successor, until the member has joined that one.
+    succession: Succession,
     history: History,
     settings: Settings,
     /// The tickets (sequence numbers) of the last sync request sent, and of the last one answered. A sync request asks
@@ -252,6 +259,7 @@ impl Member {
                 owner_name: String::new(),
                 owner_process: String::new(),
                 fault: None,
+                succession: Succession::default(),
                 history: start.history.clone(),
                 settings: welcome.settings.clone(),
                 tickets: (0, 0),
@@ -275,6 +283,7 @@ impl Member {
             hints,
             shares: Mutex::default(),
             owner: Mutex::new(owner.map(Arc::new)),
+            hand_overs: HandOvers::default(),
             closed: AtomicBool::new(false),
             owner_finder,
         });
@@ -315,7 +324,10 @@ impl Member {
         core.fail_waits(&|| Error::Closed);
         core.lock_waiters.close();
         let owner = core.owner.lock().take();
-        let closed = owner.map_or(Ok(()), |owner| owner.close_unless(interrupt));
+        let closed = match owner {
+            Some(owner) => owner.close_unless(interrupt),
+            None => core.hand_overs.finish(interrupt),
+        };
         core.set_presence(None);
         core.direct.iter().for_each(|it| it.client.disconnect());
         core.owner_finder.locator.iter().for_each(|it| it.stop());

@@ -279,7 +279,9 @@ impl Server {
         self.gate.pass();
         // Increment before reading the stage: a hand-over sets the stage before it reads the count.
         self.calls.fetch_add(1, Ordering::SeqCst);
-        let is_serving = self.stage() == Stage::Serving && !self.is_replaced();
+        let is_serving = self.stage() == Stage::Serving
+            && !self.is_yielding.load(Ordering::SeqCst)
+            && !self.is_replaced();
         if !is_serving {
             self.calls.fetch_sub(1, Ordering::SeqCst);
         }

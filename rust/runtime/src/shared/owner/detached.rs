@@ -65,6 +65,10 @@ impl DetachedCommits {
         Some(running.iter().find(|it| it.slot == slot)?.mailbox.clone())
     }
 
+    pub fn is_running(&self) -> bool {
+        !self.running.lock().is_empty()
+    }
+
     /// Delivers a batch of rows to the commit in `slot`. Drops the batch if that commit has failed since requesting it.
     pub fn deliver(&self, slot: u32, batch: RowBatch) -> io::Result<()> {
         if let Some(mailbox) = self.mailbox(slot) {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use aurora_engine::{Guest, HeldLocks, LockClaims};
 use parking_lot::{Condvar, Mutex};
 
-use crate::util::deadline::scaled_timeout;
+use crate::util::deadline::Deadline;
 
 /// How long members have to reacquire their locks. A slower member is presumed dead or suspended. If it returns, its
 /// open transactions get a retryable error.
@@ -21,7 +21,10 @@ pub(super) struct Gate {
 impl Gate {
     pub fn new(holders: Vec<u32>) -> Gate {
         Gate {
-            claims: Mutex::new(LockClaims::new(holders, scaled_timeout(CLAIM_WITHIN))),
+            claims: Mutex::new(LockClaims::new(
+                holders,
+                Deadline::LockClaim.or(CLAIM_WITHIN),
+            )),
             opened: Condvar::new(),
             begun: Instant::now(),
         }

@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
 
 use aurora_engine::{Guest, LockWaker, Publisher, Subscriber, TxnId, Update};
 use aurora_net::Backoff;
@@ -18,6 +19,7 @@ use crate::shared::message::{Report, ToMember};
 use crate::shared::owner::Server;
 use crate::shared::owner::detached::DetachedCommits;
 use crate::shared::presence::Presence;
+use crate::shared::ranking::Profile;
 use crate::shared::socket::{Frame, Outbox, frame_of};
 
 /// A member whose queue exceeds this size, not counting its largest message, is disconnected and rejoins with an empty
@@ -31,12 +33,13 @@ pub(super) struct Peer {
     pub session: u64,
     pub member_id: u32,
     pub name: String,
-    pub role: MemberRole,
-    /// The promotion tier. Lower tiers are promoted first.
-    pub tier: u8,
+    pub profile: Profile,
+    pub joined: Instant,
     pub guest: Guest,
     pub outbox: Arc<Outbox>,
     pub report: Mutex<Option<Report>>,
+    /// When the last report arrived.
+    pub reported: Mutex<Instant>,
     /// Held by the thread that serves the link.
     pub serving: Mutex<()>,
     /// Whether the member may take locks. True while its connection is being served. After a hand-over, it stays false
@@ -239,7 +242,7 @@ impl Subscriber for Hub {
 impl RemoteReplicas for Server {
     fn names(&self) -> Vec<String> {
         let peers = self.candidates().into_iter();
-        let replicas = peers.filter(|peer| peer.role == MemberRole::Replica);
+        let replicas = peers.filter(|peer| peer.profile.role == MemberRole::Replica);
         replicas.map(|peer| peer.name.clone()).collect()
     }
 

@@ -103,7 +103,7 @@ impl Server {
                 branch,
                 token,
                 set,
-            }) if peer.role != MemberRole::Reader => {
+            }) if peer.profile.role != MemberRole::Reader => {
                 let mut commit = self.forwarded((id, branch), token, set);
                 if commit.set.is_spilled() {
                     self.detach(peer, commit);
@@ -139,6 +139,7 @@ impl Server {
             ToOwner::Report(report) => {
                 peer.guest.report(report.points);
                 *peer.report.lock() = Some(report);
+                *peer.reported.lock() = Instant::now();
             }
             ToOwner::Sync {
                 ticket,
@@ -148,7 +149,7 @@ impl Server {
                 batch.add_sync((ticket, durable));
                 batch.checks_epoch |= checks_epoch;
             }
-            _ if peer.role == MemberRole::Reader => {
+            _ if peer.profile.role == MemberRole::Reader => {
                 return Err(malformed("a reader tried to write"));
             }
             ToOwner::Lock(request) => {

@@ -13,11 +13,12 @@ mod roster;
 mod scans;
 mod shares;
 mod slow;
+mod yielding;
 
 use std::io;
 use std::net::Shutdown;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
@@ -32,12 +33,13 @@ use crate::error::{AtPath, Result};
 use crate::instance::volume::InstanceVolume;
 use crate::io::members_file::{MembersFile, has_members};
 use crate::options::{MemberRole, OpenOptions};
-use crate::shared::message::{Opening, Welcome, sendable};
+use crate::shared::message::{Opening, Succession, ToMember, Welcome, sendable};
 use crate::shared::owner::call::Service;
 use crate::shared::owner::gate::Gate;
 use crate::shared::owner::hub::{GrantSender, Hub};
 use crate::shared::owner::own_link::{Follow, OwnLink};
 use crate::shared::presence::Presence;
+use crate::shared::ranking::Cause;
 use crate::shared::settings::Settings;
 use crate::shared::socket::{Inbox, Listener, Outbox, Socket};
 use crate::startup::open;
@@ -68,6 +70,13 @@ enum Stage {
     Stopped,
 }
 
+/// The member that should take over first in a hand-over.
+#[derive(Clone, Copy)]
+pub(super) struct Successor {
+    pub session: u64,
+    pub cause: Cause,
+}
+
 /// A cluster that is open in this process, with the server for other processes.
 pub struct Owner {
     server: Arc<Server>,
@@ -86,6 +95,10 @@ struct Server {
     admitting: Mutex<()>,
     /// When this owner started, if the cluster had members then.
     took_over: Option<Instant>,
+    /// Why the previous owner chose this one, if it did.
+    cause: Option<Cause>,
+    /// Rejects new calls like `draining`, but can be taken back. See [`Owner::begin_yielding`].
+    is_yielding: AtomicBool,
     draining: OnceLock<()>,
     stopped: OnceLock<Instant>,
     calls: AtomicUsize,
@@ -104,7 +117,7 @@ impl Owner {
             return None;
         }
         let (hub, listener) = (Arc::new(Hub::new(0, None)), listener_of(cluster).ok()?);
-        Owner::start(cluster.clone(), hub, listener, (service, 0), false).ok()
+        Owner::start(cluster.clone(), hub, listener, (service, 0), None).ok()
     }
 
     /// Opens a cluster for members, or fails with [`Error::AlreadyOpen`](crate::Error::AlreadyOpen) or
@@ -113,6 +126,7 @@ impl Owner {
         options: OpenOptions,
         service: Service,
         own_session: u64,
+        succession: Succession,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Owner> {
         let salt = random_u64()?;
@@ -147,7 +161,8 @@ impl Owner {
             (cluster, hub, is_successor)
         };
         let listener = listener_of(&cluster)?;
-        Owner::start(cluster, hub, listener, (service, own_session), is_successor)
+        let succession = is_successor.then_some(succession);
+        Owner::start(cluster, hub, listener, (service, own_session), succession)
     }
 
     fn start(
@@ -155,12 +170,14 @@ impl Owner {
         hub: Arc<Hub>,
         listener: Listener,
         (service, own_session): (Service, u64),
-        is_successor: bool,
+        succession: Option<Succession>,
     ) -> Result<Owner> {
-        let holders = hub
-            .presence
-            .as_ref()
-            .map(|members| members.swap_holders(&[]));
+        let holders = match &cluster.parts().storage.remote {
+            Some(remote) => (succession.as_ref())
+                .filter(|it| it.epoch == remote.previous_epoch.load(Ordering::Relaxed))
+                .map(|it| it.holders.clone()),
+            None => (hub.presence.as_ref()).map(|members| members.swap_holders(&[])),
+        };
         let server = Arc::new(Server {
             settings: Settings::of(&cluster.parts().storage.options),
             cluster,
@@ -170,7 +187,9 @@ impl Owner {
             own_session,
             listener,
             admitting: Mutex::default(),
-            took_over: is_successor.then(Instant::now),
+            took_over: succession.is_some().then(Instant::now),
+            cause: succession.and_then(|it| it.cause),
+            is_yielding: AtomicBool::new(false),
             draining: OnceLock::new(),
             stopped: OnceLock::new(),
             calls: AtomicUsize::new(0),
@@ -222,11 +241,10 @@ impl Owner {
         self.hand_over(None, interrupt)
     }
 
-    /// Drains the running calls, closes the cluster and ends all links. `successor` is the session of the member that
-    /// should take over first.
+    /// Drains the running calls, closes the cluster and ends all links.
     pub(super) fn hand_over(
         &self,
-        successor: Option<u64>,
+        successor: Option<Successor>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<()> {
         let server = &self.server;
@@ -240,8 +258,18 @@ impl Owner {
         let peers = server.hub.peers();
         if let Some(members) = &server.hub.presence {
             let holders = peers.iter().filter(|peer| peer.guest.has_claims());
-            members.swap_holders(&holders.map(|peer| peer.member_id).collect::<Vec<_>>());
+            let holders: Vec<_> = holders.map(|peer| peer.member_id).collect();
+            members.swap_holders(&holders);
+            for peer in &peers {
+                let chosen = successor.filter(|it| it.session == peer.session);
+                peer.send(&ToMember::Leaving(Succession {
+                    cause: chosen.map(|it| it.cause),
+                    holders: holders.clone(),
+                    epoch: server.cluster.parts().volume.epoch(),
+                }));
+            }
         }
+        let successor = successor.map(|it| it.session);
         if server.cluster.parts().storage.remote.is_some() {
             // Send the failover order before closing the cluster, because members disconnect as soon as the lease is
             // released.
@@ -475,7 +503,7 @@ impl Server {
         }
         let mut due = feed.peers.clone();
         due.retain(|peer| {
-            let is_replica = peer.role == MemberRole::Replica;
+            let is_replica = peer.profile.role == MemberRole::Replica;
             is_heartbeat
                 || (is_replica && feed.has_unsent_position(peer))
                 || peer.outbox.bytes() > QUEUE_BYTES_DUE

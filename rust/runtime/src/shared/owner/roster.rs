@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use aurora_page::{Lsn, PageId};
 use aurora_proto::Volume;
@@ -18,6 +18,7 @@ use crate::shared::message::{Hello, ToMember, Welcome};
 use crate::shared::owner::detached::DetachedCommits;
 use crate::shared::owner::hub::Peer;
 use crate::shared::owner::{Server, Stage, wait_until};
+use crate::shared::ranking::Profile;
 use crate::shared::socket::Outbox;
 use crate::util::clock::wall_us;
 use crate::util::text::plural;
@@ -72,7 +73,10 @@ impl Server {
         self.hub.backoff.note_activity();
         let returning = hello.returning.as_ref();
         let applied = returning.map(|returning| returning.applied);
-        if returning.is_some() && peer.role != MemberRole::Reader && self.hub.presence.is_some() {
+        if returning.is_some()
+            && peer.profile.role != MemberRole::Reader
+            && self.hub.presence.is_some()
+        {
             peer.guest.await_reads();
         }
         let has_locks = returning.is_some_and(|it| self.gate.arrive(&peer.guest, &it.held));
@@ -169,10 +173,17 @@ impl Server {
             member_id,
             guest: self.cluster.engine().guest(member_id, &name),
             name,
-            role: member.role,
-            tier: member.tier.unwrap_or(TIER_DEFAULT),
+            profile: Profile {
+                role: member.role,
+                tier: member.tier.unwrap_or(TIER_DEFAULT),
+                kind: member.kind,
+                opener_pid: member.opener_pid,
+                is_returning: hello.returning.is_some(),
+            },
+            joined: Instant::now(),
             outbox: outbox.clone(),
             report: Mutex::default(),
+            reported: Mutex::new(Instant::now()),
             serving: Mutex::default(),
             may_take_locks: RwLock::new(false),
             detached: DetachedCommits::default(),
@@ -193,9 +204,10 @@ impl Server {
             MemberRole::Worker | MemberRole::Reader => return Ok(format!("{kind}-{pid}")),
         };
         // A replica that has become the owner is now the writer, so it does not count towards the replica limit.
-        let is_promoted =
-            |peer: &Peer| peer.role == MemberRole::Replica && peer.session == self.own_session;
-        let alike = peers.iter().filter(|peer| peer.role == member.role);
+        let is_promoted = |peer: &Peer| {
+            peer.profile.role == MemberRole::Replica && peer.session == self.own_session
+        };
+        let alike = peers.iter().filter(|peer| peer.profile.role == member.role);
         let count = alike.filter(|peer| !is_promoted(peer)).count();
         if is_new && count >= limit {
             let expected = format!("at most {} in this cluster", plural(limit, kind));
@@ -244,8 +256,10 @@ impl Server {
     /// Returns the members that can take over, in the order of promotion.
     pub(super) fn candidates(&self) -> Vec<Arc<Peer>> {
         let mut peers = self.hub.peers();
-        peers.retain(|peer| peer.session != self.own_session && peer.role != MemberRole::Reader);
-        peers.sort_by_key(|peer| (peer.role, peer.tier));
+        peers.retain(|peer| {
+            peer.session != self.own_session && peer.profile.role != MemberRole::Reader
+        });
+        peers.sort_by_key(|peer| peer.profile.precedence());
         peers
     }
 
@@ -254,13 +268,13 @@ impl Server {
         let candidates = self.candidates();
         let mut kinds: Vec<_> = candidates
             .iter()
-            .map(|peer| (peer.role, peer.tier))
+            .map(|peer| peer.profile.precedence())
             .collect();
         kinds.dedup();
         for peer in self.hub.peers() {
             let rank = match peer.session == self.own_session {
                 true => kinds.len(),
-                false => kinds.partition_point(|kind| *kind < (peer.role, peer.tier)),
+                false => kinds.partition_point(|kind| *kind < peer.profile.precedence()),
             };
             peer.send(&ToMember::Rank(match successor {
                 Some(session) if session == peer.session => 0,
@@ -274,14 +288,14 @@ impl Server {
     pub(super) fn members(&self) -> Vec<InstanceStatus> {
         let feed = self.hub.lock();
         let mut peers: Vec<_> = feed.peers.iter().collect();
-        peers.sort_by_key(|peer| (peer.session != self.own_session, peer.role));
+        peers.sort_by_key(|peer| (peer.session != self.own_session, peer.profile.role));
         let status = |peer: &Arc<Peer>| {
             let report = peer.report.lock().clone();
             let report = report.as_ref();
             let readable = report.map(|report| report.readable).unwrap_or_default();
             let is_owner = peer.session == self.own_session;
             // Only replicas lag. Other members catch up before they read.
-            let lags = peer.role == MemberRole::Replica && !is_owner && report.is_some();
+            let lags = peer.profile.role == MemberRole::Replica && !is_owner && report.is_some();
             let (lag_lsns, since_us) = if lags {
                 feed.replica_lag(readable)
             } else {
@@ -290,8 +304,12 @@ impl Server {
             let (p50, p99) = report.map_or((0, 0), |report| report.lag_p50_p99_us);
             InstanceStatus {
                 name: peer.name.clone(),
-                role: if is_owner { "writer" } else { peer.role.name() },
-                tier: peer.tier,
+                role: if is_owner {
+                    "writer"
+                } else {
+                    peer.profile.role.name()
+                },
+                tier: peer.profile.tier,
                 class: CLASS_DEFAULT.to_owned(),
                 readable,
                 lag_ms: since_us.map_or(0.0, |since_us| {

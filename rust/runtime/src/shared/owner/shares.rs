@@ -29,8 +29,9 @@ impl Server {
     /// Returns the names of the replicas, excluding a replica that has become the owner.
     pub(super) fn replicas(&self) -> Vec<String> {
         let peers = self.hub.peers();
-        let replicas = (peers.iter())
-            .filter(|peer| peer.role == MemberRole::Replica && peer.session != self.own_session);
+        let replicas = (peers.iter()).filter(|peer| {
+            peer.profile.role == MemberRole::Replica && peer.session != self.own_session
+        });
         replicas.map(|peer| peer.name.clone()).collect()
     }
 
