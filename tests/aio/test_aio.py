@@ -348,7 +348,7 @@ async def test_a_cancelled_load_leaves_nothing(db: au.Cluster, accounts: au.Tabl
         try:
             yield Account(300, "first")
             loop.call_soon_threadsafe(given.set)
-            go_on.wait(PATIENCE_S)
+            assert go_on.wait(PATIENCE_S)
             yield Account(301, "second")
         finally:
             ended.set()

@@ -272,7 +272,7 @@ async def test_a_members_blocking_commit_waits_for_the_cause_of_its_failure(tmp_
             with db.transaction(isolation="serializable") as loser:
                 loser.update(counts, 2, n=loser.get(counts, 1).n + 2)
                 has_read.set()
-                may_commit.wait(PATIENCE_S)
+                assert may_commit.wait(PATIENCE_S)
 
         failing = asyncio.create_task(asyncio.to_thread(lose))
         assert await asyncio.to_thread(has_read.wait, PATIENCE_S)

@@ -22,6 +22,8 @@ from tests.soak.workloads.graph import History, Seen
 from tests.support import QUICK, count, eventually
 
 WRITERS = 4
+STOP_LEASE_S = 5
+"""The product's default, which a healthy owner meets on a busy machine too. One that misses it is killed."""
 COMMITS_BETWEEN_FAULTS = count(quick=3, full=10)
 """For each writer."""
 
@@ -60,7 +62,7 @@ class Writers:
     def add(self) -> None:
         name = f"w{next(self.numbers)}"
         if self.stops:
-            process = self.processes.open_with_short_lease(name=name, writers=WRITERS, takeover=True)
+            process = self.processes.open_with_short_lease(STOP_LEASE_S, name=name, writers=WRITERS, takeover=True)
         else:
             process = self.processes.open(name=name, writers=WRITERS)
         process.run("from tests.shared.workloads import Client, prepare")
@@ -158,12 +160,7 @@ def test_four_writers_under_faults(
     journals = tmp_path / "journals"
     journals.mkdir()
     writers = Writers(processes, journals, workload, stops="stop" in faults)
-    try:
-        writers.run(faults * int(count(quick=1, full=8)))
-    except (EOFError, ConnectionError):
-        # On a busy machine a healthy owner can miss its short lease, and is killed. The history is still valid.
-        if not writers.stops:
-            raise
+    writers.run(faults * int(count(quick=1, full=8)))
     if not writers.stops:
         for process in writers.live.values():
             check(process, attempts_in(journals))

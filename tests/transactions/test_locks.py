@@ -197,7 +197,7 @@ def test_a_deadlock_names_its_circle(db: au.Cluster, accounts: au.Table[Account]
                 tx.update(accounts, 2, balance=5)
 
         threads.start(work)
-        locked.wait(timeout=PATIENCE_S)
+        assert locked.wait(timeout=PATIENCE_S)
         assert have_queued(db)
         with pytest.raises(ex.Deadlock) as caught:
             second.update(accounts, 1, balance=0)
@@ -434,7 +434,7 @@ def test_closing_the_cluster_ends_every_wait(db: au.Cluster, accounts: au.Table[
     threads.start(block)
     assert have_queued(db)
     threads.start(lambda: asyncio.run(wait()))
-    registered.wait(timeout=PATIENCE_S)
+    assert registered.wait(timeout=PATIENCE_S)
     db.close()
     threads.join()
 

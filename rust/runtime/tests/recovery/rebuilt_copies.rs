@@ -7,11 +7,11 @@ use crate::common;
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use aurora_runtime::{Cluster, NodeState, OpenOptions};
 use aurora_store::{Disk, MemDisk};
-use common::{WITHIN, accounts, balance, put};
+use common::{accounts, balance, eventually, put};
 
 #[test]
 fn rebuilt_copies_work_without_their_sources_after_a_reopen() {
@@ -52,13 +52,13 @@ fn rebuilt_copies_work_without_their_sources_after_a_reopen() {
             .max()
             .unwrap()
     };
-    let (flushed, begun) = (bytes(&cluster), Instant::now());
+    let flushed = bytes(&cluster);
     let mut id = 200;
-    while (cluster.floor().is_none() || bytes(&cluster) * 2 > flushed) && begun.elapsed() < WITHIN {
+    eventually("the records are compacted", || {
         put(&cluster, &table, &[(id, id)]).unwrap();
         id += 1;
-        std::thread::sleep(Duration::from_millis(5));
-    }
+        !cluster.floor().is_none() && bytes(&cluster) * 2 <= flushed
+    });
     cluster.close().unwrap();
     remove([0, 1, 2]);
     let cluster = open();

@@ -5,20 +5,20 @@
 
 use crate::common;
 
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use aurora_runtime::{Cluster, Event, Fault, NodePlacement, NodeState, OpenOptions};
+use aurora_runtime::{Cluster, Fault, NodePlacement, NodeState, OpenOptions};
 use aurora_store::{Disk, MemDisk};
 use common::moody::{SwitchableDisk, moody};
 use common::{accounts, balance, eventually, put, states};
 
 const NEVER: Duration = Duration::MAX;
 const AT_ONCE: Duration = Duration::ZERO;
-const TRIALS_MAX: u32 = 5;
+/// Long enough that no healthy node misses it on a busy machine.
+const SILENT_AFTER: Duration = Duration::from_secs(5);
 
 /// A cluster in which one path is on a disk that can hang.
 struct Site {
@@ -28,22 +28,11 @@ struct Site {
 }
 
 impl Site {
-    /// Runs a test on a new site. On a busy machine a healthy node can be marked unresponsive too. A trial that fails
-    /// after that is invalid, and is repeated.
+    /// Runs a test on a new site.
     fn test(hangs: &str, replace_after: Duration, narrow_after: Duration, test: fn(&mut Site)) {
-        for trial in 1..=TRIALS_MAX {
-            let mut site = Site::new(hangs, replace_after, narrow_after);
-            let outcome = catch_unwind(AssertUnwindSafe(|| {
-                site.fill();
-                test(&mut site);
-            }));
-            let Err(failure) = outcome else { return };
-            let is_false_alarm =
-                |event: &Event| event.what == "node silent" && !event.who.starts_with(hangs);
-            if trial == TRIALS_MAX || !site.cluster.events().iter().any(is_false_alarm) {
-                resume_unwind(failure);
-            }
-        }
+        let mut site = Site::new(hangs, replace_after, narrow_after);
+        site.fill();
+        test(&mut site);
     }
 
     fn new(hangs: &str, replace_after: Duration, narrow_after: Duration) -> Site {
@@ -51,7 +40,7 @@ impl Site {
         disk.set_device(Path::new(hangs), 5);
         let disk = moody(Arc::new(disk), hangs.into());
         let options = OpenOptions {
-            silent_after: Duration::from_secs(1),
+            silent_after: SILENT_AFTER,
             replace_after,
             narrow_after,
             ..common::places::options(Path::new("/cluster"), Path::new("/mnt"))
