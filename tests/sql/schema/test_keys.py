@@ -184,23 +184,6 @@ def test_a_locale_of_the_operating_system_has_the_order_of_its_language(db):
     assert [state(db, f"CREATE DATABASE f {options}") for options in wrong] == ["42809", "42809", "22023", "22023"]
 
 
-# As `sort` of glibc 2.36 orders them in en_US.UTF-8.
-GLIBC_ORDER = (
-    " |!|-|_|§|$|€|10|1-1|11|1 2|a|a-|a$c|a€c| ab|-ab|a b|a--b|a-b|a.b|a_b|ab|ab |ab-|A b|Ab|á b|a c|a+c|a😀c|ac"
-).split("|")
-
-
-@pytest.mark.parametrize("index", [False, True])
-def test_a_locale_of_the_operating_system_weighs_spaces_and_punctuation_last(db, index):
-    db.sql('CREATE TABLE t (w text COLLATE "en_US")')
-    if index:
-        db.sql("CREATE INDEX ON t (w)")
-    db.insert_many("t", [{"w": word} for word in sorted(GLIBC_ORDER)])
-    assert [word for (word,) in rows(db, "SELECT w FROM t ORDER BY w")] == GLIBC_ORDER
-    assert rows(db, "SELECT w FROM t WHERE w > 'a_b' AND w < 'ab-' ORDER BY w") == [("ab",), ("ab ",)]
-    assert rows(db, "SELECT w FROM t WHERE w = 'a-b'") == [("a-b",)]
-
-
 def test_a_database_has_a_default_collation(db):
     db.sql("CREATE DATABASE d TEMPLATE template0 LOCALE_PROVIDER icu ICU_LOCALE 'de' LOCALE 'de_DE.UTF-8'")
     assert rows(db, "SELECT datlocprovider, daticulocale FROM pg_database WHERE datname = 'd'") == [("i", "de")]

@@ -45,7 +45,7 @@ use aurora_session::{Database, TableHandle, Transaction, Waiter};
 
 pub use authority::{Authority, living_role, present_objects};
 pub use calls::{CallFinder, Caller, Calls};
-pub use collation::{GLIBC_ORDER, Locale, TextCollation, append_glibc_level, collator};
+pub use collation::{Locale, TextCollation, collator};
 pub use column::{ColumnDefault, SqlColumn, key_value, visible_column};
 pub use config::{Config, DefaultPrivileges, StoredSetting};
 pub use extension_rights::{OTHER_FUNCTIONS, extension_function_oid};

@@ -8,7 +8,7 @@ use aurora_engine::{ClaimPart, ClaimedRange};
 use aurora_scan::expr::Rules;
 
 use super::{Expr, ExprKind};
-use crate::catalog::{GLIBC_ORDER, TextCollation, append_glibc_level, collator};
+use crate::catalog::{TextCollation, collator};
 use crate::collation::WatchedKey;
 
 const HASH: &str = "hash";
@@ -106,7 +106,6 @@ impl KeyRule {
         rule == UNWEIGHTED
             || rule == CHAR_BYTE
             || rule.starts_with(FIELDS)
-            || rule.ends_with(GLIBC_ORDER)
             || rule.starts_with(COLLATED) && has_inner_texts()
     }
 
@@ -260,15 +259,11 @@ fn collated(text: &str, tag: &str, breaks_ties: bool) -> Result<Vec<u8>> {
     interrupt::spend(text.len() * COLLATION_COST)?;
     aurora_memory::reserve(text.len() * COLLATION_COST)?;
     let mut sink = WatchedKey(Vec::with_capacity(2 * text.len() + 8));
-    let collator = collator(tag)?;
-    let mut key = collator.write_sort_key_to(text, &mut sink)?;
+    let mut key = collator(tag)?.write_sort_key_to(text, &mut sink)?;
     if breaks_ties {
         // ICU's keys have no zero byte.
         key.push(0);
-        match tag.ends_with(GLIBC_ORDER) {
-            true => append_glibc_level(&collator, text, &mut key),
-            false => key.extend_from_slice(text.as_bytes()),
-        }
+        key.extend_from_slice(text.as_bytes());
     }
     Ok(key)
 }

@@ -1,31 +1,11 @@
 //! The locales of the operating system, such as `en_US.UTF-8`.
 //!
-//! They get the order of glibc 2.28 and later, which is built from ICU's collation of the same language. Spaces, punctuation
-//! and symbols other than currency signs count only between texts that are otherwise equal. Then they precede the other
-//! characters, in the order of their code points.
+//! Their order differs between platforms and their versions, so ICU's collation of the same language stands in for it.
 
 use aurora_datum::{Error, Result, SqlState};
-use icu_collator::CollatorBorrowed;
 use serde::{Deserialize, Serialize};
 
 use super::locales::locales;
-
-/// Ends the language tag of that order. What an earlier release has stored lacks it, and keeps ICU's plain order.
-pub const GLIBC_ORDER: &str = "-u-ka-shifted-kv-symbol-x-glibc";
-
-/// Appends what orders the texts that have the same key under a tag with [`GLIBC_ORDER`].
-pub fn append_glibc_level(collator: &CollatorBorrowed<'_>, text: &str, key: &mut Vec<u8>) {
-    for character in text.chars() {
-        let mut buffer = [0; 4];
-        let spelled = character.encode_utf8(&mut buffer);
-        let is_ignored = match character.is_ascii() {
-            true => !character.is_ascii_alphanumeric() && character != '$',
-            false => collator.compare(spelled, "").is_eq(),
-        };
-        key.extend(is_ignored.then_some(1));
-        key.extend_from_slice(spelled.as_bytes());
-    }
-}
 
 /// `LC_COLLATE` and `LC_CTYPE`, as they were written.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

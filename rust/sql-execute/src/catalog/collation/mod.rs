@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 
 pub use icu::collator;
 use libc::LibcNames;
-pub use libc::{GLIBC_ORDER, append_glibc_level};
 
 use super::names::{FullName, PG_CATALOG, SearchPath};
 use super::objects::{Object, ObjectBody, Objects};
@@ -85,7 +84,7 @@ impl Locale {
 
     fn standing_for(tag: String, names: LibcNames) -> Locale {
         Locale {
-            name: tag + GLIBC_ORDER,
+            name: tag,
             is_icu: true,
             is_deterministic: true,
             libc: Some(names),
@@ -100,12 +99,6 @@ impl Locale {
     /// Its language tag.
     pub fn tag(&self) -> String {
         icu::language_tag(&self.name)
-    }
-
-    /// Whether it was declared as another was, although perhaps in another release.
-    pub fn is_like(&self, other: &Locale) -> bool {
-        let rules = |of: &Locale| (of.tag().replace(GLIBC_ORDER, ""), of.case_language());
-        rules(self) == rules(other)
     }
 
     /// The language whose rules change the case. It is empty if only ASCII has a case, and `None` if each character

@@ -72,12 +72,9 @@ impl Ddl<'_> {
         let objects = self.objects()?;
         let own = objects.database_collation(template).map(|of| &of.locale);
         let asked = asked_locale(options, objects.libc_locales(template))?;
-        let is_same = match (own, &asked) {
-            (Some(own), Some(asked)) => own.is_like(asked),
-            (own, asked) => own.is_none() && asked.is_none(),
-        };
+        let rules = |of: &Locale| (of.tag(), of.case_language());
         let inherits_icu = options.icu_locale.is_none() && own.and_then(Locale::icu_name).is_some();
-        Ok(inherits_icu || is_same)
+        Ok(inherits_icu || own.map(rules) == asked.as_ref().map(rules))
     }
 
     pub(in crate::schema) fn create_database(
