@@ -286,3 +286,16 @@ def test_lock_waits_cannot_take_the_last_thread(tmp_path: Path, monkeypatch: pyt
         failures = [error.sqlstate for update in updates if (error := update.exception())]
         assert set(failures) == {"53000"}
         assert holder.execute("SELECT n FROM t").fetchone() == (1 + crowd - len(failures),)
+
+
+@pytest.mark.parametrize("link", [" EXCEPT SELECT 0", " + 0"])
+def test_the_plan_of_many_deep_views_fits_the_stacks(tmp_path: Path, link: str) -> None:
+    with serving(tmp_path / "db", *FLAGS) as served, connect(served.url) as connection:
+        connection.execute("CREATE TABLE v0 (a int); INSERT INTO v0 VALUES (1)")
+        for level in range(1, 13):
+            value, rest = ("a" + link * 1000, "") if "+" in link else ("a", link * 1000)
+            connection.execute(f"CREATE VIEW v{level} AS SELECT {value} AS a FROM v{level - 1}{rest}")
+        assert connection.execute("SELECT a FROM v12").fetchall() == [(1,)]
+        # This frees the plan.
+        connection.execute("ALTER TABLE v0 ADD b int")
+        assert connection.execute("SELECT a FROM v12").fetchall() == [(1,)]

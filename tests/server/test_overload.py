@@ -153,6 +153,16 @@ def test_a_deadlock_of_a_lock_and_memory_ends(server):
         assert outcome(holder) == 0
 
 
+def test_a_query_without_locks_outlasts_the_lock_wait_of_a_large_statement(server):
+    with server.within_budget(), crowd(server, 3) as (holder, locker, waiter):
+        locker.execute("BEGIN; SELECT pg_advisory_xact_lock(1)")
+        send(holder, HOLDER.format("PERFORM pg_advisory_xact_lock(1)"))
+        assert eventually(lambda: count_lock_waits(server) == 1, every_s=0.1)
+        waiter.execute("SET statement_timeout = '8s'")
+        with pytest.raises(psycopg.errors.QueryCanceled):
+            waiter.execute(LARGE)
+
+
 def switches(server):
     """How often each thread that serves clients has gone to sleep."""
     counts = {}

@@ -349,14 +349,6 @@ impl std::error::Error for Error {
     }
 }
 
-impl From<aurora_memory::Shortage> for Error {
-    fn from(shortage: aurora_memory::Shortage) -> Error {
-        let interrupt = shortage.is_interrupted.then(crate::interrupt::check);
-        (interrupt.and_then(Result::err))
-            .unwrap_or_else(|| SqlState::OUT_OF_MEMORY.error(shortage.to_string()))
-    }
-}
-
 /// Fails with `fault` unless the condition holds.
 #[inline]
 pub(crate) fn ensure<E>(condition: bool, fault: impl FnOnce() -> E) -> Result<(), E> {

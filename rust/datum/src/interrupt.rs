@@ -10,7 +10,7 @@ use std::cell::Cell;
 use std::ptr::NonNull;
 use std::sync::{Arc, LazyLock};
 
-use crate::error::{Result, SqlState};
+use crate::error::{Error, Result, SqlState};
 
 /// A check costs about as much as a hundred units.
 const UNITS_PER_CHECK: usize = 1 << 16;
@@ -116,6 +116,14 @@ pub fn check() -> Result<()> {
     let asked = Replaced::by(None).ask();
     LEFT.set(if asked.is_ok() { UNITS_PER_CHECK } else { 0 });
     asked
+}
+
+/// A wait for memory that an interrupt has ended gives the interrupt's error.
+impl From<aurora_memory::Shortage> for Error {
+    fn from(shortage: aurora_memory::Shortage) -> Error {
+        let interrupt = shortage.is_interrupted.then(check).and_then(Result::err);
+        interrupt.unwrap_or_else(|| SqlState::OUT_OF_MEMORY.error(shortage.to_string()))
+    }
 }
 
 /// Frees a value of very many parts. If the statement has been stopped, another thread does it, so that the error need

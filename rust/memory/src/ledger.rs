@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU8, AtomicUsize};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 /// About what the interpreter and the code take. The allocator does not see it.
@@ -44,6 +45,10 @@ pub(crate) struct Account {
     pub inherited: Cell<usize>,
     /// The group of that thread, or zero.
     pub lead_group: Cell<usize>,
+    /// False during work that nothing can interrupt.
+    pub may_wait: Cell<bool>,
+    /// False if its statement is known to keep no other from getting a lock.
+    pub may_hold_locks: Cell<bool>,
     /// Its place in the queue, or zero.
     pub ticket: Cell<u64>,
     /// The size that it last reported to the queue as running, and when.
@@ -75,10 +80,16 @@ thread_local! {
             frames: Cell::new(0),
             inherited: Cell::new(0),
             lead_group: Cell::new(0),
+            may_wait: Cell::new(true),
+            may_hold_locks: Cell::new(true),
             ticket: Cell::new(0),
             reported: Cell::new(None),
         }
     };
+}
+
+pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Sets the budget.

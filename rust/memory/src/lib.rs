@@ -16,12 +16,12 @@
 //! | `ledger` | the bytes in use, and the limits |
 //! | `allocator` | how allocations are counted |
 //! | `recycling` | the reuse of small blocks by the thread that freed them |
+//! | `address_space` | limits on mappings |
+//! | `stacks` | the large stacks that threads borrow |
 //! | `queue` | who gets memory next, who waits and who fails |
 //! | `shortage` | the waits |
 //! | `statement` | the work of a thread |
 //! | `claims` | memory for work that other threads do |
-//! | `address_space` | limits on mappings |
-//! | `stacks` | large stacks, and the charge for deep recursion |
 //! | `input_limits` | the switch for the limits on very large inputs |
 
 pub mod address_space;
@@ -41,7 +41,8 @@ pub use input_limits::limits_inputs;
 pub use ledger::{PROCESS_BYTES, is_ample, is_crowded_by, is_short, limit, set_limit, used};
 pub use recycling::{Recycling, with_recycling};
 pub use shortage::{Shortage, check_holder, interrupt_with, is_awaited, note_progress, note_stall};
-pub use stacks::{Frames, release_stack, with_large_stack, without_large_stack};
+pub use stacks::{release_stack, with_large_stack, without_large_stack};
 pub use statement::{
-    LARGE_BYTES, Lead, Spilling, Statement, check, end_promise, held, raise_limit, reserve,
+    Frames, LARGE_BYTES, Lead, Spilling, Statement, check, end_promise, held, note_locks,
+    raise_limit, reserve, without_waiting,
 };

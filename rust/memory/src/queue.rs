@@ -16,6 +16,8 @@ use crate::ledger::{modest_bytes, refusal_mark, reserve_mark, small_bytes};
 
 /// How long a holder counts as running after a sign of progress.
 pub(crate) const PROGRESS_LIFETIME: Duration = Duration::from_secs(5);
+/// The same for a waiter without locks. It is bounded, because a schema change can wait even for a reader.
+const LOCK_FREE_LIFETIME: Duration = Duration::from_secs(600);
 /// The turn passes on once its holder has not grown for so long.
 const TURN_LIFETIME: Duration = Duration::from_secs(1);
 /// How long a waiter must be stuck before it fails. The engine's own threads may free memory meanwhile.
@@ -39,6 +41,7 @@ pub(crate) struct Request {
     pub bytes: usize,
     /// The budget as that work sees it.
     pub limit: usize,
+    pub may_hold_locks: bool,
 }
 
 impl Request {
@@ -46,13 +49,17 @@ impl Request {
         self.needed <= modest_bytes(self.limit)
     }
 
-    /// The bytes that must be freed before it can be granted, even with the turn.
-    fn shortfall(&self, used: usize) -> usize {
-        let mark = match self.is_modest() {
+    /// The mark that applies to it with the turn.
+    pub fn highest_mark(&self) -> usize {
+        match self.is_modest() {
             true => reserve_mark(self.limit),
             false => refusal_mark(self.limit),
-        };
-        used.saturating_add(self.bytes).saturating_sub(mark)
+        }
+    }
+
+    /// The bytes that must be freed before it can be granted.
+    fn shortfall(&self, used: usize) -> usize {
+        (used.saturating_add(self.bytes)).saturating_sub(self.highest_mark())
     }
 }
 
@@ -225,12 +232,16 @@ impl<W> Queue<W> {
         self.searched = Some(now);
         let mut groups: Vec<_> = self.waiters().map(|of| of.1.group).collect();
         groups.sort_unstable();
-        let can_end = |holder: &&Holder<W>| {
-            matches!(holder.state, State::Running(until) if now < until)
-                && groups.binary_search(&holder.group).is_err()
+        let running_bytes = |extension: Duration| -> usize {
+            let can_end = |holder: &&Holder<W>| {
+                matches!(holder.state, State::Running(until) if now < until + extension)
+                    && groups.binary_search(&holder.group).is_err()
+            };
+            let running = self.holders.values().filter(can_end);
+            running.map(|holder| holder.bytes).sum()
         };
-        let running = self.holders.values().filter(can_end);
-        let mut freed: usize = running.map(|holder| holder.bytes).sum();
+        let mut freed = running_bytes(Duration::ZERO);
+        let blocked = running_bytes(LOCK_FREE_LIFETIME) - freed;
         let (_, stalled_bytes) = self.stalled();
         let mut waits: Vec<_> = (self.holders.iter_mut())
             .filter_map(|(ticket, holder)| match &mut holder.state {
@@ -244,7 +255,9 @@ impl<W> Queue<W> {
             let request = wait.request;
             if used.saturating_add(small_bytes(request.limit)) < wait.lowest_used {
                 (wait.lowest_used, wait.stuck) = (used, Duration::ZERO);
-            } else if request.shortfall(used) <= freed {
+            } else if request.shortfall(used)
+                <= freed + if request.may_hold_locks { 0 } else { blocked }
+            {
                 wait.stuck = wait.stuck.saturating_sub(step);
             } else {
                 wait.stuck += step;
@@ -302,12 +315,17 @@ mod tests {
     struct Scene {
         queue: Queue<()>,
         now: Instant,
+        has_locks: bool,
     }
 
     impl Scene {
         fn new() -> Scene {
             let (queue, now) = (Queue::new(), Instant::now());
-            Scene { queue, now }
+            Scene {
+                queue,
+                now,
+                has_locks: true,
+            }
         }
 
         fn run(&mut self, ticket: Ticket, held: usize) {
@@ -320,6 +338,7 @@ mod tests {
                 needed: (held + more) * MIB,
                 bytes: more * MIB,
                 limit: LIMIT,
+                may_hold_locks: self.has_locks,
             };
             (self.queue).wait(ticket, ticket as usize, held * MIB, request, ());
         }
@@ -358,6 +377,15 @@ mod tests {
         scene.ask(2, 0, 200);
         assert_eq!(scene.poll(2, 300, 5), Verdict::Wait);
         assert_eq!(scene.poll(2, 300, 2), Verdict::Fail);
+    }
+
+    #[test]
+    fn a_waiter_without_locks_outlasts_a_holder_without_progress() {
+        let mut scene = Scene::new();
+        scene.has_locks = false;
+        scene.run(1, 250);
+        scene.ask(2, 0, 200);
+        assert_eq!(scene.poll(2, 300, 300), Verdict::Wait);
     }
 
     #[test]

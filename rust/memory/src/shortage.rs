@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Mutex, OnceLock};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
@@ -11,9 +11,10 @@ use aurora_fork::PerProcess;
 
 use crate::allocator::purge_if_due;
 use crate::ledger::{
-    self, ACCOUNT, Account, is_short, own_limit, refusal_mark, reserve_mark, small_bytes,
+    self, ACCOUNT, Account, is_short, locked, own_limit, refusal_mark, reserve_mark, small_bytes,
 };
 use crate::queue::{PROGRESS_LIFETIME, Queue, Request, Ticket, Verdict};
+use crate::stacks::without_large_stack;
 
 /// Freeing memory wakes nobody, so the oldest waiter polls. It wakes another that fits.
 const FIRST_POLL_INTERVAL: Duration = Duration::from_millis(4);
@@ -62,10 +63,6 @@ impl std::error::Error for Shortage {}
 /// Names the function that tells whether the calling thread's statement should stop. Every wait asks it.
 pub fn interrupt_with(is_interrupted: fn() -> bool) {
     let _ = INTERRUPT.set(is_interrupted);
-}
-
-pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Changes the queue, and wakes the waiter that may go on now.
@@ -172,15 +169,30 @@ pub(crate) fn take(
     if ledger::add_within(bytes, refusal_mark(limit).saturating_sub(left_for_waiter)) {
         return Ok(());
     }
-    let request = Request {
-        needed,
-        bytes,
-        limit,
-    };
-    let waited = match needed <= refusal_mark(limit) {
-        true => ACCOUNT.with(|account| wait(account, request, interrupted)),
-        false => Err(false),
-    };
+    let waited = ACCOUNT.with(|account| {
+        let request = Request {
+            needed,
+            bytes,
+            limit,
+            may_hold_locks: account.may_hold_locks.get(),
+        };
+        match () {
+            () if needed > refusal_mark(limit) => Err(false),
+            () if account.may_wait.get() => {
+                without_large_stack(|| wait(account, request, interrupted))
+            }
+            () => {
+                // What it holds is not its fault if it asks for little.
+                let is_small = (1..=small).contains(&bytes);
+                let mark = if is_small {
+                    usize::MAX
+                } else {
+                    request.highest_mark()
+                };
+                ledger::add_within(bytes, mark).then_some(()).ok_or(false)
+            }
+        }
+    });
     waited.map_err(|is_interrupted| Shortage {
         needed,
         limit,

@@ -1,6 +1,5 @@
-//! The stacks of statements: the large ones that threads borrow, and the charge for deep recursion.
+//! The large stacks that threads borrow.
 
-use std::marker::PhantomData;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
@@ -8,15 +7,14 @@ use aurora_fork::PerProcess;
 use aurora_stack::Stack;
 
 use crate::address_space::{self, Turn};
-use crate::ledger::{self, ACCOUNT};
-use crate::shortage::{Shortage, locked, take};
+use crate::ledger::locked;
 
 /// What a recursion over the largest syntax tree needs.
 const NEEDED_BYTES: usize = 224 << 20;
 /// The margin lets nested calls share one stack.
 const MAPPED_BYTES: usize = 256 << 20;
 /// The part of a stack that ordinary statements use. It stays in memory, and is not charged.
-const ORDINARY_BYTES: usize = 512 << 10;
+pub(crate) const ORDINARY_BYTES: usize = 512 << 10;
 /// A shorter call cannot have touched many new pages.
 const SHORT_CALL: Duration = Duration::from_millis(2);
 /// How long a thread waits for other threads' stacks, if the system refuses it one.
@@ -94,40 +92,5 @@ pub fn without_large_stack<T>(call: impl FnOnce() -> T) -> T {
 
 /// Returns the pages of a finished recursion to the system.
 pub fn release_stack() {
-    aurora_stack::release_unused(0);
-}
-
-/// Frames that count as a part of the thread's statement until this is dropped. The allocator does not see them.
-pub struct Frames {
-    bytes: usize,
-    _stays_on_its_thread: PhantomData<*const ()>,
-}
-
-impl Frames {
-    /// Call it at each level of a recursion. Now and then it charges the frames so far, and so may wait or fail.
-    pub fn charge() -> Result<Option<Frames>, Shortage> {
-        ACCOUNT.with(|account| {
-            let bytes = aurora_stack::used().saturating_sub(account.frames.get());
-            if bytes < ORDINARY_BYTES || !account.is_statement.get() {
-                return Ok(None);
-            }
-            take(account.held.get(), bytes, &|| false)?;
-            account.frames.set(account.frames.get() + bytes);
-            account.held.set(account.held.get() + bytes);
-            Ok(Some(Frames {
-                bytes,
-                _stays_on_its_thread: PhantomData,
-            }))
-        })
-    }
-}
-
-impl Drop for Frames {
-    fn drop(&mut self) {
-        ledger::subtract(self.bytes);
-        ACCOUNT.with(|account| {
-            account.frames.set(account.frames.get() - self.bytes);
-            (account.held).set(account.held.get().saturating_sub(self.bytes));
-        });
-    }
+    aurora_stack::release_unused(ORDINARY_BYTES / 2);
 }

@@ -5,6 +5,7 @@ use std::marker::PhantomData;
 use crate::allocator::purge_if_due;
 use crate::ledger::{self, ACCOUNT, Account};
 use crate::shortage::{Shortage, check_holder, leave, note_progress, take};
+use crate::stacks::ORDINARY_BYTES;
 
 /// Smaller values need no [`reserve`]: the next [`check`] comes soon enough.
 pub const LARGE_BYTES: usize = 64 << 10;
@@ -74,6 +75,7 @@ impl Drop for Statement {
             account.inherited.set(self.outer.0);
             account.lead_group.set(self.outer.1);
             account.raised_limit.set(0);
+            account.may_hold_locks.set(true);
             account.is_statement.set(self.was_statement);
         });
     }
@@ -113,6 +115,26 @@ fn withdraw_promise(account: &Account) {
 #[inline]
 pub fn held() -> usize {
     ACCOUNT.with(|account| account.held.get())
+}
+
+/// Says whether this thread's statement may hold locks, as it is taken to at its start. Without any, it cannot be part
+/// of a deadlock, and waits even for the memory of statements that wait for locks.
+#[inline]
+pub fn note_locks(may_hold: bool) {
+    ACCOUNT.with(|account| account.may_hold_locks.set(may_hold));
+}
+
+/// Does work that gets memory at once or not at all. It may use the reserve out of turn.
+#[inline]
+pub fn without_waiting<T>(work: impl FnOnce() -> T) -> T {
+    struct Restore(bool);
+    impl Drop for Restore {
+        fn drop(&mut self) {
+            ACCOUNT.with(|account| account.may_wait.set(self.0));
+        }
+    }
+    let _restore = Restore(ACCOUNT.with(|account| account.may_wait.replace(false)));
+    work()
 }
 
 /// Lets this thread's statement act as if the budget were so large.
@@ -162,4 +184,39 @@ fn promise(account: &Account, bytes: usize) -> Result<(), Shortage> {
     account.promised.set(bytes);
     note_progress();
     Ok(())
+}
+
+/// Frames that count as a part of the thread's statement until this is dropped. The allocator does not see them.
+pub struct Frames {
+    bytes: usize,
+    _stays_on_its_thread: PhantomData<*const ()>,
+}
+
+impl Frames {
+    /// Call it at each level of a recursion. Now and then it charges the frames so far, and so may wait or fail.
+    pub fn charge() -> Result<Option<Frames>, Shortage> {
+        ACCOUNT.with(|account| {
+            let bytes = aurora_stack::used().saturating_sub(account.frames.get());
+            if bytes < ORDINARY_BYTES || !account.is_statement.get() {
+                return Ok(None);
+            }
+            take(account.held.get(), bytes, &|| false)?;
+            account.frames.set(account.frames.get() + bytes);
+            account.held.set(account.held.get() + bytes);
+            Ok(Some(Frames {
+                bytes,
+                _stays_on_its_thread: PhantomData,
+            }))
+        })
+    }
+}
+
+impl Drop for Frames {
+    fn drop(&mut self) {
+        ledger::subtract(self.bytes);
+        ACCOUNT.with(|account| {
+            account.frames.set(account.frames.get() - self.bytes);
+            (account.held).set(account.held.get().saturating_sub(self.bytes));
+        });
+    }
 }

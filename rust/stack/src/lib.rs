@@ -32,6 +32,13 @@ const UNKNOWN: Bounds = Bounds {
 };
 
 thread_local!(static CURRENT: Cell<Bounds> = const { Cell::new(UNKNOWN) });
+// A loop may run just where a stack ends, and would otherwise map another in each round.
+thread_local!(static SPARE: Cell<Option<Stack>> = const { Cell::new(None) });
+
+/// Returns the earlier one. A thread that is ending keeps none.
+fn replace_spare(stack: Option<Stack>) -> Option<Stack> {
+    SPARE.try_with(|spare| spare.replace(stack)).ok().flatten()
+}
 
 #[inline(always)]
 fn here() -> usize {
@@ -68,10 +75,17 @@ pub fn with_room<T>(needed: usize, bytes: usize, call: impl FnOnce() -> T) -> T 
     if here().saturating_sub(CURRENT.get().low) >= needed || remaining() >= needed {
         return call();
     }
-    match Stack::map(bytes) {
-        Ok(mut stack) => stack.run(call),
-        Err(error) => panic!("no memory for a stack of {bytes} bytes: {error}"),
-    }
+    let mut stack = further_stack(bytes);
+    let result = stack.run(call);
+    replace_spare(Some(stack));
+    result
+}
+
+#[cold]
+fn further_stack(bytes: usize) -> Stack {
+    let spare = replace_spare(None).filter(|spare| spare.usable().len() >= bytes);
+    (spare.map_or_else(|| Stack::map(bytes), Ok))
+        .unwrap_or_else(|error| panic!("no memory for a stack of {bytes} bytes: {error}"))
 }
 
 /// A stack with a guard at each end. Only the pages that are touched take memory.
@@ -168,6 +182,7 @@ fn is_main_thread() -> bool {
 
 /// Returns the pages of finished calls to the system, except the next `kept` bytes.
 pub fn release_unused(kept: usize) {
+    replace_spare(None);
     let pages = unused(kept);
     // Without a limit on its size, the bounds of the main thread's stack can include later mappings.
     if !pages.is_empty() && (current().is_mapped || !is_main_thread()) {

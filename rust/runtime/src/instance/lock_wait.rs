@@ -69,6 +69,15 @@ impl LockWaiters {
         }
     }
 
+    /// Has every waiting thread look at its lock again.
+    pub(crate) fn wake_threads(&self) {
+        for waiter in self.waiting.lock().values() {
+            if let Waiter::Thread(parker) = waiter {
+                parker.wake();
+            }
+        }
+    }
+
     /// Ends every wait when the cluster closes.
     pub(crate) fn close(&self) {
         let all = std::mem::take(&mut *self.waiting.lock());

@@ -182,6 +182,7 @@ impl Instances {
         *writer = instance;
         drop(writer);
         self.waiters.wake_all();
+        self.locks.wake_threads();
     }
 
     pub(crate) fn wake_all(&self) {

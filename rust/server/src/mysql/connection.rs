@@ -174,7 +174,7 @@ impl Connection<'_> {
     fn run(&mut self) -> Result<Option<Pause>> {
         let peer = self.peer;
         loop {
-            let _statement = aurora_memory::Statement::begin();
+            let _statement = self.session.begin_request();
             let read = || peer.message(peer.max_message_bytes);
             let request = match peer.await_request(self.session.idle_timeout(), false, read)? {
                 Arrival::Request(request) => request,

@@ -105,7 +105,7 @@ struct Connection<'a> {
 impl Connection<'_> {
     fn run(&mut self) -> Result<Option<Pause>> {
         while !self.session.is_committing() {
-            let _statement = aurora_memory::Statement::begin();
+            let _statement = self.session.begin_request();
             match self.next_frame()? {
                 Arrival::Request((b'X', _)) => return Ok(None),
                 Arrival::Request((kind, frame)) => self.dispatch(kind, frame)?,

@@ -147,6 +147,8 @@ pub struct ExtensionCall {
 /// All that a plan needs. Sessions share plans, so each execution checks it.
 #[derive(Clone, Default, Debug)]
 pub struct Needs {
+    /// Whether it joins the trees of several texts, and so can be far deeper than the parser allows.
+    pub large_stack: bool,
     pub privileges: Vec<Need>,
     pub extension_calls: Vec<ExtensionCall>,
     /// Whether it calls `pg_notify`, which needs a place for its notifications.

@@ -54,6 +54,7 @@ fn take(
     (mode, waiting): (LockMode, LockWaitPolicy),
 ) -> Result<bool> {
     use aurora_engine::EngineError::LockNotAvailable;
+    aurora_memory::note_locks(true);
     match txn
         .step(waiter, |engine, txn| {
             engine.lock_table(txn, name, mode, waiting)
@@ -198,6 +199,11 @@ impl AdvisoryLocks {
 
     pub fn holds(&self, name: &str) -> bool {
         self.of_session.keys().any(|(held, _)| held == name)
+    }
+
+    /// Whether the session has ever taken a lock.
+    pub fn is_used(&self) -> bool {
+        self.db.is_some()
     }
 
     pub fn unlock_all(&mut self) {

@@ -132,6 +132,18 @@ pub struct Execution {
     _run: Arc<Run>,
 }
 
+impl Drop for Execution {
+    fn drop(&mut self) {
+        if self._run.statement.needs.large_stack {
+            // The tree of operators is as deep as the plan.
+            crate::syntax::with_large_stack(|| {
+                self.state.output = Output::Ended;
+                self.state.caches = Caches::default();
+            });
+        }
+    }
+}
+
 struct State<'p> {
     run: &'p Run,
     output: Output<'p>,
@@ -504,7 +516,10 @@ impl<'p> Output<'p> {
         while count < rows_max && bytes < bytes_max {
             let start = out.len();
             if !self.next(env, out)? {
-                *self = Output::Ended;
+                match env.run.statement.needs.large_stack {
+                    true => crate::syntax::with_large_stack(|| *self = Output::Ended),
+                    false => *self = Output::Ended,
+                }
                 break;
             }
             let row_bytes = bytes_of(&out[start..]);

@@ -173,6 +173,19 @@ pub struct Statement {
     pub procedure: Option<Arc<ProcedureCall>>,
 }
 
+impl Drop for Statement {
+    fn drop(&mut self) {
+        if self.needs.large_stack {
+            // The compiler's code for dropping a tree is recursive.
+            crate::syntax::with_large_stack(|| {
+                self.action = Action::Query(Query::new(Plan::one_row(), Vec::new()));
+                self.shared.clear();
+                self.changes.clear();
+            });
+        }
+    }
+}
+
 impl Statement {
     /// Whether it calls a routine that may write, and must then run to its end in a transaction that can.
     #[inline]

@@ -565,6 +565,7 @@ impl<'a> Binder<'a> {
             needs: Needs {
                 objects: self.names.map(|names| names.objects.clone()),
                 xmin_of: self.xmin_of.into_inner().into_iter().collect(),
+                large_stack: self.needs.large_stack || self.view_count > 1,
                 ..self.needs
             },
         })

@@ -115,6 +115,18 @@ impl Session {
         }
     }
 
+    /// Begins a request of its client, which the memory budget may make wait or fail.
+    #[inline]
+    pub fn begin_request(&self) -> aurora_memory::Statement {
+        let statement = aurora_memory::Statement::begin();
+        aurora_memory::note_locks(
+            self.block.is_some()
+                || self.settings.mysql.locked_tables.is_some()
+                || self.state.advisory_locks.lock().is_used(),
+        );
+        statement
+    }
+
     /// How long a query may take, with the time that its client needs to read the rows.
     #[inline]
     pub fn query_timeout(&self) -> Option<Duration> {

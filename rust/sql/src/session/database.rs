@@ -214,6 +214,9 @@ impl SqlDatabase {
         };
         let txn = Arc::new(Transaction::new(self.db.clone(), None, options, None));
         txn.begin(Via(host)).or_sql()?;
+        if !read_only {
+            aurora_memory::note_locks(true);
+        }
         if !read_only && let Some((activity, id)) = settings.activity().zip(txn.id()) {
             activity.begin_locking(id);
         }

@@ -385,13 +385,9 @@ impl Session {
         let catalog = EngineCatalog::seen_by(db, self.begun(), waiter)?;
         let mut names = Namespace::new(&catalog, &self.settings.path)?;
         names.host_functions = Some(&self.database.host_functions);
-        Ok(bind(
-            request.text,
-            query,
-            &names,
-            &Vec::from_iter(request.types()),
-        )?
-        .parameters)
+        let types = Vec::from_iter(request.types());
+        let statement = bind(request.text, query, &names, &types)?;
+        Ok(statement.parameters.clone())
     }
 
     /// Runs `EXECUTE`, or with the text of an `EXPLAIN` and its options explains it.

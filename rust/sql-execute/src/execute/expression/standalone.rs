@@ -20,7 +20,8 @@ static RUN: LazyLock<Run> =
 
 /// Does the work for one value of a check, an index or a generated column.
 pub fn within_limit<T>(work: impl FnOnce() -> Result<T>) -> Result<T> {
-    interrupt::limited(WORK_MAX, work)
+    // A wait for memory could not be interrupted either, and the engine may hold its commit lock.
+    aurora_memory::without_waiting(|| interrupt::limited(WORK_MAX, work))
 }
 
 /// The value of an expression that depends only on some slots, and on `context` if there is one.

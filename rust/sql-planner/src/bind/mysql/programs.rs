@@ -141,11 +141,9 @@ impl Binder<'_> {
             None => plain(value)?,
         };
         let (action, columns) = self.row_query(vec![value]);
-        Ok(Statement {
-            forgives: target.is_none(),
-            is_expression: true,
-            ..self.finish(action, columns)?
-        })
+        let mut statement = self.finish(action, columns)?;
+        (statement.forgives, statement.is_expression) = (target.is_none(), true);
+        Ok(statement)
     }
 
     fn assigned_column(&self) -> Option<SqlColumn> {

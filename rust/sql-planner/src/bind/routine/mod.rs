@@ -340,6 +340,7 @@ impl<'a> Binder<'a> {
         self.assumed.extend(tables.chain(inner.assumed));
         self.writes |= inner.writes;
         self.needs.outbox |= inner.needs.outbox;
+        self.needs.large_stack |= inner.needs.large_stack || self.routines.depth > 0;
         self.needs.routines = self.needs.routines.max(inner.needs.routines);
         self.needs.privileges.extend(inner.needs.privileges);
         Ok(bound)

@@ -115,14 +115,14 @@ impl Ddl<'_> {
         let (statement, uses) = self.binding(|names| bind_view(self.text, query, names))?;
         refuse(&[(!statement.changes.is_empty(), "a data change in a view")])?;
         // Its owner's rights on the relations are checked when it is read, but their names are not looked up again.
-        let mut needs = statement.needs;
+        let mut needs = statement.needs.clone();
         needs
             .privileges
             .retain(|need| need.on.kind() == Securable::Schema);
         needs.password_reads.clear();
         self.authority()?.check_all(&needs, false)?;
         let (results, mut columns) = (
-            statement.columns.unwrap_or_default(),
+            statement.columns.clone().unwrap_or_default(),
             Vec::<ViewColumn>::new(),
         );
         if names.len() > results.len() {
