@@ -82,6 +82,9 @@ const TICK: Duration = Duration::from_millis(100);
 const IDLE_TICK_MAX: Duration = Duration::from_secs(1);
 /// One in this many reads probes a copy other than the fastest.
 pub(crate) const PROBE_EVERY: u64 = 64;
+/// How long the owner trusts a check that its epoch is still current. A check for each of its own transactions would
+/// double their round trips to the nodes. Its successor commits nothing until that time has passed.
+pub(crate) const EPOCH_CHECK_TTL: Duration = Duration::from_millis(100);
 
 /// The writer's connection to etcd and the storage servers.
 pub(crate) struct Remote {

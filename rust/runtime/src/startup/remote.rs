@@ -14,8 +14,8 @@ use crate::meta::clean_shutdown;
 use crate::meta::etcd_store::EtcdMetaStore;
 use crate::meta::manifest_store::{ManifestStore, Meta};
 use crate::options::OpenOptions;
-use crate::remote::Remote;
 use crate::remote::create::{is_finished, is_unfinished_copy};
+use crate::remote::{EPOCH_CHECK_TTL, Remote};
 use crate::startup::create::new_manifest;
 use crate::startup::loss::note_salvage;
 use crate::startup::open::{Opened, check_against};
@@ -108,6 +108,10 @@ pub(crate) fn recover(
     let accept: &mut dyn FnMut(Error) = &mut |error| loss = Some(error);
     let salvage = may_salvage.then_some(accept);
     let writer = remote.recover(&mut meta, BYTES_IN_FLIGHT_MAX, salvage)?;
+    if !was_closed {
+        // The fenced owner may be alive, and would read past new commits. Its clock may run a little slower.
+        std::thread::sleep(EPOCH_CHECK_TTL * 11 / 10);
+    }
     let mut site = Site::new(disk, remote.temp_dir.clone(), None);
     loss.inspect(|loss| note_salvage(&mut site, loss));
     if let Some(raised) = remote.raised_lease() {

@@ -9,15 +9,12 @@ use aurora_page::Lsn;
 
 use crate::error::{Error, Result};
 use crate::instance::lock_wait::Waiter;
+use crate::remote::EPOCH_CHECK_TTL;
 use crate::shared::member::{Core, Link, Member};
 use crate::shared::message::{Bytes, ToOwner};
 use crate::shared::socket::{POLL, decode};
 use crate::util::interrupt::check_interrupt;
 use crate::util::waiters::Parker;
-
-/// How long the owner of a distributed cluster trusts a check that its epoch is still current. A check for each of its
-/// own transactions would double their round trips to the nodes.
-const EPOCH_CHECK_TTL: Duration = Duration::from_millis(100);
 
 impl Member {
     /// Whether a transaction that begins now sees every commit that was acknowledged in any process [18]. Always true
