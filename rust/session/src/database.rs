@@ -16,7 +16,6 @@ use crate::error::{Error, Result};
 use crate::fork::{ForkSafe, generation, watch_forks};
 use crate::parallel_query::ParallelQuery;
 use crate::step::{Engine, Halt, Wait, Waiter};
-use crate::transaction::number::EarlyNumbers;
 use crate::waiting::{Awaited, Waiting};
 
 /// A durable commit.
@@ -47,7 +46,6 @@ struct Inner {
     closed: AtomicBool,
     /// Set once the volume is known to have the feature level for infinite dates.
     takes_infinity: AtomicBool,
-    early_numbers: EarlyNumbers,
     parallel_query: ParallelQuery,
     attached: OnceLock<Box<dyn Any + Send + Sync>>,
     audit_log: OnceLock<Arc<AuditLog>>,
@@ -109,7 +107,6 @@ impl Database {
             opened_by: std::process::id(),
             closed: AtomicBool::new(false),
             takes_infinity: AtomicBool::new(false),
-            early_numbers: EarlyNumbers::default(),
             parallel_query: ParallelQuery::default(),
             attached: OnceLock::new(),
             audit_log: OnceLock::new(),
@@ -223,10 +220,6 @@ impl Database {
     /// Whether this is a fork that has nothing of the cluster open by itself.
     pub fn is_foreign(&self) -> bool {
         self.inner.backends.last().backend.is_foreign()
-    }
-
-    pub(crate) fn early_numbers(&self) -> &EarlyNumbers {
-        &self.inner.early_numbers
     }
 
     /// Whether a fork can use the cluster.

@@ -24,10 +24,5 @@ select '''(1,2)'''::tid, ' (3,4) x'::tid ;; select '(1,2'::tid ;; select '(1)'::
 create table t(id int primary key) ;; insert into t select 1000 * generate_series(1, 3000) ;; analyze t ;; select count(*) from t where ctid < (select format('(%s,0)', relpages)::tid from pg_class where relname = 't')
 -- A claim by ctid fails after an update that keeps the checksum
 create table jobs(id int primary key, owner int) ;; insert into jobs values (1, 0) ;; begin ;; update jobs set owner = 509 ;; b> update jobs set owner = 2 where ctid = (select ctid from jobs where owner = 0 limit 1) ;; c> delete from jobs where ctid in (select ctid from jobs where owner = 0) ;; commit ;; b> table jobs
-
--- Transaction IDs ascend in the order of the first writes
-create table t(id int primary key) ;; insert into t values (0) ;; create table ids(who text, id bigint) ;; begin ;; b> begin ;; c> begin ;; select txid_current_if_assigned() ;; b> insert into t values (1) ;; c> select * from t for share ;; insert into t values (2) ;; d> insert into ids values ('d', txid_current()) ;; insert into ids values ('a', txid_current()) ;; c> insert into ids values ('c', txid_current_if_assigned()) ;; b> insert into ids values ('b', txid_current()) ;; commit ;; b> commit ;; c> commit ;; select who from ids order by id ;; begin ;; insert into t values (3) ;; b> begin ;; b> select * from t where xmin::text = '' ;; b> insert into t values (4) ;; b> commit ;; commit ;; select id from t where id > 2 order by xmin::text::bigint
--- A transaction keeps the ID that others have seen
-create table t(id int) ;; begin ;; insert into t values (1) ;; b> create table seen as select backend_xid::text x from pg_stat_activity where state = 'idle in transaction' ;; select x = pg_current_xact_id()::xid::text from seen ;; commit
 -- A row lock assigns an ID, and a change without rows does not
 create table t(id int primary key) ;; insert into t values (1) ;; begin ;; update t set id = 2 where id = 5 ;; select * from t where id = 5 for update ;; select txid_current_if_assigned() is null ;; select * from t for update ;; select txid_current_if_assigned() is null ;; commit

@@ -93,8 +93,6 @@ pub struct Transaction {
     pub(crate) is_single_statement: AtomicBool,
     id: OnceLock<u64>,
     number: OnceLock<i64>,
-    /// Whether that is an early number, which the cluster's counter may not have passed yet.
-    has_early_number: AtomicBool,
     /// Set once it has locked a row without writing it.
     has_locked_row: AtomicBool,
     first_snapshot: OnceLock<Lsn>,
@@ -144,7 +142,6 @@ impl Transaction {
             is_single_statement: AtomicBool::new(false),
             id: OnceLock::new(),
             number: OnceLock::new(),
-            has_early_number: AtomicBool::new(false),
             has_locked_row: AtomicBool::new(false),
             first_snapshot: OnceLock::new(),
             stages: Default::default(),

@@ -54,7 +54,7 @@ pub struct Progress {
     /// Set from a call of `aurora_failover` until the client gets its answer.
     pub is_failing_over: bool,
     pub task: Weak<Task>,
-    /// Its last transaction that has a number, which `txid_current` shows.
+    /// Its last transaction that has asked for a number, as `txid_current` does.
     pub number: Option<(TxnId, i64)>,
     /// Its session's number among the [`Claims`].
     pub claimant: Option<u64>,
@@ -211,11 +211,6 @@ impl Activity {
     /// Its last transaction that may take locks.
     pub fn transaction(&self) -> TxnId {
         TxnId(self.transaction.load(Ordering::Acquire))
-    }
-
-    /// Records the number of its transaction, which has this id in the engine.
-    pub fn note_number(&self, txn: Option<u64>, number: i64) {
-        self.progress.lock().number = txn.map(|id| (TxnId(id), number));
     }
 
     /// Records that a statement begins.

@@ -151,7 +151,7 @@ impl Env<'_, '_> {
         if let Some(age) = id.special_age() {
             return Ok(Datum::Int(age));
         }
-        let now = match self.run.transaction()?.assigned_number().is_some() {
+        let now = match self.run.transaction()?.has_number() {
             true => self.transaction_id()?,
             false => self.unused_id(|| {
                 Error::unsupported("the age of a transaction ID on a read-only instance")

@@ -516,20 +516,11 @@ impl Session {
             block.has_only_locked = only_locks;
         }
         // A failed statement needs no savepoint of its own: the only way on is a rollback to an earlier one.
-        let outcome = self.lending(|session| {
+        self.lending(|session| {
             session
                 .source()
                 .run_in_block(request, command, &txn, &session.settings, context)
-        })?;
-        // Any other transaction ends with its request, and gets its number only if that is needed.
-        if self.inner.is_none()
-            && self.block.as_ref().is_some_and(|of| !of.is_implicit)
-            && let Some(number) = txn.number_after_write(Via(request.host)).or_sql()?
-            && let Some(activity) = self.settings.activity()
-        {
-            activity.note_number(txn.id(), number);
-        }
-        Ok(outcome)
+        })
     }
 
     pub(super) fn begin(&mut self) -> Result<()> {

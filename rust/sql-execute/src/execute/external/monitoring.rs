@@ -117,7 +117,12 @@ fn read_locks(env: &Env<'_, '_>) -> Result<Locks> {
     );
     // Assigning a number can write and wait, which monitoring must not do.
     let txn = env.run.transaction()?;
-    let own = txn.id().map(TxnId).zip(txn.assigned_number());
+    let number = txn
+        .has_number()
+        .then(|| txn.number(env.waiter))
+        .transpose()
+        .or_sql()?;
+    let own = txn.id().map(TxnId).zip(number);
     let connections = env.run.settings.connections();
     let numbers = connections
         .iter()

@@ -25,8 +25,8 @@ impl Env<'_, '_> {
     pub fn transaction_id(&self) -> Result<i64> {
         let txn = self.run.transaction()?;
         let number = self.waiter.finish(txn.number(self.waiter))?;
-        if let Some(activity) = self.run.settings.activity() {
-            activity.note_number(txn.id(), number);
+        if let Some((activity, id)) = self.run.settings.activity().zip(txn.id()) {
+            activity.progress.lock().number = Some((aurora_engine::TxnId(id), number));
         }
         Ok(number)
     }
@@ -35,7 +35,6 @@ impl Env<'_, '_> {
 /// In PostgreSQL the first write assigns the ID, so a transaction that has written gets one now.
 fn id_if_assigned(env: &Env<'_, '_>) -> Result<Option<i64>> {
     let txn = env.run.transaction()?;
-    let is_assigned =
-        txn.assigned_number().is_some() || env.waiter.finish(txn.has_written(env.waiter))?;
+    let is_assigned = txn.has_number() || env.waiter.finish(txn.has_written(env.waiter))?;
     is_assigned.then(|| env.transaction_id()).transpose()
 }
