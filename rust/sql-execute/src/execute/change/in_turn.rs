@@ -255,7 +255,7 @@ fn write_targets<'p>(
     Ok(())
 }
 
-/// Locks and writes each row of an update before it reads the next. `locked` is from the first pass.
+/// Locks and writes each row of an update or a delete before it reads the next. `locked` is from the first pass.
 fn write_in_step<'p>(
     env: &mut Env<'_, 'p>,
     (changer, rules): (&mut Changer<'p>, &InTurn),

@@ -7,7 +7,7 @@
 
 use aurora_page::ObjectId;
 
-use super::late::{Test, add_parts, has_groups};
+use super::late::{Test, add_parts, has_groups, may_be_key};
 use crate::bind::Binder;
 use crate::plan::{
     Change, ChangeKind, Comparison, Expr, ExprKind, Join, JoinKind, Plan, Slot, SlotSet, SortKey,
@@ -46,12 +46,12 @@ fn computed_key<'e>(
     let ExprKind::Compare(Comparison::Eq, left, right) = &mut condition.kind else {
         return None;
     };
-    let reads = |value: &Expr, slots: &SlotSet| {
+    let is_inner = |value: &Expr| {
         let read = value.slots();
-        !read.is_empty() && read.is_subset(slots) && !value.is_volatile()
+        !read.is_empty() && read.is_subset(inner) && !value.is_volatile() && !sees_writes(value)
     };
     let is_key = |key: &Expr, column: &Expr| {
-        sees_writes(key) && reads(key, outer) && !sees_writes(column) && reads(column, inner)
+        sees_writes(key) && key.slots().is_subset(outer) && is_inner(column)
     };
     match (is_key(left, right), is_key(right, left)) {
         (true, _) => Some(&mut **left),
@@ -62,7 +62,8 @@ fn computed_key<'e>(
 
 /// Removes the conditions that can be tested as soon as these slots are filled.
 fn take_within(conditions: &mut Vec<Expr>, slots: &SlotSet) -> Vec<Expr> {
-    let is_within = |of: &mut Expr| of.slots().is_subset(slots) && !of.is_volatile();
+    let is_within =
+        |of: &mut Expr| of.slots().is_subset(slots) && (!of.is_volatile() || may_be_key(of));
     conditions.extract_if(.., is_within).collect()
 }
 
@@ -189,7 +190,7 @@ impl Binder<'_> {
     }
 
     /// Returns whether the source of a change with one target must be read in step, and prepares it for that. MySQL
-    /// collects the rows first if they come from the target, unless it updates the rows of its outermost loop in place.
+    /// collects the rows first if they come from the target, unless it changes the rows of its outermost loop in place.
     /// `routines` are those that may see its writes.
     pub(super) fn prepare_in_step(&mut self, change: &mut Change, routines: &[u32]) -> bool {
         // MySQL calls a deterministic function only once if its arguments are constant.
@@ -224,6 +225,7 @@ impl Binder<'_> {
             ChangeKind::Update { assignments, .. } => {
                 is_in_place && assignments.iter().all(|(at, _)| !table.key().contains(at))
             }
+            ChangeKind::Delete { .. } => is_in_place,
             _ => false,
         };
         if !is_in_step || !move_sort(&mut source) {

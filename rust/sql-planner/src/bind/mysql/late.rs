@@ -8,7 +8,6 @@ use aurora_engine::ReferenceAction;
 
 use super::types::integer;
 use crate::bind::Binder;
-use crate::catalog::routines::StoredProgram;
 use crate::catalog::{FullName, Routine, SqlTable, Trigger};
 use crate::plan::{
     Change, ChangeKind, Comparison, Expr, ExprKind, JoinKind, LateWork, Plan, Slot, SlotSet,
@@ -52,21 +51,24 @@ pub(super) fn add_parts(condition: Expr, parts: &mut Vec<Expr>) {
     }
 }
 
+/// Whether it is an `=` by which a join may look rows up.
+pub(super) fn may_be_key(condition: &Expr) -> bool {
+    matches!(&condition.kind, ExprKind::Compare(Comparison::Eq, left, right)
+        if !left.slots().is_empty() && !right.slots().is_empty())
+}
+
 /// Removes the parts of the conditions that are late. MySQL calls a deterministic function only once if its arguments are
-/// constant. In a join it also stays in a comparison with a column, which may be searched for its result.
+/// constant. In a join, any function stays in a comparison with a column, which may be searched for its result.
 fn take_conditions(conditions: &mut Vec<Expr>, is_late: Test<'_>, is_join: bool) -> Vec<Expr> {
     for condition in std::mem::take(conditions) {
         add_parts(condition, conditions);
     }
     let varies = |of: &Expr| matches!(of.kind, ExprKind::Routine(..)) && !of.slots().is_empty();
-    let is_key = |of: &Expr| {
-        matches!(&of.kind, ExprKind::Compare(Comparison::Eq, left, right)
-            if is_join && !left.slots().is_empty() && !right.slots().is_empty())
-    };
     conditions
         .extract_if(.., |of| {
             is_late(of)
-                && (of.contains(&Expr::is_volatile_routine) || of.contains(&varies) && !is_key(of))
+                && (of.contains(&Expr::is_volatile_routine) || of.contains(&varies))
+                && !(is_join && may_be_key(of))
         })
         .collect()
 }
@@ -347,21 +349,37 @@ impl Binder<'_> {
     /// Whether a function may behave differently once a row of the table has been written. Its body is not bound yet, so
     /// the words in it decide.
     fn may_see_writes(&self, routine: &Routine, table: &SqlTable) -> bool {
-        let Some(stored) = &routine.mysql else {
+        if routine.mysql.is_none() {
             return routine.code.is_none() && routine.volatility == Volatility::Volatile;
-        };
+        }
         let text = routine.source.to_lowercase();
         if routine.volatility != Volatility::Volatile {
             return text.contains("select")
-                && (table.has_triggers() || text.contains(&table.short_name().to_lowercase()));
+                && (table.has_triggers() || text.contains(&table.short_name().to_lowercase()))
+                || self.calls_function(routine, table);
         }
         table.has_triggers()
             || text.contains("select")
-            || self.may_run_programs(stored, &text, table)
+            || self.may_run_programs(routine, &text, table)
     }
 
     /// Whether a body may call a stored program, or write a table and so fire a trigger. `text` is in lower case.
-    fn may_run_programs(&self, stored: &StoredProgram, text: &str, table: &SqlTable) -> bool {
+    fn may_run_programs(&self, routine: &Routine, text: &str, table: &SqlTable) -> bool {
+        ["call", "insert", "update", "delete", "replace"]
+            .iter()
+            .any(|word| text.contains(word))
+            || self.calls_function(routine, table)
+    }
+
+    /// Whether a body of MySQL's dialect may call a stored function.
+    fn calls_function(&self, routine: &Routine, table: &SqlTable) -> bool {
+        let Some(stored) = routine
+            .mysql
+            .as_ref()
+            .filter(|_| routine.source.contains('('))
+        else {
+            return false;
+        };
         let is_stored = |name: FullName| {
             let objects = self.names.map(|names| &names.objects);
             objects.is_some_and(|of| of.stored_program(ProgramKind::Function, &name).is_some())
@@ -373,10 +391,14 @@ impl Binder<'_> {
             }
             _ => true,
         };
-        ["call", "insert", "update", "delete", "replace"]
-            .iter()
-            .any(|word| text.contains(word))
-            || stored.calls.iter().any(is_program)
+        // Only a function without effects is stored with its calls.
+        if routine.volatility != Volatility::Volatile {
+            return stored.calls.iter().any(is_program);
+        }
+        match routine.program(&stored.name, None) {
+            Ok(program) => (program.mysql.iter().flat_map(|of| &of.calls)).any(is_program),
+            Err(_) => true,
+        }
     }
 
     /// Whether a trigger of the table may set the time zone, itself or through another program.
@@ -384,9 +406,8 @@ impl Binder<'_> {
         let triggers = Trigger::of_table(table.table()).unwrap_or_default();
         let mut bodies = triggers.iter().filter_map(|of| of.body.as_deref());
         bodies.any(|body| {
-            let (text, stored) = (body.routine.source.to_lowercase(), &body.routine.mysql);
-            text.contains("time_zone")
-                || (stored.as_ref()).is_some_and(|of| self.may_run_programs(of, &text, table))
+            let text = body.routine.source.to_lowercase();
+            text.contains("time_zone") || self.may_run_programs(&body.routine, &text, table)
         })
     }
 
