@@ -34,7 +34,8 @@ ONLY_IN_POSTGRESQL = {
     "a domain": "CREATE DOMAIN d AS int CHECK (VALUE > 0) ;; CREATE TABLE odd (n d)",
     "a collation": 'CREATE TABLE odd (s text COLLATE "en-x-icu")',
     "an array": "CREATE TABLE odd (a int[])",
-    "an enum": "CREATE TYPE e AS ENUM ('b', 'a') ;; CREATE TABLE odd (e e)",
+    "an enum of another schema": "CREATE SCHEMA s ;; CREATE TYPE s.e AS ENUM ('b', 'a') ;; CREATE TABLE odd (e s.e)",
+    "arithmetic on unlimited digits": "CREATE TABLE odd (n numeric CHECK (n * n > 0))",
     "an index on JSON": "CREATE TABLE odd (j jsonb) ;; CREATE INDEX ON odd USING gin (j)",
     "an index on an expression": "CREATE TABLE odd (s text) ;; CREATE INDEX ON odd (md5(s))",
     "an index of trigrams": "CREATE EXTENSION pg_trgm ;; CREATE TABLE odd (s text) ;; "
@@ -172,6 +173,35 @@ def test_mysql_restores_those_as_the_nearest_types(served_module):
         succeeds(mysql.run("mysql", input=f"CREATE DATABASE d; USE d; {dump}"))
         with mysql.connect("d") as connection:
             assert ask(connection, "SELECT ok, up FROM t") == [(0, "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11")]
+
+
+def test_mysqldump_carries_an_enum(served_module):
+    script = """CREATE TYPE "a*/b" AS ENUM ('sad', 'Sad', 'happy') ;; CREATE TABLE u (m "a*/b" PRIMARY KEY) ;;
+        CREATE TABLE t (m "a*/b" NOT NULL DEFAULT 'Sad') ;; CREATE INDEX ON t (m) ;;
+        INSERT INTO t VALUES ('happy'), ('sad'), ('Sad') ;; INSERT INTO u TABLE t""".replace(";;\n", ";; ")
+    source, target = database(served_module, script=script), database(served_module)
+    dump = succeeds(served_module.run("mysqldump", source))
+    for _ in range(2):
+        succeeds(served_module.run("mysql", target, input=dump))
+    queries = ("INSERT INTO t DEFAULT VALUES", "SELECT m, pg_typeof(m) FROM t JOIN u USING (m) ORDER BY m")
+    commands = [f"--command={query}" for query in (*queries, "SELECT m FROM u WHERE m > 'sad' ORDER BY m")]
+    before, after = (succeeds(on_postgres(served_module, "psql", name, *commands)) for name in (source, target))
+    assert after == before
+    assert "depend" in on_postgres(served_module, "psql", target, '--command=DROP TYPE "a*/b"').stderr
+    other = database(served_module, script="""CREATE TYPE "a*/b" AS ENUM ('happy', 'sad', 'Sad')""")
+    assert "already exists with other values" in served_module.run("mysql", other, input=dump).stderr
+
+
+@pytest.mark.parametrize("condition", ["n >= -1.5 AND n <> i", "n BETWEEN 0 AND 2.5 OR i IS NULL", "NOT n = '2.50'"])
+def test_mysqldump_carries_a_check_on_unlimited_digits(served_module, condition):
+    source = database(served_module, script=f"CREATE TABLE t (n numeric, i int, CHECK ({condition}))")
+    target = database(served_module)
+    succeeds(served_module.run("mysql", target, input=succeeds(served_module.run("mysqldump", source))))
+    values = ["-2, 1", "-1.5, 1", "1.0, 1", "2.5, 1", "10, 1", "10, NULL", "NULL, 1"]
+    commands = [f"--command=INSERT INTO t VALUES ({row})" for row in values] + ["--command=TABLE t ORDER BY n, i"]
+    before, after = (on_postgres(served_module, "psql", name, *commands) for name in (source, target))
+    assert after.stdout == before.stdout
+    assert after.stderr.count("violates check") == before.stderr.count("violates check") > 0
 
 
 @pytest.mark.parametrize("column", ["int DECLARED AS 'uuid'", "char(36) DECLARED AS 'no'", "text DECLARED AS 'inet'"])

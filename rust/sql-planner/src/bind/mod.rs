@@ -93,6 +93,8 @@ struct Binder<'a> {
     names: Option<&'a Namespace<'a>>,
     /// False in the expressions of a table's definition, which have no subqueries or parameters.
     is_statement: bool,
+    /// Whether the columns of its query become those of a view or a table.
+    declares_columns: bool,
     parameters: Vec<Type>,
     /// Set in a statement of a routine.
     variables: Option<Arc<ParameterNames>>,
@@ -260,6 +262,7 @@ pub fn bind_stored_view(names: &Namespace<'_>, name: FullName, view: View) -> Re
 }
 
 fn query_with_uses(mut binder: Binder<'_>, query: &ast::Query) -> Result<(Statement, Vec<Use>)> {
+    binder.declares_columns = true;
     let (action, columns) = binder.top_query(query)?;
     let uses = match &action {
         Action::Query(query) => binder.take_uses(&query.plan),
@@ -507,7 +510,7 @@ impl<'a> Binder<'a> {
             if has_limit {
                 mysql::count_found_rows(&mut rows.plan, self.text);
             }
-            rows = self.mysql_result(rows)?;
+            rows = self.mysql_result(rows, !self.declares_columns)?;
             let is_plain = self.shared.is_empty() && !rows.plan.may_add_nulls();
             for base in rows.columns.iter_mut().flat_map(|of| &mut of.base) {
                 base.is_not_null &= is_plain;

@@ -599,7 +599,7 @@ impl<'a> Binder<'a> {
         });
         // PostgreSQL's dialect sees the types that the view has declared.
         let rows = match own == Dialect::MySql && dialect != own {
-            true => rows.and_then(|rows| self.mysql_result(rows)),
+            true => rows.and_then(|rows| self.mysql_result(rows, false)),
             false => rows,
         };
         self.dialect = dialect;

@@ -13,6 +13,9 @@ use super::notes::{self, Declared, Generated};
 use super::types::{IntSize, KEY_BYTES_MAX, MySqlType};
 use crate::catalog::{ColumnDefault, SqlColumn, column_subject, has_key, note, type_declaration};
 
+/// Precedes the name of an enum in [`SqlColumn::carried_type`]. Its labels are those of the column's MySQL type.
+pub const CARRIED_ENUM: &str = "enum ";
+
 /// A column of any table, as MySQL would declare it.
 #[derive(Clone, PartialEq, Debug)]
 pub struct MySqlColumn {
@@ -158,6 +161,9 @@ impl SqlColumn {
     /// The name of its SQL type, if another interface has declared it, and a column that is declared as `shown` would
     /// have another type. A dump has it in a comment, so that a restore into a cluster creates the same column.
     pub fn carried_type(&self, shown: &MySqlType) -> Option<String> {
+        if let (Type::Enum(of), MySqlType::Enum(_)) = (self.ty, shown) {
+            return Some(format!("{CARRIED_ENUM}{}", of.name));
+        }
         let is_same = match shown.sql_type() {
             (ty, Modifier::Precision(6)) if self.modifier == Modifier::None => ty == self.ty,
             other => other == (self.ty, self.modifier),

@@ -77,7 +77,8 @@ impl MySqlColumn {
                 .then(|| "/*!80023 INVISIBLE */".to_owned()),
             comment_clause("COMMENT ", &self.comment),
             (self.sql_type.as_ref())
-                .map(|of| format!("{OWN_CODE}DECLARED AS {} */", mysql_string(of))),
+                .map(|of| mysql_string(of).replace("*/", "*\\/"))
+                .map(|of| format!("{OWN_CODE}DECLARED AS {of} */")),
         ])
     }
 }

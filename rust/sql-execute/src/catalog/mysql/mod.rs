@@ -43,7 +43,7 @@ mod written_types;
 
 pub use charset::Charset;
 pub use collation::Collation;
-pub use column::MySqlColumn;
+pub use column::{CARRIED_ENUM, MySqlColumn};
 pub use default::{MySqlDefault, now_expression};
 pub use definition::action_words;
 pub use digits::Digits;

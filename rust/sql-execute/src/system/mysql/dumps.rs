@@ -17,6 +17,7 @@ use aurora_datum::{Error, Result, SqlState, Type};
 use aurora_engine::{Table, Timing};
 
 use super::accounts::added_roles;
+use super::dumped_rules::with_dumped_rules;
 use super::listing::Listing;
 use crate::catalog::materialized::is_materialized;
 use crate::catalog::mysql::partitions::Partitioning;
@@ -222,7 +223,9 @@ impl Listing<'_> {
         }
         let name = FullName::of_stored(&table.name);
         let lack = match table_lack(table, shown)? {
-            None => column_lacks(table, own, shown)?.or_else(|| rule_lack(table, own, shown)),
+            None => column_lacks(table, own, shown)?
+                .or_else(|| self.enum_lack(table))
+                .or_else(|| rule_lack(table, own, shown)),
             lack => lack,
         };
         if !self.seeds_replica() {
@@ -251,6 +254,23 @@ impl Listing<'_> {
             .or_else(other)
             .filter(|_| self.settings.mysql.wants_exact_copy);
         Ok(lack.as_deref().map(seed_refusal))
+    }
+
+    /// A table's definition with the constraints that only a dump can describe, if the session makes one.
+    pub(super) fn shape_for_dump(&self, table: &Table, shape: MySqlTable) -> MySqlTable {
+        match self.wants_exact_text() && !self.seeds_replica() {
+            true => with_dumped_rules(table, shape),
+            false => shape,
+        }
+    }
+
+    /// The first column whose enum a restore would create in another schema.
+    fn enum_lack(&self, table: &Table) -> Option<String> {
+        (0..table.schema.columns().len()).find_map(|at| {
+            let column = SqlColumn::of(table, at).ok()?;
+            let ty = self.objects.get(column.ty.as_enum()?.oid)?;
+            (ty.name.schema != PUBLIC).then(|| format!("the type of column \"{}\"", column.name))
+        })
     }
 
     /// Adds the SQL types of a table's columns, for a session that wants the exact text.
@@ -321,7 +341,7 @@ fn column_lack(column: &SqlColumn, own: &MySqlColumn, shown: &MySqlColumn) -> Op
         }
         () if column.domain.is_some() => "the domain",
         () if column.collation.is_some() && column.mysql.is_none() => "the collation",
-        () if own.ty != shown.ty || is_only_text || column.ty.as_enum().is_some() => "the type",
+        () if own.ty != shown.ty || is_only_text => "the type",
         () => return None,
     })
 }

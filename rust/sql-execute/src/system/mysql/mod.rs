@@ -4,11 +4,12 @@
 //! |---|---|
 //! | `listing` | the databases, tables and views that a user may see |
 //! | `tables`, `constraints`, `grants`, `programs` | the rows about them |
-//! | `accounts`, `dumps` | the accounts in a dump, and what a dump cannot carry |
+//! | `accounts`, `dumped_rules`, `dumps` | the accounts and constraints in a dump, and what a dump cannot carry |
 //! | `information_schema`, `show` | the relations |
 
 mod accounts;
 mod constraints;
+mod dumped_rules;
 mod dumps;
 mod grants;
 mod information_schema;

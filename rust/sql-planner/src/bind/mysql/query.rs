@@ -102,10 +102,14 @@ impl Binder<'_> {
     }
 
     /// Gives the columns the types in which they leave a query.
-    pub(in crate::bind) fn mysql_result(&mut self, rows: Rows) -> Result<Rows> {
+    pub(in crate::bind) fn mysql_result(
+        &mut self,
+        rows: Rows,
+        is_for_client: bool,
+    ) -> Result<Rows> {
         match is_for_variables(self.text) {
-            true => self.mysql_rows(rows, Ok),
-            false => self.mysql_rows(rows, shown),
+            true => self.mysql_rows(rows, Ok, false),
+            false => self.mysql_rows(rows, shown, is_for_client),
         }
     }
 
@@ -114,6 +118,7 @@ impl Binder<'_> {
         &mut self,
         Rows { plan, mut columns }: Rows,
         cut: fn(Expr) -> Result<Expr>,
+        is_for_client: bool,
     ) -> Result<Rows> {
         let mut computed = Vec::new();
         for column in &mut columns {
@@ -123,6 +128,8 @@ impl Binder<'_> {
                     converted(value, Class::Bytes)?
                 }
                 Type::Int2 | Type::Int4 | Type::Varchar => continue,
+                // PostgreSQL's `json` keeps its text, so that a dump can carry it.
+                Type::Json if is_for_client => continue,
                 Type::Bool => number(column.expr())?,
                 Type::Numeric | Type::Float8 => {
                     let value = cut(column.expr())?;

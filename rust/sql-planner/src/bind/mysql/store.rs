@@ -303,6 +303,14 @@ impl Binder<'_> {
                 ty: column.ty,
                 ..stored
             },
+            // MySQL's `decimal` lacks this precision or scale.
+            (Type::Numeric, Type::Numeric)
+                if !column.is_native()
+                    && ![aurora_datum::Modifier::None, ty.sql_type().1]
+                        .contains(&column.modifier) =>
+            {
+                modified(stored, column.modifier, aurora_datum::Coercion::Assignment)
+            }
             (Type::Text, Type::Char) => {
                 let padded = ExprKind::Modify(
                     Box::new(cast(stored, Type::Char)),

@@ -410,7 +410,7 @@ impl Binder<'_> {
         self.with(query.with.as_ref(), |binder| {
             let mut first = binder.body(left, Tail::default(), &[])?;
             if binder.is_mysql() {
-                first = binder.mysql_rows(first, mysql::materialized)?;
+                first = binder.mysql_rows(first, mysql::materialized, false)?;
             }
             let mut columns = binder.fresh_columns(&first.columns);
             rename(&mut columns, alias)?;

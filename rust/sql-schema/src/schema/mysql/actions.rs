@@ -49,14 +49,14 @@ impl Ddl<'_> {
         match action {
             Action::AddColumn(def) => {
                 check_width(design.columns.len() + 1)?;
-                let mut column = self.mysql_column(def, design.collation)?;
+                let mut column = self.mysql_column(def, Some(&design.name), design.collation)?;
                 column.id = design.new_id()?;
                 design.insert(column, def.place.as_ref(), design.columns.len())?;
             }
             Action::ChangeColumn(old, def) => {
                 let (at, mut new) = (
                     design.position(old)?,
-                    self.mysql_column(def, design.collation)?,
+                    self.mysql_column(def, Some(&design.name), design.collation)?,
                 );
                 if design.columns[at].is_virtual() != (def.generation.is_some() && !def.is_stored) {
                     return fault(

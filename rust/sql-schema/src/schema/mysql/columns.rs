@@ -12,8 +12,8 @@ use super::types::{digits_of, limit, type_of};
 use super::{error, fault, is_same_name};
 use crate::bind::{bind_default, bind_new_default};
 use crate::catalog::mysql::notes::Declared;
-use crate::catalog::mysql::{Collation, MySqlType, mysql_string, now_expression};
-use crate::catalog::{ColumnDefault, SqlColumn, declared_type};
+use crate::catalog::mysql::{CARRIED_ENUM, Collation, MySqlType, mysql_string, now_expression};
+use crate::catalog::{ColumnDefault, FullName, SqlColumn, declared_type};
 use crate::schema::Ddl;
 use crate::schema::alter_column::holds_as_stored;
 use crate::settings::Settings;
@@ -55,9 +55,13 @@ impl Column {
     }
 
     /// Makes it the column of another interface that a dump has described: see [`SqlColumn::carried_type`].
-    fn restore_type(&mut self, sql_type: &str, def: &ColumnDefinition) -> Result<()> {
-        let sql = declared_type(sql_type)
-            .and_then(|(ty, modifier)| SqlColumn::new(def.name.clone(), ty, modifier).ok());
+    fn restore_type(
+        &mut self,
+        (sql_type, found): (&str, Option<(Type, Modifier)>),
+        def: &ColumnDefinition,
+    ) -> Result<()> {
+        let sql =
+            found.and_then(|(ty, modifier)| SqlColumn::new(def.name.clone(), ty, modifier).ok());
         let is_plain = !def.is_auto
             && !def.is_invisible
             && def.on_update.is_none()
@@ -221,8 +225,30 @@ fn stored_default(shown: &str) -> Option<String> {
 }
 
 impl Ddl<'_> {
-    /// The column that a definition describes, in a table with this collation. It has no id yet.
-    pub(super) fn mysql_column(&self, def: &ColumnDefinition, table: Collation) -> Result<Column> {
+    /// The type that `DECLARED AS` names. An enum belongs to the current database, so only a table there can have it.
+    fn restored_type(
+        &self,
+        (text, written): (&str, &MySqlType),
+        table: Option<&FullName>,
+    ) -> Result<Option<(Type, Modifier)>> {
+        let is_here = table.is_some_and(|of| of.database == self.path().database);
+        Ok(match (text.strip_prefix(CARRIED_ENUM), written) {
+            (Some(name), MySqlType::Enum(labels)) if is_here => {
+                Some((self.restored_enum(name, labels)?, Modifier::None))
+            }
+            // The other forms of a declaration describe the types of a user.
+            _ if text.starts_with(char::is_alphabetic) => declared_type(text),
+            _ => None,
+        })
+    }
+
+    /// The column that a definition describes, in a table with this name and collation. It has no id yet.
+    pub(super) fn mysql_column(
+        &self,
+        def: &ColumnDefinition,
+        table_name: Option<&FullName>,
+        table: Collation,
+    ) -> Result<Column> {
         let (ty, own) = type_of(self, def, table)?;
         let (name, collation) = (
             &def.name,
@@ -250,13 +276,15 @@ impl Ddl<'_> {
         }
         let mut column = Column::new(name, ty, collation)?;
         if let Some(sql_type) = &def.sql_type {
-            column.restore_type(sql_type, def)?;
+            let found = self.restored_type((sql_type, &column.ty), table_name)?;
+            column.restore_type((sql_type, found), def)?;
         }
         self.follow_labels(&mut column)?;
         self.check_logged_generation(&column, def.generation.as_deref().unwrap_or_default())?;
         column.declare(|of| of.digits = digits_of(def, &of.ty));
         // A dump is restored without strict mode. These types lose no speed, so its rows need not wait for the extension.
         if !self.settings.mysql.is_strict
+            && def.sql_type.is_none()
             && matches!(column.ty, MySqlType::Time(_) | MySqlType::Enum(_))
         {
             column.extend();

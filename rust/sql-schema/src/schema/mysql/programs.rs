@@ -153,7 +153,7 @@ impl Ddl<'_> {
         self.allow_format_14()?;
         let collation = self.objects()?.collation_of(&name.database);
         let is_procedure = kind == ProgramKind::Procedure;
-        let column = |def: &ColumnDefinition| self.mysql_column(def, collation);
+        let column = |def: &ColumnDefinition| self.mysql_column(def, None, collation);
         let variable = |name| self.settings.show_mysql(SystemVariable::named(name)?);
         let mut routine = Routine::new(
             if is_procedure {

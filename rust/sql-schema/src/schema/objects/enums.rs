@@ -4,7 +4,9 @@ use aurora_datum::{Context, Result, SqlState, Type, cast};
 use aurora_engine::{Index, IndexSource, Table};
 
 use super::find::Found;
-use crate::catalog::{ColumnDefault, FullName, Object, ObjectBody, SqlColumn, is_domain_check};
+use crate::catalog::{
+    ColumnDefault, FullName, Object, ObjectBody, PUBLIC, SqlColumn, is_domain_check,
+};
 use crate::error::{already_exists, fail};
 use crate::plan::{Expr, ExprKind};
 use crate::schema::Ddl;
@@ -83,6 +85,25 @@ impl Ddl<'_> {
             check_new_label(&labels[..at], &labels[at], SqlState::UNIQUE_VIOLATION)
         })?;
         self.create_object(name, |_| Ok(ObjectBody::Enum(labels.to_vec())))
+    }
+
+    /// The enum that a column of a dump has described. The first such column creates it.
+    pub(in crate::schema) fn restored_enum(&self, name: &str, labels: &[String]) -> Result<Type> {
+        let full = self.path().name(PUBLIC, name);
+        if self.newest_objects()?.named_type(&full).is_none() {
+            self.create_enum(&[name.to_owned()], labels)?;
+        }
+        let found = self.objects()?.named_type(&full).cloned();
+        let found = found.map(|of| self.share_type(&of)).transpose()?;
+        match found.and_then(|of| of.as_type()) {
+            Some(Type::Enum(of)) if of.texts().eq(labels) => Ok(Type::Enum(of)),
+            _ => fail(
+                SqlState::DUPLICATE_OBJECT,
+                format!(
+                    "type \"{name}\" already exists with other values; rename it, or restore into another database"
+                ),
+            ),
+        }
     }
 
     pub(super) fn claim_type(&self, name: &FullName) -> Result<()> {
