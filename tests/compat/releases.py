@@ -35,6 +35,7 @@ FORMAT_6 = FORMAT_2.with_name("6")
 # `SELECT 'a'::money AS one, '{b}'::money[]::text AS many`.
 FORMAT_7 = FORMAT_2.with_name("7")
 # A cluster of format version 8 and feature level 10: `create_sample` of tests/compat/test_stored_sql.py.
+# "locales" has that level too, from a later release: `create_sample` of tests/compat/test_stored_locales.py.
 FORMAT_8 = FORMAT_2.with_name("8")
 # A cluster of format version 9 and feature level 11: `create_sample` of tests/compat/test_combined_records.py.
 FORMAT_9 = FORMAT_2.with_name("9")
