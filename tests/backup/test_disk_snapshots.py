@@ -21,28 +21,36 @@ import sys, warnings, aurora_engine as au
 from tests.backup.common import add
 warnings.simplefilter("ignore")
 with au.open(sys.argv[1], backup=sys.argv[2]) as db:
+    if sys.argv[4] == "True":
+        db.backup.confirm()
     add(db, int(sys.argv[3]))
     print(db.backup.status().problem)
 """
 
 
-def add_on(home: Path, number: int, *, machine: str, disk: str) -> str:
+def add_on(home: Path, number: int, *, machine: str, disk: str, disk_id: str = "serial", confirm: bool = False) -> str:
     """Commits in a process that sees these ids, and returns the problem of its backup."""
     device = home.stat().st_dev
     block = home / "block" / f"{device >> 8}:{device & 255}"
-    block.mkdir(parents=True, exist_ok=True)
-    (block / "serial").write_text(disk)
+    (block / "device").mkdir(parents=True, exist_ok=True)
+    (block / disk_id).write_text(disk)
     (home / "etc").mkdir(exist_ok=True)
     (home / "etc" / "machine-id").write_text(machine)
     script = 'mount --bind "$0/block" /sys/dev/block && mount --bind "$0/etc/machine-id" /etc/machine-id && exec "$@"'
     command = [*WITH_MOUNTS, "sh", "-c", script, home, sys.executable, "-c", ADD, home / "db", home / "backup"]
-    return subprocess.check_output([*command, str(number)], cwd=Path(__file__).parents[2], text=True).strip()
+    return subprocess.check_output(
+        [*command, str(number), str(confirm)], cwd=Path(__file__).parents[2], text=True
+    ).strip()
+
+
+def require_hardware_ids(folder: Path) -> None:
+    if folder.stat().st_dev >> 8 == 0 or not Path("/etc/machine-id").exists():
+        pytest.skip("the ids are used only on a block device")
 
 
 @pytest.mark.parametrize("other", [{"machine": "two"}, {"disk": "two"}], ids=["machine", "disk"])
 def test_another_machine_or_disk_uploads_nothing(tmp_path: Path, other: dict[str, str]) -> None:
-    if tmp_path.stat().st_dev >> 8 == 0 or not Path("/etc/machine-id").exists():
-        pytest.skip("the ids are used only on a block device")
+    require_hardware_ids(tmp_path)
     first = {"machine": "one", "disk": "one"}
     assert add_on(tmp_path, 1, **first) == "None"
     before = files(tmp_path / "backup")
@@ -51,6 +59,17 @@ def test_another_machine_or_disk_uploads_nothing(tmp_path: Path, other: dict[str
     # An id that a container does not see proves nothing.
     assert add_on(tmp_path, 3, **first | dict.fromkeys(other, "")) == "None"
     assert restored(tmp_path / "backup") == [1, 2, 3]
+
+
+@pytest.mark.parametrize("disk_id", ["wwid", "device/wwid"])
+def test_the_same_disk_on_a_replaced_machine_continues_the_backup(tmp_path: Path, disk_id: str) -> None:
+    require_hardware_ids(tmp_path)
+    assert add_on(tmp_path, 1, machine="one", disk="one", disk_id=disk_id) == "None"
+    assert add_on(tmp_path, 2, machine="two", disk="one", disk_id=disk_id) == "None"
+    # The machine counts again if the disk has no id, and an equal machine does not excuse another disk.
+    assert add_on(tmp_path, 3, machine="three", disk="", disk_id=disk_id) == "the backup is paused"
+    assert add_on(tmp_path, 4, machine="two", disk="two", disk_id=disk_id) == "the backup is paused"
+    assert restored(tmp_path / "backup") == [1, 2]
 
 
 def exchange(home: Path) -> None:

@@ -205,13 +205,13 @@ class Process:
 
 
 @contextlib.contextmanager
-def template_process() -> Iterator[Process]:
-    """A new interpreter that has imported the library and opened nothing."""
+def template_process(*wrapper: str | Path) -> Iterator[Process]:
+    """A new interpreter that has imported the library and opened nothing. The command ``wrapper`` starts it."""
     ours, theirs = Pipe()
     with theirs:
         main = f"from {__name__} import Connection, serve; serve(Connection({theirs.fileno()}))"
         child = subprocess.Popen(
-            [sys.executable, "-c", main], cwd=Path(__file__).parents[2], pass_fds=[theirs.fileno()]
+            [*wrapper, sys.executable, "-c", main], cwd=Path(__file__).parents[2], pass_fds=[theirs.fileno()]
         )
     with child:
         template = Process(None, ours, child.pid, None)
@@ -254,6 +254,13 @@ class Processes:
     def new(self) -> Process:
         """A process that has opened nothing."""
         return self._leader.fork()
+
+    @contextlib.contextmanager
+    def contained(self, *wrapper: str | Path) -> Iterator[Process]:
+        """A process that has opened nothing, in the namespaces that the command ``wrapper`` makes."""
+        with template_process(*wrapper) as process:
+            process.group = self
+            yield process
 
     def open(self, **options: Any) -> Process:
         """A process that has opened the cluster, and the table ``accounts``."""

@@ -14,8 +14,11 @@ from pathlib import Path
 import pytest
 
 from aurora_engine import exceptions as ex
+from tests.backup.common import restored
 from tests.cli.serving import PROGRAM, ask, serving
+from tests.s3 import S3
 from tests.shared.processes import Process, Processes, despite_retryable
+from tests.storage.test_mounts import WITH_MOUNTS
 from tests.support import eventually, suspend
 
 OPEN = "import sys, aurora_engine as au; db = au.open(sys.argv[1], shared=True)"
@@ -175,6 +178,70 @@ def test_an_idle_owner_gives_way_to_a_writer_once(processes: Processes) -> None:
 def test_a_parent_stays_the_owner_for_its_forked_workers(processes: Processes) -> None:
     parent = processes.open_with_short_lease(LEASE_S)
     assert stays(parent, writers=(parent.fork(),))
+
+
+def test_containers_with_the_same_process_id_are_not_taken_for_forks(processes: Processes) -> None:
+    container = [*WITH_MOUNTS, "--pid", "--fork", "--kill-child"]
+    processes.lease = LEASE_S
+    with processes.contained(*container) as idle, processes.contained(*container) as writer:
+        for process in (idle, writer):
+            assert process.run("os.getpid()") == 1
+            despite_retryable(process, f"db = au.open({str(processes.path)!r}, shared=True, lease={LEASE_S})")
+            despite_retryable(process, "accounts = db.create_table('accounts', Account, exist_ok=True)")
+        assert takes_over_by_writing(writer)
+
+
+def backs_up(process: Process, number: int) -> None:
+    process.run(f"from tests.backup.common import add; add(db, {number}); db.backup.wait()")
+
+
+@pytest.mark.parametrize("has_backup", [True, False], ids=["backup", "no backup"])
+def test_only_a_backup_keeps_ownership_from_a_process_with_another_path(
+    processes: Processes, tmp_path: Path, has_backup: bool
+) -> None:
+    place, mount, link = tmp_path / "backup", tmp_path / "mount", tmp_path / "link"
+    user = notebook(processes, backup=has_backup and place)
+    mount.mkdir()
+    script = 'mount --bind "$0" "$1" && shift && exec "$@"'
+    with processes.contained(*WITH_MOUNTS, "sh", "-c", script, processes.path, mount) as contained:
+        contained.run("db = au.open(path, shared=True)", path=mount)
+        if not has_backup:
+            assert takes_over(contained)
+            return
+        assert stays(user)
+        backs_up(contained, 1)
+        # A link leads to the same path.
+        link.symlink_to(processes.path)
+        service = processes.new()
+        service.run("db = au.open(path, shared=True)", path=link)
+        assert takes_over(service)
+        backs_up(contained, 2)
+    assert restored(place) == [1, 2]
+
+
+@pytest.mark.parametrize("difference", ["endpoint", "credentials"])
+def test_ownership_moves_only_to_a_process_that_reaches_the_bucket_alike(
+    processes: Processes, s3: S3, moto: int, difference: str
+) -> None:
+    def with_environment(**variables: str) -> Process:
+        process = processes.new()
+        process.run("os.environ.update(variables)", variables={"AWS_ENDPOINT_URL": s3.endpoint} | variables)
+        return process
+
+    user = with_environment()
+    user.run("import sys; sys.ps1 = 'In : '")
+    user.open(backup=f"s3://{s3.bucket}/backup")
+    with S3(moto) as elsewhere:
+        differences = {
+            "endpoint": {"AWS_ENDPOINT_URL": elsewhere.endpoint},
+            "credentials": {"AWS_SKIP_SIGNATURE": "true"},
+        }
+        other = with_environment(**differences[difference]).open()
+        assert stays(user, writers=(other,))
+        assert takes_over(with_environment().open())
+        backs_up(other, 1)
+        assert not elsewhere.requests
+    assert restored(s3.url()) == [1]
 
 
 def test_a_script_on_a_terminal_gives_way_to_a_service_and_not_the_reverse(processes: Processes) -> None:

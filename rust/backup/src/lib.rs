@@ -59,9 +59,11 @@ pub use restore::catalog::{BackupList, BackupSnapshot, PlannedObject, RestoreAt,
 pub use restore::copy::copy_snapshot;
 pub use restore::job::{PutPiece, Restore, explain_restore, list_backup, restore, wrapped_keys};
 pub use task::RestoreProgress;
+pub use upload::access::BackupAccess;
 pub use upload::claim::{record_clone, record_restore};
+pub use upload::home::Home;
 pub use upload::lineage::{record_salvage, record_writer_end};
-pub use upload::setting::{BackupSetup, Home, Opening, record_backup_status};
+pub use upload::setting::{BackupSetup, Opening, record_backup_status};
 pub use upload::source::{BackupSource, PinnedBase, SourceNode, known_as};
 pub use upload::state::{BackupState, BackupStatus};
 pub use upload::uploader::{UploadLoop, confirm_writer, store_wrapped_key};

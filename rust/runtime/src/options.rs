@@ -253,8 +253,8 @@ pub struct SharedOptions {
     pub share_queries: bool,
     /// How the process runs.
     pub kind: ProcessKind,
-    /// The process that opened the handle, which differs from this one in the child of a fork. The open sets it.
-    pub opener_pid: Option<u32>,
+    /// A random id that the open sets, and that the children of a fork inherit. A PID would repeat across containers.
+    pub opener: Option<u64>,
 }
 
 impl SharedOptions {

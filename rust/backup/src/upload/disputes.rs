@@ -10,8 +10,9 @@ use aurora_proto::Manifest;
 use crate::format::manifest::BackupManifest;
 use crate::object_store::BackupStore;
 use crate::objects::{StepError, StepResult, at};
+use crate::upload::home::Home;
 use crate::upload::lineage::equal_fork;
-use crate::upload::setting::{Home, confirmed_epoch, is_written_from};
+use crate::upload::setting::{confirmed_epoch, is_written_from};
 
 const DISPUTES: &str = "disputes";
 

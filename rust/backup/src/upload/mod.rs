@@ -5,10 +5,12 @@
 //!   aurora-base     when a base is due: the layers of nodes that together hold the volume --> base/...
 //! ```
 
+pub(crate) mod access;
 mod base;
 pub(crate) mod claim;
 pub(crate) mod disputes;
 mod driver;
+pub(crate) mod home;
 pub(crate) mod lineage;
 pub(crate) mod progress;
 pub(crate) mod setting;

@@ -24,6 +24,7 @@ use crate::object_store::s3::{CredentialKind, configured_endpoint};
 use crate::objects::{StepError, StepResult};
 use crate::options::BackupOptions;
 use crate::redact::redact;
+use crate::upload::home::Home;
 use crate::upload::lineage::newest_writer;
 use crate::upload::state::BackupStatus;
 
@@ -74,17 +75,6 @@ struct StatusAtClose {
     stored_bytes: u64,
     manifest: u64,
     snapshots: Vec<String>,
-}
-
-/// The directory of an embedded cluster.
-#[derive(Clone, Debug)]
-pub struct Home {
-    /// Its canonical path.
-    pub path: String,
-    /// Its identity, if the file system has one for it.
-    pub id: Option<DirectoryId>,
-    /// The ids of its disk and its machine, by name. Only those that both sides know are compared.
-    pub hardware: BTreeMap<String, String>,
 }
 
 /// The facts about a cluster that decide, while it opens, whether its backup resumes.
@@ -338,19 +328,15 @@ impl Setting {
         Err(Error::invalid("backup_key", expected, "none"))
     }
 
-    /// Fails unless `home` is the directory that the setting names. An equal identity at another path is not enough,
-    /// because a snapshot of a whole disk preserves it.
+    /// Fails unless `home` is the directory that the setting names.
     fn check_home(&self, home: Option<&Home>) -> StepResult<()> {
-        let is_other = |(name, id): (&String, &String)| {
-            self.home_hardware.get(name).is_some_and(|own| own != id)
+        let writer = Home {
+            path: self.home.clone(),
+            id: self.home_id,
+            hardware: self.home_hardware.clone(),
         };
-        let what = match home {
-            Some(home) if DirectoryId::differ(self.home_id, home.id) => "is a copy of",
-            Some(home) if self.home != home.path => "was moved or copied from",
-            Some(home) if home.hardware.iter().any(is_other) => {
-                "is on another disk or machine than"
-            }
-            _ => return Ok(()),
+        let Some(what) = home.and_then(|home| home.difference_from(&writer)) else {
+            return Ok(());
         };
         Err(StepError::Unconfirmed(format!(
             "this directory {what} the cluster that wrote the backup, which was in {}",
@@ -484,7 +470,7 @@ fn is_same_location(stored: &str, requested: &str) -> bool {
     }
 }
 
-fn endpoint_from_environment(url: &str) -> Option<String> {
+pub(super) fn endpoint_from_environment(url: &str) -> Option<String> {
     match address(url) {
         Ok(Address::Bucket(bucket)) if bucket.endpoint.is_none() => {
             configured_endpoint().as_deref().map(redact)

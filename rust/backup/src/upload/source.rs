@@ -11,7 +11,7 @@ use aurora_store::{CommitPoint, ImmutableFile, Sealed, StoreError};
 
 use super::state::BackupState;
 use crate::error::Result;
-use crate::upload::setting::Home;
+use crate::upload::home::Home;
 
 /// A cluster that is being backed up.
 pub trait BackupSource: Send + Sync {

@@ -42,6 +42,6 @@ pub fn options(
         direct_commits,
         share_queries,
         kind: choice(py, "kind", &kinds, &kind)?,
-        opener_pid: None,
+        opener: None,
     })
 }

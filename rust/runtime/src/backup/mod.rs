@@ -7,6 +7,7 @@ mod remote_node;
 pub(crate) mod restore;
 mod source;
 
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -52,6 +53,15 @@ pub(crate) struct Backups {
     rounds: Arc<Rounds>,
 }
 
+/// Describes a cluster's directory, given its canonical path.
+pub(crate) fn home_of(dir: &Path) -> Home {
+    Home {
+        path: dir.to_string_lossy().into(),
+        id: directory_id(dir),
+        hardware: hardware_ids(dir),
+    }
+}
+
 /// Combines the caller's backup options with the setting in the cluster's manifest.
 pub(crate) fn setup_of(
     options: &OpenOptions,
@@ -62,11 +72,7 @@ pub(crate) fn setup_of(
     if options.backup_off {
         return Ok(BackupSetup::default());
     }
-    let home = options.remote.is_none().then(|| Home {
-        path: site.dir.to_string_lossy().into(),
-        id: directory_id(&site.dir),
-        hardware: hardware_ids(&site.dir),
-    });
+    let home = options.remote.is_none().then(|| home_of(&site.dir));
     let opening = Opening {
         manifest,
         home: home.as_ref(),
@@ -138,6 +144,11 @@ impl Backups {
     /// Returns the options of the backup, unless it is paused or stopped.
     pub(crate) fn active(&self) -> Option<&BackupOptions> {
         self.options().filter(|_| self.setup.is_active())
+    }
+
+    /// Whether the backup uploads, or keeps trying to.
+    pub(crate) fn is_uploading(&self) -> bool {
+        (self.status()).is_some_and(|it| !matches!(it.state, "paused" | "refused" | "stopped"))
     }
 
     /// Returns the LSN above which garbage collection should retain log records for the backup, or `None` if the backup

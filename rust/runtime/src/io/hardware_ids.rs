@@ -7,14 +7,15 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use aurora_backup::Home;
 use ring::digest::{SHA256, digest};
 use rustix::fs::{major, minor};
 
 const MACHINE_ID: &str = "/etc/machine-id";
 /// The attributes in sysfs that name a block device for as long as it exists.
 const DISK_IDS: [&str; 5] = [
-    "wwid",
-    "device/wwid",
+    Home::WORLDWIDE_IDS[0],
+    Home::WORLDWIDE_IDS[1],
     "serial",
     "dm/uuid",
     "loop/backing_file",
@@ -24,7 +25,7 @@ const DISK_IDS: [&str; 5] = [
 pub(crate) fn hardware_ids(dir: &Path) -> BTreeMap<String, String> {
     let machine = PathBuf::from(MACHINE_ID);
     // The id in a container's image, and one that is drawn at each boot, are on file systems without a block device.
-    let machine = block_device(&machine).map(|_| ("machine-id", machine));
+    let machine = block_device(&machine).map(|_| (Home::MACHINE_ID, machine));
     let disk = block_device(dir);
     let of_disk = disk
         .iter()

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use aurora_backup::BackupAccess;
 use aurora_engine::{
     Admission, AutoValueRequest, Commit, CommitRequest, HeldLocks, LockReply, LockRequest,
     OldestReadPoints, Update,
@@ -63,6 +64,8 @@ pub(super) struct Welcome {
     pub geometry: Geometry,
     /// The data key of an encrypted cluster, which the member must be able to unwrap.
     pub wrapped_key: Option<String>,
+    /// The location of an active backup, without a password.
+    pub backup_url: Option<String>,
     pub admission: Admission,
 }
 
@@ -94,6 +97,8 @@ pub(super) struct Report {
     pub direct_bytes: u64,
     /// The time since the member's last write, if it has made one.
     pub quiet_for: Option<Duration>,
+    /// How the member would upload to [`Welcome::backup_url`].
+    pub backup_access: Option<Box<BackupAccess>>,
 }
 
 /// What a leaving owner tells the next one, through the member that takes over.

@@ -47,8 +47,8 @@ pub(super) struct Profile {
     /// The promotion tier. Lower tiers are promoted first.
     pub tier: u8,
     pub kind: ProcessKind,
-    /// See [`crate::SharedOptions::opener_pid`].
-    pub opener_pid: Option<u32>,
+    /// See [`crate::SharedOptions::opener`].
+    pub opener: Option<u64>,
     /// Whether it was a member before this link, and so probably under the previous owner.
     pub is_returning: bool,
 }
@@ -123,7 +123,7 @@ impl Tenure {
         // The forks of one program are suspended together, and their parent outlives them.
         if was_requested
             || self.is_distributed
-            || own.opener_pid == theirs.opener_pid
+            || own.opener == theirs.opener
             || other.attached_for < period
         {
             return None;
@@ -152,7 +152,7 @@ mod tests {
                 role,
                 tier: 1,
                 kind,
-                opener_pid: Some(2),
+                opener: Some(2),
                 is_returning: true,
             },
             attached_for: Duration::from_secs(60),
@@ -173,7 +173,7 @@ mod tests {
     }
 
     fn tenure(mut owner: Standing, cause: Option<Cause>) -> Tenure {
-        owner.profile.opener_pid = Some(1);
+        owner.profile.opener = Some(1);
         Tenure {
             owner,
             cause,
@@ -240,7 +240,7 @@ mod tests {
     fn writes_move_nothing_between_forks_or_machines() {
         let mut resting = tenure(idle(Worker, Background), None);
         let mut fork = writing(Worker, Background);
-        fork.profile.opener_pid = resting.owner.profile.opener_pid;
+        fork.profile.opener = resting.owner.profile.opener;
         assert_eq!(resting.claim_of(&fork), None);
         resting.is_distributed = true;
         assert_eq!(resting.claim_of(&writing(Worker, Background)), None);

@@ -5,8 +5,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use aurora_backup::BackupAccess;
 use aurora_engine::EngineError;
 
+use crate::backup::home_of;
 use crate::error::{AtPath, Error, Result};
 use crate::io::dir_lock::{already_open, is_free, kill_owner};
 use crate::io::members_file::{has_members, lease_of_members};
@@ -82,7 +84,8 @@ impl OwnerFinder {
             backup.make_absolute()?;
         }
         let shared = options.shared.get_or_insert_default();
-        shared.opener_pid.get_or_insert_with(std::process::id);
+        let session = random_u64()?;
+        shared.opener.get_or_insert(session);
         if options.read_only {
             shared.role = MemberRole::Reader;
         }
@@ -95,7 +98,7 @@ impl OwnerFinder {
             options,
             dir,
             service,
-            session: random_u64()?,
+            session,
         })
     }
 
@@ -117,6 +120,16 @@ impl OwnerFinder {
             false => TempLocation::System,
         };
         location.encrypted_if(self.options.encryption.may_be_encrypted())
+    }
+
+    /// Describes how this process would upload the backup at `url` as the owner. `None` if it cannot become the owner.
+    pub fn backup_access(&self, url: &str) -> Option<BackupAccess> {
+        let home = match self.locator {
+            _ if !self.can_own() => return None,
+            Some(_) => None,
+            None => Some(home_of(&self.dir.canonicalize().ok()?)),
+        };
+        Some(BackupAccess::new(url, home))
     }
 
     /// Whether no process owns the cluster.

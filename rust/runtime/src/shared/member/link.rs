@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use aurora_backup::BackupAccess;
 use aurora_engine::{HeldLocks, Update};
 use aurora_net::Backoff;
 use aurora_page::Lsn;
@@ -82,6 +83,8 @@ impl Core {
         let (mut silence, mut reported) = (Duration::ZERO, None::<Instant>);
         let idle_limit = joined.welcome.settings.idle_heartbeat() * 3 / 2;
         let mut reads = Reads::default();
+        let backup_url = joined.welcome.backup_url.as_deref();
+        let backup_access = backup_url.and_then(|url| self.owner_finder.backup_access(url));
         loop {
             while let Some(message) = joined.inbox.next()? {
                 match message {
@@ -90,7 +93,7 @@ impl Core {
                 }
             }
             if reported.is_none_or(|reported| reported.elapsed() >= REPORT_EVERY) {
-                self.report(is_replica);
+                self.report(is_replica, backup_access.as_ref());
                 self.yield_if_outranked();
                 reported = Some(Instant::now());
             }
@@ -283,7 +286,7 @@ impl Core {
         self.volume.durable.store(durable.0, Ordering::Release);
     }
 
-    fn report(&self, is_replica: bool) {
+    fn report(&self, is_replica: bool, backup_access: Option<&BackupAccess>) {
         let instance = &self.instance;
         self.sender.send(&ToOwner::Report(Report {
             points: instance.oldest_points(),
@@ -299,6 +302,7 @@ impl Core {
             direct_bytes: (self.direct.as_ref())
                 .map_or(0, |it| it.sent_bytes.load(Ordering::Relaxed)),
             quiet_for: self.hand_overs.quiet_for(),
+            backup_access: backup_access.cloned().map(Box::new),
         }));
     }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
+use aurora_backup::redact;
 use aurora_page::{Lsn, PageId};
 use aurora_proto::Volume;
 use parking_lot::{Mutex, RwLock};
@@ -99,6 +100,7 @@ impl Server {
             origin: volume.origin(),
             geometry: volume.geometry(),
             wrapped_key,
+            backup_url: (self.cluster.parts().backups.active()).map(|it| redact(&it.url)),
             admission,
         }));
         frames.into_iter().for_each(|frame| _ = outbox.push(frame));
@@ -177,7 +179,7 @@ impl Server {
                 role: member.role,
                 tier: member.tier.unwrap_or(TIER_DEFAULT),
                 kind: member.kind,
-                opener_pid: member.opener_pid,
+                opener: member.opener,
                 is_returning: hello.returning.is_some(),
             },
             joined: Instant::now(),

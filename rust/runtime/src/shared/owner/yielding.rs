@@ -33,20 +33,30 @@ impl Owner {
 impl Server {
     fn better_owner(&self, passed_over: Option<u64>) -> Option<Successor> {
         let peers = self.hub.peers();
-        let own = peers.iter().find(|it| it.session == self.own_session);
+        let own = peers.iter().find(|it| it.session == self.own_session)?;
         let tenure = Tenure {
-            owner: self.standing_of(own.filter(|own| !own.profile.keeps_ownership())?)?,
+            owner: self
+                .standing_of(own)
+                .filter(|_| !own.profile.keeps_ownership())?,
             cause: self.cause,
             lease: self.settings.lease(),
             is_distributed: self.cluster.parts().storage.remote.is_some(),
         };
         let (sessions, others): (Vec<_>, Vec<_>) = (self.candidates().iter())
-            .filter(|peer| Some(peer.session) != passed_over)
+            .filter(|peer| Some(peer.session) != passed_over && !self.would_stop_backup(own, peer))
             .filter_map(|peer| Some((peer.session, self.standing_of(peer)?)))
             .unzip();
         let (index, cause) = tenure.better_owner(&others)?;
         let session = sessions[index];
         Some(Successor { session, cause })
+    }
+
+    /// Whether the backup, which `own` uploads, would pause or go elsewhere under `successor`.
+    fn would_stop_backup(&self, own: &Peer, successor: &Peer) -> bool {
+        let access_of = |peer: &Peer| peer.report.lock().as_ref()?.backup_access.clone();
+        let both = access_of(successor).zip(access_of(own));
+        !both.is_some_and(|(next, present)| next.continues(&present))
+            && self.cluster.parts().backups.is_uploading()
     }
 
     /// Returns `None` for a member that has not reported lately.
