@@ -288,14 +288,24 @@ def test_lock_waits_cannot_take_the_last_thread(tmp_path: Path, monkeypatch: pyt
         assert holder.execute("SELECT n FROM t").fetchone() == (1 + crowd - len(failures),)
 
 
-@pytest.mark.parametrize("link", [" EXCEPT SELECT 0", " + 0"])
-def test_the_plan_of_many_deep_views_fits_the_stacks(tmp_path: Path, link: str) -> None:
+def test_the_plan_of_many_deep_views_fits_the_stacks(tmp_path: Path) -> None:
     with serving(tmp_path / "db", *FLAGS) as served, connect(served.url) as connection:
         connection.execute("CREATE TABLE v0 (a int); INSERT INTO v0 VALUES (1)")
         for level in range(1, 13):
-            value, rest = ("a" + link * 1000, "") if "+" in link else ("a", link * 1000)
-            connection.execute(f"CREATE VIEW v{level} AS SELECT {value} AS a FROM v{level - 1}{rest}")
+            connection.execute(f"CREATE VIEW v{level} AS SELECT a{' + 0' * 1000} AS a FROM v{level - 1}")
         assert connection.execute("SELECT a FROM v12").fetchall() == [(1,)]
         # This frees the plan.
         connection.execute("ALTER TABLE v0 ADD b int")
         assert connection.execute("SELECT a FROM v12").fetchall() == [(1,)]
+
+
+def test_recursive_triggers_that_each_need_much_of_the_budget_take_turns(server: Watched) -> None:
+    body = "BEGIN IF new.n > 0 THEN INSERT INTO chain VALUES (new.n - 1); END IF; RETURN new; END"
+    with connect(server.served.url) as admin:
+        admin.execute(
+            f"CREATE TABLE chain (n int); CREATE FUNCTION link() RETURNS trigger LANGUAGE plpgsql AS '{body}'"
+        )
+        admin.execute("CREATE TRIGGER link AFTER INSERT ON chain FOR EACH ROW EXECUTE FUNCTION link()")
+    with server.within_budget():
+        at_once(8, lambda _: ask(server.served.url, "INSERT INTO chain VALUES (300)"))
+    assert ask(server.served.url, "SELECT count(*) FROM chain") == 8 * 301

@@ -42,11 +42,17 @@ pub(crate) struct Request {
     /// The budget as that work sees it.
     pub limit: usize,
     pub may_hold_locks: bool,
+    /// Whether it may grow only with the turn, even while there is room.
+    pub needs_turn: bool,
 }
 
 impl Request {
     fn is_modest(&self) -> bool {
         self.needed <= modest_bytes(self.limit)
+    }
+
+    fn fits_with_turn(&self, used: usize) -> bool {
+        (self.is_modest() || self.needs_turn) && self.shortfall(used) == 0
     }
 
     /// The mark that applies to it with the turn.
@@ -193,15 +199,14 @@ impl<W> Queue<W> {
         // Work that holds memory already may pass older waiters, because its end makes room for them.
         let first = self.first_waiter().filter(|of| is_new && of.0 < ticket);
         let mark = refusal_mark(request.limit).saturating_sub(first.map_or(0, |of| of.1));
-        if used.saturating_add(request.bytes) <= mark {
+        if !request.needs_turn && used.saturating_add(request.bytes) <= mark {
             return Verdict::Take(mark);
         }
         let has_grown = request.needed > *granted;
-        if request.is_modest()
-            && request.shortfall(used) == 0
+        if request.fits_with_turn(used)
             && (!has_grown || self.take_turn(ticket, request, used, now))
         {
-            return Verdict::Take(reserve_mark(request.limit));
+            return Verdict::Take(request.highest_mark());
         }
         self.search_deadlock(used, now);
         match self.victim == Some(ticket) {
@@ -211,7 +216,7 @@ impl<W> Queue<W> {
     }
 
     fn take_turn(&mut self, ticket: Ticket, request: Request, used: usize, now: Instant) -> bool {
-        let fits = |of: &Request| of.is_modest() && of.shortfall(used) == 0;
+        let fits = |of: &Request| of.fits_with_turn(used);
         let next = match self.turn {
             Some((holder, grown)) if now < grown + TURN_LIFETIME => Some(holder),
             _ => self.waiters().find(|of| fits(&of.2.request)).map(|of| of.0),
@@ -339,6 +344,7 @@ mod tests {
                 bytes: more * MIB,
                 limit: LIMIT,
                 may_hold_locks: self.has_locks,
+                needs_turn: false,
             };
             (self.queue).wait(ticket, ticket as usize, held * MIB, request, ());
         }

@@ -169,29 +169,37 @@ pub(crate) fn take(
     if ledger::add_within(bytes, refusal_mark(limit).saturating_sub(left_for_waiter)) {
         return Ok(());
     }
+    take_in_queue(held, bytes, false, interrupted)
+}
+
+/// As [`take`], for work that has found no room or that `needs_turn`.
+#[cold]
+pub(crate) fn take_in_queue(
+    held: usize,
+    bytes: usize,
+    needs_turn: bool,
+    interrupted: &dyn Fn() -> bool,
+) -> Result<(), Shortage> {
+    let (needed, limit) = (held.saturating_add(bytes), own_limit());
     let waited = ACCOUNT.with(|account| {
         let request = Request {
             needed,
             bytes,
             limit,
             may_hold_locks: account.may_hold_locks.get(),
+            needs_turn,
         };
-        match () {
-            () if needed > refusal_mark(limit) => Err(false),
-            () if account.may_wait.get() => {
-                without_large_stack(|| wait(account, request, interrupted))
-            }
-            () => {
-                // What it holds is not its fault if it asks for little.
-                let is_small = (1..=small).contains(&bytes);
-                let mark = if is_small {
-                    usize::MAX
-                } else {
-                    request.highest_mark()
-                };
-                ledger::add_within(bytes, mark).then_some(()).ok_or(false)
-            }
+        if needed > refusal_mark(limit) {
+            return Err(false);
         }
+        if account.may_wait.get() {
+            return without_large_stack(|| wait(account, request, interrupted));
+        }
+        let mark = match (1..=small_bytes(ledger::limit())).contains(&bytes) {
+            true => usize::MAX,
+            false => request.highest_mark(),
+        };
+        ledger::add_within(bytes, mark).then_some(()).ok_or(false)
     });
     waited.map_err(|is_interrupted| Shortage {
         needed,

@@ -1,10 +1,12 @@
 //! The statement that a thread runs. Its size is what the thread has allocated and not freed since it began.
 
 use std::marker::PhantomData;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 
 use crate::allocator::purge_if_due;
 use crate::ledger::{self, ACCOUNT, Account};
-use crate::shortage::{Shortage, check_holder, leave, note_progress, take};
+use crate::shortage::{Shortage, check_holder, leave, note_progress, take, take_in_queue};
 use crate::stacks::ORDINARY_BYTES;
 
 /// Smaller values need no [`reserve`]: the next [`check`] comes soon enough.
@@ -186,6 +188,9 @@ fn promise(account: &Account, bytes: usize) -> Result<(), Shortage> {
     Ok(())
 }
 
+/// The sum of all [`Frames`].
+static FRAMES: AtomicUsize = AtomicUsize::new(0);
+
 /// Frames that count as a part of the thread's statement until this is dropped. The allocator does not see them.
 pub struct Frames {
     bytes: usize,
@@ -200,7 +205,12 @@ impl Frames {
             if bytes < ORDINARY_BYTES || !account.is_statement.get() {
                 return Ok(None);
             }
-            take(account.held.get(), bytes, &|| false)?;
+            // A recursion cannot spill, so several that filled the budget together would be in a deadlock.
+            match FRAMES.load(Relaxed) > ledger::limit() / 32 {
+                true => take_in_queue(account.held.get(), bytes, true, &|| false)?,
+                false => take(account.held.get(), bytes, &|| false)?,
+            }
+            FRAMES.fetch_add(bytes, Relaxed);
             account.frames.set(account.frames.get() + bytes);
             account.held.set(account.held.get() + bytes);
             Ok(Some(Frames {
@@ -213,6 +223,7 @@ impl Frames {
 
 impl Drop for Frames {
     fn drop(&mut self) {
+        FRAMES.fetch_sub(self.bytes, Relaxed);
         ledger::subtract(self.bytes);
         ACCOUNT.with(|account| {
             account.frames.set(account.frames.get() - self.bytes);
