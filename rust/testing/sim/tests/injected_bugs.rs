@@ -270,13 +270,15 @@ fn are_caught<'a>(expected: impl IntoIterator<Item = &'a Expected>) {
             .iter()
             .filter(|(of, _)| *of == bug)
             .map(|(_, seed)| *seed);
-        let mut failures = hints
-            .chain(SEEDS)
-            .filter_map(|seed| Simulation::run(Config::of(seed, kind).with(bug)).failure);
         let mut other = None;
-        let is_caught =
-            failures.any(|failure| without_numbers(other.insert(failure)).starts_with(checker));
-        if !is_caught {
+        let catches = |seed: &u64| {
+            let failure = Simulation::run(Config::of(*seed, kind).with(bug)).failure;
+            failure.is_some_and(|it| without_numbers(other.insert(it)).starts_with(checker))
+        };
+        if let Some(seed) = hints.chain(SEEDS).find(catches) {
+            // After a change of the simulator, `--nocapture` shows the new hints.
+            eprintln!("{bug:?} in {kind:?}: seed {seed}");
+        } else {
             let (name, kind) = (bug.name(), kind.name());
             missed.push(format!(
                 "{name} in {kind}: expected {checker:?}, and last got {other:?}"
