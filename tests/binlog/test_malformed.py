@@ -188,6 +188,8 @@ def test_the_actions_of_foreign_keys_do_not_run_again_if_the_source_has_logged_t
         applier = MySqlApplier(db, stored, waits=False)
         while applier.apply(1) is not None:
             pass
+        # This closes its connection, for which the source would wait.
+        del applier
         assert db.sql("select (select count(*) from p), id from c").to_list() == [(0, 1)]
 
 

@@ -194,8 +194,14 @@ def test_a_single_servers_console_follows_its_demotion(tmp_path: Path) -> None:
         admin = Client(first.announced["console_url"]).log_in()
         admin.rows("CREATE TABLE t AS SELECT 1 AS n; SELECT aurora_snapshot('s'); DELETE FROM t")
         admin.post("failover")
-        instances = [(one["name"], one["role"], one["served"]) for one in admin.get("cluster")["instances"]]
-        assert instances == [("instance-2", "writer", False), ("instance-1", "replica", True)]
+
+        def instances():
+            return [(one["name"], one["role"], one["served"]) for one in admin.get("cluster")["instances"]]
+
+        # The demoted server opens a further handle, through which its clients write.
+        assert eventually(lambda: len(instances()) == 3, every_s=0.1)
+        relay = (f"worker-{first.process.pid}", "worker", False)
+        assert instances() == [("instance-2", "writer", False), ("instance-1", "replica", True), relay]
         assert admin.post("backtrack/preview", snapshot="s")["tables"][0]["restored"] == 1
         undone = admin.post("backtrack", snapshot="s")["from_lsn"]
         assert ask(second.url, "SELECT n FROM t") == 1
