@@ -180,6 +180,8 @@ pub struct Config {
     pub regroup: bool,
     /// Whether a copy may move to another zone when its own zone has no spare node.
     pub across_zones: bool,
+    /// Whether a second peer confirms the pages that a node copies, as on a storage server. It is set for every seed.
+    pub checks_refills: bool,
     /// The number of machines, each with one disk and one WAL. The nodes are spread over them. A single machine models
     /// an embedded cluster.
     pub machines: usize,
@@ -236,6 +238,7 @@ impl Config {
             tails: false,
             regroup: false,
             across_zones: false,
+            checks_refills: true,
             machines: *rng.pick(&[1, 3, 6, 6]),
             page_bytes: *rng.pick(&[1024, 2048]),
             segment_pages: rng.between(2, 6),

@@ -224,6 +224,7 @@ const EXPECTED: &[Expected] = &[
 ];
 
 /// Seeds that have caught the rare bugs. A search tries these first, to save minutes. A stale one only costs that time.
+/// They are runs in which nodes copy pages unchecked, as in an embedded cluster.
 const HINTS: &[(InjectedBug, u64)] = &[
     (In(Bug::EpochConfirmedByOne), 35),
     (In(Bug::IncompleteCopyServes), 31),
@@ -269,16 +270,17 @@ fn are_caught<'a>(expected: impl IntoIterator<Item = &'a Expected>) {
         let hints = HINTS
             .iter()
             .filter(|(of, _)| *of == bug)
-            .map(|(_, seed)| *seed);
+            .map(|(_, seed)| Config {
+                checks_refills: false,
+                ..Config::of(*seed, kind)
+            });
+        let mut failures = hints
+            .chain(SEEDS.map(|seed| Config::of(seed, kind)))
+            .filter_map(|config| Simulation::run(config.with(bug)).failure);
         let mut other = None;
-        let catches = |seed: &u64| {
-            let failure = Simulation::run(Config::of(*seed, kind).with(bug)).failure;
-            failure.is_some_and(|it| without_numbers(other.insert(it)).starts_with(checker))
-        };
-        if let Some(seed) = hints.chain(SEEDS).find(catches) {
-            // After a change of the simulator, `--nocapture` shows the new hints.
-            eprintln!("{bug:?} in {kind:?}: seed {seed}");
-        } else {
+        let is_caught =
+            failures.any(|failure| without_numbers(other.insert(failure)).starts_with(checker));
+        if !is_caught {
             let (name, kind) = (bug.name(), kind.name());
             missed.push(format!(
                 "{name} in {kind}: expected {checker:?}, and last got {other:?}"
