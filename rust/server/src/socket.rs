@@ -376,8 +376,13 @@ impl Socket {
         bytes: &mut Vec<u8>,
         check: &dyn Fn(Instant) -> Result<()>,
     ) -> Result<()> {
+        // Some clients cannot join a long packet from many compressed frames.
+        let part_bytes = match self.is_compressed() {
+            true => usize::MAX,
+            false => PART_BYTES,
+        };
         let mut taken = 0;
-        let written = bytes.chunks(PART_BYTES).try_for_each(|part| {
+        let written = bytes.chunks(part_bytes).try_for_each(|part| {
             taken += part.len();
             self.tcp.keeps_unsent = true;
             let written = self.write(part);
