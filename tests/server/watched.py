@@ -71,7 +71,8 @@ class Watched:
         assert set(commits) == {1}
         # The interpreter and the code of a debug build take more than a tenth of a small budget.
         margin = self.budget // 10 if self.budget >= LARGE_BUDGET else self.idle_bytes
-        assert status_bytes(self.served, "VmHWM") < self.budget + margin
+        peak = status_bytes(self.served, "VmHWM")
+        assert peak < self.budget + margin, f"the server has reached {peak // MIB} MiB"
 
 
 def at_once(count: int, work: Callable[[int], object]) -> list:
