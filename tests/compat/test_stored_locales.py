@@ -23,7 +23,7 @@ def create_sample(db):
 
 
 def check_order(session, table, key):
-    """With the stored keys, with keys that are computed anew, and without an index."""
+    """With the stored keys, with keys that are computed again, and without an index."""
     session.sql(f"INSERT INTO {table} VALUES ('a d'), ('ac')")
     session.sql(f"DELETE FROM {table} WHERE w = 'a b'")
     for _ in range(2):
