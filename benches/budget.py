@@ -38,7 +38,7 @@ SCHEDULING = "Kernel: scheduling and the rest"
 BACKGROUND = "Flush, compaction and timers"
 LIBRARIES = "Allocation, copying and other library code"
 CODE = {
-    "Protocol and workers": r"aurora_server::|pgwire|^answering::(?!group|stripes)",
+    "Protocol and workers": r"aurora_wire::|pgwire|^answering::(?!group|stripes)",
     "Parsing and literals": r"aurora_sql_syntax::|sqlparser",
     "Sessions, plans and statistics": r"aurora_(sql|session|sql_planner)::|aurora_sql_execute::(client|settings)::",
     "Execution": r"aurora_(sql_execute|datum|scan)::",

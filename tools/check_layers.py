@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
 # What each layer may depend on: page <- redo <- proto, control <- store, engine <- runtime <- session <- sql <-
-# server <- py.
+# wire <- py.
 _BELOW_SHELL = {"page", "redo", "proto", "control", "store", "vector", "scan", "engine", "node", "coordinator"}
 _BELOW_SQL = _BELOW_SHELL | {"memory", "stack", "unicode", "runtime", "session", "datum"}
 _SQL_LAYERS = ("sql-syntax", "sql-execute", "sql-planner", "sql-schema", "sql")
@@ -59,14 +59,14 @@ ALLOWED: dict[str, set[str]] = {
     "session": _BELOW_SHELL | {"memory", "runtime"},
     "datum": {"memory", "stack", "unicode", "vector"},
     **{layer: _BELOW_SQL | set(_SQL_LAYERS[:rank]) for rank, layer in enumerate(_SQL_LAYERS)},
-    "server": _BELOW_SHELL | {"memory", "runtime", "session", "datum", "sql"},
-    "py": _BELOW_SHELL | {"files", "memory", "runtime", "session", "datum", "sql", "server"},
+    "wire": _BELOW_SHELL | {"memory", "runtime", "session", "datum", "sql"},
+    "py": _BELOW_SHELL | {"files", "memory", "runtime", "session", "datum", "sql", "wire"},
 }
-SHELLS = {*"backup etcd files fork memory net runtime session datum server shuttle py".split(), *_SQL_LAYERS}
+SHELLS = {*"backup etcd files fork memory net runtime session datum wire shuttle py".split(), *_SQL_LAYERS}
 TESTING = {"sim", "fuzz", "shuttle"}
 # Crates that must list their modules in order.
 LAYERED = {
-    *"store node coordinator etcd net vector scan files engine backup runtime session datum server py".split(),
+    *"store node coordinator etcd net vector scan files engine backup runtime session datum wire py".split(),
     *_SQL_LAYERS,
 }
 
@@ -249,7 +249,7 @@ def check_source(code: str, where: str) -> Iterator[Violation]:
             continue
         banned = next((b for b in BANNED_PATHS if path == b or path.startswith(f"{b}::")), None)
         if banned:
-            yield Violation(f"{where}:{line}", f"names {path}: only rust/runtime and rust/py touch {banned}")
+            yield Violation(f"{where}:{line}", f"names {path}: only rust/cluster/runtime and rust/py touch {banned}")
         elif imported and path in WHOLE_MODULES:
             yield Violation(f"{where}:{line}", f"imports all of {path}: name the items that are meant")
 

@@ -1,4 +1,4 @@
-//! Prints `rust/unicode/src/tables.rs` from the Unicode data of the compiler that builds this program.
+//! Prints `rust/base/unicode/src/tables.rs` from the Unicode data of the compiler that builds this program.
 //!
 //! Usage: `rustc -O tools/unicode_tables.rs -o target/unicode_tables && target/unicode_tables`
 

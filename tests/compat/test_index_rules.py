@@ -160,7 +160,7 @@ def test_indexes_without_versions_get_them_if_the_compiler_decided_their_keys(tm
 
 
 def test_the_stored_versions_name_the_locked_libraries():
-    """A new version of one of these needs a new one in rust/scan/src/expr/rules.rs."""
+    """A new version of one of these needs a new one in rust/storage/scan/src/expr/rules.rs."""
     packages = tomllib.loads((Path(__file__).parents[2] / "Cargo.lock").read_text())["package"]
     known = {
         ("icu_collator_data", "2.4.0"),

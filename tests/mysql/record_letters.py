@@ -1,6 +1,6 @@
 """Records what ``UPPER`` and ``LOWER`` give in MySQL's collations: ``python -m tests.mysql.record_letters``.
 
-``rust/datum/src/mysql/letters.rs`` describes the file. Indexes store the results, so only add tables.
+``rust/sql/datum/src/mysql/letters.rs`` describes the file. Indexes store the results, so only add tables.
 """
 
 import json
@@ -10,7 +10,7 @@ from pathlib import Path
 
 from tests.mysql import answers, servers
 
-PATH = Path(__file__).parents[2] / "rust/datum/src/mysql/letters.txt"
+PATH = Path(__file__).parents[2] / "rust/sql/datum/src/mysql/letters.txt"
 COLLATIONS = {
     "latin1": "latin1_swedish_ci",
     "general": "utf8mb4_general_ci",

@@ -1,6 +1,6 @@
 """Records the weights of MySQL's collations from ``WEIGHT_STRING``: ``python -m tests.mysql.record_weights``.
 
-``rust/scan/src/collation/weights.rs`` describes the file. Indexes store these weights, so only add tables.
+``rust/storage/scan/src/collation/weights.rs`` describes the file. Indexes store these weights, so only add tables.
 """
 
 from collections.abc import Iterator
@@ -8,7 +8,7 @@ from pathlib import Path
 
 from tests.mysql import answers, servers
 
-PATH = Path(__file__).parents[2] / "rust/scan/src/collation/weights.txt"
+PATH = Path(__file__).parents[2] / "rust/storage/scan/src/collation/weights.txt"
 LATIN1 = ["bin", "swedish_ci", "general_ci", "general_cs", "german1_ci", "danish_ci", "spanish_ci"]
 # In these languages no two characters sort as one letter.
 LANGUAGES = "icelandic latvian romanian slovenian polish estonian spanish swedish turkish persian hungarian german2"

@@ -1,7 +1,8 @@
 """A disk without room, seen from Python: an error that names it, reads go on, and so do commits once there is room.
 
 The disk is a tmpfs of 160 MB, for a quota or a loop device need more rights than it does. Where even that cannot be
-mounted the test says so and does nothing; the same is tried on memory disks in `rust/runtime/tests/space/disk_full.rs`.
+mounted the test says so and does nothing; the same is tried on memory disks in
+`rust/cluster/runtime/tests/space/disk_full.rs`.
 """
 
 from __future__ import annotations

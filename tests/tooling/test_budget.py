@@ -6,7 +6,7 @@ SCRIPT = """\
 aurora-client
 \tffffffff81b2c3d4 tcp_sendmsg_locked ([kernel.kallsyms])
 \tffffffff81b2c3d5 __x64_sys_sendto ([kernel.kallsyms])
-\t         1b2c3d6 <aurora_server::socket::Tcp as std::io::Write>::write (/lib/_engine.abi3.so)
+\t         1b2c3d6 <aurora_wire::socket::Tcp as std::io::Write>::write (/lib/_engine.abi3.so)
 
 aurora-client
 \tffffffff81b2c3d4 __schedule ([kernel.kallsyms])
@@ -17,7 +17,7 @@ aurora-client
 
 aurora-client
 \t         1b2c3d6 aurora_engine::locks::table::LockTable::request (/lib/_engine.abi3.so)
-\t         1b2c3d7 aurora_server::workers::Worker::run (/lib/_engine.abi3.so)
+\t         1b2c3d7 aurora_wire::workers::Worker::run (/lib/_engine.abi3.so)
 
 aurora-client
 \t         1b2c3d6 mi_free (/lib/_engine.abi3.so)

@@ -30,9 +30,15 @@ def test_the_workspace_is_clean():
     assert check_layers.check(ROOT) == []
 
 
+def crate_folders() -> dict[str, Path]:
+    return {
+        check_layers.layer_of(tomllib.loads(manifest.read_text())["package"]["name"]): manifest.parent
+        for manifest in (ROOT / "rust").rglob("Cargo.toml")
+    }
+
+
 def test_every_crate_of_the_workspace_has_a_rule():
-    crates = {folder.parent.name for folder in (ROOT / "rust").rglob("Cargo.toml")}
-    assert crates == set(check_layers.ALLOWED)
+    assert set(crate_folders()) == set(check_layers.ALLOWED)
 
 
 def test_the_allowed_edges_have_no_cycle():
@@ -139,11 +145,11 @@ def test_lines_are_counted_as_in_the_file():
 
 def plant(root: Path, lib: str, dependencies: str = "") -> None:
     """Write a workspace of one crate, `aurora-page`."""
-    (root / "rust/page/src/deep").mkdir(parents=True)
-    (root / "Cargo.toml").write_text('[workspace]\nresolver = "3"\nmembers = ["rust/*"]\n')
+    (root / "rust/storage/page/src/deep").mkdir(parents=True)
+    (root / "Cargo.toml").write_text('[workspace]\nresolver = "3"\nmembers = ["rust/storage/*"]\n')
     manifest = f'[package]\nname = "aurora-page"\nversion = "0.1.0"\nedition = "2024"\n[dependencies]\n{dependencies}\n'
-    (root / "rust/page/Cargo.toml").write_text(manifest)
-    (root / "rust/page/src/lib.rs").write_text(lib)
+    (root / "rust/storage/page/Cargo.toml").write_text(manifest)
+    (root / "rust/storage/page/src/lib.rs").write_text(lib)
 
 
 def run_on(root: Path) -> subprocess.CompletedProcess[str]:
@@ -154,10 +160,10 @@ def run_on(root: Path) -> subprocess.CompletedProcess[str]:
 
 def test_the_command_fails_on_a_planted_clock(tmp_path):
     plant(tmp_path, "mod clock;\n")
-    (tmp_path / "rust/page/src/clock.rs").write_text("pub fn now() -> std::time::Instant { todo!() }\n")
+    (tmp_path / "rust/storage/page/src/clock.rs").write_text("pub fn now() -> std::time::Instant { todo!() }\n")
     result = run_on(tmp_path)
     assert result.returncode == 1
-    assert "rust/page/src/clock.rs:1: names std::time::Instant" in result.stdout
+    assert "rust/storage/page/src/clock.rs:1: names std::time::Instant" in result.stdout
 
 
 def test_the_command_fails_on_a_planted_dependency(tmp_path):
@@ -169,9 +175,9 @@ def test_the_command_fails_on_a_planted_dependency(tmp_path):
 
 def test_a_test_module_in_a_file_of_its_own_is_not_shipped(tmp_path):
     plant(tmp_path, "mod deep;\n#[cfg(test)]\nmod tests;\n")
-    (tmp_path / "rust/page/src/tests.rs").write_text("use std::fs;\n")
-    (tmp_path / "rust/page/src/deep.rs").write_text("#[cfg(test)]\nmod checks;\n")
-    (tmp_path / "rust/page/src/deep/checks.rs").write_text("use std::thread;\n")
+    (tmp_path / "rust/storage/page/src/tests.rs").write_text("use std::fs;\n")
+    (tmp_path / "rust/storage/page/src/deep.rs").write_text("#[cfg(test)]\nmod checks;\n")
+    (tmp_path / "rust/storage/page/src/deep/checks.rs").write_text("use std::thread;\n")
     result = run_on(tmp_path)
     assert result.returncode == 0, result.stdout
 
@@ -179,10 +185,10 @@ def test_a_test_module_in_a_file_of_its_own_is_not_shipped(tmp_path):
 def test_a_file_of_tests_that_nobody_runs_is_found(tmp_path):
     """The tests of a crate are one program; a file that its main.rs does not name would pass without being compiled."""
     plant(tmp_path, "")
-    manifest = tmp_path / "rust/page/Cargo.toml"
+    manifest = tmp_path / "rust/storage/page/Cargo.toml"
     tests = '[[test]]\nname = "main"\n[[test]]\nname = "alone"\n'
     manifest.write_text(manifest.read_text().replace("[dependencies]", f"autotests = false\n{tests}[dependencies]"))
-    folder = tmp_path / "rust/page/tests"
+    folder = tmp_path / "rust/storage/page/tests"
     (folder / "topic").mkdir(parents=True)
     sources = {"main": "mod named;\nmod topic;\n", "topic/mod": "mod inner;\n"}
     for name, source in (
@@ -207,8 +213,11 @@ def test_clippy_names_each_banned_call_with_its_replacement():
         "std::thread::sleep",
     } <= banned
     assert all(method["reason"] for method in methods)
+    folders = crate_folders()
     for shell in check_layers.SHELLS:
-        (config,) = (ROOT / "rust").glob(f"**/{shell}/clippy.toml")
+        # Clippy reads the nearest one.
+        candidates = (folder / "clippy.toml" for folder in (folders[shell], *folders[shell].parents))
+        config = next(path for path in candidates if path.exists())
         assert "disallowed-methods" not in tomllib.loads(config.read_text())
 
 

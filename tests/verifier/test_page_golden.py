@@ -8,7 +8,7 @@ from pathlib import Path
 import crcmod.predefined
 import pytest
 
-GOLDEN = Path(__file__).parents[2] / "rust" / "page" / "tests" / "golden"
+GOLDEN = Path(__file__).parents[2] / "rust" / "storage" / "page" / "tests" / "golden"
 HEADER = struct.Struct("<4sHBxQQQQQII4xI")  # as drawn in docs/reference/formats/page.md
 CRC_AT = 60
 KINDS = {"leaf": 1, "inner": 2, "overflow": 3, "extent-map": 4}

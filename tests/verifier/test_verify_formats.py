@@ -31,11 +31,11 @@ from aurora_engine.verifier.storage.layer import Layer
 from aurora_engine.verifier.storage.records import Record, read_batch
 from aurora_engine.verifier.tables.digest import Digest
 
-RUST = Path(__file__).parents[2] / "rust"
+STORAGE = Path(__file__).parents[2] / "rust" / "storage"
 
 
 def golden(crate: str, name: str) -> bytes:
-    return (RUST / crate / "tests" / "golden" / f"{name}.bin").read_bytes()
+    return (STORAGE / crate / "tests" / "golden" / f"{name}.bin").read_bytes()
 
 
 def test_the_checksum() -> None:

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::os::fd::{BorrowedFd, OwnedFd, RawFd};
 use std::sync::Arc;
 
-use aurora_server::{Config, Event, Level, Protocol, Server, Tls};
+use aurora_wire::{Config, Event, Level, Protocol, Server, Tls};
 use pyo3::prelude::*;
 use pyo3::types::{IntoPyDict, PyDict};
 

@@ -1,7 +1,7 @@
 //! The applier of a MySQL or MariaDB server's binary log.
 
-use aurora_server::MySqlSource;
 use aurora_session::StateChanges;
+use aurora_wire::MySqlSource;
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 
@@ -11,7 +11,7 @@ use crate::session::{OrRaise, blocking};
 /// Whether a text is a GTID set, or a file and an offset.
 #[pyfunction]
 pub fn is_binlog_position(text: &str) -> bool {
-    aurora_server::is_position(text)
+    aurora_wire::is_position(text)
 }
 
 /// Runs a call without the GIL. An interrupt raises its own exception, and not that of a canceled statement.
@@ -43,14 +43,14 @@ fn source_of((host, port, user, password, authorities, server_id): Login) -> MyS
 
 /// A query of one column that runs at a source.
 #[pyclass(module = "aurora_engine._engine", frozen)]
-pub struct MySqlQuery(Mutex<aurora_server::MySqlQuery>);
+pub struct MySqlQuery(Mutex<aurora_wire::MySqlQuery>);
 
 #[pymethods]
 impl MySqlQuery {
     #[new]
     fn new(py: Python<'_>, source: Login, text: &str) -> PyResult<MySqlQuery> {
         let query = run(py, |interrupt| {
-            aurora_server::MySqlQuery::open(&source_of(source), text, interrupt)
+            aurora_wire::MySqlQuery::open(&source_of(source), text, interrupt)
         })?;
         Ok(MySqlQuery(Mutex::new(query)))
     }
@@ -63,7 +63,7 @@ impl MySqlQuery {
 
 /// Applies the source's transactions after a position, while the state of replication is as expected.
 #[pyclass(module = "aurora_engine._engine", frozen)]
-pub struct MySqlApplier(Mutex<aurora_server::MySqlApplier>);
+pub struct MySqlApplier(Mutex<aurora_wire::MySqlApplier>);
 
 #[pymethods]
 impl MySqlApplier {
@@ -78,13 +78,7 @@ impl MySqlApplier {
         let source = source_of(source);
         let database = db.get().db.sql.clone();
         let applier = run(db.py(), |interrupt| {
-            aurora_server::MySqlApplier::open(
-                database,
-                &source,
-                (after, waits),
-                expected,
-                interrupt,
-            )
+            aurora_wire::MySqlApplier::open(database, &source, (after, waits), expected, interrupt)
         })?;
         Ok(MySqlApplier(Mutex::new(applier)))
     }

@@ -7,7 +7,7 @@
 //!
 //! ```text
 //!   bin/engine     all of rust/engine/src                     bin/runtime    volume, node, scan_cache, lock waits, prefetch,
-//!                  over a volume in memory                                   waiters, workers and pipeline of rust/runtime/src
+//!                  over a volume in memory                                   waiters, workers and pipeline of rust/cluster/runtime/src
 //! ```
 //! A program of its own for each, for each is a crate of its own: they say `crate::`. What a file of the runtime needs beside those
 //! has a small stand-in in `runtime/`.

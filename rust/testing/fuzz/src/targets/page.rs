@@ -10,14 +10,16 @@ use aurora_page::{
 use super::samples::{leaf, row, schema};
 use super::{Target, put_crc};
 
-const LEAF: &[u8] = include_bytes!("../../../../page/tests/golden/leaf-v1.bin");
-const INNER: &[u8] = include_bytes!("../../../../page/tests/golden/inner-v1.bin");
-const OVERFLOW: &[u8] = include_bytes!("../../../../page/tests/golden/overflow-v1.bin");
-const EXTENTS: &[u8] = include_bytes!("../../../../page/tests/golden/extent-map-v1.bin");
-const SEALED: &[u8] = include_bytes!("../../../../page/tests/golden/sealed-leaf-v1.bin");
-const SEALED_LZ4: &[u8] = include_bytes!("../../../../page/tests/golden/sealed-leaf-lz4-v1.bin");
-const SEALED_FREE: &[u8] = include_bytes!("../../../../page/tests/golden/sealed-free-v1.bin");
-const RUN: &[u8] = include_bytes!("../../../../page/tests/golden/run-v1.bin");
+const LEAF: &[u8] = include_bytes!("../../../../storage/page/tests/golden/leaf-v1.bin");
+const INNER: &[u8] = include_bytes!("../../../../storage/page/tests/golden/inner-v1.bin");
+const OVERFLOW: &[u8] = include_bytes!("../../../../storage/page/tests/golden/overflow-v1.bin");
+const EXTENTS: &[u8] = include_bytes!("../../../../storage/page/tests/golden/extent-map-v1.bin");
+const SEALED: &[u8] = include_bytes!("../../../../storage/page/tests/golden/sealed-leaf-v1.bin");
+const SEALED_LZ4: &[u8] =
+    include_bytes!("../../../../storage/page/tests/golden/sealed-leaf-lz4-v1.bin");
+const SEALED_FREE: &[u8] =
+    include_bytes!("../../../../storage/page/tests/golden/sealed-free-v1.bin");
+const RUN: &[u8] = include_bytes!("../../../../storage/page/tests/golden/run-v1.bin");
 
 pub fn targets() -> Vec<Target> {
     let plain = [LEAF, INNER, OVERFLOW, EXTENTS].map(<[u8]>::to_vec);

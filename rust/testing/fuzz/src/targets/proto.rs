@@ -7,7 +7,7 @@ use aurora_proto::{ClusterId, Manifest, Membership, NewCluster, NodeId, NodeInfo
 
 use super::Target;
 
-const GOLDEN: &[u8] = include_bytes!("../../../../proto/tests/golden/manifest-1.bin");
+const GOLDEN: &[u8] = include_bytes!("../../../../storage/proto/tests/golden/manifest-1.bin");
 /// Groups that a manifest may list: equal ones in a row are stored once, so a few bytes may mean all of them.
 const GROUPS_MAX: usize = 1 << 20;
 

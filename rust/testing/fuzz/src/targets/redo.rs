@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::Target;
 use super::samples::{ID, PAGE_BYTES, leaf, row, schema};
 
-#[path = "../../../../redo/tests/samples/mod.rs"]
+#[path = "../../../../storage/redo/tests/samples/mod.rs"]
 pub(super) mod samples;
 
 pub fn targets() -> Vec<Target> {

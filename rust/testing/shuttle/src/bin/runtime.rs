@@ -1,4 +1,4 @@
-//! The code of `rust/runtime` in which threads meet: group commit, waits for locks, completions, pages fetched ahead, scans, the background,
+//! The code of `rust/cluster/runtime` in which threads meet: group commit, waits for locks, completions, pages fetched ahead, scans, the background,
 //! backups.
 
 #![allow(
@@ -17,7 +17,7 @@ mod sync {
 }
 
 // The product's files, and stand-ins for what they import from the others.
-#[path = "../../../../runtime/src/util"]
+#[path = "../../../../cluster/runtime/src/util"]
 mod util {
     pub(crate) mod pipeline;
     pub(crate) mod rng;
@@ -26,27 +26,27 @@ mod util {
     pub(crate) mod worker;
     pub(crate) use crate::stand_ins::{clock, cpu_yield, helpers};
 }
-#[path = "../../../../runtime/src/io"]
+#[path = "../../../../cluster/runtime/src/io"]
 mod io {
     pub(crate) mod unlink_watch;
     pub(crate) use crate::stand_ins::dir_lock;
 }
-#[path = "../../../../runtime/src/telemetry"]
+#[path = "../../../../cluster/runtime/src/telemetry"]
 mod telemetry {
     pub(crate) mod metrics;
 }
-#[path = "../../../../runtime/src/node/mod.rs"]
+#[path = "../../../../cluster/runtime/src/node/mod.rs"]
 mod node;
-#[path = "../../../../runtime/src/volume/mod.rs"]
+#[path = "../../../../cluster/runtime/src/volume/mod.rs"]
 mod volume;
-#[path = "../../../../runtime/src/instance"]
+#[path = "../../../../cluster/runtime/src/instance"]
 mod instance {
     pub(crate) mod lock_wait;
     pub(crate) mod prefetch;
     pub(crate) use crate::stand_ins::instance::Instance;
     pub(crate) use crate::stand_ins::set;
 }
-#[path = "../../../../runtime/src/scan_cache/mod.rs"]
+#[path = "../../../../cluster/runtime/src/scan_cache/mod.rs"]
 mod scan_cache;
 mod storage {
     pub(crate) use crate::stand_ins::fetch;

@@ -16,7 +16,7 @@ use crate::world::{Commits, body, never, together, volume};
 use object_store::BackupStore;
 use progress::{Progress, UploadState, WaitError};
 
-#[path = "../../../../backup/src/upload/progress.rs"]
+#[path = "../../../../cluster/backup/src/upload/progress.rs"]
 mod progress;
 
 pub(crate) mod object_store {

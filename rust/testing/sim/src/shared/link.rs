@@ -18,7 +18,7 @@ use crate::shared::Cluster;
 
 const RETRANSMIT_US: u64 = 2_000;
 
-/// A message from a member to the owner. The production messages are in `rust/runtime/src/shared/message.rs`.
+/// A message from a member to the owner. The production messages are in `rust/cluster/runtime/src/shared/message.rs`.
 pub(super) enum ToOwner {
     Hello(Hello),
     Lock(LockRequest),
