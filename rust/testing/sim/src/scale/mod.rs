@@ -221,6 +221,8 @@ impl<'a> Volume<'a> {
         config.log_file_bytes = (copies * 128).next_power_of_two().max(64 << 10);
         config.flush_bytes = u64::MAX;
         config.gossip_reply_bytes = 1 << 20;
+        // The repair queue drives the rebuild, as in an embedded cluster. No gossip runs, so no witness would be found.
+        config.checks_refills = false;
         let meta = SimMeta::default();
         let first = manifest(scale)?;
         meta.cas(0, &first).map_err(|error| error.to_string())?;
