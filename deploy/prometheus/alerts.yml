@@ -53,13 +53,13 @@ groups:
           summary: A node has commits that a recovery discarded. The status names their folder.
       - alert: AuroraNodeUnavailable
         # The restart of one node ends well within this time.
-        expr: sum without (state) (aurora_engine_nodes{state=~"lost|silent|unreachable"}) > 0
+        expr: sum without (state) (aurora_engine_nodes{state=~"lost|unresponsive|unreachable"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: A storage node is unavailable. Start it, or a spare in its zone.
       - alert: AuroraWriteQuorumAtRisk
-        expr: sum without (state) (aurora_engine_nodes{state=~"lost|silent|unreachable"}) >= 2
+        expr: sum without (state) (aurora_engine_nodes{state=~"lost|unresponsive|unreachable"}) >= 2
         for: 1m
         labels: {severity: critical}
         annotations:

@@ -864,11 +864,8 @@ class Scan(Generic[_R_co]):
         """The result as a ``pyarrow.Table``."""
     def to_polars(self) -> Any:
         """The result as a ``polars.DataFrame``."""
-    def to_pandas(self, *, nullable_integers: bool = True) -> Any:
-        """The result as a ``pandas.DataFrame``. Integers with nulls get a nullable dtype such as ``Int64``.
-
-        With ``nullable_integers=False`` they become ``float64``, which rounds those above 2**53.
-        """
+    def to_pandas(self) -> Any:
+        """The result as a ``pandas.DataFrame``. Integers with nulls get a nullable dtype such as ``Int64``."""
     def to_numpy(self) -> dict[str, Any]:
         """Returns the result's columns as NumPy arrays, by name. Needs pyarrow.
 
@@ -939,7 +936,7 @@ class SqlResult:
         """The result as a ``pyarrow.Table``. JSON and other values without a matching Arrow type become text."""
     def to_polars(self) -> Any:
         """The result as a ``polars.DataFrame``. Needs pyarrow."""
-    def to_pandas(self, *, nullable_integers: bool = True) -> Any:
+    def to_pandas(self) -> Any:
         """The result as a ``pandas.DataFrame``, like ``Scan.to_pandas``. Needs pyarrow."""
     def to_numpy(self) -> dict[str, Any]:
         """The columns as NumPy arrays, like ``Scan.to_numpy``. Needs pyarrow."""

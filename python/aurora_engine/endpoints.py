@@ -14,7 +14,6 @@ Custom endpoints are stored with the cluster and survive a restart, as its insta
 from __future__ import annotations
 
 import operator
-import os
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
@@ -306,8 +305,7 @@ class Endpoints(Mapping[str, Endpoint]):
         with self._changing:
             if not isinstance(name, str) or not name or (name in self._rules and not exist_ok):
                 raise invalid_option("name", "an unused endpoint name", repr(name))
-            is_limited = name not in self._rules and os.environ.get("AURORA_INPUT_LIMITS") != "off"
-            if is_limited and (size := len(name.encode(errors="replace"))) > _NAME_BYTES_MAX:
+            if name not in self._rules and (size := len(name.encode(errors="replace"))) > _NAME_BYTES_MAX:
                 raise invalid_option("name", f"at most {_NAME_BYTES_MAX} bytes", str(size))
             if name not in self._rules and len(self._rules) >= ENDPOINTS_MAX:
                 raise invalid_option("endpoints", f"at most {ENDPOINTS_MAX}", str(ENDPOINTS_MAX + 1))
@@ -352,7 +350,7 @@ class Endpoints(Mapping[str, Endpoint]):
         for instance in instances:
             if rule.lists(instance.name) and instance.role in ("crashed", "fenced"):
                 raise InstanceGone(f"{message}; retry when {instance.name} has restarted", instance=instance.name)
-        raise UnknownInstance(message, instance=name, there=[instance.name for instance in instances])
+        raise UnknownInstance(message, instance=name, available=[instance.name for instance in instances])
 
     def __getitem__(self, name: str) -> Endpoint:
         self.rule(name)

@@ -427,15 +427,10 @@ class ReadOnlyInstance(ReadOnlyTransaction):
 
 
 class UnknownInstance(UsageError, LookupError):
-    """No instance has this name. ``available`` and its alias ``there`` list the instances that exist."""
+    """No instance has this name. ``available`` lists the instances that exist."""
 
     instance: str
-    there: list[str]
-
-    @property
-    def available(self) -> list[str]:
-        """The names of the cluster's instances."""
-        return self.there
+    available: list[str]
 
 
 class UnknownEndpoint(UsageError, KeyError):

@@ -18,12 +18,12 @@ from rich.text import Text
 
 from aurora_engine._util.text import plural, printable
 from aurora_engine.cluster.open import open as open_cluster
-from aurora_engine.status import size, standard_event, standard_state
+from aurora_engine.status import size
 from aurora_engine.status.server import live_status
 
 EVENTS_SHOWN = 12
 """How many of the latest events are drawn."""
-_COLOURS = {"healthy": "green", "repairing": "yellow", "unreachable": "magenta", "silent": "red", "lost": "red"}
+_COLOURS = {"healthy": "green", "repairing": "yellow", "unreachable": "magenta", "unresponsive": "red", "lost": "red"}
 _ROLES = {"writer": "bold", "crashed": "red", "fenced": "red"}
 
 
@@ -110,8 +110,8 @@ def _nodes(view: dict[str, Any]) -> Table:
             # A plain string would be read as markup, which can make a link.
             Text(node["path"]),
             Text(node["az"]),
-            "log only" if node["tail"] else "pages",
-            Text(standard_state(node["state"]), style=_COLOURS[node["state"]]),
+            "log only" if node["log_only"] else "pages",
+            Text(node["state"], style=_COLOURS[node["state"]]),
             size(node["bytes"]),
             str(node["layers"]),
             f"{max(view['points']['vdl'] - node['complete_to'], 0):,}",
@@ -155,7 +155,7 @@ def _background(view: dict[str, Any], before: dict[str, Any] | None, since_s: fl
         f"background: {', '.join(rates)} of {size(now['budget_bytes_per_s'])}/s;"
         f" {plural(now['repairs_pending'], 'repair')} pending at {size(now['repair_bytes_per_s'])}/s,"
         f" {plural(now['repaired_records'], 'record')} caught up,"
-        f" {plural(now.get('mended_parts', 0), 'corrupt part')} repaired"
+        f" {plural(now.get('repaired_parts', 0), 'corrupt part')} repaired"
     )
     return Text.assemble(text, ("" if now["last_error"] is None else f"\nlast error: {now['last_error']}", "red"))
 
@@ -165,6 +165,6 @@ def _events(view: dict[str, Any]) -> Table:
     for event in reversed(view["events"][-EVENTS_SHOWN:]):
         moment = dt.datetime.fromisoformat(str(event["time"])).astimezone()
         took = "" if event["took_s"] is None else f"{event['took_s'] * 1000:.1f} ms"
-        texts = (standard_event(event["what"]), event["who"], took, event["detail"] or "")
+        texts = (event["what"], event["who"], took, event["detail"] or "")
         table.add_row(f"{moment:%d %b %H:%M:%S}", *map(Text, texts))
     return table

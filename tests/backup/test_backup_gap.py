@@ -42,7 +42,7 @@ def broken(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, au.Commit, a
     with au.open(cluster, backup=False) as db:
         within = _write(db, 2)
         value = 2
-        while db.status().points.floor <= within.lsn:
+        while db.status().points.gc_horizon <= within.lsn:
             value += 1
             _write(db, value)
             time.sleep(0.01)

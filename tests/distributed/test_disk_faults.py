@@ -86,8 +86,8 @@ def test_a_node_finds_a_corrupt_page_and_repairs_it(cluster: Deployment) -> None
     wait_until_whole(db)
     corruption = db.faults.corrupt_page("az3-a")
     assert cluster.directory.resolve() in Path(corruption.path).parents
-    wait_for_event(db, "damage mended")
-    assert db.status().background.mended_parts > 0
+    wait_for_event(db, "corruption repaired")
+    assert db.status().background.repaired_parts > 0
     assert keys(db) == list(range(20))
 
 

@@ -27,7 +27,7 @@ pytestmark = pytest.mark.crash
 
 def kinds(cluster: Deployment, db: au.Cluster) -> tuple[list[str], list[str]]:
     """The names of the full nodes and of the log-only ones, by zone."""
-    tails = {node.path for node in db.status().nodes if node.tail}
+    tails = {node.path for node in db.status().nodes if node.log_only}
     members = {node.path for node in db.status().nodes}
     names = sorted(name for name, address in cluster.addresses.items() if address in members)
     return tuple([name for name in names if (cluster.addresses[name] in tails) == kind] for kind in (False, True))
@@ -58,7 +58,7 @@ def test_they_keep_what_a_full_node_lacks_and_are_rebuilt_without_pages(cluster:
     db = cluster.open(window=dt.timedelta(0))
     insert(db, range(5))
     end = db.vdl
-    assert eventually(lambda: db.status().points.floor >= end)
+    assert eventually(lambda: db.status().points.gc_horizon >= end)
 
     cluster.wipe(tails[0], full[1])
     wait_for_event(db, "node replaced", 2)

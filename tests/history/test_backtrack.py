@@ -259,9 +259,9 @@ def test_the_present_is_readable_after_a_backtrack_below_the_gc_horizon(tmp_path
         put(db, table, {1: 1})
         old, skipped = db.snapshot("old"), put(db, table, {1: 2})
         db.set_backtrack_window(dt.timedelta(0))
-        eventually(lambda: put(db, table, {1: 3}) and db.status().points.floor > skipped.lsn, every_s=0.05)
+        eventually(lambda: put(db, table, {1: 3}) and db.status().points.gc_horizon > skipped.lsn, every_s=0.05)
         db.backtrack("old")
-        assert db.vdl == old.lsn < db.status().points.floor
+        assert db.vdl == old.lsn < db.status().points.gc_horizon
         for view in (db.reader.view(after=db.vdl), db.view(at=db.vdl)):
             with view:
                 assert view.get(table, 1) == Reading(1, 1)

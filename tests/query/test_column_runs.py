@@ -127,5 +127,5 @@ def test_a_flipped_bit_in_a_chunk_is_found_and_repaired(loaded):
         assert eventually(
             lambda: all(blob.read_bytes()[64:] == content[64:] for blob, content in sound.items()), every_s=0.2
         )
-        assert "damage found" in {event.what for event in db.events()}
+        assert "corruption found" in {event.what for event in db.events()}
     assert au.verify(loaded).ok

@@ -58,7 +58,7 @@ def test_replicas_come_and_go(db: au.Cluster, readings: au.Table[Reading]) -> No
         assert view.get(readings, 1) == Reading(1, 1)
     with pytest.raises(ex.UnknownInstance) as unknown:
         db.remove_replica("reports")
-    assert unknown.value.there == unknown.value.available == ["instance-1", "instance-2", "instance-3"]
+    assert unknown.value.available == ["instance-1", "instance-2", "instance-3"]
     assert [event.what for event in db.events()][-2:] == ["replica added", "replica removed"]
     with pytest.raises(ex.InvalidOption, match="fail over first"):
         db.remove_replica("instance-1")

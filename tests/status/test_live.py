@@ -188,7 +188,7 @@ def test_long_names_forgotten_clusters_and_places_that_are_none(
 
 def test_watching_ends_after_its_looks(cluster_dir: Path) -> None:
     with au.open(cluster_dir, detection=dt.timedelta(milliseconds=50)):
-        done = status(str(cluster_dir), "--watch", "--looks", "2", "--interval", "0.01")
+        done = status(str(cluster_dir), "--watch", "--count", "2", "--interval", "0.01")
     assert done.returncode == 0, done.stderr
     assert "healthy copies: 6 in 1 of 1 protection group" in done.stdout
 
@@ -208,7 +208,7 @@ def test_a_fork_leaves_the_socket_of_its_parent(cluster_dir: Path) -> None:
 def test_watching_rests_between_its_looks_and_shows_each(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, is_terminal: bool
 ) -> None:
-    """Without `--looks` it never rested, and took a core; into a file it wrote nothing until it was ended."""
+    """Without `--count` it never rested, and took a core; into a file it wrote nothing until it was ended."""
     text, rests, looks = io.StringIO(), list[tuple[float, int]](), iter([None] * 3)
     monkeypatch.setattr("aurora_engine.watch.live_status", lambda *_: next(looks))
 

@@ -61,7 +61,7 @@ def test_a_zone_that_cannot_be_reached_shows() -> None:
     """Only nodes that were lost or silent were counted."""
     with au.open(memory=True) as db, db.faults.az_down("az3"):
         nodes = next(metric for metric in db.metrics() if metric.name == "aurora_engine_nodes")
-        assert nodes.values == {"healthy": 4, "unreachable": 2, "repairing": 0, "lost": 0, "silent": 0}
+        assert nodes.values == {"healthy": 4, "unreachable": 2, "repairing": 0, "lost": 0, "unresponsive": 0}
 
 
 def test_the_bytes_left_heed_the_limit_of_the_volume() -> None:

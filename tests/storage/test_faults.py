@@ -207,9 +207,8 @@ def test_a_page_that_rots_is_read_elsewhere_and_repaired(db: au.Cluster, counter
     assert [event.who for event in db.events() if event.what == "page corrupted"] == ["az1-a", "az2-b", "az3-a"]
     # It was repaired silently: nobody learnt that a disk rots.
     nodes = ["az1/node1", "az2/node4", "az3/node5"]
-    for what in ("damage found", "damage mended"):
+    for what in ("corruption found", "corruption repaired"):
         assert eventually(lambda what=what: sorted(event.who for event in db.events() if event.what == what) == nodes)
-    assert db.status().background.mended_parts >= len(nodes)
     assert db.status().background.repaired_parts >= len(nodes)
     assert {"corruption found", "corruption repaired"} <= {event.kind for event in db.events()}
 

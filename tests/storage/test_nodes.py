@@ -171,7 +171,7 @@ def test_what_cannot_come_or_go_is_refused(cluster_dir: Path, tmp_path: Path) ->
         with pytest.raises(InvalidOption, match="another node of the same kind"):
             db.drain_node("az1/node1")
         added = [db.add_node("az1", f"az1/node{number}") for number in (7, 8)]
-        nodes = {node.path: node.tail for node in db.status().nodes}
+        nodes = {node.path: node.log_only for node in db.status().nodes}
         assert len(added) == 2
         assert (nodes["az1/node7"], nodes["az1/node8"]) == (False, True)
         db.drain_node("az1/node1")

@@ -72,7 +72,7 @@ def test_a_node_that_fell_below_the_gc_horizon_stores_no_page_twice(cluster_dir)
             assert eventually(is_settled, every_s=0.1)
             with db.faults.node_down(db.faults.nodes[0]):
                 db.insert_many(table, [Doc(key, 0, b"missed")])
-                assert eventually(lambda: db.status().points.floor == db.vdl, every_s=0.1)
+                assert eventually(lambda: db.status().points.gc_horizon == db.vdl, every_s=0.1)
         assert eventually(is_settled, every_s=0.1), stored_bytes(cluster_dir)
         assert db.scan("docs").count() == 9
     assert au.verify(cluster_dir).ok

@@ -52,26 +52,26 @@ def check(db: au.Cluster, count: int) -> None:
 
 
 def tail_bytes(db: au.Cluster) -> int:
-    return sum(node.bytes for node in db.status().nodes if node.tail)
+    return sum(node.bytes for node in db.status().nodes if node.log_only)
 
 
 def test_it_belongs_to_the_volume(tmp_path: Path) -> None:
     with au.open(tmp_path / "c", tails=True) as db:
         write(db, range(300))
-        assert [node.path for node in db.status().nodes if node.tail] == TAILS
+        assert [node.path for node in db.status().nodes if node.log_only] == TAILS
         assert "log-only" in repr(db.status())
         with db.clone(memory=True) as clone:
-            assert [node.path for node in clone.status().nodes if node.tail] == TAILS
+            assert [node.path for node in clone.status().nodes if node.log_only] == TAILS
             check(clone, 300)
     with au.open(tmp_path / "c") as db:
-        assert [node.tail for node in db.status().nodes] == [False, True] * 3
+        assert [node.log_only for node in db.status().nodes] == [False, True] * 3
         check(db, 300)
     with pytest.raises(InvalidOption, match=r"tails: expected True \(fixed when the cluster was created\), got False"):
         au.open(tmp_path / "c", tails=False)
     with pytest.raises(InvalidOption, match="tails: expected True or False"):
         au.open(memory=True, tails="yes")  # type: ignore[arg-type]
     with au.open(memory=True) as db:
-        assert not any(node.tail for node in db.status().nodes)
+        assert not any(node.log_only for node in db.status().nodes)
 
 
 def test_a_restored_cluster_has_them_too(tmp_path: Path) -> None:
@@ -80,7 +80,7 @@ def test_a_restored_cluster_has_them_too(tmp_path: Path) -> None:
     shutil.rmtree(tmp_path / "c")
     with au.restore(tmp_path / "b", tmp_path / "r") as db:
         check(db, 300)
-        assert [node.path for node in db.status().nodes if node.tail] == TAILS
+        assert [node.path for node in db.status().nodes if node.log_only] == TAILS
 
 
 def test_its_directory_can_be_verified(tmp_path: Path) -> None:

@@ -6,11 +6,11 @@ import sys
 from typing import Any
 
 
-def to_pandas(table: Any, nullable_integers: bool) -> Any:
+def to_pandas(table: Any) -> Any:
     """Returns a ``pyarrow.Table`` as a data frame.
 
-    With ``nullable_integers``, an integer column with nulls gets a nullable dtype such as ``Int64``. pyarrow makes it
-    ``float64``, which rounds integers above 2**53.
+    An integer column with nulls gets a nullable dtype such as ``Int64``. pyarrow would make it ``float64``, which
+    rounds integers above 2**53.
     """
     import pandas as pd  # noqa: PLC0415 - optional dependencies
     import pyarrow as pa  # noqa: PLC0415
@@ -18,7 +18,7 @@ def to_pandas(table: Any, nullable_integers: bool) -> Any:
     # The names of a SQL result may repeat, and pyarrow would choose the types by name.
     frame = table.rename_columns([str(position) for position in range(table.num_columns)]).to_pandas()
     for name, column in zip(frame.columns, table.columns, strict=True):
-        if nullable_integers and column.null_count and pa.types.is_integer(column.type):
+        if column.null_count and pa.types.is_integer(column.type):
             dtype = pd.api.types.pandas_dtype(f"Int{column.type.bit_width}")
             frame[name] = dtype.__from_arrow__(column)
     frame.columns = table.column_names

@@ -98,9 +98,9 @@ class Partition:
 
         return pl.DataFrame(self.to_arrow())
 
-    def to_pandas(self, *, nullable_integers: bool = True) -> Any:
+    def to_pandas(self) -> Any:
         """The rows as a ``pandas.DataFrame``, with the dtypes of ``Scan.to_pandas``."""
-        return to_pandas(self.to_arrow(), nullable_integers)
+        return to_pandas(self.to_arrow())
 
 
 class _DistributedPartition(Partition):

@@ -16,10 +16,10 @@ from aurora_engine.status import Event
 _log = logging.getLogger("aurora_engine.server")
 _WATCH_S = 1.0
 _ROUTINE = frozenset({
-    "replica added", "replica removed", "node is back", "node back", "node repaired", "node moved", "node added",
-    "node drains", "node stays", "node drained", "node removed", "zone back", "etcd is back", "manifest is back",
-    "copy moved", "copies back", "group released", "group in use again", "WAL converted", "backup goes on",
-    "restore drill", "fault started", "fault ended",
+    "replica added", "replica removed", "node is back", "node responsive", "node repaired", "node moved", "node added",
+    "node drain started", "node drain cancelled", "node drained", "node removed", "zone included", "etcd is back",
+    "manifest is back", "copy moved", "copies returned", "group released", "group in use again", "WAL converted",
+    "backup resumed", "restore drill", "fault started", "fault ended",
 })  # fmt: skip
 """The events that an operator has asked for, or that end a fault. Any other is a warning, unless it was planned."""
 _PLANNED = "as planned"

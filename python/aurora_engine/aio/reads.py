@@ -125,9 +125,9 @@ class AsyncScan(Generic[R]):
         """Like ``Scan.to_polars``."""
         return await in_thread(self._scan.to_polars, self._tx)
 
-    async def to_pandas(self, *, nullable_integers: bool = True) -> Any:
+    async def to_pandas(self) -> Any:
         """Like ``Scan.to_pandas``."""
-        return await in_thread(lambda: self._scan.to_pandas(nullable_integers=nullable_integers), self._tx)
+        return await in_thread(self._scan.to_pandas, self._tx)
 
     async def to_numpy(self) -> dict[str, Any]:
         """Like ``Scan.to_numpy``."""

@@ -27,7 +27,6 @@ from aurora_engine.cli.common import (
 )
 from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import AuroraError, MissingExtra, QuorumLost
-from aurora_engine.status import standard_event
 from aurora_engine.status.server import background_problems, live_status, problems_of, view_of
 from aurora_engine.status.survey import survey
 
@@ -46,7 +45,7 @@ def add_commands(commands: Commands) -> None:
         help="exit with 1 if commits, the backup or replication fail, or data may be lost",
     )
     command.add_argument("--interval", type=float, default=1.0, help="seconds between refreshes with --watch")
-    command.add_argument("--count", "--looks", dest="looks", type=int, metavar="N", help="stop --watch after N updates")
+    command.add_argument("--count", type=int, metavar="N", help="stop --watch after N updates")
     command.add_argument("--events", type=int, default=10, help="the number of recent events to list")
     add_output(command)
 
@@ -88,7 +87,7 @@ def _view_of_directory(directory: str, open_cluster: Callable[..., Cluster]) -> 
 
 
 def _survey(options: argparse.Namespace) -> int:
-    looks = itertools.islice(itertools.count(), options.looks if options.watch else 1)
+    looks = itertools.islice(itertools.count(), options.count if options.watch else 1)
     verdict = 0
     for look in looks:
         time.sleep(seconds_of("interval", options.interval) if look else 0)
@@ -132,7 +131,7 @@ def _watch(options: argparse.Namespace) -> int:
         watch(
             options.directory,
             every_s=options.interval,
-            looks=options.looks,
+            looks=options.count,
             console=Console(),
             encryption_key=encryption_key(options),
         )
@@ -144,4 +143,4 @@ def _watch(options: argparse.Namespace) -> int:
 def _line(event: dict[str, Any]) -> str:
     took = "" if event["took_s"] is None else f" in {event['took_s'] * 1000:.1f} ms"
     detail = "" if event["detail"] is None else f": {event['detail']}"
-    return printable(f"  {event['time']}  {standard_event(event['what'])} {event['who']}{took}{detail}")
+    return printable(f"  {event['time']}  {event['what']} {event['who']}{took}{detail}")

@@ -203,8 +203,7 @@ def open(  # noqa: A001 - `au.open` reads like the built-in it is modelled on
         conflict_bytes: The memory budget for tracking keys that changed since the oldest open transaction began. When
             it is exceeded, old transactions find conflicts by comparing rows, which is slower.
         transaction_spill_bytes: The size at which a transaction's changes move from memory to a temporary file. The
-            default is the environment variable ``AURORA_TRANSACTION_SPILL_BYTES``, or else 32 MiB. A value above
-            128 MiB counts as 128 MiB.
+            default is 32 MiB. A value above 128 MiB counts as 128 MiB.
         volume_bytes_max: The maximum volume size, at most 128 TiB. Writes that need more raise ``VolumeFull``. The
             limit applies until the cluster closes.
         backup: The destination of a continuous backup: a directory or ``s3://bucket/prefix``. Commits never wait for

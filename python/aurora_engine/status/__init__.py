@@ -16,24 +16,6 @@ from aurora_engine.history import BacktrackWindow
 from aurora_engine.replication.state import ReplicationStatus
 
 _UNITS = ("B", "KiB", "MiB", "GiB", "TiB")
-_STANDARD_STATES = {"silent": "unresponsive"}
-_STANDARD_EVENTS = {
-    "backup damaged": "backup corrupt",
-    "backup found damage": "backup found corruption",
-    "backup goes on": "backup resumed",
-    "backup mended": "backup repaired",
-    "copies back": "copies returned",
-    "damage found": "corruption found",
-    "damage mended": "corruption repaired",
-    "instances not kept": "instance list not saved",
-    "instances not read": "instance list unreadable",
-    "node back": "node responsive",
-    "node drains": "node drain started",
-    "node silent": "node unresponsive",
-    "node stays": "node drain cancelled",
-    "zone back": "zone included",
-    "zone out": "zone excluded",
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,8 +31,8 @@ class NodeStatus:
     device: int
     """Its fault domain: nodes on one disk have the same number, also on different partitions or volumes."""
     state: str
-    """``healthy``, ``repairing``, ``lost``, ``silent`` (its disk hangs) or ``unreachable`` (by an injected fault)."""
-    tail: bool
+    """``healthy``, ``repairing``, ``lost``, ``unresponsive`` (a disk hangs) or ``unreachable`` (an injected fault)."""
+    log_only: bool
     """Whether the node is log-only: it stores recent log records and no pages. See ``tails`` in ``open``."""
     bytes: int
     """The size of its layer and blob files."""
@@ -67,18 +49,13 @@ class NodeStatus:
 
     @property
     def health(self) -> str:
-        """``state`` in standard terms: the same value, except that ``silent`` is ``unresponsive``."""
-        return standard_state(self.state)
-
-    @property
-    def log_only(self) -> bool:
-        """The standard name of ``tail``."""
-        return self.tail
+        """The same as ``state``."""
+        return self.state
 
 
 @dataclass(frozen=True, slots=True)
 class Points:
-    """The volume's LSNs, ordered as ``floor <= vdl <= vcl <= allocated <= lal``."""
+    """The volume's LSNs, ordered as ``gc_horizon <= vdl <= vcl <= allocated <= lal``."""
 
     vdl: int
     """The volume durable LSN. Read-only work sees all commits up to it."""
@@ -88,13 +65,8 @@ class Points:
     """The newest LSN that has been assigned."""
     lal: int
     """The LSN allocation limit. No higher LSN may be assigned."""
-    floor: int
+    gc_horizon: int
     """The garbage collection horizon: the oldest LSN that can still be read."""
-
-    @property
-    def gc_horizon(self) -> int:
-        """The standard name of ``floor``."""
-        return self.floor
 
 
 @dataclass(frozen=True, slots=True)
@@ -159,7 +131,7 @@ class Event:
     time: dt.datetime
     """When the event happened."""
     what: str
-    """The event type, such as ``failover``, ``replica added`` or ``node lost``. See also ``kind``."""
+    """The event type, such as ``failover``, ``replica added`` or ``node lost``."""
     who: str
     """The affected instance, node or object."""
     detail: str | None
@@ -169,8 +141,8 @@ class Event:
 
     @property
     def kind(self) -> str:
-        """``what`` in standard terms, such as ``corruption repaired`` for ``damage mended``. Most types are equal."""
-        return standard_event(self.what)
+        """The same as ``what``."""
+        return self.what
 
 
 @dataclass(frozen=True, slots=True)
@@ -185,7 +157,7 @@ class BackgroundStatus:
     """Bytes read by scrubbing."""
     repaired_records: int
     """Log records sent to copies that were missing them."""
-    mended_parts: int
+    repaired_parts: int
     """Corrupt parts of layers, pages and blobs that were repaired from a peer."""
     budget_bytes_per_s: int
     """The I/O rate limit for compaction and scrubbing: ``background_bytes_per_s``."""
@@ -199,11 +171,6 @@ class BackgroundStatus:
     """Segments that were allocated before they were needed."""
     last_error: str | None
     """The latest error of background maintenance."""
-
-    @property
-    def repaired_parts(self) -> int:
-        """The standard name of ``mended_parts``."""
-        return self.mended_parts
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -302,7 +269,7 @@ class Status:
         lines = [
             f"cluster {self.cluster[:8]} in {self.path or 'memory'} (region {self.region}): {self.state}",
             f"  LSNs      vdl {points.vdl:,}  vcl {points.vcl:,}  allocated {points.allocated:,}  lal {points.lal:,}"
-            f"  readable from {points.floor:,}  epoch {self.epoch}",
+            f"  readable from {points.gc_horizon:,}  epoch {self.epoch}",
             f"  volume    {plural(self.segments, 'segment')} of {size(self.segment_bytes)}{released},"
             f" pages of {size(self.page_bytes)}, {size(self.log_bytes)} in the WAL",
             f"  stored    {self._stored()}",
@@ -325,13 +292,13 @@ class Status:
         for node in self.nodes:
             place = f"{node.az} {node.path}".ljust(width)
             filled = "" if node.progress is None else f", {node.progress:.0%} rebuilt"
-            tail = ", log-only" if node.tail else ""
+            log_only = ", log-only" if node.log_only else ""
             groups = "" if node.groups == self.segments else f", {plural(node.groups, 'group')}"
             draining = ", draining" if node.draining else ""
             lines.append(
-                f"  node {node.id}    {place}  {node.health:<12}  {size(node.bytes):>10}"
+                f"  node {node.id}    {place}  {node.state:<12}  {size(node.bytes):>10}"
                 f" in {plural(node.layers, 'layer')}, complete to LSN {node.complete_to:,}"
-                f"{groups}{filled}{tail}{draining}"
+                f"{groups}{filled}{log_only}{draining}"
             )
         return "\n".join(map(printable, lines))
 
@@ -353,7 +320,7 @@ class Status:
         ]
         # Unhealthy nodes come first, so that a long list is never cut before them.
         nodes = [
-            (node.id, node.az, node.health, size(node.bytes), f"{node.complete_to:,}", node.path)
+            (node.id, node.az, node.state, size(node.bytes), f"{node.complete_to:,}", node.path)
             for node in sorted(self.nodes, key=lambda node: node.state == "healthy")
         ]
         grids = (
@@ -401,16 +368,6 @@ def status_of(raw: dict[str, Any], drill: DrillReport | None = None) -> Status:
             "nodes": tuple(NodeStatus(**node) for node in raw["nodes"]),
         }
     )
-
-
-def standard_state(state: str) -> str:
-    """Returns the standard name of a node state."""
-    return _STANDARD_STATES.get(state, state)
-
-
-def standard_event(what: str) -> str:
-    """Returns the standard name of an event type."""
-    return _STANDARD_EVENTS.get(what, what)
 
 
 def size(count: float) -> str:

@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 from collections import Counter
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from threading import Thread
 from typing import TYPE_CHECKING, Any, Self
 
@@ -24,14 +24,9 @@ if TYPE_CHECKING:
 INSTANCE = "DBInstanceIdentifier"
 """The label that names an instance."""
 _MINUTE_S = 60
-_NODE_STATES = ("healthy", "repairing", "lost", "silent", "unreachable")
+_NODE_STATES = ("healthy", "repairing", "lost", "unresponsive", "unreachable")
 _BACKUP_STATES = ("starting", "running", "failing", "refused", "paused", "stopped")
 _PQ_GAUGES = ("Aurora_pq_request_in_progress", "Aurora_pq_scan_cache_bytes")
-_ALIASES = {
-    "aurora_engine_repaired_parts": "aurora_engine_mended_parts",
-    "aurora_engine_nodes_unresponsive": "aurora_engine_nodes_silent",
-}
-"""Metrics that are also published under a second name, which existing dashboards use."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,7 +106,7 @@ def metrics_of(cluster: Monitored) -> list[Metric]:
         Metric("aurora_engine_nodes", "Storage nodes in each state", "state", states),
         one("aurora_engine_repairs_pending", "Copies waiting for repair", float(status.background.repairs_pending)),
         one("aurora_engine_moves_pending", "Copies waiting to move", float(status.background.moves_pending)),
-        one("aurora_engine_nodes_unresponsive", "Storage nodes whose disks do not respond", states["silent"]),
+        one("aurora_engine_nodes_unresponsive", "Storage nodes whose disks do not respond", states["unresponsive"]),
         *_backup(status.backup),
         *(one(*figure) for figure in (*_rates(cluster), *_backtrack_window(cluster))),
         *(
@@ -119,7 +114,6 @@ def metrics_of(cluster: Monitored) -> list[Metric]:
             for name, count in cluster.parallel_query_counters().items()
         ),
     ]  # fmt: skip
-    found += [replace(metric, name=_ALIASES[metric.name]) for metric in found if metric.name in _ALIASES]
     return [metric for metric in found if metric.values]
 
 

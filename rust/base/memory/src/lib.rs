@@ -22,12 +22,10 @@
 //! | `shortage` | the waits |
 //! | `statement` | the work of a thread |
 //! | `claims` | memory for work that other threads do |
-//! | `input_limits` | the switch for the limits on very large inputs |
 
 pub mod address_space;
 mod allocator;
 mod claims;
-mod input_limits;
 mod ledger;
 mod queue;
 mod recycling;
@@ -37,7 +35,6 @@ mod statement;
 
 pub use allocator::{Counting, purge_with};
 pub use claims::{Allowance, Claim, Overhead, Share, free_for_commit};
-pub use input_limits::limits_inputs;
 pub use ledger::{PROCESS_BYTES, is_ample, is_crowded_by, is_short, limit, set_limit, used};
 pub use recycling::{Recycling, with_recycling};
 pub use shortage::{Shortage, check_holder, interrupt_with, is_awaited, note_progress, note_stall};

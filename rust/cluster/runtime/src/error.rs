@@ -186,12 +186,12 @@ pub enum Error {
         instance: String,
     },
     /// There is no such instance.
-    #[error("instance {instance:?} does not exist; the instances are {}", there.join(", "))]
+    #[error("instance {instance:?} does not exist; the instances are {}", available.join(", "))]
     UnknownInstance {
         /// The requested name.
         instance: String,
         /// The existing instances.
-        there: Vec<String>,
+        available: Vec<String>,
     },
     /// The volume has reached its maximum size.
     #[error(

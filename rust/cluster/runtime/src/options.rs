@@ -378,20 +378,6 @@ impl OpenOptions {
         }
     }
 
-    /// Sets `transaction_spill_bytes` to `given`, or else to the environment variable `AURORA_TRANSACTION_SPILL_BYTES`,
-    /// if that is set.
-    pub fn set_transaction_spill_bytes(&mut self, given: Option<u64>) -> Result<()> {
-        const VARIABLE: &str = "AURORA_TRANSACTION_SPILL_BYTES";
-        self.transaction_spill_bytes = match (given, std::env::var(VARIABLE)) {
-            (Some(bytes), _) => bytes,
-            (None, Ok(text)) if !text.is_empty() => text
-                .parse()
-                .map_err(|_| Error::invalid(VARIABLE, "a number of bytes", text.clone()))?,
-            (None, _) => self.transaction_spill_bytes,
-        };
-        Ok(())
-    }
-
     /// Validates the options, without any disk access.
     ///
     /// # Errors
@@ -576,7 +562,7 @@ pub(crate) fn check_window(window: Duration) -> Result<()> {
 /// Limits a name's length, because the manifest stores it and messages repeat it.
 fn check_name(option: &'static str, name: &str) -> Result<()> {
     match name.len() {
-        bytes if bytes <= 255 || !aurora_memory::limits_inputs() => Ok(()),
+        0..=255 => Ok(()),
         bytes => Err(Error::invalid(option, "a name of at most 255 bytes", bytes)),
     }
 }

@@ -195,9 +195,8 @@ impl Cluster {
         options.scan_cache_bytes = scan_cache_bytes;
         let budget = Budget::apply(py, &mut options, memory_bytes, cache_bytes)?;
         options.conflict_bytes = conflict_bytes.unwrap_or(options.conflict_bytes);
-        options
-            .set_transaction_spill_bytes(transaction_spill_bytes)
-            .map_err(|error| raise(py, error))?;
+        options.transaction_spill_bytes =
+            transaction_spill_bytes.unwrap_or(options.transaction_spill_bytes);
         options.repair_bytes_per_s = repair_bytes_per_s.unwrap_or(options.repair_bytes_per_s);
         options.background_bytes_per_s =
             background_bytes_per_s.unwrap_or(options.background_bytes_per_s);

@@ -94,7 +94,7 @@ fn exception_of(py: Python<'_>, error: Error) -> PyErr {
             Error::ReplicaLag { instance, expected, got } =>
                 ReplicaLag { instance, expected: expected.0, got: got.0 },
             Error::InstanceGone { instance } => InstanceGone { instance },
-            Error::UnknownInstance { instance, there } => UnknownInstance { instance, there },
+            Error::UnknownInstance { instance, available } => UnknownInstance { instance, available },
             Error::WriterCrashed => WriterMoved { writer: py.None() },
             Error::Backup { url, .. } => BackupFailed { url },
             Error::Incomplete { url, .. } => RestoreIncomplete { url },

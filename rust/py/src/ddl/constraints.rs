@@ -86,9 +86,7 @@ pub fn add_check(
     report: &Bound<'_, PyAny>,
 ) -> PyResult<()> {
     let (typing, context) = (table.get().typing(table.py())?, format!("check {name}"));
-    let condition = condition
-        .get()
-        .to_store(table.py(), typing, &context, None)?;
+    let condition = condition.get().to_store(table.py(), typing, &context)?;
     add(
         &scope,
         table,

@@ -346,17 +346,10 @@ impl Scan {
     }
 
     /// The result as a pandas data frame.
-    #[pyo3(signature = (*, nullable_integers = true))]
-    fn to_pandas<'py>(
-        slf: Bound<'py, Self>,
-        nullable_integers: bool,
-    ) -> PyResult<Bound<'py, PyAny>> {
+    fn to_pandas<'py>(slf: Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
         let py = slf.py();
         let table = Scan::to_arrow(slf)?;
-        hooks(py)?
-            .to_pandas
-            .bind(py)
-            .call1((table, nullable_integers))
+        hooks(py)?.to_pandas.bind(py).call1((table,))
     }
 
     /// The result as one NumPy array per column.

@@ -281,13 +281,9 @@ impl SqlResult {
     }
 
     /// The result as a pandas data frame.
-    #[pyo3(signature = (*, nullable_integers = true))]
-    fn to_pandas<'py>(
-        slf: &Bound<'py, Self>,
-        nullable_integers: bool,
-    ) -> PyResult<Bound<'py, PyAny>> {
+    fn to_pandas<'py>(slf: &Bound<'py, Self>) -> PyResult<Bound<'py, PyAny>> {
         let convert = hooks(slf.py())?.to_pandas.bind(slf.py());
-        convert.call1((SqlResult::to_arrow(slf)?, nullable_integers))
+        convert.call1((SqlResult::to_arrow(slf)?,))
     }
 
     /// The result as one NumPy array per column.

@@ -47,7 +47,7 @@ pub fn token_if_any(got: &Bound<'_, PyAny>) -> PyResult<Option<String>> {
 /// The name of a savepoint.
 pub fn savepoint(got: &Bound<'_, PyAny>) -> PyResult<String> {
     let name = text("savepoint", got)?;
-    if name.len() > 255 && aurora_memory::limits_inputs() {
+    if name.len() > 255 {
         let expected = "a name of at most 255 bytes";
         return Err(invalid_option(got.py(), "savepoint", expected, name.len()));
     }

@@ -373,7 +373,7 @@ pub(crate) const SMALL_VALUE_TEXT_MAX: usize = 64 << 20;
 /// Refuses to read a small value from a text of so many bytes.
 #[inline]
 pub(crate) fn check_small_input(type_name: impl Display, bytes: usize) -> Result<()> {
-    match bytes <= SMALL_VALUE_TEXT_MAX || !aurora_memory::limits_inputs() {
+    match bytes <= SMALL_VALUE_TEXT_MAX {
         true => Ok(()),
         false => Err(Error::long_input(type_name)),
     }

@@ -107,12 +107,12 @@ impl Driver for ClusterDriver {
             Event::Gap(..) => state.progress.want_base(),
             Event::BaseLost(is_wanted) => state.progress.record_base_failure(is_wanted),
             Event::CorruptSource(cause) => {
-                source.event("backup found damage", url, Some(cause));
+                source.event("backup found corruption", url, Some(cause));
                 source.wake_repair();
                 state.wake();
             }
-            Event::Damaged(name, cause) => source.event("backup damaged", name, Some(cause)),
-            Event::Repaired(name, cause) => source.event("backup mended", name, Some(cause)),
+            Event::Damaged(name, cause) => source.event("backup corrupt", name, Some(cause)),
+            Event::Repaired(name, cause) => source.event("backup repaired", name, Some(cause)),
             Event::CannotDelete(cause) => {
                 let detail =
                     format!("expired objects stay in the store until it allows deletes: {cause}");

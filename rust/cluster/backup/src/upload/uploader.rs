@@ -87,7 +87,7 @@ impl<'a> UploadLoop<'a> {
         let url = &self.options.url;
         match (&error, self.failures) {
             (Some(_), 0) => self.source.event("backup failed", url, error.clone()),
-            (None, 1..) => self.source.event("backup goes on", url, None),
+            (None, 1..) => self.source.event("backup resumed", url, None),
             _ => {}
         }
         self.failures = error

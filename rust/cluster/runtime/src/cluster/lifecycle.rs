@@ -224,7 +224,12 @@ impl Cluster {
         if registry_error.is_some() {
             let writer = parts.instances.writer();
             let events = &parts.storage.events;
-            events.note("instances not read", writer.name(), registry_error, None);
+            events.note(
+                "instance list unreadable",
+                writer.name(),
+                registry_error,
+                None,
+            );
         }
         // Install the disk watchdogs before any thread does I/O.
         parts.repair.check_nodes(Duration::ZERO);

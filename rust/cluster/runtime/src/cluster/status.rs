@@ -37,7 +37,7 @@ pub enum NodeState {
     /// The node's server does not answer, or an injected fault blocks it. It catches up afterwards.
     Unreachable,
     /// The node's disk is hung. The node catches up once the disk responds.
-    Silent,
+    Unresponsive,
 }
 
 /// One storage node.
@@ -546,7 +546,7 @@ fn node_status(parts: &Parts, info: &NodeInfo, vdl: Lsn, uptos: &[Lsn]) -> NodeS
         let layers = node.store.layers();
         let bytes = layers.iter().map(|layer| layer.bytes).sum();
         return status(
-            NodeState::Silent,
+            NodeState::Unresponsive,
             node.device,
             bytes,
             layers.len(),

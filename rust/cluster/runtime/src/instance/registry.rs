@@ -179,7 +179,7 @@ impl Instances {
             Err(error) => {
                 let writer = self.writer();
                 self.storage
-                    .note_event("instances not kept", writer.name(), error);
+                    .note_event("instance list not saved", writer.name(), error);
             }
         }
     }
@@ -230,7 +230,9 @@ mod tests {
         let open = || Cluster::open_on(OpenOptions::at("/cluster"), disk.clone()).unwrap();
         let found = |cluster: &Cluster| {
             let events = cluster.events();
-            let unread = events.iter().filter(|e| e.what == "instances not read");
+            let unread = events
+                .iter()
+                .filter(|e| e.what == "instance list unreadable");
             (unread.count(), cluster.instances().len())
         };
         let cluster = open();

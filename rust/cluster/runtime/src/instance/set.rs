@@ -259,9 +259,12 @@ pub(crate) fn cache_bytes(class: &str, default_class_bytes: u64) -> u64 {
 
 /// The error for a name that no instance has.
 pub(crate) fn unknown_instance(name: &str, all: &[Arc<Instance>]) -> Error {
-    let there = all.iter().map(|one| one.name().to_owned()).collect();
+    let available = all.iter().map(|one| one.name().to_owned()).collect();
     let instance = name.to_owned();
-    Error::UnknownInstance { instance, there }
+    Error::UnknownInstance {
+        instance,
+        available,
+    }
 }
 
 impl Instances {

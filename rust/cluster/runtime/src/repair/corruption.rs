@@ -157,13 +157,13 @@ impl Repair {
     /// Records an event, because operators should know of a failing disk even if its data is repaired.
     pub(crate) fn report_corruption(&self, node: &str, what: &dyn Display) {
         let events = &self.storage.events;
-        events.note_rate_limited("damage found", node, format!("in {what}"));
+        events.note_rate_limited("corruption found", node, format!("in {what}"));
     }
 
     pub(crate) fn report_repaired(&self, node: &str, what: &dyn Display) {
         self.repaired_parts.fetch_add(1, Ordering::Relaxed);
         let events = &self.storage.events;
-        events.note_rate_limited("damage mended", node, format!("{what}, from a peer"));
+        events.note_rate_limited("corruption repaired", node, format!("{what}, from a peer"));
     }
 
     /// Opens a verified blob for a backup. If the node's file is corrupt, returns a peer's and repairs the node's.
@@ -175,7 +175,12 @@ impl Repair {
         for peer in self.storage.peers(node) {
             if let Ok(file) = checked_blob(&peer.store, blob) {
                 let (events, who) = (&self.storage.events, format!("node {}", node.id().0));
-                events.note("backup found damage", &who, Some(first.to_string()), None);
+                events.note(
+                    "backup found corruption",
+                    &who,
+                    Some(first.to_string()),
+                    None,
+                );
                 self.repair_blob(node, blob);
                 return Ok(file);
             }

@@ -37,13 +37,13 @@ impl Repair {
             QuorumChange::ExcludeZone { zone, .. } => {
                 let detail =
                     "its copies are excluded from the quorum: writes need three of the other four";
-                self.storage.note_event("zone out", zone, detail);
+                self.storage.note_event("zone excluded", zone, detail);
             }
             QuorumChange::ReadmitZone { nodes } => {
                 let node = nodes.first().and_then(|node| manifest.node(node));
                 let detail = "all copies are in the quorum: writes need four of six";
                 self.storage
-                    .note_event("zone back", node.map_or("", |info| &info.az), detail);
+                    .note_event("zone included", node.map_or("", |info| &info.az), detail);
             }
         }
     }

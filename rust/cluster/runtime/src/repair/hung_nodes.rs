@@ -67,7 +67,8 @@ impl Repair {
             "its disk has not responded for {:?}",
             self.storage.options.silent_after
         );
-        self.storage.note_event("node silent", &node.info.path, why);
+        self.storage
+            .note_event("node unresponsive", &node.info.path, why);
         // Mark the node as hung before the watchdog fails its pending calls. Their callers then ask `Node::may_retry`,
         // which reads this flag.
         node.reach.set_hung(true);
@@ -78,7 +79,7 @@ impl Repair {
     fn mark_responsive(&self, node: &Node) {
         let took = self.hung_nodes.0.lock().of(node.id());
         let events = &self.storage.events;
-        events.note("node back", &node.info.path, None, took);
+        events.note("node responsive", &node.info.path, None, took);
         node.reach.set_hung(false);
         self.volume.update_lost();
         self.faults.request_resend();

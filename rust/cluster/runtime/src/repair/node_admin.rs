@@ -266,7 +266,11 @@ impl Repair {
             .with_draining(draining);
         meta.advance(next)?;
         let holds = meta.manifest.pgs.iter().any(|pg| pg.holds(id));
-        let what = if undo { "node stays" } else { "node drains" };
+        let what = if undo {
+            "node drain cancelled"
+        } else {
+            "node drain started"
+        };
         let events = &self.storage.events;
         events.note(what, &self.volume.path_of(id), None, None);
         if !undo && !holds {

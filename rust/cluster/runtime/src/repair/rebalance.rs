@@ -74,7 +74,7 @@ impl Repair {
                 "copies displaced",
                 "a zone has too few nodes, so another zone holds three copies",
             ),
-            [true, false] => ("copies back", "each zone has two copies"),
+            [true, false] => ("copies returned", "each zone has two copies"),
             _ => return,
         };
         self.storage.note_event(what, "volume", detail);

@@ -16,14 +16,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_engine::Update;
-use aurora_net::{Inlet, notice_for_older_peer, version_mismatch};
+use aurora_net::{Inlet, version_mismatch};
 use parking_lot::Mutex;
 use postcard::ser_flavors::Size;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
 use rustix::net::{
-    AddressFamily, RecvFlags, SendAncillaryBuffer, SendFlags, SocketAddrUnix, SocketFlags,
-    SocketType, connect, recv, sendmsg, socket_with,
+    AddressFamily, SendAncillaryBuffer, SendFlags, SocketAddrUnix, SocketFlags, SocketType,
+    connect, sendmsg, socket_with,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -37,10 +37,6 @@ const SOCKET_FILE: &str = "owner.sock";
 /// `AURS`, and the protocol version. Raise the version with every change of a message, or of the rules that index
 /// keys depend on.
 const GREETING: [u8; 8] = *b"AURS\x12\0\0\0";
-/// The versions whose members read a refusal as [`Socket::greet_member`] writes it. Release 0.2 has the first.
-const NOTIFIED_VERSIONS: std::ops::RangeInclusive<u32> = 7..=15;
-/// An owner waits this long for a member's greeting before it sends its own, which depends on the member's version.
-const GREETING_WAIT: Duration = Duration::from_millis(100);
 /// The frame size limit. It exceeds the largest MTR, and the largest write set that is sent in one message.
 const FRAME_BYTES_MAX: usize = 1 << 30;
 const READ_BYTES: usize = 16 << 10;
@@ -198,28 +194,12 @@ impl Socket {
     }
 
     fn greeted(self) -> io::Result<Socket> {
-        self.send_all(&GREETING, &|| true).map(|()| self)
+        self.greet().map(|()| self)
     }
 
-    /// Greets the peer of an accepted connection. A member of an older release would show a fixed text without the
-    /// procedure, so it gets its own greeting back, and then a refusal in its own format.
-    pub fn greet_member(&self) -> io::Result<()> {
-        let mut theirs = [0_u8; 8];
-        self.poll(PollFlags::IN, GREETING_WAIT);
-        // If it has not arrived in full, the version reads as none or 0, and the inbox checks it later.
-        let _ = recv(
-            &*self.0,
-            &mut theirs[..],
-            RecvFlags::PEEK | RecvFlags::DONTWAIT,
-        );
-        let is_notified = version_of(&theirs).is_some_and(|it| NOTIFIED_VERSIONS.contains(&it));
-        if theirs == GREETING || !is_notified {
-            return self.send_all(&GREETING, &|| true);
-        }
-        // `Err`, `Error::Unavailable`, and its fields: the option, the fault, what was expected and what was got.
-        let fault = notice_for_older_peer();
-        let refusal = (1_u8, 3_u8, "path", fault, "one release", "two releases");
-        self.send_all(&[&theirs[..], &frame_of(&refusal)?].concat(), &|| true)
+    /// Sends the protocol version. Each side checks the other's before it reads a message.
+    pub fn greet(&self) -> io::Result<()> {
+        self.send_all(&GREETING, &|| true)
     }
 
     /// Sets how long a read waits, in place of [`POLL`].

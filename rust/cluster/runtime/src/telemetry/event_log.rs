@@ -42,6 +42,24 @@ const TEXT_BYTES_MAX: usize = 2048;
 const BYTES_MAX: u64 = 8 << 20;
 const NONE_NS: u64 = u64::MAX;
 const NONE_TEXT: u16 = u16::MAX;
+/// The kinds that releases up to 0.3 stored under another name, each with the name that it is read as.
+const RENAMED: [(&str, &str); 15] = [
+    ("backup damaged", "backup corrupt"),
+    ("backup found damage", "backup found corruption"),
+    ("backup goes on", "backup resumed"),
+    ("backup mended", "backup repaired"),
+    ("copies back", "copies returned"),
+    ("damage found", "corruption found"),
+    ("damage mended", "corruption repaired"),
+    ("instances not kept", "instance list not saved"),
+    ("instances not read", "instance list unreadable"),
+    ("node back", "node responsive"),
+    ("node drains", "node drain started"),
+    ("node silent", "node unresponsive"),
+    ("node stays", "node drain cancelled"),
+    ("zone back", "zone included"),
+    ("zone out", "zone excluded"),
+];
 
 /// The event file, which need not exist yet.
 pub(crate) struct EventFile {
@@ -179,9 +197,10 @@ fn decode_body(body: &[u8]) -> Option<Event> {
         NONE_TEXT => None,
         len => Some(text(len)?),
     };
+    let renamed = RENAMED.iter().find(|(stored, _)| *stored == what);
     texts.is_empty().then_some(Event {
         time_us: i64::from_le_bytes(fixed[..8].try_into().ok()?),
-        what: what.into(),
+        what: renamed.map_or(what.into(), |(_, name)| (*name).into()),
         who,
         detail,
         took: (took_ns != NONE_NS).then_some(Duration::from_nanos(took_ns)),
@@ -298,6 +317,19 @@ mod tests {
         assert!(found.len() >= 50);
         assert_eq!(found[0].detail, Some("é".repeat(TEXT_BYTES_MAX / 2)));
         assert_eq!(found[0].who.len(), TEXT_BYTES_MAX);
+    }
+
+    #[test]
+    fn a_kind_that_was_stored_under_another_name_is_read_under_the_present_one() {
+        let (disk, dir) = place();
+        let of_kind = |what: &'static str| Event {
+            what: what.into(),
+            ..event(2)
+        };
+        let stored = ["damage mended", "failover", "zone out"].map(of_kind);
+        EventFile::open(disk.clone(), &dir).0.write(&stored, 3);
+        let read = ["corruption repaired", "failover", "zone excluded"].map(of_kind);
+        assert_eq!(EventFile::open(disk, &dir).1, read);
     }
 
     #[test]

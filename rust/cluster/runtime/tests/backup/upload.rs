@@ -533,7 +533,7 @@ fn small_log_ranges_are_merged_and_lost_ones_repaired() {
         cluster
             .events()
             .iter()
-            .any(|event| event.what == "backup mended")
+            .any(|event| event.what == "backup repaired")
     );
     cluster.close().unwrap();
     for n in [0, 20, 21, 40, 69] {
@@ -619,7 +619,9 @@ fn a_base_uploads_again_what_the_store_has_lost() {
         }
         cluster.backup_base(WITHIN, &never).unwrap();
         let events = cluster.events();
-        let repaired = events.iter().filter(|event| event.what == "backup mended");
+        let repaired = events
+            .iter()
+            .filter(|event| event.what == "backup repaired");
         assert_eq!(repaired.count(), lost.len(), "{events:?}");
         cluster.close().unwrap();
         let (restored, _) =

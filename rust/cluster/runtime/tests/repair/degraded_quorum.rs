@@ -74,7 +74,9 @@ fn with_a_zone_out_one_node_more_may_be_lost_and_all_count_when_it_is_back() {
     assert_eq!(cluster.status().zone_out, None);
     site.unmount("/mnt/az3", &ZONE);
     commit_some(&cluster, 10, 10);
-    eventually("the zone is out", || happened(&cluster, "zone out") == 1);
+    eventually("the zone is out", || {
+        happened(&cluster, "zone excluded") == 1
+    });
     let status = cluster.status();
     assert_eq!(status.zone_out.as_deref(), Some("az3"));
     let sentence = status.fault_domains();
@@ -108,7 +110,7 @@ fn with_a_zone_out_one_node_more_may_be_lost_and_all_count_when_it_is_back() {
         states(&cluster) == [NodeState::Healthy; 6]
     });
     eventually("the zone counts again", || {
-        happened(&cluster, "zone back") == 1
+        happened(&cluster, "zone included") == 1
     });
     assert_eq!(cluster.status().zone_out, None);
     commit_some(&cluster, 60, 10);
@@ -135,11 +137,11 @@ fn a_zone_that_comes_back_while_it_is_open_counts_again() {
         commit_some(&cluster, round * 20 + 10, 10);
         let times = round as usize + 1;
         eventually("the zone is out", || {
-            happened(&cluster, "zone out") == times
+            happened(&cluster, "zone excluded") == times
         });
         site.mount("/mnt/az3", 5);
         eventually("the zone is back", || {
-            happened(&cluster, "zone back") == times
+            happened(&cluster, "zone included") == times
         });
         assert_eq!(states(&cluster), [NodeState::Healthy; 6]);
     }
@@ -170,6 +172,6 @@ fn losing_a_zone_and_a_node_stops_writes_before_the_quorum_degrades() {
                 })
         )
     });
-    assert_eq!(happened(&cluster, "zone out"), 0);
+    assert_eq!(happened(&cluster, "zone excluded"), 0);
     check(&cluster, 20);
 }

@@ -118,14 +118,14 @@ fn a_node_that_acknowledges_nothing_is_unresponsive_until_its_disk_answers() {
         site.hang(true);
         site.commit_some();
         eventually("it is silent", || {
-            states(&site.cluster)[5] == NodeState::Silent
+            states(&site.cluster)[5] == NodeState::Unresponsive
         });
-        assert!(site.happened("node silent"));
+        assert!(site.happened("node unresponsive"));
         site.commit_some();
         site.has_copies(5);
         site.hang(false);
         site.has_copies(6);
-        assert!(site.happened("node back"));
+        assert!(site.happened("node responsive"));
         site.check_zone_3();
     });
 }
@@ -135,7 +135,7 @@ fn the_manifest_changes_without_an_unresponsive_node_which_is_kept_when_back_in_
     Site::test("/mnt/az3/node6", NEVER, NEVER, |site| {
         site.hang(true);
         site.cluster.snapshot("meanwhile").unwrap();
-        assert_eq!(states(&site.cluster)[5], NodeState::Silent);
+        assert_eq!(states(&site.cluster)[5], NodeState::Unresponsive);
         site.commit_some();
         site.hang(false);
         site.has_copies(6);
@@ -179,7 +179,7 @@ fn copies_of_an_unresponsive_node_go_to_another_of_its_zone_and_to_no_other_zone
         assert!(refused.to_string().contains("unresponsive"), "{refused}");
         site.hang(false);
         eventually("it is back", || {
-            states(&site.cluster)[5] != NodeState::Silent
+            states(&site.cluster)[5] != NodeState::Unresponsive
         });
         site.commit_some();
         site.check_zone_3();
@@ -207,13 +207,13 @@ fn an_unresponsive_zone_goes_out_and_counts_again_when_it_has_caught_up() {
     Site::test("/mnt/az3", NEVER, AT_ONCE, |site| {
         site.hang(true);
         site.commit_some();
-        eventually("the zone is out", || site.happened("zone out"));
+        eventually("the zone is out", || site.happened("zone excluded"));
         let node = "az1-a".into();
         site.cluster.start_fault(Fault::NodeDown { node }).unwrap();
         site.commit_some();
         site.cluster.end_faults();
         site.hang(false);
-        eventually("the zone is back", || site.happened("zone back"));
+        eventually("the zone is back", || site.happened("zone included"));
         site.has_copies(6);
         site.check_zone_3();
     });
@@ -224,10 +224,10 @@ fn a_zone_that_a_fault_cuts_off_for_long_goes_out_too() {
     Site::test("/mnt/az3", NEVER, AT_ONCE, |site| {
         let node = "az3".into();
         site.cluster.start_fault(Fault::Partition { node }).unwrap();
-        eventually("the zone is out", || site.happened("zone out"));
+        eventually("the zone is out", || site.happened("zone excluded"));
         site.commit_some();
         site.cluster.end_faults();
-        eventually("the zone is back", || site.happened("zone back"));
+        eventually("the zone is back", || site.happened("zone included"));
         site.check_zone_3();
     });
 }

@@ -120,7 +120,7 @@ fn sixteen_are_too_many_and_another_region_is_refused() {
     ));
     assert!(matches!(
         cluster.remove_replica("nobody"),
-        Err(Error::UnknownInstance { there, .. }) if there.len() == 16
+        Err(Error::UnknownInstance { available, .. }) if available.len() == 16
     ));
 }
 

@@ -330,7 +330,7 @@ fn the_base_was_first() -> bool {
         file.write_all_at(&[byte[0] ^ 0x20], 512 + 20).unwrap();
     }
     cluster.backup_base(WITHIN, &never).unwrap();
-    let found = |event: &aurora_runtime::Event| event.what == "backup found damage";
+    let found = |event: &aurora_runtime::Event| event.what == "backup found corruption";
     let was_first = cluster.events().iter().any(found);
     common::eventually("all of it is repaired", || {
         cluster.repair_now().is_ok() && states(&cluster) == [NodeState::Healthy; 6]

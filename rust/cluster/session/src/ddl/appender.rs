@@ -71,9 +71,9 @@ impl<'t, W: Waiter> Appender<'t, W> {
         self.blames_rows = true;
     }
 
-    /// Sets what explicit auto-increment values do, and whether many rows reserve long ranges, which a crash would skip.
-    pub fn set_numbering(&mut self, explicit: ExplicitValues, is_bulk: bool) {
-        (self.numbers.explicit, self.numbers.is_bulk) = (explicit, is_bulk);
+    /// Sets what explicit auto-increment values do.
+    pub fn set_explicit_values(&mut self, explicit: ExplicitValues) {
+        self.numbers.explicit = explicit;
     }
 
     /// The last number that it has given to a row's visible auto-increment column.

@@ -54,8 +54,6 @@ pub(super) struct RowNumbers<'t, W: Waiter> {
     editor: SchemaEditor<'t, W>,
     numbering: Numbering,
     pub explicit: ExplicitValues,
-    /// Whether many rows reserve long ranges.
-    pub is_bulk: bool,
     /// The last number that it has given to a column that is not hidden.
     pub last_given: Option<i64>,
 }
@@ -66,7 +64,6 @@ impl<'t, W: Waiter> RowNumbers<'t, W> {
             editor,
             numbering: Numbering::default(),
             explicit: ExplicitValues::Advance,
-            is_bulk: true,
             last_given: None,
         }
     }
@@ -85,9 +82,7 @@ impl<'t, W: Waiter> RowNumbers<'t, W> {
         db.step(self.editor.waiter, |engine| {
             engine.number_row(table, row, &mut self.numbering, now_us)
         })?;
-        if self.is_bulk {
-            (self.numbering).count_rows(if is_shown { 1 } else { HIDDEN_ROW_WEIGHT });
-        }
+        (self.numbering).count_rows(if is_shown { 1 } else { HIDDEN_ROW_WEIGHT });
         let Value::Int(number) = row[auto] else {
             return Ok(None);
         };

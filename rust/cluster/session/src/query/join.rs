@@ -178,7 +178,7 @@ impl Scan {
     }
 
     fn with_join(mut self, join: Join) -> Result<Scan> {
-        if join.chain > CHAIN_MAX && aurora_memory::limits_inputs() {
+        if join.chain > CHAIN_MAX {
             let expected = format!("at most {CHAIN_MAX} joins after one another or nested");
             return Err(Error::invalid("join", expected, join.chain));
         }

@@ -181,7 +181,7 @@ impl Scan {
     pub fn filter<'e>(mut self, conditions: impl IntoIterator<Item = &'e Expr>) -> Result<Scan> {
         self.check_no_limit("filter")?;
         let checked = self.query.having.len();
-        if self.query.filter.len() + checked >= CONDITIONS_MAX && aurora_memory::limits_inputs() {
+        if self.query.filter.len() + checked >= CONDITIONS_MAX {
             let expected =
                 format!("a chain of at most {CONDITIONS_MAX} conditions (is_in takes many values)");
             return Err(Error::invalid("filter", expected, "a longer one"));

@@ -21,7 +21,6 @@ pub(super) fn is_quick_to_compile(pattern: &str, ignores_case: bool) -> bool {
         done: 0,
     };
     pattern.len() < CHECKED_BYTES_MIN
-        || !aurora_memory::limits_inputs()
         || (ast::parse::Parser::new().parse(pattern))
             .is_ok_and(|tree| ast::visit(&tree, work).is_ok())
 }

@@ -63,7 +63,7 @@ impl Regex {
         if let Some(regex) = cached {
             return Ok(regex);
         }
-        if source.len() > 1 << 20 && aurora_memory::limits_inputs() {
+        if source.len() > 1 << 20 {
             return Err(invalid("regular expression is too complex"));
         }
         let translated = translate(source, options)?;

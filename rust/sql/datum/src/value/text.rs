@@ -21,7 +21,6 @@ impl Datum {
             Type::Unknown | Type::Text | Type::Varchar | Type::Name => Datum::long_text(text)?,
             Type::Letter => letter::parse(context, text),
             _ if text.len() > SMALL_VALUE_TEXT_MAX
-                && aurora_memory::limits_inputs()
                 && (ty.length() > 0
                     || ty == Type::Numeric
                     || ty.category() == Category::Network) =>

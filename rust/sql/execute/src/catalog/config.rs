@@ -20,6 +20,7 @@ pub struct Config {
     pub valid_until_us: Option<i64>,
     /// A database has the settings for itself, and a role its own for all databases. The built-in superuser also has those
     /// for everyone in all databases.
+    #[serde(deserialize_with = "super::removed_settings::skip_stored")]
     pub settings: Vec<StoredSetting>,
     /// Those of a database replace the built-in defaults, and those of a schema add to that.
     pub default_privileges: Vec<DefaultPrivileges>,

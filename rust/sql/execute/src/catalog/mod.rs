@@ -23,6 +23,7 @@ mod own_range;
 pub mod partitions;
 pub mod predefined;
 mod references;
+mod removed_settings;
 mod rights;
 mod role;
 pub mod routines;
@@ -73,6 +74,7 @@ pub use objects::{
 };
 pub use own_range::OwnRange;
 pub use references::table_references;
+pub use removed_settings::is_removed_setting;
 pub use rights::{EVERYONE, Grant, Rights, policies};
 pub use role::{Membership, Role};
 pub use routines::{

@@ -99,8 +99,6 @@ impl Settings {
             "application_name" => &self.application_name,
             "aurora_query_memory" => &format_number(self.memory_bytes as f64, "B"),
             "aurora_read_at" => &self.read_at,
-            "aurora_bulk_copy" => on_or_off(self.bulk_copy),
-            "aurora_bulk_numbers" => on_or_off(self.bulk_numbers),
             "aurora_access_paths" => match self.path.access_paths {
                 AccessPaths::Off => "off",
                 AccessPaths::On => "on",
@@ -181,8 +179,6 @@ impl Settings {
                 self.memory_bytes = usize::try_from(count("B")).unwrap_or(usize::MAX);
                 self.exceeds_budget = self.memory_bytes > aurora_memory::limit();
             }
-            "aurora_bulk_copy" => self.bulk_copy = is_on,
-            "aurora_bulk_numbers" => self.bulk_numbers = is_on,
             "aurora_access_paths" => {
                 Arc::make_mut(&mut self.path).access_paths = match value {
                     "off" => AccessPaths::Off,

@@ -66,10 +66,6 @@ pub struct Settings {
     pub memory_bytes: usize,
     /// Whether it was set beyond the budget of the process, and so replaces that.
     pub exceeds_budget: bool,
-    /// Whether `COPY FROM` holds its table from the start, and may rewrite an empty one.
-    pub bulk_copy: bool,
-    /// Whether a statement of many rows reserves long ranges of serial values.
-    pub bulk_numbers: bool,
     pub application_name: String,
     /// The modes of the current transaction.
     pub modes: Modes,
@@ -148,8 +144,6 @@ impl Default for Settings {
             query_threads: 0,
             memory_bytes: (aurora_memory::limit() >> 20 << 20).min(2 << 30),
             exceeds_budget: false,
-            bulk_copy: true,
-            bulk_numbers: true,
             application_name: String::new(),
             modes,
             default_modes: modes,

@@ -126,7 +126,7 @@ impl ServedCall<'_> {
             (_, None, Some(to)) if peers.iter().all(|peer| peer.name != to) => {
                 Err(Error::UnknownInstance {
                     instance: to.to_owned(),
-                    there: peers.iter().map(|peer| peer.name.clone()).collect(),
+                    available: peers.iter().map(|peer| peer.name.clone()).collect(),
                 })
             }
             (_, _, Some(to)) => Err(Error::unavailable(

@@ -380,7 +380,7 @@ impl Server {
         let (mut inbox, begun) = (Inbox::default(), Instant::now());
         let should_abort =
             || begun.elapsed() > self.settings.lease() || self.stage() == Stage::Stopped;
-        let greeted = socket.greet_member();
+        let greeted = socket.greet();
         match greeted.and_then(|()| inbox.receive(socket, &should_abort)) {
             Ok(Opening::Calls(origin)) if origin == self.cluster.parts().volume.origin() => {
                 let _ = socket.set_read_limit(CALL_READ_LIMIT);

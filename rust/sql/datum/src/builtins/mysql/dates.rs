@@ -373,7 +373,7 @@ fn formatted(date: Civil, time: i64, template: &Datum) -> Result<Datum> {
 
 /// The text of a template, unless it would take long to apply.
 fn short(template: &Datum) -> Result<&str> {
-    if template.str().len() > 1 << 20 && aurora_memory::limits_inputs() {
+    if template.str().len() > 1 << 20 {
         return Err(SqlState::PROGRAM_LIMIT_EXCEEDED.error("the template is longer than 1 MB"));
     }
     Ok(template.str())

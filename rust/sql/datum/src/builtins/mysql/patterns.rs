@@ -87,9 +87,8 @@ fn compile(pattern: &str, flags: &str) -> Result<Searcher> {
             }
         };
     }
-    let fits = pattern.len() <= BYTES_MAX || !aurora_memory::limits_inputs();
     let built = match pattern.len() {
-        1.. if fits => Searcher::new(pattern, config, MatchKind::LeftmostFirst, BYTES_MAX)?,
+        1..=BYTES_MAX => Searcher::new(pattern, config, MatchKind::LeftmostFirst, BYTES_MAX)?,
         _ => None,
     };
     built.ok_or_else(|| {

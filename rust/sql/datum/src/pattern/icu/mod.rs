@@ -121,7 +121,7 @@ impl Regex {
             true => COMPILED_BYTES_MAX,
             false => WHOLE_BYTES_MAX,
         };
-        if pattern.len() > WHOLE_BYTES_MAX / 2 && aurora_memory::limits_inputs() {
+        if pattern.len() > WHOLE_BYTES_MAX / 2 {
             return Err(too_complex(()));
         }
         let written = translate(pattern, form)?;

@@ -110,7 +110,7 @@ impl Collation {
     }
 
     /// What its name meant before feature level 14.
-    pub(crate) const fn legacy(self) -> Collation {
+    const fn legacy(self) -> Collation {
         let is_unchanged = self.position == Collation::CODE_POINTS.position
             || self.position == Collation::BINARY.position;
         Collation {

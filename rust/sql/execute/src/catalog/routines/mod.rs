@@ -98,6 +98,7 @@ pub struct Routine {
     pub is_security_definer: bool,
     pub is_leakproof: bool,
     /// The names and values of its SET clauses.
+    #[serde(deserialize_with = "super::removed_settings::skip_clauses")]
     pub settings: Vec<(String, String)>,
     /// The letter of `pg_proc.proparallel`. Only the catalog reads this field and the next two.
     pub parallel: char,

@@ -91,7 +91,7 @@ pub(super) fn append<'p>(
         .transaction()?
         .schema(waiter)
         .append(table.table().clone());
-    rows.set_numbering(run.settings.explicit_values(), run.settings.bulk_numbers);
+    rows.set_explicit_values(run.settings.explicit_values());
     let (mut source, mut count) = (Node::new(run, &change.source.plan), 0);
     source.open(env)?;
     while !rows.writes_next() && source.next(env)? {

@@ -114,7 +114,7 @@ pub(crate) fn assign_auto_increment(
         true => engine.number_row_in_intervals(table.table(), row, numbering, now_us),
         false => engine.number_row(table.table(), row, numbering, now_us),
     })?;
-    numbering.count_rows(settings.bulk_numbers.into());
+    numbering.count_rows(1);
     if let (true, Value::Int(number)) = (is_asked && is_shown, &row[auto]) {
         settings.note_value(table.table().stable_id().0, *number, true);
     }

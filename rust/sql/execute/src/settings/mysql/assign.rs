@@ -97,13 +97,7 @@ impl Settings {
     pub fn set_mysql(&mut self, name: &str, mut text: String) -> Result<()> {
         let (is_on, number) = (text == "ON", text.parse().unwrap_or(0));
         match name {
-            "aurora_portable_tables" => self.mysql.shows_portable_tables = is_on,
             "aurora_replica_seed" => self.mysql.is_replica_seed = is_on,
-            "aurora_legacy_collations" => {
-                self.mysql.has_legacy_collations = is_on;
-                let path = std::sync::Arc::make_mut(&mut self.path);
-                path.collation = self.mysql.meaning_of(path.collation.current());
-            }
             _ if name.starts_with("aurora_") => return self.set(name, Some(&text)),
             "transaction_isolation" | "transaction_read_only" => {
                 return self.default_modes.set_mysql(name, &text);
@@ -173,8 +167,7 @@ impl Settings {
             }
             "collation_connection" => {
                 let collation = collation(&text)?;
-                std::sync::Arc::make_mut(&mut self.path).collation =
-                    self.mysql.meaning_of(collation);
+                std::sync::Arc::make_mut(&mut self.path).collation = collation;
                 text = collation.into();
                 self.set_other("character_set_connection", collation.charset().name())?;
             }

@@ -38,10 +38,6 @@ pub struct MySqlSettings {
     pub is_strict: bool,
     pub foreign_key_checks: bool,
     pub keeps_notes: bool,
-    /// Whether literals and new columns compare as before feature level 14.
-    pub has_legacy_collations: bool,
-    /// Whether `SHOW CREATE TABLE` adapts what MySQL would refuse.
-    pub shows_portable_tables: bool,
     /// Whether the session has asked for the position of the binary log, as one does that seeds a replica.
     pub has_read_log_position: bool,
     /// Whether its dump may lack what a replica does not need.
@@ -90,8 +86,6 @@ impl Default for MySqlSettings {
             is_strict: true,
             foreign_key_checks: true,
             keeps_notes: true,
-            has_legacy_collations: false,
-            shows_portable_tables: true,
             has_read_log_position: false,
             is_replica_seed: false,
             wants_exact_copy: false,
@@ -108,16 +102,6 @@ impl Default for MySqlSettings {
             file_charset: None,
             idle_timeout: None,
             locked_tables: None,
-        }
-    }
-}
-
-impl MySqlSettings {
-    /// What the name of a collation means in this session.
-    pub fn meaning_of(&self, collation: Collation) -> Collation {
-        match self.has_legacy_collations && !collation.is_recent() {
-            true => collation.legacy(),
-            false => collation,
         }
     }
 }

@@ -62,10 +62,7 @@ static ALL: &[SystemVariable] = {
     &[
         of("aurora_access_paths", Text, Free, "on"),
         of("aurora_batch_execution", Text, Free, "on"),
-        of("aurora_bulk_numbers", Text, Free, "on"),
-        of("aurora_legacy_collations", Flag, Free, "OFF"),
         of("aurora_parallel_query", Text, Free, "default"),
-        of("aurora_portable_tables", Flag, Free, "ON"),
         of("aurora_query_memory", Text, Free, "2GB"),
         of("aurora_query_threads", Text, Free, "0"),
         of("aurora_read_at", Text, Free, ""),
@@ -239,9 +236,7 @@ impl Settings {
     pub fn show_mysql(&self, variable: &SystemVariable) -> Result<String> {
         let flag = |is_on| if is_on { "ON" } else { "OFF" }.to_owned();
         Ok(match variable.name {
-            "aurora_legacy_collations" => flag(self.mysql.has_legacy_collations),
             "aurora_replica_seed" => flag(self.mysql.is_replica_seed),
-            "aurora_portable_tables" => flag(self.mysql.shows_portable_tables),
             name if name.starts_with("aurora_") => self.show(name)?,
             "transaction_isolation" => self
                 .default_modes

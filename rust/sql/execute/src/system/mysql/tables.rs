@@ -277,10 +277,7 @@ pub(super) fn create_table(listing: &Listing<'_>) -> Result<Rows> {
     };
     let find = |name: &str| Some(listing.catalog.table(name).ok()??.table().clone());
     let own = listing.shape_for_dump(table, of.shape.clone());
-    let mut portable = match listing.settings.mysql.shows_portable_tables {
-        true => own.clone().portable(table, &find),
-        false => own.clone(),
-    };
+    let mut portable = own.clone().portable(table, &find);
     let refusal = listing.check_table_for_dump(table, &own, &portable)?;
     listing.carry_types(table, &mut portable)?;
     let mut text = portable.create_table(&of.name, listing.next_number_of(&of)?);

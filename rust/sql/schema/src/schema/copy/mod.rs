@@ -127,10 +127,8 @@ impl Ddl<'_> {
                 let hold = |engine: &Engine, txn: &mut Txn| {
                     engine.lock_table(txn, &name, LockMode::Write, LockWaitPolicy::Wait)
                 };
-                if self.settings.bulk_copy {
-                    self.step(hold)?;
-                    self.check_copy(tree)?;
-                }
+                self.step(hold)?;
+                self.check_copy(tree)?;
                 let table = self.table(&name)?;
                 refuse_materialized(table.table(), "copy to")?;
                 self.hold_partitions(table.table())?;
@@ -309,7 +307,7 @@ impl Ddl<'_> {
         };
         let (mut rows, mut has_ended) = (self.edit().append(table.table().clone()), false);
         rows.blame_rows();
-        rows.set_numbering(self.settings.explicit_values(), self.settings.bulk_numbers);
+        rows.set_explicit_values(self.settings.explicit_values());
         let read = match is_direct {
             true => read(&mut |row| rows.push(row).or_sql()).map(|()| None),
             false => self
@@ -343,7 +341,7 @@ impl Ddl<'_> {
         }
         self.settings
             .count(table.table(), crate::client::Event::Insert, lines.row_count);
-        let written = match self.is_alone && self.settings.bulk_copy {
+        let written = match self.is_alone {
             true => rows.finish_before_commit(),
             false => rows.finish(),
         };

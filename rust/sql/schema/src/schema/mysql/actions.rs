@@ -137,8 +137,7 @@ impl Ddl<'_> {
                 if matches!(action, Action::Convert(_)) {
                     self.check_logged_labels(design)?;
                     design.has_assumed_collation = false;
-                    let collation = self.settings.mysql.meaning_of(design.collation);
-                    design.convert(collation, self.logged().is_some())?;
+                    design.convert(design.collation, self.logged().is_some())?;
                 }
             }
             Action::SetEngine(name) => {

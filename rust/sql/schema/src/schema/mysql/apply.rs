@@ -114,10 +114,6 @@ impl Design {
 
 impl Ddl<'_> {
     pub(super) fn create_from(&self, mut design: Design) -> Result<()> {
-        // These may come from a query or from another table.
-        for column in &mut design.columns {
-            column.declare(|of| of.collation = self.settings.mysql.meaning_of(of.collation));
-        }
         self.provide_primary_key(&mut design)?;
         self.follow_source(&mut design);
         design.complete()?;

@@ -250,10 +250,7 @@ impl Ddl<'_> {
         table: Collation,
     ) -> Result<Column> {
         let (ty, own) = type_of(self, def, table)?;
-        let (name, collation) = (
-            &def.name,
-            self.settings.mysql.meaning_of(own.unwrap_or(table)),
-        );
+        let (name, collation) = (&def.name, own.unwrap_or(table));
         if let MySqlType::Enum(labels) | MySqlType::Set(labels) = &ty {
             refuse(&[(
                 labels.len() > LABELS_MAX,

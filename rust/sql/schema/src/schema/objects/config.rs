@@ -8,7 +8,7 @@ use super::grants::{applicable, apply};
 use super::roles::INVALID_GRANT;
 use crate::catalog::{
     Catalog, Config, DefaultPrivileges, EVERYONE, FullName, Grant, Guarded, Object, Rights,
-    StoredSetting, USER,
+    StoredSetting, USER, is_removed_setting,
 };
 use crate::error::fail;
 use crate::schema::Ddl;
@@ -138,6 +138,9 @@ impl Ddl<'_> {
                     return Ok(());
                 }
             };
+            if is_removed_setting(name) {
+                return Ok(());
+            }
             self.check_setting(name, value.as_deref())?;
             let name = canonical_name(name).unwrap_or(name).to_owned();
             match (

@@ -10,7 +10,7 @@ use crate::bind::{bind_parameter_default, bind_row_type};
 use crate::catalog::routines::BodyForm;
 use crate::catalog::{
     Language, Object, ObjectBody, PG_CATALOG, Parameter, ParameterMode, Routine, RoutineKind,
-    no_relation,
+    is_removed_setting, no_relation,
 };
 use crate::error::{fail, no_column_in, undefined_object};
 use crate::schema::Ddl;
@@ -353,6 +353,9 @@ impl Ddl<'_> {
                     continue;
                 }
             };
+            if is_removed_setting(name) {
+                continue;
+            }
             self.check_setting(name, value.as_deref())?;
             let name = canonical_name(name).unwrap_or(name).to_owned();
             routine.settings.retain(|(own, _)| *own != name);
