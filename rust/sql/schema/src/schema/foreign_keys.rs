@@ -254,7 +254,7 @@ fn referable_columns(index: &IndexSpec, ids: &[u16]) -> Option<Vec<usize>> {
     is_plain.then(|| index.parts.iter().map(column).collect())?
 }
 
-fn action(declared: Option<ReferentialAction>) -> ReferenceAction {
+pub(super) fn action(declared: Option<ReferentialAction>) -> ReferenceAction {
     match declared {
         None | Some(ReferentialAction::NoAction) => ReferenceAction::NoAction,
         Some(ReferentialAction::Restrict) => ReferenceAction::Restrict,

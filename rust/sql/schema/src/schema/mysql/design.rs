@@ -15,6 +15,7 @@ use crate::catalog::mysql::{
 };
 use crate::catalog::{Catalog, ColumnDefault, FullName, SqlColumn};
 use crate::schema::Ddl;
+use crate::schema::foreign_keys::action;
 use crate::syntax::mysql::ddl::{
     ForeignKeyDefinition, KeyDefinition, Member, Place, shown_expression,
 };
@@ -322,8 +323,8 @@ impl Design {
             parent,
             parent_columns: def.parent_columns.clone(),
             parent_key: None,
-            on_delete: def.on_delete,
-            on_update: def.on_update,
+            on_delete: action(def.on_delete),
+            on_update: action(def.on_update),
             member: None,
         });
         Ok(())

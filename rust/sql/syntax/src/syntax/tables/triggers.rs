@@ -45,7 +45,7 @@ pub struct CreateTrigger {
 #[derive(Debug)]
 pub struct ConstraintClauses {
     pub from: Option<Path>,
-    pub timing: aurora_engine::Timing,
+    pub characteristics: ast::ConstraintCharacteristics,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -208,7 +208,6 @@ impl Reader<'_> {
     }
 
     fn constraint_trigger_clauses(&mut self, create: &mut CreateTrigger) -> Result<()> {
-        use aurora_engine::Timing;
         const CLAUSES: [&str; 4] = [
             "deferrable",
             "not deferrable",
@@ -217,18 +216,26 @@ impl Reader<'_> {
         ];
         let from = self.read_after("from", Self::path)?;
         let given = Vec::from_iter(std::iter::from_fn(|| self.take_any(&CLAUSES)));
-        let timing = match CLAUSES.map(|clause| given.contains(&clause)) {
+        let (deferrable, initially) = match CLAUSES.map(|clause| given.contains(&clause)) {
             [true, true, ..] | [.., true, true] => {
                 return syntax_error("conflicting constraint properties");
             }
             [_, true, true, _] => {
                 return syntax_error("constraint declared INITIALLY DEFERRED must be DEFERRABLE");
             }
-            [_, _, true, _] => Timing::Deferred,
-            [true, ..] => Timing::Deferrable,
-            _ => Timing::Immediate,
+            [_, _, true, _] => (true, ast::DeferrableInitial::Deferred),
+            [deferrable, ..] => (deferrable, ast::DeferrableInitial::Immediate),
         };
-        (create.constraint, create.is_row) = (Some(ConstraintClauses { from, timing }), true);
+        let characteristics = ast::ConstraintCharacteristics {
+            deferrable: Some(deferrable),
+            initially: Some(initially),
+            enforced: None,
+        };
+        create.constraint = Some(ConstraintClauses {
+            from,
+            characteristics,
+        });
+        create.is_row = true;
         self.expect_word("for each row")
     }
 

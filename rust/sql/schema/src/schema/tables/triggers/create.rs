@@ -13,6 +13,7 @@ use crate::catalog::{
 };
 use crate::error::{fail, no_column_in, repeated_column};
 use crate::schema::Ddl;
+use crate::schema::constraints::timing;
 use crate::syntax::Privileges;
 use crate::syntax::tables::TriggerEvent::{Delete, Insert, Truncate, Update};
 use crate::syntax::tables::TriggerTiming::{After, Before, InsteadOf};
@@ -175,7 +176,7 @@ impl Ddl<'_> {
         });
         Ok(TriggerConstraint {
             oid: self.new_trigger_oid()?,
-            timing: clauses.timing,
+            timing: timing(Some(&clauses.characteristics))?,
             from: from.transpose()?,
         })
     }

@@ -1,7 +1,7 @@
 //! CREATE TABLE, ALTER TABLE and CREATE INDEX.
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_engine::ReferenceAction;
+use sqlparser::ast::ReferentialAction;
 use sqlparser::tokenizer::Token;
 
 use super::tree::{
@@ -197,22 +197,22 @@ impl Words<'_> {
                 true => self.enclosed(Words::identifier)?,
                 false => Vec::new(),
             },
-            on_delete: ReferenceAction::NoAction,
-            on_update: ReferenceAction::NoAction,
+            on_delete: None,
+            on_update: None,
         };
         self.refuse(&["match full", "match partial"])?;
         self.take("match simple");
         while let Some(event) = self.take_any(&["on delete", "on update"]) {
             self.refuse(&["set default"])?;
             let action = self.expect_choice([
-                ("restrict", ReferenceAction::Restrict),
-                ("cascade", ReferenceAction::Cascade),
-                ("set null", ReferenceAction::SetNull),
-                ("no action", ReferenceAction::NoAction),
+                ("restrict", ReferentialAction::Restrict),
+                ("cascade", ReferentialAction::Cascade),
+                ("set null", ReferentialAction::SetNull),
+                ("no action", ReferentialAction::NoAction),
             ])?;
             match event {
-                "on delete" => key.on_delete = action,
-                _ => key.on_update = action,
+                "on delete" => key.on_delete = Some(action),
+                _ => key.on_update = Some(action),
             }
         }
         Ok(key)

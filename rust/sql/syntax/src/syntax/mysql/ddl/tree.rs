@@ -1,5 +1,7 @@
 //! What MySQL's schema changes are parsed into. An expression or a query stays text, so no tree here is deep.
 
+use sqlparser::ast::ReferentialAction;
+
 use super::partitions::PartitionAction;
 use super::programs::{ProgramKind, ProgramStatement};
 use crate::syntax::RoleOptions;
@@ -224,8 +226,8 @@ pub struct ForeignKeyDefinition {
     pub columns: Vec<String>,
     pub parent: Path,
     pub parent_columns: Vec<String>,
-    pub on_delete: aurora_engine::ReferenceAction,
-    pub on_update: aurora_engine::ReferenceAction,
+    pub on_delete: Option<ReferentialAction>,
+    pub on_update: Option<ReferentialAction>,
 }
 
 /// The name of the role that an account is. `None` stands for the current user.
