@@ -40,8 +40,8 @@ LIBRARIES = "Allocation, copying and other library code"
 CODE = {
     "Protocol and workers": r"aurora_wire::|pgwire|^answering::(?!group|stripes)",
     "Parsing and literals": r"aurora_sql_syntax::|sqlparser",
-    "Sessions, plans and statistics": r"aurora_(sql|session|sql_planner)::|aurora_sql_execute::(client|settings)::",
-    "Execution": r"aurora_(sql_execute|datum|scan)::",
+    "Sessions, plans and statistics": r"aurora_(sql|session|sql_binder|sql_planner|sql_system)::",
+    "Execution": r"aurora_(sql_execute|sql_plan|sql_catalog|datum|scan)::",
     "Locks": r"aurora_engine::(locks|read::locking)::",
     "Commit": r"aurora_engine::(remote|engine::feed|write::(commit|apply|publish))|aurora_(redo|runtime::shared)::",
     "Trees, pages and buffered rows": r"aurora_(engine|page)::",

@@ -31,8 +31,20 @@ if TYPE_CHECKING:
 # What each layer may depend on: page <- redo <- proto, control <- store, engine <- runtime <- session <- sql <-
 # wire <- py.
 _BELOW_SHELL = {"page", "redo", "proto", "control", "store", "vector", "scan", "engine", "node", "coordinator"}
-_BELOW_SQL = _BELOW_SHELL | {"memory", "stack", "unicode", "runtime", "session", "datum"}
-_SQL_LAYERS = ("sql-syntax", "sql-execute", "sql-planner", "sql-schema", "sql")
+_BELOW_SQL = _BELOW_SHELL | {"memory", "stack", "unicode", "runtime", "session", "datum", "sql-syntax"}
+# Each may use the rows before its own. So the binder, the planner and the executor are compiled side by side.
+_SQL_ROWS = (
+    {"sql-catalog"},
+    {"sql-plan"},
+    {"sql-system"},
+    {"sql-binder", "sql-planner", "sql-execute"},
+    {"sql-schema"},
+    {"sql"},
+)
+_SQL_LAYERS = {
+    "sql-syntax": {"memory", "stack", "datum"},
+    **{layer: _BELOW_SQL.union(*_SQL_ROWS[:rank]) for rank, row in enumerate(_SQL_ROWS) for layer in row},
+}
 ALLOWED: dict[str, set[str]] = {
     "page": set(),
     "redo": {"page"},
@@ -58,7 +70,7 @@ ALLOWED: dict[str, set[str]] = {
     "shuttle": _BELOW_SHELL | {"memory", "runtime"},
     "session": _BELOW_SHELL | {"memory", "runtime"},
     "datum": {"memory", "stack", "unicode", "vector"},
-    **{layer: _BELOW_SQL | set(_SQL_LAYERS[:rank]) for rank, layer in enumerate(_SQL_LAYERS)},
+    **_SQL_LAYERS,
     "wire": _BELOW_SHELL | {"memory", "runtime", "session", "datum", "sql"},
     "py": _BELOW_SHELL | {"files", "memory", "runtime", "session", "datum", "sql", "wire"},
 }

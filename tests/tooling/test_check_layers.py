@@ -63,6 +63,11 @@ def test_the_allowed_edges_have_no_cycle():
         ("aurora-scan", "aurora-redo"),
         ("aurora-runtime", "aurora-py"),
         ("aurora-py", "aurora-sim"),
+        ("aurora-sql-syntax", "aurora-runtime"),
+        ("aurora-sql-syntax", "aurora-engine"),
+        ("aurora-sql-binder", "aurora-sql-execute"),
+        ("aurora-sql-planner", "aurora-sql-execute"),
+        ("aurora-sql-execute", "aurora-sql-planner"),
     ],
 )
 def test_an_edge_upwards_is_found(crate, dependency):

@@ -4,10 +4,9 @@
 //! |---|---|
 //! | `schema` | statements that change the schema |
 
+#![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "only the other SQL crates use these items")]
 
-pub mod schema;
+mod schema;
 
-use aurora_sql_execute::{catalog, client, execute, plan, settings, stored, system};
-use aurora_sql_planner::{bind, optimize};
-use aurora_sql_syntax::{error, program, recurse, syntax};
+pub use schema::*;

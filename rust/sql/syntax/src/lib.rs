@@ -4,17 +4,20 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | `error` | the SQLSTATE of each error of the engine, and the errors that several statements share |
+//! | `error` | the errors that the parser shares with the later stages |
 //! | `password` | what is stored of a password |
 //! | `syntax` | the parser, its limits, and statements that control a session |
 //! | `program` | the bodies of routines, and the parser of PL/pgSQL |
 
+#![forbid(unsafe_code)]
 #![allow(missing_docs, reason = "only the other SQL crates use these items")]
 
 pub mod error;
 pub mod password;
 pub mod program;
-pub mod syntax;
+mod syntax;
+
+pub use syntax::*;
 
 /// Runs one level of a recursion over a tree, on an additional stack if little of the current one is left.
 #[inline]

@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicPtr, Ordering};
 
 use aurora_datum::Result;
+use aurora_sql_system::client::Assignment;
+use aurora_sql_system::settings::Settings;
 use parking_lot::Mutex;
 
 use super::Inputs;
 use super::env::Env;
 use super::expression::invocation::runner_in;
-use crate::client::Assignment;
-use crate::settings::Settings;
 
 /// The settings that expressions depend on. Any role may try to change them. `current_setting` finds the others itself.
 const READ_BY_EXPRESSIONS: [&str; 10] = [

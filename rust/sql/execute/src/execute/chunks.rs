@@ -1,11 +1,11 @@
 //! Reads all rows of a row operator, for a join, an aggregate or a sort.
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_plan::{Expr, Slot};
 
 use super::env::Env;
 use super::operator::Node;
 use super::rows::bytes_of;
-use crate::plan::{Expr, Slot};
 
 /// A chunk takes at most this share of the memory limit.
 const MEMORY_SHARE: usize = 8;

@@ -7,36 +7,16 @@ use std::sync::Arc;
 
 use aurora_datum::{Result, row_id};
 use aurora_engine::{LockMode, LockWaitPolicy};
+use aurora_session::Host;
+use aurora_sql_plan::RowLock;
+use aurora_sql_system::client::FetchedRow;
+use aurora_sql_system::settings::Settings;
 
 use super::env::{CatalogCaches, Env};
 use super::expression::nested::Running;
 use super::lock::key_in_slots;
 use super::spill::RowQueue;
-use super::{Execution, Host, Inputs, Output, State};
-use crate::client::FetchedRow;
-use crate::plan::{Action, Plan, RowLock, Statement};
-use crate::settings::Settings;
-
-impl Statement {
-    /// The locks that a query takes for each row of its result, unless a table has partitions.
-    pub fn final_locks(&self) -> &[RowLock] {
-        let Action::Query(query) = &self.action else {
-            return &[];
-        };
-        let mut plan = &query.plan;
-        loop {
-            plan = match plan {
-                Plan::Limit { input, .. } | Plan::Compute { input, .. } => input,
-                Plan::Lock { locks, .. }
-                    if locks.iter().all(|lock| !lock.table.table().is_partitioned) =>
-                {
-                    return locks;
-                }
-                _ => return &[],
-            };
-        }
-    }
-}
+use super::{Execution, Inputs, Output, State};
 
 impl Execution {
     /// Starts a query, and computes nothing of it before a fetch. Its transaction must stay open.

@@ -8,7 +8,13 @@ use std::time::Instant;
 use aurora_datum::{Datum, Error, Result, SqlState, Type, Warnings};
 use aurora_engine::{Attempt, Numbering, RowView, Table, Txn};
 use aurora_page::{Lsn, ValueRef};
-use aurora_session::{Engine, LongValues, Transaction};
+use aurora_session::{Engine, Host, LongValues, Transaction};
+use aurora_sql_catalog::error::{OrSql, mysql_code};
+use aurora_sql_catalog::{Objects, Sequence, SqlColumn, SqlTable};
+use aurora_sql_plan::{Expr, Scan, Slot};
+use aurora_sql_syntax::{Privileges, recurse};
+use aurora_sql_system::settings::Settings;
+use aurora_sql_system::{Directory, Kept, Locks};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
@@ -27,13 +33,6 @@ use super::shared::SharedRows;
 use super::spool::Spool;
 use super::work::{Counts, Usage};
 use super::xmin::RowVersions;
-use crate::catalog::{Objects, Sequence, SqlColumn, SqlTable};
-use crate::error::{OrSql, mysql_code};
-use crate::plan::{Expr, Scan, Slot};
-use crate::recurse;
-use crate::settings::Settings;
-use crate::syntax::Privileges;
-use crate::system::{Directory, Kept, Locks};
 
 /// Units of work between two checks for interrupts and timeouts.
 const TICKS_PER_CHECK: u32 = 256;
@@ -99,7 +98,7 @@ impl Deref for Run {
     }
 }
 
-/// The error for a plan that breaks the rules of [`crate::plan`].
+/// The error for a plan that breaks the rules of [`aurora_sql_plan`].
 #[cold]
 pub(super) fn internal(fault: &str) -> Error {
     Error::new(SqlState::INTERNAL_ERROR, format!("invalid plan: {fault}"))
@@ -219,7 +218,7 @@ impl<'a, 'p> Env<'a, 'p> {
         run: &'p Run,
         slots: &'a mut [Datum],
         caches: &'a mut Caches<'p>,
-        host: &'a dyn super::Host,
+        host: &'a dyn Host,
         deadline: Option<Instant>,
     ) -> Env<'a, 'p> {
         Env {

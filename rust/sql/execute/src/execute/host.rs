@@ -4,11 +4,9 @@ use std::time::{Duration, Instant};
 
 use aurora_datum::{Error, Result, SqlState, interrupt};
 use aurora_runtime::with_deadline;
-use aurora_session::Waiter;
-pub use aurora_session::{Host, Via};
+use aurora_session::{Host, Via, Waiter};
+use aurora_sql_catalog::error::{OrSql, cluster_cause};
 use parking_lot::{Mutex, MutexGuard};
-
-use crate::error::{OrSql, cluster_cause};
 
 /// A waiter whose waits end at the statement's deadline.
 #[derive(Clone, Copy)]

@@ -4,6 +4,11 @@ use aurora_datum::{Datum, Implied, Result};
 use aurora_engine::{LockMode, LockWaitPolicy, Snapshot};
 use aurora_page::{KeyBuf, Lsn, Value};
 use aurora_session::ForkSafe;
+use aurora_sql_catalog::SqlTable;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_plan::{
+    Comparison, Expr, ExprKind, OuterMatch, Plan, Quantifier, RowLock, Slot, SubqueryKind,
+};
 use smallvec::SmallVec;
 
 use super::env::{Env, Run};
@@ -11,11 +16,6 @@ use super::moved_rows::lock_wherever;
 use super::operator::{Node, Operator};
 use super::rows::{Rows, is_identical, restore};
 use super::scan::searched::ReadLocks;
-use crate::catalog::SqlTable;
-use crate::error::OrSql;
-use crate::plan::{
-    Comparison, Expr, ExprKind, OuterMatch, Plan, Quantifier, RowLock, Slot, SubqueryKind,
-};
 
 /// How often a statement of MySQL's dialect reads again because a new lock has moved its snapshot. Locks that it holds
 /// do not move it, so only rows that keep arriving reach this limit. They would otherwise keep the statement from

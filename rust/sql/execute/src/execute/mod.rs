@@ -66,7 +66,13 @@ use std::time::{Duration, Instant};
 
 use aurora_datum::{Context, Datum, Result, interrupt};
 use aurora_runtime::HelperScope;
-use aurora_session::{Thread, Transaction};
+use aurora_session::{Host, Thread, Transaction};
+use aurora_sql_catalog::Needs;
+use aurora_sql_catalog::materialized::not_populated;
+use aurora_sql_plan::executor::Evaluate;
+use aurora_sql_plan::{Action, Expr, ExprKind, Plan, Query, Slot, Statement};
+use aurora_sql_syntax::recurse;
+use aurora_sql_system::settings::Settings;
 
 pub use change::supplied::{InsertRow, insert_rows};
 pub use change::triggers::{
@@ -82,22 +88,15 @@ pub use expression::invocation::{
     in_routine, install_default_runner, routine_depth, trigger_depth,
 };
 pub use expression::nested::{Running, check_not_in_use, is_within_write, locks_as_expression};
-pub use expression::standalone::{Evaluator, display_alone, evaluate_alone, within_limit};
-pub use external::{resolve_external, session_functions, target_of, with_present_names};
-pub use host::{Host, Timed, Via, statement_timeout};
-pub use scan::key_ranges::intervals;
-pub use scan::key_search::{Cover, IndexedPart};
+pub use expression::standalone::Evaluator;
+pub(crate) use expression::standalone::{Services, evaluate_alone, within_limit};
+pub use external::{target_of, with_present_names};
+pub use host::{Timed, statement_timeout};
 pub use scan::plain_reads::newer_than_snapshot;
-pub use scan::scan_method::SMALL_TABLE_ROWS;
 pub use spill::RowFile;
 pub use table_locks::TableLocks;
 pub use work::{Cost, Meter};
 
-use crate::catalog::Needs;
-use crate::catalog::materialized::not_populated;
-use crate::plan::{Action, Expr, ExprKind, Plan, Query, Slot, Statement};
-use crate::recurse;
-use crate::settings::Settings;
 use change::KeptView;
 use env::{Caches, Env, Run};
 use large_values::reserve_for;
@@ -136,7 +135,7 @@ impl Drop for Execution {
     fn drop(&mut self) {
         if self._run.statement.needs.large_stack {
             // The tree of operators is as deep as the plan.
-            crate::syntax::with_large_stack(|| {
+            aurora_sql_syntax::with_large_stack(|| {
                 self.state.output = Output::Ended;
                 self.state.caches = Caches::default();
             });
@@ -312,14 +311,6 @@ pub fn explain(
     state.enter(host, |env, _| explain::statement(env, explained, ran))
 }
 
-/// The value of an expression without tables, parameters or subqueries.
-pub fn evaluate_constant(expr: &Expr, slot_count: usize, context: &Context) -> Result<Datum> {
-    evaluating(slot_count, context, None, |evaluate| evaluate(expr, &[]))
-}
-
-/// Computes an expression for a row, whose values are in the first slots.
-pub type Evaluate<'a, 'e> = dyn FnMut(&'e Expr, &[Datum]) -> Result<Datum> + 'a;
-
 /// Lets `work` compute many expressions without tables, parameters or subqueries. Sequences need `within`.
 pub fn evaluating<'e, T>(
     slot_count: usize,
@@ -327,7 +318,7 @@ pub fn evaluating<'e, T>(
     within: Option<(&Arc<Transaction>, &Arc<Settings>, &dyn Host)>,
     work: impl FnOnce(&mut Evaluate<'_, 'e>) -> Result<T>,
 ) -> Result<T> {
-    let run = run_without_tables(Vec::new(), context, within);
+    let run = run_without_tables(context, within);
     let mut state = State::new(&run);
     state.slots.resize(slot_count, Datum::Null);
     let host: &dyn Host = within.map_or(&Thread, |(.., host)| host);
@@ -343,7 +334,6 @@ pub fn evaluating<'e, T>(
 }
 
 fn run_without_tables(
-    slot_names: Vec<String>,
     context: &Context,
     within: Option<(&Arc<Transaction>, &Arc<Settings>, &dyn Host)>,
 ) -> Run {
@@ -351,7 +341,7 @@ fn run_without_tables(
         action: Action::Query(Query::new(Plan::one_row(), Vec::new())),
         columns: None,
         parameters: Vec::new(),
-        slot_names,
+        slot_names: Vec::new(),
         shared: Vec::new(),
         changes: Default::default(),
         tables: Vec::new(),
@@ -517,7 +507,7 @@ impl<'p> Output<'p> {
             let start = out.len();
             if !self.next(env, out)? {
                 match env.run.statement.needs.large_stack {
-                    true => crate::syntax::with_large_stack(|| *self = Output::Ended),
+                    true => aurora_sql_syntax::with_large_stack(|| *self = Output::Ended),
                     false => *self = Output::Ended,
                 }
                 break;

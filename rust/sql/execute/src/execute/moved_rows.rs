@@ -5,11 +5,11 @@
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Isolation, LockMode, LockWaitPolicy, MovedRows, RowPlace};
 use aurora_page::{KeyBuf, Lsn, ObjectId};
+use aurora_sql_catalog::SqlTable;
+use aurora_sql_plan::Slot;
 
 use super::env::Env;
 use super::lock::lock_row;
-use crate::catalog::SqlTable;
-use crate::plan::Slot;
 
 /// The moves of some tables between two snapshots.
 #[derive(Default)]

@@ -1,6 +1,9 @@
 //! The interface of operators, and the tree of them that mirrors a plan.
 
 use aurora_datum::Result;
+use aurora_sql_plan::{Expr, JoinKind, Plan, Scan, SetKind, Slot};
+use aurora_sql_syntax::recurse;
+use aurora_sql_system::settings::BatchMode;
 
 use super::aggregate::HashAggregate;
 use super::batch::{Morsel, Packer, Stage, Supply, is_worth_packing};
@@ -24,9 +27,6 @@ use super::streaming::{Compute, CountingLimit, Filter, Limit};
 use super::window::WindowScan;
 use super::with::{With, WithScan};
 use super::work::Call;
-use crate::plan::{Expr, JoinKind, Plan, Scan, SetKind, Slot};
-use crate::recurse;
-use crate::settings::BatchMode;
 
 pub(super) trait Operator<'p>: Send {
     /// Goes before the first row. It may be called again at any time, and then sees the new outer slots.

@@ -4,14 +4,14 @@ use std::borrow::Cow;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_page::ObjectId;
+use aurora_sql_catalog::{Authority, Guarded, SqlTable, hashed_oid};
+use aurora_sql_plan::{Expr, Partition, PartitionTree, Partitioning, Slot};
+use aurora_sql_syntax::Privileges;
+use aurora_sql_system::about_table;
 use smallvec::SmallVec;
 
 use super::env::{Env, internal};
 use super::expression::standalone::evaluate_alone;
-use crate::catalog::{Authority, Guarded, SqlTable, hashed_oid};
-use crate::plan::{Expr, Partition, PartitionTree, Partitioning, Slot};
-use crate::syntax::Privileges;
-use crate::system::about_table;
 
 /// Gives the value of the root's column at a position.
 type Row<'a> = &'a dyn Fn(usize) -> Datum;
@@ -92,7 +92,7 @@ impl<'p> Env<'_, 'p> {
         Ok((table, Cow::Borrowed(slots)))
     }
 
-    /// The value of [`crate::plan::PARTITION_FUNCTION`].
+    /// The value of [`aurora_sql_plan::PARTITION_FUNCTION`].
     pub fn partition_oid(&self, arguments: &[Datum]) -> Result<Datum> {
         let misused = || Error::unsupported("calling this function").with_hint("select tableoid");
         let [Datum::Int(id), values @ ..] = arguments else {

@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_memory::Allowance;
+use aurora_sql_plan::Slot;
 use rustc_hash::FxHasher;
 
-use crate::plan::Slot;
-pub(super) use crate::plan::is_identical;
+pub(super) use aurora_sql_plan::is_identical;
 
 /// A reservation takes at most this much more than it needs, so that threads seldom touch the shared counter.
 const SPARE_BYTES_MAX: usize = 64 << 10;

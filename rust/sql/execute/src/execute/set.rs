@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_scan::collation::Order;
+use aurora_sql_plan::collation::key_of;
+use aurora_sql_plan::{Plan, Query, SetKind, Slot, SortKey};
 
 use super::batch::{Morsel, Output, Stage, Supply, is_worth_packing};
 use super::env::{Env, Run, internal};
@@ -12,8 +14,6 @@ use super::operator::{Node, Operator};
 use super::parallel_query::key_filter::KeyFilter;
 use super::rows::{KeySet, Rows, gather, restore};
 use super::sort::sorter::{Direction, Sorted, Sorter, compare_rows};
-use crate::collation::key_of;
-use crate::plan::{Plan, Query, SetKind, Slot, SortKey};
 
 /// An input, and the slots of its columns.
 struct Branch<'p> {

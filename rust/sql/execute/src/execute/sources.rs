@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Body, Datum, Result, RowIter};
+use aurora_sql_plan::{Expr, ExprKind, RoutineCall, SetCall, Slot};
 
 use super::env::{Env, internal};
 use super::expression::invocation::SetRows;
@@ -10,7 +11,6 @@ use super::external;
 use super::operator::Operator;
 use super::rows::{Rows, restore};
 use crate::execute::change::triggers::TransitionTable;
-use crate::plan::{Expr, ExprKind, RoutineCall, SetCall, Slot};
 
 pub(super) struct ValuesScan<'p> {
     rows: &'p [Vec<Expr>],

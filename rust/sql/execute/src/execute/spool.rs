@@ -1,12 +1,12 @@
 //! Keeps the rows of an operator for readers that need them again.
 
 use aurora_datum::{Error, Result, SqlState};
+use aurora_sql_plan::Slot;
 
 use super::env::{Env, Run};
 use super::operator::Node;
 use super::rows::restore;
 use super::spill::RowQueue;
-use crate::plan::Slot;
 
 /// The rows of an operator that runs once, and only as far as they are read.
 pub(super) struct Spool<'p> {

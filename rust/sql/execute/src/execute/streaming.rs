@@ -1,6 +1,7 @@
 //! Operators that pass on the rows of one input as they come.
 
 use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_sql_plan::{Expr, Slot};
 
 use super::batch::{Morsel, Stage, Supply};
 use super::env::{Env, Run};
@@ -8,7 +9,6 @@ use super::expression::integer_of;
 use super::operator::{Node, Operator};
 use super::parallel_query::key_filter::KeyFilter;
 use super::rows::gather;
-use crate::plan::{Expr, Slot};
 
 pub(super) struct Filter<'p> {
     pub input: Node<'p>,

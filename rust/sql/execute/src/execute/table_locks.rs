@@ -9,13 +9,13 @@ use std::collections::BTreeSet;
 
 use aurora_datum::Result;
 use aurora_engine::{Attempt, COMMIT_GATE, Isolation, LockMode, LockWaitPolicy, WRITERS_ENTRY};
-use aurora_session::Transaction;
+use aurora_session::{Host, Transaction};
+use aurora_sql_catalog::{Guarded, internal_name};
+use aurora_sql_plan::{Action, Change, ChangeKind, Leaf, Partition, Partitioning, Plan, Statement};
+use aurora_sql_system::settings::Settings;
 
 use super::env::Env;
-use super::host::{Host, Timed};
-use crate::catalog::{Guarded, internal_name};
-use crate::plan::{Action, Change, ChangeKind, Leaf, Partition, Partitioning, Plan, Statement};
-use crate::settings::Settings;
+use super::host::Timed;
 
 /// The table locks of a statement.
 #[derive(Default)]

@@ -1,11 +1,11 @@
 //! A WITH query that depends on an outer row. All its readers get the same rows until that row changes.
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_plan::{Query, Slot};
 
 use super::env::{Env, internal};
 use super::operator::{Node, Operator};
 use super::spool::Spool;
-use crate::plan::{Query, Slot};
 
 pub(super) struct With<'p> {
     id: Slot,

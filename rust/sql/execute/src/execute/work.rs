@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 
 use aurora_engine::PageReads;
 use aurora_runtime::ScanReport;
+use aurora_sql_plan::{Action, Scan};
 use parking_lot::Mutex;
 
 use super::env::{Env, Run, address};
 use super::parallel_query::key_filter::KeyFilter;
-use crate::plan::{Action, Scan};
 
 /// What some work on one thread has taken.
 #[derive(Clone, Copy, Default)]

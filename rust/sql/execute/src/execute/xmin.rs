@@ -10,14 +10,14 @@ use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_engine::{RowWriter, Snapshot};
 use aurora_page::{KeyBuf, ObjectId};
 use aurora_session::ForkSafe;
+use aurora_sql_catalog::SqlTable;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_plan::Slot;
 use rustc_hash::FxHashMap;
 
 use super::env::Env;
 use super::lock::key_in_slots;
 use super::rows::Reservation;
-use crate::catalog::SqlTable;
-use crate::error::OrSql;
-use crate::plan::Slot;
 
 /// The versions of rows that a statement sees.
 #[derive(Default)]
@@ -111,7 +111,7 @@ impl Env<'_, '_> {
             .grow(bytes)
     }
 
-    /// The value of [`crate::plan::XMIN_FUNCTION`].
+    /// The value of [`aurora_sql_plan::XMIN_FUNCTION`].
     pub fn xmin(&self, arguments: &[Datum]) -> Result<Datum> {
         let misused = || Error::unsupported("calling this function").with_hint("select xmin");
         let [Datum::Int(tree), Datum::Int(relation), key @ ..] = arguments else {

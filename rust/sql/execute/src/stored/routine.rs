@@ -2,15 +2,19 @@
 
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_scan::expr::{Datum as StoredDatum, EvalError, SqlRoutine, install_sql_compiler};
+use aurora_sql_catalog::SqlColumn;
+use aurora_sql_catalog::mysql::notes;
+use aurora_sql_plan::executor::install_executor;
+use aurora_sql_plan::stored::{Code, Program};
 
-use super::code::{Code, Program};
-use crate::catalog::SqlColumn;
-use crate::catalog::mysql::notes;
-use crate::execute::{SessionCheck, evaluate_alone, lenient_context, within_limit, writer_context};
+use crate::execute::{
+    Services, SessionCheck, evaluate_alone, lenient_context, within_limit, writer_context,
+};
 
-/// Lets the engine compute SQL calls and read collations. Call it before the process writes to a cluster, through any
-/// interface.
+/// Lets the engine compute SQL calls and read collations, and the planner compute constants. Call it before the process
+/// uses a cluster, through any interface.
 pub fn install_sql_calls() {
+    install_executor(&Services);
     aurora_engine::install_padding_rule(notes::pads);
     aurora_scan::expr::install_sql_rules(super::rules::rules_of);
     aurora_session::install_text_types(super::text_types::text_type);

@@ -3,9 +3,8 @@
 
 use aurora_datum::{Datum, Type};
 use aurora_scan::expr::Rules;
-
-use super::code::Code;
-use crate::plan::{Expr, ExprKind, KEY_FUNCTIONS, KeyRule};
+use aurora_sql_plan::stored::Code;
+use aurora_sql_plan::{Expr, ExprKind, KEY_FUNCTIONS, KeyRule};
 
 /// Functions and operators that treat all characters alike, or have tables of their own that never change.
 const IGNORE_UNICODE: &[&str] = &[

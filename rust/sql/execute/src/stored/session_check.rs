@@ -5,11 +5,11 @@ use std::sync::Arc;
 use aurora_datum::{Error, Result, Volatility};
 use aurora_engine::{NEEDS_SESSION, Table};
 use aurora_scan::expr::{ColumnName, Expr as Stored};
+use aurora_sql_catalog::{Objects, position_of_id};
+use aurora_sql_plan::stored::Code;
+use aurora_sql_plan::{Expr, ExprKind};
 
-use super::code::Code;
-use crate::catalog::{Objects, position_of_id};
 use crate::execute::SessionCheck;
-use crate::plan::{Expr, ExprKind};
 
 /// The stored copy of a function lacks its owner and its database.
 fn use_originals(expr: &mut Expr, objects: &Objects) -> Option<()> {

@@ -7,11 +7,10 @@ use aurora_engine::Declaration;
 use aurora_page::{DataType, Value, ValueRef};
 use aurora_scan::expr::{Expr as Stored, Literal, SqlCall};
 use aurora_session::{Form, TextType};
-
-use super::Translator;
-use crate::catalog::{SqlColumn, TextCollation, declared_type};
-use crate::execute::evaluate_constant;
-use crate::plan::{Comparison, Expr, ExprKind, KeyRule};
+use aurora_sql_catalog::{SqlColumn, TextCollation, declared_type};
+use aurora_sql_plan::executor::evaluate_constant;
+use aurora_sql_plan::stored::{Translator, unrestricted};
+use aurora_sql_plan::{Comparison, Expr, ExprKind, KeyRule};
 
 /// The type of a column that stores text, and is not plain text in the order of its code points.
 pub struct TextColumn {
@@ -120,7 +119,7 @@ impl TextColumn {
 
 impl TextType for TextColumn {
     fn name(&self) -> String {
-        let ty = super::unrestricted(self.column.ty);
+        let ty = unrestricted(self.column.ty);
         match self.column.collation {
             Some(collation) => format!("{ty} COLLATE {:?}", &*collation.name),
             None => ty.to_string(),

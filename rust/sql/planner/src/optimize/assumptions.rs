@@ -9,11 +9,12 @@ use std::sync::Arc;
 use aurora_datum::{Context, Datum, Result, Volatility};
 use aurora_page::{Value, ValueRef};
 use aurora_scan::expr::BoundExpr;
+use aurora_sql_catalog::{SqlTable, key_value};
+use aurora_sql_plan::executor::evaluate_constant;
+use aurora_sql_plan::key_ranges::intervals;
+use aurora_sql_plan::{Expr, ExprKind, Probe, Search};
 
 use super::Statistics;
-use crate::catalog::{SqlTable, key_value};
-use crate::execute::{evaluate_constant, intervals};
-use crate::plan::{Expr, ExprKind, Probe, Search};
 
 /// A plan is replaced when a number of rows differs from the assumed one by this factor.
 const ROWS_FACTOR_MAX: f64 = 4.0;

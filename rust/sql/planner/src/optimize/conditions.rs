@@ -2,11 +2,11 @@
 
 use aurora_datum::{Datum, Type, Volatility};
 use aurora_page::TIME_US_END;
+use aurora_sql_plan::{Comparison, Expr, ExprKind, Plan, Slot, SlotSet, substitute};
+use aurora_sql_syntax::recurse;
 
 use crate::optimize::scans::facts::is_indexed;
-pub(super) use crate::plan::equality;
-use crate::plan::{Comparison, Expr, ExprKind, Plan, Slot, SlotSet, substitute};
-use crate::recurse;
+pub(super) use aurora_sql_plan::equality;
 
 /// An OR of more equalities is tested through a hash table.
 const EQUALITIES_MAX: usize = 8;

@@ -2,8 +2,11 @@
 //! the rows of one `k`.
 
 use aurora_datum::{Datum, Result, Type};
+use aurora_sql_catalog::AccessPaths;
+use aurora_sql_plan::{
+    Expr, ExprKind, JoinKind, Plan, Slot, SlotSet, Subquery, SubqueryKind, is_null_with, substitute,
+};
 
-use crate::catalog::AccessPaths;
 use crate::optimize::conditions::equality;
 use crate::optimize::cost::{Estimate, Goal, Planned};
 use crate::optimize::joins::method::Side;
@@ -12,9 +15,6 @@ use crate::optimize::scans::access::indexed_by;
 use crate::optimize::system_lookup::reads_only_catalog;
 use crate::optimize::unnest::{LaterJoin, decorrelated};
 use crate::optimize::{Optimizer, take};
-use crate::plan::{
-    Expr, ExprKind, JoinKind, Plan, Slot, SlotSet, Subquery, SubqueryKind, is_null_with, substitute,
-};
 
 /// With fewer outer rows, a join saves nothing.
 const RUNS_MIN: f64 = 2.0;

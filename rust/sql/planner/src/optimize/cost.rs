@@ -2,10 +2,10 @@
 //!
 //! The unit of cost is the time to read one row from a range of the primary key.
 
-use crate::catalog::AccessPaths;
-use crate::execute::SMALL_TABLE_ROWS;
+use aurora_sql_catalog::AccessPaths;
+use aurora_sql_plan::{Expr, ExprKind, Plan, SMALL_TABLE_ROWS, SortKey};
+
 use crate::optimize::Optimizer;
-use crate::plan::{Expr, ExprKind, Plan, SortKey};
 
 /// Finding a key in a tree.
 pub(super) const SEEK_COST: f64 = 12.0;

@@ -1,7 +1,8 @@
 //! Columns that equalities make equal. With `a = b AND b = c`, the tables of `a` and `c` can be joined first.
 
+use aurora_sql_plan::{Comparison, Expr, ExprKind, SlotSet};
+
 use crate::optimize::conditions::equality;
-use crate::plan::{Comparison, Expr, ExprKind, SlotSet};
 
 /// Each class has columns that are equal in all rows of the result.
 pub(super) struct Equivalences(Vec<Vec<Expr>>);

@@ -1,17 +1,17 @@
 //! Aggregates and DISTINCT. On an ordered input they can give their first rows early, and `min` or `max` is one row.
 
 use aurora_datum::{Datum, Result, Type};
+use aurora_sql_catalog::AccessPaths;
+use aurora_sql_plan::{
+    Aggregate, AggregateCall, Comparison, Expr, ExprKind, JoinKind, Plan, SMALL_TABLE_ROWS, Slot,
+    SlotSet, SortKey,
+};
 
-use crate::catalog::AccessPaths;
-use crate::execute::SMALL_TABLE_ROWS;
 use crate::optimize::conditions::{take_independent, take_on_collation_keys, take_through};
 use crate::optimize::cost::{COSTLY, Estimate, Goal, Planned, ROW_COST, batched_cost};
 use crate::optimize::scans::bounds::has_fixed_offset;
 use crate::optimize::stages::may_have_stages;
 use crate::optimize::{Optimizer, Source, take};
-use crate::plan::{
-    Aggregate, AggregateCall, Comparison, Expr, ExprKind, JoinKind, Plan, Slot, SlotSet, SortKey,
-};
 
 /// The storage nodes compute the groups of a scan in batches.
 const BATCH_ROW_COST: f64 = 0.1;

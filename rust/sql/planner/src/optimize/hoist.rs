@@ -3,18 +3,18 @@
 //! `x > (SELECT ...)` becomes `x > value`, below a join with one row that has the value.
 
 use aurora_datum::{Datum, Type, Volatility};
+use aurora_sql_catalog::AccessPaths;
+use aurora_sql_plan::{
+    Action, Comparison, Expr, ExprKind, Plan, Quantifier, Slot, SlotSet, Statement, SubqueryKind,
+    substitute,
+};
+use aurora_sql_syntax::recurse;
 
-use crate::catalog::AccessPaths;
 use crate::optimize::Optimizer;
 use crate::optimize::conditions::can_fail;
 use crate::optimize::inverted::has_inverted_index;
 use crate::optimize::prune::{fixed_by, has_unique_key};
 use crate::optimize::unnest::searchable_in;
-use crate::plan::{
-    Action, Comparison, Expr, ExprKind, Plan, Quantifier, Slot, SlotSet, Statement, SubqueryKind,
-    substitute,
-};
-use crate::recurse;
 
 /// Each value adds a level to the plan, so an OR keeps the subqueries beyond so many.
 const VALUES_MAX: usize = 32;

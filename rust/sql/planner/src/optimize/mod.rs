@@ -49,21 +49,21 @@ mod unnest;
 use std::sync::Arc;
 
 use aurora_datum::Result;
+use aurora_sql_catalog::AccessPaths;
+use aurora_sql_plan::{
+    Action, Change, Expr, ExprKind, PartitionTree, Plan, Query, Slot, SlotSet, Statement,
+};
 use rustc_hash::FxHashMap;
 
 pub use assumptions::{Assumptions, Values};
 pub use estimates::statistics::{SampleCache, Statistics};
 pub use record::Record;
 
-use crate::catalog::AccessPaths;
 use crate::optimize::assumptions::Assumption;
 use crate::optimize::cost::{COSTLY, Estimate, Goal, Planned};
 use crate::optimize::estimates::columns::ColumnEstimate;
 use crate::optimize::estimates::estimate::Memo;
 use crate::optimize::shared::SharedQuery;
-use crate::plan::{
-    Action, Change, Expr, ExprKind, PartitionTree, Plan, Query, Slot, SlotSet, Statement,
-};
 
 /// The operators that may be planned a second time, in search of a better plan. The search is exponential in the depth of
 /// a statement, so it needs an end.

@@ -1,16 +1,16 @@
 //! Sorts, windows and limits. They ask their inputs for an order and for few rows.
 
 use aurora_datum::{Datum, Result, Type, resolve_operator};
+use aurora_sql_catalog::AccessPaths;
+use aurora_sql_plan::{
+    Comparison, Expr, ExprKind, FrameBound, FrameUnit, Plan, SlotSet, SortKey, Window, WindowCall,
+    WindowFunction, substitute,
+};
 
-use crate::catalog::AccessPaths;
 use crate::optimize::Optimizer;
 use crate::optimize::cost::{Estimate, Goal, ROW_COST};
 use crate::optimize::estimates::estimate::LIST_LENGTH;
 use crate::optimize::take;
-use crate::plan::{
-    Comparison, Expr, ExprKind, FrameBound, FrameUnit, Plan, SlotSet, SortKey, Window, WindowCall,
-    WindowFunction, substitute,
-};
 
 /// The number of first keys that two orders share.
 fn shared_keys(a: &[SortKey], b: &[SortKey]) -> usize {

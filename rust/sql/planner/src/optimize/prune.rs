@@ -2,19 +2,19 @@
 
 use aurora_datum::Result;
 use aurora_engine::Timing;
+use aurora_sql_catalog::AccessPaths;
+use aurora_sql_catalog::partitions::parent_id;
+use aurora_sql_plan::{
+    Action, Aggregate, Comparison, Expr, ExprKind, Join, JoinKind, Plan, Quantifier, Scan, SetKind,
+    Slot, SlotSet, Statement,
+};
+use aurora_sql_syntax::recurse;
 
-use crate::catalog::AccessPaths;
-use crate::catalog::partitions::parent_id;
 use crate::optimize::conditions::can_fail;
 use crate::optimize::scans::access::{entry_columns, only_index};
 use crate::optimize::scans::facts::{collated_equality, settled_columns};
 use crate::optimize::scans::paths::key_columns;
 use crate::optimize::{Optimizer, take};
-use crate::plan::{
-    Action, Aggregate, Comparison, Expr, ExprKind, Join, JoinKind, Plan, Quantifier, Scan, SetKind,
-    Slot, SlotSet, Statement,
-};
-use crate::recurse;
 
 /// The slots that a statement's result and its expressions read. Only the choice of an index needs them.
 pub(super) fn read_slots(statement: &Statement) -> SlotSet {

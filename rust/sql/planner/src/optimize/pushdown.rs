@@ -1,6 +1,8 @@
 //! Moves conditions and goals towards the scans, and estimates each operator.
 
 use aurora_datum::Result;
+use aurora_sql_plan::{Expr, ExprKind, PartitionTree, Plan, SlotSet, SubqueryKind, substitute};
+use aurora_sql_syntax::recurse;
 
 use crate::optimize::conditions::{
     split_all, take_independent, take_on_collation_keys, take_through, varies_by_row,
@@ -11,8 +13,6 @@ use crate::optimize::order::compute_after_sort;
 use crate::optimize::scans::nearest::constant_columns;
 use crate::optimize::system_lookup::reads_only_catalog;
 use crate::optimize::{Optimizer, take};
-use crate::plan::{Expr, ExprKind, PartitionTree, Plan, SlotSet, SubqueryKind, substitute};
-use crate::recurse;
 
 /// PostgreSQL moves no condition with such a subquery into another query.
 fn is_subquery_for_each_row(expr: &Expr) -> bool {

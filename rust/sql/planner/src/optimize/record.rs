@@ -6,11 +6,11 @@
 use std::cell::RefCell;
 use std::mem::{Discriminant, discriminant};
 
+use aurora_sql_plan::{Estimates, Plan, SlotSet};
 use rustc_hash::FxHashMap;
 
 use crate::optimize::Optimizer;
 use crate::optimize::cost::Planned;
-use crate::plan::{Estimates, Plan, SlotSet};
 
 /// An operator's kind, the numbers of operators and of expressions in its tree, and the slots that they write and read.
 type Outline = (Discriminant<Plan>, [usize; 2], [SlotSet; 2]);

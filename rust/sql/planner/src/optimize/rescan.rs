@@ -1,10 +1,12 @@
 //! Prepares a correlated scan that no index serves, so that the executor can switch it to a hash table.
 
 use aurora_datum::Result;
+use aurora_sql_catalog::AccessPaths;
+use aurora_sql_plan::{
+    Access, Expr, KeySearch, Plan, Range, Rescan, Scan, Search, SlotSet, Wanted,
+};
 
-use crate::catalog::AccessPaths;
 use crate::optimize::Optimizer;
-use crate::plan::{Access, Expr, KeySearch, Plan, Range, Rescan, Scan, Search, SlotSet, Wanted};
 
 /// If a run finds more of the rows, a scan in batches is about as fast as taking the matches one by one.
 const FOUND_SHARE_MAX: f64 = 0.1;

@@ -1,9 +1,9 @@
 //! Which errors an expression or a plan can raise. A rewrite that changes the rows on which they run must know that.
 
 use aurora_datum::{Datum, Numeric, Type};
+use aurora_sql_plan::{Expr, ExprKind, Plan, SubqueryKind, WindowFunction};
 
 use crate::optimize::assumptions::{Values, has_parameter};
-use crate::plan::{Expr, ExprKind, Plan, SubqueryKind, WindowFunction};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Risk {

@@ -1,13 +1,13 @@
 //! Decides the parts of conditions that read no row. `$1 IS NULL OR email = $1` then becomes `email = $1`, or nothing.
 
 use aurora_datum::Datum;
+use aurora_sql_catalog::AccessPaths;
+use aurora_sql_plan::{Expr, ExprKind};
+use aurora_sql_syntax::recurse;
 
-use crate::catalog::AccessPaths;
 use crate::optimize::Optimizer;
 use crate::optimize::assumptions::{Assumption, is_immutable};
 use crate::optimize::conditions::split;
-use crate::plan::{Expr, ExprKind};
-use crate::recurse;
 
 fn is_constant(condition: &Expr, truth: bool) -> bool {
     matches!(condition.kind, ExprKind::Constant(Datum::Bool(value)) if value == truth)

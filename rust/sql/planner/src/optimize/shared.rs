@@ -4,16 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use aurora_datum::{Result, Type};
+use aurora_sql_plan::{
+    Action, Change, Expr, ExprKind, JoinKind, Plan, Query, Slot, SlotSet, Statement, substitute,
+};
+use aurora_sql_syntax::recurse;
 
 use crate::optimize::assumptions::Values;
 use crate::optimize::conditions::{implied_for, split_all};
 use crate::optimize::estimates::estimate::LIST_LENGTH;
 use crate::optimize::risk::Risk;
 use crate::optimize::{Optimizer, take};
-use crate::plan::{
-    Action, Change, Expr, ExprKind, JoinKind, Plan, Query, Slot, SlotSet, Statement, substitute,
-};
-use crate::recurse;
 
 /// How a shared query is narrowed for its readers.
 #[derive(Clone, Default)]

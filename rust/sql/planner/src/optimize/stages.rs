@@ -6,17 +6,17 @@
 //! The second stage combines the results of the first: for example, it sums the counts.
 
 use aurora_datum::{Datum, Numeric, Result, Type, resolve_function, resolve_operator};
+use aurora_sql_plan::{
+    Aggregate, AggregateCall, Expr, ExprKind, JoinKind, Plan, Scan, Slot, SlotSet, is_null_with,
+    substitute,
+};
+use aurora_sql_syntax::recurse;
 
 use crate::optimize::conditions::{split_all, take_independent};
 use crate::optimize::cost::{Goal, Planned};
 use crate::optimize::groups::is_repeatable;
 use crate::optimize::risk::Risk;
 use crate::optimize::{Optimizer, take};
-use crate::plan::{
-    Aggregate, AggregateCall, Expr, ExprKind, JoinKind, Plan, Scan, Slot, SlotSet, is_null_with,
-    substitute,
-};
-use crate::recurse;
 
 /// A table is grouped before a join only if each group has so many rows.
 const GROUP_ROWS_MIN: f64 = 8.0;

@@ -1,13 +1,13 @@
 //! Plans the subqueries that have not become joins.
 
 use aurora_datum::{Result, Type};
+use aurora_sql_plan::{Expr, ExprKind, Quantifier, Query, Subquery, SubqueryKind};
 
 use crate::optimize::Optimizer;
 use crate::optimize::conditions::equality;
 use crate::optimize::cost::{Estimate, Goal};
 use crate::optimize::groups::is_repeatable;
 use crate::optimize::unnest::{decorrelated, existence};
-use crate::plan::{Expr, ExprKind, Quantifier, Query, Subquery, SubqueryKind};
 
 /// Putting a row of a subquery into a hash table.
 const HASHED_ROW_COST: f64 = 2.0;

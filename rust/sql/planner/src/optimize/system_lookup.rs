@@ -5,18 +5,18 @@
 //! executor changes from lookups to a hash table once there have been many.
 
 use aurora_datum::{Error, Result, SqlState, Type};
+use aurora_sql_plan::{
+    Comparison, Expr, ExprKind, Join, JoinKind, Lookup, LookupTest, Plan, Quantifier, SetCall,
+    SetKind, Slot, SlotSet, rejects_nulls,
+};
+use aurora_sql_syntax::recurse;
+use aurora_sql_system::{KeyKind, key_kind, relation_number, rows_per_table};
 
 use crate::optimize::Optimizer;
 use crate::optimize::conditions::{implied_lists, split, split_all, take_independent};
 use crate::optimize::cost::{Estimate, Goal, Planned, ROW_COST};
 use crate::optimize::estimates::estimate::{LIST_LENGTH, written_length};
 use crate::optimize::joins::method::Side;
-use crate::plan::{
-    Comparison, Expr, ExprKind, Join, JoinKind, Lookup, LookupTest, Plan, Quantifier, SetCall,
-    SetKind, Slot, SlotSet, rejects_nulls,
-};
-use crate::recurse;
-use crate::system::{KeyKind, key_kind, relation_number, rows_per_table};
 
 /// Plans outlive schema changes, so they assume this many tables.
 const TABLES: f64 = 1000.0;

@@ -1,11 +1,11 @@
 //! Set operations. The inputs of a union take its conditions, and are merged if that gives an order cheaply.
 
 use aurora_datum::{Result, Type};
+use aurora_sql_plan::{Expr, Plan, Query, SetKind, Slot, SlotSet, substitute};
 
 use crate::optimize::Optimizer;
 use crate::optimize::cost::{Estimate, Goal, Planned, ROW_COST};
 use crate::optimize::take;
-use crate::plan::{Expr, Plan, Query, SetKind, Slot, SlotSet, substitute};
 
 /// An expression over the columns of a set operation, as one over those of an input.
 fn in_input(expr: &Expr, slots: &[Slot], input: &Query) -> Expr {

@@ -1,15 +1,15 @@
 //! Turns the subqueries of conditions into joins. A subquery that does not fit runs once for each outer row.
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_plan::{
+    Expr, ExprKind, JoinKind, Plan, Quantifier, Scan, Slot, SlotSet, Subquery, SubqueryKind,
+    substitute,
+};
 
 use crate::optimize::Optimizer;
 use crate::optimize::conditions::{equality, split, split_all, take_independent};
 use crate::optimize::cost::{Goal, SEEK_COST};
 use crate::optimize::scans::access::indexed_by;
-use crate::plan::{
-    Expr, ExprKind, JoinKind, Plan, Quantifier, Scan, Slot, SlotSet, Subquery, SubqueryKind,
-    substitute,
-};
 
 /// A join that follows the inner joins: its kind, its right side and its conditions.
 pub(super) type LaterJoin = (JoinKind, Plan, Vec<Expr>);

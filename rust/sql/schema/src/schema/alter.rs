@@ -4,6 +4,17 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Alter, NewConstraint, SchemaChange, Subject, Table};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::materialized::refuse_materialized;
+use aurora_sql_catalog::partitions::parent_id;
+use aurora_sql_catalog::{
+    Serial, SqlColumn, SqlTable, constraint_member, has_key, is_unique_constraint, no_relation,
+    note, primary_key, tuning, visible_column, visible_indexes,
+};
+use aurora_sql_plan::Expr;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::tables::{AlterTable, Clauses, TableAction};
+use aurora_sql_syntax::{ObjectAction, ObjectKind, name_of};
 use sqlparser::ast::{self, AlterColumnOperation, AlterTableOperation as Action, DropBehavior};
 
 use super::Ddl;
@@ -13,16 +24,6 @@ use super::create::second_primary_key;
 use super::names::{Names, index_specs};
 use super::objects::{Found, Item};
 use super::rewrite::Rewrite;
-use crate::catalog::materialized::refuse_materialized;
-use crate::catalog::partitions::parent_id;
-use crate::catalog::{
-    Serial, SqlColumn, SqlTable, constraint_member, has_key, is_unique_constraint, no_relation,
-    note, primary_key, tuning, visible_column, visible_indexes,
-};
-use crate::error::{OrSql, fail};
-use crate::plan::Expr;
-use crate::syntax::tables::{AlterTable, Clauses, TableAction};
-use crate::syntax::{ObjectAction, ObjectKind, name_of};
 
 /// An ALTER TABLE under way.
 pub(super) struct Alteration<'a> {
@@ -32,7 +33,7 @@ pub(super) struct Alteration<'a> {
 }
 
 fn applies_to_materialized(action: &TableAction) -> bool {
-    use crate::syntax::tables::Tuning::{
+    use aurora_sql_syntax::tables::Tuning::{
         ClusterOn, Column, Parameters, ReplicaIdentity, Unchanged,
     };
     match action {

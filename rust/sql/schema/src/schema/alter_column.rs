@@ -3,6 +3,13 @@
 use aurora_datum::{Error, Field, Modifier, Result, SqlState, Type, quoted};
 use aurora_engine::{Alter, EngineError, NewConstraint, SchemaChange, Table};
 use aurora_page::{Value, widens};
+use aurora_sql_binder::bind_assigned;
+use aurora_sql_catalog::error::cluster_cause;
+use aurora_sql_catalog::{ColumnDefault, OwnRange, SqlColumn, included_columns, visible_column};
+use aurora_sql_plan::Expr;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::name_of;
+use aurora_sql_syntax::tables::Clauses;
 use sqlparser::ast::{self, AlterColumnOperation as Action};
 
 use super::alter::Alteration;
@@ -13,12 +20,6 @@ use super::foreign_keys::{check_column, check_default, is_stored_alike};
 use super::keys::generation_of;
 use super::names::check_new_column;
 use super::recompute::has_expression_on;
-use crate::bind::bind_assigned;
-use crate::catalog::{ColumnDefault, OwnRange, SqlColumn, included_columns, visible_column};
-use crate::error::{cluster_cause, fail};
-use crate::plan::Expr;
-use crate::syntax::name_of;
-use crate::syntax::tables::Clauses;
 
 impl Alteration<'_> {
     pub fn add_column(&mut self, def: &ast::ColumnDef, clauses: &Clauses) -> Result<()> {
@@ -109,7 +110,7 @@ impl Alteration<'_> {
             column,
         })) {
             Err(error) if error.state() == SqlState::NOT_NULL_VIOLATION => {
-                Err(crate::system::contains_nulls(self.table.name(), name).with_hint(remedy))
+                Err(aurora_sql_system::contains_nulls(self.table.name(), name).with_hint(remedy))
             }
             applied => applied,
         }

@@ -1,13 +1,13 @@
 //! Column definitions.
 
 use aurora_datum::{Modifier, Result, SqlState, Type};
+use aurora_sql_catalog::{ColumnDefault, Sequence, SqlColumn};
+use aurora_sql_syntax::error::{fail, syntax_error};
+use aurora_sql_syntax::{name_of, parse_sequence_options};
 use sqlparser::ast::{self, ColumnOption, GeneratedAs, SequenceOptions};
 
 use super::constraints::Constraint;
 use super::{Ddl, reject};
-use crate::catalog::{ColumnDefault, Sequence, SqlColumn};
-use crate::error::{fail, syntax_error};
-use crate::syntax::{name_of, parse_sequence_options};
 
 /// What the definition of a column says.
 pub(super) struct NewColumn<'t> {
@@ -122,7 +122,7 @@ pub(super) fn identity_sequence(ty: Type, options: &[SequenceOptions]) -> Result
     }
     let numbers = options
         .iter()
-        .filter(|of| crate::syntax::sequence_name(of).is_none());
+        .filter(|of| aurora_sql_syntax::sequence_name(of).is_none());
     let written: Vec<String> = numbers.map(ToString::to_string).collect();
     let options = parse_sequence_options(&format!("AS {} {}", ty.name(), written.join(" ")))?;
     reject(&[(options.owner.is_some(), "OWNED BY on an identity column")])?;

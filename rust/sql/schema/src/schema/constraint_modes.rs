@@ -5,14 +5,14 @@ use std::sync::Arc;
 use aurora_datum::{Result, SqlState};
 use aurora_engine::{Table, Timing};
 use aurora_page::ObjectId;
-use aurora_session::Transaction;
+use aurora_session::{Host, Transaction, Via};
+use aurora_sql_binder::Namespace;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::partitions::{counterpart, parent_id};
+use aurora_sql_catalog::{EngineCatalog, FullName, SearchPath, Trigger, constraint_name, key_name};
+use aurora_sql_syntax::error::{fail, undefined_object};
 
 use super::partitions::references::parts_of;
-use crate::bind::Namespace;
-use crate::catalog::partitions::{counterpart, parent_id};
-use crate::catalog::{EngineCatalog, FullName, SearchPath, Trigger, constraint_name, key_name};
-use crate::error::{OrSql, fail, undefined_object};
-use crate::execute::{Host, Via};
 
 /// Defers some constraints or all, or checks them from now on.
 pub fn set_constraints(

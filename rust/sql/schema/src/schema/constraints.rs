@@ -2,16 +2,16 @@
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{CheckSpec, IndexSpec, Timing};
+use aurora_sql_catalog::{SqlColumn, SqlTable, note, tuning, visible_column};
+use aurora_sql_syntax::error::{fail, syntax_error};
+use aurora_sql_syntax::tables::Clauses;
+use aurora_sql_syntax::{name_of, refuse, with_column_ids};
 use sqlparser::ast::{self, ColumnOption, TableConstraint};
 
 use super::keys::needs_key;
 use super::names::Names;
 use super::tables::{Tuned, parameter_text};
 use super::{Ddl, reject};
-use crate::catalog::{SqlColumn, SqlTable, note, tuning, visible_column};
-use crate::error::{fail, syntax_error};
-use crate::syntax::tables::Clauses;
-use crate::syntax::{name_of, refuse, with_column_ids};
 
 /// A constraint of a column or of a table.
 pub(super) struct Constraint<'t> {
@@ -382,7 +382,7 @@ impl Ddl<'_> {
         if is_varying {
             names.note(&name, aurora_engine::VARYING, String::new());
         }
-        if crate::execute::SessionCheck::is_needed_for(&bound) {
+        if aurora_sql_execute::SessionCheck::is_needed_for(&bound) {
             names.note(&name, aurora_engine::NEEDS_SESSION, String::new());
         }
         Ok(CheckSpec { name, condition })

@@ -5,6 +5,12 @@ use std::borrow::Cow;
 use aurora_datum::{Error, Field, Modifier, Result, SqlState, Type};
 use aurora_engine::{Subject, TableSpec};
 use aurora_page::{Column, KeyPart, Schema, SchemaError};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::partitions::STRATEGY;
+use aurora_sql_catalog::{ColumnDefault, SqlColumn, note, short_name, tuning};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::name_of;
+use aurora_sql_syntax::tables::{Clauses, ColumnTuning, CreateTable, Element, Persistence};
 use sqlparser::ast;
 
 use super::Ddl;
@@ -14,11 +20,6 @@ use super::create_as::Arguments;
 use super::keys::generation_of;
 use super::names::{Names, check_new_column};
 use super::tables::{Tuned, parameter_text};
-use crate::catalog::partitions::STRATEGY;
-use crate::catalog::{ColumnDefault, SqlColumn, note, short_name, tuning};
-use crate::error::{OrSql, fail};
-use crate::syntax::name_of;
-use crate::syntax::tables::{Clauses, ColumnTuning, CreateTable, Element, Persistence};
 
 /// The engine's limit.
 const COLUMNS_MAX: usize = 1024;
@@ -185,7 +186,7 @@ impl Ddl<'_> {
         if let Some(constraint) = keys.next() {
             let orders_rows;
             (key, orders_rows) = self.key_positions(&columns, constraint)?;
-            // A partitioned table always has a hidden key: see [`crate::plan::PartitionTree`].
+            // A partitioned table always has a hidden key: see [`aurora_sql_plan::PartitionTree`].
             match orders_rows && !will_be_partitioned(names) {
                 true => {
                     key_name = Some(

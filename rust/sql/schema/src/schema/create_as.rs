@@ -7,19 +7,20 @@ use std::time::Instant;
 use aurora_datum::{Datum, Result, SqlState, Type};
 use aurora_engine::Annotations;
 use aurora_page::Value;
+use aurora_sql_binder::{Namespace, ParameterNames, bind, bind_embedded};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{SqlColumn, internal_name};
+use aurora_sql_execute::{Execution, Explain, Explained, Inputs, explain};
+use aurora_sql_plan::Statement;
+use aurora_sql_planner::{Record, SampleCache, Statistics, Values, optimize};
+use aurora_sql_syntax::error::{fail, syntax_error};
+use aurora_sql_syntax::refuse;
+use aurora_sql_syntax::tables::{CreateTable, TableSource};
 use sqlparser::ast;
 
 use super::Ddl;
 use super::create::{check_width, spec_of_columns};
 use super::names::check_new_column;
-use crate::bind::{Namespace, ParameterNames, bind, bind_embedded};
-use crate::catalog::{SqlColumn, internal_name};
-use crate::error::{OrSql, fail, syntax_error};
-use crate::execute::{Execution, Explain, Explained, Inputs, explain};
-use crate::optimize::{Record, SampleCache, Statistics, Values, optimize};
-use crate::plan::Statement;
-use crate::syntax::refuse;
-use crate::syntax::tables::{CreateTable, TableSource};
 
 /// The parameters of a statement's query, and whether it is explained.
 #[derive(Clone, Copy)]
@@ -116,7 +117,7 @@ impl Ddl<'_> {
         table.finish().or_sql()?;
         self.settings.count(
             self.table(name)?.table(),
-            crate::client::Event::Insert,
+            aurora_sql_system::client::Event::Insert,
             count.unwrap_or(0),
         );
         self.enforce_types(name).map(|()| count)

@@ -6,25 +6,26 @@ use aurora_datum::{Body, Context, Datum, Error, Modifier, Result, SqlState, Type
 use aurora_engine::Table;
 use aurora_page::Value;
 use aurora_scan::infinity::is_infinite;
-use aurora_session::{Database, Transaction};
-use sqlparser::ast;
-
-use super::Ddl;
-use crate::bind::{
+use aurora_session::{Database, Host, Transaction, Via};
+use aurora_sql_binder::{
     Namespace, bind_assigned, bind_default, bind_new_default, bind_stored_default, marked_default,
 };
-use crate::catalog::{
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{
     ColumnDefault, EngineCatalog, FullName, OwnRange, SqlColumn, column_subject, note,
     visible_column,
 };
-use crate::error::OrSql;
-use crate::execute::{Host, Via, evaluate_constant, evaluating};
-use crate::plan::{Expr, ExprKind};
-use crate::settings::Settings;
-use crate::syntax::routines::marked_routines;
-use crate::syntax::{
+use aurora_sql_execute::evaluating;
+use aurora_sql_plan::executor::evaluate_constant;
+use aurora_sql_plan::{Expr, ExprKind};
+use aurora_sql_syntax::routines::marked_routines;
+use aurora_sql_syntax::{
     Dialect, name_of, parse_expr, refuse, string_literal, type_of, with_large_stack,
 };
+use aurora_sql_system::settings::Settings;
+use sqlparser::ast;
+
+use super::Ddl;
 
 /// A column's default expression, for inserts that do not come through SQL.
 pub struct ComputedDefault(Result<(SqlColumn, Computation), (SqlState, String)>);

@@ -8,16 +8,16 @@ use std::sync::Arc;
 use aurora_datum::{Body, Context, Result, Type};
 use aurora_engine::{Table, UNCHECKED_DOMAIN};
 use aurora_page::Value;
-use aurora_session::{Database, Transaction};
+use aurora_session::{Database, Host, Transaction, Via};
+use aurora_sql_binder::{Namespace, bind_domain_guard};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{EngineCatalog, FullName, SqlColumn, is_domain_check};
+use aurora_sql_execute::evaluating;
+use aurora_sql_plan::{Expr, ExprKind};
+use aurora_sql_syntax::with_large_stack;
+use aurora_sql_system::settings::Settings;
 
 use super::Ddl;
-use crate::bind::{Namespace, bind_domain_guard};
-use crate::catalog::{EngineCatalog, FullName, SqlColumn, is_domain_check};
-use crate::error::OrSql;
-use crate::execute::{Host, Via, evaluating};
-use crate::plan::{Expr, ExprKind};
-use crate::settings::Settings;
-use crate::syntax::with_large_stack;
 
 /// The constraints of a column's domain.
 pub struct DomainGuard {

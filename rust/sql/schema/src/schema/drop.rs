@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Field, Result, SqlState};
 use aurora_engine::{SchemaChange, Table};
+use aurora_sql_catalog::{Serial, short_name};
+use aurora_sql_syntax::Privileges;
 use sqlparser::ast;
 
 use super::{Ddl, reject};
-use crate::catalog::{Serial, short_name};
-use crate::syntax::Privileges;
 
 impl Ddl<'_> {
     /// Drops locked tables that nothing but foreign keys depends on.

@@ -2,14 +2,14 @@
 
 use aurora_datum::{Result, SqlState};
 use aurora_runtime::Fault;
-use aurora_session::{Database, admin};
+use aurora_session::{Database, Via, admin};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{FaultStatement, Simulated};
+use aurora_sql_system::client::Signal;
+use aurora_sql_system::settings::Settings;
 
 use super::Ddl;
-use crate::client::Signal;
-use crate::error::{OrSql, fail};
-use crate::execute::Via;
-use crate::settings::Settings;
-use crate::syntax::{FaultStatement, Simulated};
 
 impl Ddl<'_> {
     /// Checks that the session may inject a fault, and returns the command tag.

@@ -10,6 +10,13 @@ use aurora_engine::{
 };
 use aurora_scan::collation::Order;
 use aurora_scan::expr::{ColumnName, Expr};
+use aurora_sql_catalog::materialized::refuse_materialized;
+use aurora_sql_catalog::{
+    Catalog, ColumnDefault, SqlColumn, has_key, note, primary_key, short_name,
+};
+use aurora_sql_plan::stored::KeyForm;
+use aurora_sql_syntax::error::{fail, syntax_error};
+use aurora_sql_syntax::{Privileges, refuse};
 use sqlparser::ast::{self, ReferentialAction};
 
 use super::Ddl;
@@ -17,12 +24,6 @@ use super::constraints::{Constraint, Target};
 use super::keys::{converted_key, needs_key, reference_key};
 use super::names::{Names, index_specs};
 use super::objects::{Item, still_needed};
-use crate::catalog::materialized::refuse_materialized;
-use crate::catalog::{Catalog, ColumnDefault, SqlColumn, has_key, note, primary_key, short_name};
-
-use crate::error::{fail, syntax_error};
-use crate::stored::KeyForm;
-use crate::syntax::{Privileges, refuse};
 
 impl Ddl<'_> {
     /// `indexes` are those of `table`, for a foreign key to itself.
@@ -77,7 +78,7 @@ impl Ddl<'_> {
             let message = format!("the referenced table \"{parent}\" has no primary key");
             let theirs = format!(
                 "there is no primary key for referenced table \"{}\"",
-                crate::catalog::short_name(&parent)
+                aurora_sql_catalog::short_name(&parent)
             );
             return Err(
                 Error::new(SqlState::UNDEFINED_OBJECT, message).with(Field::Message, theirs)
@@ -111,7 +112,7 @@ impl Ddl<'_> {
             }
             let theirs = format!(
                 "there is no unique constraint matching given keys for referenced table \"{}\"",
-                crate::catalog::short_name(&parent)
+                aurora_sql_catalog::short_name(&parent)
             );
             return invalid(format!(
                 "the referenced columns have no primary key or unique constraint in table \"{parent}\""
@@ -139,7 +140,7 @@ impl Ddl<'_> {
                         Field::Message,
                         format!(
                             "foreign key constraint \"{}\" cannot be implemented",
-                            crate::catalog::constraint_name(&name)
+                            aurora_sql_catalog::constraint_name(&name)
                         ),
                     ),
                     _ => error,
@@ -215,7 +216,7 @@ impl Ddl<'_> {
                     );
                     let dependent = format!(
                         "constraint {} on {}",
-                        crate::catalog::constraint_name(&key.name),
+                        aurora_sql_catalog::constraint_name(&key.name),
                         described(name)
                     );
                     return Err(still_needed(

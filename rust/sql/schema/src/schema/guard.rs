@@ -9,18 +9,18 @@ use std::sync::Arc;
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Annotations, LockMode, LockWaitPolicy, Subject, Table};
 use aurora_scan::expr::Expr as Stored;
-use sqlparser::ast::{self, CopySource, CopyTarget};
-
-use super::Ddl;
-use crate::catalog::predefined::{READ_SERVER_FILES, WRITE_SERVER_FILES};
-use crate::catalog::{
+use aurora_session::Via;
+use aurora_sql_catalog::predefined::{READ_SERVER_FILES, WRITE_SERVER_FILES};
+use aurora_sql_catalog::{
     ADMIN, Authority, Catalog, FullName, Guarded, Need, Rights, Serial, SqlTable, User, missing,
     note,
 };
-use crate::error::fail;
-use crate::execute::Via;
-use crate::stored::with_types;
-use crate::syntax::{ObjectKind, Privileges, Securable};
+use aurora_sql_plan::stored::with_types;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{ObjectKind, Privileges, Securable};
+use sqlparser::ast::{self, CopySource, CopyTarget};
+
+use super::Ddl;
 
 impl<'a> Ddl<'a> {
     pub(super) fn authority(&self) -> Result<Authority<'a, Via<'a>>> {

@@ -3,16 +3,17 @@
 use aurora_datum::index::Method;
 use aurora_datum::{Result, SqlState};
 use aurora_engine::{Annotations, IndexKind, IndexSpec, SchemaChange};
+use aurora_sql_binder::name_for;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{SqlTable, is_unique_constraint, note, tuning};
+use aurora_sql_syntax::error::{fail, undefined_object};
+use aurora_sql_syntax::name_of;
+use aurora_sql_syntax::tables::is_index_on_only;
 use sqlparser::ast;
 
 use super::constraints::Target;
 use super::tables::{Tuned, parameter_text};
 use super::{Ddl, reject};
-use crate::bind::name_for;
-use crate::catalog::{SqlTable, is_unique_constraint, note, tuning};
-use crate::error::{OrSql, fail, undefined_object};
-use crate::syntax::name_of;
-use crate::syntax::tables::is_index_on_only;
 
 impl Ddl<'_> {
     /// With CONCURRENTLY, other sessions write to the table meanwhile.
@@ -53,7 +54,7 @@ impl Ddl<'_> {
         let (table, command) = if *concurrently {
             (self.lock_beside_writers(&on)?, "CREATE INDEX CONCURRENTLY")
         } else {
-            crate::execute::check_not_in_use(&on, "CREATE INDEX")?;
+            aurora_sql_execute::check_not_in_use(&on, "CREATE INDEX")?;
             // An upsert then waits before it is planned, and so finds the index.
             self.step(|engine, txn| match *unique && !txn.has_created(&on) {
                 true => engine.announce_table_lock(txn, &on),

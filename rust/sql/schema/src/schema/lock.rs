@@ -5,18 +5,19 @@ use std::sync::Arc;
 
 use aurora_datum::{Result, SqlState};
 use aurora_engine::{INTERNAL_PREFIX, LockMode, LockWaitPolicy, Table, temporary_owner};
+use aurora_sql_binder::bind_stored_view;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::materialized::is_materialized;
+use aurora_sql_catalog::{
+    Authority, Catalog, FullName, Guarded, Need, Needs, Object, Used, internal_name, no_relation,
+};
+use aurora_sql_execute::TableLocks;
+use aurora_sql_plan::Statement;
+use aurora_sql_syntax::Privileges;
+use aurora_sql_syntax::error::fail;
 use sqlparser::ast::{self, LockTableMode};
 
 use super::Ddl;
-use crate::bind::bind_stored_view;
-use crate::catalog::materialized::is_materialized;
-use crate::catalog::{
-    Authority, Catalog, FullName, Guarded, Need, Needs, Object, Used, internal_name, no_relation,
-};
-use crate::error::{OrSql, fail};
-use crate::execute::TableLocks;
-use crate::plan::Statement;
-use crate::syntax::Privileges;
 
 type How = (LockMode, LockWaitPolicy);
 
@@ -77,7 +78,7 @@ impl Ddl<'_> {
                 self.lock_partitions_explicitly(table, how)?;
             }
             if matches!(lock_mode, Some(AccessShare)) {
-                crate::system::check_table_for_dump(self.settings, &name, || self.directory())?;
+                aurora_sql_system::check_table_for_dump(self.settings, &name, || self.directory())?;
             }
         }
         Ok(())

@@ -35,7 +35,21 @@ use std::sync::Arc;
 
 use aurora_datum::{Context, Error, Result, SqlState, Styles};
 use aurora_engine::{Alter, Attempt, SchemaChange, Subject, Table, Txn};
-use aurora_session::{Database, Engine, SchemaEditor, Transaction};
+use aurora_session::{Database, Engine, SchemaEditor, Transaction, Via};
+use aurora_sql_binder::{Namespace, bind_on_row};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{
+    Catalog, EngineCatalog, FullName, ObjectStates, SearchPath, SqlColumn, SqlTable,
+    column_subject, count_catalog_work, no_relation,
+};
+use aurora_sql_execute::evaluating;
+use aurora_sql_plan::Expr;
+use aurora_sql_plan::executor::Evaluate;
+use aurora_sql_syntax::Parsed;
+use aurora_sql_syntax::tables::TableStatement;
+use aurora_sql_system::client::Client;
+use aurora_sql_system::settings::Settings;
+use aurora_sql_system::{Directory, Inventory};
 use sqlparser::ast::{self, Statement};
 
 pub use constraint_modes::set_constraints;
@@ -50,20 +64,6 @@ pub use row_api::{
     is_hashed, keyless_spec,
 };
 pub use upgrade::{Conversion, pending_conversions};
-
-use crate::bind::{Namespace, bind_on_row};
-use crate::catalog::{
-    Catalog, EngineCatalog, FullName, ObjectStates, SearchPath, SqlColumn, SqlTable,
-    column_subject, count_catalog_work, no_relation,
-};
-use crate::client::Client;
-use crate::error::OrSql;
-use crate::execute::{Evaluate, Via, evaluating};
-use crate::plan::Expr;
-use crate::settings::Settings;
-use crate::syntax::tables::TableStatement;
-use crate::syntax::{self, Parsed};
-use crate::system::{Directory, Inventory};
 
 /// Whether [`Ddl::run`] takes the statement.
 pub fn is_schema_change(tree: &Statement) -> bool {
@@ -168,7 +168,7 @@ impl<'a> Ddl<'a> {
 
     /// Parses and runs its text.
     fn run_text(&self) -> Result<()> {
-        match syntax::parse(self.text)? {
+        match aurora_sql_syntax::parse(self.text)? {
             Parsed::Sql(tree) => self.run(&tree).map(drop),
             Parsed::Table(statement) => self.run_table(&statement, Arguments::NONE).map(drop),
             Parsed::Object(statement) => self.run_object(&statement).map(drop),
@@ -234,8 +234,9 @@ impl<'a> Ddl<'a> {
 
     /// The text that a table stores for an expression on its rows.
     fn stored_text(&self, table: &constraints::Target<'_>, expr: &ast::Expr) -> Result<String> {
-        let marked = self
-            .binding(|names| crate::bind::marked_on_row(names, expr, table.name, table.columns))?;
+        let marked = self.binding(|names| {
+            aurora_sql_binder::marked_on_row(names, expr, table.name, table.columns)
+        })?;
         let text = table.text_of(marked.as_ref().unwrap_or(expr));
         self.share_routines(&text)?;
         self.mark_types(table, expr, self.mark_configurations(text)?)

@@ -4,23 +4,23 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Modifier, Result, SqlState, Type};
 use aurora_engine::{Annotations, IndexSpec, SchemaChange, Subject, Table};
+use aurora_sql_catalog::error::{OrSql, already_exists, part_of_catalog};
+use aurora_sql_catalog::{
+    Catalog, FullName, NAMESAKE_SUFFIX, PG_TEMP, SqlColumn, generated_name, has_key,
+    is_system_schema, is_unique_constraint, key_name, missing, no_relation, note, short_name,
+    tuning, visible_column, visible_indexes,
+};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{
+    ObjectKind, is_reserved, name_of, name_parts, position, refuse, split_names, with_relations,
+};
+use aurora_sql_system::{Inventory, RelationKind};
 use rustc_hash::FxHashSet;
 use sqlparser::ast;
 
 use super::objects::no_column;
 use super::tables::{Tuned, parameter_text};
 use super::{Ddl, reject};
-use crate::catalog::{
-    Catalog, FullName, NAMESAKE_SUFFIX, PG_TEMP, SqlColumn, generated_name, has_key,
-    is_system_schema, is_unique_constraint, key_name, missing, no_relation, note, short_name,
-    tuning, visible_column, visible_indexes,
-};
-use crate::error::{OrSql, already_exists, fail, part_of_catalog};
-use crate::syntax::{
-    self, ObjectKind, is_reserved, name_of, name_parts, position, refuse, split_names,
-    with_relations,
-};
-use crate::system::{self, Inventory, RelationKind};
 
 /// The names that are taken, as a statement on one table sees them.
 pub(super) struct Names<'a> {
@@ -247,7 +247,7 @@ impl<'a> Ddl<'a> {
         objects.check_schema(self.path(), parts)?;
         let candidates = objects.candidates(self.path(), parts)?;
         for name in &candidates {
-            if system::relation(&name.schema, &name.name).is_some() {
+            if aurora_sql_system::relation(&name.schema, &name.name).is_some() {
                 return Err(part_of_catalog(&name.name));
             }
             if catalog.table(&name.stored())?.is_some() || objects.named(name).is_some() {
@@ -274,7 +274,7 @@ impl<'a> Ddl<'a> {
         else {
             return fail(
                 SqlState::INVALID_SCHEMA_NAME,
-                match self.path().database == crate::catalog::MAINTENANCE_DATABASE {
+                match self.path().database == aurora_sql_catalog::MAINTENANCE_DATABASE {
                     true => {
                         "no schema of search_path exists; connect to the database \"aurora\", or create a database"
                     }
@@ -303,24 +303,24 @@ impl<'a> Ddl<'a> {
 
     /// The type that a column is declared with. An enum cannot change until the transaction ends.
     pub(super) fn type_of(&self, data_type: &ast::DataType) -> Result<(Type, Modifier)> {
-        syntax::type_of(
-            data_type,
-            &|parts| match self.objects()?.find_type(self.path(), parts)? {
-                Some(object) => Ok(self.share_type(object)?.type_called(parts)),
-                None => self.find_row_type(parts),
-            },
-        )
+        aurora_sql_syntax::type_of(data_type, &|parts| match self
+            .objects()?
+            .find_type(self.path(), parts)?
+        {
+            Some(object) => Ok(self.share_type(object)?.type_called(parts)),
+            None => self.find_row_type(parts),
+        })
     }
 
     /// A text to be stored, with OIDs in place of the names in its literals of types like `regclass`.
     pub(super) fn with_oids(&self, text: &str) -> Result<String> {
-        let text = &crate::syntax::with_object_literals(text, &|name, ty| {
+        let text = &aurora_sql_syntax::with_object_literals(text, &|name, ty| {
             let cast = format!(
                 "{}::{}::oid",
-                crate::syntax::string_literal(name),
+                aurora_sql_syntax::string_literal(name),
                 ty.name()
             );
-            let tree = crate::syntax::parse_expr(&cast).ok()?;
+            let tree = aurora_sql_syntax::parse_expr(&cast).ok()?;
             let (value, slots) = self.bind_on_row(&tree, "", &[], false).ok()?;
             let found = self
                 .evaluating(slots, |evaluate| evaluate(&value, &[]))

@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState, quoted};
 use aurora_engine::{Index, IndexSource, Subject, Table};
+use aurora_sql_catalog::{
+    FullName, SqlColumn, has_foreign_key, has_key, is_unique_constraint, key_name, note,
+    visible_indexes,
+};
+use aurora_sql_system::{Directory, Style, constraint_definition, index_definition};
 
 use super::Ddl;
 use super::alter::Alteration;
 use super::keys::needs_key;
-use crate::catalog::{
-    FullName, SqlColumn, has_foreign_key, has_key, is_unique_constraint, key_name, note,
-    visible_indexes,
-};
-use crate::system::{Directory, Style, constraint_definition, index_definition};
 
 /// A constraint or an index, with its table as that was before the change.
 pub(super) struct Member {

@@ -5,15 +5,15 @@ use std::sync::Arc;
 use aurora_datum::{Datum, Error, Result};
 use aurora_engine::{Alter, IndexOn, IndexSpec, ReferenceSpec, TableSpec};
 use aurora_page::{Schema, Value};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{ColumnDefault, SqlColumn, SqlTable, has_key};
+use aurora_sql_execute::with_present_names;
+use aurora_sql_plan::Expr;
+use aurora_sql_system::contains_nulls;
 
 use super::Ddl;
 use super::create::spec_with_ids;
 use super::keys::refresh_types;
-use crate::catalog::{ColumnDefault, SqlColumn, SqlTable, has_key};
-use crate::error::OrSql;
-use crate::execute::with_present_names;
-use crate::plan::Expr;
-use crate::system::contains_nulls;
 
 /// Where the values of a column come from.
 pub(super) enum Source {

@@ -5,20 +5,19 @@ use std::sync::Arc;
 use aurora_datum::{Context, Error, Result, SqlState};
 use aurora_engine::{Index, IndexSource, Subject, TableSpec};
 use aurora_page::{Column, KeyPart, Schema};
-use aurora_session::{Database, Transaction};
+use aurora_session::{Database, Host, Transaction, Via};
+use aurora_sql_catalog::{
+    ADMIN, Catalog, DEFAULT_DATABASE, EngineCatalog, FullName, TextCollation, note,
+};
+use aurora_sql_plan::KeyRule;
+use aurora_sql_plan::stored::KeyForm;
+use aurora_sql_syntax::Securable;
+use aurora_sql_system::Directory;
+use aurora_sql_system::settings::Settings;
 
 use super::Ddl;
 use super::create::row_id;
 use super::objects::{self, Item};
-use crate::catalog::{
-    ADMIN, Catalog, DEFAULT_DATABASE, EngineCatalog, FullName, TextCollation, note,
-};
-use crate::execute::{Host, Via};
-use crate::plan::KeyRule;
-use crate::settings::Settings;
-use crate::stored::KeyForm;
-use crate::syntax::Securable;
-use crate::system::Directory;
 
 /// A table with these columns and a hidden key after them. `auto` is the position of its auto-increment column.
 pub fn keyless_spec(schema: &Schema, auto: Option<u16>) -> Result<TableSpec> {

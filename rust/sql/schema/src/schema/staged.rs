@@ -4,14 +4,14 @@
 //! such a conversion are computed first, and wait in a temporary column until its turn.
 
 use aurora_datum::Result;
+use aurora_sql_binder::bind_assigned;
+use aurora_sql_catalog::{SqlColumn, visible_column};
+use aurora_sql_syntax::tables::TableAction;
+use aurora_sql_syntax::{name_of, refuse};
 use sqlparser::ast::{self, AlterColumnOperation::SetDataType, AlterTableOperation as Action};
 
 use super::alter::Alteration;
 use super::create::check_width;
-use crate::bind::bind_assigned;
-use crate::catalog::{SqlColumn, visible_column};
-use crate::syntax::tables::TableAction;
-use crate::syntax::{name_of, refuse};
 
 /// A conversion whose values are in a temporary column.
 pub(super) struct Staged<'t> {

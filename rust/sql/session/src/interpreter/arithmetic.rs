@@ -4,8 +4,7 @@
 //! rules and errors for those cases exist only there.
 
 use aurora_datum::{Datum, Type};
-
-use crate::plan::{Comparison, Expr, ExprKind};
+use aurora_sql_plan::{Comparison, Expr, ExprKind};
 
 /// The recursion here does not check the stack.
 const DEPTH_MAX: usize = 32;

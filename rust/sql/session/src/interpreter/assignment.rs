@@ -7,15 +7,15 @@ use aurora_datum::{
     Body, Coercion, CompositeField, Datum, Modifier, Record, Result, SqlState, Type,
     apply_modifier, cast, coercion, interrupt,
 };
+use aurora_sql_binder::{ValueType, bind_conversion};
+use aurora_sql_execute::Execution;
+use aurora_sql_plan::ExprKind;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::program::{SqlId, Target, VariableId};
 
 use super::arithmetic::{fits, largest};
 use super::frame::Frame;
 use super::simple::Simple;
-use crate::bind::{ValueType, bind_conversion};
-use crate::error::fail;
-use crate::execute::Execution;
-use crate::plan::ExprKind;
-use crate::program::{SqlId, Target, VariableId};
 
 /// Values are printed, compared and dropped recursively, and `r := ROW(r)` in a loop would nest them without end.
 const RECORD_DEPTH_MAX: usize = 32;

@@ -3,13 +3,12 @@
 use std::sync::Arc;
 
 use aurora_datum::{CompositeField, Datum, Error, Result};
-
-use crate::bind::{Namespace, ParameterNames, ValueType};
-use crate::client::{Notice, SessionState};
-use crate::execute::{Evaluator, RowFile};
-use crate::plan::{Action, OutputColumn, ProcedureCall, Statement};
-use crate::settings::Settings;
-use crate::syntax::Direction;
+use aurora_sql_binder::{Namespace, ParameterNames, ValueType};
+use aurora_sql_execute::{Evaluator, RowFile};
+use aurora_sql_plan::{Action, OutputColumn, ProcedureCall, Statement};
+use aurora_sql_syntax::Direction;
+use aurora_sql_system::client::{Notice, SessionState};
+use aurora_sql_system::settings::Settings;
 
 /// A statement of a routine, with the values of its variables.
 pub(crate) struct Embedded<'a> {

@@ -4,9 +4,8 @@ use std::cell::RefCell;
 use std::sync::Arc;
 
 use aurora_datum::{Error, Field, truncated};
-
-use crate::catalog::Language;
-use crate::plan::RoutineCall;
+use aurora_sql_catalog::Language;
+use aurora_sql_plan::RoutineCall;
 
 /// A context gets no further lines once it is so long, as it is in an endless recursion.
 const CONTEXT_BYTES_MAX: usize = 16 << 10;

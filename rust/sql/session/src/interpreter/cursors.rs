@@ -2,12 +2,12 @@
 
 use aurora_datum::custom::REFCURSOR;
 use aurora_datum::{Datum, Result, SqlState, Type};
+use aurora_sql_syntax::Direction;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::program::{Opening, SqlId, Target, VariableId};
 
 use super::backend::{CursorUse, Wanted};
 use super::frame::Frame;
-use crate::error::fail;
-use crate::program::{Opening, SqlId, Target, VariableId};
-use crate::syntax::Direction;
 
 /// Refuses the second statement of a computed text.
 pub(super) fn check_only_statement(is_open: &mut bool) -> Result<()> {

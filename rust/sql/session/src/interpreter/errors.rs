@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 
 use aurora_datum::{Datum, Error, Field, Result, SqlState, Type};
+use aurora_sql_syntax::error::{fail, syntax_error};
+use aurora_sql_syntax::program::{
+    Block, Condition, Diagnostic, Raise, RaiseOption, SqlId, Target, condition_codes, is_state_code,
+};
+use aurora_sql_system::client::Notice;
 use parking_lot::Mutex;
 
 use super::call_stack::Place;
 use super::frame::{Flow, Frame};
-use crate::client::Notice;
-use crate::error::{fail, syntax_error};
-use crate::program::{
-    Block, Condition, Diagnostic, Raise, RaiseOption, SqlId, Target, condition_codes, is_state_code,
-};
 
 const ASSERT_FAILURE: SqlState = SqlState("P0004");
 

@@ -5,6 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use aurora_datum::{Datum, Result, SqlState, Type, interrupt};
+use aurora_sql_binder::{Meaning, ParameterNames, ValueType, bind_named};
+use aurora_sql_plan::{Expr, ExprKind};
+use aurora_sql_syntax::error::{fail, syntax_error};
+use aurora_sql_syntax::program::{Query, SqlId};
+use aurora_sql_syntax::{Dialect, Parsed, first_word, statements};
 use sqlparser::ast;
 
 use super::backend::{Answer, Backend, Embedded, Origin, Wanted};
@@ -12,11 +17,6 @@ use super::call_stack::{Waiting, statement_line, with_line};
 use super::frame::Frame;
 use super::instance::Variant;
 use super::simple::{Simple, Source};
-use crate::bind::{Meaning, ParameterNames, ValueType, bind_named};
-use crate::error::{fail, syntax_error};
-use crate::plan::{Expr, ExprKind};
-use crate::program::{Query, SqlId};
-use crate::syntax::{Dialect, Parsed, first_word, statements};
 
 /// A text that needs more variants runs as a statement each time.
 const VARIANTS_MAX: usize = 8;

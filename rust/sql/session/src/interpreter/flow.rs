@@ -1,17 +1,18 @@
 //! Runs steps in order: blocks, conditions and loops.
 
 use aurora_datum::{Array, Datum, Error, Result, SqlState, Type};
+use aurora_sql_binder::ValueType;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::program::{
+    Action, Block, Iteration, Label, Opening, Query, SqlId, Step, Target,
+};
+use aurora_sql_syntax::{Direction, recurse};
 
 use super::assignment::values_of;
 use super::backend::Wanted;
 use super::call_stack::{Place, Waiting};
 use super::cursors::check_only_statement;
 use super::frame::{Flow, Frame, tick};
-use crate::bind::ValueType;
-use crate::error::fail;
-use crate::program::{Action, Block, Iteration, Label, Opening, Query, SqlId, Step, Target};
-use crate::recurse;
-use crate::syntax::Direction;
 
 /// The label of a loop, and its steps.
 type Body<'b> = (Label, &'b [Step]);

@@ -5,15 +5,16 @@ use std::mem::take;
 use std::sync::Arc;
 
 use aurora_datum::{Array, Context, Datum, Declared, Error, Result, SqlState, interrupt};
+use aurora_session::Host;
+use aurora_sql_binder::ValueType;
+use aurora_sql_execute::{Evaluator, Returned, RowFile, Series, TriggerData};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::program::{Label, TriggerVariable, VariableType};
 
 use super::backend::Backend;
 use super::call_stack::{Place, with_line};
 use super::instance::Instance;
 use super::mysql::ProgramState;
-use crate::bind::ValueType;
-use crate::error::fail;
-use crate::execute::{Evaluator, Host, Returned, RowFile, Series, TriggerData};
-use crate::program::{Label, TriggerVariable, VariableType};
 
 /// The work of one round of a loop or of one call, in the units of [`interrupt::spend`].
 const ROUND_UNITS: usize = 64;

@@ -3,17 +3,17 @@
 use std::sync::{Arc, OnceLock};
 
 use aurora_datum::{CompositeField, Error, Modifier, Result, SqlState, Type};
+use aurora_sql_binder::{Meaning, Namespace, ParameterNames, ValueType, bind_variable_types};
+use aurora_sql_catalog::{RoutineKind, TextCollation};
+use aurora_sql_execute::TriggerData;
+use aurora_sql_plan::{RoutineCall, Statement};
+use aurora_sql_syntax::program::{Program, SqlId, VariableId};
+use aurora_sql_system::settings::Settings;
 use parking_lot::Mutex;
 
 use super::call_stack::{Title, statement_line};
 use super::mysql::TriggerRow;
 use super::simple::{Simple, Source};
-use crate::bind::{Meaning, Namespace, ParameterNames, ValueType, bind_variable_types};
-use crate::catalog::{RoutineKind, TextCollation};
-use crate::execute::TriggerData;
-use crate::plan::{RoutineCall, Statement};
-use crate::program::{Program, SqlId, VariableId};
-use crate::settings::Settings;
 
 pub(crate) struct Instance {
     pub(super) call: Arc<RoutineCall>,

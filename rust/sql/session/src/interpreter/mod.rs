@@ -1,4 +1,4 @@
-//! Runs the [`Program`](crate::program::Program) of a routine. It reaches the database only through a [`Backend`].
+//! Runs the [`Program`](aurora_sql_syntax::program::Program) of a routine. It reaches the database only through a [`Backend`].
 //!
 //! An expression is computed in the cheapest of three ways:
 //!

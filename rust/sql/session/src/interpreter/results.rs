@@ -1,16 +1,16 @@
 //! `RETURN`, `RETURN NEXT`, `RETURN QUERY`, and the last statement of a SQL function.
 
 use aurora_datum::{Datum, Declared, Error, Result, SqlState, Type};
+use aurora_sql_binder::ValueType;
+use aurora_sql_catalog::RoutineKind;
+use aurora_sql_execute::{Returned, SetRows};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::program::{Query, SqlId};
 
 use super::assignment::{field_of, record_of, values_of};
 use super::backend::{Answer, Wanted};
 use super::call_stack::{Place, Waiting};
 use super::frame::{Frame, tick};
-use crate::bind::ValueType;
-use crate::catalog::RoutineKind;
-use crate::error::fail;
-use crate::execute::{Returned, SetRows};
-use crate::program::{Query, SqlId};
 
 impl Frame<'_> {
     fn is_procedure(&self) -> bool {

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use aurora_datum::{Body, CompositeField, Implied, Modifier, Type};
+use aurora_sql_binder::{ParameterNames, ValueType};
+use aurora_sql_plan::{Action, Expr, ExprKind, Plan, Statement};
+use aurora_sql_syntax::program::VariableId;
 
 use super::arithmetic::Arithmetic;
-use crate::bind::{ParameterNames, ValueType};
-use crate::plan::{Action, Expr, ExprKind, Plan, Statement};
-use crate::program::VariableId;
 
 /// Where the value of a parameter comes from: a variable, and perhaps the position of a field in it.
 pub(super) type Source = (VariableId, Option<usize>);

@@ -1,13 +1,13 @@
 //! The steps that run a SQL statement: with `INTO` or without, and `CALL`.
 
 use aurora_datum::{Context, Error, Result, SqlState};
+use aurora_sql_binder::Meaning;
+use aurora_sql_syntax::error::syntax_error;
+use aurora_sql_syntax::program::{IntoClause, Query, SqlId, Target};
 
 use super::assignment::field_of;
 use super::backend::{Embedded, Origin, Wanted};
 use super::frame::Frame;
-use crate::bind::Meaning;
-use crate::error::syntax_error;
-use crate::program::{IntoClause, Query, SqlId, Target};
 
 const TOO_MANY: &str = "too_many_rows";
 

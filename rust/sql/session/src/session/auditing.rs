@@ -1,7 +1,12 @@
 //! Tells the audit log of refused statements, and of changes of roles, grants and schemas.
 
 use aurora_datum::{Error, Result};
-use aurora_session::{Record, Transaction};
+use aurora_session::{Record, Transaction, Via};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_syntax::ObjectStatement;
+use aurora_sql_syntax::mysql::ddl::Statement as MySqlStatement;
+use aurora_sql_syntax::tables::TableStatement;
+use aurora_sql_system::settings::{Settings, refusal_reason};
 use sqlparser::ast;
 
 use super::connection::Session;
@@ -9,12 +14,6 @@ use super::explain;
 use super::outcome::Outcome;
 use super::request::Request;
 use super::schema_change::SchemaChange;
-use crate::error::OrSql;
-use crate::execute::Via;
-use crate::settings::{Settings, refusal_reason};
-use crate::syntax::ObjectStatement;
-use crate::syntax::mysql::ddl::Statement as MySqlStatement;
-use crate::syntax::tables::TableStatement;
 
 impl SchemaChange {
     /// Its command tag, unless it changes only rows, locks or statistics.

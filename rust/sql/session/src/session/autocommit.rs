@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use aurora_datum::{Result, SqlState};
+use aurora_session::Via;
+use aurora_sql_system::settings::Settings;
 
 use super::committing::{Submission, only_commit_remains};
 use super::database::SqlDatabase;
@@ -12,8 +14,6 @@ use super::planning::Data;
 use super::prepared::Prepared;
 use super::request::{Reading, Request};
 use super::retry::retrying_statement;
-use crate::execute::Via;
-use crate::settings::Settings;
 
 impl SqlDatabase {
     /// Runs a statement in a transaction of its own, and again if it fails through no fault of the caller.

@@ -7,14 +7,13 @@ use std::time::Duration;
 use aurora_datum::{Context, Result};
 use aurora_engine::Isolation;
 use aurora_runtime::{Cluster, Error as ClusterError, Keeper, LOCK_TIMEOUT_DEFAULT};
-use aurora_session::{Database, Interruptible, ReplicationState, Thread, Transaction};
+use aurora_session::{Database, Host, Interruptible, ReplicationState, Thread, Transaction, Via};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_schema::{Ddl, KeptRoles};
+use aurora_sql_system::settings::Settings;
 use serde::{Deserialize, Serialize};
 
 use super::retry::is_transient;
-use crate::error::OrSql;
-use crate::execute::{Host, Via};
-use crate::schema::{Ddl, KeptRoles};
-use crate::settings::Settings;
 
 /// How often the commit on the new timeline is tried, if failovers defeat it.
 const ATTEMPTS_MAX: usize = 10;

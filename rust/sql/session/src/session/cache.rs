@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_datum::Type;
+use aurora_sql_binder::ParameterNames;
+use aurora_sql_syntax::Control;
 use parking_lot::{Mutex, MutexGuard};
 use quick_cache::unsync::Cache;
 use quick_cache::{Equivalent, Weighter};
@@ -12,8 +14,6 @@ use rustc_hash::FxBuildHasher;
 
 use super::prepared::Prepared;
 use super::request::Request;
-use crate::bind::ParameterNames;
-use crate::syntax::Control;
 
 /// The size of a plan is roughly proportional to that of its text, so the cache is bounded in bytes of text.
 const TEXT_BYTES_MAX: u64 = 1 << 20;

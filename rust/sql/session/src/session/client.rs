@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use aurora_datum::{Encoding, Result};
 use aurora_runtime::Connection;
+use aurora_session::Host;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_system::client::{Activity, Event, Notice};
 
 use super::connection::{Session, TransactionStatus};
-use crate::client::{Activity, Event, Notice};
-use crate::error::OrSql;
-use crate::execute::Host;
 
 /// The settings whose changes a client is told of.
 const REPORTED: [&str; 13] = [

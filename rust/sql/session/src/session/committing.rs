@@ -7,7 +7,10 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use aurora_datum::{Error, Result};
-use aurora_session::{CommitStage, Submitted, Transaction};
+use aurora_session::{CommitStage, Host, Submitted, Transaction};
+use aurora_sql_execute::Cost;
+use aurora_sql_system::client::Checkpoint;
+use aurora_sql_system::settings::Settings;
 
 use super::connection::Session;
 use super::database::{await_commit, submit};
@@ -16,9 +19,6 @@ use super::portals::HeldAnswer;
 use super::prepared::Prepared;
 use super::request::{Parameter, Request};
 use super::retry::is_transient;
-use crate::client::Checkpoint;
-use crate::execute::{Cost, Host};
-use crate::settings::Settings;
 
 /// A commit that has its LSN, and only waits to be durable.
 pub(super) struct Submission {

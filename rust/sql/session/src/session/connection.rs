@@ -11,7 +11,14 @@ use aurora_datum::{Context, Error, Result, SqlState};
 use aurora_engine::Savepoint;
 use aurora_page::Lsn;
 use aurora_runtime::Connection;
-use aurora_session::{Engine, Transaction};
+use aurora_session::{Engine, Host, Transaction, Via};
+use aurora_sql_catalog::SearchPath;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_execute::{Timed, target_of};
+use aurora_sql_syntax::Control;
+use aurora_sql_syntax::mysql::in_default_syntax;
+use aurora_sql_system::client::{SessionState, is_standby};
+use aurora_sql_system::settings::Settings;
 
 use super::committing::Committing;
 use super::database::SqlDatabase;
@@ -25,13 +32,6 @@ use super::retry::retrying_statement;
 use super::routines::{Inner, Shared, check_embedded};
 use super::statements::Statements;
 use super::temporary::Temporary;
-use crate::catalog::SearchPath;
-use crate::client::{SessionState, is_standby};
-use crate::error::OrSql;
-use crate::execute::{Host, Timed, Via, target_of};
-use crate::settings::Settings;
-use crate::syntax::Control;
-use crate::syntax::mysql::in_default_syntax;
 
 /// Whether a session is in a transaction block.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -4,17 +4,18 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Field, Result, SqlState};
 use aurora_engine::Isolation;
+use aurora_session::{Host, Via};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{Control, TransactionModes};
+use aurora_sql_system::client::{ChannelRequest, Export};
+use aurora_sql_system::settings::Modes;
 
 use super::connection::{Block, Mark, Session};
 use super::notifications::{channel_of, notify};
 use super::outcome::Outcome;
 use super::request::Request;
 use super::running::{set_constraints, show};
-use crate::client::{ChannelRequest, Export};
-use crate::error::{OrSql, fail};
-use crate::execute::{Host, Via};
-use crate::settings::Modes;
-use crate::syntax::{Control, TransactionModes};
 
 impl Session {
     pub(super) fn control(&mut self, request: Request<'_>, control: Control) -> Result<Outcome> {

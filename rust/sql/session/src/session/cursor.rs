@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Result, SqlState};
+use aurora_session::Host;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{CursorOptions, Direction};
+use aurora_sql_system::client::CurrentRows;
 
 use super::outcome::{Outcome, bytes_of};
-use crate::client::CurrentRows;
-use crate::error::fail;
-use crate::execute::Host;
-use crate::syntax::{CursorOptions, Direction};
 
 pub(super) struct Cursor {
     pub outcome: Outcome,

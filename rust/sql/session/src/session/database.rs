@@ -6,21 +6,21 @@ use std::sync::{Arc, Weak};
 use aurora_datum::{Context, Error, Result, SqlState};
 use aurora_page::Lsn;
 use aurora_runtime::{Error as ClusterError, OpenOptions, Target};
-use aurora_session::{Database, Options, Submitted, Transaction, admin};
+use aurora_session::{Database, Host, Options, Submitted, Transaction, Via, admin};
+use aurora_sql_binder::Namespace;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::mysql::Collation;
+use aurora_sql_catalog::routines::HostFunctions;
+use aurora_sql_catalog::{EngineCatalog, Identity, SearchPath};
+use aurora_sql_execute::Timed;
+use aurora_sql_planner::SampleCache;
+use aurora_sql_system::client::{Activities, Claims};
+use aurora_sql_system::settings::Settings;
 use parking_lot::Mutex;
 
 use super::cache::PlanCache;
 use super::notifications::SharedRelay;
 use super::routines::{KeptInstances, register, runner_of};
-use crate::bind::Namespace;
-use crate::catalog::mysql::Collation;
-use crate::catalog::routines::HostFunctions;
-use crate::catalog::{EngineCatalog, Identity, SearchPath};
-use crate::client::{Activities, Claims};
-use crate::error::OrSql;
-use crate::execute::{Host, Timed, Via};
-use crate::optimize::SampleCache;
-use crate::settings::Settings;
 
 /// A database with its plan cache. Threads and sessions share it.
 pub struct SqlDatabase {
@@ -48,8 +48,8 @@ impl SqlDatabase {
     /// The SQL interface of an open cluster.
     pub fn new(db: Database) -> Arc<SqlDatabase> {
         super::triggers::SUPPORT.install();
-        crate::system::install_renamer(crate::bind::with_present_names);
-        crate::system::install_printer(crate::bind::shown);
+        aurora_sql_system::install_renamer(aurora_sql_binder::with_present_names);
+        aurora_sql_system::install_printer(aurora_sql_binder::shown);
         let database = Arc::new_cyclic(|own| SqlDatabase::with_runner(db, own));
         register(&database);
         database

@@ -1,14 +1,14 @@
 //! Reads the options of `EXPLAIN`, and gives its result.
 
 use aurora_datum::{Datum, Result, SqlState, Type};
+use aurora_sql_execute::{Explain, ExplainFormat};
+use aurora_sql_plan::OutputColumn;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::tables::{CreateTable, TableStatement};
+use aurora_sql_syntax::{Dialect, refuse};
 use sqlparser::ast;
 
 use super::outcome::Outcome;
-use crate::error::fail;
-use crate::execute::{Explain, ExplainFormat};
-use crate::plan::OutputColumn;
-use crate::syntax::tables::{CreateTable, TableStatement};
-use crate::syntax::{Dialect, refuse};
 
 /// The statement that is explained and the options, or `None` for any other statement.
 pub(super) fn explained(

@@ -4,10 +4,9 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 
 use aurora_session::Transaction;
-
-use crate::catalog::SqlTable;
-use crate::client::FetchedRow;
-use crate::plan::Statement;
+use aurora_sql_catalog::SqlTable;
+use aurora_sql_plan::Statement;
+use aurora_sql_system::client::FetchedRow;
 
 pub(super) struct LockedRows {
     /// It must not keep a transaction, and so its locks, from ending.

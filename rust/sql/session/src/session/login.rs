@@ -4,18 +4,18 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use aurora_datum::{Result, SqlState};
-use aurora_session::{Thread, Transaction};
+use aurora_session::{Host, Thread, Transaction, Via};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::predefined::READ_ALL_SETTINGS;
+use aurora_sql_catalog::{FullName, Guarded, Identity, denied, living_role, present_objects};
+use aurora_sql_syntax::Privileges;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::mysql::AccountName;
+use aurora_sql_syntax::password::Verifier;
+use aurora_sql_system::settings::Settings;
 
 use super::connection::Session;
 use super::database::SqlDatabase;
-use crate::catalog::predefined::READ_ALL_SETTINGS;
-use crate::catalog::{FullName, Guarded, Identity, denied, living_role, present_objects};
-use crate::error::{OrSql, fail};
-use crate::execute::{Host, Via};
-use crate::password::Verifier;
-use crate::settings::Settings;
-use crate::syntax::Privileges;
-use crate::syntax::mysql::AccountName;
 
 impl SqlDatabase {
     /// What is stored of a role's password. `None` if there is no such role, or if it has no password that is valid.

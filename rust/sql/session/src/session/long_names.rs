@@ -4,15 +4,14 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use aurora_datum::{Datum, NAME_BYTES_MAX, Result, SqlState, Type};
-use aurora_session::Transaction;
+use aurora_session::{Host, Transaction, Via};
+use aurora_sql_catalog::EngineCatalog;
+use aurora_sql_syntax::{may_have_long_name, with_short_names};
+use aurora_sql_system::Inventory;
+use aurora_sql_system::settings::Settings;
 
 use super::database::SqlDatabase;
 use super::request::Request;
-use crate::catalog::EngineCatalog;
-use crate::execute::{Host, Via};
-use crate::settings::Settings;
-use crate::syntax::{may_have_long_name, with_short_names};
-use crate::system::Inventory;
 
 impl SqlDatabase {
     fn inventory(

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_datum::Result;
+use aurora_sql_execute::{Cost, Meter};
+use aurora_sql_system::client::{Entry, FinishedStatement, Sample};
+use aurora_sql_system::settings::Settings;
 
 use super::connection::Session;
 use super::database::SqlDatabase;
 use super::outcome::Outcome;
 use super::request::Request;
-use crate::client::{Entry, FinishedStatement, Sample};
-use crate::execute::{Cost, Meter};
-use crate::settings::Settings;
 
 /// When a plan was finished, and how long that took.
 #[derive(Clone, Copy)]

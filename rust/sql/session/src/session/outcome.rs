@@ -4,17 +4,18 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState};
+use aurora_session::Host;
+use aurora_sql_catalog::error::is_avoidable;
+use aurora_sql_execute::{Execution, Meter, Running};
+use aurora_sql_plan::{Action, ChangeKind, OutputColumn, ProcedureCall, Statement};
+use aurora_sql_system::settings::Settings;
 
 use super::committing::Submission;
 use super::locked_rows::LockedRows;
 use super::measuring::{Planning, RunningCall};
 use super::request::{Reading, Request};
 use super::statements::PreparedStatement;
-use crate::error::is_avoidable;
-use crate::execute::{Execution, Host, Meter, Running};
 use crate::interpreter::Origin;
-use crate::plan::{Action, ChangeKind, OutputColumn, ProcedureCall, Statement};
-use crate::settings::Settings;
 
 /// The most rows that are fetched at a time.
 const BATCH_ROWS: usize = 1000;

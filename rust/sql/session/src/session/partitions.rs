@@ -1,11 +1,10 @@
 //! The Python API's writes to a partitioned table. They run as an INSERT, which finds the partition of each row.
 
 use aurora_datum::{Error, Result, quoted};
-use aurora_session::RowChange;
-
-use crate::catalog::{SqlTable, primary_index};
-use crate::execute::{Firing, RowsWritten, Via, writing_in};
-use crate::schema::Ddl;
+use aurora_session::{RowChange, Via};
+use aurora_sql_catalog::{SqlTable, primary_index};
+use aurora_sql_execute::{Firing, RowsWritten, writing_in};
+use aurora_sql_schema::Ddl;
 
 /// The ON CONFLICT clause that has the effect of a change.
 fn conflict_clause(table: &SqlTable, change: &RowChange) -> String {

@@ -6,20 +6,18 @@ use std::time::Duration;
 use aurora_datum::{Context, Error, Result, SqlState, interrupt};
 use aurora_engine::{Attempt, Txn};
 use aurora_page::Lsn;
-use aurora_session::{Engine, Transaction};
+use aurora_session::{Engine, Host, Transaction, Via};
+use aurora_sql_catalog::SearchPath;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_planner::Statistics;
+use aurora_sql_syntax::mysql::{SessionStatement, variables_in};
+use aurora_sql_syntax::{Control, Named, Parsed, with_large_stack};
 
 use super::cache::{Cached, PlanCache};
 use super::database::SqlDatabase;
 use super::prepared::Prepared;
 use super::request::{Request, Tree};
 use super::schema_change::SchemaChange;
-use crate::catalog::SearchPath;
-use crate::error::OrSql;
-use crate::execute::{Host, Via};
-use crate::optimize::Statistics;
-use crate::schema;
-use crate::syntax::mysql::{SessionStatement, variables_in};
-use crate::syntax::{Control, Named, Parsed, with_large_stack};
 
 /// What a text asks for.
 pub(super) enum Command {
@@ -140,7 +138,7 @@ impl SqlDatabase {
                 return Ok(Command::Control(with_query));
             }
             Parsed::Control(control) => Command::Control(control),
-            Parsed::Sql(tree) if schema::is_schema_change(&tree) => {
+            Parsed::Sql(tree) if aurora_sql_schema::is_schema_change(&tree) => {
                 Command::SchemaChange(SchemaChange::Tree(Tree::new(tree)))
             }
             // A variable outside the query is a syntax error, which the table's definition reports.
@@ -251,7 +249,7 @@ impl SqlDatabase {
                     return Err(error);
                 }
                 self.begin_statement(request, plan(), txn, context, path)?;
-                Err(crate::execute::newer_than_snapshot())
+                Err(aurora_sql_execute::newer_than_snapshot())
             })
     }
 

@@ -3,6 +3,11 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_session::Host;
+use aurora_sql_execute::Running;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{CursorOptions, Direction, Named};
+use aurora_sql_system::client::{Client, ListedCursor, ListedStatement};
 use rustc_hash::FxHashMap;
 
 use super::connection::Session;
@@ -10,10 +15,6 @@ use super::cursor::Cursor;
 use super::outcome::Outcome;
 use super::request::{Parameter, Reading, Request};
 use super::statements::PreparedStatement;
-use crate::client::{Client, ListedCursor, ListedStatement};
-use crate::error::fail;
-use crate::execute::{Host, Running};
-use crate::syntax::{CursorOptions, Direction, Named};
 
 const PORTALS_MAX: usize = 1000;
 /// No portal is added while the others have more than this in their parameters.
@@ -613,7 +614,7 @@ impl Session {
         // The rows are written in the present zone and styles, which may have changed since DECLARE.
         let context = self.context()?;
         // A portal may itself be a FETCH.
-        crate::recurse(|| {
+        aurora_sql_syntax::recurse(|| {
             let started = self.start_portal(name, request)?;
             self.read_portal(started, |cursor, _| {
                 let mut values: Vec<Datum> = Vec::new();

@@ -7,7 +7,15 @@ use std::time::Instant;
 use aurora_datum::{Context, Datum, Result, Type, Volatility};
 use aurora_engine::{Attempt, Txn};
 use aurora_page::{Lsn, ObjectId};
-use aurora_session::{Database, Engine, Transaction};
+use aurora_session::{Database, Engine, Transaction, Via};
+use aurora_sql_binder::{Namespace, bind, bind_embedded};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::routines::HostFunctions;
+use aurora_sql_catalog::{EngineCatalog, FullName, ObjectEdits, SearchPath};
+use aurora_sql_execute::{Explained, TableLocks};
+use aurora_sql_plan::{Action, Change, Expr, ExprKind, OutputColumn, Plan, Query, Statement};
+use aurora_sql_planner::{Assumptions, Record, Statistics, Values, optimize};
+use aurora_sql_syntax::Dialect;
 use sqlparser::ast;
 
 use super::explain;
@@ -15,14 +23,6 @@ use super::measuring::Planning;
 use super::request::{Reading, Request, data_statement};
 use super::sharing::Sharing;
 use super::usable_indexes::{WithUsableIndexes, incomplete_indexes};
-use crate::bind::{Namespace, bind, bind_embedded};
-use crate::catalog::routines::HostFunctions;
-use crate::catalog::{EngineCatalog, FullName, ObjectEdits, SearchPath};
-use crate::error::OrSql;
-use crate::execute::{Explained, TableLocks, Via};
-use crate::optimize::{Assumptions, Record, Statistics, Values, optimize};
-use crate::plan::{Action, Change, Expr, ExprKind, OutputColumn, Plan, Query, Statement};
-use crate::syntax::Dialect;
 
 /// Row estimates are compared at most this often.
 const ESTIMATE_INTERVAL_US: u64 = 10_000;

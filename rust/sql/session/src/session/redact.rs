@@ -5,14 +5,14 @@
 use aurora_datum::{Error, Result};
 use aurora_engine::EngineError;
 use aurora_runtime::Error as ClusterError;
+use aurora_session::{Host, Via};
+use aurora_sql_catalog::error::{OrSql, cluster_cause};
+use aurora_sql_catalog::predefined::READ_ALL_DATA;
+use aurora_sql_catalog::{Catalog, EngineCatalog, Guarded, present_objects};
+use aurora_sql_syntax::Privileges;
+use aurora_sql_system::HIDDEN;
 
 use super::connection::Session;
-use crate::catalog::predefined::READ_ALL_DATA;
-use crate::catalog::{Catalog, EngineCatalog, Guarded, present_objects};
-use crate::error::{OrSql, cluster_cause};
-use crate::execute::{Host, Via};
-use crate::syntax::Privileges;
-use crate::system::HIDDEN;
 
 impl Session {
     #[cold]

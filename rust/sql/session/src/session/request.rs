@@ -3,14 +3,15 @@
 use std::sync::Arc;
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
+use aurora_session::Host;
+use aurora_sql_binder::ParameterNames;
+use aurora_sql_execute::Explain;
+use aurora_sql_plan::OutputColumn;
+use aurora_sql_syntax::{Dialect, first_word, with_large_stack};
+use aurora_sql_system::client::Client;
 use sqlparser::ast;
 
 use super::explain::explained;
-use crate::bind::ParameterNames;
-use crate::client::Client;
-use crate::execute::{Explain, Host};
-use crate::plan::OutputColumn;
-use crate::syntax::{Dialect, first_word, with_large_stack};
 
 /// The message of the error after which a client prepares its statement again.
 pub const RESULT_CHANGED: &str = "cached plan must not change result type";

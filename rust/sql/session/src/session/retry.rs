@@ -3,11 +3,9 @@
 use aurora_datum::{Error, Result};
 use aurora_engine::{EngineError, ErrorClass, Isolation};
 use aurora_runtime::Error as ClusterError;
-use aurora_session::{Failure, Next, Retry, Waiter};
-
-use crate::error::{OrSql, cluster_cause};
-use crate::execute::{Host, Via};
-use crate::settings::Settings;
+use aurora_session::{Failure, Host, Next, Retry, Via, Waiter};
+use aurora_sql_catalog::error::{OrSql, cluster_cause};
+use aurora_sql_system::settings::Settings;
 
 /// How often a statement is run again.
 pub(super) const RETRIES_MAX: u64 = 12;

@@ -5,7 +5,13 @@ use std::sync::Arc;
 use aurora_datum::{Context, Error, Field, Result, SqlState};
 use aurora_engine::{Attempt, EngineError, Isolation};
 use aurora_runtime::Error as ClusterError;
-use aurora_session::{Options, Transaction};
+use aurora_session::{Host, Options, Transaction, Via};
+use aurora_sql_catalog::SearchPath;
+use aurora_sql_catalog::error::{OrSql, cluster_cause};
+use aurora_sql_execute::{Execution, Inputs, Timed};
+use aurora_sql_plan::Action;
+use aurora_sql_syntax::{Control, Dialect};
+use aurora_sql_system::settings::{Definition, Modes, Settings, canonical_name};
 
 use super::connection::Session;
 use super::database::{SqlDatabase, read_only};
@@ -19,13 +25,6 @@ use super::retry::RETRIES_MAX;
 use super::routines::not_volatile;
 use super::schema_change::change_schema;
 use super::triggers::fire_deferred;
-use crate::catalog::SearchPath;
-use crate::error::{OrSql, cluster_cause};
-use crate::execute::{self, Execution, Host, Inputs, Timed, Via};
-use crate::plan::Action;
-use crate::schema;
-use crate::settings::{Definition, Modes, Settings, canonical_name};
-use crate::syntax::{Control, Dialect};
 
 impl SqlDatabase {
     /// Runs a statement and commits it. The rows of a query are streamed from a snapshot.
@@ -202,7 +201,7 @@ impl SqlDatabase {
             Command::Empty | Command::Control(_) => unreachable!("the caller runs these"),
         };
         let locks_reads = settings.modes.locks_all_reads
-            || matches!(&data, Data::Planned(of) if execute::locks_as_expression(&of.statement, settings));
+            || matches!(&data, Data::Planned(of) if aurora_sql_execute::locks_as_expression(&of.statement, settings));
         let is_repeatable =
             settings.modes.keeps_snapshot && (txn.options.read_only || !locks_reads);
         let mut replans = RETRIES_MAX;
@@ -342,7 +341,7 @@ impl SqlDatabase {
             Ok(outcome)
         };
         match !settings.checks_foreign_keys() && prepared.writes() {
-            true => schema::ignoring_foreign_keys(txn, Via(request.host), run),
+            true => aurora_sql_schema::ignoring_foreign_keys(txn, Via(request.host), run),
             false => run(),
         }
     }
@@ -400,7 +399,7 @@ impl SqlDatabase {
             is_timed: options.timing,
         };
         if let Some((explained, column)) = prepared.explain.as_deref() {
-            let rows = execute::explain(inputs, explained, host, &mut |_| Ok(()))?;
+            let rows = aurora_sql_execute::explain(inputs, explained, host, &mut |_| Ok(()))?;
             return Ok(super::explain::outcome(column.clone(), rows));
         }
         if prepared.runs_on_demand(request.reading) || prepared.cursor_reads_settings(request) {
@@ -445,7 +444,7 @@ pub(super) fn set_constraints(
     names: Option<&[Vec<String>]>,
     deferred: bool,
 ) -> Result<Outcome> {
-    schema::set_constraints(txn, host, &settings.path, names, deferred)?;
+    aurora_sql_schema::set_constraints(txn, host, &settings.path, names, deferred)?;
     fire_deferred(txn, settings, host, false).map(|()| Outcome::command("SET CONSTRAINTS"))
 }
 

@@ -5,7 +5,16 @@ use std::sync::Arc;
 
 use aurora_datum::{Context, Result, SqlState, interrupt};
 use aurora_engine::Isolation;
-use aurora_session::Transaction;
+use aurora_session::{Transaction, Via};
+use aurora_sql_execute::{Timed, writing_in};
+use aurora_sql_schema::{Arguments, Ddl};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::mysql::ddl::Statement as MySqlStatement;
+use aurora_sql_syntax::tables::{Maintenance, TableAction, TableStatement, Tuning};
+use aurora_sql_syntax::{
+    Creation, FaultStatement, ObjectAction, ObjectKind, ObjectStatement, with_large_stack,
+};
+use aurora_sql_system::settings::Settings;
 use sqlparser::ast;
 
 use super::auditing::audit_change;
@@ -15,15 +24,6 @@ use super::notifications::take_requests;
 use super::outcome::Outcome;
 use super::request::{Request, Tree, command_name};
 use super::retry::retrying_statement;
-use crate::error::fail;
-use crate::execute::{Timed, Via, writing_in};
-use crate::schema::{self, Arguments, Ddl};
-use crate::settings::Settings;
-use crate::syntax::mysql::ddl::Statement as MySqlStatement;
-use crate::syntax::tables::{Maintenance, TableAction, TableStatement, Tuning};
-use crate::syntax::{
-    Creation, FaultStatement, ObjectAction, ObjectKind, ObjectStatement, with_large_stack,
-};
 
 pub(super) enum SchemaChange {
     Fault(FaultStatement),
@@ -180,7 +180,12 @@ impl SqlDatabase {
             let (requests, outcome) = (take_requests(settings), outcome?);
             self.commit_with(&requests, &txn, settings, request.host)?;
             if let SchemaChange::Fault(statement) = tree {
-                schema::inject_fault(txn.database(), Via(request.host), settings, statement)?;
+                aurora_sql_schema::inject_fault(
+                    txn.database(),
+                    Via(request.host),
+                    settings,
+                    statement,
+                )?;
             }
             Ok(outcome)
         };
@@ -213,7 +218,7 @@ fn apply(
     match tree {
         _ if !settings.modes.read_only && !txn.options.read_only => {}
         SchemaChange::Fault(_) => return Err(read_only("ALTER SYSTEM")),
-        SchemaChange::Tree(tree) if tree.with(schema::only_reads) => {}
+        SchemaChange::Tree(tree) if tree.with(aurora_sql_schema::only_reads) => {}
         SchemaChange::Tree(tree) => return Err(read_only(&tree.with(command_name))),
         SchemaChange::Table(tree)
             if tree

@@ -3,14 +3,14 @@
 use std::sync::atomic::{AtomicU8, Ordering};
 
 use aurora_datum::{Context, Datum, Type};
+use aurora_session::Host;
+use aurora_sql_plan::{Action, Expr, ExprKind, Plan, Statement};
+use aurora_sql_planner::Assumptions;
+use aurora_sql_syntax::{Dialect, Lifted};
 
 use super::connection::Session;
 use super::planning::{Command, Data};
 use super::request::{Parameter, Request};
-use crate::execute::Host;
-use crate::optimize::Assumptions;
-use crate::plan::{Action, Expr, ExprKind, Plan, Statement};
-use crate::syntax::{self, Dialect, Lifted};
 
 /// A plan that cannot be shared is checked again after so many statements, because it may have been made for a rare value.
 const REFUSALS_PER_CHECK: u8 = 64;
@@ -25,7 +25,7 @@ fn shape_of((text, values): Lifted) -> Shape {
 impl Session {
     /// The shape of a statement in PostgreSQL's dialect, if its plan may be shared.
     pub(super) fn with_shared_plan(&mut self, text: &str, host: &dyn Host) -> Option<Shape> {
-        let (shape, parameters) = shape_of(syntax::lift_literals(text)?);
+        let (shape, parameters) = shape_of(aurora_sql_syntax::lift_literals(text)?);
         let request = Request::new(&shape, &parameters, host);
         let prepared = match self.data_of(request)? {
             Data::Planned(prepared) if !prepared.sharing.is_due() => prepared,
@@ -47,7 +47,7 @@ impl Session {
 
     /// The same in MySQL's dialect.
     pub(super) fn with_shared_mysql_plan(&self, text: &str, host: &dyn Host) -> Option<Shape> {
-        let (shape, parameters) = shape_of(syntax::mysql::lift_literals(text)?);
+        let (shape, parameters) = shape_of(aurora_sql_syntax::mysql::lift_literals(text)?);
         let request = Request::new(&shape, &parameters, host);
         let prepared = match self.data_of(request)? {
             Data::Planned(prepared) if !prepared.sharing.is_due() => prepared,
@@ -149,7 +149,7 @@ fn add_converted(expr: &Expr, converted: &mut Vec<(usize, Type)>) {
         ExprKind::Parameter(index) if operand.ty == Type::Text && !keeps_text => {
             converted.push((index, expr.ty))
         }
-        _ => crate::recurse(|| add_converted(operand, converted)),
+        _ => aurora_sql_syntax::recurse(|| add_converted(operand, converted)),
     });
 }
 

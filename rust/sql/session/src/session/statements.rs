@@ -5,6 +5,15 @@ use std::sync::Arc;
 use aurora_datum::{
     Coercion, Context, Datum, Encoding, Error, Result, SqlState, Type, cast, coercion,
 };
+use aurora_session::{Host, Via};
+use aurora_sql_binder::{Namespace, bind};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{Catalog, EngineCatalog, Objects, SearchPath};
+use aurora_sql_plan::{Action, OutputColumn};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::mysql::SessionStatement;
+use aurora_sql_syntax::{Control, Named, highest_placeholder, type_of};
+use aurora_sql_system::client::ListedStatement;
 use rustc_hash::FxHashMap;
 use sqlparser::ast;
 
@@ -16,14 +25,6 @@ use super::prepared::Prepared;
 use super::request::{Parameter, Reading, Request};
 use super::running::show;
 use super::schema_change::SchemaChange;
-use crate::bind::{Namespace, bind};
-use crate::catalog::{Catalog, EngineCatalog, Objects, SearchPath};
-use crate::client::ListedStatement;
-use crate::error::{OrSql, fail};
-use crate::execute::{Host, Via};
-use crate::plan::{Action, OutputColumn};
-use crate::syntax::mysql::SessionStatement;
-use crate::syntax::{Control, Named, highest_placeholder, type_of};
 
 /// The memory for the prepared statements of a session, and what each takes besides its text.
 const BYTES_MAX: usize = 64 << 20;

@@ -7,22 +7,23 @@ use std::time::Duration;
 
 use aurora_datum::{Result, SqlState};
 use aurora_engine::{Attempt, Isolation, TemporaryLease};
-use aurora_session::{ForkSafe, Transaction};
+use aurora_session::{ForkSafe, Host, Transaction, Via};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{PG_TEMP, SearchPath, TemporarySchema};
+use aurora_sql_execute::Timed;
+use aurora_sql_schema::Ddl;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::mysql::ddl::Statement as MySqlStatement;
+use aurora_sql_syntax::routines::RoutineAction;
+use aurora_sql_syntax::tables::{Persistence, TableStatement};
+use aurora_sql_syntax::{Creation, ObjectStatement, name_parts, with_large_stack};
+use aurora_sql_system::settings::Settings;
 use sqlparser::ast;
 
 use super::connection::Session;
 use super::database::{SqlDatabase, commit, read_only};
 use super::retry::retrying;
 use super::schema_change::SchemaChange;
-use crate::catalog::{PG_TEMP, SearchPath, TemporarySchema};
-use crate::error::{OrSql, fail};
-use crate::execute::{Host, Timed, Via};
-use crate::schema::Ddl;
-use crate::settings::Settings;
-use crate::syntax::mysql::ddl::Statement as MySqlStatement;
-use crate::syntax::routines::RoutineAction;
-use crate::syntax::tables::{Persistence, TableStatement};
-use crate::syntax::{Creation, ObjectStatement, name_parts, with_large_stack};
 
 /// A session that ends leaves its objects to the engine's sweep if it cannot drop them in this time.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);

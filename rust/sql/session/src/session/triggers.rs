@@ -3,22 +3,24 @@
 use std::sync::Arc;
 
 use aurora_datum::{Context, Result};
-use aurora_session::{RowChange, TableHandle, Transaction};
+use aurora_session::{Host, RowChange, TableHandle, Transaction, Via};
+use aurora_sql_binder::{
+    Namespace, bind_domain_guard, bind_partition_tree, bind_trigger_condition,
+};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::materialized::refuse_materialized;
+use aurora_sql_catalog::{EngineCatalog, FullName, SqlTable};
+use aurora_sql_execute::{
+    DeferredTriggers, Firing, RowsWritten, SessionCheck, Timed, TriggerSupport,
+    with_truncate_triggers, write_rows,
+};
+use aurora_sql_syntax::with_large_stack;
+use aurora_sql_system::Inventory;
+use aurora_sql_system::settings::Settings;
 
 use super::database::SqlDatabase;
 use super::notifications::with_own_outbox;
 use super::partitions::write_partitioned;
-use crate::bind::{Namespace, bind_domain_guard, bind_partition_tree, bind_trigger_condition};
-use crate::catalog::materialized::refuse_materialized;
-use crate::catalog::{EngineCatalog, FullName, SqlTable};
-use crate::error::OrSql;
-use crate::execute::{
-    DeferredTriggers, Firing, Host, RowsWritten, SessionCheck, Timed, TriggerSupport, Via,
-    with_truncate_triggers, write_rows,
-};
-use crate::settings::Settings;
-use crate::syntax::with_large_stack;
-use crate::system::Inventory;
 
 pub(super) const SUPPORT: TriggerSupport = TriggerSupport {
     bind_condition: bind_trigger_condition,

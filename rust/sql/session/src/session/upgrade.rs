@@ -4,14 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_datum::{Context, Result, SqlState};
+use aurora_session::{Host, Via};
+use aurora_sql_catalog::EngineCatalog;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_execute::Timed;
+use aurora_sql_schema::{Conversion, Ddl, pending_conversions};
+use aurora_sql_syntax::with_large_stack;
+use aurora_sql_system::settings::Settings;
 
 use super::database::{SqlDatabase, commit};
-use crate::catalog::EngineCatalog;
-use crate::error::OrSql;
-use crate::execute::{Host, Timed, Via};
-use crate::schema::{Conversion, Ddl, pending_conversions};
-use crate::settings::Settings;
-use crate::syntax::with_large_stack;
 
 /// Neither an unreachable page nor another transaction may hold up an open for longer.
 const WAIT_MAX: Duration = Duration::from_secs(10);

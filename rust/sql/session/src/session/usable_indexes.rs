@@ -8,11 +8,9 @@ use std::sync::Arc;
 use aurora_datum::Result;
 use aurora_engine::{Attempt, Table, TableList};
 use aurora_page::ObjectId;
-use aurora_session::{Database, Transaction};
-
-use crate::catalog::{Catalog, EngineCatalog, Objects, SqlTable};
-use crate::error::OrSql;
-use crate::execute::Via;
+use aurora_session::{Database, Transaction, Via};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{Catalog, EngineCatalog, Objects, SqlTable};
 
 /// The incomplete indexes of some tables in a transaction.
 pub(super) fn incomplete_indexes(

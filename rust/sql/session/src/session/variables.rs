@@ -3,14 +3,13 @@
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_session::Transaction;
+use aurora_session::{Host, Transaction};
+use aurora_sql_catalog::SearchPath;
+use aurora_sql_system::client::{Assignment, ChannelRequest, LastValues};
+use aurora_sql_system::settings::{Definition, IDENTITY, Settings};
 
 use super::connection::Session;
 use super::database::SqlDatabase;
-use crate::catalog::SearchPath;
-use crate::client::{Assignment, ChannelRequest, LastValues};
-use crate::execute::Host;
-use crate::settings::{Definition, IDENTITY, Settings};
 
 impl SqlDatabase {
     /// Changes the setting `role` or `session_authorization`.

@@ -3,14 +3,14 @@
 use aurora_datum::{Error, Field, SqlState};
 use aurora_engine::EngineError;
 use aurora_runtime::Error as ClusterError;
+use aurora_session::{Host, Via};
+use aurora_sql_catalog::error::cluster_cause;
+use aurora_sql_catalog::mysql::{MySqlTable, PRIMARY, member_name, mysql_name};
+use aurora_sql_catalog::{Catalog, EngineCatalog, FullName};
+use aurora_sql_system::client::Event;
+use aurora_sql_system::{Directory, HIDDEN, in_postgres_words};
 
 use super::connection::Session;
-use crate::catalog::mysql::{MySqlTable, PRIMARY, member_name, mysql_name};
-use crate::catalog::{Catalog, EngineCatalog, FullName};
-use crate::client::Event;
-use crate::error::cluster_cause;
-use crate::execute::{Host, Via};
-use crate::system::{Directory, HIDDEN, in_postgres_words};
 
 impl Session {
     /// Words a violation as the session's dialect does, and hides the values that the session may not read.
@@ -26,7 +26,9 @@ impl Session {
                 error.with(Field::Context, lines)
             });
         if self.settings.is_mysql() {
-            if cluster_cause(&error).is_some() && crate::error::mysql_code(&error).0 == 1526 {
+            if cluster_cause(&error).is_some()
+                && aurora_sql_catalog::error::mysql_code(&error).0 == 1526
+            {
                 return Error::new(
                     error.state(),
                     "Table has no partition for value of a row; add one",

@@ -2,8 +2,8 @@
 
 use aurora_sql_syntax::program::mysql::parse_mysql_body;
 use aurora_sql_syntax::program::{Header, Returns};
-use aurora_sql_syntax::syntax::tables::{TriggerEvent, TriggerTiming};
-use aurora_sql_syntax::syntax::{mysql, with_large_stack};
+use aurora_sql_syntax::tables::{TriggerEvent, TriggerTiming};
+use aurora_sql_syntax::{mysql, with_large_stack};
 
 use super::Target;
 

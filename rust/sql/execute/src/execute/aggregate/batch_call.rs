@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_plan::AggregateCall;
 
 use super::call::CallState;
 use super::groups::ACCUMULATOR_BYTES;
@@ -12,7 +13,6 @@ use super::sums::Sums;
 use crate::execute::batch::{Column, KeyTable, Kind, Vector, hash_rows};
 use crate::execute::env::{Env, Run};
 use crate::execute::rows::Reservation;
-use crate::plan::AggregateCall;
 
 pub(super) enum BatchCall<'p> {
     Count(Vec<i64>),

@@ -5,13 +5,13 @@
 //! that its hash table has no room for.
 
 use aurora_datum::{Accumulator, Body, Datum, Function, Result};
+use aurora_sql_plan::AggregateCall;
 
 use super::running::Running;
 use crate::execute::env::{Env, Run, internal};
 use crate::execute::host::Timed;
 use crate::execute::rows::{KeySet, Reservation, bytes_of};
 use crate::execute::sort::sorter::{Direction, Sorted, Sorter};
-use crate::plan::AggregateCall;
 
 pub(in crate::execute) fn accumulator(function: &Function) -> Result<Box<dyn Accumulator>> {
     match function.body {

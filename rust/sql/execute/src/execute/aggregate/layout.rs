@@ -7,12 +7,12 @@
 //! ```
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_plan::{Aggregate, AggregateCall, Slot};
 
 use crate::execute::batch::Output;
 use crate::execute::chunks::{Chunk, Shape};
 use crate::execute::env::Env;
 use crate::execute::rows::hash_of;
-use crate::plan::{Aggregate, AggregateCall, Slot};
 
 #[derive(Clone, Copy)]
 pub(super) struct Layout<'p> {

@@ -15,6 +15,7 @@ mod running;
 mod sums;
 
 use aurora_datum::Result;
+use aurora_sql_plan::{Aggregate, Expr};
 
 pub(super) use call::{accumulator, skips};
 pub(super) use running::Running;
@@ -28,7 +29,6 @@ use super::parallel_query::key_filter::KeyFilter;
 use super::parallel_query::pushed::PushedGroups;
 use super::rescan::{PUSHED_RUNS, Search};
 use super::rows::hash_of;
-use crate::plan::{Aggregate, Expr};
 use batch_call::BatchCall;
 use batch_groups::{BatchGroups, SETS_MAX};
 use groups::{Groups, Postponed};

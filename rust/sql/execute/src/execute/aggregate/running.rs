@@ -1,10 +1,10 @@
 //! The state of one group or frame, for the aggregates that are computed on the statement's own thread.
 
 use aurora_datum::{Accumulator, Datum, Result};
+use aurora_sql_plan::{Expr, Fold};
 
 use crate::execute::env::Env;
 use crate::execute::rows::restore;
-use crate::plan::{Expr, Fold};
 
 pub(in crate::execute) enum Running<'p> {
     BuiltIn(Box<dyn Accumulator>),

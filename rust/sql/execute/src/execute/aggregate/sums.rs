@@ -3,11 +3,11 @@
 use std::ops::Range;
 
 use aurora_datum::{Body, Context, Datum, Function, Numeric, Result, Type, cast, resolve_operator};
+use aurora_sql_plan::Expr;
 use rustc_hash::FxHashMap;
 
 use crate::execute::batch::{Column, Kind, Vector};
 use crate::execute::env::internal;
-use crate::plan::Expr;
 
 /// A sum below this cannot overflow by adding 64-bit numbers.
 const SUM_MAX: u128 = 1 << 126;

@@ -3,6 +3,7 @@
 //! The operands thus use their own loops, even if the function has none and is called for each row.
 
 use aurora_datum::{Body, Context, Datum, Function, Result, Type, apply_modifier, cast};
+use aurora_sql_plan::{Comparison, Expr, ExprKind, Quantifier};
 
 use super::arithmetic::{calculate, convert_numbers};
 use super::column::{Column, Data, TEXT_BYTES_MAX, Texts};
@@ -11,7 +12,6 @@ use super::evaluate::{booleans, evaluate_within, has_small_type, is_number, is_s
 use super::vector::{Batch, Vector};
 use crate::execute::env::Env;
 use crate::execute::expression::{Verdict, call_scalar, keep_extreme};
-use crate::plan::{Comparison, Expr, ExprKind, Quantifier};
 
 /// The vectors of all operands are in memory at once.
 const OPERANDS_MAX: usize = 8;

@@ -4,12 +4,12 @@
 //! that reads one column are remembered, unless its values turn out to repeat too seldom.
 
 use aurora_datum::{Body, Datum, Result};
+use aurora_sql_plan::{Expr, ExprKind, Slot};
 
 use super::column::{Column, Data, Kind, Texts};
 use super::hash::text_word;
 use super::vector::{Batch, Vector};
 use crate::execute::env::{Env, address};
-use crate::plan::{Expr, ExprKind, Slot};
 
 /// A memo has an entry for each day of eleven years, if the memory limit allows.
 const MEMO_ENTRIES_MAX: usize = 4096;

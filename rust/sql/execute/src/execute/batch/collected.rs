@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::Result;
+use aurora_sql_plan::{Expr, Slot};
 
 use super::column::Column;
 use super::join_index::{INDEX_BYTES_PER_ROW, JoinIndex};
@@ -10,7 +11,6 @@ use super::morsel::Output;
 use super::vector::{Batch, Vector};
 use crate::execute::env::{Env, Run};
 use crate::execute::rows::Reservation;
-use crate::plan::{Expr, Slot};
 
 /// Row numbers have 32 bits.
 pub(crate) const ROWS_MAX: usize = 1 << 31;

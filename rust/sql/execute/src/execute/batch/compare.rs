@@ -3,12 +3,12 @@
 use std::cmp::Ordering;
 
 use aurora_scan::expr::compare_floats;
+use aurora_sql_plan::Comparison;
 
 use super::arithmetic::shifted;
 use super::column::{Column, Data, Kind};
 use super::vector::Vector;
 use crate::execute::expression::Truth;
-use crate::plan::Comparison;
 
 /// Null where either side is.
 pub(super) fn compare(comparison: Comparison, left: &Vector, right: &Vector) -> Vec<Truth> {

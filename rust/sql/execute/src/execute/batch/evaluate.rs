@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Result, Type};
+use aurora_sql_plan::{Comparison, Expr, ExprKind, Quantifier, Subquery};
 
 use super::by_operands::{by_operands, has_loop};
 use super::by_rows::{by_rows, repeats_results};
@@ -15,7 +16,6 @@ use super::hash::ABSENT;
 use super::vector::{Batch, Vector, rows_where};
 use crate::execute::env::Env;
 use crate::execute::expression::{Truth, Verdict};
-use crate::plan::{Comparison, Expr, ExprKind, Quantifier, Subquery};
 
 /// The values of the first rows: of all, unless those would take much more than `bytes_max`.
 pub(super) fn evaluate_within<'p>(

@@ -10,12 +10,12 @@ use arrow_array::types::{
 use arrow_array::{Array, ArrayRef, ArrowPrimitiveType, RecordBatch};
 use aurora_datum::{Modifier, Result, Type};
 use aurora_page::DataType;
+use aurora_sql_catalog::SqlColumn;
+use aurora_sql_plan::Slot;
 
 use super::column::{Column, Data, Kind, TEXT_BYTES_MAX, Texts};
 use super::vector::Batch;
-use crate::catalog::SqlColumn;
 use crate::execute::parallel_query::batches::convert;
-use crate::plan::Slot;
 
 /// The columns of a scan's record batches, with the slots of the first ones.
 #[derive(Clone)]

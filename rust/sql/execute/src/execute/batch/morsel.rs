@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use arrow_array::RecordBatch;
 use aurora_datum::{Datum, Result};
+use aurora_sql_plan::{Expr, Slot};
 
 use super::by_rows::needs_statement;
 use super::evaluate::{evaluate_within, select, spread};
@@ -17,7 +18,6 @@ use super::vector::{Batch, Vector};
 use crate::execute::env::{Caches, Env};
 use crate::execute::expression::known::KnownResults;
 use crate::execute::work::{Cost, Meter};
-use crate::plan::{Expr, Slot};
 
 /// What a [`Stage::Project`] gives.
 #[derive(Clone)]

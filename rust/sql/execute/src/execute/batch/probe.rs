@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_plan::{Join, JoinKind};
 
 use super::column::Column;
 use super::compare::keep_equal;
@@ -16,7 +17,6 @@ use super::vector::{Batch, Vector, rows_where};
 use crate::execute::env::Env;
 use crate::execute::operator::output_slots;
 use crate::execute::rows::Reservation;
-use crate::plan::{Join, JoinKind};
 
 /// The right rows of a join.
 pub(crate) struct ColumnTable<'p> {

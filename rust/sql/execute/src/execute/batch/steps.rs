@@ -5,13 +5,13 @@
 use std::collections::VecDeque;
 
 use aurora_datum::Result;
+use aurora_sql_plan::Slot;
 
 use super::drain::{Input, drain_while};
 use super::morsel::{Morsel, Output, Stage};
 use super::vector::Batch;
 use crate::execute::env::Env;
 use crate::execute::operator::Node;
-use crate::plan::Slot;
 
 /// Each step wakes the helpers and waits for them, so it should have many batches.
 const STEP_BATCHES: usize = 32;

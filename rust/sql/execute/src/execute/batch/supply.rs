@@ -3,6 +3,9 @@
 use std::ops::Range;
 
 use aurora_datum::{Datum, Result, Type};
+use aurora_sql_plan::{Expr, ExprKind, Plan, Slot};
+use aurora_sql_syntax::recurse;
+use aurora_sql_system::settings::BatchMode;
 
 use super::column::Column;
 use super::evaluate::keeps_values;
@@ -10,9 +13,6 @@ use super::morsel::Morsel;
 use super::vector::Batch;
 use crate::execute::env::{Env, Run};
 use crate::execute::rows::{gather, restore};
-use crate::plan::{Expr, ExprKind, Plan, Slot};
-use crate::recurse;
-use crate::settings::BatchMode;
 
 /// The vectors of a batch stay in the CPU cache.
 const BATCH_ROWS_MAX: usize = 4096;

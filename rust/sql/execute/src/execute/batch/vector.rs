@@ -8,9 +8,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use aurora_datum::Datum;
+use aurora_sql_plan::Slot;
 
 use super::column::{Column, Data, Kind};
-use crate::plan::Slot;
 
 /// Row numbers, in any order and with repetitions.
 pub(crate) type RowList = Arc<Vec<u32>>;

@@ -2,16 +2,16 @@
 
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_page::Value;
+use aurora_sql_catalog::{SqlColumn, SqlTable};
+use aurora_sql_plan::{Change, ChangeKind, Expr, Plan};
+use aurora_sql_system::client::Event;
 
 use super::Changer;
 use super::write::{assign_auto_increment, end_numbering, stored_value, with_failing_row};
-use crate::catalog::{SqlColumn, SqlTable};
-use crate::client::Event;
 use crate::execute::env::Env;
 use crate::execute::operator::Node;
 use crate::execute::rows::restore;
 use crate::execute::spill::RowQueue;
-use crate::plan::{Change, ChangeKind, Expr, Plan};
 
 impl<'p> Changer<'p> {
     /// The values of the insert, if it is such a statement.

@@ -5,6 +5,7 @@
 //! If a function or a trigger could tell, a change goes only as far as its rows have been read.
 
 use aurora_datum::Result;
+use aurora_sql_plan::{Action, Change, Expr, Plan, Slot};
 use rustc_hash::FxHashMap;
 
 use super::source::{Source, is_read_in_step};
@@ -12,7 +13,6 @@ use super::{Changer, end_statement};
 use crate::execute::env::{Env, Run};
 use crate::execute::rows::restore;
 use crate::execute::spill::{RowKeys, RowQueue};
-use crate::plan::{Action, Change, Expr, Plan, Slot};
 
 /// The progress of such a statement.
 #[derive(Default)]
@@ -176,7 +176,7 @@ impl Env<'_, '_> {
             return Ok(());
         }
         let run = self.run;
-        crate::recurse(|| {
+        aurora_sql_syntax::recurse(|| {
             let mut part = match self.caches.compound.paused.remove(&index) {
                 Some(part) => part,
                 None => Box::new(Part::begin(self, &run.statement.changes[&index], index)?),

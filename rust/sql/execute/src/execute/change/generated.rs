@@ -2,10 +2,9 @@
 
 use aurora_datum::{Datum, Result};
 use aurora_page::Value;
-
-use crate::catalog::SqlTable;
-use crate::error::OrSql;
-use crate::plan::Slot;
+use aurora_sql_catalog::SqlTable;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_plan::Slot;
 
 /// Completes a new row, as SQL sees it and as it is stored.
 #[inline]

@@ -3,12 +3,12 @@
 //! The row that a hook is about is in the slots of [`Changer::table`]: the new one, or the one that is deleted.
 
 use aurora_datum::{Datum, Error, Result, SqlState, Volatility};
+use aurora_sql_plan::{ChangeKind, CheckedRow};
+use aurora_sql_syntax::tables::TriggerEvent;
 
 use super::Changer;
 use super::write::with_failing_row;
 use crate::execute::env::{Env, Run};
-use crate::plan::{ChangeKind, CheckedRow};
-use crate::syntax::tables::TriggerEvent;
 
 pub(super) const CHECK_OPTION_VIOLATION: SqlState = SqlState("44000");
 
@@ -41,7 +41,7 @@ impl<'p> Changer<'p> {
             || !self.change.policy_checks.is_empty()
     }
 
-    /// Whether it has [`crate::plan::LateWork`].
+    /// Whether it has [`aurora_sql_plan::LateWork`].
     #[inline]
     pub(super) fn is_late(&self) -> bool {
         (self.change.in_turn.as_ref()).is_some_and(|rules| rules.late.is_some())

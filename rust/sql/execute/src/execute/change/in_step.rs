@@ -1,13 +1,13 @@
-//! Reads the source of a change of MySQL in step with its writes: see [`crate::plan::LateWork::is_in_step`].
+//! Reads the source of a change of MySQL in step with its writes: see [`aurora_sql_plan::LateWork::is_in_step`].
 //!
 //! A first pass has read the whole source, to lock what it searches. The second one acts on each row before it reads the next.
 
 use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_sql_plan::Change;
 
 use super::read_locks::Pass;
 use super::source::Source;
 use crate::execute::env::Env;
-use crate::plan::Change;
 
 pub(super) fn is_in_step(change: &Change) -> bool {
     let late = change.in_turn.as_ref().and_then(|of| of.late.as_ref());

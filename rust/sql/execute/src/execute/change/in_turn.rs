@@ -8,6 +8,13 @@ use std::borrow::Cow;
 use aurora_datum::{Datum, Field, Result, SqlState};
 use aurora_engine::{Check, LockMode};
 use aurora_page::{KeyBuf, Value};
+use aurora_sql_catalog::SqlTable;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_plan::{
+    Change, ChangeKind, CheckedRow, ConflictAction, Expr, InTurn, OnConflict, Plan, Query,
+};
+use aurora_sql_system::check_violation;
+use aurora_sql_system::client::Tally;
 
 use super::append::append;
 use super::generated::outdated_inputs;
@@ -19,19 +26,12 @@ use super::row::Assigned;
 use super::update_time::update_times;
 use super::write::{Write, assign_auto_increment, check_constraints, stored_value};
 use super::{Changer, end_statement, has_row};
-use crate::catalog::SqlTable;
-use crate::client::Tally;
-use crate::error::OrSql;
 use crate::execute::env::Env;
 use crate::execute::expression::integer_of;
 use crate::execute::lock::MAX_REREADS;
 use crate::execute::operator::Node;
 use crate::execute::rows::{is_identical, restore};
 use crate::execute::spill::{RowKeys, RowQueue};
-use crate::plan::{
-    Change, ChangeKind, CheckedRow, ConflictAction, Expr, InTurn, OnConflict, Plan, Query,
-};
-use crate::system::check_violation;
 
 /// Up to this size, `INSERT ... SELECT` keeps its rows while it locks their sources. A larger one reads them again.
 const KEPT_BYTES_MAX: usize = 256 << 10;
@@ -185,7 +185,7 @@ fn took_effect(env: &Env<'_, '_>, rules: &InTurn, written: Result<bool>) -> Resu
                 && error.field(Field::Context).is_none() =>
         {
             // The message of the engine may show values of a row that the user cannot read.
-            let number = crate::error::mysql_code(&error).0;
+            let number = aurora_sql_catalog::error::mysql_code(&error).0;
             env.run
                 .settings
                 .warn(number, "a row that violates a constraint was skipped");
@@ -747,7 +747,7 @@ impl<'p> Changer<'p> {
                 let is_kept = keys.len() == 1
                     && table.table().definition.referenced.is_empty()
                     && has_row(env, self.slots, &new)
-                    && !crate::catalog::mysql::is_like_myisam(table.table());
+                    && !aurora_sql_catalog::mysql::is_like_myisam(table.table());
                 if !self.delete_row(env, key)? {
                     return Ok(());
                 }

@@ -1,11 +1,11 @@
 //! Computes what a change of MySQL has left for the moment before each row's write: see [`LateWork`].
 
 use aurora_datum::Result;
+use aurora_sql_plan::{Change, LateWork};
 
 use super::read_locks::with_locks;
 use crate::execute::env::Env;
 use crate::execute::expression::integer_of;
-use crate::plan::{Change, LateWork};
 
 pub(super) struct Late<'p> {
     work: &'p LateWork,

@@ -4,13 +4,13 @@
 use aurora_datum::{Datum, Result};
 use aurora_engine::{LockMode, LockWaitPolicy};
 use aurora_page::{KeyBuf, Lsn};
+use aurora_sql_plan::{ChangeKind, Expr, Plan};
 
 use super::{Changer, has_row};
 use crate::execute::env::Env;
 use crate::execute::lock::{lock_row, still_passes};
 use crate::execute::rows::restore;
 use crate::execute::spill::RowQueue;
-use crate::plan::{ChangeKind, Expr, Plan};
 
 /// So many rows are locked with one request.
 const GROUP_ROWS: usize = 1024;

@@ -2,11 +2,11 @@
 
 use aurora_datum::{Datum, Error, Field, Result, SqlState};
 use aurora_page::Lsn;
+use aurora_sql_plan::{ChangeKind, CheckedRow, Expr, MergeArm};
 
 use super::Changer;
 use crate::execute::env::Env;
 use crate::execute::lock::still_passes;
-use crate::plan::{ChangeKind, CheckedRow, Expr, MergeArm};
 
 /// The action of the first WHEN clause that applies to the row in the slots.
 fn choose<'p>(

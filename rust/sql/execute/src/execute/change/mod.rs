@@ -42,6 +42,8 @@ pub(super) mod writer_context;
 
 use aurora_datum::{Datum, Result};
 use aurora_page::{KeyBuf, Lsn};
+use aurora_sql_catalog::SqlTable;
+use aurora_sql_plan::{Change, ChangeKind, ConflictAction, JoinKind, Plan, Slot, Target};
 
 pub(super) use compound::{Compound, run_compound};
 pub(super) use view::{KeptView, View};
@@ -50,8 +52,6 @@ use super::env::{Env, Run};
 use super::rows::{is_identical, restore};
 use super::spill::{RowKeys, RowQueue};
 use super::table_locks::lock_table_without_row;
-use crate::catalog::SqlTable;
-use crate::plan::{Change, ChangeKind, ConflictAction, JoinKind, Plan, Slot, Target};
 use write::{check_constraints, delete_all};
 
 /// The progress of a change of one target.

@@ -7,16 +7,16 @@
 use aurora_datum::{Datum, Result};
 use aurora_engine::{MovedRows, RowPlace, Snapshot};
 use aurora_page::Lsn;
+use aurora_sql_catalog::has_key;
+use aurora_sql_plan::{ChangeKind, Plan};
 
 use super::Changer;
 use super::source::has_effects;
-use crate::catalog::has_key;
 use crate::execute::env::Env;
 use crate::execute::lock::MAX_REREADS;
 use crate::execute::moved_rows::{lost_row, place_of};
 use crate::execute::rows::{KeySet, restore};
 use crate::execute::spill::{RowKeys, RowQueue};
-use crate::plan::{ChangeKind, Plan};
 
 impl<'p> Changer<'p> {
     /// Acts on the rows that the source has at the snapshot `first`, wherever they are now.

@@ -3,6 +3,7 @@
 
 use aurora_datum::{Datum, Result};
 use aurora_page::Value;
+use aurora_sql_plan::{CheckedRow, Expr, OnConflict};
 
 use super::Changer;
 use super::hooks::RowEvent;
@@ -11,7 +12,6 @@ use super::row::Assigned;
 use super::write::stored_value;
 use crate::execute::env::Env;
 use crate::execute::rows::{is_identical, restore};
-use crate::plan::{CheckedRow, Expr, OnConflict};
 
 impl<'p> Changer<'p> {
     /// A table with one of MySQL's triggers does. The functions of PostgreSQL's triggers rely on their own order.

@@ -2,16 +2,16 @@
 
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_page::{KeyBuf, Value};
+use aurora_sql_catalog::partitions::{GENERATION, whole_key};
+use aurora_sql_plan::{ChangeKind, OnConflict, Partition, Partitioning, UniqueKey};
 
 use super::Changer;
 use super::hooks::RowEvent;
 use super::write::{Write, assign_auto_increment};
-use crate::catalog::partitions::{GENERATION, whole_key};
 use crate::execute::env::Env;
 use crate::execute::evaluate_alone;
 use crate::execute::lock::key_in_slots;
 use crate::execute::rows::restore;
-use crate::plan::{ChangeKind, OnConflict, Partition, Partitioning, UniqueKey};
 
 /// Takes a writer's lock on a partitioned table, and on the partitioned tables below it. If their partitions have changed
 /// during the wait, it fails so that the statement is planned again.

@@ -10,8 +10,8 @@ use aurora_datum::Result;
 use aurora_engine::{
     LockMode, LockWaitPolicy, RangeLocker, Savepoint, SearchedRange, Snapshot, Table,
 };
+use aurora_sql_system::client::Checkpoint;
 
-use crate::client::Checkpoint;
 use crate::execute::env::{Env, Rehearsal};
 use crate::execute::lock::MAX_REREADS;
 use crate::execute::scan::searched::{Read, ReadLocks};

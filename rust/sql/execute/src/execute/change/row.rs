@@ -2,6 +2,7 @@
 
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_page::{KeyBuf, Value};
+use aurora_sql_plan::{ChangeKind, CheckedRow, Expr, OnConflict};
 use smallvec::SmallVec;
 
 use super::hooks::RowEvent;
@@ -11,7 +12,6 @@ use super::{Changer, generated};
 use crate::execute::env::Env;
 use crate::execute::lock::key_in_slots;
 use crate::execute::rows::is_identical;
-use crate::plan::{ChangeKind, CheckedRow, Expr, OnConflict};
 
 /// One step of the transaction deletes this many rows.
 const DELETES_AT_ONCE: usize = 64;

@@ -6,13 +6,13 @@
 
 use aurora_datum::{Body, Datum, Result, Volatility};
 use aurora_engine::Snapshot;
+use aurora_sql_plan::{Change, ChangeKind, Expr, ExprKind, Plan, Query, Slot, Statement};
 
 use super::Changer;
 use crate::execute::env::Env;
 use crate::execute::operator::Node;
 use crate::execute::rows::{gather, restore};
 use crate::execute::spill::RowQueue;
-use crate::plan::{Change, ChangeKind, Expr, ExprKind, Plan, Query, Slot, Statement};
 
 /// Whether it calls a volatile function that reaches the database or the session, as `nextval` does and `random` does not.
 pub(super) fn has_effects(expr: &Expr) -> bool {

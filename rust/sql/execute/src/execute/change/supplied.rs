@@ -2,11 +2,12 @@
 
 use aurora_datum::Result;
 use aurora_page::Value;
+use aurora_session::Host;
+use aurora_sql_plan::{Action, ChangeKind};
 
 use super::{Changer, end_statement};
 use crate::execute::env::{Run, internal};
-use crate::execute::{Host, Inputs, RowsWritten, State};
-use crate::plan::{Action, ChangeKind};
+use crate::execute::{Inputs, RowsWritten, State};
 
 /// Inserts a row that has a stored value for each column. A null in the auto-increment column asks for the next number.
 pub type InsertRow<'a> = dyn FnMut(Vec<Value>) -> Result<()> + 'a;

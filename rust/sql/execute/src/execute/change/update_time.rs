@@ -1,8 +1,7 @@
 //! MySQL's `ON UPDATE CURRENT_TIMESTAMP`, which holds for the updates of every interface.
 
 use aurora_datum::{Context, Datum, Modifier, Result, Type, cast};
-
-use crate::catalog::SqlTable;
+use aurora_sql_catalog::SqlTable;
 
 /// The new times of a row that an update changes, with the positions of their columns. An assigned column gets none.
 pub(super) fn update_times(

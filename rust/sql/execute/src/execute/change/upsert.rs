@@ -2,12 +2,12 @@
 
 use aurora_datum::{Error, Field, Result, SqlState};
 use aurora_page::{KeyBuf, Value};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_plan::{CheckedRow, ConflictAction, OnConflict, Slot, UniqueKey};
 
 use super::Changer;
 use super::write::{Write, check_row, with_failing_row};
-use crate::error::OrSql;
 use crate::execute::env::Env;
-use crate::plan::{CheckedRow, ConflictAction, OnConflict, Slot, UniqueKey};
 
 impl<'p> Changer<'p> {
     /// Inserts the row in the slots, whose stored form is `row`, or acts on the row that is in its way.

@@ -9,8 +9,8 @@
 use aurora_datum::Result;
 use aurora_engine::{Frozen, Isolation, Snapshot, Txn};
 use aurora_session::ForkSafe;
+use aurora_sql_catalog::SqlTable;
 
-use crate::catalog::SqlTable;
 use crate::execute::env::Env;
 
 pub(in crate::execute) struct View {

@@ -6,13 +6,13 @@ use aurora_datum::{Context, Datum, Error, Result, SqlState};
 use aurora_engine::{ActionStep, Check, EngineError, Stop, Txn};
 use aurora_page::{KeyBuf, Value};
 use aurora_session::{Engine, ExplicitValues, LongValues, Waiter};
+use aurora_sql_catalog::{Authority, Guarded, SqlTable};
+use aurora_sql_syntax::Privileges;
+use aurora_sql_system::client::{Counted, Event};
+use aurora_sql_system::settings::Settings;
+use aurora_sql_system::{check_violation, failing_row, not_null_violation};
 
-use crate::catalog::{Authority, Guarded, SqlTable};
-use crate::client::{Counted, Event};
 use crate::execute::env::Env;
-use crate::settings::Settings;
-use crate::syntax::Privileges;
-use crate::system::{check_violation, failing_row, not_null_violation};
 
 pub(crate) enum Write {
     Insert(Vec<Value>),

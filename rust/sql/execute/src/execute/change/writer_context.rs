@@ -9,8 +9,7 @@ use std::sync::Arc;
 
 use aurora_datum::{Context, Warnings};
 use aurora_runtime::wall_us;
-
-use crate::settings::Settings;
+use aurora_sql_system::settings::Settings;
 
 type Borrowed = (NonNull<Context>, NonNull<Arc<Settings>>);
 

@@ -3,13 +3,13 @@
 use std::collections::VecDeque;
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_plan::Slot;
 
 use super::rest::{Rest, SortedRest};
 use crate::execute::batch::{Batch, KeyTable, Morsel, Packer, Step, Steps, hash_rows};
 use crate::execute::env::{Env, Run};
 use crate::execute::operator::Node;
 use crate::execute::rows::Reservation;
-use crate::plan::Slot;
 
 pub(super) struct DistinctBatches<'p> {
     steps: Steps<'p>,

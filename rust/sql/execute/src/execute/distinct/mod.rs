@@ -6,13 +6,13 @@ mod batches;
 mod rest;
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_plan::{Plan, Slot};
 
 use super::batch::{BatchRows, Morsel, Stage, Supply};
 use super::env::{Env, Run};
 use super::operator::{Node, Operator, output_slots};
 use super::parallel_query::key_filter::KeyFilter;
 use super::rows::{KeySet, gather};
-use crate::plan::{Plan, Slot};
 use batches::DistinctBatches;
 use rest::{Rest, SortedRest};
 

@@ -3,11 +3,11 @@
 //! They are sorted by key to find the first of each, and those are sorted back into the input's order.
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_plan::Slot;
 
 use crate::execute::env::{Env, Run};
 use crate::execute::rows::restore;
 use crate::execute::sort::sorter::{Direction, Sorted, Sorter};
-use crate::plan::Slot;
 
 pub(super) struct Rest<'p> {
     /// The key, the row's number, then the slots.

@@ -1,11 +1,11 @@
 //! Describes INSERT, UPDATE and DELETE.
 
 use aurora_datum::Result;
+use aurora_sql_plan::{Change, ChangeKind, ConflictAction, Expr};
 
 use super::report::{Actual, Entry};
 use super::{Details, Tree, identity};
 use crate::execute::work::Cost;
-use crate::plan::{Change, ChangeKind, ConflictAction, Expr};
 
 impl<'p> Tree<'_, '_, 'p> {
     /// `ran` has the cost of the whole statement, and the rows that it has changed.

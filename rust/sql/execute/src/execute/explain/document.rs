@@ -5,10 +5,10 @@
 use std::fmt::Display;
 
 use aurora_runtime::NodeReport;
+use aurora_sql_syntax::recurse;
 
 use super::report::{Actual, Entry, Report};
 use super::{Explain, ExplainFormat};
-use crate::recurse;
 
 struct Document {
     options: Explain,

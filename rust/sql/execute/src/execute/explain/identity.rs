@@ -1,8 +1,9 @@
 //! The kind of an operator and what it reads, in the terms of PostgreSQL's JSON.
 
+use aurora_sql_catalog::FullName;
+use aurora_sql_plan::{JoinKind, Plan, Scan};
+
 use super::Details;
-use crate::catalog::FullName;
-use crate::plan::{JoinKind, Plan, Scan};
 
 fn owned<const N: usize>(pairs: [(&'static str, &str); N]) -> Details {
     pairs.map(|(key, text)| (key, text.to_owned())).into()

@@ -6,7 +6,6 @@
 //! | `report`, `document` | the described plan, as text and as JSON, YAML or XML |
 
 mod change;
-pub(super) mod display;
 mod document;
 mod identity;
 mod operators;
@@ -18,13 +17,13 @@ use std::time::Duration;
 
 use aurora_datum::Result;
 use aurora_runtime::{NodeReport, ScanReport};
+use aurora_sql_plan::display::Printer;
+use aurora_sql_plan::{Action, Estimates, Expr, Plan, Slot};
+use aurora_sql_syntax::recurse;
 
 use super::env::{Env, address};
-use super::explain::display::Printer;
 use super::operator::output_slots;
 use super::work::{Cost, Counts};
-use crate::plan::{Action, Estimates, Expr, Plan, Slot};
-use crate::recurse;
 use report::{Actual, Entry, Report, Subplan};
 
 /// The options of `EXPLAIN`.
@@ -72,7 +71,8 @@ pub(super) fn statement(
         env,
         explained,
         printer: Printer {
-            run,
+            slot_names: &run.statement.slot_names,
+            context: &run.context,
             subqueries: Vec::new(),
         },
         lists: Vec::new(),

@@ -1,9 +1,10 @@
 //! Describes the operators other than scans.
 
-use super::{Details, Tree};
-use crate::plan::{
+use aurora_sql_plan::{
     Aggregate, Expr, Join, JoinKind, Lookup, LookupTest, Plan, SetCall, SetKind, Slot, SortKey,
 };
+
+use super::{Details, Tree};
 
 impl<'p> Tree<'_, '_, 'p> {
     pub(super) fn describe(&mut self, plan: &'p Plan) -> (String, Details) {

@@ -4,10 +4,10 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use aurora_runtime::{ScanReport, plural};
+use aurora_sql_syntax::recurse;
 
 use super::{Details, Explain};
 use crate::execute::work::Cost;
-use crate::recurse;
 
 /// A statement's plan.
 pub(super) struct Report {

@@ -1,6 +1,7 @@
 //! Describes scans: their key ranges, and what is pushed down or why nothing is.
 
 use aurora_datum::Result;
+use aurora_sql_plan::{Aggregate, Expr, Scan, Search};
 
 use super::{Details, Tree, identity};
 use crate::execute::env::{Env, address};
@@ -8,7 +9,6 @@ use crate::execute::parallel_query::push_down::{Lowering, given_columns, project
 use crate::execute::parallel_query::push_groups::grouped_table;
 use crate::execute::scan::nearest::{enabled_index, pushed_nearest, queued_changes};
 use crate::execute::scan::scan_method::obstacle;
-use crate::plan::{Aggregate, Expr, Scan, Search};
 
 impl<'p> Tree<'_, '_, 'p> {
     pub(super) fn scan(

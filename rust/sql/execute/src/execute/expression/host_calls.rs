@@ -1,13 +1,13 @@
 //! Calls the functions of the embedding program.
 
 use aurora_datum::{Datum, Result, SqlState};
+use aurora_sql_plan::{Expr, Plan, RoutineCall, Slot};
+use aurora_sql_syntax::error::fail;
 
 use super::invocation::routine_depth;
-use crate::error::fail;
 use crate::execute::env::{Env, Run, internal};
 use crate::execute::operator::{Node, Operator};
 use crate::execute::rows::{Rows, bytes_of, restore};
-use crate::plan::{Expr, Plan, RoutineCall, Slot};
 
 const BATCH_ROWS_MAX: usize = 2048;
 const BATCH_BYTES_MAX: usize = 4 << 20;

@@ -8,13 +8,11 @@ use std::cell::Cell;
 use std::sync::{Arc, OnceLock};
 
 use aurora_datum::{Context, Datum, Error, Result, RowIter, SqlState, Type};
-use aurora_session::Transaction;
-
-use crate::catalog::SqlColumn;
-use crate::execute::Host;
-use crate::plan::RoutineCall;
-use crate::recurse;
-use crate::settings::Settings;
+use aurora_session::{Host, Transaction};
+use aurora_sql_catalog::SqlColumn;
+use aurora_sql_plan::RoutineCall;
+use aurora_sql_syntax::recurse;
+use aurora_sql_system::settings::Settings;
 
 /// The most routines that can run within each other.
 const DEPTH_MAX: usize = 2000;

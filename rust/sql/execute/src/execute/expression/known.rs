@@ -5,13 +5,14 @@
 
 use std::sync::Arc;
 
+use aurora_sql_plan::{Expr, ExprKind};
+use aurora_sql_syntax::recurse;
+
 use super::members::HeldMembers;
 use super::subquery::SubqueryState;
 use crate::execute::batch::{needs_statement, part_needs_statement};
 use crate::execute::env::{Caches, address};
 use crate::execute::rows::{KeySet, Rows};
-use crate::plan::{Expr, ExprKind};
-use crate::recurse;
 
 #[derive(Clone)]
 enum Known<'p> {

@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use aurora_datum::{Array, Datum, Result};
+use aurora_sql_plan::Expr;
 
 use super::Truth;
 use crate::execute::batch::{
@@ -12,7 +13,6 @@ use crate::execute::env::{Env, Run};
 use crate::execute::operator::Node;
 use crate::execute::rows::{KeySet, Reservation};
 use crate::execute::spill::{KeyFile, KeyFileWriter, RowQueue};
-use crate::plan::Expr;
 
 /// The values go to the storage nodes if they take at most this much.
 const ARRAY_BYTES_MAX: usize = 1 << 20;

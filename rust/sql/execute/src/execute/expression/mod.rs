@@ -16,11 +16,11 @@ use aurora_datum::{
     Array, Body, Context, Datum, Error, Function, Record, Result, SqlState, Type, apply_modifier,
     cast,
 };
+use aurora_sql_plan::{Comparison, Expr, ExprKind, Quantifier, Slot};
 
 use super::env::{Env, address, internal};
 use super::large_values::prepare_result;
 use super::rows::KeySet;
-use crate::plan::{Comparison, Expr, ExprKind, Quantifier, Slot};
 
 /// Longer IN lists are searched through a hash table.
 const SHORT_LIST_MAX: usize = 8;

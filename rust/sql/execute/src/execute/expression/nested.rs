@@ -4,14 +4,14 @@ use std::cell::RefCell;
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Result, SqlState, Volatility};
+use aurora_sql_catalog::short_name;
+use aurora_sql_plan::{Action, ChangeKind, Plan, RoutineCall, Statement};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_system::settings::Settings;
 
 use super::invocation::{Invocation, SetRows, Unread, routine_depth};
-use crate::catalog::short_name;
-use crate::error::fail;
 use crate::execute::change::triggers::is_within_trigger_of;
 use crate::execute::env::Env;
-use crate::plan::{Action, ChangeKind, Plan, RoutineCall, Statement};
-use crate::settings::Settings;
 
 thread_local! {
 /// The statements that are running on this thread and call routines.

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Declared, Record, Result};
+use aurora_sql_catalog::Language;
+use aurora_sql_plan::{Expr, RoutineCall};
 
 use super::invocation::SetRows;
-use crate::catalog::Language;
 use crate::execute::env::Env;
-use crate::plan::{Expr, RoutineCall};
 
 impl<'p> Env<'_, 'p> {
     /// `None` if the function is strict and an argument is null.

@@ -1,22 +1,21 @@
-//! Computes and shows expressions without a statement: those of a table's definition, and those of a routine.
+//! Computes expressions without a statement: those of a table's definition, and those of a routine.
 
 use std::sync::{Arc, LazyLock};
 
-use aurora_datum::{Context, Datum, Result, interrupt};
-use aurora_session::Transaction;
+use aurora_datum::{Context, Datum, Function, Result, interrupt};
+use aurora_session::{Host, Transaction};
+use aurora_sql_plan::executor::{Evaluate, Executor};
+use aurora_sql_plan::{Expr, Statement};
+use aurora_sql_syntax::recurse;
+use aurora_sql_system::settings::Settings;
 
 use crate::execute::env::{Caches, Env, Run};
-use crate::execute::explain::display::Printer;
-use crate::execute::{Host, Inputs, Thread, run_without_tables};
-use crate::plan::{Expr, Statement};
-use crate::recurse;
-use crate::settings::Settings;
+use crate::execute::{Inputs, Thread, evaluating, external, run_without_tables};
 
 /// The engine computes these in the middle of a step, where nothing may interrupt it. So their work has a limit instead.
 const WORK_MAX: usize = 1 << 30;
 
-static RUN: LazyLock<Run> =
-    LazyLock::new(|| run_without_tables(Vec::new(), &Context::default(), None));
+static RUN: LazyLock<Run> = LazyLock::new(|| run_without_tables(&Context::default(), None));
 
 /// Does the work for one value of a check, an index or a generated column.
 pub fn within_limit<T>(work: impl FnOnce() -> Result<T>) -> Result<T> {
@@ -41,14 +40,26 @@ pub fn evaluate_alone(
     recurse(|| Env::new(run, slots, &mut Caches::default(), &Thread, None).value(expr))
 }
 
-/// An expression as EXPLAIN shows it.
-pub fn display_alone(expr: &Expr, slot_names: Vec<String>) -> String {
-    let run = &run_without_tables(slot_names, &Context::default(), None);
-    Printer {
-        run,
-        subqueries: Vec::new(),
+/// What the executor does for the binder and the planner.
+pub struct Services;
+
+impl Executor for Services {
+    fn functions(&self) -> &'static [Function] {
+        &external::FUNCTIONS
     }
-    .expr(expr)
+
+    fn evaluating<'e>(
+        &self,
+        slot_count: usize,
+        context: &Context,
+        work: &mut dyn FnMut(&mut Evaluate<'_, 'e>) -> Result<()>,
+    ) -> Result<()> {
+        evaluating(slot_count, context, None, work)
+    }
+
+    fn evaluate_alone(&self, expr: &Expr) -> Result<Datum> {
+        evaluate_alone(expr, &mut [], None)
+    }
 }
 
 /// Computes the expressions of a routine that need no tables. Their slots are the routine's variables.

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Array, Datum, Error, Result, SqlState};
+use aurora_sql_plan::{Expr, ExprKind, Quantifier, Slot, SlotSet, Subquery, SubqueryKind};
 
 use super::members::Members;
 use crate::execute::batch::Batch;
@@ -12,7 +13,6 @@ use crate::execute::lock::may_lock;
 use crate::execute::operator::Node;
 use crate::execute::rows::{KeySet, Reservation, Rows, bytes_of, gather, is_identical};
 use crate::execute::spool::Spool;
-use crate::plan::{Expr, ExprKind, Quantifier, Slot, SlotSet, Subquery, SubqueryKind};
 
 /// The size at which a subquery forgets its results. It is also at most this share of the memory limit.
 const MEMO_BYTES_MAX: usize = 16 << 20;

@@ -1,15 +1,16 @@
 //! The privileges on objects that have no grants of their own, and the items of access lists.
 
 use aurora_datum::{Datum, Error, Result, SqlState, Type};
+use aurora_sql_catalog::EVERYONE;
+use aurora_sql_catalog::error::no_column_in;
+use aurora_sql_syntax::error::undefined_object;
+use aurora_sql_syntax::{Privileges, Securable};
+use aurora_sql_system::{Directory, Rows, select};
 
 use super::call::{Scalar, Set, flag, integer, oid, text};
 use super::object_names::{convert, name_of};
 use super::privileges::{asked, has_privilege, has_privilege_with, role_oid, unrecognized};
-use crate::catalog::EVERYONE;
-use crate::error::{no_column_in, undefined_object};
 use crate::execute::env::Env;
-use crate::syntax::{Privileges, Securable};
-use crate::system::{Directory, Rows, select};
 
 /// Each function may have a role before its other parameters, and takes an object's name or its OID.
 macro_rules! inquiries {

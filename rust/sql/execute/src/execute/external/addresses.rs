@@ -1,11 +1,11 @@
 //! Describes an object by its address, as `pg_depend` has it: a relation of the catalog, an OID, and a column or 0.
 
 use aurora_datum::{Datum, Error, Result, Type, quoted};
+use aurora_sql_system::{Directory, select};
 
 use super::call::{Scalar, Set, integer, oid, optional, text};
 use super::object_names::name_of;
 use crate::execute::env::Env;
-use crate::system::{Directory, select};
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[

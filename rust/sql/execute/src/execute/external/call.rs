@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_sql_catalog::{Catalog, EngineCatalog, Objects};
+use aurora_sql_system::{Directory, Rows};
 
-use crate::catalog::{Catalog, EngineCatalog, Objects};
 use crate::execute::env::Env;
 use crate::execute::host::Timed;
-use crate::system::{Directory, Rows};
 
 pub(super) type Scalar = fn(&mut Env<'_, '_>, &[Datum]) -> Result<Datum>;
 pub(super) type Set = fn(&mut Env<'_, '_>, &[Datum]) -> Result<Rows>;

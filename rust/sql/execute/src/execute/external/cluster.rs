@@ -5,10 +5,10 @@ use aurora_engine::LogRequest;
 use aurora_page::Lsn;
 use aurora_runtime::{SnapshotInfo, Target};
 use aurora_session::{Actor, Database, LocalSource, LogSource, OwnerCall, admin, block};
+use aurora_sql_catalog::count_catalog_work;
+use aurora_sql_syntax::error::fail;
 
 use super::call::{Scalar, Set, text};
-use crate::catalog::count_catalog_work;
-use crate::error::fail;
 use crate::execute::env::Env;
 use crate::execute::expression::invocation::runner_in;
 

@@ -2,10 +2,11 @@
 
 use aurora_datum::{Datum, Error, Result, SqlState, row_id};
 use aurora_engine::RowPlace;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_system::client::FetchedRow;
 
 use super::call::{Scalar, text};
-use crate::client::FetchedRow;
-use crate::error::{OrSql, fail};
 use crate::execute::env::Env;
 
 pub(super) const FUNCTIONS: &[(&str, Scalar)] =

@@ -4,14 +4,14 @@ use aurora_datum::{
     Array, Body, Context, Datum, Error, Result, SqlState, Type, cast, resolve_operator,
 };
 use aurora_engine::{Table, TableSize};
+use aurora_sql_catalog::{Catalog, FullName, missing};
+use aurora_sql_syntax::error::{fail, undefined_object};
+use aurora_sql_syntax::{ObjectKind, RESERVED};
+use aurora_sql_system::{DEFAULT_TABLESPACE, Directory, Relation, RelationKind, select};
 
 use super::call::{Scalar, Set, oid, text};
-use crate::catalog::{Catalog, FullName, missing};
-use crate::error::{fail, undefined_object};
 use crate::execute::env::Env;
 use crate::execute::trigger_depth;
-use crate::syntax::{ObjectKind, RESERVED};
-use crate::system::{DEFAULT_TABLESPACE, Directory, Relation, RelationKind, select};
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[

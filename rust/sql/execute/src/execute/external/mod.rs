@@ -48,14 +48,14 @@ mod user_variables;
 
 use std::sync::LazyLock;
 
-use aurora_datum::{Body, Datum, Function, Resolved, Result, RowIter, Type, resolve_among};
+use aurora_datum::{Body, Datum, Function, Result, RowIter};
+use aurora_sql_system::FIRST_RELATION;
 
 pub use cluster::target_of;
 pub use object_names::with_present_names;
 pub(super) use relations::look_up;
 
 use super::env::{Env, internal};
-use crate::system::FIRST_RELATION;
 use call::{Scalar, Set};
 
 const SCALARS: [&[(&str, Scalar)]; 21] = [
@@ -94,7 +94,7 @@ const SETS: [&[(&str, Set)]; 9] = [
 ];
 
 /// Sorted by name.
-static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
+pub(super) static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
     let mut functions = Vec::new();
     for (number, (signature, _)) in SCALARS.into_iter().flatten().enumerate() {
         Function::declare(signature, Body::External(number), &mut functions);
@@ -105,25 +105,6 @@ static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
     functions.sort_by_key(|function| function.name);
     functions
 });
-
-/// Those that need only the settings of a session, so that a check can call them.
-pub fn session_functions() -> impl Iterator<Item = &'static Function> {
-    const NAMES: [&str; 5] = [
-        "current_role",
-        "current_setting",
-        "current_user",
-        "session_user",
-        "user",
-    ];
-    FUNCTIONS.iter().filter(|of| NAMES.contains(&of.name))
-}
-
-/// Resolves a call, if one of these functions has its name.
-pub fn resolve_external(name: &str, arguments: &[Type]) -> Option<Result<Resolved>> {
-    let rest = &FUNCTIONS[FUNCTIONS.partition_point(|function| function.name < name)..];
-    let overloads = &rest[..rest.partition_point(|function| function.name == name)];
-    (!overloads.is_empty()).then(|| resolve_among(overloads, name, arguments))
-}
 
 pub(super) fn value(env: &mut Env<'_, '_>, number: usize, arguments: &[Datum]) -> Result<Datum> {
     let (_, body) = SCALARS

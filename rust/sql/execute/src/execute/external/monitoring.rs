@@ -9,15 +9,15 @@ use aurora_engine::{Isolation, Table, TxnId};
 use aurora_page::{DataType, Value};
 use aurora_runtime::Target;
 use aurora_session::admin;
+use aurora_sql_catalog::Catalog;
+use aurora_sql_catalog::error::{OrSql, unless_unreadable};
+use aurora_sql_system::client::{Activity, Counted, Event, StatementKey, is_standby, lock_key};
+use aurora_sql_system::{Directory, Locks, RelationKind, Rows};
 use rustc_hash::FxHashSet;
 
 use super::call::{Scalar, integer, oid, text};
 use super::cluster::ask;
-use crate::catalog::Catalog;
-use crate::client::{Activity, Counted, Event, StatementKey, is_standby, lock_key};
-use crate::error::{OrSql, unless_unreadable};
 use crate::execute::env::Env;
-use crate::system::{self, Directory, Locks, RelationKind, Rows};
 
 /// The unit of `relpages`, which tools multiply by PostgreSQL's block size.
 const BLOCK_BYTES: u64 = 8192;
@@ -183,7 +183,8 @@ fn blocks_of(table: &Table, rows: i64) -> i64 {
 
 /// Sets `relpages` in the rows of `pg_class`. As in PostgreSQL, a table has none until it is analyzed.
 pub(super) fn add_pages(env: &Env<'_, '_>, directory: &Directory, rows: &mut Rows) -> Result<()> {
-    let [pages, tuples] = ["relpages", "reltuples"].map(|name| system::position("pg_class", name));
+    let [pages, tuples] =
+        ["relpages", "reltuples"].map(|name| aurora_sql_system::position("pg_class", name));
     for row in rows {
         if let Datum::Float4(count) = row[tuples]
             && count > 0.0

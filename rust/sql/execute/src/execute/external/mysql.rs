@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_engine::{LockMode, LockWaitPolicy};
+use aurora_sql_syntax::mysql::AccountName;
+use aurora_sql_system::client::MySqlState;
+use aurora_sql_system::settings::MYSQL_VERSION;
 
 use super::call::{Scalar, integer, optional, text};
 use super::session::{connection_id, session, sleep};
-use crate::client::MySqlState;
 use crate::execute::env::{Env, Rehearsal};
 use crate::execute::host::Timed;
-use crate::settings::MYSQL_VERSION;
-use crate::syntax::mysql::AccountName;
 
 /// What the names of the locks of `GET_LOCK` begin with in the engine.
 const LOCK_PREFIX: &str = "aurora.internal.user_lock.";

@@ -4,17 +4,17 @@
 use std::borrow::Cow;
 
 use aurora_datum::{Array, Datum, Error, Result, SqlState, Type, quoted};
+use aurora_sql_catalog::{PG_CATALOG, missing};
+use aurora_sql_syntax::ObjectKind;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_system::{Directory, OPERATORS, select};
 use smallvec::SmallVec;
 
 use super::call::{Scalar, oid, text};
 use super::procedures;
 use super::reflection::{self, parts_of};
 use super::text_search;
-use crate::catalog::{PG_CATALOG, missing};
-use crate::error::fail;
 use crate::execute::env::Env;
-use crate::syntax::ObjectKind;
-use crate::system::{Directory, OPERATORS, select};
 
 macro_rules! conversions {
     ($($name:literal $ty:ident),*) => { &[$(
@@ -183,7 +183,7 @@ fn candidates(d: &Directory, ty: Type) -> Vec<Candidate<'_>> {
         })).collect(),
         Type::RegOper | Type::RegOperator => OPERATORS.iter().map(|of| Candidate {
             oid: of.oid, schema: PG_CATALOG, name: of.name.into(), arguments: SmallVec::from_slice(&of.operands),
-        }).chain(d.operations(crate::catalog::RoutineKind::Operator).map(|of| Candidate {
+        }).chain(d.operations(aurora_sql_catalog::RoutineKind::Operator).map(|of| Candidate {
             oid: of.object.oid, schema: &of.object.name.schema, name: of.object.name.name.clone().into(),
             arguments: SmallVec::from_slice(&of.operands()),
         })).collect(),

@@ -1,9 +1,9 @@
 //! The functions on partitioned tables. In their bodies, `a` holds the arguments.
 
 use aurora_datum::Datum;
+use aurora_sql_system::{Directory, Relation, Rows};
 
 use super::call::{Scalar, Set, oid, optional};
-use crate::system::{Directory, Relation, Rows};
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[

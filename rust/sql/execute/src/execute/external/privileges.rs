@@ -4,17 +4,17 @@ use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_engine::{Subject, Table};
-
-use super::call::{Scalar, oid, text};
-use super::reflection::relation_oid;
-use crate::catalog::{
+use aurora_sql_catalog::{
     Authority, Catalog, EVERYONE, FullName, Guarded, ObjectBody, Objects, Rights, is_system_schema,
     missing, note,
 };
-use crate::error::fail;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{ObjectKind, Privileges, Securable};
+
+use super::call::{Scalar, oid, text};
+use super::reflection::relation_oid;
 use crate::execute::env::{Env, internal};
 use crate::execute::host::Timed;
-use crate::syntax::{ObjectKind, Privileges, Securable};
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[

@@ -3,12 +3,12 @@
 use std::sync::LazyLock;
 
 use aurora_datum::{Datum, Result, SqlState, built_in_functions, quoted};
+use aurora_sql_catalog::routines::Callee;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_system::{Defined, Directory, Procedure, Rows, procedures};
 
 use super::call::{Scalar, oid, optional};
-use crate::catalog::routines::Callee;
-use crate::error::fail;
 use crate::execute::env::Env;
-use crate::system::{Defined, Directory, Procedure, Rows, procedures};
 
 const AGGREGATE_COLUMNS: usize = 22;
 
@@ -52,7 +52,7 @@ fn described(
 ) -> Result<Datum> {
     let d = env.directory()?;
     if let Some(object) = d.objects.get(oid(argument)) {
-        crate::system::check_object_for_dump(&env.run.settings, object)?;
+        aurora_sql_system::check_object_for_dump(&env.run.settings, object)?;
     }
     Ok(optional(
         d.routine(oid(argument))

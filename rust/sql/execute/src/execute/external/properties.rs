@@ -2,13 +2,15 @@
 
 use aurora_datum::index::METHODS;
 use aurora_datum::{Datum, Modifier, Result, SqlState, Type, Vector};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_system::{
+    DEFAULT_TABLESPACE, Relation, RelationKind, digits, interval_type, lengths,
+};
 
 use super::call::{Scalar, integer, oid, optional, text};
 use super::object_names::convert;
 use super::reflection::type_text;
-use crate::error::fail;
 use crate::execute::env::Env;
-use crate::system::{DEFAULT_TABLESPACE, Relation, RelationKind, digits, interval_type, lengths};
 
 /// The bits for UPDATE, INSERT and DELETE.
 const ALL_CHANGES: i64 = 0b11100;

@@ -1,13 +1,13 @@
 //! The functions that give the names and definitions of objects. In their bodies, `a` holds the arguments.
 
 use aurora_datum::{Array, Datum, Error, Modifier, Result, SqlState, Type};
+use aurora_sql_catalog::error::no_column_in;
+use aurora_sql_catalog::{ObjectBody, TemporarySchema, no_relation};
+use aurora_sql_syntax::{parse_type, split_names, type_of};
+use aurora_sql_system::{Directory, Style, constraint_definition, descriptions, index_definition};
 
 use super::call::{Scalar, flag, integer, oid, optional, text};
-use crate::catalog::{ObjectBody, TemporarySchema, no_relation};
-use crate::error::no_column_in;
 use crate::execute::env::Env;
-use crate::syntax::{parse_type, split_names, type_of};
-use crate::system::{Directory, Style, constraint_definition, descriptions, index_definition};
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
@@ -90,8 +90,8 @@ pub(super) fn relation_oid(env: &mut Env<'_, '_>, name: &str) -> Result<u32> {
     // `nextval` is called often. In the first schema that can hold it, nothing hides a sequence.
     let candidates = objects.candidates(path, &parts)?;
     let first = candidates.iter().find(|name| {
-        name.schema != crate::catalog::PG_CATALOG
-            || crate::system::relation(&name.schema, &name.name).is_some()
+        name.schema != aurora_sql_catalog::PG_CATALOG
+            || aurora_sql_system::relation(&name.schema, &name.name).is_some()
     });
     if let Some(object) = first
         .and_then(|name| objects.named(name))
@@ -170,7 +170,7 @@ fn style(is_pretty: Option<&Datum>) -> Style {
 
 fn view_definition(env: &mut Env<'_, '_>, view: &Datum, style: Style) -> Result<Datum> {
     if let Some(object) = env.directory()?.objects.get(oid(view)) {
-        crate::system::check_object_for_dump(&env.run.settings, object)?;
+        aurora_sql_system::check_object_for_dump(&env.run.settings, object)?;
     }
     definition(env, |d| d.view_definition(d.relation(oid(view))?, style))
 }

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Function, Result, RowIter};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_plan::{Expr, Lookup, LookupTest};
+use aurora_sql_system::mysql::{FIRST_MYSQL_RELATION, Listing};
+use aurora_sql_system::{Directory, Family, Kept, Rows, Sought};
 
 use super::{call, monitoring, procedures, sequences};
-use crate::error::OrSql;
 use crate::execute::env::{Env, internal};
-use crate::plan::{Expr, Lookup, LookupTest};
-use crate::system::mysql::{FIRST_MYSQL_RELATION, Listing};
-use crate::system::{self, Directory, Family, Kept, Rows, Sought};
 
 /// A statement looks up this many values in a relation, and one more for this many tables and views. After that it is
 /// cheaper to compute all rows once.
@@ -51,7 +51,7 @@ pub(in crate::execute) fn look_up<'p>(
     };
     let directory = env.directory()?;
     if function.name == "pg_type"
-        && let Some(rows) = system::find_types(&directory, number, column, &sought)?
+        && let Some(rows) = aurora_sql_system::find_types(&directory, number, column, &sought)?
     {
         return Ok(owned(rows));
     }
@@ -59,7 +59,7 @@ pub(in crate::execute) fn look_up<'p>(
     let lookups = env.caches.catalog.lookups.entry(number).or_default();
     *lookups += sought.weight(inventory);
     if *lookups <= LOOKUPS_MIN + inventory.count() / FAMILIES_PER_LOOKUP
-        && let Some(kind) = system::key_kind(function, column)
+        && let Some(kind) = aurora_sql_system::key_kind(function, column)
         && let Some(families) = sought.families(inventory, kind)
     {
         let mut rows = match number < FIRST_MYSQL_RELATION {
@@ -80,17 +80,18 @@ fn kept(env: &mut Env<'_, '_>, number: usize) -> Result<Arc<Kept>> {
         return Ok(kept.clone());
     }
     let directory = env.directory()?;
-    let kept = system::kept_rows(number, &directory, || match number < FIRST_MYSQL_RELATION {
-        true => computed(env, number, &directory),
-        false => mysql_rows(env, number, &[], None),
-    })?;
+    let kept =
+        aurora_sql_system::kept_rows(number, &directory, || match number < FIRST_MYSQL_RELATION {
+            true => computed(env, number, &directory),
+            false => mysql_rows(env, number, &[], None),
+        })?;
     env.caches.catalog.relations.insert(number, kept.clone());
     Ok(kept)
 }
 
 /// The rows about the families that a directory lists, with what only a running statement can know.
 fn computed(env: &mut Env<'_, '_>, number: usize, directory: &Directory) -> Result<Rows> {
-    system::rows_of(number, directory, |relation, rows| {
+    aurora_sql_system::rows_of(number, directory, |relation, rows| {
         match relation {
             "pg_proc" => rows.extend(procedures::installed(directory).map(|of| of.row(directory))),
             "pg_depend"
@@ -110,13 +111,13 @@ fn computed(env: &mut Env<'_, '_>, number: usize, directory: &Directory) -> Resu
             "pg_class" => monitoring::add_pages(env, directory, rows)?,
             "pg_locks" => *rows = monitoring::waits(env)?.rows(directory),
             "pg_stat_activity" => {
-                *rows = system::activity_rows(directory, &*monitoring::waits(env)?)
+                *rows = aurora_sql_system::activity_rows(directory, &*monitoring::waits(env)?)
             }
             "pg_stat_wal_receiver" => *rows = monitoring::receiver_rows(env)?,
             "pg_stat_replication" => *rows = monitoring::replica_rows(env)?,
             "pg_stat_all_tables" | "pg_stat_user_tables" => {
                 let env = &*env;
-                rows.extend(system::table_usage(directory, &|table| {
+                rows.extend(aurora_sql_system::table_usage(directory, &|table| {
                     monitoring::live_rows(env, table)
                 })?);
             }
@@ -128,18 +129,23 @@ fn computed(env: &mut Env<'_, '_>, number: usize, directory: &Directory) -> Resu
                     .needs
                     .call_finder
                     .ok_or_else(|| internal("the plan cannot look for calls"))?;
-                *rows = system::call_rows(directory, relation, &procedures::ALL, &|caller| {
-                    find(&catalog, path, caller)
-                })?;
+                *rows = aurora_sql_system::call_rows(
+                    directory,
+                    relation,
+                    &procedures::ALL,
+                    &|caller| find(&catalog, path, caller),
+                )?;
             }
             "pg_aggregate" => rows.extend(procedures::aggregate_rows(directory)),
             "routines" | "parameters" | "routine_privileges" | "role_routine_grants" => {
                 let all = procedures::installed(directory);
-                rows.extend(all.flat_map(|of| system::routine_rows(directory, relation, of)));
+                rows.extend(
+                    all.flat_map(|of| aurora_sql_system::routine_rows(directory, relation, of)),
+                );
                 rows.extend(
                     directory
                         .routines()
-                        .flat_map(|of| system::defined_routine_rows(relation, of)),
+                        .flat_map(|of| aurora_sql_system::defined_routine_rows(relation, of)),
                 );
             }
             _ => {}
@@ -150,11 +156,11 @@ fn computed(env: &mut Env<'_, '_>, number: usize, directory: &Directory) -> Resu
 
 fn shown(env: &mut Env<'_, '_>, number: usize, arguments: &[Datum]) -> Result<Rows> {
     let pattern = arguments.get(2).filter(|of| !of.is_null());
-    let pattern = pattern.filter(|_| system::mysql::lists_tables(number));
+    let pattern = pattern.filter(|_| aurora_sql_system::mysql::lists_tables(number));
     let Some(sought) = pattern.and_then(|pattern| Sought::new(LookupTest::Like, pattern)) else {
         return mysql_rows(env, number, arguments, None);
     };
-    let families = sought.families(&env.directory()?.inventory, system::KeyKind::Own);
+    let families = sought.families(&env.directory()?.inventory, aurora_sql_system::KeyKind::Own);
     mysql_rows(
         env,
         number,
@@ -181,5 +187,5 @@ fn mysql_rows(
         among,
         next_auto_value: &|table| Ok(txn.database().peek_counter(waiter, table).or_sql()?.0),
     };
-    system::mysql::rows_of(number, &listing, given(2))
+    aurora_sql_system::mysql::rows_of(number, &listing, given(2))
 }

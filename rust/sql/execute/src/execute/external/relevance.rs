@@ -6,13 +6,13 @@ use aurora_datum::index::KEY_BYTES_MAX;
 use aurora_datum::index::fulltext::Search;
 use aurora_datum::{Datum, Result};
 use aurora_engine::{KeySearch, Table};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{Catalog, missing};
+use aurora_sql_plan::fulltext::search_in;
+use aurora_sql_syntax::ObjectKind;
 
 use super::call::{Scalar, integer, text};
-use crate::catalog::{Catalog, missing};
-use crate::error::OrSql;
 use crate::execute::env::Env;
-use crate::plan::fulltext::search_in;
-use crate::syntax::ObjectKind;
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[

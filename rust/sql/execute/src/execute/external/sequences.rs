@@ -6,15 +6,16 @@ use std::sync::Arc;
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_engine::{CounterState, Table};
 use aurora_session::Transaction;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{Catalog, EngineCatalog, FullName, Objects, Sequence, no_relation};
+use aurora_sql_syntax::Privileges;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_system::client::CachedNumbers;
+use aurora_sql_system::{Counter, Directory, Relation, RelationKind};
 
 use super::call::{Scalar, Set, flag, integer, oid, text};
 use super::reflection::relation_oid;
-use crate::catalog::{Catalog, EngineCatalog, FullName, Objects, Sequence, no_relation};
-use crate::client::CachedNumbers;
-use crate::error::{OrSql, fail};
 use crate::execute::env::Env;
-use crate::syntax::Privileges;
-use crate::system::{self, Counter, Directory, Relation, RelationKind};
 
 /// A name is taken as text, which spares making a `regclass` of it for each row.
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
@@ -66,7 +67,7 @@ fn last_taken(env: &Env<'_, '_>, sequence: Sequence, table: &Table) -> Result<Da
 pub(super) fn add_last_values(
     env: &mut Env<'_, '_>,
     directory: &Directory,
-    rows: &mut system::Rows,
+    rows: &mut aurora_sql_system::Rows,
 ) -> Result<()> {
     for ((relation, counter), row) in directory.counters().zip(rows) {
         match env.require_on_sequence(relation.oid, Privileges::USAGE | Privileges::SELECT) {

@@ -7,17 +7,18 @@ use aurora_datum::{Body, Datum, Result, SqlState, Type, resolve_operator};
 use aurora_engine::LockMode::{self, Exclusive, Share};
 use aurora_engine::LockWaitPolicy::{self, NoWait, Wait};
 use aurora_session::{Awaited, Engine, Waiter, Waiting};
-
-use super::call::{Scalar, Set, flag, integer, text};
-use crate::catalog::predefined::READ_ALL_SETTINGS;
-use crate::client::{
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::predefined::READ_ALL_SETTINGS;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_system::client::{
     Activity, Assignment, ChannelRequest, Export, Notification, SessionState, Signal, is_standby,
     lock_name,
 };
-use crate::error::{OrSql, fail};
+use aurora_sql_system::setting_rows;
+use aurora_sql_system::settings::{IDENTITY, Settings};
+
+use super::call::{Scalar, Set, flag, integer, text};
 use crate::execute::env::Env;
-use crate::settings::{IDENTITY, Settings};
-use crate::system::setting_rows;
 
 // There is no type `void`, so the functions that have it in PostgreSQL give an empty text.
 #[rustfmt::skip]

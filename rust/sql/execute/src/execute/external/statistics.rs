@@ -1,12 +1,11 @@
 //! The functions that give one column of a view of statistics. In their bodies, `a` holds the arguments.
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_system::client::{Counted, Event, Totals};
 
 use super::call::{Scalar, Set, integer, oid};
 use super::monitoring::{live_rows, waits};
-use crate::client::{Counted, Event, Totals};
 use crate::execute::env::Env;
-use crate::system;
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[
@@ -84,19 +83,19 @@ fn blank(column: &str) -> Datum {
 
 fn of_table(env: &mut Env<'_, '_>, a: &[Datum], column: &str) -> Result<Datum> {
     let (directory, env) = (env.directory()?.about(oid(&a[0])), &*env);
-    let rows = system::table_usage(&directory, &|table| match column {
+    let rows = aurora_sql_system::table_usage(&directory, &|table| match column {
         "n_live_tup" => live_rows(env, table).map(|rows| rows.or(Some(0))),
         _ => Ok(None),
     })?;
     let row = rows.iter().find(|row| oid(&row[0]) == oid(&a[0]));
     Ok(row.map_or_else(
         || blank(column),
-        |row| row[system::position("pg_stat_all_tables", column)].clone(),
+        |row| row[aurora_sql_system::position("pg_stat_all_tables", column)].clone(),
     ))
 }
 
 fn of_database(env: &mut Env<'_, '_>, a: &[Datum], column: &str) -> Result<Datum> {
-    let rows = system::select(&*env.directory()?, "pg_stat_database", ["datid", column]);
+    let rows = aurora_sql_system::select(&*env.directory()?, "pg_stat_database", ["datid", column]);
     let row = rows.into_iter().find(|row| oid(&row[0]) == oid(&a[0]));
     Ok(row.map_or_else(|| blank(column), |[_, value]| value))
 }
@@ -106,6 +105,6 @@ fn of_connection(env: &mut Env<'_, '_>, a: &[Datum], column: &str) -> Result<Dat
     let Some(found) = all.iter().find(|of| i64::from(of.id) == integer(&a[0])) else {
         return Ok(Datum::Null);
     };
-    let mut row = system::activity_row(&*env.directory()?, found, &*waits(env)?);
-    Ok(row.swap_remove(system::position("pg_stat_activity", column)))
+    let mut row = aurora_sql_system::activity_row(&*env.directory()?, found, &*waits(env)?);
+    Ok(row.swap_remove(aurora_sql_system::position("pg_stat_activity", column)))
 }

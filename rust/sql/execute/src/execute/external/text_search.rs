@@ -6,17 +6,17 @@ use aurora_datum::text_search::{
     BuiltIn, Dictionary, LexemeCounts, SearchSettings, TOKEN_KINDS, TSQUERY, TSVECTOR, tokens_of,
 };
 use aurora_datum::{Array, Datum, Declared, Result, Type, quoted};
-
-use super::call::{Scalar, Set, oid, text};
-use super::object_names::convert;
-use crate::catalog::{
+use aurora_sql_catalog::{
     FullName, Language, Object, ObjectBody, PG_CATALOG, Parameter, ParameterMode, Routine,
     RoutineKind,
 };
+use aurora_sql_plan::RoutineCall;
+use aurora_sql_syntax::ObjectKind;
+use aurora_sql_system::{Directory, Rows, select};
+
+use super::call::{Scalar, Set, oid, text};
+use super::object_names::convert;
 use crate::execute::env::Env;
-use crate::plan::RoutineCall;
-use crate::syntax::ObjectKind;
-use crate::system::{Directory, Rows, select};
 
 #[rustfmt::skip]
 pub(super) const FUNCTIONS: &[(&str, Scalar)] = &[

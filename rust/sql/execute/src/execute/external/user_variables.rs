@@ -1,12 +1,12 @@
 //! Reads and assigns MySQL's user variables while a statement runs.
 
 use aurora_datum::{Body, Datum, Result, mysql_function};
+use aurora_sql_catalog::mysql::Collation;
+use aurora_sql_system::settings::SystemVariable;
 
 use super::call::{Scalar, text};
 use super::session::session;
-use crate::catalog::mysql::Collation;
 use crate::execute::env::Env;
-use crate::settings::SystemVariable;
 
 /// A variable may get a value of another type at any row, so each read converts to the type that the plan expects.
 #[rustfmt::skip]

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_plan::{Join, JoinKind};
 
 use super::files::Splitter;
 use super::probe::{Candidates, first_match_decides};
@@ -15,7 +16,6 @@ use crate::execute::batch::{
 };
 use crate::execute::env::{Env, Run};
 use crate::execute::operator::Node;
-use crate::plan::{Join, JoinKind};
 
 pub(super) fn right_layout(join: &Join) -> KeyedLayout<'_> {
     KeyedLayout::new(join.keys.iter().map(|(_, right)| right), &join.keep)

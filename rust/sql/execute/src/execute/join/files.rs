@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_plan::{Join, Slot};
 
 use super::columns::{column_table, right_layout};
 use super::table::join_hash;
@@ -13,7 +14,6 @@ use crate::execute::batch::{Batch, Collected, ColumnTable, INDEX_BYTES_PER_ROW, 
 use crate::execute::env::{Env, Run};
 use crate::execute::spill::{Block, EncodedRows, Partitions, RowReader};
 use crate::execute::threads::in_parallel;
-use crate::plan::{Join, Slot};
 
 pub(super) const PARTITIONS: usize = 64;
 /// The rows that a thread encodes at a time take at most this share of the memory for buffers.

@@ -6,6 +6,7 @@
 //! If either side comes in batches, the table is kept by column, and the join is a stage of the batch pipeline.
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_plan::{Expr, Join, JoinKind};
 
 use super::columns::{ColumnMatches, RightSide, by_column, read_right};
 use super::left::LeftSide;
@@ -17,7 +18,6 @@ use crate::execute::chunks::{ValuesAndSlots, read_chunks};
 use crate::execute::env::{Env, Run, internal};
 use crate::execute::operator::{Node, Operator, is_constant};
 use crate::execute::parallel_query::key_filter::KeyFilter;
-use crate::plan::{Expr, Join, JoinKind};
 
 pub(in crate::execute) struct HashJoin<'p> {
     join: &'p Join,

@@ -4,13 +4,13 @@
 //! times, it copies them into a hash table. Each later run tries only the rows that it finds there.
 
 use aurora_datum::Result;
+use aurora_sql_plan::{Expr, Join, KeySearch};
+use aurora_sql_system::settings::BatchMode;
 
 use crate::execute::batch::{Batch, Column, Output};
 use crate::execute::env::{Env, Run, internal};
 use crate::execute::rescan::{Loader, Table, unless_failed};
 use crate::execute::spool::Spool;
-use crate::plan::{Expr, Join, KeySearch};
-use crate::settings::BatchMode;
 
 /// Building the table costs about as much as so many runs.
 const BUILD_RUNS: usize = 3;

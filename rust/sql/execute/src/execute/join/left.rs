@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use aurora_datum::Result;
+use aurora_sql_plan::{Join, Slot};
 
 use crate::execute::batch::{
     BatchRows, Collected, INDEX_BYTES_PER_ROW, Input, Morsel, Output, Remaining, Supply,
@@ -12,7 +13,6 @@ use crate::execute::env::Env;
 use crate::execute::operator::{Node, output_slots};
 use crate::execute::parallel_query::key_filter::{INTEGER_KEYS_MAX, KEYS_MAX, KeyFilter};
 use crate::execute::rows::{Reservation, Rows, restore};
-use crate::plan::{Join, Slot};
 
 pub(super) struct LeftSide<'p> {
     pub input: Node<'p>,

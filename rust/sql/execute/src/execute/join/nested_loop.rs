@@ -1,6 +1,7 @@
 //! A join that runs its right side for each left row.
 
 use aurora_datum::Result;
+use aurora_sql_plan::{Join, Plan};
 
 use super::kept_index::KeptIndex;
 use super::probe::{Candidates, Probe};
@@ -8,7 +9,6 @@ use crate::execute::env::{Env, Run};
 use crate::execute::operator::{Node, Operator, is_constant};
 use crate::execute::parallel_query::key_filter::KeyFilter;
 use crate::execute::spool::Spool;
-use crate::plan::{Join, Plan};
 
 pub(in crate::execute) struct NestedLoop<'p> {
     probe: Probe<'p>,

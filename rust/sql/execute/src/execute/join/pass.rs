@@ -1,12 +1,12 @@
 //! The part of a spilled partition that the row operator joins at a time.
 
 use aurora_datum::Result;
+use aurora_sql_plan::Join;
 
 use super::probe::{Candidates, first_match_decides};
 use super::table::{JoinTable, Matches, join_hash};
 use crate::execute::env::Env;
 use crate::execute::spill::RowReader;
-use crate::plan::Join;
 
 /// One table of a partition's right rows, and one read of its left rows.
 pub(super) struct Pass<'p> {

@@ -1,9 +1,9 @@
 //! Pairs each left row with the right rows, by the rules of the join's kind.
 
 use aurora_datum::Result;
+use aurora_sql_plan::{Join, JoinKind};
 
 use crate::execute::env::Env;
-use crate::plan::{Join, JoinKind};
 
 /// The right rows that may match a left row.
 pub(super) trait Candidates<'p> {

@@ -6,6 +6,8 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_plan::{Join, JoinKind, Plan, Slot};
+use aurora_sql_system::settings::BatchMode;
 
 use super::columns::ColumnMatches;
 use super::files::{PARTITIONS, Splitter, left_morsel, read_table};
@@ -19,8 +21,6 @@ use crate::execute::operator::output_slots;
 use crate::execute::rows::restore;
 use crate::execute::sort::sorter::{Direction, Sorted, Sorter};
 use crate::execute::spill::{Block, Partitions, RowReader, SpillFile};
-use crate::plan::{Join, JoinKind, Plan, Slot};
-use crate::settings::BatchMode;
 
 /// The right side while it is written.
 pub(super) struct RightPartitions<'p> {

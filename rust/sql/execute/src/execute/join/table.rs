@@ -31,12 +31,12 @@
 //! A full join must still return its row, so that row is stored but is in no chain.
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_plan::{Join, JoinKind};
 
 use super::probe::Candidates;
 use crate::execute::env::{Env, Run};
 use crate::execute::operator::output_slots;
 use crate::execute::rows::{Rows, hash_of, restore, starts_with};
-use crate::plan::{Join, JoinKind};
 
 /// Integers that differ only in so many low bits get neighbouring buckets.
 const NEIGHBOUR_BITS: u32 = 10;

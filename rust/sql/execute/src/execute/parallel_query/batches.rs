@@ -12,13 +12,12 @@ use aurora_engine::Table;
 use aurora_page::{DataType, ValueRef};
 use aurora_scan::each_row;
 use aurora_session::{Answer, ForkSafe, Scan};
+use aurora_sql_catalog::SqlColumn;
+use aurora_sql_catalog::error::is_data_exception;
+use aurora_sql_system::client::Event;
 
-use crate::catalog::SqlColumn;
-use crate::client::Event;
-use crate::error::is_data_exception;
 use crate::execute::env::{Env, address};
 use crate::execute::work::Report;
-use crate::plan;
 
 /// Rows that are prepared at a time, so that converted values stay in the CPU cache.
 const WINDOW_ROWS: usize = 1024;
@@ -56,7 +55,7 @@ impl Batches {
         env: &Env<'_, '_>,
         scan: &Scan,
         columns: Vec<SqlColumn>,
-        planned: &plan::Scan,
+        planned: &aurora_sql_plan::Scan,
     ) -> Result<Option<Batches>> {
         let (report, table) = (env.run.new_report(planned), planned.table.table());
         let start = || {

@@ -9,15 +9,15 @@ use aurora_page::{Column, DataType, Schema};
 use aurora_scan::BatchBuilder;
 use aurora_scan::expr::Expr as Lowered;
 use aurora_session::{JoinOn, Scan};
+use aurora_sql_catalog::{SqlColumn, key_value};
+use aurora_sql_plan::{Join, Slot};
 use rustc_hash::FxHashSet;
 
-use crate::catalog::{SqlColumn, key_value};
 use crate::execute::batch::{self, Data, Kind, distinct_integers};
 use crate::execute::env::Run;
 use crate::execute::expression::integer_of;
 use crate::execute::host::Timed;
 use crate::execute::rows::Rows;
-use crate::plan::{Join, Slot};
 
 /// More keys take longer to collect than their filter saves.
 pub(crate) const KEYS_MAX: usize = 1 << 20;

@@ -6,14 +6,14 @@ use aurora_datum::{Datum, Result, SqlState, Type};
 use aurora_engine::RangeSpec;
 use aurora_scan::expr::Expr as Lowered;
 use aurora_session::{Named, Order};
+use aurora_sql_catalog::SqlColumn;
+use aurora_sql_catalog::error::is_avoidable;
+use aurora_sql_plan::lower::{Need, lower_with_subqueries};
+use aurora_sql_plan::{Expr, ExprKind, Plan, Scan, Slot, SlotSet};
 
-use crate::catalog::SqlColumn;
-use crate::error::is_avoidable;
 use crate::execute::env::{Env, address};
 use crate::execute::parallel_query::key_filter::KeyFilter;
 use crate::execute::scan::scan_method::fixed_range;
-use crate::lower::{Need, lower_with_subqueries};
-use crate::plan::{Expr, ExprKind, Plan, Scan, Slot, SlotSet};
 
 /// The smallest memory limit that a scan accepts.
 const MEMORY_BYTES_MIN: usize = 64 << 10;

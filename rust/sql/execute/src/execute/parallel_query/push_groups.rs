@@ -9,13 +9,13 @@ use aurora_runtime::PqMode;
 use aurora_scan::AggregateFunction;
 use aurora_scan::expr::Expr as Lowered;
 use aurora_session::Backend;
+use aurora_sql_catalog::{ColumnDefault, SqlColumn};
+use aurora_sql_plan::{Aggregate, AggregateCall, Expr, ExprKind, Plan, Range, Scan, Slot};
+use aurora_sql_system::settings::BatchMode;
 
-use crate::catalog::{ColumnDefault, SqlColumn};
 use crate::execute::env::Env;
 use crate::execute::parallel_query::push_down::{Lowering, column_of};
 use crate::execute::scan::scan_method::{parallel_query_mode, starts_pushed};
-use crate::plan::{Aggregate, AggregateCall, Expr, ExprKind, Plan, Range, Scan, Slot};
-use crate::settings::BatchMode;
 
 const MANY_GROUPS_MIN: f64 = 50_000.0;
 const SMALL_GROUP_ROWS_MAX: f64 = 16.0;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::{Body, Datum, Result, Type, cast, resolve_operator};
+use aurora_sql_plan::{Aggregate, Expr, Scan, Slot};
 
 use crate::execute::batch::{Imported, Morsel, Stage, Supply};
 use crate::execute::env::{Env, internal};
@@ -10,7 +11,6 @@ use crate::execute::parallel_query::batches::Batches;
 use crate::execute::parallel_query::key_filter::KeyFilter;
 use crate::execute::parallel_query::push_down::{Lowering, given_columns, project};
 use crate::execute::parallel_query::push_groups::{Combine, grouped_table};
-use crate::plan::{Aggregate, Expr, Scan, Slot};
 
 /// The rows of a scan.
 pub(crate) struct PushedRows<'p> {

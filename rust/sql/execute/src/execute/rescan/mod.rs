@@ -9,6 +9,8 @@
 mod table;
 
 use aurora_datum::Result;
+use aurora_sql_plan::{Expr, KeySearch, Plan, Rescan, Slot};
+use aurora_sql_system::settings::BatchMode;
 
 pub(super) use table::{Loader, Table, unless_failed};
 
@@ -16,8 +18,6 @@ use super::batch::{Morsel, Supply, drain_while};
 use super::env::{Env, Run};
 use super::operator::{Node, Operator, is_constant, output_slots};
 use super::parallel_query::key_filter::KeyFilter;
-use crate::plan::{Expr, KeySearch, Plan, Rescan, Slot};
-use crate::settings::BatchMode;
 
 /// Building the table costs about as much as so many runs by rows.
 const BUILD_RUNS: f64 = 2.0;

@@ -5,13 +5,13 @@ use std::collections::BinaryHeap;
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Result, SqlState};
+use aurora_sql_plan::{KeySearch, Plan, Slot, Wanted};
 
 use crate::execute::batch::{
     Batch, Collected, Column, INDEX_BYTES_PER_ROW, JoinIndex, KeyedLayout, Output, ROWS_MAX,
 };
 use crate::execute::env::{Env, Run, address};
 use crate::execute::rows::Reservation;
-use crate::plan::{KeySearch, Plan, Slot, Wanted};
 
 /// Turns an error into `None`, because plain runs might avoid it. They compute a key only for the rows that reach it.
 pub(in crate::execute) fn unless_failed<T>(result: Result<Option<T>>) -> Result<Option<T>> {

@@ -2,12 +2,12 @@
 
 use aurora_datum::Result;
 use aurora_engine::{Block, Isolation, RowSet};
+use aurora_sql_catalog::error::is_data_exception;
+use aurora_sql_plan::key_ranges::intervals;
+use aurora_sql_plan::{Intersection, Scan, Search};
 
-use crate::error::is_data_exception;
 use crate::execute::env::Env;
 use crate::execute::rows::Reservation;
-use crate::execute::scan::key_ranges::intervals;
-use crate::plan::{Intersection, Scan, Search};
 
 /// The memory of a row in the set. It takes twice as much while the set grows.
 const ROW_BYTES: usize = 16;

@@ -4,12 +4,12 @@
 //! ranges and on the choice of its method than the lookup takes.
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_plan::key_ranges::whole_key;
+use aurora_sql_plan::{Comparison, ExprKind, Restriction, Scan};
 
-use super::key_ranges::whole_key;
 use super::tally::Tally;
 use crate::execute::env::Env;
 use crate::execute::operator::Operator;
-use crate::plan::{Comparison, ExprKind, Restriction, Scan};
 
 pub(in crate::execute) struct KeyLookup<'p> {
     scan: &'p Scan,

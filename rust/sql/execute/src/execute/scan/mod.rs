@@ -2,8 +2,6 @@
 
 pub(super) mod intersection;
 pub(super) mod key_lookup;
-pub(super) mod key_ranges;
-pub(super) mod key_search;
 pub(super) mod nearest;
 pub(super) mod plain_reads;
 pub(super) mod probe_scan;
@@ -20,6 +18,9 @@ use aurora_engine::{
 };
 use aurora_page::{KeyBuf, Lsn};
 use aurora_session::{Engine, ForkSafe};
+use aurora_sql_catalog::error::is_avoidable;
+use aurora_sql_plan::key_ranges::{Interval, group_of, intervals, pieces_of};
+use aurora_sql_plan::{Expr, Reordered, Scan, SlotSet};
 use smallvec::SmallVec;
 
 use super::batch::{Morsel, Supply};
@@ -29,13 +30,10 @@ use super::parallel_query::key_filter::KeyFilter;
 use super::parallel_query::pushed::PushedRows;
 use super::rows::{KeySet, Reservation};
 use super::scan::intersection::rows_of;
-use super::scan::key_ranges::{Interval, group_of, intervals, pieces_of};
 use super::scan::scan_method::starts_pushed;
 use super::scan::searched::Searched;
 use super::scan::settled::{RowTests, entry_tests, key_tests};
 use super::scan::tally::Tally;
-use crate::error::is_avoidable;
-use crate::plan::{Expr, Reordered, Scan, SlotSet};
 
 pub(super) struct TableScan<'p> {
     scan: &'p Scan,

@@ -18,11 +18,12 @@ use aurora_page::{DataType, ValueRef};
 use aurora_runtime::InstanceVolume;
 use aurora_scan::each_row;
 use aurora_scan::expr::Expr as Lowered;
+use aurora_sql_plan::{Nearest, Scan, SortKey};
+use aurora_sql_system::client::{Counted, Event};
 use aurora_vector::{Failure, Key, Method, Neighbor, compare_distances};
 
 use super::is_shut;
 use super::scan_method::starts_pushed;
-use crate::client::{Counted, Event};
 use crate::execute::env::{Env, internal};
 use crate::execute::operator::{Node, Operator};
 use crate::execute::parallel_query::batches::Batches;
@@ -30,7 +31,6 @@ use crate::execute::parallel_query::push_down::{Lowering, column_of};
 use crate::execute::rows::restore;
 use crate::execute::sort::SortedRuns;
 use crate::execute::sort::sorter::{Direction, Sorted};
-use crate::plan::{Nearest, Scan, SortKey};
 
 /// The factors by which the rounds grow. A parallel query reads the whole table each time.
 const INDEX_GROWTH: usize = 4;

@@ -6,10 +6,10 @@
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Attempt, Isolation, Txn, temporary_owner};
 use aurora_session::Engine;
+use aurora_sql_plan::{Action, Scan};
 
 use crate::execute::env::{Env, Run};
 use crate::execute::{Inputs, is_within_write, locks_as_expression, trigger_depth};
-use crate::plan::{Action, Scan};
 
 /// Whether a statement runs at the newest state, but must not read that without a lock.
 #[inline]

@@ -4,13 +4,13 @@ use aurora_datum::Result;
 use aurora_engine::{Attempt, KeySearch, RowView, SearchCursor, Txn};
 use aurora_page::Lsn;
 use aurora_session::{Engine, ForkSafe};
+use aurora_sql_plan::key_search::Cover;
+use aurora_sql_plan::{Expr, Probes, Scan, Slot, SlotSet};
 
-use super::key_search::Cover;
 use super::tally::Tally;
 use super::{gates_of, is_shut};
 use crate::execute::env::Env;
 use crate::execute::operator::Operator;
-use crate::plan::{Expr, Probes, Scan, Slot, SlotSet};
 
 /// The most rows that are made from their primary keys at once.
 const KEY_ROWS: usize = 256;

@@ -3,17 +3,15 @@
 use aurora_datum::Result;
 use aurora_engine::RangeSpec;
 use aurora_runtime::PqMode;
+use aurora_sql_catalog::SqlColumn;
+use aurora_sql_plan::key_ranges::intervals;
+use aurora_sql_plan::{SMALL_TABLE_ROWS, Scan};
 
-use crate::catalog::SqlColumn;
 use crate::execute::env::{Env, address};
 use crate::execute::scan::intersection::{each_block, has_own_snapshot};
-use crate::execute::scan::key_ranges::intervals;
 use crate::execute::scan::searched::note_pushed;
-use crate::plan::Scan;
 
-/// Up to this size, a table is read faster by rows.
-pub const SMALL_TABLE_ROWS: f64 = 2000.0;
-/// The same for a table whose rows were not counted.
+/// What stands for [`SMALL_TABLE_ROWS`] if the rows of a table were not counted.
 const SMALL_TABLE_LEAVES: usize = 4;
 const SHORT_RANGE_LEAVES: usize = 32;
 const USES_KEY: &str = "the scan uses a key or an index";

@@ -15,14 +15,14 @@ use aurora_engine::{
     Attempt, Isolation, LockMode, LockWaitPolicy, RowView, SearchedRange, Table, temporary_owner,
 };
 use aurora_page::{KeyBuf, ObjectId};
+use aurora_sql_plan::key_ranges::{Interval, intervals};
+use aurora_sql_plan::{Action, ChangeKind, Plan, RowLock, Scan, Slot};
 use parking_lot::Mutex;
 use smallvec::SmallVec;
 
 use super::key_of;
-use super::key_ranges::{Interval, intervals};
 use crate::execute::env::{Env, address};
 use crate::execute::{Inputs, locks_as_expression};
-use crate::plan::{Action, ChangeKind, Plan, RowLock, Scan, Slot};
 
 /// Beyond this many searches or single rows of a table, one lock of the table takes their place.
 const NOTES_MAX: usize = 100_000;

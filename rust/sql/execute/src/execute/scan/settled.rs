@@ -2,9 +2,8 @@
 //!
 //! In `SELECT name FROM t WHERE id BETWEEN 5 AND 104`, no row is tested and `id` is not even decoded.
 
+use aurora_sql_plan::{Comparison, Expr, ExprKind, Range, Restriction, Scan, Slot, SlotSet};
 use smallvec::SmallVec;
-
-use crate::plan::{Comparison, Expr, ExprKind, Range, Restriction, Scan, Slot, SlotSet};
 
 /// What remains to be done for each row.
 pub(super) struct RowTests<'p> {

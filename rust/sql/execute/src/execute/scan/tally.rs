@@ -1,8 +1,9 @@
 //! Adds the work of a scan to the process's counters, once when the scan ends.
 
-use crate::client::{Counted, Counters, Event};
+use aurora_sql_plan::{Range, Scan};
+use aurora_sql_system::client::{Counted, Counters, Event};
+
 use crate::execute::env::Env;
-use crate::plan::{Range, Scan};
 
 pub(crate) struct Tally<'p> {
     scan: &'p Scan,

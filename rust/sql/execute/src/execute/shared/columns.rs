@@ -1,13 +1,13 @@
 //! The rows of a large shared query, by column. Its readers take them as morsels, without a copy.
 
 use aurora_datum::Result;
+use aurora_sql_plan::Slot;
 
 use crate::execute::batch::{Batch, Collected, Morsel, Step, Steps};
 use crate::execute::env::{Env, Run};
 use crate::execute::operator::Node;
 use crate::execute::rows::{Reservation, restore};
 use crate::execute::spill::RowFile;
-use crate::plan::Slot;
 
 /// The columns stay until the statement ends, so they leave this many times their size free for its operators.
 const FREE_FACTOR: usize = 3;

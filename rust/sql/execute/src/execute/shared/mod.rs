@@ -5,13 +5,13 @@
 mod columns;
 
 use aurora_datum::Result;
+use aurora_sql_catalog::error::is_data_exception;
+use aurora_sql_plan::{Query, Slot};
 
 use super::batch::{Morsel, Packer, Step, Supply, is_worth_packing};
 use super::env::{Env, Run};
 use super::operator::{Node, Operator};
 use super::spool::Spool;
-use crate::error::is_data_exception;
-use crate::plan::{Query, Slot};
 use columns::ColumnSpool;
 
 pub(super) struct SharedRows<'p>(Stored<'p>);

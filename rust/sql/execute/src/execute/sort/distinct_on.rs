@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use aurora_datum::Result;
+use aurora_sql_plan::{Expr, Slot};
 
 use super::columns::{
     SORT_BYTES_PER_ROW, SortInput, collect_for_sort, compare_in_columns, sort_columns,
@@ -14,7 +15,6 @@ use crate::execute::batch::{
 use crate::execute::env::{Env, Run};
 use crate::execute::operator::Node;
 use crate::execute::rows::Reservation;
-use crate::plan::{Expr, Slot};
 
 /// The row of each key that comes first so far.
 struct Winners<'p> {

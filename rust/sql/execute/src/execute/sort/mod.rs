@@ -7,6 +7,7 @@ mod places;
 pub(super) mod sorter;
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_plan::{Expr, Slot, SortKey};
 
 use super::batch::{Batch, Morsel, Output, Supply, drain};
 use super::chunks::{ValuesAndSlots, read_chunks};
@@ -15,7 +16,6 @@ use super::expression::integer_of;
 use super::operator::{Node, Operator};
 use super::rows::restore;
 use super::sort::sorter::{Direction, Sorted, Sorter, compare_rows};
-use crate::plan::{Expr, Slot, SortKey};
 use columns::SortInput;
 use distinct_on::DistinctRows;
 

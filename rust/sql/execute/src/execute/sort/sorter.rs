@@ -7,6 +7,7 @@ use aurora_datum::{Datum, Result};
 use aurora_engine::{MERGED_RUNS_MAX, RunMerge, SortedRun};
 use aurora_memory::Spilling;
 use aurora_page::prefetch;
+use aurora_sql_plan::SortKey;
 
 use super::packed::{PackedKeys, Place};
 use super::places::sort_places;
@@ -14,7 +15,6 @@ use crate::execute::env::Run;
 use crate::execute::host::Timed;
 use crate::execute::rows::{KeySet, Rows};
 use crate::execute::spill::{RowReader, SpillFile, SpilledRows};
-use crate::plan::SortKey;
 
 /// Rows that are written between two checks for an interrupt.
 const CHECK_ROWS: usize = 1024;

@@ -6,10 +6,9 @@ use std::cell::RefCell;
 use std::sync::Arc;
 
 use aurora_datum::{Array, Context, Datum, Interval, Modifier, Numeric, Record, Type};
+use aurora_sql_catalog::{declared_type, type_declaration};
+use aurora_sql_syntax::recurse;
 use smallvec::SmallVec;
-
-use crate::catalog::{declared_type, type_declaration};
-use crate::recurse;
 
 const NULL: u8 = 0;
 const BOOL: u8 = 1;

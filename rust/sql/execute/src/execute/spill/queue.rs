@@ -1,12 +1,12 @@
 //! Any number of rows, of which only the first stay in memory.
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_plan::{Query, Slot};
 
 use super::RowFile;
 use crate::execute::env::{Env, Run};
 use crate::execute::operator::Node;
 use crate::execute::rows::Rows;
-use crate::plan::{Query, Slot};
 
 /// Rows of one width that are appended, and read by their index. Reading them in order is fast.
 pub(in crate::execute) struct RowQueue<'p> {

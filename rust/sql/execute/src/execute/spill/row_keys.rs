@@ -9,10 +9,10 @@ use std::sync::Arc;
 use aurora_datum::Result;
 use aurora_page::KeyBuf;
 use aurora_runtime::TempBlock;
+use aurora_sql_catalog::SqlTable;
 use rustc_hash::{FxBuildHasher, FxHashSet};
 
 use super::{SpillFile, failed};
-use crate::catalog::SqlTable;
 use crate::execute::env::{Env, Run};
 
 const BLOCK_BYTES: usize = 8 << 10;

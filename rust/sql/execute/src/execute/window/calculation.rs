@@ -5,6 +5,7 @@ use std::iter::Flatten;
 use std::ops::Range;
 
 use aurora_datum::{Datum, Error, Function, Result, SqlState};
+use aurora_sql_plan::{WindowCall, WindowFunction};
 
 use super::frame::{Offsets, Partition};
 use super::frame_aggregate::FrameAggregate;
@@ -13,7 +14,6 @@ use crate::execute::aggregate::skips;
 use crate::execute::env::Env;
 use crate::execute::expression::integer_of;
 use crate::execute::spill::RowQueue;
-use crate::plan::{WindowCall, WindowFunction};
 
 /// One call on one partition.
 pub(super) struct Calculation<'w, 'p> {

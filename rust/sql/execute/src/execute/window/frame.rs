@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use aurora_datum::{Datum, Error, Interval, Numeric, Result, SqlState};
+use aurora_sql_plan::{Expr, Frame, FrameBound, FrameExclusion, FrameUnit, Window};
 
 use super::positions::Positions;
 use crate::execute::env::{Env, Run, internal};
@@ -10,7 +11,6 @@ use crate::execute::expression::integer_of;
 use crate::execute::rows::restore;
 use crate::execute::sort::sorter::Direction;
 use crate::execute::spill::RowQueue;
-use crate::plan::{Expr, Frame, FrameBound, FrameExclusion, FrameUnit, Window};
 
 /// The sorted rows of one partition. They may be in a file, so each reader should move through them in order.
 pub(super) struct Partition<'p> {

@@ -6,11 +6,11 @@
 use std::ops::Range;
 
 use aurora_datum::{Datum, Function, Result};
+use aurora_sql_plan::Expr;
 
 use crate::execute::aggregate::{Running, accumulator};
 use crate::execute::env::Env;
 use crate::execute::spill::RowQueue;
-use crate::plan::Expr;
 
 /// The rows that an aggregate does not skip, numbered from 0.
 pub(super) trait Inputs {

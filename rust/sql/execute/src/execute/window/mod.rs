@@ -15,6 +15,7 @@ mod positions;
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_plan::{Expr, Plan, Window};
 
 use super::batch::{BatchRows, Morsel, Supply};
 use super::env::{Env, Run, internal};
@@ -24,7 +25,6 @@ use super::sort::SortedRuns;
 use super::sort::columns::SortInput;
 use super::sort::sorter::{Direction, Sorted};
 use super::spill::RowQueue;
-use crate::plan::{Expr, Plan, Window};
 use batches::{Loop, Morsels, SortedColumns};
 use calculation::Calculation;
 use frame::{Offsets, Partition, offsets};

@@ -2,11 +2,11 @@
 
 use aurora_datum::{Datum, Result, Type};
 use aurora_page::ObjectId;
+use aurora_sql_plan::{Expr, ExprKind, Plan, Scan, Slot};
 
 use crate::optimize::Optimizer;
 use crate::optimize::estimates::estimate::{LIST_LENGTH, TABLE_ROWS_MIN};
 use crate::optimize::estimates::frequencies::Frequencies;
-use crate::plan::{Expr, ExprKind, Plan, Scan, Slot};
 
 /// The assumed number of distinct values of a column without statistics.
 pub(in crate::optimize) const DISTINCT_DEFAULT: f64 = 50.0;

@@ -4,16 +4,16 @@ use std::sync::Arc;
 
 use aurora_datum::{Context, Datum, Result, Type, Volatility};
 use aurora_page::ObjectId;
+use aurora_sql_plan::executor::executor;
+use aurora_sql_plan::{Comparison, Expr, ExprKind, Plan, Scan, Search, SetCall, Slot, substitute};
 use rustc_hash::FxHashMap;
 
-use crate::execute::evaluating;
 use crate::optimize::Optimizer;
 use crate::optimize::assumptions::{Assumption, has_parameter, is_immutable};
 use crate::optimize::estimates::columns::DISTINCT_DEFAULT;
 use crate::optimize::estimates::frequencies::Frequencies;
 use crate::optimize::estimates::sample::Sample;
 use crate::optimize::joins::method::Side;
-use crate::plan::{Comparison, Expr, ExprKind, Plan, Scan, Search, SetCall, Slot, substitute};
 
 /// A small table is planned as if it had this many rows, because a cached plan outlives its first inserts.
 pub(in crate::optimize) const TABLE_ROWS_MIN: f64 = 100.0;
@@ -110,14 +110,16 @@ fn matching_rows<'e>(
         .map(|(slot, place)| (*slot, Expr::slot(place, Type::Unknown)));
     substitute(&mut all, &renumbered.collect::<Vec<_>>());
     let columns: Vec<_> = slots.into_iter().filter_map(values_of).collect();
-    let matches: Vec<usize> = evaluating(columns.len(), &Context::default(), None, |evaluate| {
+    let mut matches = Vec::new();
+    executor().evaluating(columns.len(), &Context::default(), &mut |evaluate| {
         let mut row = Vec::new();
         let passes = |index: &usize| {
             row.clear();
             row.extend(columns.iter().map(|values| values[*index].clone()));
             matches!(evaluate(&all, &row), Ok(Datum::Bool(true)))
         };
-        Ok((0..sample.kept_rows).filter(passes).collect())
+        matches.extend((0..sample.kept_rows).filter(passes));
+        Ok(())
     })?;
     Ok((matches, others))
 }
@@ -367,7 +369,7 @@ impl Optimizer<'_> {
     ) -> f64 {
         conditions
             .into_iter()
-            .map(|condition| crate::recurse(|| self.share_of(condition)))
+            .map(|condition| aurora_sql_syntax::recurse(|| self.share_of(condition)))
             .product()
     }
 

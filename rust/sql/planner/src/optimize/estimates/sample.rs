@@ -7,11 +7,10 @@ use std::sync::Arc;
 use aurora_datum::Datum;
 use aurora_engine::{Attempt, RangeSpec, RowView, Table};
 use aurora_page::{LeafRef, PageId, ValueRef};
-use aurora_session::{Database, Result, Transaction, Waiter};
+use aurora_session::{Database, Result, Transaction, Via, Waiter};
+use aurora_sql_catalog::{SqlColumn, SqlTable};
 use rustc_hash::{FxBuildHasher, FxHashMap};
 
-use crate::catalog::{SqlColumn, SqlTable};
-use crate::execute::Via;
 use crate::optimize::estimates::frequencies::Frequencies;
 
 const LEAVES: usize = 48;

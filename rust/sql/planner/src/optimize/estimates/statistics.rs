@@ -6,14 +6,13 @@ use std::time::{Duration, Instant};
 use aurora_datum::{Error, Result, Type};
 use aurora_engine::Table;
 use aurora_page::ObjectId;
-use aurora_session::Database;
+use aurora_session::{Database, Via};
+use aurora_sql_catalog::SqlTable;
+use aurora_sql_catalog::error::{OrSql, unless_unreadable};
 use parking_lot::{Mutex, MutexGuard};
 use quick_cache::Weighter;
 use quick_cache::unsync::Cache;
 
-use crate::catalog::SqlTable;
-use crate::error::{OrSql, unless_unreadable};
-use crate::execute::Via;
 use crate::optimize::estimates::sample::Sample;
 
 const CACHE_BYTES: u64 = 32 << 20;

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use aurora_datum::Type;
 use aurora_datum::index::OperatorClass;
 use aurora_engine::{Index, IndexSource};
+use aurora_sql_plan::stored::KeyForm;
+use aurora_sql_plan::{Expr, ExprKind, OperatorProbe, Probe, Quantifier, Scan, Search};
 
 use crate::optimize::scans::facts::{Facts, Subject, is_known, restated, subject_of};
 use crate::optimize::scans::paths::{Path, keyed_value};
-use crate::plan::{Expr, ExprKind, OperatorProbe, Probe, Quantifier, Scan, Search};
-use crate::stored::KeyForm;
 
 /// AND and OR are followed to this depth.
 const DEPTH_MAX: usize = 16;

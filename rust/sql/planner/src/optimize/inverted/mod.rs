@@ -5,6 +5,7 @@ mod size;
 
 use aurora_datum::Result;
 use aurora_engine::{SORTED_ENTRIES_MAX, SORTED_ENTRIES_PER_ROW};
+use aurora_sql_plan::{Access, Expr, Plan, Probe, Probes, Scan};
 
 use crate::optimize::Optimizer;
 use crate::optimize::assumptions::{Assumption, is_immutable};
@@ -13,7 +14,6 @@ use crate::optimize::estimates::estimate::{TABLE_ROWS_MIN, UNKNOWN_SHARE};
 use crate::optimize::scans::access::Candidate;
 use crate::optimize::scans::facts::Facts;
 use crate::optimize::scans::paths::{Order, Path};
-use crate::plan::{Access, Expr, Plan, Probe, Probes, Scan};
 use matching::Matcher;
 pub(super) use size::SearchSize;
 

@@ -2,13 +2,13 @@
 
 use aurora_datum::Result;
 use aurora_engine::{KeySearch, SORTED_ENTRIES_MAX, SORTED_ENTRIES_PER_ROW};
+use aurora_sql_catalog::SqlTable;
+use aurora_sql_plan::Probe;
+use aurora_sql_plan::key_search::Cover;
 
-use crate::catalog::SqlTable;
-use crate::execute::Cover;
 use crate::optimize::Statistics;
 use crate::optimize::assumptions::Values;
 use crate::optimize::estimates::estimate::SEARCH_SHARE;
-use crate::plan::Probe;
 
 /// The most sets of a union or an intersection that are estimated. The others are assumed to be like them.
 const SETS_MAX: usize = 24;

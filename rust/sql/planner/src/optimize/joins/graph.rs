@@ -3,8 +3,11 @@
 //! The rows of a set of inputs do not depend on the order in which they are joined, so all orders compete on equal terms.
 
 use aurora_datum::Result;
+use aurora_sql_plan::{
+    Comparison, Expr, ExprKind, JoinKind, Plan, SMALL_TABLE_ROWS, Slot, SlotSet,
+};
+use aurora_sql_syntax::recurse;
 
-use crate::execute::SMALL_TABLE_ROWS;
 use crate::optimize::Optimizer;
 use crate::optimize::conditions::equality;
 use crate::optimize::cost::{Estimate, Planned, subquery_cost};
@@ -12,8 +15,6 @@ use crate::optimize::estimates::frequencies::{Frequencies, values_in_part};
 use crate::optimize::joins::Joins;
 use crate::optimize::joins::method::{FILTER_SHARE_MAX, Side};
 use crate::optimize::scans::access::{batch_cost, indexed_by};
-use crate::plan::{Comparison, Expr, ExprKind, JoinKind, Plan, Slot, SlotSet};
-use crate::recurse;
 
 /// A set of inputs, with a bit for each.
 pub(super) type Inputs = usize;

@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use aurora_datum::Result;
+use aurora_sql_plan::{Expr, Join, JoinFilters, JoinKind, Plan, SlotSet};
 
 use crate::optimize::conditions::{equality, implied_for};
 use crate::optimize::cost::{
@@ -10,7 +11,6 @@ use crate::optimize::cost::{
 };
 use crate::optimize::groups::is_repeatable;
 use crate::optimize::{Optimizer, Source};
-use crate::plan::{Expr, Join, JoinFilters, JoinKind, Plan, SlotSet};
 
 const BUILD_ROW_COST: f64 = 2.0;
 /// The larger a side, the likelier a lookup in it has to fetch its page. That adds this share of the cost of all its rows.

@@ -9,14 +9,14 @@ pub(super) mod method;
 pub(super) mod search;
 
 use aurora_datum::{Error, Result, SqlState};
+use aurora_sql_plan::{Expr, Join, JoinKind, Plan, SlotSet, rejects_nulls};
+use aurora_sql_syntax::recurse;
 
 use crate::optimize::Optimizer;
 use crate::optimize::conditions::{implied_for, split_all, take_independent, varies_by_row};
 use crate::optimize::cost::{Estimate, Goal, Planned, SEEK_COST};
 use crate::optimize::equivalence::{Equivalences, spread_values};
 use crate::optimize::joins::method::Side;
-use crate::plan::{Expr, Join, JoinKind, Plan, SlotSet, rejects_nulls};
-use crate::recurse;
 
 /// The most inputs from which a chain is tried.
 const CHAINS_MAX: usize = 4;

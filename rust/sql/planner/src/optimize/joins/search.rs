@@ -9,9 +9,10 @@
 //! ```
 
 use aurora_datum::{Result, interrupt};
+use aurora_sql_catalog::AccessPaths;
+use aurora_sql_plan::{Comparison, Expr, ExprKind, JoinKind};
 use rustc_hash::FxHashMap;
 
-use crate::catalog::AccessPaths;
 use crate::optimize::Optimizer;
 use crate::optimize::cost::{
     BUILD_COST, COSTLY, Estimate, PROBE_COST, Planned, ROW_COST, SEEK_COST, subquery_cost,
@@ -20,7 +21,6 @@ use crate::optimize::estimates::sample::KEPT_ROWS;
 use crate::optimize::joins::Joins;
 use crate::optimize::joins::graph::{Graph, Inputs, has, only};
 use crate::optimize::joins::method::{Chosen, Method, Side};
-use crate::plan::{Comparison, Expr, ExprKind, JoinKind};
 
 /// More inputs keep their greedy order.
 const INPUTS_MAX: usize = 12;

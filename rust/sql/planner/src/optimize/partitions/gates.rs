@@ -5,11 +5,11 @@
 //! other is tested before each run of the scan, so parameters and the rows of a join prune too.
 
 use aurora_datum::{Context, Datum, Type, overloads};
+use aurora_sql_plan::executor::evaluate_constant;
+use aurora_sql_plan::{Comparison, Expr, ExprKind, Partitioning, Quantifier, Slot, substitute};
+use aurora_sql_syntax::tables::{PartitionBound, RangeLimit, Strategy};
 
-use crate::execute::evaluate_constant;
 use crate::optimize::assumptions::is_immutable;
-use crate::plan::{Comparison, Expr, ExprKind, Partitioning, Quantifier, Slot, substitute};
-use crate::syntax::tables::{PartitionBound, RangeLimit, Strategy};
 
 /// What some conditions say about the parts of a partition key.
 enum Test {
@@ -127,7 +127,7 @@ impl<'a> Gates<'a> {
 
     /// `None` if the condition says nothing about the key.
     fn test_of(&self, condition: &Expr) -> Option<Test> {
-        let test = |of: &Expr| crate::recurse(|| self.test_of(of));
+        let test = |of: &Expr| aurora_sql_syntax::recurse(|| self.test_of(of));
         let part_in = |of: &Expr| {
             self.parts
                 .iter()
@@ -257,12 +257,12 @@ impl<'a> Gates<'a> {
             Test::Any(tests) => {
                 return any(tests
                     .iter()
-                    .map(|test| crate::recurse(|| self.of_hash(test, first))));
+                    .map(|test| aurora_sql_syntax::recurse(|| self.of_hash(test, first))));
             }
             Test::All(tests) if self.parts.len() == 1 => {
                 return all(tests
                     .iter()
-                    .map(|test| crate::recurse(|| self.of_hash(test, first))));
+                    .map(|test| aurora_sql_syntax::recurse(|| self.of_hash(test, first))));
             }
             Test::All(tests) => &tests[..],
             _ => std::slice::from_ref(test),
@@ -305,7 +305,7 @@ impl<'a> Gates<'a> {
 
     /// The gate of rows whose first parts have these values.
     fn admits(&self, test: &Test, key: &[Values<'_>]) -> Expr {
-        let admits = |test: &Test| crate::recurse(|| self.admits(test, key));
+        let admits = |test: &Test| aurora_sql_syntax::recurse(|| self.admits(test, key));
         match test {
             Test::All(tests) => all(tests.iter().map(admits)),
             Test::Any(tests) => any(tests.iter().map(admits)),

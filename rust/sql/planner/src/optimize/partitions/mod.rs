@@ -3,13 +3,13 @@
 mod gates;
 
 use aurora_datum::{Datum, Result, Type};
-
-use crate::catalog::{AccessPaths, SqlTable};
-use crate::optimize::Optimizer;
-use crate::optimize::cost::{Goal, Planned};
-use crate::plan::{
+use aurora_sql_catalog::{AccessPaths, SqlTable};
+use aurora_sql_plan::{
     Expr, Leaf, Partition, PartitionTree, Partitioning, Plan, Query, Scan, SetKind, Slot,
 };
+
+use crate::optimize::Optimizer;
+use crate::optimize::cost::{Goal, Planned};
 use gates::{Gates, all, is_never};
 
 impl Optimizer<'_> {
@@ -97,9 +97,9 @@ impl Optimizer<'_> {
             match partition {
                 _ if is_never(&gate) => {}
                 Partition::Leaf(index) => leaves.push((*index, gate)),
-                Partition::Partitioned(below) => {
-                    crate::recurse(|| self.add_leaves(below, (slots, conditions), &gate, leaves))
-                }
+                Partition::Partitioned(below) => aurora_sql_syntax::recurse(|| {
+                    self.add_leaves(below, (slots, conditions), &gate, leaves)
+                }),
             }
         }
     }

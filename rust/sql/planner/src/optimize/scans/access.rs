@@ -3,11 +3,14 @@
 use aurora_datum::{Datum, Result};
 use aurora_engine::Index;
 use aurora_page::DataType;
+use aurora_sql_catalog::mysql::notes;
+use aurora_sql_catalog::{AccessPaths, SqlTable};
+use aurora_sql_plan::lower::can_push_down;
+use aurora_sql_plan::{
+    Access, Comparison, Expr, ExprKind, Plan, Restriction, SMALL_TABLE_ROWS, Scan, Search, SetKind,
+    Slot, SortKey,
+};
 
-use crate::catalog::mysql::notes;
-use crate::catalog::{AccessPaths, SqlTable};
-use crate::execute::SMALL_TABLE_ROWS;
-use crate::lower::can_push_down;
 use crate::optimize::Optimizer;
 use crate::optimize::cost::{Estimate, Goal, ROW_COST, SEEK_COST, subquery_cost};
 use crate::optimize::estimates::estimate::{TABLE_ROWS_MIN, UNKNOWN_SHARE};
@@ -16,9 +19,6 @@ use crate::optimize::scans::facts::{Choice, Fact, Facts, is_own, settled_columns
 use crate::optimize::scans::nearest::wanted_distance;
 use crate::optimize::scans::partial::{PROVEN_BRANCHES_MAX, implied_by};
 use crate::optimize::scans::paths::{Found, Order, Path, key_columns};
-use crate::plan::{
-    Access, Comparison, Expr, ExprKind, Plan, Restriction, Scan, Search, SetKind, Slot, SortKey,
-};
 
 /// Reading the row of an index's entry. The pages of a small table are in the CPU's cache.
 pub(in crate::optimize) const INDEX_ROW_COST: f64 = 10.0;
@@ -68,7 +68,7 @@ fn comparisons(condition: &Expr) -> usize {
     match &condition.kind {
         ExprKind::And(parts) | ExprKind::Or(parts) => parts
             .iter()
-            .map(|part| crate::recurse(|| comparisons(part)))
+            .map(|part| aurora_sql_syntax::recurse(|| comparisons(part)))
             .sum(),
         _ => 1,
     }
@@ -121,7 +121,7 @@ pub(in crate::optimize) fn indexed_by(plan: &Plan, slot: Slot) -> Option<&Scan> 
             let scans = inputs
                 .iter()
                 .map(|input| indexed_by(&input.plan, input.slots[at]));
-            found = crate::recurse(|| scans.reduce(Option::and)).flatten();
+            found = aurora_sql_syntax::recurse(|| scans.reduce(Option::and)).flatten();
         }
         if let Plan::Scan(scan) = plan
             && let Some(position) = scan.position_of(slot)

@@ -5,8 +5,7 @@ use std::sync::LazyLock;
 use aurora_datum::{Array, Context, Datum, Function, Result, Type, cast, resolve_function};
 use aurora_page::TIME_US_END;
 use aurora_scan::collation::Order;
-
-use crate::plan::{Expr, ExprKind};
+use aurora_sql_plan::{Expr, ExprKind};
 
 /// More than the relative error of a cast between a decimal and a float, which keeps 15 digits.
 const FLOAT_ERROR: f64 = 1e-13;

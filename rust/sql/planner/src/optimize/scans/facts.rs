@@ -4,18 +4,18 @@ use aurora_datum::{Array, Datum, Function, Type};
 use aurora_engine::IndexSource;
 use aurora_scan::collation::Order;
 use aurora_scan::expr::{ColumnName, Expr as Stored};
+use aurora_sql_catalog::SqlTable;
+use aurora_sql_plan::collation::{like_function, spelling_function};
+use aurora_sql_plan::partial_index::stored_form;
+use aurora_sql_plan::{
+    Access, Comparison, Expr, ExprKind, Plan, Quantifier, Restriction, Scan, Search, Slot,
+};
+use aurora_sql_syntax::recurse;
 
-use crate::bind::stored_form;
-use crate::catalog::SqlTable;
-use crate::collation::{like_function, spelling_function};
 use crate::optimize::scans::bounds::{
     array_bound, network_bounds, start_of_like, start_of_regex, time_bound,
 };
 use crate::optimize::scans::implied::{implied, native_column};
-use crate::plan::{
-    Access, Comparison, Expr, ExprKind, Plan, Quantifier, Restriction, Scan, Search, Slot,
-};
-use crate::recurse;
 
 /// What a part of a key can hold.
 #[derive(Clone, PartialEq)]

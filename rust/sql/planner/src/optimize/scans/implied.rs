@@ -5,13 +5,13 @@
 
 use aurora_datum::{Datum, Type};
 use aurora_scan::collation::Order;
+use aurora_sql_catalog::SqlColumn;
+use aurora_sql_catalog::mysql::MySqlType;
+use aurora_sql_plan::Comparison::{Eq, Ge, Gt, Le, Lt};
+use aurora_sql_plan::Restriction::{self, Any, Compare, NotNull, Same, StartsWith};
+use aurora_sql_plan::{Expr, ExprKind, Scan};
 
-use crate::catalog::SqlColumn;
-use crate::catalog::mysql::MySqlType;
 use crate::optimize::scans::bounds::{decimal_bound, label_with_key, text_of_bytes};
-use crate::plan::Comparison::{Eq, Ge, Gt, Le, Lt};
-use crate::plan::Restriction::{Any, Compare, NotNull, Same, StartsWith};
-use crate::plan::{Expr, ExprKind, Restriction, Scan};
 
 /// The column that an expression is, if its stored values compare as SQL's do.
 pub(in crate::optimize) fn native_column<'s>(scan: &'s Scan, expr: &Expr) -> Option<&'s SqlColumn> {

@@ -1,10 +1,11 @@
 //! Chooses a second index whose entries spare an index scan most of its row lookups.
 
-use crate::catalog::AccessPaths;
+use aurora_sql_catalog::AccessPaths;
+use aurora_sql_plan::{Expr, Intersection, Scan, Search};
+
 use crate::optimize::Optimizer;
 use crate::optimize::cost::SEEK_COST;
 use crate::optimize::scans::access::{Candidate, INDEX_ROW_COST};
-use crate::plan::{Expr, Intersection, Scan, Search};
 
 /// Reading an entry, and putting its row into a hash set.
 const ENTRY_COST: f64 = 1.5;

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use aurora_datum::{Modifier, Result};
 use aurora_engine::{Index, IndexSource};
+use aurora_sql_plan::{Expr, ExprKind, JoinKind, Nearest, Plan, Scan, Slot};
+use aurora_sql_syntax::recurse;
 use aurora_vector::{Element, Space};
 
 use crate::optimize::Optimizer;
 use crate::optimize::cost::{Estimate, Goal, SEEK_COST};
 use crate::optimize::scans::facts::{Facts, Subject, is_own, subject_of};
-use crate::plan::{Expr, ExprKind, JoinKind, Nearest, Plan, Scan, Slot};
-use crate::recurse;
 
 /// A search of an index visits about so many vectors for each candidate, and for at least so many candidates.
 const VISITS_PER_CANDIDATE: f64 = 10.0;

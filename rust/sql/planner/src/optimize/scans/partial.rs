@@ -2,12 +2,12 @@
 
 use aurora_engine::Index;
 use aurora_scan::expr::Expr as Stored;
+use aurora_sql_plan::partial_index::{conjuncts, stored_form, unproven_parts};
+use aurora_sql_plan::{Comparison, Restriction, Scan};
 
-use crate::bind::{conjuncts, stored_form, unproven_parts};
 use crate::optimize::Optimizer;
 use crate::optimize::assumptions::{Assumption, FilterTest, is_immutable};
 use crate::optimize::scans::facts::{Fact, Facts, Subject};
-use crate::plan::{Comparison, Restriction, Scan};
 
 /// Partial indexes are tried for each branch of an OR with at most so many.
 pub(in crate::optimize) const PROVEN_BRANCHES_MAX: usize = 16;

@@ -6,12 +6,12 @@ use aurora_datum::Type;
 use aurora_engine::{Index, IndexSource};
 use aurora_page::DataType;
 use aurora_scan::expr::{ColumnName, Expr as Stored, Function};
+use aurora_sql_catalog::{SqlTable, TextPart};
+use aurora_sql_plan::stored::KeyForm;
+use aurora_sql_plan::{Comparison, Expr, ExprKind, Range, Reordered, Restriction, Scan, SortKey};
 
-use crate::catalog::{SqlTable, TextPart};
 use crate::optimize::scans::facts::{Fact, Subject, is_own, subject_of};
 use crate::optimize::scans::implied::ordered_enum;
-use crate::plan::{Comparison, Expr, ExprKind, Range, Reordered, Restriction, Scan, SortKey};
-use crate::stored::KeyForm;
 
 /// A part of a tree's key.
 struct Part {

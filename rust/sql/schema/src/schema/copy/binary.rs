@@ -3,10 +3,10 @@
 use std::io::{BufRead, ErrorKind, Read};
 
 use aurora_datum::{Context, Datum, Error, Result};
+use aurora_sql_plan::OutputColumn;
+use aurora_sql_syntax::error::fail;
 
 use super::format::{BAD_FORMAT, RECORD_BYTES_MAX, Record, io_error};
-use crate::error::fail;
-use crate::plan::OutputColumn;
 
 /// The signature, no flags, and an empty extension.
 pub(super) const HEADER: &[u8; 19] = b"PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0";

@@ -4,13 +4,13 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Cursor, Read, Write};
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_session::Waiter;
+use aurora_session::{Via, Waiter};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_system::client::Client;
 use sqlparser::ast::CopyTarget;
 
 use super::format::io_error;
-use crate::client::Client;
-use crate::error::{OrSql, fail};
-use crate::execute::Via;
 
 #[derive(Clone, Copy)]
 pub(super) enum End<'a> {

@@ -3,10 +3,11 @@
 use aurora_datum::{Error, Field, Result, SqlState, truncated};
 use aurora_engine::EngineError;
 use aurora_runtime::{Error as ClusterError, plural};
+use aurora_sql_catalog::error::{OrSql, cluster_cause};
+use aurora_sql_syntax::error::fail;
 
 use super::format::{BAD_FORMAT, Record};
 use super::options::Options;
-use crate::error::{OrSql, cluster_cause, fail};
 
 const SHOWN_BYTES_MAX: usize = 100;
 

@@ -12,15 +12,16 @@ use std::io::{self, BufRead};
 use aurora_datum::{Field, Result, SqlState};
 use aurora_engine::{LockMode, LockWaitPolicy, Txn};
 use aurora_session::{Engine, Waiter};
+use aurora_sql_binder::bind;
+use aurora_sql_catalog::SqlTable;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::materialized::refuse_materialized;
+use aurora_sql_execute::{InsertRow, RowsWritten, insert_rows, with_row_if_readable};
+use aurora_sql_syntax::error::{fail, syntax_error};
+use aurora_sql_syntax::{Parsed, copy_clauses};
 use sqlparser::ast::{self, CopySource};
 
 use super::{Ddl, ignoring_foreign_keys};
-use crate::bind::bind;
-use crate::catalog::SqlTable;
-use crate::catalog::materialized::refuse_materialized;
-use crate::error::{OrSql, fail, syntax_error};
-use crate::execute::{InsertRow, RowsWritten, insert_rows, with_row_if_readable};
-use crate::syntax::{self, Parsed, copy_clauses};
 use binary::Tuples;
 use ends::End;
 use faults::Lines;
@@ -106,7 +107,7 @@ impl Ddl<'_> {
                     .map(|at| aurora_datum::quoted(&table.columns[at].name))
                     .collect();
                 let text = format!("SELECT {} FROM {name}", listed.join(", "));
-                match syntax::parse(&text)? {
+                match aurora_sql_syntax::parse(&text)? {
                     Parsed::Sql(tree) => match *tree {
                         ast::Statement::Query(query) => Ddl {
                             text: &text,
@@ -226,7 +227,7 @@ impl Ddl<'_> {
             "INSERT INTO {} DEFAULT VALUES {clause}",
             super::partitions::qualified(table.table())
         );
-        let Parsed::Sql(tree) = syntax::parse(&text)? else {
+        let Parsed::Sql(tree) = aurora_sql_syntax::parse(&text)? else {
             unreachable!("the text is an insert");
         };
         let mut statement = self.binding(|names| bind(&text, &tree, names, &[]))?;
@@ -339,8 +340,11 @@ impl Ddl<'_> {
         if let Some(written) = inserted {
             return Ok(written.count as u64);
         }
-        self.settings
-            .count(table.table(), crate::client::Event::Insert, lines.row_count);
+        self.settings.count(
+            table.table(),
+            aurora_sql_system::client::Event::Insert,
+            lines.row_count,
+        );
         let written = match self.is_alone {
             true => rows.finish_before_commit(),
             false => rows.finish(),

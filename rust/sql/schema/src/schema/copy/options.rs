@@ -1,10 +1,10 @@
 //! The options of COPY.
 
 use aurora_datum::{Encoding, Error, Result, SqlState};
+use aurora_sql_syntax::error::{fail, syntax_error};
+use aurora_sql_syntax::{CopyArgument, refuse};
 
 use super::format::Format;
-use crate::error::{fail, syntax_error};
-use crate::syntax::{CopyArgument, refuse};
 
 const NAMES: &str = "format freeze delimiter null header quote escape force_quote force_not_null force_null encoding";
 

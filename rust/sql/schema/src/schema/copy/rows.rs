@@ -4,16 +4,17 @@ use aurora_datum::{
     Coercion, Context, Datum, Error, Modifier, Result, Type, apply_modifier, decode_text,
 };
 use aurora_page::{DataType, Value};
+use aurora_sql_binder::{DomainRule, bind_domain_rules};
+use aurora_sql_catalog::{ColumnDefault, SqlColumn, SqlTable};
+use aurora_sql_execute::stored_value;
+use aurora_sql_plan::executor::{Evaluate, resolve_external};
+use aurora_sql_plan::{Expr, ExprKind};
+use aurora_sql_syntax::refuse;
 use sqlparser::ast;
 
 use super::faults;
 use super::format::Record;
-use crate::bind::{DomainRule, bind_domain_rules};
-use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
-use crate::execute::{Evaluate, resolve_external, stored_value};
-use crate::plan::{Expr, ExprKind};
 use crate::schema::Ddl;
-use crate::syntax::refuse;
 
 /// Where the values of a column come from.
 enum Source {
@@ -292,5 +293,5 @@ fn plain_value(text: &str, column: &SqlColumn, context: &Context) -> Option<Valu
         (ty, ..) => matches!(ty, Type::Int2 | Type::Int4 | Type::Int8 | Type::Date),
     };
     let datum = is_exact.then(|| Datum::parse(context, text, column.ty))?;
-    crate::catalog::key_value(column.stored, &datum.ok()?)
+    aurora_sql_catalog::key_value(column.stored, &datum.ok()?)
 }

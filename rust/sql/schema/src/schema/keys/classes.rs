@@ -2,12 +2,12 @@
 
 use aurora_datum::index::OperatorClass;
 use aurora_datum::{Error, Result, SqlState, Type};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::name_parts;
+use aurora_sql_system::default_class_name;
 use sqlparser::ast;
 
-use crate::error::fail;
 use crate::schema::Ddl;
-use crate::syntax::name_parts;
-use crate::system::default_class_name;
 
 /// Refuses a type that has no order.
 pub(super) fn check_has_class(ty: Type, method: &str) -> Result<()> {

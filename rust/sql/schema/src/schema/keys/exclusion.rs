@@ -3,16 +3,16 @@
 use aurora_datum::index::OperatorClass;
 use aurora_datum::{Error, Result, SqlState, Type, resolve_operator};
 use aurora_engine::{IndexKind, IndexSpec};
+use aurora_sql_catalog::{note, tuning};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::name_of;
 use sqlparser::ast::{self, ExcludeConstraintOperator};
 
-use crate::catalog::{note, tuning};
-use crate::error::fail;
 use crate::schema::Ddl;
 use crate::schema::constraints::{Constraint, Target};
 use crate::schema::index::{check_method, label, numbered};
 use crate::schema::names::Names;
 use crate::schema::tables::{Tuned, parameter_text};
-use crate::syntax::name_of;
 
 impl Ddl<'_> {
     /// The index of an exclusion constraint.

@@ -3,15 +3,15 @@
 use aurora_datum::{Body, Error, Result, SqlState, Type, Volatility};
 use aurora_engine::{IndexOn, TableSpec};
 use aurora_scan::expr::{ColumnName, Expr as Stored};
+use aurora_sql_catalog::{Object, Objects, SqlColumn};
+use aurora_sql_plan::executor::{evaluate_constant, session_functions};
+use aurora_sql_plan::stored::{Translator, with_types};
+use aurora_sql_plan::{Expr, ExprKind};
+use aurora_sql_syntax::error::fail;
 
-use crate::catalog::{Object, Objects, SqlColumn};
-use crate::error::fail;
-use crate::execute::{evaluate_constant, session_functions};
-use crate::plan::{Expr, ExprKind};
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
 use crate::schema::constraints::Target;
-use crate::stored::{Translator, with_types};
 
 /// Whether no setting changes how values of a type are written or read.
 fn ignores_settings(ty: Type) -> bool {
@@ -134,7 +134,7 @@ impl Ddl<'_> {
 
     /// Raises the feature level if an earlier release would compute a stored expression differently.
     fn allow_stored(&self, stored: &Stored) -> Result<()> {
-        match crate::stored::has_collated_call(stored) {
+        match aurora_sql_plan::stored::has_collated_call(stored) {
             true => self.allow_format_17(),
             false => Ok(()),
         }

@@ -4,16 +4,16 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState, quoted};
 use aurora_engine::{Alter, Generation};
+use aurora_sql_binder::bind_assigned;
+use aurora_sql_catalog::SqlColumn;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{parse_expr, with_column_names};
 use sqlparser::ast::{self, ColumnOption};
 
 use super::expressions::check_immutable;
-use crate::bind::bind_assigned;
-use crate::catalog::SqlColumn;
-use crate::error::fail;
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
 use crate::schema::constraints::Target;
-use crate::syntax::{parse_expr, with_column_names};
 
 /// The expression of a column that is declared as generated.
 pub(in crate::schema) fn generation_of(def: &ast::ColumnDef) -> Option<&ast::Expr> {

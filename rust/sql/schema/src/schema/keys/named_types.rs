@@ -7,19 +7,19 @@ use std::sync::Arc;
 
 use aurora_datum::{Result, Type};
 use aurora_engine::{Subject, Table};
+use aurora_sql_binder::bind_stored;
+use aurora_sql_catalog::{Identity, SqlColumn, note};
+use aurora_sql_plan::Expr;
+use aurora_sql_syntax::routines::marked_routines;
+use aurora_sql_syntax::{marked_types, with_type_marks};
+use aurora_sql_system::settings::Settings;
 use sqlparser::ast;
 
 use super::expressions::reads_label;
-use crate::bind::bind_stored;
-use crate::catalog::{Identity, SqlColumn, note};
-use crate::plan::Expr;
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
 use crate::schema::constraints::Target;
 use crate::schema::recompute::Member;
-use crate::settings::Settings;
-use crate::syntax::routines::marked_routines;
-use crate::syntax::{marked_types, with_type_marks};
 
 /// The parts of a table that name certain types.
 pub(in crate::schema) struct TypeUsers {

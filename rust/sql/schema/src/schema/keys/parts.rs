@@ -5,19 +5,19 @@ use aurora_datum::{Datum, Modifier, Result, SqlState, Type, comparison_type, res
 use aurora_engine::IndexOn;
 use aurora_page::DECIMAL_PRECISION_MAX;
 use aurora_scan::expr::Expr as Stored;
+use aurora_sql_binder::has_inner_texts;
+use aurora_sql_catalog::{SqlColumn, TextCollation, note, type_declaration};
+use aurora_sql_plan::stored::KeyForm;
+use aurora_sql_plan::{Derivation, Expr, ExprKind, KeyRule};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{marked_types, refuse};
 use sqlparser::ast::{self, OrderBySort};
 
 use super::classes::{check_has_class, declared_class, shown_class};
 use super::exclusion::check_operator;
 use super::expressions::check_immutable;
-use crate::bind::has_inner_texts;
-use crate::catalog::{SqlColumn, TextCollation, note, type_declaration};
-use crate::error::fail;
-use crate::plan::{Derivation, Expr, ExprKind, KeyRule};
 use crate::schema::constraints::Target;
 use crate::schema::{Ddl, reject};
-use crate::stored::KeyForm;
-use crate::syntax::{marked_types, refuse};
 
 /// A part of CREATE INDEX.
 pub(in crate::schema) struct NewPart {

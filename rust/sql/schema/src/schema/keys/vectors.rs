@@ -2,10 +2,9 @@
 
 use aurora_datum::index::OperatorClass;
 use aurora_datum::{Error, Modifier, Result, SqlState};
+use aurora_sql_catalog::tuning;
+use aurora_sql_syntax::error::fail;
 use aurora_vector::{Element, IndexOptions, Method};
-
-use crate::catalog::tuning;
-use crate::error::fail;
 
 /// `modifier` is that of the indexed value, and `parameters` have been validated one by one.
 pub(in crate::schema) fn vector_options(

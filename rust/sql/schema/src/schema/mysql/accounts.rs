@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::Table;
+use aurora_sql_catalog::mysql::Scope;
+use aurora_sql_catalog::{ADMIN, Guarded, Membership, Rights};
+use aurora_sql_syntax::mysql::AccountName;
+use aurora_sql_syntax::mysql::ddl::{Account, AccountStatement, RoleChoice};
+use aurora_sql_syntax::{Granting, RoleName, RoleStatement};
 
 use super::{error, fault};
-use crate::catalog::mysql::Scope;
-use crate::catalog::{ADMIN, Guarded, Membership, Rights};
 use crate::schema::Ddl;
-use crate::syntax::mysql::AccountName;
-use crate::syntax::mysql::ddl::{Account, AccountStatement, RoleChoice};
-use crate::syntax::{Granting, RoleName, RoleStatement};
 
 impl Ddl<'_> {
     /// Checks the host of a new account. An earlier release would let its role log in from anywhere.

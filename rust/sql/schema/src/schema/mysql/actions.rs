@@ -1,15 +1,15 @@
 //! Applies the actions of CREATE TABLE and ALTER TABLE to a design.
 
 use aurora_datum::Result;
+use aurora_sql_catalog::mysql::MySqlCheck;
+use aurora_sql_syntax::mysql::ddl::{Action, Member};
+use aurora_sql_syntax::refuse;
 
 use super::design::{Design, no_check};
 use super::types::collation_of;
 use super::{fault, is_same_name};
-use crate::catalog::mysql::MySqlCheck;
 use crate::schema::Ddl;
 use crate::schema::create::check_width;
-use crate::syntax::mysql::ddl::{Action, Member};
-use crate::syntax::refuse;
 
 /// MySQL applies all actions of a statement at once. This order has the same effect.
 fn pass(action: &Action) -> u8 {

@@ -4,22 +4,22 @@ use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Alter, NewConstraint, SchemaChange, TableSpec};
 use aurora_page::{KeyPart, Schema};
 use aurora_scan::infinity::is_infinite;
+use aurora_sql_binder::{bind_converted, bind_relabeled};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::mysql::member_name;
+use aurora_sql_catalog::{ColumnDefault, SqlColumn, SqlTable, has_key, position_of_id};
+use aurora_sql_syntax::refuse;
 
 use super::columns::Column;
 use super::design::Design;
 use super::logged::unrepeatable;
 use super::members::Members;
-use crate::bind::{bind_converted, bind_relabeled};
-use crate::catalog::mysql::member_name;
-use crate::catalog::{ColumnDefault, SqlColumn, SqlTable, has_key, position_of_id};
-use crate::error::OrSql;
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
 use crate::schema::alter_column::is_indexed_without_null;
 use crate::schema::create::{is_auto, spec_with_ids};
 use crate::schema::objects::{Item, has_dependents_besides};
 use crate::schema::rewrite::{Source, copy_rows};
-use crate::syntax::refuse;
 
 impl Design {
     /// The ids of the primary key's columns, and whether each descends.

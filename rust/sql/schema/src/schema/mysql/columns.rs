@@ -6,19 +6,19 @@ use aurora_datum::mysql_dates::{ZERO_DATE, ZERO_DATETIME};
 use aurora_datum::{Context, Datum, Error, Modifier, Result, SqlMode, SqlState, Type};
 use aurora_page::{DataType, Value};
 use aurora_scan::collation::Order;
+use aurora_sql_binder::{bind_default, bind_new_default};
+use aurora_sql_catalog::mysql::notes::Declared;
+use aurora_sql_catalog::mysql::{CARRIED_ENUM, Collation, MySqlType, mysql_string, now_expression};
+use aurora_sql_catalog::{ColumnDefault, FullName, SqlColumn, declared_type};
+use aurora_sql_syntax::mysql::ddl::{ColumnDefinition, DefaultClause, shown_expression};
+use aurora_sql_syntax::{mysql, refuse};
+use aurora_sql_system::settings::Settings;
 use sqlparser::ast;
 
 use super::types::{digits_of, limit, type_of};
 use super::{error, fault, is_same_name};
-use crate::bind::{bind_default, bind_new_default};
-use crate::catalog::mysql::notes::Declared;
-use crate::catalog::mysql::{CARRIED_ENUM, Collation, MySqlType, mysql_string, now_expression};
-use crate::catalog::{ColumnDefault, FullName, SqlColumn, declared_type};
 use crate::schema::Ddl;
 use crate::schema::alter_column::holds_as_stored;
-use crate::settings::Settings;
-use crate::syntax::mysql::ddl::{ColumnDefinition, DefaultClause, shown_expression};
-use crate::syntax::{self, mysql, refuse};
 
 const LABELS_MAX: usize = 1000;
 
@@ -380,8 +380,12 @@ impl Ddl<'_> {
                 match stored_default(shown.insert(shown_expression(text, &|_| None, mysql_string)?))
                 {
                     Some(stored) => {
-                        bind_default(&stored, &syntax::parse_expr(&stored)?, &column.sql)
-                            .map_err(|_| column.invalid_default())?;
+                        bind_default(
+                            &stored,
+                            &aurora_sql_syntax::parse_expr(&stored)?,
+                            &column.sql,
+                        )
+                        .map_err(|_| column.invalid_default())?;
                         ColumnDefault::Expression(stored)
                     }
                     None => self.written_default(column, text, true)?,

@@ -1,19 +1,21 @@
 //! CREATE TABLE ... SELECT, and the columns that stand for the result of a query.
 
 use aurora_datum::{Error, Modifier, Result, SqlState, Type};
+use aurora_sql_binder::{bind_filling, bind_query};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::mysql::{
+    Collation, IntSize, LobSize, MySqlType, column_to_extend, mysql_name,
+};
+use aurora_sql_catalog::{ColumnDefault, SqlTable, Use, hashed_oid};
+use aurora_sql_execute::Execution;
+use aurora_sql_plan::{FieldType, OutputColumn, Statement};
+use aurora_sql_syntax::mysql::ddl::Action;
+use aurora_sql_syntax::{Parsed, mysql, refuse};
 
 use super::columns::Column;
 use super::design::Design;
 use super::fault;
-use crate::bind::{bind_filling, bind_query};
-use crate::catalog::mysql::{Collation, IntSize, LobSize, MySqlType, column_to_extend, mysql_name};
-use crate::catalog::{ColumnDefault, SqlTable, Use, hashed_oid};
-use crate::error::OrSql;
-use crate::execute::Execution;
-use crate::plan::{FieldType, OutputColumn, Statement};
 use crate::schema::{Arguments, Ddl};
-use crate::syntax::mysql::ddl::Action;
-use crate::syntax::{Parsed, mysql, refuse};
 
 fn computed_type(result: &OutputColumn) -> MySqlType {
     let field = result.mysql_field();

@@ -1,13 +1,13 @@
 //! CREATE, ALTER and DROP DATABASE.
 
 use aurora_datum::Result;
+use aurora_sql_catalog::{DEFAULT_DATABASE, FullName, Guarded, MYSQL_DATABASE, Object};
+use aurora_sql_syntax::mysql::ddl::Encoding;
 
 use super::fault;
 use super::types::collation_of;
-use crate::catalog::{DEFAULT_DATABASE, FullName, Guarded, MYSQL_DATABASE, Object};
 use crate::schema::Ddl;
 use crate::schema::objects::Item;
-use crate::syntax::mysql::ddl::Encoding;
 
 impl Ddl<'_> {
     /// The full name of a database that may be changed. Without a name it is the session's.

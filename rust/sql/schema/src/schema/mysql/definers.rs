@@ -1,12 +1,12 @@
 //! The definers of views and stored programs. A definer is the name of an account, which is looked up at each use.
 
 use aurora_datum::Result;
+use aurora_sql_catalog::mysql::{Scope, no_definer};
+use aurora_sql_catalog::{Catalog, Rights, Trigger, USER};
+use aurora_sql_syntax::mysql::AccountName;
 
 use super::fault;
-use crate::catalog::mysql::{Scope, no_definer};
-use crate::catalog::{Catalog, Rights, Trigger, USER};
 use crate::schema::Ddl;
-use crate::syntax::mysql::AccountName;
 
 impl Ddl<'_> {
     /// Whether the session may name any definer, and leave an object without one.

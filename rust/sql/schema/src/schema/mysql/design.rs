@@ -2,24 +2,24 @@
 
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_engine::Table;
+use aurora_sql_catalog::mysql::notes::Declared;
+use aurora_sql_catalog::mysql::partitions::Partitioning;
+use aurora_sql_catalog::mysql::{
+    Collation, KEY_BYTES_MAX, KeyKind, KeySource, LobSize, MySqlCheck, MySqlForeignKey, MySqlKey,
+    MySqlKeyPart, MySqlTable, MySqlType, PRIMARY, RowText, mysql_string,
+};
+use aurora_sql_catalog::{Catalog, ColumnDefault, FullName, SqlColumn};
+use aurora_sql_syntax::mysql::ddl::{
+    ForeignKeyDefinition, KeyDefinition, Member, Place, shown_expression,
+};
+use aurora_sql_syntax::{mysql, refuse};
 
 use super::columns::Column;
 use super::logged_labels::label_bytes;
 use super::logged_method::Method;
 use super::{error, fault, is_same_name};
-use crate::catalog::mysql::notes::Declared;
-use crate::catalog::mysql::partitions::Partitioning;
-use crate::catalog::mysql::{
-    Collation, KEY_BYTES_MAX, KeyKind, KeySource, LobSize, MySqlCheck, MySqlForeignKey, MySqlKey,
-    MySqlKeyPart, MySqlTable, MySqlType, PRIMARY, RowText, mysql_string,
-};
-use crate::catalog::{Catalog, ColumnDefault, FullName, SqlColumn};
 use crate::schema::Ddl;
 use crate::schema::foreign_keys::action;
-use crate::syntax::mysql::ddl::{
-    ForeignKeyDefinition, KeyDefinition, Member, Place, shown_expression,
-};
-use crate::syntax::{mysql, refuse};
 
 /// A key, a foreign key or a check with an empty name is still to get one.
 #[derive(Clone)]
@@ -439,8 +439,8 @@ impl Ddl<'_> {
             checks: shown.checks,
             partitioning: Partitioning::of(table),
             row_format: shown.row_format,
-            engine: crate::catalog::mysql::notes::engine_of(table),
-            has_assumed_collation: crate::catalog::mysql::notes::has_assumed_collation(table),
+            engine: aurora_sql_catalog::mysql::notes::engine_of(table),
+            has_assumed_collation: aurora_sql_catalog::mysql::notes::has_assumed_collation(table),
             comment: shown.comment,
             next_id: table.schema.next_id(),
             ..Design::new(FullName::of_stored(&table.name), shown.collation)

@@ -6,16 +6,16 @@ use aurora_datum::{Error, Result};
 use aurora_engine::{IndexOn, IndexSpec};
 use aurora_scan::collation::Order;
 use aurora_scan::expr::{ColumnName, Expr, Function};
+use aurora_sql_catalog::SqlColumn;
+use aurora_sql_catalog::mysql::{KeyKind, KeySource, MySqlKey, MySqlKeyPart, RowText};
+use aurora_sql_plan::KeyRule;
+use aurora_sql_syntax::{mysql, refuse};
 use sqlparser::tokenizer::Token;
 
 use super::design::Design;
 use super::fault;
 use super::members::Members;
-use crate::catalog::SqlColumn;
-use crate::catalog::mysql::{KeyKind, KeySource, MySqlKey, MySqlKeyPart, RowText};
-use crate::plan::{self, KeyRule};
 use crate::schema::Ddl;
-use crate::syntax::{mysql, refuse};
 
 /// A column of at most so many characters fits an index whole.
 const WHOLE_CHARS_MAX: u32 = 255;
@@ -162,7 +162,7 @@ impl Ddl<'_> {
                 }
             };
             if let Some(column) = design.column(id).filter(|of| of.is_wide_decimal()) {
-                let key = KeyRule::default().key(plan::Expr::slot(0, column.sql.ty));
+                let key = KeyRule::default().key(aurora_sql_plan::Expr::slot(0, column.sql.ty));
                 let stored = self
                     .stored_expr(std::slice::from_ref(&column.sql), &key, 1)
                     .ok_or_else(|| Error::unsupported("a key on this column"))?;

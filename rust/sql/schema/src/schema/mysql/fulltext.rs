@@ -3,12 +3,12 @@
 use aurora_datum::index::FULLTEXT;
 use aurora_datum::{Error, Result};
 use aurora_engine::{IndexKind, IndexOn, IndexSpec};
+use aurora_sql_catalog::SqlColumn;
+use aurora_sql_catalog::mysql::{MySqlKey, MySqlType};
+use aurora_sql_plan::{Expr, KeyRule, fulltext};
 
 use super::design::Design;
 use super::fault;
-use crate::catalog::SqlColumn;
-use crate::catalog::mysql::{MySqlKey, MySqlType};
-use crate::plan::{Expr, KeyRule, fulltext};
 use crate::schema::Ddl;
 
 impl Ddl<'_> {

@@ -5,27 +5,27 @@ use std::sync::Arc;
 use aurora_datum::{Error, Result, Type, Volatility};
 use aurora_engine::{Generation, ReferenceAction};
 use aurora_scan::expr::{ColumnName, Expr};
+use aurora_sql_binder::bind_generated;
+use aurora_sql_catalog::ColumnDefault;
+use aurora_sql_catalog::mysql::notes::Generated;
+use aurora_sql_catalog::mysql::{
+    Collation, IntSize, KeyKind, MySqlKey, MySqlKeyPart, MySqlType, PRIMARY,
+};
+use aurora_sql_plan::ExprKind;
+use aurora_sql_syntax::mysql::ddl::Action;
+use aurora_sql_syntax::{mysql, refuse};
 
 use super::columns::Column;
 use super::design::Design;
 use super::{fault, is_same_name};
-use crate::bind::bind_generated;
-use crate::catalog::ColumnDefault;
-use crate::catalog::mysql::notes::Generated;
-use crate::catalog::mysql::{
-    Collation, IntSize, KeyKind, MySqlKey, MySqlKeyPart, MySqlType, PRIMARY,
-};
-use crate::plan::{self, ExprKind};
 use crate::schema::Ddl;
-use crate::syntax::mysql::ddl::Action;
-use crate::syntax::{mysql, refuse};
 
 const ROW_ID: &str = "my_row_id";
 /// A column has copies of the expressions of the generated columns that it reads, so its own could grow exponentially.
 const PARTS_MAX: usize = 1000;
 
 /// Whether an operation depends on more than its operands and the time zone, as `NOW()` does.
-fn varies_beyond_zone(part: &plan::Expr) -> bool {
+fn varies_beyond_zone(part: &aurora_sql_plan::Expr) -> bool {
     let mut has_instant = part.ty == Type::TimestampTz;
     part.each_operand(&mut |operand| has_instant |= operand.ty == Type::TimestampTz);
     match (&part.kind, part.own_volatility()) {
@@ -248,7 +248,7 @@ impl Ddl<'_> {
 
 impl Design {
     /// A generated key stays the first column, even if another is placed `FIRST`.
-    pub(super) fn keep_generated_key_first(&mut self, old: &crate::catalog::SqlTable) {
+    pub(super) fn keep_generated_key_first(&mut self, old: &aurora_sql_catalog::SqlTable) {
         let had_it = old
             .columns
             .first()

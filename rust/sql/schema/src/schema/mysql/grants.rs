@@ -4,19 +4,19 @@
 //! rules, as an owner does, makes one of PostgreSQL's grants. That ends with the object, and so cannot reach a later one.
 
 use aurora_datum::Result;
-
-use super::fault;
-use crate::catalog::mysql::{
+use aurora_sql_catalog::mysql::{
     GRANT_OPTION, Granted, LOCK_TABLES, MySqlGrant, PRIVILEGES, PrivilegeLevel, Scope, equivalent,
     no_table,
 };
-use crate::catalog::routines::no_program;
-use crate::catalog::{ADMIN, Catalog, FullName, Guarded, Role, Serial, USER};
+use aurora_sql_catalog::routines::no_program;
+use aurora_sql_catalog::{ADMIN, Catalog, FullName, Guarded, Role, Serial, USER};
+use aurora_sql_syntax::mysql::ddl::programs::ProgramKind;
+use aurora_sql_syntax::mysql::ddl::{Grantees, Level};
+use aurora_sql_syntax::routines::routine_mark;
+use aurora_sql_syntax::{GrantTarget, Granting, Privileges, RoleName, Securable, refuse};
+
+use super::fault;
 use crate::schema::Ddl;
-use crate::syntax::mysql::ddl::programs::ProgramKind;
-use crate::syntax::mysql::ddl::{Grantees, Level};
-use crate::syntax::routines::routine_mark;
-use crate::syntax::{GrantTarget, Granting, Privileges, RoleName, Securable, refuse};
 
 /// The privileges that a list names at a level. USAGE stands for none.
 fn listed(names: &[String], level: &Level, to: &Grantees) -> Result<Vec<&'static str>> {

@@ -3,6 +3,10 @@
 //! The log has no rows for a schema change. So whatever the change computes must come out the same here.
 
 use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_sql_catalog::mysql::{Charset, Collation, MySqlType, now_expression};
+use aurora_sql_catalog::{ColumnDefault, SqlColumn, SqlTable};
+use aurora_sql_syntax::mysql::{self, unwrapped_default};
+use aurora_sql_system::settings::LoggedSettings;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 use super::columns::Column;
@@ -12,11 +16,7 @@ use super::logged_method::Method;
 use super::logged_values::{
     allows_date, converts_alike, has_digits, has_plain_numbers, is_ascii, mariadb_converts_alike,
 };
-use crate::catalog::mysql::{Charset, Collation, MySqlType, now_expression};
-use crate::catalog::{ColumnDefault, SqlColumn, SqlTable};
 use crate::schema::Ddl;
-use crate::settings::LoggedSettings;
-use crate::syntax::mysql::{self, unwrapped_default};
 
 const UNKNOWN_ZONE: &str =
     "depends on the time zone of the source's machine; set time_zone there to an offset or a name";

@@ -5,13 +5,13 @@
 //! stops at a row that has it.
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_catalog::mysql::{Charset, MySqlType};
+use aurora_sql_catalog::{SqlColumn, SqlTable};
 
 use super::columns::Column;
 use super::design::Design;
 use super::logged::unrepeatable;
 use super::logged_method::Method;
-use crate::catalog::mysql::{Charset, MySqlType};
-use crate::catalog::{SqlColumn, SqlTable};
 use crate::schema::Ddl;
 
 fn labels_of(column: &SqlColumn) -> &[String] {

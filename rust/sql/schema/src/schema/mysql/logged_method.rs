@@ -2,14 +2,15 @@
 //!
 //! It matters because a copy stores each value again, and so may change one that stays as it is otherwise.
 
+use aurora_sql_catalog::SqlColumn;
+use aurora_sql_catalog::mysql::{Charset, MySqlType, PRIMARY};
+use aurora_sql_syntax::mysql::ddl::partitions::PartitionAction;
+use aurora_sql_syntax::mysql::ddl::{Action, DefaultClause, Member};
+
 use super::columns::Column;
 use super::design::Design;
 use super::logged_labels::keeps_label_bytes;
-use crate::catalog::SqlColumn;
-use crate::catalog::mysql::{Charset, MySqlType, PRIMARY};
 use crate::schema::Ddl;
-use crate::syntax::mysql::ddl::partitions::PartitionAction;
-use crate::syntax::mysql::ddl::{Action, DefaultClause, Member};
 
 /// InnoDB's choice. It is unknown in all but the plain cases.
 #[derive(Clone, Copy, PartialEq, Eq)]

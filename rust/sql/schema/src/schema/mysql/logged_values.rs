@@ -4,10 +4,10 @@ use aurora_datum::mysql_dates::{
     ZERO_DATETIME, date_fields, date_of, datetime_fields, is_partial_date,
 };
 use aurora_datum::{Context, Datum, Result, SqlMode};
+use aurora_sql_catalog::SqlTable;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::mysql::{Charset, Collation, MySqlType};
 
-use crate::catalog::SqlTable;
-use crate::catalog::mysql::{Charset, Collation, MySqlType};
-use crate::error::OrSql;
 use crate::schema::Ddl;
 
 /// Whether a text sorts here as in MySQL, among others that do. Only a legacy collation may differ.

@@ -8,6 +8,10 @@ use aurora_engine::{
 };
 use aurora_scan::collation::Order;
 use aurora_scan::expr::{ColumnName, Expr, Literal};
+use aurora_sql_catalog::mysql::notes::{self, CheckNote, TableNote};
+use aurora_sql_catalog::mysql::{KeyKind, MySqlForeignKey, MySqlKey, MySqlKeyPart};
+use aurora_sql_catalog::{FullName, note};
+use aurora_sql_system::Inventory;
 use rustc_hash::FxHashSet;
 
 use super::columns::Column;
@@ -15,12 +19,8 @@ use super::design::Design;
 use super::fault;
 use super::references::Link;
 use super::types::limit;
-use crate::catalog::mysql::notes::{self, CheckNote, TableNote};
-use crate::catalog::mysql::{KeyKind, MySqlForeignKey, MySqlKey, MySqlKeyPart};
-use crate::catalog::{FullName, note};
 use crate::schema::Ddl;
 use crate::schema::rewrite::renumber_columns;
-use crate::system::Inventory;
 
 /// It leaves room for a number in the engine's limit.
 const NAME_BYTES_MAX: usize = 90;

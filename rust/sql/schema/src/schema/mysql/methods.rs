@@ -7,17 +7,17 @@ use std::sync::Arc;
 
 use aurora_datum::{Result, SqlState};
 use aurora_engine::{LockMode, LockWaitPolicy, temporary_owner};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::mysql::{Charset, KeyKind, MySqlType, PRIMARY};
+use aurora_sql_catalog::{Catalog, FullName, Guarded, SqlTable, position_of_id};
+use aurora_sql_syntax::mysql::ddl::partitions::PartitionAction;
+use aurora_sql_syntax::mysql::ddl::{Action, DefaultClause, Member, Methods};
 
 use super::columns::Column;
 use super::design::Design;
 use super::fault;
 use super::members::Members;
-use crate::catalog::mysql::{Charset, KeyKind, MySqlType, PRIMARY};
-use crate::catalog::{Catalog, FullName, Guarded, SqlTable, position_of_id};
-use crate::error::OrSql;
 use crate::schema::Ddl;
-use crate::syntax::mysql::ddl::partitions::PartitionAction;
-use crate::syntax::mysql::ddl::{Action, DefaultClause, Member, Methods};
 
 /// Up to this size, a table is read or rewritten so quickly that its writers only pause.
 const SMALL_TABLE_BYTES: u64 = 16 << 20;

@@ -56,14 +56,14 @@ use std::sync::Arc;
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::Attempt;
 use aurora_session::{Transaction, Waiter};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::mysql::{Scope, no_table};
+use aurora_sql_catalog::{Catalog, FullName, Guarded, PUBLIC, SearchPath, SqlTable};
+use aurora_sql_syntax::mysql::ddl::Statement;
+use aurora_sql_system::Directory;
+use aurora_sql_system::settings::Settings;
 
 use super::{Arguments, Ddl};
-use crate::catalog::mysql::{Scope, no_table};
-use crate::catalog::{Catalog, FullName, Guarded, PUBLIC, SearchPath, SqlTable};
-use crate::error::OrSql;
-use crate::settings::Settings;
-use crate::syntax::mysql::ddl::Statement;
-use crate::system::Directory;
 
 /// An error with MySQL's number, and with the SQLSTATE by which the other interfaces choose its class.
 fn error(number: u16, message: impl Into<String>) -> Error {

@@ -2,14 +2,14 @@
 
 use aurora_datum::{Error, Result, SqlMode};
 use aurora_engine::ReferenceAction;
+use aurora_sql_catalog::mysql::MySqlType;
+use aurora_sql_catalog::{Catalog, SqlColumn, SqlTable, position_of_id};
+use aurora_sql_system::settings::SystemVariable;
 
 use super::columns::Column;
 use super::design::Design;
 use super::{fault, is_same_name};
-use crate::catalog::mysql::MySqlType;
-use crate::catalog::{Catalog, SqlColumn, SqlTable, position_of_id};
 use crate::schema::Ddl;
-use crate::settings::SystemVariable;
 
 /// The engines that store their own rows, so that an ordinary table can stand for theirs.
 const REPLACED_ENGINES: [&str; 6] = ["myisam", "memory", "heap", "archive", "csv", "aria"];

@@ -8,15 +8,15 @@ use std::cmp::Ordering;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
 use aurora_page::Value;
+use aurora_sql_binder::{bind_converted, bind_order_key};
+use aurora_sql_catalog::SqlTable;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::mysql::{KeyKind, MySqlKey, MySqlType};
+use aurora_sql_plan::Expr;
 
 use super::columns::Column;
 use super::logged::unrepeatable;
 use super::logged_values::sorts_alike;
-use crate::bind::{bind_converted, bind_order_key};
-use crate::catalog::SqlTable;
-use crate::catalog::mysql::{KeyKind, MySqlKey, MySqlType};
-use crate::error::OrSql;
-use crate::plan::Expr;
 use crate::schema::Ddl;
 use crate::schema::rewrite::Source;
 

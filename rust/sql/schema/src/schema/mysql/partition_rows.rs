@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use aurora_datum::{Context, Datum, Error, Result, Type, Zone};
+use aurora_sql_binder::bind;
+use aurora_sql_catalog::mysql::mysql_name;
+use aurora_sql_catalog::{FullName, Guarded};
+use aurora_sql_execute::{Execution, Inputs, RowFile};
+use aurora_sql_plan::Statement;
+use aurora_sql_syntax::{Parsed, Privileges, mysql, refuse};
 
 use super::design::Design;
 use super::fault;
-use crate::bind::bind;
-use crate::catalog::mysql::mysql_name;
-use crate::catalog::{FullName, Guarded};
-use crate::execute::{Execution, Inputs, RowFile};
-use crate::plan::Statement;
 use crate::schema::Ddl;
-use crate::syntax::{Parsed, Privileges, mysql, refuse};
 
 /// A table with some of its partitions, or with all.
 fn selection(table: &FullName, partitions: &[String]) -> String {

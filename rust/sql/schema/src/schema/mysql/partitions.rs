@@ -4,16 +4,18 @@ use std::collections::BTreeSet;
 
 use aurora_datum::{Datum, Result};
 use aurora_engine::{CheckSpec, Subject, Table};
+use aurora_sql_catalog::mysql::partitions::{NOTE, Partitioning, is_below, method_name};
+use aurora_sql_catalog::mysql::{KeyKind, RowText, mysql_string, notes};
+use aurora_sql_catalog::partitions::{BOUND_CHECK, parent_id};
+use aurora_sql_syntax::mysql::ddl::partitions::{
+    MAXVALUE, Method, Partition, PartitionAction, Scheme,
+};
+use aurora_sql_syntax::refuse;
 
 use super::design::Design;
 use super::members::Members;
 use super::{error, fault};
-use crate::catalog::mysql::partitions::{NOTE, Partitioning, is_below, method_name};
-use crate::catalog::mysql::{KeyKind, RowText, mysql_string, notes};
-use crate::catalog::partitions::{BOUND_CHECK, parent_id};
 use crate::schema::Ddl;
-use crate::syntax::mysql::ddl::partitions::{MAXVALUE, Method, Partition, PartitionAction, Scheme};
-use crate::syntax::refuse;
 
 /// As in MySQL.
 const PARTITIONS_MAX: u64 = 8192;
@@ -197,7 +199,7 @@ impl Ddl<'_> {
                 Vec::from_iter(design.columns.iter().map(|of| of.sql.clone())),
             );
             let (value, _) = Ddl { text, ..*self }.bind_on_row(
-                &crate::syntax::mysql::parse_expr(text)?,
+                &aurora_sql_syntax::mysql::parse_expr(text)?,
                 &design.name.stored(),
                 &columns,
                 false,
@@ -208,7 +210,7 @@ impl Ddl<'_> {
                     "a partition function must depend on the row, and on nothing else",
                 );
             } else if !value.ty.is_integer()
-                && value.shape.field != Some(crate::plan::FieldType::LongLong)
+                && value.shape.field != Some(aurora_sql_plan::FieldType::LongLong)
                 && !(value.ty == aurora_datum::Type::Numeric && value.shape.scale == Some(0))
             {
                 return fault(

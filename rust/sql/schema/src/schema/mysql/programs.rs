@@ -3,26 +3,26 @@
 use std::sync::Arc;
 
 use aurora_datum::{Declared, Error, Result, Type, Volatility};
-
-use super::fault;
-use super::grants::routine_scope;
-use crate::catalog::mysql::no_table;
-use crate::catalog::routines::{StoredProgram, no_program};
-use crate::catalog::{
+use aurora_sql_catalog::error::{OrSql, mysql_code};
+use aurora_sql_catalog::mysql::no_table;
+use aurora_sql_catalog::routines::{StoredProgram, no_program};
+use aurora_sql_catalog::{
     EVERYONE, FullName, Guarded, Language, Object, ObjectBody, Parameter, Rights, Routine,
     RoutineKind, USER, internal_name,
 };
-use crate::error::{OrSql, mysql_code};
-use crate::program::Program;
-use crate::program::mysql::check_mysql_statements;
-use crate::schema::Ddl;
-use crate::schema::objects::Item;
-use crate::settings::SystemVariable;
-use crate::syntax::Securable;
-use crate::syntax::mysql::ddl::ColumnDefinition;
-use crate::syntax::mysql::ddl::programs::{
+use aurora_sql_syntax::Securable;
+use aurora_sql_syntax::mysql::ddl::ColumnDefinition;
+use aurora_sql_syntax::mysql::ddl::programs::{
     Characteristics, NewProgram, ProgramAction, ProgramKind, ProgramStatement,
 };
+use aurora_sql_syntax::program::Program;
+use aurora_sql_syntax::program::mysql::check_mysql_statements;
+use aurora_sql_system::settings::SystemVariable;
+
+use super::fault;
+use super::grants::routine_scope;
+use crate::schema::Ddl;
+use crate::schema::objects::Item;
 
 impl Ddl<'_> {
     pub(super) fn run_on_program(&self, statement: &ProgramStatement) -> Result<()> {

@@ -11,17 +11,17 @@ use aurora_engine::{
 };
 use aurora_scan::collation::Order;
 use aurora_scan::expr::{ColumnName, Expr};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::mysql::notes::{self, ReferenceNote};
+use aurora_sql_catalog::mysql::{KeyKind, MySqlForeignKey, MySqlKey, MySqlType};
+use aurora_sql_catalog::{Catalog, ColumnDefault, FullName, Guarded, SqlColumn, position_of_id};
+use aurora_sql_syntax::Privileges;
 
 use super::columns::Column;
 use super::design::Design;
 use super::{error, fault, ignoring_foreign_keys};
-use crate::catalog::mysql::notes::{self, ReferenceNote};
-use crate::catalog::mysql::{KeyKind, MySqlForeignKey, MySqlKey, MySqlType};
-use crate::catalog::{Catalog, ColumnDefault, FullName, Guarded, SqlColumn, position_of_id};
-use crate::error::OrSql;
 use crate::schema::Ddl;
 use crate::schema::create::spec_of_columns;
-use crate::syntax::Privileges;
 
 /// A foreign key of a design. Its spec has no name yet, and has the ids of its columns.
 pub(super) struct Link {

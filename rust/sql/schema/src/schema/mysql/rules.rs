@@ -1,14 +1,14 @@
 //! What MySQL demands of a whole table, and the names that it generates.
 
 use aurora_datum::Result;
+use aurora_sql_catalog::FullName;
+use aurora_sql_catalog::mysql::{
+    KEY_BYTES_MAX, KeyKind, MySqlKey, MySqlKeyPart, MySqlType, PRIMARY, member_name, notes,
+};
 
 use super::columns::Column;
 use super::design::Design;
 use super::{fault, is_same_name};
-use crate::catalog::FullName;
-use crate::catalog::mysql::{
-    KEY_BYTES_MAX, KeyKind, MySqlKey, MySqlKeyPart, MySqlType, PRIMARY, member_name, notes,
-};
 use crate::schema::Ddl;
 use crate::schema::constraints::check_indexable;
 

@@ -4,18 +4,18 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result};
 use aurora_engine::{Alter, Table};
+use aurora_sql_catalog::error::{OrSql, mysql_code};
+use aurora_sql_catalog::mysql::partitions::Partitioning;
+use aurora_sql_catalog::mysql::{Granted, Scope, no_table};
+use aurora_sql_catalog::{Catalog, FullName, Guarded, SqlColumn, SqlTable, short_name};
+use aurora_sql_syntax::mysql::ddl::{Action, Maintenance, Member, Methods, Path, Source};
+use aurora_sql_syntax::{Privileges, refuse};
 
 use super::design::Design;
 use super::fault;
 use super::rules::INFIXES;
-use crate::catalog::mysql::partitions::Partitioning;
-use crate::catalog::mysql::{Granted, Scope, no_table};
-use crate::catalog::{Catalog, FullName, Guarded, SqlColumn, SqlTable, short_name};
-use crate::error::{OrSql, mysql_code};
 use crate::schema::objects::{Item, check_row_type_unused, has_dependents};
 use crate::schema::{Arguments, Ddl};
-use crate::syntax::mysql::ddl::{Action, Maintenance, Member, Methods, Path, Source};
-use crate::syntax::{Privileges, refuse};
 
 /// Whether a column relies on a user-defined type or a sequence.
 fn uses_object(column: &SqlColumn) -> bool {

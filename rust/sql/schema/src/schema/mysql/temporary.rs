@@ -2,13 +2,13 @@
 
 use aurora_datum::Result;
 use aurora_engine::SchemaChange;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::mysql::no_table;
+use aurora_sql_catalog::{FullName, Guarded};
+use aurora_sql_syntax::mysql::ddl::Path;
 
 use super::fault;
-use crate::catalog::mysql::no_table;
-use crate::catalog::{FullName, Guarded};
-use crate::error::OrSql;
 use crate::schema::Ddl;
-use crate::syntax::mysql::ddl::Path;
 
 impl Ddl<'_> {
     /// The full name of an existing table, which may be a temporary one.

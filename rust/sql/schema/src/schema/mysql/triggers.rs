@@ -4,17 +4,17 @@ use std::sync::Arc;
 
 use aurora_datum::Result;
 use aurora_engine::Table;
-
-use super::{fault, is_same_name};
-use crate::catalog::routines::TriggerBody;
-use crate::catalog::{ADMIN, Catalog, FullName, SqlTable, Trigger, TriggerTarget, USER};
-use crate::program::VariableType;
-use crate::schema::Ddl;
-use crate::syntax::Privileges;
-use crate::syntax::mysql::ddl::programs::{
+use aurora_sql_catalog::routines::TriggerBody;
+use aurora_sql_catalog::{ADMIN, Catalog, FullName, SqlTable, Trigger, TriggerTarget, USER};
+use aurora_sql_syntax::Privileges;
+use aurora_sql_syntax::mysql::ddl::programs::{
     NewProgram, ProgramAction, ProgramKind, ProgramStatement, TriggerClauses,
 };
-use crate::syntax::tables::TriggerMode;
+use aurora_sql_syntax::program::VariableType;
+use aurora_sql_syntax::tables::TriggerMode;
+
+use super::{fault, is_same_name};
+use crate::schema::Ddl;
 
 /// Those of a table that MySQL's dialect has created, in their order. A partition's copies are left out.
 pub(super) fn mysql_triggers(table: &Table) -> Result<Vec<Trigger>> {

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use aurora_datum::Result;
 use aurora_page::DataType;
 use aurora_scan::expr::{ColumnName, Comparison, Expr, Function, Literal};
+use aurora_sql_catalog::SqlColumn;
+use aurora_sql_catalog::mysql::{Charset, Collation, Digits, LobSize, MySqlType};
+use aurora_sql_syntax::mysql::ddl::{ColumnDefinition, Encoding};
 
 use super::{error, fault};
-use crate::catalog::SqlColumn;
-use crate::catalog::mysql::{Charset, Collation, Digits, LobSize, MySqlType};
 use crate::schema::Ddl;
-use crate::syntax::mysql::ddl::{ColumnDefinition, Encoding};
 
 /// The collation that a clause names, if it names any.
 pub(super) fn collation_of(ddl: &Ddl<'_>, encoding: &Encoding) -> Result<Option<Collation>> {

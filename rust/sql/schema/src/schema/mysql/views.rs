@@ -5,21 +5,21 @@
 use std::sync::Arc;
 
 use aurora_datum::Result;
-
-use super::create_as::result_columns;
-use super::{fault, is_same_name};
-use crate::bind::columns_of_tables;
-use crate::catalog::mysql::{Collation, no_table};
-use crate::catalog::{
+use aurora_sql_binder::columns_of_tables;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::mysql::{Collation, no_table};
+use aurora_sql_catalog::{
     CheckOption, FullName, Guarded, Object, ObjectBody, Rights, View, ViewColumn, internal_name,
     type_declaration,
 };
-use crate::error::OrSql;
+use aurora_sql_syntax::mysql::ddl::ViewDefinition;
+use aurora_sql_syntax::mysql::{parse_query, with_concat_calls};
+use aurora_sql_syntax::{Securable, refuse};
+
+use super::create_as::result_columns;
+use super::{fault, is_same_name};
 use crate::schema::Ddl;
 use crate::schema::objects::{Item, has_dependents};
-use crate::syntax::mysql::ddl::ViewDefinition;
-use crate::syntax::mysql::{parse_query, with_concat_calls};
-use crate::syntax::{Securable, refuse};
 
 impl Ddl<'_> {
     /// Locks the view that has a name, if there is one, for a change that needs a privilege.

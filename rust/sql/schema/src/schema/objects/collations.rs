@@ -2,14 +2,17 @@
 
 use aurora_datum::{Result, SqlState, Type};
 use aurora_engine::{Subject, Table};
+use aurora_sql_catalog::error::already_exists;
+use aurora_sql_catalog::materialized::query_of;
+use aurora_sql_catalog::{
+    ADMIN, FullName, Locale, Object, ObjectBody, Rights, TextCollation, note,
+};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{CollationSource, name_parts, names_collation, refuse};
 use sqlparser::ast;
 
 use super::Item;
-use crate::catalog::materialized::query_of;
-use crate::catalog::{ADMIN, FullName, Locale, Object, ObjectBody, Rights, TextCollation, note};
-use crate::error::{already_exists, fail};
 use crate::schema::Ddl;
-use crate::syntax::{CollationSource, name_parts, names_collation, refuse};
 
 fn is_declared(text: &str, object: &Object) -> bool {
     TextCollation::declared(text).is_some_and(|of| of.oid == object.oid)

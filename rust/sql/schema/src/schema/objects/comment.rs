@@ -2,17 +2,17 @@
 
 use aurora_datum::{Result, SqlState};
 use aurora_engine::{Subject, Table};
-
-use super::find::{Found, as_relation};
-use super::sequences::no_column;
-use crate::catalog::{
+use aurora_sql_catalog::{
     Object, ObjectBody, Serial, column_subject, constraint_member, has_key, is_unique_constraint,
     key_name, note, visible_column,
 };
-use crate::error::fail;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{ObjectKind, Part};
+
+use super::find::{Found, as_relation};
+use super::sequences::no_column;
 use crate::schema::Ddl;
 use crate::schema::alter::{has_rule, no_constraint};
-use crate::syntax::{ObjectKind, Part};
 
 impl Ddl<'_> {
     pub(super) fn comment(

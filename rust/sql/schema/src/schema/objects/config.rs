@@ -3,20 +3,20 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState, Type};
-
-use super::grants::{applicable, apply};
-use super::roles::INVALID_GRANT;
-use crate::catalog::{
+use aurora_sql_catalog::{
     Catalog, Config, DefaultPrivileges, EVERYONE, FullName, Grant, Guarded, Object, Rights,
     StoredSetting, USER, is_removed_setting,
 };
-use crate::error::fail;
-use crate::schema::Ddl;
-use crate::settings::{Definition, Settings, canonical_name};
-use crate::syntax::{
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{
     DatabaseLimits, GrantTarget, Granting, ObjectKind, Privileges, RoleName, RoleOptions,
     Securable, SettingChange,
 };
+use aurora_sql_system::settings::{Definition, Settings, canonical_name};
+
+use super::grants::{applicable, apply};
+use super::roles::INVALID_GRANT;
+use crate::schema::Ddl;
 
 /// Every process reads all objects, and any role may store settings for itself.
 const SETTINGS_BYTES_MAX: usize = 64 << 10;

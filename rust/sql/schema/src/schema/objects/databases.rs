@@ -6,17 +6,18 @@ use std::time::{Duration, Instant};
 use aurora_datum::{Result, SqlState, Type};
 use aurora_engine::{NewConstraint, ReferenceSpec, Table, TableSpec};
 use aurora_session::Waiter;
-
-use super::renumber::Renumbering;
-use crate::catalog::predefined::DATABASE_OWNER;
-use crate::catalog::{
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::predefined::DATABASE_OWNER;
+use aurora_sql_catalog::{
     ADMIN, FullName, Guarded, Locale, MAINTENANCE_DATABASE, Object, ObjectBody, PUBLIC,
     PUBLIC_COMMENT, Rights, internal_name, member_relations,
 };
-use crate::client::Signal;
-use crate::error::{OrSql, fail};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{DatabaseOptions, ObjectKind, Privileges, RoleName, Securable};
+use aurora_sql_system::client::Signal;
+
+use super::renumber::Renumbering;
 use crate::schema::{Ddl, ignoring_foreign_keys};
-use crate::syntax::{DatabaseOptions, ObjectKind, Privileges, RoleName, Securable};
 
 /// These are empty unless somebody has created them.
 const EMPTY_TEMPLATES: [&str; 3] = ["template0", "template1", MAINTENANCE_DATABASE];
@@ -206,7 +207,7 @@ impl Ddl<'_> {
             // The copies of objects get new OIDs, which these would not follow.
             let has_oids = (self.table(&old.name)?.columns.iter())
                 .any(|of| of.names_objects() && !CLUSTER_WIDE.contains(&of.ty.scalar()));
-            crate::syntax::refuse(&[(
+            aurora_sql_syntax::refuse(&[(
                 has_oids || self.is_row_type_stored(old)?,
                 "a template that stores a row type, or a type like regclass,",
             )])?;

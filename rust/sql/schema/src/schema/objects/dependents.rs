@@ -4,20 +4,22 @@ use std::sync::Arc;
 
 use aurora_datum::{Definition, DomainExpr, Error, Field, Result, SqlState, Type};
 use aurora_engine::Table;
+use aurora_sql_catalog::materialized::{query_of, refuse_materialized};
+use aurora_sql_catalog::partitions::parent_id;
+use aurora_sql_catalog::policies::Policy;
+use aurora_sql_catalog::{
+    FullName, Object, ObjectBody, Use, Used, View, declared_type, short_name,
+};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::relation_oids;
+use aurora_sql_system::{Directory, Relation};
 
 use super::item::Item;
 use super::routines::{bodies_that, callers, routines_using};
 use super::types::{is_row_type_used, row_oid};
-use crate::catalog::materialized::{query_of, refuse_materialized};
-use crate::catalog::partitions::parent_id;
-use crate::catalog::policies::Policy;
-use crate::catalog::{FullName, Object, ObjectBody, Use, Used, View, declared_type, short_name};
-use crate::error::fail;
 use crate::schema::Ddl;
 use crate::schema::keys::parts_naming;
 use crate::schema::tables::check_no_trigger_names;
-use crate::syntax::relation_oids;
-use crate::system::{Directory, Relation};
 
 pub(super) fn tables(directory: &Directory) -> impl Iterator<Item = (&Relation, &Arc<Table>)> {
     directory

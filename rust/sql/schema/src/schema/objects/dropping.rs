@@ -2,20 +2,21 @@
 
 use aurora_datum::{Definition, Error, Field, Result, SqlState};
 use aurora_engine::Table;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{
+    ColumnDefault, DEFAULT_DATABASE, Object, ObjectBody, Serial, TriggerTarget, Used,
+    is_unique_constraint, short_name,
+};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{Mentions, ObjectKind};
+use aurora_sql_system::Directory;
 
 use super::dependents::{dependents, views_using};
 use super::find::{Found, Wanted};
 use super::item::Item;
 use super::routines::bodies_naming;
-use crate::catalog::{
-    ColumnDefault, DEFAULT_DATABASE, Object, ObjectBody, Serial, TriggerTarget, Used,
-    is_unique_constraint, short_name,
-};
-use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
-use crate::syntax::{Mentions, ObjectKind};
-use crate::system::Directory;
 
 /// The error for something that cannot be dropped without CASCADE. `reason` is the displayed text, and `links` has each
 /// dependent with what it depends on.

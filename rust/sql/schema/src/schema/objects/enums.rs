@@ -2,13 +2,14 @@
 
 use aurora_datum::{Context, Result, SqlState, Type, cast};
 use aurora_engine::{Index, IndexSource, Table};
-
-use super::find::Found;
-use crate::catalog::{
+use aurora_sql_catalog::error::already_exists;
+use aurora_sql_catalog::{
     ColumnDefault, FullName, Object, ObjectBody, PUBLIC, SqlColumn, is_domain_check,
 };
-use crate::error::{already_exists, fail};
-use crate::plan::{Expr, ExprKind};
+use aurora_sql_plan::{Expr, ExprKind};
+use aurora_sql_syntax::error::fail;
+
+use super::find::Found;
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
 

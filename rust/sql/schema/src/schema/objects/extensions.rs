@@ -1,14 +1,14 @@
 //! CREATE EXTENSION and ALTER EXTENSION, and what depends on an extension.
 
 use aurora_datum::{Error, Extension, Result, SqlState, Type};
+use aurora_sql_catalog::{FullName, Object, ObjectBody, is_system_schema, missing};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{ObjectAction, ObjectKind, ObjectStatement};
+use aurora_sql_system::{Directory, RelationKind};
 
 use super::dependents::types_that;
 use super::item::Item;
-use crate::catalog::{FullName, Object, ObjectBody, is_system_schema, missing};
-use crate::error::fail;
 use crate::schema::Ddl;
-use crate::syntax::{ObjectAction, ObjectKind, ObjectStatement};
-use crate::system::{Directory, RelationKind};
 
 fn available(name: &str, version: Option<&str>) -> Result<&'static Extension> {
     let extension = Extension::named(name).ok_or_else(|| {

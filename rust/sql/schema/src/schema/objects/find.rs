@@ -4,17 +4,18 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Field, Result, SqlState};
 use aurora_engine::Table;
-
-use super::isolation::row_lock;
-use crate::catalog::materialized::is_materialized;
-use crate::catalog::{
+use aurora_sql_catalog::error::{OrSql, part_of_catalog};
+use aurora_sql_catalog::materialized::is_materialized;
+use aurora_sql_catalog::{
     FullName, Guarded, Object, internal_name, is_system_schema, missing, no_relation,
 };
-use crate::error::{OrSql, fail, part_of_catalog};
+use aurora_sql_syntax::ObjectKind;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::routines::marked_routine;
+use aurora_sql_system::{Directory, Relation, RelationKind};
+
+use super::isolation::row_lock;
 use crate::schema::Ddl;
-use crate::syntax::ObjectKind;
-use crate::syntax::routines::marked_routine;
-use crate::system::{Directory, Relation, RelationKind};
 
 #[derive(Clone)]
 pub(in crate::schema) enum Found {

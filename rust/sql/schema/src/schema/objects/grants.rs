@@ -5,17 +5,18 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState, Type};
 use aurora_engine::Subject;
+use aurora_sql_catalog::error::no_column_in;
+use aurora_sql_catalog::{
+    EVERYONE, Grant, Guarded, Object, ObjectBody, Rights, Serial, User, denied, note,
+};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{
+    GrantTarget, Granting, ListedPrivilege, ObjectKind, Privileges, RoleName, Securable,
+};
 
 use super::find::{Found, Wanted};
 use super::roles::INVALID_GRANT;
-use crate::catalog::{
-    EVERYONE, Grant, Guarded, Object, ObjectBody, Rights, Serial, User, denied, note,
-};
-use crate::error::{fail, no_column_in};
 use crate::schema::Ddl;
-use crate::syntax::{
-    GrantTarget, Granting, ListedPrivilege, ObjectKind, Privileges, RoleName, Securable,
-};
 
 /// The privileges that a statement lists, or else all that such an object has.
 pub(super) fn applicable(
@@ -99,7 +100,7 @@ impl Ddl<'_> {
             let (on, (grantor, privileges)) =
                 (found.guarded(), self.grantor(&found, listed, None)?);
             let mut rights = on.rights();
-            let is_restore = crate::system::wants_complete_copy(self.settings);
+            let is_restore = aurora_sql_system::wants_complete_copy(self.settings);
             for &grantee in &grantees {
                 // A dump repeats MySQL's grants with each object, where MySQL's REVOKE on a database would miss them.
                 let privileges = match is_restore && !how.is_revoke && !how.is_option {

@@ -5,6 +5,16 @@ use std::sync::Arc;
 
 use aurora_datum::{Result, SqlState, Type};
 use aurora_engine::{Alter, Table};
+use aurora_sql_catalog::partitions::parent_id;
+use aurora_sql_catalog::{
+    ColumnDefault, FullName, Object, ObjectBody, Rights, Sequence, Serial, SqlColumn, SqlTable,
+    column_subject, internal_name, no_relation, note, visible_column,
+};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{
+    SequenceOptions, name_of, parse_expr, refuse, relation_oids, sequence_name,
+};
+use aurora_sql_system::{Directory, wants_complete_copy};
 use sqlparser::ast::{self, ColumnOption, GeneratedAs};
 
 use super::dependents::naming;
@@ -12,17 +22,9 @@ use super::find::Found;
 use super::item::Item;
 use super::renumber::Renumbering;
 use super::sequences::{no_column, owning_column};
-use crate::catalog::partitions::parent_id;
-use crate::catalog::{
-    ColumnDefault, FullName, Object, ObjectBody, Rights, Sequence, Serial, SqlColumn, SqlTable,
-    column_subject, internal_name, no_relation, note, visible_column,
-};
-use crate::error::fail;
 use crate::schema::Ddl;
 use crate::schema::columns::{identity_sequence, serial_type};
 use crate::schema::names::Names;
-use crate::syntax::{SequenceOptions, name_of, parse_expr, refuse, relation_oids, sequence_name};
-use crate::system::{Directory, wants_complete_copy};
 
 /// A new sequence whose column may not exist yet.
 pub(in crate::schema) struct OwnSequence {

@@ -20,11 +20,11 @@ use std::sync::Arc;
 
 use aurora_datum::Result;
 use aurora_engine::{INTERNAL_PREFIX, LockMode, LockWaitPolicy};
-
-use crate::catalog::{
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{
     Object, ObjectBody, ObjectEdit, ObjectEdits, ObjectStates, Objects, internal_name,
 };
-use crate::error::OrSql;
+
 use crate::schema::Ddl;
 
 /// The name that any change of an object locks.

@@ -2,11 +2,10 @@
 
 use aurora_datum::Modifier;
 use aurora_engine::temporary_owner;
-
-use crate::catalog::materialized::is_materialized;
-use crate::catalog::{internal_name, short_name};
-use crate::syntax::ObjectKind;
-use crate::system::Directory;
+use aurora_sql_catalog::materialized::is_materialized;
+use aurora_sql_catalog::{internal_name, short_name};
+use aurora_sql_syntax::ObjectKind;
+use aurora_sql_system::Directory;
 
 /// Something that can be dropped. A table has its name in the engine.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]

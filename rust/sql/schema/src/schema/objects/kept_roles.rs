@@ -6,12 +6,14 @@
 use std::sync::Arc;
 
 use aurora_datum::Result;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::mysql::Scope;
+use aurora_sql_catalog::{
+    ADMIN, Catalog, FullName, OBJECTS_TABLE, Object, ObjectBody, Objects, Role,
+};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 
-use crate::catalog::mysql::Scope;
-use crate::catalog::{ADMIN, Catalog, FullName, OBJECTS_TABLE, Object, ObjectBody, Objects, Role};
-use crate::error::OrSql;
 use crate::schema::Ddl;
 
 /// The roles of a cluster, without the grants that a backtrack rewinds.

@@ -8,19 +8,19 @@ use aurora_datum::{
     UserType,
 };
 use aurora_engine::Table;
-
-use crate::bind::{bind_domain_rules, bind_trigger_condition, with_stored_constants};
-use crate::catalog::materialized::query_of;
-use crate::catalog::policies::Policy;
-use crate::catalog::{
+use aurora_sql_binder::{bind_domain_rules, bind_trigger_condition, with_stored_constants};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::materialized::query_of;
+use aurora_sql_catalog::policies::Policy;
+use aurora_sql_catalog::{
     BodyForm, ColumnDefault, FullName, Object, ObjectBody, Routine, SqlColumn, Trigger,
     TriggerCondition, TriggerTarget, View, internal_name,
 };
-use crate::error::OrSql;
+use aurora_sql_syntax::{parse_expr, statements, with_literals};
+use aurora_sql_system::StoredText;
+
 use crate::schema::Ddl;
 use crate::schema::recompute::Member;
-use crate::syntax::{parse_expr, statements, with_literals};
-use crate::system::StoredText;
 
 /// The old label and the new one.
 type Labels<'a> = (&'a str, &'a str);
@@ -225,7 +225,7 @@ impl Ddl<'_> {
     }
 
     fn relabel_materialized(&self, labels: Labels<'_>) -> Result<()> {
-        let name_of = |table: &Table| crate::catalog::FullName::of_stored(&table.name);
+        let name_of = |table: &Table| aurora_sql_catalog::FullName::of_stored(&table.name);
         let has_it = |table: &Table| {
             query_of(table).filter(|view| {
                 name_of(table).database == self.path().database && has_label(&view.query, labels)

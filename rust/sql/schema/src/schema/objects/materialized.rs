@@ -7,21 +7,22 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{HAS_TRIGGERS, Subject, Table};
+use aurora_sql_binder::bind_stored_view;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::materialized::{QUERY, UNPOPULATED, is_populated, note_of, query_of};
+use aurora_sql_catalog::{FullName, Rights, SqlTable, Used, View, internal_name, no_relation};
+use aurora_sql_execute::{DeferredTriggers, Execution, check_not_in_use};
+use aurora_sql_syntax::error::{fail, syntax_error};
+use aurora_sql_syntax::tables::{Refresh, TableSource};
+use aurora_sql_syntax::{ObjectKind, refuse};
+use aurora_sql_system::client::Event;
+use aurora_sql_system::settings::Settings;
 use sqlparser::ast;
 
 use super::find::Found;
-use crate::bind::bind_stored_view;
-use crate::catalog::materialized::{QUERY, UNPOPULATED, is_populated, note_of, query_of};
-use crate::catalog::{FullName, Rights, SqlTable, Used, View, internal_name, no_relation};
-use crate::client::Event;
-use crate::error::{OrSql, fail, syntax_error};
-use crate::execute::{DeferredTriggers, Execution, check_not_in_use};
 use crate::schema::Ddl;
 use crate::schema::create_as::stored_row;
 use crate::schema::names::Names;
-use crate::settings::Settings;
-use crate::syntax::tables::{Refresh, TableSource};
-use crate::syntax::{ObjectKind, refuse};
 
 impl Ddl<'_> {
     /// Adds the annotations that make a new table a materialized view.

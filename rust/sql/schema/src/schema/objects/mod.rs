@@ -36,6 +36,14 @@ mod views;
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
+use aurora_sql_catalog::error::already_exists;
+use aurora_sql_catalog::{FullName, ObjectBody, User, is_system_schema};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::tables::Tuning;
+use aurora_sql_syntax::{
+    Creation, ObjectAction, ObjectKind, ObjectStatement, RoleName, SchemaElement,
+};
+use aurora_sql_system::settings::Settings;
 
 pub(super) use comment::not_a_table;
 pub(super) use dependents::{check_row_type_unused, has_dependents, has_dependents_besides};
@@ -46,11 +54,6 @@ pub use kept_roles::KeptRoles;
 pub(super) use sequences::no_column;
 
 use super::Ddl;
-use crate::catalog::{FullName, ObjectBody, User, is_system_schema};
-use crate::error::{already_exists, fail};
-use crate::settings::Settings;
-use crate::syntax::tables::Tuning;
-use crate::syntax::{Creation, ObjectAction, ObjectKind, ObjectStatement, RoleName, SchemaElement};
 use find::as_relation;
 
 impl Ddl<'_> {

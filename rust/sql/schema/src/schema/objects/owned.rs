@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use aurora_datum::{Result, SqlState};
+use aurora_sql_catalog::predefined::DATABASE_OWNER;
+use aurora_sql_catalog::{ADMIN, Guarded, Rights, Serial, USER};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{RoleName, Securable};
 
 use super::item::Item;
-use crate::catalog::predefined::DATABASE_OWNER;
-use crate::catalog::{ADMIN, Guarded, Rights, Serial, USER};
-use crate::error::fail;
 use crate::schema::Ddl;
-use crate::syntax::{RoleName, Securable};
 
 impl Ddl<'_> {
     /// Everything that may have one of some roles as its owner or in its grants, in all databases.

@@ -4,16 +4,16 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Subject, Table};
+use aurora_sql_binder::bind_policy;
+use aurora_sql_catalog::policies::Policy;
+use aurora_sql_catalog::{EVERYONE, FullName, SqlTable, Used, View, short_name};
+use aurora_sql_syntax::error::{fail, syntax_error};
+use aurora_sql_syntax::tables::{PolicyAction, PolicyClauses, PolicyStatement};
+use aurora_sql_syntax::{ObjectKind, Privileges, RoleName, refuse};
 
 use super::comment::not_a_table;
 use super::find::Found;
-use crate::bind::bind_policy;
-use crate::catalog::policies::Policy;
-use crate::catalog::{EVERYONE, FullName, SqlTable, Used, View, short_name};
-use crate::error::{fail, syntax_error};
 use crate::schema::Ddl;
-use crate::syntax::tables::{PolicyAction, PolicyClauses, PolicyStatement};
-use crate::syntax::{ObjectKind, Privileges, RoleName, refuse};
 
 impl Ddl<'_> {
     pub(in crate::schema) fn switch_row_security(

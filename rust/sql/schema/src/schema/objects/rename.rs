@@ -2,16 +2,17 @@
 
 use aurora_datum::{Result, SqlState, Type};
 use aurora_engine::{Alter, Table};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{
+    FullName, Object, ObjectBody, Serial, has_key, key_name, member_relations, note,
+};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::refuse;
 
 use super::find::Found;
 use super::store::check_length;
 use super::types::row_oid;
-use crate::catalog::{
-    FullName, Object, ObjectBody, Serial, has_key, key_name, member_relations, note,
-};
-use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
-use crate::syntax::refuse;
 
 impl Ddl<'_> {
     pub(super) fn rename(&self, found: &Found, to: &str) -> Result<()> {
@@ -155,7 +156,7 @@ impl Ddl<'_> {
         for object in self.objects()?.within(&old.database, &old.schema) {
             if let Some(name) = renamed(&object.name) {
                 self.edit()
-                    .lock(&crate::catalog::internal_name(object.oid))
+                    .lock(&aurora_sql_catalog::internal_name(object.oid))
                     .or_sql()?;
                 moves.push((object.oid, object.name.clone(), name.clone()));
                 self.store(&object.with_name(name))?;

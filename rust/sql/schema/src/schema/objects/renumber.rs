@@ -4,20 +4,20 @@ use std::sync::Arc;
 
 use aurora_datum::{Declared, Definition, Domain, EnumType, Result, Type, UserType};
 use aurora_engine::{Subject, Table, TableSpec};
-use rustc_hash::FxHashMap;
-
-use crate::catalog::materialized::query_of;
-use crate::catalog::partitions::{PARENT, parent_id};
-use crate::catalog::policies::Policy;
-use crate::catalog::routines::{BodyForm, Callee, Routine};
-use crate::catalog::{
+use aurora_sql_catalog::materialized::query_of;
+use aurora_sql_catalog::partitions::{PARENT, parent_id};
+use aurora_sql_catalog::policies::Policy;
+use aurora_sql_catalog::routines::{BodyForm, Callee, Routine};
+use aurora_sql_catalog::{
     Object, ObjectBody, TRIGGER_NOTE, TextCollation, Trigger, Use, Used, View, declared_type, note,
     type_declaration,
 };
+use aurora_sql_syntax::routines::renumber_routine_marks;
+use aurora_sql_syntax::{relation_oids, renumber_type_marks, with_object_literals, with_relations};
+use rustc_hash::FxHashMap;
+
 use crate::schema::Ddl;
 use crate::schema::keys::replace_types;
-use crate::syntax::routines::renumber_routine_marks;
-use crate::syntax::{relation_oids, renumber_type_marks, with_object_literals, with_relations};
 
 /// New numbers by old ones. What it does not list keeps its number.
 #[derive(Default)]

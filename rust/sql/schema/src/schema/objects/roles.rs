@@ -3,16 +3,17 @@
 use std::sync::Arc;
 
 use aurora_datum::{Error, Field, Result, SqlState};
-
-use super::store::check_length;
-use crate::catalog::predefined::{DATABASE_OWNER, is_predefined};
-use crate::catalog::{
+use aurora_sql_catalog::error::{OrSql, already_exists};
+use aurora_sql_catalog::predefined::{DATABASE_OWNER, is_predefined};
+use aurora_sql_catalog::{
     ADMIN, FullName, Guarded, Membership, Object, ObjectBody, Objects, Rights, Role, USER, User,
     internal_name, missing,
 };
-use crate::error::{OrSql, already_exists, fail};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{Granting, ObjectKind, RoleName, RoleOptions, RoleStatement};
+
+use super::store::check_length;
 use crate::schema::Ddl;
-use crate::syntax::{Granting, ObjectKind, RoleName, RoleOptions, RoleStatement};
 
 pub(super) const INVALID_GRANT: SqlState = SqlState("0LP01");
 

@@ -2,15 +2,16 @@
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Alter, CounterState, Table};
-
-use super::find::Found;
-use crate::catalog::{
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{
     FullName, Object, ObjectBody, Rights, Sequence, Serial, internal_name, visible_column,
 };
-use crate::error::{OrSql, fail, syntax_error};
+use aurora_sql_syntax::SequenceOptions;
+use aurora_sql_syntax::error::{fail, syntax_error};
+
+use super::find::Found;
 use crate::schema::Ddl;
 use crate::schema::create::spec_of_columns;
-use crate::syntax::SequenceOptions;
 
 impl Ddl<'_> {
     pub(super) fn create_sequence(
@@ -154,7 +155,7 @@ impl Ddl<'_> {
         let Some(serial) = Serial::of(table) else {
             return Ok(());
         };
-        let column = crate::catalog::SqlColumn::of(table, serial.position)?;
+        let column = aurora_sql_catalog::SqlColumn::of(table, serial.position)?;
         let new = Sequence::with(Some(Sequence::counting(column.ty, serial.start)), options)?;
         let own = Some(owning_column(table, serial.position));
         if new != Sequence::counting(column.ty, new.start)

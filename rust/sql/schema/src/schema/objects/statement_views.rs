@@ -2,10 +2,9 @@
 //! privileges can be changed and other objects can depend on them.
 
 use aurora_datum::{Error, Result, quoted};
+use aurora_sql_catalog::is_system_schema;
 
-use crate::catalog::is_system_schema;
 use crate::schema::Ddl;
-use crate::system;
 
 impl Ddl<'_> {
     /// Refuses a role or a schema that cannot have the extension.
@@ -24,7 +23,7 @@ impl Ddl<'_> {
         let [view, info, reset] = ["", "_info", "_reset"]
             .map(|end| format!("{}.pg_stat_statements{end}", quoted(schema)));
         let source = "pg_catalog.aurora_stat_statements";
-        let columns = || system::columns_of("aurora_stat_statements");
+        let columns = || aurora_sql_system::columns_of("aurora_stat_statements");
         let declared = Vec::from_iter(columns().map(|(name, ty)| format!("OUT \"{name}\" {ty}")));
         let selected = Vec::from_iter(columns().map(|(name, _)| match name {
             "query" => "CASE WHEN $1 THEN s.query END".to_owned(),

@@ -6,15 +6,16 @@ use aurora_datum::{Modifier, Result, SqlState, Type};
 use aurora_engine::{SchemaChange, TABLE_NAME_BYTES_MAX, Table, Txn};
 use aurora_page::Value;
 use aurora_session::{Engine, Transaction};
-
-use crate::catalog::{
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{
     Catalog, ColumnDefault, FullName, OBJECTS_TABLE, Object, ObjectBody, ObjectEdits, Objects,
     Rights, SqlColumn, TemporarySchema, internal_name, missing, write_objects,
 };
-use crate::error::{OrSql, fail};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{ObjectKind, Securable};
+
 use crate::schema::Ddl;
 use crate::schema::create::spec_of_columns;
-use crate::syntax::{ObjectKind, Securable};
 
 /// PostgreSQL's first OID of an object that is not built in.
 const FIRST_OID: i64 = 16_384;

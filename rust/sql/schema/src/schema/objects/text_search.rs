@@ -4,17 +4,20 @@
 
 use aurora_datum::text_search::{Dictionary, TOKEN_KINDS};
 use aurora_datum::{Datum, Result, SqlState};
+use aurora_sql_catalog::error::already_exists;
+use aurora_sql_catalog::text_search::{DictionarySource, Mapping, UNACCENT};
+use aurora_sql_catalog::{FullName, Object, ObjectBody, Used};
+use aurora_sql_syntax::ObjectKind::{self, SearchConfiguration, SearchDictionary};
+use aurora_sql_syntax::error::{fail, syntax_error};
+use aurora_sql_syntax::text_search::{
+    MappingChange, SearchAction, SearchOption, with_configurations,
+};
+use aurora_sql_syntax::{marked_types, refuse};
+use aurora_sql_system::Directory;
 
 use super::dependents::{expressions_with, tables, views_using};
 use super::item::Item;
-use crate::catalog::text_search::{DictionarySource, Mapping, UNACCENT};
-use crate::catalog::{FullName, Object, ObjectBody, Used};
-use crate::error::{already_exists, fail, syntax_error};
 use crate::schema::Ddl;
-use crate::syntax::ObjectKind::{self, SearchConfiguration, SearchDictionary};
-use crate::syntax::text_search::{MappingChange, SearchAction, SearchOption, with_configurations};
-use crate::syntax::{marked_types, refuse};
-use crate::system::Directory;
 
 const DICTIONARIES_MAX: usize = 100;
 

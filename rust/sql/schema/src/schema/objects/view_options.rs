@@ -1,16 +1,16 @@
 //! The options of a view, and the defaults of its columns.
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
+use aurora_sql_catalog::{
+    CheckOption, ColumnDefault, Object, ObjectBody, SqlColumn, View, declared_type,
+};
+use aurora_sql_syntax::error::{fail, syntax_error};
+use aurora_sql_syntax::tables::ParameterChange;
+use aurora_sql_syntax::{name_parts, refuse};
 use sqlparser::ast::{self, CreateTableOptions};
 
 use super::sequences::no_column;
-use crate::catalog::{
-    CheckOption, ColumnDefault, Object, ObjectBody, SqlColumn, View, declared_type,
-};
-use crate::error::{fail, syntax_error};
 use crate::schema::Ddl;
-use crate::syntax::tables::ParameterChange;
-use crate::syntax::{name_parts, refuse};
 
 /// The `WITH (...)` of CREATE VIEW.
 pub(super) fn written_options(options: &CreateTableOptions) -> Result<ParameterChange> {

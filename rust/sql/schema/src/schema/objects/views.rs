@@ -1,18 +1,19 @@
 //! CREATE VIEW.
 
 use aurora_datum::{Error, Result, SqlState, Type, quoted};
+use aurora_sql_binder::{bind_stored_view, bind_view, marked_query, writable_columns};
+use aurora_sql_catalog::error::{OrSql, already_exists};
+use aurora_sql_catalog::{
+    Guarded, Object, ObjectBody, Used, View, ViewColumn, declared_type, type_declaration,
+};
+use aurora_sql_syntax::error::{fail, syntax_error};
+use aurora_sql_syntax::tables::Persistence;
+use aurora_sql_syntax::{Securable, parse_query, query_text, refuse};
 use sqlparser::ast;
 
 use super::sequences::no_column;
 use super::view_options::written_options;
-use crate::bind::{bind_stored_view, bind_view, marked_query, writable_columns};
-use crate::catalog::{
-    Guarded, Object, ObjectBody, Used, View, ViewColumn, declared_type, type_declaration,
-};
-use crate::error::{OrSql, already_exists, fail, syntax_error};
 use crate::schema::{Ddl, reject};
-use crate::syntax::tables::Persistence;
-use crate::syntax::{Securable, parse_query, query_text, refuse};
 
 impl Ddl<'_> {
     pub(in crate::schema) fn create_view(&self, create: &ast::CreateView) -> Result<()> {
@@ -193,7 +194,7 @@ impl Ddl<'_> {
     }
 
     /// Whether a query that is stored under this name is valid.
-    pub(super) fn can_bind_query(&self, name: crate::catalog::FullName, view: View) -> bool {
+    pub(super) fn can_bind_query(&self, name: aurora_sql_catalog::FullName, view: View) -> bool {
         self.binding(|names| bind_stored_view(names, name, view))
             .is_ok()
     }

@@ -4,19 +4,22 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Subject, Table, temporary_owner};
-use sqlparser::ast::{self, ColumnOption};
-
-use crate::catalog::materialized::refuse_materialized;
-use crate::catalog::partitions::{
+use aurora_sql_catalog::error::{OrSql, repeated_column};
+use aurora_sql_catalog::materialized::refuse_materialized;
+use aurora_sql_catalog::partitions::{
     BOUND, BOUND_CHECK, GENERATION, Member, MemberKind, PARENT, bound_note, parent_id,
 };
-use crate::catalog::{Catalog, SqlColumn, SqlTable, constraint_name, short_name, visible_column};
-use crate::error::{OrSql, fail, repeated_column};
+use aurora_sql_catalog::{
+    Catalog, SqlColumn, SqlTable, constraint_name, short_name, visible_column,
+};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::tables::{AlterTable, Element, PartitionBound, TableAction};
+use aurora_sql_syntax::{ObjectKind, name_of};
+use aurora_sql_system::about_table;
+use sqlparser::ast::{self, ColumnOption};
+
 use crate::schema::Ddl;
 use crate::schema::objects::{Found, no_column};
-use crate::syntax::tables::{AlterTable, Element, PartitionBound, TableAction};
-use crate::syntax::{ObjectKind, name_of};
-use crate::system::about_table;
 
 fn check_partitioned(table: &SqlTable) -> Result<()> {
     match table.table().is_partitioned {

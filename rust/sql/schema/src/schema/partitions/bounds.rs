@@ -1,15 +1,15 @@
 //! Computes the bound of a new partition, and checks it against those of the others.
 
 use aurora_datum::{Context, Datum, Modifier, Result, SqlState};
+use aurora_sql_binder::{bind_new_default, comparable_bound};
+use aurora_sql_catalog::partitions::{StoredBound, bound_note, bound_of, strategy_of};
+use aurora_sql_catalog::{SqlColumn, SqlTable, short_name};
+use aurora_sql_plan::PartitionKeyPart;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::tables::{PartitionBound, RangeLimit, Strategy};
 use sqlparser::ast;
 
-use crate::bind::{bind_new_default, comparable_bound};
-use crate::catalog::partitions::{StoredBound, bound_note, bound_of, strategy_of};
-use crate::catalog::{SqlColumn, SqlTable, short_name};
-use crate::error::fail;
-use crate::plan::PartitionKeyPart;
 use crate::schema::Ddl;
-use crate::syntax::tables::{PartitionBound, RangeLimit, Strategy};
 
 impl Ddl<'_> {
     /// `name` is that of the new partition.

@@ -2,21 +2,21 @@
 
 use aurora_datum::{Error, Result, SqlState, quoted};
 use aurora_engine::Table;
+use aurora_sql_catalog::partitions::{Member, MemberKind, counterpart, parent_id};
+use aurora_sql_catalog::{
+    FullName, SqlTable, constraint_name, primary_key, short_name, visible_column,
+};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::tables::{Clauses, Element};
+use aurora_sql_syntax::{ObjectKind, name_of, refuse};
+use aurora_sql_system::{Style, constraint_definition, index_body};
 use sqlparser::ast::{self, AlterColumnOperation as Op, AlterTableOperation as Action};
 
 use super::key::check_constraints;
 use super::qualified;
-use crate::catalog::partitions::{Member, MemberKind, counterpart, parent_id};
-use crate::catalog::{
-    FullName, SqlTable, constraint_name, primary_key, short_name, visible_column,
-};
-use crate::error::fail;
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
 use crate::schema::objects::Found;
-use crate::syntax::tables::{Clauses, Element};
-use crate::syntax::{ObjectKind, name_of, refuse};
-use crate::system::{Style, constraint_definition, index_body};
 
 impl Ddl<'_> {
     /// Gives the partition with this name those of its parent's members that it lacks.
@@ -73,9 +73,9 @@ impl Ddl<'_> {
         if is_only || added.is_empty() {
             return Ok(());
         }
-        self.lock_partitions(&table)?
-            .iter()
-            .try_for_each(|of| crate::recurse(|| self.inherit(&table, &added, of.name())))
+        self.lock_partitions(&table)?.iter().try_for_each(|of| {
+            aurora_sql_syntax::recurse(|| self.inherit(&table, &added, of.name()))
+        })
     }
 
     /// Does work on the counterpart that each partition has of a table's index or constraint.
@@ -87,7 +87,7 @@ impl Ddl<'_> {
     ) -> Result<()> {
         for partition in self.lock_partitions(table)? {
             if let Some(own) = counterpart(table, member, partition.table()) {
-                crate::recurse(|| work(self.altering(partition), &own.name))?;
+                aurora_sql_syntax::recurse(|| work(self.altering(partition), &own.name))?;
             }
         }
         Ok(())
@@ -233,7 +233,7 @@ impl Alteration<'_> {
             _ => return Ok(()),
         }
         for partition in ddl.lock_partitions(before.table())? {
-            crate::recurse(|| {
+            aurora_sql_syntax::recurse(|| {
                 ddl.altering(partition)
                     .with_row_type(|table| table.act_downwards(&passed, clauses))
             })?;

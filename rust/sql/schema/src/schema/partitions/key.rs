@@ -2,19 +2,21 @@
 
 use aurora_datum::{Datum, Error, Modifier, Result, SqlState};
 use aurora_engine::{Subject, Table};
+use aurora_sql_binder::{bind_partition_key, has_inner_texts};
+use aurora_sql_catalog::partitions::{INNER_COLLATION, NO_ROWS_CHECK, key_column, key_texts};
+use aurora_sql_catalog::{
+    SqlTable, note, primary_index, short_name, type_declaration, visible_column,
+};
+use aurora_sql_plan::PartitionKeyPart;
+use aurora_sql_syntax::error::{fail, undefined_object};
+use aurora_sql_syntax::name_of;
+use aurora_sql_syntax::tables::{PartitionKey, Strategy};
+use aurora_sql_system::select;
 use sqlparser::ast;
 
-use crate::bind::{bind_partition_key, has_inner_texts};
-use crate::catalog::partitions::{INNER_COLLATION, NO_ROWS_CHECK, key_column, key_texts};
-use crate::catalog::{SqlTable, note, primary_index, short_name, type_declaration, visible_column};
-use crate::error::{fail, undefined_object};
-use crate::plan::PartitionKeyPart;
 use crate::schema::Ddl;
 use crate::schema::constraints::Target;
 use crate::schema::keys::check_immutable;
-use crate::syntax::name_of;
-use crate::syntax::tables::{PartitionKey, Strategy};
-use crate::system::select;
 
 /// As in PostgreSQL.
 const PARTS_MAX: usize = 32;

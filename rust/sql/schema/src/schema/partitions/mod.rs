@@ -1,4 +1,4 @@
-//! Partitioned tables. [`crate::catalog::partitions`] describes what they store.
+//! Partitioned tables. [`aurora_sql_catalog::partitions`] describes what they store.
 //!
 //! | module | contents |
 //! |---|---|
@@ -18,13 +18,13 @@ use std::sync::Arc;
 
 use aurora_datum::{Result, quoted};
 use aurora_engine::{LockMode, LockWaitPolicy, NewConstraint, SchemaChange, Table};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{FullName, SqlTable};
+use aurora_sql_syntax::overloads::with_citext_mark;
+use aurora_sql_syntax::parse_expr;
 
 use super::Ddl;
 use super::constraints::unstorable;
-use crate::catalog::{FullName, SqlTable};
-use crate::error::OrSql;
-use crate::syntax::overloads::with_citext_mark;
-use crate::syntax::parse_expr;
 
 pub(super) fn qualified(table: &Table) -> String {
     let name = FullName::of_stored(&table.name);

@@ -10,14 +10,15 @@ use std::sync::Arc;
 use aurora_datum::{Result, Type};
 use aurora_engine::{Annotations, NewConstraint, ReferenceSpec, SchemaChange, Subject, Table};
 use aurora_scan::expr::Expr as Stored;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::partitions::{counterpart, part_name, whole_key};
+use aurora_sql_catalog::{SqlColumn, SqlTable, constraint_name};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::overloads::with_citext_mark;
+use aurora_sql_syntax::{parse_expr, refuse};
 
-use crate::catalog::partitions::{counterpart, part_name, whole_key};
-use crate::catalog::{SqlColumn, SqlTable, constraint_name};
-use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
 use crate::schema::constraints::Target;
-use crate::syntax::overloads::with_citext_mark;
-use crate::syntax::{parse_expr, refuse};
 
 /// The hidden parts of a table's foreign key.
 pub(in crate::schema) fn parts_of(table: &Table, key: &str) -> Vec<String> {

@@ -5,17 +5,19 @@
 
 use aurora_datum::{Result, SqlState, quoted};
 use aurora_engine::{Subject, Table};
-
-use crate::catalog::partitions::is_hidden_check;
-use crate::catalog::{
+use aurora_sql_catalog::partitions::is_hidden_check;
+use aurora_sql_catalog::{
     FullName, Guarded, column_subject, has_key, is_unique_constraint, key_name, note, tuning,
     visible_column, visible_indexes,
 };
-use crate::error::fail;
+use aurora_sql_syntax::Privileges;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::tables::{Element, parse_element};
+use aurora_sql_system::{
+    Attribute, Directory, RelationKind, Style, constraint_definition, index_body,
+};
+
 use crate::schema::Ddl;
-use crate::syntax::Privileges;
-use crate::syntax::tables::{Element, parse_element};
-use crate::system::{Attribute, Directory, RelationKind, Style, constraint_definition, index_body};
 
 /// One LIKE clause.
 pub(in crate::schema) struct Likeness {

@@ -7,14 +7,15 @@ use std::sync::Arc;
 
 use aurora_datum::{Result, SqlState};
 use aurora_engine::Table;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::predefined::CHECKPOINT;
+use aurora_sql_catalog::{FullName, member_relations, no_relation, tuning};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::tables::{MaintenanceWork, Tuning};
+use aurora_sql_system::{Directory, Relation, RelationKind};
 use sqlparser::ast::Ident;
 
-use crate::catalog::predefined::CHECKPOINT;
-use crate::catalog::{FullName, member_relations, no_relation, tuning};
-use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
-use crate::syntax::tables::{MaintenanceWork, Tuning};
-use crate::system::{Directory, Relation, RelationKind};
 
 impl Ddl<'_> {
     pub(in crate::schema) fn maintain(&self, work: &MaintenanceWork) -> Result<()> {
@@ -85,7 +86,7 @@ impl Ddl<'_> {
             if table.is_partitioned {
                 let mut partitions = self.inventory()?.partitions_of(table);
                 partitions.retain(|own| tables.iter().all(|listed| listed.id != own.id));
-                crate::recurse(|| self.analyze_tables(&partitions))?;
+                aurora_sql_syntax::recurse(|| self.analyze_tables(&partitions))?;
             }
             let _task = self.settings.begin_task("ANALYZE", Some(&table.name));
             self.db().analyze(self.waiter, &table.name).or_sql()?;

@@ -2,10 +2,9 @@
 //! a dump restores there.
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState, Type};
-
-use crate::catalog::tuning;
-use crate::error::fail;
-use crate::syntax::tables::ParameterChange;
+use aurora_sql_catalog::tuning;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::tables::ParameterChange;
 
 /// What has the parameters.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -7,13 +7,14 @@ use std::sync::Arc;
 
 use aurora_datum::{Result, SqlState};
 use aurora_engine::{Index, IndexSpec, LockMode, LockWaitPolicy, SchemaChange, Table, Timing};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::partitions::counterpart;
+use aurora_sql_catalog::{FullName, is_system_schema};
+use aurora_sql_syntax::ObjectKind;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_system::RelationKind;
 
-use crate::catalog::partitions::counterpart;
-use crate::catalog::{FullName, is_system_schema};
-use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
-use crate::syntax::ObjectKind;
-use crate::system::RelationKind;
 
 /// The end of a twin's name, as in PostgreSQL.
 const TWIN: &str = "_ccnew";
@@ -132,7 +133,7 @@ impl Ddl<'_> {
                 let own = only.and_then(|index| counterpart(&table, index, &partition));
                 if own.is_some() == only.is_some() {
                     let own = own.as_ref().map(|own| &*own.name);
-                    crate::recurse(|| self.build_twins(&partition.name, own))?;
+                    aurora_sql_syntax::recurse(|| self.build_twins(&partition.name, own))?;
                 }
             }
             return Ok(());
@@ -160,7 +161,7 @@ impl Ddl<'_> {
                 self.rebuild_with_partitions(partition.table.table(), Some(own))
             }),
             None => self.lock_partitions(table)?.iter().try_for_each(|own| {
-                crate::recurse(|| self.rebuild_with_partitions(own.table(), None))
+                aurora_sql_syntax::recurse(|| self.rebuild_with_partitions(own.table(), None))
             }),
         }
     }

@@ -5,12 +5,15 @@ use aurora_engine::{
     DELETE_SETS, FOREIGN_KEYS_DISABLED, MATCH_FULL, NOT_VALID, NewConstraint, ReferenceAction,
     ReferenceSpec, SchemaChange, Subject, TableSpec, Timing, temporary_owner,
 };
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{has_foreign_key, is_unique_constraint, note, tuning, visible_column};
+use aurora_sql_execute::SessionCheck;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::tables::{Clauses, TriggerMode, Triggers};
+use aurora_sql_syntax::{name_of, refuse};
 use sqlparser::ast::{self, ConstraintReferenceMatchKind};
 
 use super::tuning::index_of;
-use crate::catalog::{has_foreign_key, is_unique_constraint, note, tuning, visible_column};
-use crate::error::{OrSql, fail};
-use crate::execute::SessionCheck;
 use crate::schema::Ddl;
 use crate::schema::alter::{Alteration, no_constraint};
 use crate::schema::constraints::{Constraint, Kind, Target, timing};
@@ -18,8 +21,6 @@ use crate::schema::create::second_primary_key;
 use crate::schema::names::Names;
 use crate::schema::objects::no_column;
 use crate::schema::partitions::references::parts_of;
-use crate::syntax::tables::{Clauses, TriggerMode, Triggers};
-use crate::syntax::{name_of, refuse};
 
 impl Ddl<'_> {
     /// Tests all rows against a constraint, if it is a check that the engine cannot compute.

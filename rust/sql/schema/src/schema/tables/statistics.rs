@@ -2,16 +2,17 @@
 
 use aurora_datum::{Result, SqlState};
 use aurora_engine::Subject;
+use aurora_sql_catalog::error::already_exists;
+use aurora_sql_catalog::tuning::StatisticsObject;
+use aurora_sql_catalog::{FullName, Rights, SqlTable};
+use aurora_sql_syntax::error::{fail, syntax_error};
+use aurora_sql_syntax::refuse;
+use aurora_sql_syntax::tables::{StatisticsAction, StatisticsStatement};
 use sqlparser::ast;
 
 use super::tuning::statistics_target;
-use crate::catalog::tuning::StatisticsObject;
-use crate::catalog::{FullName, Rights, SqlTable};
-use crate::error::{already_exists, fail, syntax_error};
 use crate::schema::Ddl;
 use crate::schema::constraints::Target;
-use crate::syntax::refuse;
-use crate::syntax::tables::{StatisticsAction, StatisticsStatement};
 
 /// As in PostgreSQL.
 const PARTS_MAX: usize = 8;

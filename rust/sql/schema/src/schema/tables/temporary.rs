@@ -5,13 +5,14 @@ use std::sync::atomic::Ordering;
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Annotations, RowScan, SchemaChange, Subject, Table};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{FullName, PG_TEMP, note, short_name};
+use aurora_sql_syntax::Privileges;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::tables::{OnCommit, Persistence};
 
-use crate::catalog::{FullName, PG_TEMP, note, short_name};
-use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
 use crate::schema::objects::Item;
-use crate::syntax::Privileges;
-use crate::syntax::tables::{OnCommit, Persistence};
 
 fn has_note(table: &Table, label: &str) -> bool {
     table.definition.annotation(Subject::Table, label).is_some()

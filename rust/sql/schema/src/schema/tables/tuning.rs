@@ -2,16 +2,16 @@
 
 use aurora_datum::{Result, SqlState};
 use aurora_engine::{Subject, Table};
-
-use super::parameters::{Tuned, changed_text};
-use crate::catalog::{
+use aurora_sql_catalog::{
     FullName, SqlTable, column_subject, member_relations, note, policies, tuning, visible_column,
 };
-use crate::error::fail;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::tables::{ColumnTuning, Tuning};
+use aurora_sql_system::{Directory, IndexEntry, RelationKind};
+
+use super::parameters::{Tuned, changed_text};
 use crate::schema::Ddl;
 use crate::schema::objects::{no_column, not_a_table};
-use crate::syntax::tables::{ColumnTuning, Tuning};
-use crate::system::{Directory, IndexEntry, RelationKind};
 
 /// The index with this name, which must be one of the table's. `misplaced` is the state of the error if it is another's.
 pub(super) fn index_of<'d>(

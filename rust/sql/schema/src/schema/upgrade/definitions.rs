@@ -7,20 +7,20 @@ use std::sync::Arc;
 
 use aurora_datum::{Context, Datum, DomainExpr, Result, Type, Zone, quoted};
 use aurora_engine::{Alter, Generation, Subject, Table, TableSpec};
-
-use super::Conversion;
-use crate::bind::with_stored_constants;
-use crate::catalog::materialized::query_of;
-use crate::catalog::policies::Policy;
-use crate::catalog::{
+use aurora_sql_binder::with_stored_constants;
+use aurora_sql_catalog::materialized::query_of;
+use aurora_sql_catalog::policies::Policy;
+use aurora_sql_catalog::{
     BodyForm, ColumnDefault, FullName, Object, ObjectBody, Objects, Routine, SqlColumn, SqlTable,
     Trigger, View, column_with_id, note,
 };
+use aurora_sql_syntax::{constants, parse_expr, type_of, with_column_names, with_relations};
+use aurora_sql_system::settings::Settings;
+use aurora_sql_system::{StoredText, Style, has_zone};
+
+use super::Conversion;
 use crate::schema::Ddl;
 use crate::schema::constraints::Target;
-use crate::settings::Settings;
-use crate::syntax::{constants, parse_expr, type_of, with_column_names, with_relations};
-use crate::system::{StoredText, Style, has_zone};
 
 fn in_zone(hours: f64) -> Context {
     Context {

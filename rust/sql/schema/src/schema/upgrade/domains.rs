@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use aurora_datum::Result;
 use aurora_engine::Table;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{Catalog, FullName, Objects, short_name};
 
 use super::Conversion;
-use crate::catalog::{Catalog, FullName, Objects, short_name};
-use crate::error::OrSql;
 use crate::schema::Ddl;
 use crate::schema::domain_guard::has_wrong_mark;
 

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use aurora_datum::Result;
 use aurora_engine::Table;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{FullName, Objects};
 
 use super::Conversion;
-use crate::catalog::{FullName, Objects};
-use crate::error::OrSql;
 use crate::schema::Ddl;
 
 /// Each index has a conversion of its own, so that one with duplicates does not hold up the others.

@@ -13,9 +13,9 @@ use std::sync::Arc;
 
 use aurora_datum::Result;
 use aurora_engine::{Table, temporary_owner};
+use aurora_sql_catalog::{Catalog, Objects};
 
 use super::Ddl;
-use crate::catalog::{Catalog, Objects};
 
 /// The change of one thing, which gets a transaction of its own.
 pub struct Conversion {

@@ -8,18 +8,18 @@ use std::sync::Arc;
 
 use aurora_datum::Result;
 use aurora_engine::Table;
-
-use super::Conversion;
-use crate::catalog::mysql::{
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::mysql::{
     CHANGES, GRANT_OPTION, LOCK_TABLES, PrivilegeLevel, Scope, equivalent, is_made_by_mysql,
 };
-use crate::catalog::predefined::is_predefined;
-use crate::catalog::{
+use aurora_sql_catalog::predefined::is_predefined;
+use aurora_sql_catalog::{
     ADMIN, Catalog, EVERYONE, Grant, Guarded, Objects, Rights, internal_name, policies,
 };
-use crate::error::OrSql;
+use aurora_sql_syntax::Privileges;
+
+use super::Conversion;
 use crate::schema::Ddl;
-use crate::syntax::Privileges;
 
 fn has_old_rights(on: &Guarded) -> bool {
     let rights = on.rights();

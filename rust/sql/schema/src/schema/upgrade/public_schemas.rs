@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 use aurora_datum::Result;
 use aurora_engine::Table;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::predefined::DATABASE_OWNER;
+use aurora_sql_catalog::{Guarded, Object, Objects, PUBLIC, internal_name};
+use aurora_sql_syntax::ObjectKind;
 
 use super::Conversion;
-use crate::catalog::predefined::DATABASE_OWNER;
-use crate::catalog::{Guarded, Object, Objects, PUBLIC, internal_name};
-use crate::error::OrSql;
 use crate::schema::Ddl;
-use crate::syntax::ObjectKind;
 
 fn is_old(objects: &Objects, schema: &Object) -> bool {
     let owner = schema.rights.owner;

@@ -6,14 +6,16 @@ use std::mem::take;
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState, Type};
+use aurora_sql_catalog::error::{Signaled, mysql_code, mysql_state};
+use aurora_sql_syntax::program::mysql::{
+    ConditionHandler, ConditionValue, DiagnosticsQuery, Signal,
+};
+use aurora_sql_syntax::program::{Action, Label};
+use aurora_sql_system::client::{SessionState, Warning};
 
 use super::fault;
-use crate::client::{SessionState, Warning};
-use crate::error::{Signaled, mysql_code, mysql_state};
 use crate::interpreter::errors::state_named;
 use crate::interpreter::frame::{Flow, Frame};
-use crate::program::mysql::{ConditionHandler, ConditionValue, DiagnosticsQuery, Signal};
-use crate::program::{Action, Label};
 
 const MESSAGE_CHARS_MAX: usize = 128;
 const ITEM_CHARS_MAX: usize = 64;

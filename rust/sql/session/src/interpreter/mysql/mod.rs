@@ -9,16 +9,16 @@ mod conditions;
 mod row;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_sql_binder::ValueType;
+use aurora_sql_plan::OutputColumn;
+use aurora_sql_syntax::program::mysql::{Operation, Receiver};
+use aurora_sql_syntax::program::{Query, SqlId};
+use aurora_sql_system::client::Warning;
 
 pub(super) use row::TriggerRow;
 
 use super::backend::{Answer, Origin, Wanted};
 use super::frame::{Flow, Frame};
-use crate::bind::ValueType;
-use crate::client::Warning;
-use crate::plan::OutputColumn;
-use crate::program::mysql::{Operation, Receiver};
-use crate::program::{Query, SqlId};
 
 const NO_DATA: (u16, &str) = (1329, "No data - zero rows fetched, selected, or processed");
 

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Result};
+use aurora_sql_binder::ValueType;
+use aurora_sql_catalog::SqlColumn;
+use aurora_sql_catalog::mysql::notes::Declared;
+use aurora_sql_catalog::routines::StoredProgram;
+use aurora_sql_execute::{Returned, TriggerData};
+use aurora_sql_syntax::Dialect;
+use aurora_sql_syntax::program::{Program, VariableId, VariableType};
 
 use super::fault;
-use crate::bind::ValueType;
-use crate::catalog::SqlColumn;
-use crate::catalog::mysql::notes::Declared;
-use crate::catalog::routines::StoredProgram;
-use crate::execute::{Returned, TriggerData};
 use crate::interpreter::assignment::values_of;
 use crate::interpreter::frame::Frame;
-use crate::program::{Program, VariableId, VariableType};
-use crate::syntax::Dialect;
 
 #[derive(Default)]
 pub(in crate::interpreter) struct TriggerRow {

@@ -3,14 +3,13 @@
 use std::sync::Arc;
 
 use aurora_datum::{Context, Datum, Error, Result, Type};
-use aurora_session::Transaction;
+use aurora_session::{Host, Transaction};
+use aurora_sql_syntax::mysql::{BinlogStatement, in_default_syntax};
+use aurora_sql_system::settings::LoggedSettings;
 
-use crate::execute::Host;
 use crate::session::planning::Command;
 use crate::session::schema_change::change_schema;
 use crate::session::{Request, Session};
-use crate::settings::LoggedSettings;
-use crate::syntax::mysql::{BinlogStatement, in_default_syntax};
 
 /// The result of a `SHOW` statement.
 #[derive(Default)]

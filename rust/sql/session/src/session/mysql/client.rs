@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlMode, SqlState};
+use aurora_session::Host;
+use aurora_sql_catalog::mysql::Charset;
+use aurora_sql_catalog::{Identity, SearchPath};
+use aurora_sql_syntax::mysql::ddl::RoleChoice;
+use aurora_sql_system::client::{Activity, Signal};
 
 use super::BinaryLog;
-use crate::catalog::mysql::Charset;
-use crate::catalog::{Identity, SearchPath};
-use crate::client::{Activity, Signal};
-use crate::execute::Host;
 use crate::session::{Session, SqlDatabase};
-use crate::syntax::mysql::ddl::RoleChoice;
 
 impl Session {
     /// A session with MySQL's dialect and defaults. An empty name selects no database.

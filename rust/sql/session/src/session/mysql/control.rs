@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState};
+use aurora_session::{Host, Via};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_syntax::Control;
+use aurora_sql_syntax::mysql::{SessionStatement, of_expressions};
+use aurora_sql_system::client::Signal;
+use aurora_sql_system::settings::{Modes, Settings};
 
-use crate::client::Signal;
-use crate::error::OrSql;
-use crate::execute::{Host, Via};
 use crate::session::{Outcome, Request, Session};
-use crate::settings::{Modes, Settings};
-use crate::syntax::Control;
-use crate::syntax::mysql::{SessionStatement, of_expressions};
 
 impl Session {
     /// As [`Session::control_mysql`], but if it `may_defer`, a `COMMIT` need not wait until it is durable.

@@ -4,14 +4,13 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::Attempt;
-use aurora_session::Transaction;
+use aurora_session::{Host, Transaction, Via};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::mysql::column_to_extend;
+use aurora_sql_syntax::mysql::ddl::Statement;
 
-use crate::catalog::mysql::column_to_extend;
-use crate::error::OrSql;
-use crate::execute::{Host, Via};
 use crate::session::schema_change::{SchemaChange, change_schema};
 use crate::session::{Outcome, Request, Session};
-use crate::syntax::mysql::ddl::Statement;
 
 /// The schema change that an error asks for. Any other error is returned.
 fn extension(error: Error) -> Result<SchemaChange> {

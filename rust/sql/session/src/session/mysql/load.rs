@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState, Type};
+use aurora_session::{Host, Via};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::mysql::{Charset, mysql_name};
+use aurora_sql_plan::{FieldType, MySqlField, OutputColumn};
+use aurora_sql_syntax::mysql::{FieldTarget, LoadData};
+use aurora_sql_system::client::Tally;
 
 use super::records::{Field, Records};
-use crate::catalog::mysql::{Charset, mysql_name};
-use crate::client::Tally;
-use crate::error::OrSql;
-use crate::execute::{Host, Via};
-use crate::plan::{FieldType, MySqlField, OutputColumn};
 use crate::session::planning::Command;
 use crate::session::prepared::Prepared;
 use crate::session::{Outcome, Parameter, Request, Session};
-use crate::syntax::mysql::{FieldTarget, LoadData};
 
 /// An insert ends when its text or its values have so many bytes. The text is short enough for the plan cache.
 const TEXT_BYTES: usize = 4 << 10;

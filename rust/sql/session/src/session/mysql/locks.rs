@@ -11,15 +11,15 @@ use aurora_engine::{
     COMMIT_GATE, LockMode, LockWaitPolicy, Mode, TxnId, WRITERS_ENTRY, WRITERS_GATE,
     temporary_owner,
 };
-use aurora_session::Waiter;
+use aurora_session::{Host, Via, Waiter};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{Authority, Catalog, EngineCatalog, Guarded, SqlTable, short_name};
+use aurora_sql_execute::Timed;
+use aurora_sql_plan::{Action, Statement};
+use aurora_sql_system::settings::TableLock;
 
-use crate::catalog::{Authority, Catalog, EngineCatalog, Guarded, SqlTable, short_name};
-use crate::error::OrSql;
-use crate::execute::{Host, Timed, Via};
-use crate::plan::{Action, Statement};
 use crate::session::planning::Command;
 use crate::session::{Request, Session};
-use crate::settings::TableLock;
 
 /// How long new writers are held back at first, and at most, while the running ones finish.
 const DRAIN_MIN: Duration = Duration::from_millis(250);

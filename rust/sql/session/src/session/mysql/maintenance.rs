@@ -3,14 +3,14 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use aurora_datum::{Datum, Result, SqlState, Type};
+use aurora_sql_catalog::error::mysql_code;
+use aurora_sql_catalog::mysql::mysql_name;
+use aurora_sql_plan::OutputColumn;
+use aurora_sql_syntax::mysql::ddl::{Maintenance, Path, Statement};
 
 use super::running::streamed;
-use crate::catalog::mysql::mysql_name;
-use crate::error::mysql_code;
-use crate::plan::OutputColumn;
 use crate::session::schema_change::SchemaChange;
 use crate::session::{Outcome, Request, Session};
-use crate::syntax::mysql::ddl::{Maintenance, Path, Statement};
 
 /// The errors that are reported as rows: an unknown database, an unknown table, a view, and wrong partitions.
 const REPORTED: [u16; 5] = [1049, 1146, 1347, 1505, 1507];

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState, Type};
+use aurora_session::Host;
+use aurora_sql_syntax::Control;
+use aurora_sql_syntax::mysql::{SessionStatement, in_default_syntax, placeholder_count};
 
-use crate::execute::Host;
 use crate::session::planning::Command;
 use crate::session::{Outcome, Parameter, PreparedStatement, Request, Session};
-use crate::syntax::Control;
-use crate::syntax::mysql::{SessionStatement, in_default_syntax, placeholder_count};
 
 /// The name under which the session keeps a statement of `PREPARE`. Those of the protocol are numbers.
 fn stored_name(name: &str) -> String {

@@ -4,18 +4,18 @@ use std::mem::take;
 use std::sync::Arc;
 
 use aurora_datum::{Context, Datum, Error, Result, SqlState};
+use aurora_sql_catalog::{Language, Object, ObjectBody, Routine, RoutineKind};
+use aurora_sql_execute::{Returned, RowFile, check_not_in_use, in_routine, routine_depth};
+use aurora_sql_plan::{Action, OutputColumn, RoutineCall, Statement};
+use aurora_sql_syntax::first_word;
+use aurora_sql_syntax::mysql::{Scope, variables_in};
 
 use super::variables::first_row;
-use crate::catalog::{Language, Object, ObjectBody, Routine, RoutineKind};
-use crate::execute::{Returned, RowFile, check_not_in_use, in_routine, routine_depth};
 use crate::interpreter::Origin;
-use crate::plan::{Action, OutputColumn, RoutineCall, Statement};
 use crate::session::outcome::bytes_of;
 use crate::session::prepared::Prepared;
 use crate::session::request::Reading;
 use crate::session::{Outcome, Request, Session};
-use crate::syntax::first_word;
-use crate::syntax::mysql::{Scope, variables_in};
 
 /// The results wait until the call ends, and each takes some memory even if its rows are in a file.
 const RESULTS_MAX: usize = 100_000;

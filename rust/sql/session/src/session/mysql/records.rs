@@ -1,9 +1,9 @@
 //! Splits the file of `LOAD DATA` into lines and fields.
 
 use aurora_datum::Result;
+use aurora_sql_syntax::mysql::FileFormat;
 
 use crate::session::request::ClientFiles;
-use crate::syntax::mysql::FileFormat;
 
 /// The bytes of a field; `None` for null.
 pub(super) type Field = Option<Vec<u8>>;

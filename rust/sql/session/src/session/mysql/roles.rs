@@ -3,14 +3,13 @@
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
-use aurora_session::Thread;
+use aurora_session::{Host, Thread, Via};
+use aurora_sql_catalog::mysql::Scope;
+use aurora_sql_catalog::{Catalog, EngineCatalog, living_role, present_objects};
+use aurora_sql_syntax::mysql::ddl::RoleChoice;
+use aurora_sql_system::mysql::Listing;
 
-use crate::catalog::mysql::Scope;
-use crate::catalog::{Catalog, EngineCatalog, living_role, present_objects};
-use crate::execute::{Host, Via};
 use crate::session::Session;
-use crate::syntax::mysql::ddl::RoleChoice;
-use crate::system::mysql::Listing;
 
 impl Session {
     /// Runs SET ROLE. The user keeps its own privileges, and gains those of the chosen roles.

@@ -3,22 +3,23 @@
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result};
+use aurora_session::{Host, Via};
+use aurora_sql_catalog::OBJECTS_TABLE;
+use aurora_sql_catalog::error::{OrSql, Signaled, mysql_code};
+use aurora_sql_execute::RowFile;
+use aurora_sql_plan::Action;
+use aurora_sql_syntax::Control;
+use aurora_sql_syntax::mysql::ddl::Statement;
+use aurora_sql_syntax::mysql::{in_default_syntax, is_unlimited_query};
+use aurora_sql_system::client::{Tally, Warning};
+use aurora_sql_system::settings::Settings;
 
 use super::procedures::check_targets_unused;
-use crate::catalog::OBJECTS_TABLE;
-use crate::client::{Tally, Warning};
-use crate::error::{OrSql, Signaled, mysql_code};
-use crate::execute::{Host, RowFile, Via};
-use crate::plan::Action;
 use crate::session::planning::{Command, Data};
 use crate::session::prepared::Prepared;
 use crate::session::request::Reading;
 use crate::session::schema_change::SchemaChange;
 use crate::session::{ClientFiles, Outcome, Parameter, Request, Session};
-use crate::settings::Settings;
-use crate::syntax::Control;
-use crate::syntax::mysql::ddl::Statement;
-use crate::syntax::mysql::{in_default_syntax, is_unlimited_query};
 
 /// The error after which the whole transaction is rolled back.
 const DEADLOCK: u16 = 1213;

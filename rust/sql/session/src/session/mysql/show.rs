@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, Type};
 use aurora_runtime::wall_us;
+use aurora_session::Host;
+use aurora_sql_plan::OutputColumn;
+use aurora_sql_syntax::mysql::{BinlogStatement, Shown};
+use aurora_sql_system::client::without_passwords;
+use aurora_sql_system::settings::SystemVariable;
 
 use super::TextRows;
-use crate::client::without_passwords;
-use crate::execute::Host;
-use crate::plan::OutputColumn;
 use crate::session::{Outcome, Parameter, Request, Session};
-use crate::settings::SystemVariable;
-use crate::syntax::mysql::{BinlogStatement, Shown};
 
 const SECOND_US: i64 = 1_000_000;
 /// The characters of a statement that `SHOW PROCESSLIST` shows without `FULL`.

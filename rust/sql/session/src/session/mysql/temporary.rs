@@ -6,14 +6,14 @@ use std::sync::Arc;
 
 use aurora_datum::Result;
 use aurora_engine::Table;
+use aurora_session::{Host, Via};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::mysql::{MySqlTable, mysql_name};
+use aurora_sql_catalog::{Catalog, EngineCatalog, FullName};
+use aurora_sql_syntax::mysql::ddl::{Path, Statement};
 
-use crate::catalog::mysql::{MySqlTable, mysql_name};
-use crate::catalog::{Catalog, EngineCatalog, FullName};
-use crate::error::OrSql;
-use crate::execute::{Host, Via};
 use crate::session::schema_change::{SchemaChange, change_schema};
 use crate::session::{Outcome, Request, Session};
-use crate::syntax::mysql::ddl::{Path, Statement};
 
 /// A temporary table that the open transaction has created or dropped.
 pub(super) struct TemporaryChange {

@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use aurora_datum::Result;
+use aurora_session::Host;
+use aurora_sql_catalog::mysql::mysql_name;
+use aurora_sql_catalog::{FullName, Objects, Routine, SqlTable, Trigger};
+use aurora_sql_syntax::mysql::ddl::programs::ProgramKind;
+use aurora_sql_syntax::mysql::named_tables;
+use aurora_sql_syntax::tables::TriggerEvent;
+use aurora_sql_syntax::with_large_stack;
 
-use crate::catalog::mysql::mysql_name;
-use crate::catalog::{FullName, Objects, Routine, SqlTable, Trigger};
-use crate::execute::Host;
 use crate::session::Session;
-use crate::syntax::mysql::ddl::programs::ProgramKind;
-use crate::syntax::mysql::named_tables;
-use crate::syntax::tables::TriggerEvent;
-use crate::syntax::with_large_stack;
 
 /// What a name means within a program.
 fn resolved(path: &[String], program: &FullName) -> Option<FullName> {

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState, Type};
-
-use crate::catalog::mysql::Collation;
-use crate::client::MySqlState;
-use crate::execute::Host;
-use crate::session::{Outcome, Parameter, Request, Session};
-use crate::settings::{Settings, SystemVariable, unsigned};
-use crate::syntax::mysql::{
+use aurora_session::Host;
+use aurora_sql_catalog::mysql::Collation;
+use aurora_sql_syntax::mysql::{
     Given, Scope, Variable, for_variables, of_expressions, placeholder_count, variables_in,
 };
+use aurora_sql_system::client::MySqlState;
+use aurora_sql_system::settings::{Settings, SystemVariable, unsigned};
+
+use crate::session::{Outcome, Parameter, Request, Session};
 
 const OF_BINARY_LOG: [&str; 6] = [
     "log_bin",

@@ -6,10 +6,9 @@ use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
+use aurora_sql_system::client::Notification;
 use parking_lot::Mutex;
 use rustc_hash::FxHashSet;
-
-use crate::client::Notification;
 
 /// A listener that falls further behind fails, so it can neither fill the memory nor hold the senders up.
 const BYTES_MAX: usize = 64 << 20;

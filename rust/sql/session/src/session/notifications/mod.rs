@@ -13,7 +13,10 @@ use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState, truncated};
-use aurora_session::Transaction;
+use aurora_session::{Host, Transaction, Via};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_system::client::{CHANNEL_BYTES_MAX, ChannelRequest, Notification};
+use aurora_sql_system::settings::Settings;
 use rustc_hash::FxHashSet;
 
 pub(super) use relay::SharedRelay;
@@ -23,10 +26,6 @@ use super::database::SqlDatabase;
 use super::outcome::Outcome;
 use super::request::{Parameter, Request};
 use super::triggers::fire_deferred;
-use crate::client::{CHANNEL_BYTES_MAX, ChannelRequest, Notification};
-use crate::error::fail;
-use crate::execute::{Host, Via};
-use crate::settings::Settings;
 use inbox::Inbox;
 use relay::Relay;
 

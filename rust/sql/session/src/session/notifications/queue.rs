@@ -11,11 +11,9 @@ use std::time::Duration;
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{Attempt, LockMode, LockWaitPolicy, RangeSpec, Table, TableSpec};
 use aurora_page::{DataType, KeyBuf, Schema, Value};
-use aurora_session::{Database, LongValues, Transaction};
-
-use crate::client::Notification;
-use crate::error::OrSql;
-use crate::execute::Via;
+use aurora_session::{Database, LongValues, Transaction, Via};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_system::client::Notification;
 
 const TABLE: &str = "aurora.internal.notifications";
 /// No table has this name. The lock of the table itself would also keep out the deletion of old rows.

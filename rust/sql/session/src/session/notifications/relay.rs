@@ -6,13 +6,12 @@ use std::{io, process, thread};
 
 use aurora_datum::{Result, SqlState};
 use aurora_page::Lsn;
-use aurora_session::{Database, Thread, Transaction, Waiter};
+use aurora_session::{Database, Thread, Transaction, Via, Waiter};
+use aurora_sql_catalog::error::OrSql;
 use parking_lot::Mutex;
 
 use super::inbox::Inbox;
 use super::queue::{Position, Queue};
-use crate::error::OrSql;
-use crate::execute::Via;
 
 /// How often it looks for the commits of other processes. Without a new commit, that only compares two numbers.
 const POLL: Duration = Duration::from_millis(10);

@@ -4,21 +4,24 @@ use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState, Volatility};
 use aurora_engine::{Attempt, Txn};
-use aurora_session::Engine;
+use aurora_session::{Engine, Host, Via};
+use aurora_sql_binder::Namespace;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{EngineCatalog, Language};
+use aurora_sql_execute::{Evaluator, Returned, RowFile, TriggerData};
+use aurora_sql_plan::{RoutineCall, Statement};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{Control, CursorOptions, Direction, Named, first_word, with_large_stack};
+use aurora_sql_system::client::{Assignment, Client, Notice};
+use aurora_sql_system::settings::Settings;
 
 use super::caller_view::CallerView;
 use super::inner::Shared;
 use super::instances::Kept;
 use super::repeated::RepeatedChanges;
-use crate::bind::Namespace;
-use crate::catalog::{EngineCatalog, Language};
-use crate::client::{Assignment, Client, Notice};
-use crate::error::{OrSql, fail};
-use crate::execute::{Evaluator, Host, Returned, RowFile, TriggerData, Via};
 use crate::interpreter::{
     self, Answer, Backend, CursorUse, Embedded, Instance, MySqlBackend, Origin, Wanted,
 };
-use crate::plan::{RoutineCall, Statement};
 use crate::session::connection::Session;
 use crate::session::cursor::Cursor;
 use crate::session::outcome::Outcome;
@@ -26,8 +29,6 @@ use crate::session::planning::Command;
 use crate::session::prepared::Prepared;
 use crate::session::request::{Embedding, Parameter, Reading, Request};
 use crate::session::schema_change::SchemaChange;
-use crate::settings::Settings;
-use crate::syntax::{Control, CursorOptions, Direction, Named, first_word, with_large_stack};
 
 const INVALID_TERMINATION: SqlState = SqlState("2D000");
 

@@ -2,10 +2,8 @@
 
 use aurora_datum::Result;
 use aurora_engine::{Attempt, Frozen, Snapshot, Txn};
-use aurora_session::{Engine, Transaction};
-
-use crate::error::OrSql;
-use crate::execute::{Host, Via};
+use aurora_session::{Engine, Host, Transaction, Via};
+use aurora_sql_catalog::error::OrSql;
 
 pub(super) struct CallerView {
     snapshot: Snapshot,

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
+use aurora_session::{Host, Via};
+use aurora_sql_catalog::mysql::{Granted, Scope, no_definer};
+use aurora_sql_catalog::{Catalog, EngineCatalog, Guarded, Object, Objects, User, present_objects};
+use aurora_sql_execute::TriggerData;
+use aurora_sql_syntax::Privileges;
+use aurora_sql_syntax::error::fail;
 
-use crate::catalog::mysql::{Granted, Scope, no_definer};
-use crate::catalog::{Catalog, EngineCatalog, Guarded, Object, Objects, User, present_objects};
-use crate::error::fail;
-use crate::execute::{Host, TriggerData, Via};
 use crate::session::connection::Session;
-use crate::syntax::Privileges;
 
 impl Session {
     fn present_roles(&self, host: &dyn Host) -> Result<Arc<Objects>> {

@@ -7,21 +7,21 @@ use std::sync::{Arc, LazyLock};
 
 use aurora_datum::{Datum, Error, Result, Volatility};
 use aurora_engine::{Table, TableList};
-use aurora_session::Database;
+use aurora_session::{Database, Via};
+use aurora_sql_binder::{Namespace, bind_named};
+use aurora_sql_catalog::{Catalog, Objects, SqlTable, User};
+use aurora_sql_execute::{
+    Evaluator, Execution, Invocation, Returned, RowFile, check_routine_depth,
+};
+use aurora_sql_plan::Statement;
+use aurora_sql_planner::{SampleCache, Statistics, Values, optimize};
+use aurora_sql_syntax::{Dialect, Direction, Parsed, first_word, with_large_stack};
+use aurora_sql_system::client::Notice;
+use aurora_sql_system::settings::Settings;
 
 use super::backend::not_volatile;
 use super::instances::{Kept, KeptInstances};
-use crate::bind::{Namespace, bind_named};
-use crate::catalog::{Catalog, Objects, SqlTable, User};
-use crate::client::Notice;
-use crate::execute::{
-    Evaluator, Execution, Invocation, Returned, RowFile, Via, check_routine_depth,
-};
 use crate::interpreter::{self, Answer, Backend, CursorUse, Embedded, Instance, Origin, Wanted};
-use crate::optimize::{SampleCache, Statistics, Values, optimize};
-use crate::plan::Statement;
-use crate::settings::Settings;
-use crate::syntax::{Dialect, Direction, Parsed, first_word, with_large_stack};
 
 /// Each statement in a recursion adds to the chain of checks for an interrupt, which must fit on the stack.
 const STATEMENT_DEPTH_MAX: usize = 200;

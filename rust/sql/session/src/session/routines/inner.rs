@@ -5,18 +5,18 @@ use std::sync::{Arc, Weak};
 
 use aurora_datum::{Error, Result};
 use aurora_session::Transaction;
+use aurora_sql_catalog::SearchPath;
+use aurora_sql_syntax::Dialect;
+use aurora_sql_system::client::{Assignment, SessionState};
+use aurora_sql_system::settings::Settings;
 use parking_lot::Mutex;
 
 use super::instances::KeptInstances;
-use crate::catalog::SearchPath;
-use crate::client::{Assignment, SessionState};
 use crate::session::connection::{Block, Session};
 use crate::session::database::SqlDatabase;
 use crate::session::portals::Portals;
 use crate::session::statements::Statements;
 use crate::session::temporary::Temporary;
-use crate::settings::Settings;
-use crate::syntax::Dialect;
 
 /// What a session and all its inner sessions can reach.
 #[derive(Default)]

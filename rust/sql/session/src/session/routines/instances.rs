@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use aurora_sql_binder::ParameterNames;
+use aurora_sql_catalog::SearchPath;
+use aurora_sql_execute::TriggerData;
+use aurora_sql_plan::{RoutineCall, Statement};
 use parking_lot::{Mutex, MutexGuard};
 use rustc_hash::FxHashMap;
 
-use crate::bind::ParameterNames;
-use crate::catalog::SearchPath;
-use crate::execute::TriggerData;
 use crate::interpreter::Instance;
-use crate::plan::{RoutineCall, Statement};
 use crate::session::prepared::Prepared;
 
 /// A cache is emptied when the bodies in it have more text than this. Each counts for at least `ENTRY_BYTES`.

@@ -2,10 +2,10 @@
 //! and locks no further rows.
 
 use aurora_datum::{Result, SqlState};
+use aurora_sql_execute::RowFile;
+use aurora_sql_syntax::error::fail;
 
 use super::backend::InSession;
-use crate::error::fail;
-use crate::execute::RowFile;
 use crate::interpreter::{Answer, Origin, Wanted};
 use crate::session::cursor::Cursor;
 use crate::session::outcome::Outcome;

@@ -5,24 +5,24 @@ use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState, Volatility};
 use aurora_engine::{Attempt, Txn};
-use aurora_session::Engine;
+use aurora_session::{Engine, Host, Via};
+use aurora_sql_binder::Namespace;
+use aurora_sql_catalog::error::{OrSql, Signaled};
+use aurora_sql_catalog::routines::StoredProgram;
+use aurora_sql_catalog::{Objects, RoutineKind};
+use aurora_sql_execute::{Invocation, Returned, TriggerData, is_within_write};
+use aurora_sql_plan::RoutineCall;
+use aurora_sql_syntax::{Dialect, with_large_stack};
+use aurora_sql_system::client::SessionState;
+use aurora_sql_system::settings::{Settings, SystemVariable};
 
 use super::backend::{Caller, Entry, InSession};
 use super::detached::WithoutTables;
 use super::instances::Kept;
-use crate::bind::Namespace;
-use crate::catalog::routines::StoredProgram;
-use crate::catalog::{Objects, RoutineKind};
-use crate::client::SessionState;
-use crate::error::{OrSql, Signaled};
-use crate::execute::{Host, Invocation, Returned, TriggerData, Via, is_within_write};
 use crate::interpreter::{Answer, Instance, MySqlBackend, Wanted};
-use crate::plan::RoutineCall;
 use crate::session::connection::Session;
 use crate::session::request::Request;
 use crate::session::running::is_from_schema_change;
-use crate::settings::{Settings, SystemVariable};
-use crate::syntax::{Dialect, with_large_stack};
 
 fn variable<'s>(settings: &'s Settings, name: &str) -> Result<&'s str> {
     Ok(match settings.others.get(name) {

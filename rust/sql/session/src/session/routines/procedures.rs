@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Error, Result, SqlState, interrupt};
+use aurora_sql_catalog::{Language, Object, ObjectBody, Routine, RoutineKind};
+use aurora_sql_execute::{Invocation, Returned, Timed, in_routine};
+use aurora_sql_plan::RoutineCall;
+use aurora_sql_syntax::error::{fail, undefined_object};
 
 use super::backend::{Caller, Entry};
-use crate::catalog::{Language, Object, ObjectBody, Routine, RoutineKind};
-use crate::error::{fail, undefined_object};
-use crate::execute::{Invocation, Returned, Timed, in_routine};
 use crate::interpreter::Origin;
-use crate::plan::RoutineCall;
 use crate::session::connection::Session;
 use crate::session::outcome::Outcome;
 use crate::session::planning::{Command, Data};

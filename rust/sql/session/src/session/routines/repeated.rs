@@ -7,12 +7,13 @@ use std::sync::Arc;
 
 use aurora_datum::Result;
 use aurora_engine::{Attempt, Isolation};
+use aurora_session::Via;
+use aurora_sql_binder::ParameterNames;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_execute::{Inputs, RepeatedChange, RowFile};
+use aurora_sql_plan::{Action, Statement};
 
-use crate::bind::ParameterNames;
-use crate::error::OrSql;
-use crate::execute::{Inputs, RepeatedChange, RowFile, Via};
 use crate::interpreter::{Answer, Origin};
-use crate::plan::{Action, Statement};
 use crate::session::connection::Session;
 use crate::session::planning::Data;
 use crate::session::prepared::Prepared;

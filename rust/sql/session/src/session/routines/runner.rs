@@ -6,19 +6,19 @@ use std::time::Duration;
 
 use aurora_datum::{Datum, Result, Volatility, interrupt};
 use aurora_engine::{Attempt, Txn};
-use aurora_session::{Engine, Transaction};
+use aurora_session::{Engine, Host, Transaction, Via};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_execute::{
+    Invocation, Returned, RoutineRunner, Timed, Unread, install_default_runner,
+};
+use aurora_sql_system::settings::{IDENTITY, Settings};
 use parking_lot::Mutex;
 
 use super::backend::{Caller, Entry};
 use super::detached;
 use super::inner::in_postgres_dialect;
-use crate::error::OrSql;
-use crate::execute::{
-    Host, Invocation, Returned, RoutineRunner, Timed, Unread, Via, install_default_runner,
-};
 use crate::session::connection::Session;
 use crate::session::database::SqlDatabase;
-use crate::settings::{IDENTITY, Settings};
 
 /// Its database has the settings that hold the runner, so the reference is weak.
 struct Runner(Weak<SqlDatabase>);

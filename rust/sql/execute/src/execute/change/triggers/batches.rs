@@ -8,17 +8,17 @@ use std::mem::take;
 
 use aurora_datum::{Body, Datum, Result, SqlState};
 use aurora_page::Value;
+use aurora_sql_catalog::error::cluster_cause;
+use aurora_sql_plan::{ChangeKind, Expr, ExprKind, Plan};
+use aurora_sql_syntax::tables::TriggerEvent::Insert;
 
 use super::set::TriggerSet;
-use crate::error::cluster_cause;
 use crate::execute::Series;
 use crate::execute::change::Changer;
 use crate::execute::change::write::{assign_auto_increment, insert_all};
 use crate::execute::env::Env;
 use crate::execute::rows::restore;
 use crate::execute::spill::RowQueue;
-use crate::plan::{ChangeKind, Expr, ExprKind, Plan};
-use crate::syntax::tables::TriggerEvent::Insert;
 
 /// Fewer rows are not worth a batch.
 const SOURCE_ROWS_MIN: usize = 32;

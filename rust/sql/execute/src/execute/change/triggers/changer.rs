@@ -2,6 +2,8 @@
 
 use aurora_datum::{Datum, Error, Field, Result, SqlState};
 use aurora_engine::TriggeredAction;
+use aurora_sql_plan::{ChangeKind, ConflictAction, Slot};
+use aurora_sql_syntax::tables::TriggerEvent::{self, Delete, Insert, Update};
 
 use super::set::TriggerSet;
 use super::{Events, Firing};
@@ -12,8 +14,6 @@ use crate::execute::lock::key_in_slots;
 use crate::execute::routine_depth;
 use crate::execute::rows::restore;
 use crate::execute::spill::RowQueue;
-use crate::plan::{ChangeKind, ConflictAction, Slot};
-use crate::syntax::tables::TriggerEvent::{self, Delete, Insert, Update};
 
 /// What a change does to its target, for the choice of triggers.
 #[derive(Default)]

@@ -4,11 +4,11 @@
 //! the SQL layer tests the row just before the write, on the path that fires triggers.
 
 use aurora_datum::{Datum, Error, Result};
+use aurora_sql_plan::Expr;
+use aurora_sql_system::check_violation;
 
 use super::Firing;
 use crate::execute::evaluating;
-use crate::plan::Expr;
-use crate::system::check_violation;
 
 pub struct SessionCheck {
     pub name: String,

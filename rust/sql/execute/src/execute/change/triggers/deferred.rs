@@ -8,18 +8,19 @@ use std::sync::{Arc, Weak};
 
 use aurora_datum::{Context, Datum, Result, SqlState};
 use aurora_engine::{Attempt, Table, Timing};
-use aurora_session::{CommitStage, Transaction};
+use aurora_session::{CommitStage, Host, Transaction, Via};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{Catalog, Trigger, no_relation, short_name};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::tables::TriggerEvent;
+use aurora_sql_system::settings::Settings;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 use super::set::{Images, TriggerSet};
 use super::{Firing, TriggerSupport};
-use crate::catalog::{Catalog, Trigger, no_relation, short_name};
-use crate::error::{OrSql, fail};
+use crate::execute::RowFile;
 use crate::execute::env::internal;
-use crate::execute::{Host, RowFile, Via};
-use crate::settings::Settings;
-use crate::syntax::tables::TriggerEvent;
 
 #[derive(Clone)]
 pub struct DeferredTriggers {

@@ -14,18 +14,18 @@ use std::sync::Arc;
 
 use aurora_datum::{Datum, Result};
 use aurora_engine::{ActionStep, Table};
+use aurora_sql_catalog::SqlTable;
+use aurora_sql_catalog::materialized::refuse_materialized;
+use aurora_sql_plan::PartitionTree;
+use aurora_sql_syntax::tables::{TriggerEvent, TriggerTiming};
+use aurora_sql_system::settings::Settings;
 
 use super::Firing;
 use super::deferred::DeferredTriggers;
 use super::set::{Images, NO_ROWS, Ready, TriggerSet};
 use super::transition::TransitionTable;
-use crate::catalog::SqlTable;
-use crate::catalog::materialized::refuse_materialized;
 use crate::execute::RowFile;
 use crate::execute::change::write::count_actions;
-use crate::plan::PartitionTree;
-use crate::settings::Settings;
-use crate::syntax::tables::{TriggerEvent, TriggerTiming};
 
 /// The triggers' state during one statement.
 pub(in crate::execute) struct Events {

@@ -29,7 +29,14 @@ use std::sync::{Arc, OnceLock};
 
 use aurora_datum::{Context, Result};
 use aurora_engine::{Attempt, Table, Txn};
-use aurora_session::{CommitWork, Engine, Transaction};
+use aurora_session::{CommitWork, Engine, Host, Transaction, Via};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{
+    Catalog, EngineCatalog, Objects, SearchPath, SqlColumn, SqlTable, TriggerCondition,
+    TriggerTarget,
+};
+use aurora_sql_plan::{Expr, PartitionTree};
+use aurora_sql_system::settings::Settings;
 
 pub(super) use changer::Intent;
 pub use checks::SessionCheck;
@@ -40,15 +47,7 @@ pub(in crate::execute) use set::is_within_trigger_of;
 pub(in crate::execute) use transition::TransitionTable;
 pub use writer::{RowsWritten, write_rows};
 
-use crate::catalog::{
-    Catalog, EngineCatalog, Objects, SearchPath, SqlColumn, SqlTable, TriggerCondition,
-    TriggerTarget,
-};
-use crate::error::OrSql;
 use crate::execute::env::internal;
-use crate::execute::{Host, Via};
-use crate::plan::{Expr, PartitionTree};
-use crate::settings::Settings;
 
 type ConditionBinder =
     fn(&dyn Catalog, &SearchPath, &TriggerTarget, &TriggerCondition) -> Result<(Expr, usize)>;

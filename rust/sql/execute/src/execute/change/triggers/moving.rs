@@ -5,17 +5,17 @@ use std::sync::Arc;
 
 use aurora_datum::{Datum, Result};
 use aurora_page::Value;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::partitions::{BOUND_CHECK, whole_key};
+use aurora_sql_plan::{Leaf, PartitionTree};
+use aurora_sql_syntax::tables::TriggerEvent;
+use aurora_sql_system::client::Event;
 
 use super::TriggerSupport;
 use super::writer::Writer;
-use crate::catalog::partitions::{BOUND_CHECK, whole_key};
-use crate::client::Event;
-use crate::error::OrSql;
 use crate::execute::env::internal;
 use crate::execute::routing::{find_leaf, no_partition_of};
 use crate::execute::{evaluate_alone, stored_value};
-use crate::plan::{Leaf, PartitionTree};
-use crate::syntax::tables::TriggerEvent;
 
 /// The stored form of a row of the partitioned table in one of its leaves. A hidden key that is a number is still null.
 fn row_in(leaf: &Leaf, row: &[Datum]) -> Result<Vec<Value>> {

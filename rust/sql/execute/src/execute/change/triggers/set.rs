@@ -8,18 +8,18 @@ use aurora_datum::{
 };
 use aurora_engine::Timing;
 use aurora_page::Value;
+use aurora_sql_catalog::{
+    Catalog, FullName, Object, ObjectBody, SqlColumn, SqlTable, Trigger, TriggerTarget, missing,
+};
+use aurora_sql_plan::{Expr, ExprKind, RoutineCall};
+use aurora_sql_syntax::ObjectKind;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::tables::{TriggerEvent, TriggerMode, TriggerTiming};
 
 use super::text_search::{keeps_vector, update_vector};
 use super::{Firing, SessionCheck, TriggerSupport};
-use crate::catalog::{
-    Catalog, FullName, Object, ObjectBody, SqlColumn, SqlTable, Trigger, TriggerTarget, missing,
-};
-use crate::error::fail;
 use crate::execute::rows::is_identical;
 use crate::execute::{Invocation, Series, TriggerData, evaluate_alone, evaluating};
-use crate::plan::{Expr, ExprKind, RoutineCall};
-use crate::syntax::ObjectKind;
-use crate::syntax::tables::{TriggerEvent, TriggerMode, TriggerTiming};
 
 thread_local! {
 /// The relations whose triggers are running on this thread.

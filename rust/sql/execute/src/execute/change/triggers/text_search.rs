@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use aurora_datum::text_search::{BuiltIn, TSVECTOR, vector_of_texts};
 use aurora_datum::{Datum, Result, SqlState, Type, cast};
+use aurora_sql_catalog::{Catalog, Trigger};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::tables::TriggerTiming;
 
 use super::Firing;
-use crate::catalog::{Catalog, Trigger};
-use crate::error::fail;
-use crate::syntax::tables::TriggerTiming;
 
 /// Whether it is such a trigger, and an update assigns no column of its document.
 pub(super) fn keeps_vector(trigger: &Trigger, updated: &[String]) -> bool {

@@ -6,18 +6,18 @@ use aurora_datum::{Datum, Result};
 use aurora_engine::{LockWaitPolicy, Table, TriggeredAction};
 use aurora_page::{KeyBuf, Value};
 use aurora_session::{LongValues, RowChange, TableHandle};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::mysql::is_made_by_mysql;
+use aurora_sql_catalog::{ADMIN, Catalog, Rights, SqlTable, primary_index};
+use aurora_sql_syntax::tables::TriggerEvent;
+use aurora_sql_system::client::Event;
+use aurora_sql_system::settings::Settings;
 
 use super::set::TriggerSet;
 use super::{Events, Firing};
-use crate::catalog::mysql::is_made_by_mysql;
-use crate::catalog::{ADMIN, Catalog, Rights, SqlTable, primary_index};
-use crate::client::Event;
-use crate::error::OrSql;
 use crate::execute::change::update_time::update_times;
 use crate::execute::rows::is_identical;
 use crate::execute::{stored_value, writing_in};
-use crate::settings::Settings;
-use crate::syntax::tables::TriggerEvent;
 
 type Assignments = Vec<(u16, Value)>;
 

@@ -6,13 +6,13 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Function, Result, Type};
+use aurora_sql_plan::{Expr, WindowCall};
 
 use super::span::{CountedFrame, Span};
 use crate::execute::aggregate::{Sums, Total};
 use crate::execute::batch::{Column, Data, Kind, Supply, Vector, evaluate, select, spread};
 use crate::execute::env::Env;
 use crate::execute::window::frame_aggregate::{FrameAggregate, Inputs};
-use crate::plan::{Expr, WindowCall};
 
 /// The results of a loop cannot spill, so only aggregates with small results have one.
 pub(super) fn aggregate_supply(function: &Function, arguments: &[Expr]) -> Supply {

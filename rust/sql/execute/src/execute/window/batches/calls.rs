@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use aurora_datum::Result;
+use aurora_sql_plan::{Expr, WindowCall, WindowFunction};
 
 use super::aggregates::{aggregate, aggregate_supply};
 use super::span::{CountedFrame, Position, Span};
@@ -13,7 +14,6 @@ use crate::execute::env::Env;
 use crate::execute::expression::integer_of;
 use crate::execute::window::calculation::bucket_of;
 use crate::execute::window::frame::Offsets;
-use crate::plan::{Expr, WindowCall, WindowFunction};
 
 /// A call that is computed for many rows at a time.
 pub(crate) struct Loop<'p> {

@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use aurora_datum::{Datum, Result, Type};
+use aurora_sql_plan::{Expr, Window};
 
 use crate::execute::batch::{Batch, Collected, Column, Data, KeyedLayout, Vector, keep_equal};
 use crate::execute::env::Env;
@@ -15,7 +16,6 @@ use crate::execute::sort::columns::{
 use crate::execute::sort::sorter::Sorter;
 use crate::execute::threads::in_parallel;
 use crate::execute::window::sort_keys;
-use crate::plan::{Expr, Window};
 
 /// About the most that the result of a call takes. Its arguments reuse the memory of the sort.
 const RESULT_BYTES: usize = size_of::<Datum>() + size_of::<u32>();

@@ -5,12 +5,12 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use aurora_datum::Result;
+use aurora_sql_plan::{Frame, FrameBound, FrameExclusion, FrameUnit};
 
 use super::sorted::SortedColumns;
 use crate::execute::batch::{Batch, rows_where};
 use crate::execute::env::Env;
 use crate::execute::window::frame::{Offsets, Side, distance};
-use crate::plan::{Frame, FrameBound, FrameExclusion, FrameUnit};
 
 /// Rows that a loop visits between two checks for an interrupt.
 const CHECK_ROWS: usize = 1 << 14;

@@ -1,16 +1,16 @@
 //! CREATE AGGREGATE.
 
 use aurora_datum::{Datum, Declared, Error, Result, SqlState, Type, Volatility};
+use aurora_sql_binder::{Support, bind_support};
+use aurora_sql_catalog::routines::{Aggregation, Callee};
+use aurora_sql_catalog::{Guarded, Routine};
+use aurora_sql_syntax::Privileges;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::routines::NewAggregate;
 
 use super::create::check_deducible;
 use super::invalid;
-use crate::bind::{Support, bind_support};
-use crate::catalog::routines::{Aggregation, Callee};
-use crate::catalog::{Guarded, Routine};
-use crate::error::fail;
 use crate::schema::Ddl;
-use crate::syntax::Privileges;
-use crate::syntax::routines::NewAggregate;
 
 /// The type with which the functions of an aggregate are looked up. A polymorphic type is tried with `uuid`, which has no
 /// implicit casts, so that it finds polymorphic functions.

@@ -3,13 +3,13 @@
 use std::cell::Cell;
 
 use aurora_datum::{Coercion, Declared, Error, Result, Type, coercion, quoted};
+use aurora_sql_binder::{Namespace, bind_body_statement, stored_body_statement};
+use aurora_sql_catalog::routines::BodyNames;
+use aurora_sql_catalog::{BodyForm, FullName, Language, Object, Routine, Use, Used};
+use aurora_sql_syntax::{Mentions, Parsed, statements, with_types};
 
 use super::{INVALID_DEFINITION, invalid};
-use crate::bind::{Namespace, bind_body_statement, stored_body_statement};
-use crate::catalog::routines::BodyNames;
-use crate::catalog::{BodyForm, FullName, Language, Object, Routine, Use, Used};
 use crate::schema::{Ddl, is_schema_change};
-use crate::syntax::{self, Mentions, Parsed, statements, with_types};
 
 fn qualified(name: &FullName) -> String {
     format!("{}.{}", quoted(&name.schema), quoted(&name.name))
@@ -60,7 +60,7 @@ fn with_new_name(text: &str, old: &FullName, new: &FullName) -> String {
     let is_old = |parts: &[String]| matches!(parts, [schema, name] if *schema == old.schema && *name == old.name);
     with_types(text, &|written, _| {
         let is_renamed = Cell::new(false);
-        let (ty, _) = syntax::type_of(written, &|parts| {
+        let (ty, _) = aurora_sql_syntax::type_of(written, &|parts| {
             is_renamed.set(is_old(parts));
             Ok(Some(Type::Record))
         })
@@ -73,14 +73,14 @@ fn with_new_name(text: &str, old: &FullName, new: &FullName) -> String {
 
 /// The names and types of a routine's inputs, unless it is polymorphic.
 fn arguments_of(routine: &Routine) -> Option<Vec<(String, Type)>> {
-    let argument = |of: &crate::catalog::Parameter| Some((of.name.clone(), of.ty.exact()?));
+    let argument = |of: &aurora_sql_catalog::Parameter| Some((of.name.clone(), of.ty.exact()?));
     routine.inputs().map(argument).collect()
 }
 
 /// The tree of a statement of a body, unless it is bound only when it runs.
 fn bindable(text: &str) -> Result<Option<Box<sqlparser::ast::Statement>>> {
-    let is_call = syntax::first_word(text).eq_ignore_ascii_case("call");
-    Ok(match syntax::parse(text)? {
+    let is_call = aurora_sql_syntax::first_word(text).eq_ignore_ascii_case("call");
+    Ok(match aurora_sql_syntax::parse(text)? {
         Parsed::Sql(tree) if !is_schema_change(&tree) && !is_call => Some(tree),
         _ => None,
     })
@@ -104,7 +104,7 @@ impl Ddl<'_> {
                 );
                 let (catalog, own_path) = (self.catalog()?, self.own_path(routine));
                 let names = Namespace::new(&catalog, own_path.as_ref().unwrap_or(self.path()))?;
-                crate::bind::bind_variable_types(
+                aurora_sql_binder::bind_variable_types(
                     &names,
                     &program,
                     (&parameters, &Type::Record.into()),
@@ -126,7 +126,7 @@ impl Ddl<'_> {
     }
 
     /// The search path of a routine's SET clause, if it has one.
-    fn own_path(&self, routine: &Routine) -> Option<crate::catalog::SearchPath> {
+    fn own_path(&self, routine: &Routine) -> Option<aurora_sql_catalog::SearchPath> {
         let (_, text) = routine.settings.iter().find(|of| of.0 == "search_path")?;
         self.path().with_text(text)
     }
@@ -227,7 +227,7 @@ impl Ddl<'_> {
                 .and_then(|of| of.type_called(parts)))
         };
         Ok(with_types(text, &|written, _| {
-            let (ty, _) = syntax::type_of(written, &defined).ok()?;
+            let (ty, _) = aurora_sql_syntax::type_of(written, &defined).ok()?;
             Some(
                 qualified(&objects.get(ty.defined_oid()?)?.name)
                     + ty.element().map_or("", |_| "[]"),

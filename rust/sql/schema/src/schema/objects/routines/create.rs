@@ -3,21 +3,22 @@
 use std::sync::Arc;
 
 use aurora_datum::{Declared, Error, Field, Result, SqlState, Type};
-use sqlparser::ast::DataType;
-
-use super::{DUPLICATE_FUNCTION, INVALID_DEFINITION, invalid};
-use crate::bind::{bind_parameter_default, bind_row_type};
-use crate::catalog::routines::BodyForm;
-use crate::catalog::{
+use aurora_sql_binder::{bind_parameter_default, bind_row_type};
+use aurora_sql_catalog::error::no_column_in;
+use aurora_sql_catalog::routines::BodyForm;
+use aurora_sql_catalog::{
     Language, Object, ObjectBody, PG_CATALOG, Parameter, ParameterMode, Routine, RoutineKind,
     is_removed_setting, no_relation,
 };
-use crate::error::{fail, no_column_in, undefined_object};
+use aurora_sql_syntax::error::{fail, undefined_object};
+use aurora_sql_syntax::routines::{NewParameter, NewRoutine, RoutineOptions, TypeName};
+use aurora_sql_syntax::tables::Persistence;
+use aurora_sql_syntax::{SettingChange, name_parts};
+use aurora_sql_system::settings::canonical_name;
+use sqlparser::ast::DataType;
+
+use super::{DUPLICATE_FUNCTION, INVALID_DEFINITION, invalid};
 use crate::schema::Ddl;
-use crate::settings::canonical_name;
-use crate::syntax::routines::{NewParameter, NewRoutine, RoutineOptions, TypeName};
-use crate::syntax::tables::Persistence;
-use crate::syntax::{self, SettingChange, name_parts};
 
 const PARAMETERS_MAX: usize = 100;
 
@@ -294,7 +295,7 @@ impl Ddl<'_> {
             other => other.to_string().to_ascii_lowercase(),
         };
         let name = name.trim_start_matches(&format!("{PG_CATALOG}."));
-        syntax::refuse(&[(
+        aurora_sql_syntax::refuse(&[(
             ["cstring", "event_trigger", "internal"].contains(&name),
             &format!("type {name}"),
         )])?;
@@ -305,7 +306,9 @@ impl Ddl<'_> {
             Some(object) => Ok(self.share_type(object)?.type_called(parts)),
             None => row_type(parts),
         };
-        Ok(Declared::Exact(syntax::type_of(data_type, &defined)?.0))
+        Ok(Declared::Exact(
+            aurora_sql_syntax::type_of(data_type, &defined)?.0,
+        ))
     }
 
     pub(super) fn apply_options(

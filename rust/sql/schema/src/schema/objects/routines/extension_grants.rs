@@ -3,14 +3,14 @@
 use std::sync::Arc;
 
 use aurora_datum::{Result, overloads};
-
-use crate::catalog::{
+use aurora_sql_catalog::{
     Grant, Guarded, OTHER_FUNCTIONS, Object, RoutineKind, extension_function_oid,
 };
+use aurora_sql_syntax::routines::Signature;
+use aurora_sql_syntax::{Granting, Privileges, Securable};
+
 use crate::schema::Ddl;
 use crate::schema::objects::grants::apply;
-use crate::syntax::routines::Signature;
-use crate::syntax::{Granting, Privileges, Securable};
 
 impl Ddl<'_> {
     /// The extension and the OID of the function that a signature names, unless a stored routine has that signature.

@@ -13,16 +13,16 @@ mod users;
 use std::sync::Arc;
 
 use aurora_datum::{Error, Field, Result, SqlState};
+use aurora_sql_catalog::{
+    Guarded, Object, ObjectBody, ParameterMode, Routine, RoutineKind, is_system_schema,
+};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::routines::{RoutineAction, RoutineStatement, Signature, routine_mark};
+use aurora_sql_syntax::{GrantTarget, ObjectKind, Securable};
 
 pub(super) use users::{bodies_naming, bodies_that, callers, routines_using};
 
-use crate::catalog::{
-    Guarded, Object, ObjectBody, ParameterMode, Routine, RoutineKind, is_system_schema,
-};
-use crate::error::fail;
 use crate::schema::Ddl;
-use crate::syntax::routines::{RoutineAction, RoutineStatement, Signature, routine_mark};
-use crate::syntax::{GrantTarget, ObjectKind, Securable};
 
 const DUPLICATE_FUNCTION: SqlState = SqlState("42723");
 const INVALID_DEFINITION: SqlState = SqlState("42P13");
@@ -270,7 +270,7 @@ impl Ddl<'_> {
             let object = found.object().ok()?;
             Some((object.clone(), object.as_routine()?.clone()))
         });
-        newest.ok_or_else(|| crate::catalog::missing(ObjectKind::Function, &object.name.name))
+        newest.ok_or_else(|| aurora_sql_catalog::missing(ObjectKind::Function, &object.name.name))
     }
 
     /// The routine that already has the name and the input types of another.

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use aurora_datum::{Declared, Error, Result, SqlState, Type, coercion, comparison_type, quoted};
-
-use super::{DUPLICATE_FUNCTION, is_of_kind};
-use crate::catalog::routines::{BodyForm, CAST_NAME};
-use crate::catalog::{
+use aurora_sql_catalog::routines::{BodyForm, CAST_NAME};
+use aurora_sql_catalog::{
     FullName, Guarded, Language, Object, ObjectBody, PG_CATALOG, Routine, RoutineKind,
 };
-use crate::error::fail;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::refuse;
+use aurora_sql_syntax::routines::{NewRoutine, routine_mark};
+use aurora_sql_syntax::tables::Persistence;
+
+use super::{DUPLICATE_FUNCTION, is_of_kind};
 use crate::schema::Ddl;
-use crate::syntax::refuse;
-use crate::syntax::routines::{NewRoutine, routine_mark};
-use crate::syntax::tables::Persistence;
 
 /// Sorts, indexes and IN would not follow another meaning of a comparison.
 fn replaces_comparison(symbol: &str, operator: &Routine) -> bool {

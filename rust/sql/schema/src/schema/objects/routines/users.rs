@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use aurora_datum::{Result, Volatility};
 use aurora_engine::Table;
+use aurora_sql_catalog::{Guarded, Object, ObjectBody, Objects, Routine, Use, Used};
+use aurora_sql_syntax::routines::marked_routines;
+use aurora_sql_syntax::{Privileges, object_oids, relation_oids};
+use aurora_sql_system::Directory;
 
-use crate::catalog::{Guarded, Object, ObjectBody, Objects, Routine, Use, Used};
 use crate::schema::Ddl;
 use crate::schema::objects::dependents::{expressions_with, tables, types_that, views_where};
 use crate::schema::objects::item::Item;
-use crate::syntax::routines::marked_routines;
-use crate::syntax::{Privileges, object_oids, relation_oids};
-use crate::system::Directory;
 
 /// The routines that name the type, the relation or the routine with an OID.
 pub(in crate::schema) fn routines_using(directory: &Directory, oid: u32) -> Vec<Item> {
@@ -160,7 +160,7 @@ impl Ddl<'_> {
         let versions = [before, &*objects]
             .into_iter()
             .filter_map(|of| of.get(object.oid));
-        let is_schema = object.kind() == crate::syntax::ObjectKind::Schema;
+        let is_schema = object.kind() == aurora_sql_syntax::ObjectKind::Schema;
         let contents = objects
             .get(object.oid)
             .filter(|_| is_schema)

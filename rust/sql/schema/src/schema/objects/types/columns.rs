@@ -5,14 +5,14 @@
 
 use aurora_datum::{Error, Field, Modifier, Result, SqlState, Type};
 use aurora_engine::{Alter, CheckSpec, NewConstraint, SchemaChange, Subject, TableSpec};
+use aurora_sql_binder::{DomainRule, bind_domain_rules};
+use aurora_sql_catalog::{DOMAIN_CHECK_PREFIX, SqlColumn, is_domain_check, short_name};
+use aurora_sql_plan::Expr;
+use aurora_sql_system::about_table;
 
 use super::row_types::check_not_within_itself;
-use crate::bind::{DomainRule, bind_domain_rules};
-use crate::catalog::{DOMAIN_CHECK_PREFIX, SqlColumn, is_domain_check, short_name};
-use crate::plan::Expr;
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
-use crate::system::about_table;
 
 /// Whether earlier releases do not know the type of a column.
 fn needs_level_10(column: &SqlColumn) -> bool {

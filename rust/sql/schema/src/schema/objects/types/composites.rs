@@ -1,16 +1,17 @@
 //! CREATE TYPE ... AS (...) and the changes of its fields.
 
 use aurora_datum::{CompositeField, Definition, Error, Modifier, Result, SqlState, Type};
+use aurora_sql_catalog::error::{OrSql, already_exists, repeated_column};
+use aurora_sql_catalog::{FullName, Object, SqlColumn, short_name};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::{DomainAction, FieldAction};
 use sqlparser::ast;
 
 use super::has_type;
-use crate::catalog::{FullName, Object, SqlColumn, short_name};
-use crate::error::{OrSql, already_exists, fail, repeated_column};
 use crate::schema::Ddl;
 use crate::schema::create::check_width;
 use crate::schema::objects::dependents::view_with_type;
 use crate::schema::objects::sequences::no_column;
-use crate::syntax::{DomainAction, FieldAction};
 
 fn fields_of(object: &Object) -> Result<Vec<CompositeField>> {
     match object.as_type().and_then(Type::fields) {

@@ -1,13 +1,13 @@
 //! CREATE DOMAIN and ALTER DOMAIN.
 
 use aurora_datum::{Definition, Domain, DomainCheck, DomainExpr, Error, Result, SqlState, Type};
+use aurora_sql_binder::{bind_domain_check, bind_domain_default};
+use aurora_sql_catalog::{Object, SqlColumn};
+use aurora_sql_syntax::DomainAction;
+use aurora_sql_syntax::error::fail;
 use sqlparser::ast;
 
-use crate::bind::{bind_domain_check, bind_domain_default};
-use crate::catalog::{Object, SqlColumn};
-use crate::error::fail;
 use crate::schema::Ddl;
-use crate::syntax::DomainAction;
 
 /// A domain that is being changed, with its name.
 struct Draft<'a>(Domain, &'a str);

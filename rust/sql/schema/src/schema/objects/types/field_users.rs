@@ -1,10 +1,10 @@
 //! The routines, policies and triggers that read the fields of a composite type. They know a field by its position.
 
 use aurora_datum::{Error, Result, SqlState};
+use aurora_sql_catalog::policies::Policy;
+use aurora_sql_catalog::{Object, Trigger, Use, Used};
+use aurora_sql_syntax::error::fail;
 
-use crate::catalog::policies::Policy;
-use crate::catalog::{Object, Trigger, Use, Used};
-use crate::error::fail;
 use crate::schema::Ddl;
 
 impl Ddl<'_> {

@@ -11,13 +11,14 @@ mod row_types;
 
 use aurora_datum::{Definition, Modifier, Result, SqlState, Type, UserType};
 use aurora_engine::Table;
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::{FullName, Object, ObjectBody, internal_name, type_declaration};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::refuse;
 
 pub(super) use row_types::{is_row_type_used, row_oid};
 
-use crate::catalog::{FullName, Object, ObjectBody, internal_name, type_declaration};
-use crate::error::{OrSql, fail};
 use crate::schema::Ddl;
-use crate::syntax::refuse;
 
 /// Copies multiply with each level of nesting, and a table's definition has 64 KB for each column's type.
 const DEPTH_MAX: usize = 12;

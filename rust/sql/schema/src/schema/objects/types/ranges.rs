@@ -2,12 +2,12 @@
 
 use aurora_datum::custom::RANGES;
 use aurora_datum::{Definition, Result, SqlState, Type, UserRange, UserType};
+use aurora_sql_catalog::{ObjectBody, TextCollation};
+use aurora_sql_syntax::error::{fail, syntax_error};
+use aurora_sql_syntax::{RangeOptions, refuse};
+use aurora_sql_system::default_class_name;
 
-use crate::catalog::{ObjectBody, TextCollation};
-use crate::error::{fail, syntax_error};
 use crate::schema::Ddl;
-use crate::syntax::{RangeOptions, refuse};
-use crate::system::default_class_name;
 
 fn multirange_name(range: &str) -> String {
     match range.contains("range") {

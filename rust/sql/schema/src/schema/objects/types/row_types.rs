@@ -5,14 +5,14 @@
 
 use aurora_datum::{CompositeField, Definition, Error, Result, SqlState, Type, UserType};
 use aurora_engine::{Subject, Table};
+use aurora_sql_catalog::{ColumnDefault, SqlTable, hashed_oid, short_name};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::refuse;
+use aurora_sql_system::Relation;
 
 use super::{check_definition, has_type};
-use crate::catalog::{ColumnDefault, SqlTable, hashed_oid, short_name};
-use crate::error::fail;
 use crate::schema::Ddl;
 use crate::schema::alter::Alteration;
-use crate::syntax::refuse;
-use crate::system::Relation;
 
 const USED_NOTE: &str = "row type used";
 

@@ -3,21 +3,24 @@
 use std::cell::RefCell;
 
 use aurora_datum::{Error, Result, SqlState};
-use sqlparser::ast;
-
-use super::name_taken;
-use crate::bind::{bind_new_trigger_condition, marked_trigger_condition};
-use crate::catalog::{
+use aurora_sql_binder::{bind_new_trigger_condition, marked_trigger_condition};
+use aurora_sql_catalog::error::{no_column_in, repeated_column};
+use aurora_sql_catalog::{
     BUILT_IN_TRIGGERS, FullName, Guarded, PG_CATALOG, Trigger, TriggerCondition, TriggerConstraint,
     TriggerTarget, no_relation, visible_column,
 };
-use crate::error::{fail, no_column_in, repeated_column};
+use aurora_sql_syntax::Privileges;
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::tables::TriggerEvent::{Delete, Insert, Truncate, Update};
+use aurora_sql_syntax::tables::TriggerTiming::{After, Before, InsteadOf};
+use aurora_sql_syntax::tables::{
+    ConstraintClauses, CreateTrigger, TriggerMode, condition_with_ids,
+};
+use sqlparser::ast;
+
+use super::name_taken;
 use crate::schema::Ddl;
 use crate::schema::constraints::timing;
-use crate::syntax::Privileges;
-use crate::syntax::tables::TriggerEvent::{Delete, Insert, Truncate, Update};
-use crate::syntax::tables::TriggerTiming::{After, Before, InsteadOf};
-use crate::syntax::tables::{ConstraintClauses, CreateTrigger, TriggerMode, condition_with_ids};
 
 /// Fails with the first message whose rule is broken.
 fn check_rules(state: SqlState, rules: &[(bool, &str)]) -> Result<()> {

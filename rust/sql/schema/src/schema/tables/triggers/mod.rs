@@ -7,15 +7,16 @@ use std::sync::Arc;
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::{HAS_TRIGGERS, Subject, Table};
+use aurora_sql_catalog::error::OrSql;
+use aurora_sql_catalog::materialized::is_materialized;
+use aurora_sql_catalog::{Object, TRIGGER_NOTE, Trigger, TriggerTarget, no_relation, short_name};
+use aurora_sql_execute::{DeferredTriggers, Firing, with_truncate_triggers};
+use aurora_sql_syntax::error::fail;
+use aurora_sql_syntax::tables::{TriggerAction, TriggerMode, TriggerStatement};
+use aurora_sql_syntax::{ObjectKind, Privileges};
 
-use crate::catalog::materialized::is_materialized;
-use crate::catalog::{Object, TRIGGER_NOTE, Trigger, TriggerTarget, no_relation, short_name};
-use crate::error::{OrSql, fail};
-use crate::execute::{DeferredTriggers, Firing, with_truncate_triggers};
 use crate::schema::Ddl;
 use crate::schema::objects::{Found, Wanted};
-use crate::syntax::tables::{TriggerAction, TriggerMode, TriggerStatement};
-use crate::syntax::{ObjectKind, Privileges};
 
 /// An annotation's length is stored in two bytes.
 const NOTE_BYTES_MAX: usize = 60_000;

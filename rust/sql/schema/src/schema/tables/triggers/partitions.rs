@@ -2,12 +2,12 @@
 
 use aurora_datum::{Error, Result, SqlState};
 use aurora_engine::Table;
+use aurora_sql_catalog::partitions::parent_id;
+use aurora_sql_catalog::{Trigger, TriggerTarget, column_with_id};
+use aurora_sql_syntax::{refuse, with_column_names};
 
 use super::name_taken;
-use crate::catalog::partitions::parent_id;
-use crate::catalog::{Trigger, TriggerTarget, column_with_id};
 use crate::schema::Ddl;
-use crate::syntax::{refuse, with_column_names};
 
 /// Refuses to drop or to rename a copy.
 pub(super) fn check_is_own(trigger: &Trigger, verb: &str, state: SqlState) -> Result<()> {
@@ -44,7 +44,7 @@ impl Ddl<'_> {
             .find(|of| of.name == name);
         let partitions = self.lock_partitions(table)?;
         partitions.iter().try_for_each(|of| {
-            crate::recurse(|| self.copy_trigger(table, of.name(), old.as_ref(), new))
+            aurora_sql_syntax::recurse(|| self.copy_trigger(table, of.name(), old.as_ref(), new))
         })
     }
 

@@ -1,0 +1,43 @@
+//! PostgreSQL's names for the functions behind operators, such as `int4pl`. Aggregates are often made from them.
+
+use aurora_datum::{Coercion, Result, Type, coercion};
+use aurora_sql_plan::Expr;
+
+use crate::bind::Binder;
+
+#[rustfmt::skip]
+const TYPES: [(&str, Type); 7] = [
+    ("int2", Type::Int2), ("int4", Type::Int4), ("int8", Type::Int8), ("float4", Type::Float4), ("float8", Type::Float8),
+    ("numeric_", Type::Numeric), ("text", Type::Text),
+];
+
+#[rustfmt::skip]
+const OPERATIONS: [(&str, &str); 15] = [
+    ("pl", "+"), ("add", "+"), ("mi", "-"), ("sub", "-"), ("mul", "*"), ("div", "/"), ("and", "&"), ("or", "|"), ("cat", "||"),
+    ("eq", "="), ("ne", "<>"), ("lt", "<"), ("le", "<="), ("gt", ">"), ("ge", ">="),
+];
+
+impl Binder<'_> {
+    /// Binds a call, if it has such a name and its arguments fit.
+    pub(in crate::bind) fn operator_by_name(
+        &mut self,
+        name: &str,
+        arguments: &[Expr],
+    ) -> Result<Option<Expr>> {
+        let found = TYPES.iter().find_map(|(prefix, ty)| {
+            let suffix = name.strip_prefix(prefix)?;
+            Some((*ty, OPERATIONS.iter().find(|of| of.0 == suffix)?.1))
+        });
+        match (found, arguments) {
+            (Some((ty, symbol)), [left, right])
+                if arguments
+                    .iter()
+                    .all(|of| coercion(of.ty, ty) == Some(Coercion::Implicit)) =>
+            {
+                let (left, right) = (self.cast(left.clone(), ty)?, self.cast(right.clone(), ty)?);
+                self.infix(left, symbol, right).map(Some)
+            }
+            _ => Ok(None),
+        }
+    }
+}

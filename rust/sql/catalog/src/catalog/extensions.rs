@@ -1,0 +1,47 @@
+//! The extensions that a database has installed.
+//!
+//! Each is an object in the schema that holds its functions. If it has a type, the lookup of types finds that object too.
+
+use std::sync::Arc;
+
+use aurora_datum::Extension;
+use aurora_sql_syntax::ObjectKind;
+
+use super::objects::{Object, Objects};
+
+impl Objects {
+    /// All but `plpgsql`, which is not stored.
+    pub fn extensions(&self, database: &str) -> impl Iterator<Item = &Arc<Object>> {
+        self.of_kind(ObjectKind::Extension)
+            .filter(move |of| of.name.database == database)
+    }
+
+    pub fn extension(&self, database: &str, name: &str) -> Option<&Arc<Object>> {
+        self.extensions(database).find(|of| of.name.name == name)
+    }
+
+    /// The stored views and functions that belong to an extension. They are known by their names in its schema.
+    pub fn extension_members(&self, extension: &Object) -> Vec<Arc<Object>> {
+        if extension.name.name != Extension::STATEMENTS {
+            return Vec::new();
+        }
+        let names = ["", "_info", "_reset"].map(|end| format!("{}{end}", Extension::STATEMENTS));
+        let all = self.within(&extension.name.database, &extension.name.schema);
+        let members = all.filter(|of| match of.kind() {
+            ObjectKind::View => names[..2].contains(&of.name.name),
+            ObjectKind::Function => names.contains(&of.name.name),
+            _ => false,
+        });
+        members.cloned().collect()
+    }
+
+    /// The extension that a view or a function belongs to.
+    pub fn extension_with(&self, member: &Object) -> Option<&Arc<Object>> {
+        let has_it = |of: &&Arc<Object>| {
+            self.extension_members(of)
+                .iter()
+                .any(|own| own.oid == member.oid)
+        };
+        self.extensions(&member.name.database).find(has_it)
+    }
+}

@@ -1,0 +1,122 @@
+//! What is stored of a role.
+
+use aurora_sql_syntax::RoleOptions;
+use aurora_sql_syntax::password::{MySqlVerifier, Verifier};
+use serde::{Deserialize, Serialize};
+
+use super::mysql::MySqlGrants;
+
+#[derive(Clone, Default, Debug, Serialize, Deserialize)]
+pub struct Role {
+    pub is_superuser: bool,
+    pub creates_databases: bool,
+    pub creates_roles: bool,
+    /// Whether it has the privileges of the roles that it is a member of, without SET ROLE.
+    pub inherits: bool,
+    pub can_log_in: bool,
+    /// BYPASSRLS
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub bypasses_policies: bool,
+    pub password: Option<Verifier>,
+    /// A release that does not know it drops it when it changes the role, so it never outlives its password.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mysql_password: Option<MySqlVerifier>,
+    /// The same without SHA-1. It has a name of its own, because earlier releases cannot decode that form.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sha2_password: Option<MySqlVerifier>,
+    /// Whether it has asked for `mysql_native_password`, so that each new password gets that hash too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_native_password: bool,
+    /// Whether a backtrack has brought it back as an owner. Its earlier sessions must stay dead.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub was_dropped: bool,
+    pub member_of: Vec<Membership>,
+    #[serde(
+        default,
+        rename = "wide_grants",
+        skip_serializing_if = "MySqlGrants::is_empty"
+    )]
+    pub mysql_grants: MySqlGrants,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Membership {
+    pub role: u32,
+    pub grantor: u32,
+    /// Whether the member may grant and revoke the role.
+    pub is_admin: bool,
+    /// Whether it counts only after SET ROLE. MySQL's dialect grants a role so, until it becomes a default role.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_dormant: bool,
+}
+
+impl Role {
+    /// The built-in superuser before any change.
+    pub(super) fn admin() -> Role {
+        Role {
+            is_superuser: true,
+            creates_databases: true,
+            creates_roles: true,
+            inherits: true,
+            can_log_in: true,
+            ..Role::default()
+        }
+    }
+
+    /// What MySQL's logins are checked against.
+    pub fn mysql_hashes(&self) -> Option<&MySqlVerifier> {
+        self.mysql_password.as_ref().or(self.sha2_password.as_ref())
+    }
+
+    /// The roles that are active when it logs in.
+    pub fn default_roles(&self) -> impl Iterator<Item = u32> {
+        let active = self
+            .member_of
+            .iter()
+            .filter(|of| self.inherits && !of.is_dormant);
+        active.map(|of| of.role)
+    }
+
+    /// A new role, or `old` with other attributes.
+    pub fn with(old: Option<&Role>, options: &RoleOptions) -> Role {
+        let old = old.cloned().unwrap_or(Role {
+            inherits: true,
+            ..Role::default()
+        });
+        let both = old.password.as_ref().zip(options.masked_hashes.as_ref());
+        let unmasked = both.and_then(|(verifier, text)| verifier.unmasked(text));
+        let has_native_password = options
+            .has_native_password
+            .unwrap_or(old.has_native_password);
+        let new_hashes = match &options.password {
+            Some(new) => Some(new.as_ref().and_then(|new| new.mysql.clone())),
+            None => unmasked.map(Some),
+        };
+        let (mysql_password, sha2_password) = match new_hashes {
+            None => (old.mysql_password, old.sha2_password),
+            Some(Some(new)) if has_native_password && new.native.is_some() => (Some(new), None),
+            Some(new) => (
+                None,
+                new.map(|new| MySqlVerifier {
+                    native: None,
+                    ..new
+                }),
+            ),
+        };
+        Role {
+            is_superuser: options.is_superuser.unwrap_or(old.is_superuser),
+            creates_databases: options.creates_databases.unwrap_or(old.creates_databases),
+            creates_roles: options.creates_roles.unwrap_or(old.creates_roles),
+            inherits: options.inherits.unwrap_or(old.inherits),
+            can_log_in: options.can_log_in.unwrap_or(old.can_log_in),
+            password: options.password.clone().unwrap_or(old.password),
+            mysql_password,
+            sha2_password,
+            has_native_password,
+            was_dropped: old.was_dropped && options.can_log_in != Some(true),
+            bypasses_policies: options.bypasses_policies.unwrap_or(old.bypasses_policies),
+            member_of: old.member_of,
+            mysql_grants: old.mysql_grants,
+        }
+    }
+}

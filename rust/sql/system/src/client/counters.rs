@@ -1,0 +1,187 @@
+//! Counts the scans and writes of this process's statements, for `pg_stat_user_tables` and its relatives.
+//!
+//! Each thread adds to one of several shards, so that statements do not contend. A reader sums the shards.
+
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use aurora_engine::Table;
+use aurora_sql_catalog::hash_of;
+use parking_lot::{Mutex, MutexGuard};
+use rustc_hash::{FxHashMap, FxHashSet};
+
+const SHARDS: usize = 8;
+/// The fewest new entries after which those of dropped objects are removed.
+const PRUNE_AFTER_MIN: usize = 4096;
+
+/// What is counted. The first number of a table or an index is the table's stable id.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub enum Counted {
+    Table(u64),
+    /// With the hash of its name; `None` for the primary key.
+    Index(u64, Option<u64>),
+    /// With the hash of its name.
+    Database(u64),
+}
+
+impl Counted {
+    pub fn table(table: &Table) -> Counted {
+        Counted::Table(table.stable_id().0)
+    }
+
+    pub fn index(table: &Table, name: Option<&str>) -> Counted {
+        Counted::Index(table.stable_id().0, name.map(hash_of))
+    }
+
+    pub fn database(name: &str) -> Counted {
+        Counted::Database(hash_of(name))
+    }
+
+    /// A table's primary key and its other indexes.
+    pub fn indexes(table: &Table) -> impl Iterator<Item = Counted> {
+        let names = table.indexes.iter().map(|index| Some(index.name()));
+        names
+            .chain([None])
+            .map(move |name| Counted::index(table, name))
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Event {
+    Scan,
+    Read,
+    Insert,
+    Update,
+    Delete,
+    Analyze,
+    Vacuum,
+    /// The rows that had been changed at the last ANALYZE, and inserted at the last VACUUM.
+    ChangesAnalyzed,
+    InsertsVacuumed,
+    /// In microseconds since 1970.
+    VacuumTime,
+    ResetTime,
+    Session,
+    Deadlock,
+    Commit,
+    Rollback,
+}
+
+impl Event {
+    pub const CHANGES: [Event; 3] = [Event::Insert, Event::Update, Event::Delete];
+}
+
+type Entries = FxHashMap<Counted, [u64; Event::Rollback as usize + 1]>;
+
+/// It has a cache line of its own.
+#[derive(Debug, Default)]
+#[repr(align(64))]
+struct Shard {
+    entries: Mutex<Entries>,
+    /// Set while its mutex seems to have been inherited locked, so that a reader waits for it only once.
+    is_stuck: AtomicBool,
+}
+
+impl Shard {
+    fn lock(&self) -> Option<MutexGuard<'_, Entries>> {
+        let entries = match self.is_stuck.load(Ordering::Relaxed) {
+            true => self.entries.try_lock(),
+            false => self.entries.try_lock_for(Duration::from_secs(1)),
+        };
+        self.is_stuck.store(entries.is_none(), Ordering::Relaxed);
+        entries
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct Counters {
+    shards: [Shard; SHARDS],
+    /// The entries that were added since the last pruning, and the objects that existed then.
+    added: AtomicUsize,
+    existing: AtomicUsize,
+}
+
+impl Counters {
+    pub fn add(&self, of: Counted, events: &[(Event, u64)]) {
+        static THREADS: AtomicUsize = AtomicUsize::new(0);
+        thread_local!(static HOME: usize = THREADS.fetch_add(1, Ordering::Relaxed) % SHARDS);
+        // A fork may inherit a mutex locked, so a statement never waits for one.
+        let shards = self.shards.iter().cycle().skip(HOME.with(|home| *home));
+        let Some(mut entries) = shards.take(4 * SHARDS).find_map(|of| of.entries.try_lock()) else {
+            return;
+        };
+        let counts = entries.entry(of).or_insert_with(|| {
+            self.added.fetch_add(1, Ordering::Relaxed);
+            Default::default()
+        });
+        for (event, count) in events {
+            counts[*event as usize] += count;
+        }
+    }
+
+    /// Replaces a count. The first shard holds it, so `add` must not be used for the same event.
+    pub fn set(&self, of: Counted, event: Event, value: u64) {
+        if let Some(mut entries) = self.shards[0].lock() {
+            entries.entry(of).or_default()[event as usize] = value;
+        }
+    }
+
+    fn sum(&self, of: Counted, events: &[Event]) -> u64 {
+        let shards = self
+            .each_shard()
+            .filter_map(|entries| entries.get(&of).copied());
+        shards
+            .flat_map(|counts| events.iter().map(move |event| counts[*event as usize]))
+            .sum()
+    }
+
+    pub fn note_analyze(&self, table: &Table) {
+        let of = Counted::table(table);
+        self.add(of, &[(Event::Analyze, 1)]);
+        self.set(of, Event::ChangesAnalyzed, self.sum(of, &Event::CHANGES));
+    }
+
+    pub fn note_vacuum(&self, table: &Table, now_us: i64) {
+        let of = Counted::table(table);
+        self.add(of, &[(Event::Vacuum, 1)]);
+        self.set(of, Event::InsertsVacuumed, self.sum(of, &[Event::Insert]));
+        self.set(of, Event::VacuumTime, now_us.cast_unsigned());
+    }
+
+    fn each_shard(&self) -> impl Iterator<Item = MutexGuard<'_, Entries>> {
+        self.shards.iter().filter_map(Shard::lock)
+    }
+
+    /// Resets the counts of all other objects.
+    pub fn retain(&self, is_kept: &dyn Fn(&Counted) -> bool) {
+        for mut entries in self.each_shard() {
+            entries.retain(|of, _| is_kept(of));
+        }
+    }
+
+    #[inline]
+    pub fn needs_pruning(&self) -> bool {
+        self.added.load(Ordering::Relaxed) > PRUNE_AFTER_MIN + self.existing.load(Ordering::Relaxed)
+    }
+
+    /// Forgets the objects that were dropped.
+    pub fn prune(&self, existing: &FxHashSet<Counted>) {
+        self.added.store(0, Ordering::Relaxed);
+        self.existing.store(existing.len(), Ordering::Relaxed);
+        self.retain(&|of| existing.contains(of));
+    }
+}
+
+/// Reads the sums of all shards. Without counters they are 0.
+pub struct Totals<'c>(pub Option<&'c Counters>);
+
+impl Totals<'_> {
+    pub fn get(&self, of: Counted, event: Event) -> u64 {
+        self.0.map_or(0, |counters| counters.sum(of, &[event]))
+    }
+
+    /// The sum over a table's indexes.
+    pub fn of_indexes(&self, table: &Table, event: Event) -> u64 {
+        Counted::indexes(table).map(|of| self.get(of, event)).sum()
+    }
+}

@@ -1,0 +1,257 @@
+//! The use of tables, indexes and databases, and the results of ANALYZE.
+//!
+//! The catalog's own tables are computed. They have no indexes, nothing writes to them, and their scans are not counted.
+
+use aurora_datum::{Datum, Result};
+use aurora_engine::Table;
+use aurora_sql_catalog::column_with_id;
+use aurora_sql_syntax::Privileges;
+
+use crate::client::{Counted, Event, Totals};
+use crate::system::directory::{Directory, FIRST_VIEW, Relation, RelationKind};
+use crate::system::rows::{Declaration, Rows, empty, relation, row};
+
+const FIRST: u32 = FIRST_VIEW + 130;
+
+const TABLES: &str = "relid:oid schemaname:name relname:name seq_scan:int8 seq_tup_read:int8 idx_scan:int8 idx_tup_fetch:int8 \
+     n_tup_ins:int8 n_tup_upd:int8 n_tup_del:int8 n_tup_hot_upd:int8 n_live_tup:int8 n_dead_tup:int8 \
+     n_mod_since_analyze:int8 n_ins_since_vacuum:int8 last_vacuum:timestamptz last_autovacuum:timestamptz \
+     last_analyze:timestamptz last_autoanalyze:timestamptz vacuum_count:int8 autovacuum_count:int8 analyze_count:int8 \
+     autoanalyze_count:int8";
+const TABLES_IN_TRANSACTION: &str = "relid:oid schemaname:name relname:name seq_scan:int8 seq_tup_read:int8 idx_scan:int8 idx_tup_fetch:int8 \
+     n_tup_ins:int8 n_tup_upd:int8 n_tup_del:int8 n_tup_hot_upd:int8";
+const INDEXES: &str = "relid:oid indexrelid:oid schemaname:name relname:name indexrelname:name idx_scan:int8 idx_tup_read:int8 \
+     idx_tup_fetch:int8";
+const TABLE_IO: &str = "relid:oid schemaname:name relname:name heap_blks_read:int8 heap_blks_hit:int8 idx_blks_read:int8 idx_blks_hit:int8 \
+     toast_blks_read:int8 toast_blks_hit:int8 tidx_blks_read:int8 tidx_blks_hit:int8";
+const INDEX_IO: &str = "relid:oid indexrelid:oid schemaname:name relname:name indexrelname:name idx_blks_read:int8 idx_blks_hit:int8";
+const SEQUENCE_IO: &str = "relid:oid schemaname:name relname:name blks_read:int8 blks_hit:int8";
+const NAMES: &str = "relid schemaname relname";
+const INDEX_NAMES: &str = "relid indexrelid schemaname relname indexrelname";
+
+#[rustfmt::skip]
+pub(super) const RELATIONS: &[Declaration] = &[
+    // The executor adds the user's tables to these two.
+    relation(FIRST, "pg_stat_all_tables", TABLES, catalog_usage).live(),
+    empty(FIRST + 1, "pg_stat_user_tables", TABLES).live(),
+    relation(FIRST + 2, "pg_stat_sys_tables", TABLES, catalog_usage),
+    relation(FIRST + 3, "pg_stat_xact_all_tables", TABLES_IN_TRANSACTION, all_table_names).filling(NAMES),
+    relation(FIRST + 4, "pg_stat_xact_user_tables", TABLES_IN_TRANSACTION, table_names).filling(NAMES),
+    relation(FIRST + 5, "pg_stat_xact_sys_tables", TABLES_IN_TRANSACTION, catalog_names).filling(NAMES),
+    relation(FIRST + 6, "pg_stat_all_indexes", INDEXES, index_usage).live(),
+    relation(FIRST + 7, "pg_stat_user_indexes", INDEXES, index_usage).live(),
+    empty(FIRST + 8, "pg_stat_sys_indexes", INDEXES),
+    relation(FIRST + 9, "pg_statio_all_tables", TABLE_IO, all_table_names).filling(NAMES),
+    relation(FIRST + 10, "pg_statio_user_tables", TABLE_IO, table_names).filling(NAMES),
+    relation(FIRST + 11, "pg_statio_sys_tables", TABLE_IO, catalog_names).filling(NAMES),
+    relation(FIRST + 12, "pg_statio_all_indexes", INDEX_IO, index_names).filling(INDEX_NAMES),
+    relation(FIRST + 13, "pg_statio_user_indexes", INDEX_IO, index_names).filling(INDEX_NAMES),
+    empty(FIRST + 14, "pg_statio_sys_indexes", INDEX_IO),
+    relation(FIRST + 15, "pg_statio_all_sequences", SEQUENCE_IO, sequence_names).filling(NAMES),
+    relation(FIRST + 16, "pg_statio_user_sequences", SEQUENCE_IO, sequence_names).filling(NAMES),
+    empty(FIRST + 17, "pg_statio_sys_sequences", SEQUENCE_IO),
+    relation(FIRST + 18, "pg_stat_database",
+        "datid:oid datname:name numbackends:int4 xact_commit:int8 xact_rollback:int8 blks_read:int8 blks_hit:int8 \
+         tup_returned:int8 tup_fetched:int8 tup_inserted:int8 tup_updated:int8 tup_deleted:int8 conflicts:int8 \
+         temp_files:int8 temp_bytes:int8 deadlocks:int8 checksum_failures:int8 checksum_last_failure:timestamptz \
+         blk_read_time:float8 blk_write_time:float8 session_time:float8 active_time:float8 \
+         idle_in_transaction_time:float8 sessions:int8 sessions_abandoned:int8 sessions_fatal:int8 sessions_killed:int8 \
+         stats_reset:timestamptz",
+        database_usage)
+        .filling("datid datname numbackends xact_commit xact_rollback tup_returned tup_fetched tup_inserted tup_updated tup_deleted \
+            conflicts deadlocks sessions stats_reset").live(),
+    relation(FIRST + 19, "pg_stat_database_conflicts",
+        "datid:oid datname:name confl_tablespace:int8 confl_lock:int8 confl_snapshot:int8 confl_bufferpin:int8 \
+         confl_deadlock:int8",
+        |d| d.objects.databases().map(|of| row![of.oid, of.name.database, 0, 0, 0, 0, 0]).collect()),
+    relation(FIRST + 20, "pg_stats",
+        "schemaname:name tablename:name attname:name inherited:bool null_frac:float4 avg_width:int4 n_distinct:float4 \
+         most_common_vals:text[] most_common_freqs:float4[] histogram_bounds:text[] correlation:float4 \
+         most_common_elems:text[] most_common_elem_freqs:float4[] elem_count_histogram:float4[]",
+        |d| column_statistics(d, &|of, at| row![of.name.schema, of.name.name, of.attributes[at].name]))
+        .filling("schemaname tablename attname inherited null_frac avg_width n_distinct").live(),
+    relation(2619, "pg_statistic",
+        "starelid:oid staattnum:int2 stainherit:bool stanullfrac:float4 stawidth:int4 stadistinct:float4 stakind1:int2 \
+         stakind2:int2 stakind3:int2 stakind4:int2 stakind5:int2 staop1:oid staop2:oid staop3:oid staop4:oid staop5:oid \
+         stacoll1:oid stacoll2:oid stacoll3:oid stacoll4:oid stacoll5:oid stanumbers1:float4[] stanumbers2:float4[] \
+         stanumbers3:float4[] stanumbers4:float4[] stanumbers5:float4[] stavalues1:text[] stavalues2:text[] \
+         stavalues3:text[] stavalues4:text[] stavalues5:text[]",
+        |d| column_statistics(d, &|of, at| row![of.oid, at + 1]))
+        .filling("starelid staattnum stainherit stanullfrac stawidth stadistinct").live(),
+];
+
+impl Directory {
+    /// The key under which a table or an index is counted.
+    pub fn counted(&self, oid: u32) -> Option<Counted> {
+        let of = self.relation(oid)?;
+        let owner = match &of.kind {
+            RelationKind::Table(table) => return Some(Counted::table(table)),
+            RelationKind::Index(index) => self.relation(index.table)?,
+            _ => return None,
+        };
+        let table = owner.as_table()?;
+        let mut trees = table.indexes.iter().map(|tree| tree.name());
+        Some(Counted::index(
+            table,
+            trees.find(|name| *name == of.name.name),
+        ))
+    }
+}
+
+fn totals(d: &Directory) -> Totals<'_> {
+    Totals(d.settings.counters())
+}
+
+/// A time among the counts, where 0 stands for never.
+fn time(us: u64) -> Option<Datum> {
+    (us > 0).then(|| Datum::TimestampTz(us.cast_signed()))
+}
+
+fn tables(d: &Directory) -> impl Iterator<Item = (&Relation, &Table)> {
+    d.families()
+        .filter_map(|of| Some((of.head(), &**of.table()?)))
+}
+
+fn names(of: &Relation) -> Vec<Datum> {
+    row![of.oid, of.name.schema, of.name.name]
+}
+
+fn table_names(d: &Directory) -> Rows {
+    tables(d).map(|(of, _)| names(of)).collect()
+}
+
+fn catalog_names(d: &Directory) -> Rows {
+    let built_in = d
+        .relations()
+        .filter(|of| matches!(of.kind, RelationKind::BuiltIn));
+    built_in
+        .filter(|of| matches!(of.letter(), "r" | "m"))
+        .map(names)
+        .collect()
+}
+
+fn all_table_names(d: &Directory) -> Rows {
+    [catalog_names(d), table_names(d)].concat()
+}
+
+#[rustfmt::skip]
+fn catalog_usage(d: &Directory) -> Rows {
+    let counts = row![(), (), (), (), 0, 0, 0, 0, (), 0, 0, 0, (), (), (), (), 0, 0, 0, 0];
+    catalog_names(d).into_iter().map(|names| [names, counts.clone()].concat()).collect()
+}
+
+fn sequence_names(d: &Directory) -> Rows {
+    d.counters().map(|(of, _)| names(of)).collect()
+}
+
+/// The rows of `pg_stat_user_tables`. There are no dead rows, and nothing runs automatically.
+#[rustfmt::skip]
+pub fn table_usage(d: &Directory, live_rows: &dyn Fn(&Table) -> Result<Option<u64>>) -> Result<Rows> {
+    let (totals, mut rows) = (totals(d), Rows::new());
+    for (of, table) in tables(d) {
+        let own = |event| totals.get(Counted::table(table), event);
+        let by_index = |event| of.is_indexed().then(|| totals.of_indexes(table, event));
+        let analyzed = table.definition.statistics.as_ref().map(|of| Datum::TimestampTz(of.time_us));
+        let changes: u64 = Event::CHANGES.into_iter().map(own).sum();
+        rows.push([names(of), row![
+            own(Event::Scan), own(Event::Read), by_index(Event::Scan), by_index(Event::Read), own(Event::Insert), own(Event::Update),
+            own(Event::Delete), 0, live_rows(table)?, 0, changes.saturating_sub(own(Event::ChangesAnalyzed)),
+            own(Event::Insert).saturating_sub(own(Event::InsertsVacuumed)), time(own(Event::VacuumTime)), (), analyzed, (),
+            own(Event::Vacuum), 0, own(Event::Analyze), 0,
+        ]].concat());
+    }
+    Ok(rows)
+}
+
+/// Each index with the columns of [`INDEX_NAMES`].
+fn indexes(d: &Directory) -> impl Iterator<Item = (Counted, Vec<Datum>)> {
+    d.indexes().filter_map(|(of, index)| {
+        let owner = d.relation(index.table)?;
+        let names = row![
+            owner.oid,
+            of.oid,
+            of.name.schema,
+            owner.name.name,
+            of.name.name
+        ];
+        Some((d.counted(of.oid)?, names))
+    })
+}
+
+fn index_names(d: &Directory) -> Rows {
+    indexes(d).map(|(_, names)| names).collect()
+}
+
+fn index_usage(d: &Directory) -> Rows {
+    let totals = totals(d);
+    let rows = indexes(d).map(|(index, names)| {
+        let read = totals.get(index, Event::Read);
+        [names, row![totals.get(index, Event::Scan), read, read]].concat()
+    });
+    rows.collect()
+}
+
+#[rustfmt::skip]
+fn database_usage(d: &Directory) -> Rows {
+    let (totals, connections) = (totals(d), d.settings.connections());
+    let rows = d.objects.databases().map(|database| {
+        let name = &database.name.database;
+        let families = d.inventory.ordered().iter().filter(|of| of.head().name.database == *name);
+        let tables: Vec<_> = families.filter_map(|of| of.table()).collect();
+        let sum = |event| tables.iter().map(|of| totals.get(Counted::table(of), event)).sum::<u64>();
+        let fetched: u64 = tables.iter().map(|of| totals.of_indexes(of, Event::Read)).sum();
+        let connected = connections.iter().filter(|of| of.progress.lock().database == *name).count();
+        let own = |event| totals.get(Counted::database(name), event);
+        row![
+            database.oid, name, connected, own(Event::Commit), own(Event::Rollback), sum(Event::Read) + fetched, fetched,
+            sum(Event::Insert), sum(Event::Update), sum(Event::Delete), 0, own(Event::Deadlock), own(Event::Session), time(own(Event::ResetTime)),
+        ]
+    });
+    rows.collect()
+}
+
+/// A row for each analyzed column that the session may read. `identify` gets the column's position, and begins the row.
+fn column_statistics(d: &Directory, identify: &dyn Fn(&Relation, usize) -> Vec<Datum>) -> Rows {
+    let (reader, mut rows) = (d.settings.identity.current().oid, Rows::new());
+    // The grants of the past may have been revoked since.
+    if !d.settings.read_at.is_empty() && !d.settings.identity.is_only_admin() {
+        return rows;
+    }
+    let roles = d.objects.inherited_in(reader, d.database());
+    for (of, table) in tables(d) {
+        let Some(all) = table
+            .definition
+            .statistics
+            .as_ref()
+            .filter(|of| of.rows > 0)
+        else {
+            continue;
+        };
+        let (kind, rights) = d.rights(of);
+        if !d.objects.is_superuser(reader)
+            && !rights.held(kind, &roles).intersects(Privileges::SELECT)
+            || d.objects.is_limited_by_policies(reader, table)
+        {
+            continue;
+        }
+        rows.extend(all.columns.iter().filter_map(|column| {
+            let stored = column_with_id(table, column.column)?;
+            let at = of.attributes.iter().position(|of| of.name == stored.name)?;
+            let share = |count: u64| (count as f32 / all.rows as f32).min(1.0);
+            // A number of values that probably grows with the table is shown as a negative share.
+            let distinct = match column.distinct > all.rows / 10 {
+                true => -share(column.distinct),
+                false => column.distinct as f32,
+            };
+            let width = Some(of.attributes[at].ty.length()).filter(|bytes| *bytes > 0);
+            Some(
+                [
+                    identify(of, at),
+                    row![false, share(column.nulls), width, distinct],
+                ]
+                .concat(),
+            )
+        }));
+    }
+    rows
+}

@@ -1,0 +1,133 @@
+//! SHOW GRANTS.
+
+use aurora_datum::{Error, Result, SqlState};
+use aurora_sql_catalog::mysql::{
+    GRANT_OPTION, Granted, MySqlGrants, PrivilegeLevel, Scope, equivalent, mysql_name,
+};
+use aurora_sql_catalog::{Guarded, Role};
+use aurora_sql_syntax::mysql::AccountName;
+
+use super::listing::Listing;
+use crate::system::rows::{Rows, row};
+
+pub(super) fn account(name: &str) -> String {
+    AccountName::of_role(name).in_backticks()
+}
+
+/// What follows ON.
+pub(super) fn target(scope: &Scope) -> String {
+    let database = scope.database.as_deref().map_or("*".to_owned(), mysql_name);
+    match &scope.object {
+        None => format!("{database}.*"),
+        Some((Granted::Table, name)) => format!("{database}.{}", mysql_name(name)),
+        Some((Granted::Function, name)) => format!("FUNCTION {database}.{}", mysql_name(name)),
+        Some((Granted::Procedure, name)) => format!("PROCEDURE {database}.{}", mysql_name(name)),
+    }
+}
+
+/// The statement that grants what `holds`.
+pub(super) fn statement(scope: &Scope, to: &str, holds: &dyn Fn(&str) -> bool) -> String {
+    let level = PrivilegeLevel::of(scope);
+    let held = Vec::from_iter(level.privileges().filter(|name| holds(name)));
+    let list = match held.len() {
+        0 => "USAGE".to_owned(),
+        all if all == level.privileges().count() && level != PrivilegeLevel::Routine => {
+            "ALL PRIVILEGES".to_owned()
+        }
+        _ => held.join(", "),
+    };
+    let option = if holds(GRANT_OPTION) {
+        " WITH GRANT OPTION"
+    } else {
+        ""
+    };
+    format!(
+        "GRANT {list} ON {} TO {}{option}",
+        target(scope),
+        account(to)
+    )
+}
+
+/// All that some roles hold together, also through PostgreSQL's grants on single objects.
+pub(super) fn held_by(listing: &Listing<'_>, roles: &[u32]) -> Result<MySqlGrants> {
+    let (objects, mut all) = (&listing.objects, MySqlGrants::default());
+    for role in roles.iter().filter_map(|oid| objects.role(*oid)) {
+        for grant in role.mysql_grants.iter() {
+            let names = Vec::from_iter(grant.privileges.iter().map(String::as_str));
+            all.grant(&grant.scope, &names);
+        }
+    }
+    let tables = listing.catalog.tables()?.into_iter().map(Guarded::Table);
+    for on in tables.chain(objects.all().cloned().map(Guarded::Object)) {
+        let Some(scope) = Scope::around(&on).filter(|of| of.object.is_some()) else {
+            continue;
+        };
+        let (rights, kind) = (on.rights(), on.kind());
+        let is_held = |role: u32| roles.contains(&role) && !objects.is_superuser(role);
+        for grant in rights.all(kind).filter(|grant| is_held(grant.grantee)) {
+            let names = PrivilegeLevel::of(&scope).privileges();
+            let names = names.filter(|name| grant.privileges.intersects(equivalent(kind, name)));
+            let option = (!rights.options(kind, grant.grantee).is_empty()).then_some(GRANT_OPTION);
+            all.grant(&scope, &Vec::from_iter(names.chain(option)));
+        }
+    }
+    Ok(all)
+}
+
+pub(super) fn rows(listing: &Listing<'_>) -> Result<Rows> {
+    let (objects, own) = (&listing.objects, listing.role());
+    let name = listing
+        .name
+        .unwrap_or(listing.settings.identity.current_user());
+    let found = objects.named_role(name).ok();
+    let is_manager = objects.has_attribute(own, |role| role.is_superuser || role.creates_roles);
+    if !is_manager
+        && found.is_none_or(|(object, _)| {
+            !objects.can_become(own.oid, object.oid, &listing.settings.path.database)
+        })
+    {
+        let message = "Access denied; only a user with CREATE USER can see the grants of another";
+        return Err(Error::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+    }
+    let Some((object, role)) = found else {
+        let AccountName { user, host } = AccountName::of_role(name);
+        let message = format!("There is no such grant defined for user '{user}' on host '{host}'");
+        return Err(Error::new(SqlState::UNDEFINED_OBJECT, message).mysql(1141));
+    };
+    // Without FOR, it includes the privileges of the active roles.
+    let roles = match listing.name {
+        Some(_) => vec![object.oid],
+        None => objects.inherited(own).to_vec(),
+    };
+    let has = |test: fn(&Role) -> bool| roles.iter().filter_map(|oid| objects.role(*oid)).any(test);
+    let (held, cluster) = (held_by(listing, &roles)?, Scope::default());
+    let mut lines = vec![statement(&cluster, name, &|privilege| {
+        has(|role| role.is_superuser)
+            || privilege == "CREATE USER" && has(|role| role.creates_roles)
+            || held.on(&cluster).is_some_and(|grant| grant.has(privilege))
+    })];
+    let mut narrower = Vec::from_iter(held.iter().filter(|grant| grant.scope != cluster));
+    narrower.sort_by_key(|grant| match grant.scope.object {
+        None => 0,
+        Some((Granted::Table, _)) => 1,
+        Some((Granted::Procedure, _)) => 2,
+        Some((Granted::Function, _)) => 3,
+    });
+    for grant in narrower {
+        lines.push(statement(&grant.scope, name, &|of| grant.has(of)));
+    }
+    for (is_admin, option) in [(false, ""), (true, " WITH ADMIN OPTION")] {
+        let granted = role.member_of.iter().filter(|of| of.is_admin == is_admin);
+        let granted = granted.filter_map(|of| objects.get(of.role));
+        let mut names = Vec::from_iter(granted.map(|of| account(&of.name.name)));
+        names.sort();
+        if !names.is_empty() {
+            lines.push(format!(
+                "GRANT {} TO {}{option}",
+                names.join(","),
+                account(name)
+            ));
+        }
+    }
+    Ok(lines.iter().map(|line| row![line]).collect())
+}
