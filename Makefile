@@ -74,7 +74,7 @@ PROBE := benches/peers/probe
 PROBE_SOURCES := $(wildcard $(PROBE)/src/*.rs) $(PROBE)/Cargo.toml $(PROBE)/Cargo.lock $(PROBE)/pyproject.toml
 PYTHON_PATHS := $(wildcard python tests tools examples benches)
 # Crates that run under AddressSanitizer: all that hold or parse raw bytes, without the Python binding.
-ASAN_CRATES := page redo proto control store node coordinator etcd net vector scan files engine backup runtime session datum
+ASAN_CRATES := page redo proto control store node coordinator etcd net vector scan files engine backup os volume instance runtime session datum
 
 ##@ Use it
 .PHONY: help

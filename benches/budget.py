@@ -45,7 +45,7 @@ CODE = {
     "Locks": r"aurora_engine::(locks|read::locking)::",
     "Commit": r"aurora_engine::(remote|engine::feed|write::(commit|apply|publish))|aurora_(redo|runtime::shared)::",
     "Trees, pages and buffered rows": r"aurora_(engine|page)::",
-    "Group commit and storage nodes": r"aurora_(runtime|proto|store|node)::|^answering::",
+    "Group commit and storage nodes": r"aurora_(os|volume|instance|runtime|proto|store|node)::|^answering::",
 }
 """The parts of the server's own code. The first pattern that matches a function's name decides."""
 PARTS = (CLIENT, SOCKETS, SCHEDULING, DISK, *CODE, LIBRARIES, BACKGROUND)

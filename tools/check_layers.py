@@ -6,10 +6,10 @@ The rules:
 - Dependencies between crates point one way, and only crates in rust/testing enable injected bugs.
 - A crate with folders lists its modules in lib.rs, bottom layer first, in rows that start with ``//! | `name` |``.
   A module imports only from those listed before it.
-- The crates below the runtime depend on nothing that brings randomness, clocks or an executor, and their code does not
+- The crates below the cluster depend on nothing that brings randomness, clocks or an executor, and their code does not
   name the clock, threads, files or sockets of `std`. Clippy's `disallowed-methods` (clippy.toml) sees calls; this
   check sees imports, types and Cargo.toml.
-- The instances of the runtime reach the storage nodes only through `NodeLink`.
+- The instances of a cluster reach the storage nodes only through `NodeLink`.
 - Every test file is compiled by some test program. The other rules do not apply to tests.
 
 Usage: tools/check_layers.py [ROOT]. It prints one line per violation and exits with 1 if there is any.
@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 # What each layer may depend on: page <- redo <- proto, control <- store, engine <- runtime <- session <- sql <-
 # wire <- py.
 _BELOW_SHELL = {"page", "redo", "proto", "control", "store", "vector", "scan", "engine", "node", "coordinator"}
+# The runtime is the facade of these crates: no crate above it may depend on the other three.
+_CLUSTER_LAYERS = ("os", "volume", "instance", "runtime")
 _BELOW_SQL = _BELOW_SHELL | {"memory", "stack", "unicode", "runtime", "session", "datum", "sql-syntax"}
 # Each may use the rows before its own. So the binder, the planner and the executor are compiled side by side.
 _SQL_ROWS = (
@@ -64,7 +66,10 @@ ALLOWED: dict[str, set[str]] = {
     "files": {"page", "scan"},
     "engine": {"page", "redo", "proto", "control", "vector", "scan"},
     "backup": {"page", "redo", "proto", "control", "store"},
-    "runtime": _BELOW_SHELL | {"backup", "fork", "memory", "net"},
+    **{
+        layer: _BELOW_SHELL | {"backup", "fork", "memory", "net"} | set(_CLUSTER_LAYERS[:rank])
+        for rank, layer in enumerate(_CLUSTER_LAYERS)
+    },
     "sim": _BELOW_SHELL,
     "fuzz": _BELOW_SHELL | {"sim", "sql-syntax"},
     "shuttle": _BELOW_SHELL | {"memory", "runtime"},
@@ -74,11 +79,12 @@ ALLOWED: dict[str, set[str]] = {
     "wire": _BELOW_SHELL | {"memory", "runtime", "session", "datum", "sql"},
     "py": _BELOW_SHELL | {"files", "memory", "runtime", "session", "datum", "sql", "wire"},
 }
-SHELLS = {*"backup etcd files fork memory net runtime session datum wire shuttle py".split(), *_SQL_LAYERS}
+SHELLS = {*"backup etcd files fork memory net session datum wire shuttle py".split(), *_CLUSTER_LAYERS, *_SQL_LAYERS}
 TESTING = {"sim", "fuzz", "shuttle"}
 # Crates that must list their modules in order.
 LAYERED = {
-    *"store node coordinator etcd net vector scan files engine backup runtime session datum wire py".split(),
+    *"store node coordinator etcd net vector scan files engine backup session datum wire py".split(),
+    *_CLUSTER_LAYERS,
     *_SQL_LAYERS,
 }
 
@@ -261,7 +267,7 @@ def check_source(code: str, where: str) -> Iterator[Violation]:
             continue
         banned = next((b for b in BANNED_PATHS if path == b or path.startswith(f"{b}::")), None)
         if banned:
-            yield Violation(f"{where}:{line}", f"names {path}: only rust/cluster/runtime and rust/py touch {banned}")
+            yield Violation(f"{where}:{line}", f"names {path}: only rust/cluster and rust/py touch {banned}")
         elif imported and path in WHOLE_MODULES:
             yield Violation(f"{where}:{line}", f"imports all of {path}: name the items that are meant")
 
@@ -323,7 +329,7 @@ def check_modules(source_dir: Path, root: Path) -> Iterator[Violation]:
 
 
 INSTANCE_MODULES = ("scan_cache", "instance", "query", "load", "shared")
-_NODE_ACCESS = re.compile(r"\bcrate::node\b|\.(?:node|nodes|living|devices|with_copies)\(|\.store\.")
+_NODE_ACCESS = re.compile(r"\baurora_volume::node\b|\.(?:node|nodes|living|devices|with_copies)\(|\.store\.")
 
 
 def check_node_access(source_dir: Path, root: Path) -> Iterator[Violation]:
@@ -367,7 +373,7 @@ def check(root: Path) -> list[Violation]:
         layer, source_dir = layer_of(package["name"]), Path(package["manifest_path"]).parent / "src"
         if layer in LAYERED:
             violations += check_modules(source_dir, root.resolve())
-        if layer == "runtime":
+        if layer in {"instance", "runtime"}:
             violations += check_node_access(source_dir, root.resolve())
         if layer in SHELLS:
             continue

@@ -61,6 +61,7 @@ def test_the_allowed_edges_have_no_cycle():
         ("aurora-proto", "aurora-store"),
         ("aurora-engine", "aurora-runtime"),
         ("aurora-scan", "aurora-redo"),
+        ("aurora-volume", "aurora-instance"),
         ("aurora-runtime", "aurora-py"),
         ("aurora-py", "aurora-sim"),
         ("aurora-sql-syntax", "aurora-runtime"),
@@ -72,6 +73,12 @@ def test_the_allowed_edges_have_no_cycle():
 )
 def test_an_edge_upwards_is_found(crate, dependency):
     assert f"{crate}: depends on {dependency}" in dependency_violations(package(crate, dependency))[0]
+
+
+@pytest.mark.parametrize("dependency", ["aurora-os", "aurora-volume", "aurora-instance"])
+def test_an_edge_past_the_runtime_is_found(dependency):
+    assert dependency_violations(package("aurora-session", dependency))
+    assert not dependency_violations(package("aurora-runtime", dependency))
 
 
 def test_an_edge_upwards_is_found_among_test_dependencies():

@@ -1,11 +1,11 @@
 //! Helpers shared by the unit tests.
 
+use aurora_os::util::rng::Rng;
 use aurora_page::{DataType, Lsn, Schema};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::Cluster;
-use crate::util::rng::Rng;
 
 /// Checks that a message round-trips through its encoding, and that a truncated encoding is rejected. Then calls
 /// `decode` with randomly corrupted encodings.

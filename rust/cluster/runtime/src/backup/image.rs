@@ -5,16 +5,16 @@ use std::sync::Arc;
 
 use aurora_backup::{PutPiece, Restore, SourceNode};
 use aurora_node::Seed;
+use aurora_os::error::{AtPath, Result};
+use aurora_os::util::clock::wall_us;
+use aurora_os::util::interrupt::check_interrupt;
 use aurora_page::Lsn;
 use aurora_proto::Manifest;
 use aurora_redo::{BlobId, History};
 use aurora_store::{ImmutableFile, NodeFile};
 
 use crate::backup::Backups;
-use crate::error::{AtPath, Result};
 use crate::timeline::lookup::{Target, TimelineRef, history_of};
-use crate::util::clock::wall_us;
-use crate::util::interrupt::check_interrupt;
 
 const PIECE_BYTES: u64 = 4 << 20;
 

@@ -1,7 +1,6 @@
 //! Connects the cluster to the `aurora-backup` crate: the backup thread, the uploader's view of
 //! the cluster, and the creation of a cluster from a restore or from the files of another.
 
-mod error;
 pub(crate) mod image;
 mod remote_node;
 pub(crate) mod restore;
@@ -15,22 +14,22 @@ use aurora_backup::{
     BackupOptions, BackupSetup, BackupSource, BackupState, BackupStatus, BackupWait, Home, Opening,
     RestorePlan, RestoreProgress, UploadLoop,
 };
+use aurora_os::encryption::ClusterKey;
+use aurora_os::error::{Error, Result};
+use aurora_os::io::directory_id::directory_id;
+use aurora_os::io::hardware_ids::hardware_ids;
+use aurora_os::util::clock::wall_us;
+use aurora_os::util::deadline::Deadline;
+use aurora_os::util::worker::Rounds;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, Volume};
+use aurora_volume::options::OpenOptions;
+use aurora_volume::storage::Storage;
+use aurora_volume::storage::site::Site;
+use aurora_volume::volume::EmbeddedVolume;
 
-use crate::encryption::ClusterKey;
-use crate::error::{Error, Result};
-use crate::io::directory_id::directory_id;
-use crate::io::hardware_ids::hardware_ids;
-use crate::options::OpenOptions;
 use crate::repair::Repair;
-use crate::storage::Storage;
-use crate::storage::site::Site;
 use crate::timeline::Timeline;
-use crate::util::clock::wall_us;
-use crate::util::deadline::Deadline;
-use crate::util::worker::Rounds;
-use crate::volume::EmbeddedVolume;
 
 /// How long a close waits for the last commits to reach the backup.
 const CLOSE_WAIT: Duration = Duration::from_secs(10);

@@ -8,17 +8,16 @@ use std::time::{Duration, Instant};
 
 use aurora_backup::{Error as BackupError, SourceNode};
 use aurora_coordinator::read_point;
+use aurora_os::error::Error;
+use aurora_os::util::random::random_u64;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeInfo};
 use aurora_redo::{BlobId, History, PgId, Record};
 use aurora_store::{DiskFile, ImmutableFile, ImmutableKind, Sealed, StoreError};
-
-use crate::error::Error;
-use crate::remote::Remote;
-use crate::remote::client::Route;
-use crate::remote::work::{Bytes, PinnedLayerList, RequiredState, Work};
-use crate::util::random::random_u64;
-use crate::volume::EmbeddedVolume;
+use aurora_volume::remote::Remote;
+use aurora_volume::remote::client::Route;
+use aurora_volume::remote::work::{Bytes, PinnedLayerList, RequiredState, Work};
+use aurora_volume::volume::EmbeddedVolume;
 
 /// How long to wait for slightly lagging nodes before choosing the source nodes. Without the wait, the choice would
 /// change with each base backup, and every layer file would be uploaded again.
@@ -45,7 +44,7 @@ pub(super) fn covers(
         Instant::now(),
         remote.responsive().difference(volume.unavailable_nodes()),
     );
-    let writer = volume.writer.lock();
+    let writer = volume.lock_writer();
     let groups = (0..manifest.pgs.len() as u32).map(PgId);
     let needs: Vec<_> = groups
         .map(|pg| (pg, read_point(&writer, pg, vdl).0.need))

@@ -7,22 +7,22 @@ use std::path::Path;
 use std::sync::Arc;
 
 use aurora_backup::Restore;
+use aurora_os::error::{AtPath, Error, Result};
+use aurora_os::io::dir_lock::LOCK_FILE;
 use aurora_proto::{Manifest, MetaStore};
 use aurora_store::{Disk, NodeStore};
+use aurora_volume::meta::create_cleanup;
+use aurora_volume::meta::etcd_store::EtcdMetaStore;
+use aurora_volume::node::Node;
+use aurora_volume::options::{OpenOptions, RemoteOptions};
+use aurora_volume::remote::create::{Files, is_finished};
+use aurora_volume::remote::{Remote, reach};
+use aurora_volume::storage::site::Site;
 
 use crate::backup::image::Image;
-use crate::error::{AtPath, Error, Result};
-use crate::io::dir_lock::LOCK_FILE;
-use crate::meta::create_cleanup;
-use crate::meta::etcd_store::EtcdMetaStore;
-use crate::node::Node;
-use crate::options::{OpenOptions, RemoteOptions};
-use crate::remote::create::{Files, is_finished};
-use crate::remote::{Remote, reach};
 use crate::startup;
 use crate::startup::create::write_creation_marker;
 use crate::startup::open::{Opened, prepare_site, site_on};
-use crate::storage::site::Site;
 use crate::timeline::clone::{
     Branch, Seed, begin_branch, branch_manifest, check_new, clone_manifest, expects_new,
 };

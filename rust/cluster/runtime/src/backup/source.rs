@@ -7,15 +7,15 @@ use aurora_backup::{
     BackupSource, BackupState, Error, Home, PinnedBase, SourceNode, known_as, redact,
 };
 use aurora_control::backup::has_abandoned_timelines;
+use aurora_os::util::clock::{retention_clock_us, wall_us};
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeInfo, Snapshot, Volume};
 use aurora_redo::{BlobId, History, PgId, Record};
 use aurora_store::{CommitPoint, ImmutableFile, Sealed, StoreError};
+use aurora_volume::node::Node;
 
 use crate::backup::{Backups, remote_node};
-use crate::node::Node;
 use crate::repair::Repair;
-use crate::util::clock::{retention_clock_us, wall_us};
 
 impl BackupSource for Backups {
     fn state(&self) -> &BackupState {

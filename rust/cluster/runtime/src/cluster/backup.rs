@@ -7,17 +7,17 @@ use aurora_backup::{
     BackupList, BackupOptions, BackupStatus, Restore, RestoreAt, RestorePlan, RestoreProgress,
     RestoreStatus, TableChecksum, redact,
 };
+use aurora_os::error::{Error, Result};
+use aurora_os::util::clock::wall_us;
 use aurora_page::Lsn;
 use aurora_store::Disk;
+use aurora_volume::options::OpenOptions;
+use aurora_volume::remote::Remote;
 
 use crate::backup::copy_snapshot;
 use crate::backup::restore::{Mode, check_url_is_new, download, upload};
 use crate::cluster::Cluster;
 use crate::cluster::keys::unlock_backup;
-use crate::error::{Error, Result};
-use crate::options::OpenOptions;
-use crate::remote::Remote;
-use crate::util::clock::wall_us;
 
 impl Cluster {
     /// The status of the backup, or `None` if the cluster has no backup.

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use aurora_engine::{Attempt, Commit, Engine};
+use aurora_instance::instance::volume::InstanceVolume;
+use aurora_os::error::{Error, Result};
+use aurora_volume::storage::nodes::NodeName;
 
 use crate::cluster::Cluster;
-use crate::error::{Error, Result};
 use crate::failover::crash::CommitCrash;
 use crate::faults::corrupt::Corruption;
 use crate::faults::{Fault, FaultInfo};
-use crate::instance::volume::InstanceVolume;
-use crate::storage::nodes::NodeName;
 
 impl Cluster {
     /// The names of the storage nodes.

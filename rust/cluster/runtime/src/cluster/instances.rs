@@ -4,16 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_engine::LockWait;
+use aurora_instance::instance::registry::EndpointRule;
+use aurora_instance::instance::set::{ReplicaSpec, WriterChooser, unknown_instance};
+use aurora_instance::instance::{Instance, InstanceSpec};
+use aurora_os::error::{Error, Result};
 use aurora_page::Lsn;
 use aurora_proto::Volume;
+use aurora_volume::telemetry::events::Event;
 
 use crate::cluster::Cluster;
-use crate::error::{Error, Result};
 use crate::failover::Failover;
-use crate::instance::registry::EndpointRule;
-use crate::instance::set::{ReplicaSpec, WriterChooser, unknown_instance};
-use crate::instance::{Instance, InstanceSpec};
-use crate::telemetry::events::Event;
 
 impl Cluster {
     /// The instance that writes.

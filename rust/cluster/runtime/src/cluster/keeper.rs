@@ -3,8 +3,9 @@
 use std::any::Any;
 use std::sync::OnceLock;
 
+use aurora_os::error::Result;
+
 use crate::cluster::Cluster;
-use crate::error::Result;
 
 /// Saves and restores the rows that outlast a backtrack. The layers that know their meaning implement it.
 pub trait Keeper: Sync {

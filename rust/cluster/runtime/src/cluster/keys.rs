@@ -1,13 +1,13 @@
 //! The keys of an encrypted cluster and of its backups.
 
 use aurora_backup::{BackupKey, BackupOptions, redact};
+use aurora_os::encryption::{Encryption, EncryptionKey};
+use aurora_os::error::{Error, Result};
 use aurora_proto::Manifest;
+use aurora_volume::meta::layout;
+use aurora_volume::meta::manifest_store::ManifestStore;
 
 use crate::cluster::Cluster;
-use crate::encryption::{Encryption, EncryptionKey};
-use crate::error::{Error, Result};
-use crate::meta::layout;
-use crate::meta::manifest_store::ManifestStore;
 
 impl Cluster {
     /// The keys with which this process can open the cluster, or a clone that shares its files.

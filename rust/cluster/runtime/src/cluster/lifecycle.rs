@@ -6,43 +6,43 @@ use std::time::Duration;
 
 use aurora_backup::{BackupSetup, record_backup_status};
 use aurora_engine::{Engine, EngineConfig};
+use aurora_instance::instance::Instance;
+use aurora_instance::instance::registry::Registry;
+use aurora_instance::instance::set::{Instances, ReplicaSpec, cache_bytes};
+use aurora_instance::instance::volume::InstanceVolume;
+use aurora_instance::query::Query;
 use aurora_node::CommitQuery;
+use aurora_os::encryption::wrapped_key;
+use aurora_os::error::{Error, Result};
+use aurora_os::util::clock::wall_us;
 use aurora_proto::{Job, Volume, Writer};
 use aurora_redo::History;
+use aurora_volume::link::NodeLink;
+use aurora_volume::meta::clean_shutdown;
+use aurora_volume::meta::manifest_store::Meta;
+use aurora_volume::meta::placement::COPIES_PER_GROUP;
+use aurora_volume::options::{OpenOptions, RemoteOptions};
+use aurora_volume::remote::Remote;
+use aurora_volume::storage::abandoned_blobs::AbandonedBlobs;
+use aurora_volume::storage::disk_cache::DiskCache;
+use aurora_volume::storage::fetch::Fetcher;
+use aurora_volume::storage::growth::{Growth, segments_max};
+use aurora_volume::storage::site::StartupEvent;
+use aurora_volume::storage::{Background, Storage};
+use aurora_volume::telemetry::events::Events;
+use aurora_volume::volume::members::first_acks;
+use aurora_volume::volume::{EmbeddedVolume, Failure};
 use parking_lot::Mutex;
 
 use crate::backup::{Backups, setup_of};
 use crate::cluster::{Cluster, Handle, Parts, threads};
-use crate::encryption::wrapped_key;
-use crate::error::{Error, Result};
 use crate::failover::Supervisor;
 use crate::faults::Faults;
-use crate::instance::Instance;
-use crate::instance::registry::Registry;
-use crate::instance::set::{Instances, ReplicaSpec, cache_bytes};
-use crate::instance::volume::InstanceVolume;
-use crate::link::NodeLink;
 use crate::maintenance::Maintenance;
-use crate::meta::clean_shutdown;
-use crate::meta::manifest_store::Meta;
-use crate::meta::placement::COPIES_PER_GROUP;
-use crate::options::{OpenOptions, RemoteOptions};
-use crate::query::Query;
-use crate::remote::Remote;
 use crate::repair::Repair;
 use crate::startup::clone_links::{self, CloneLinks};
 use crate::startup::{self, open};
-use crate::storage::abandoned_blobs::AbandonedBlobs;
-use crate::storage::disk_cache::DiskCache;
-use crate::storage::fetch::Fetcher;
-use crate::storage::growth::{Growth, segments_max};
-use crate::storage::site::StartupEvent;
-use crate::storage::{Background, Storage};
-use crate::telemetry::events::Events;
 use crate::timeline::{Timeline, kept};
-use crate::util::clock::wall_us;
-use crate::volume::members::first_acks;
-use crate::volume::{EmbeddedVolume, Failure};
 
 impl Cluster {
     pub(crate) fn start(options: OpenOptions, opened: open::Opened) -> Result<Cluster> {
@@ -117,7 +117,7 @@ impl Cluster {
         if let Some(remote) = remote.clone() {
             volume.set_remote(remote);
         }
-        *volume.tails.write() = manifest.tails();
+        volume.set_tails(manifest.tails());
         volume.leave_groups(&manifest);
         volume.update_lost();
         if let Some(reason) = &opened.read_only {

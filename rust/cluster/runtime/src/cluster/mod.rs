@@ -10,6 +10,8 @@ pub(crate) mod nodes;
 pub(crate) mod query;
 pub(crate) mod sequences;
 pub(crate) mod status;
+#[cfg(test)]
+mod tests;
 pub(crate) mod threads;
 pub(crate) mod timeline;
 
@@ -18,32 +20,32 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 
 use aurora_engine::{Attempt, Commit, Engine, Mode, Stop, Txn};
+use aurora_instance::instance::Instance;
+use aurora_instance::instance::set::Instances;
+use aurora_instance::instance::steps::at_writer;
+use aurora_instance::instance::volume::InstanceVolume;
+use aurora_instance::query::Query;
+use aurora_os::error::{Error, Result};
+use aurora_os::io::dir_lock::DirectoryLock;
+use aurora_os::io::temp_file::TempLocation;
+use aurora_os::util::clock::wall_us;
+use aurora_os::util::interrupt::check_interrupt;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, Volume};
 use aurora_store::Disk;
+use aurora_volume::options::OpenOptions;
+use aurora_volume::storage::Storage;
+use aurora_volume::volume::EmbeddedVolume;
+use aurora_volume::volume::completions::CompletionQueue;
 use parking_lot::Mutex;
 
 use crate::backup::Backups;
-use crate::error::{Error, Result};
 use crate::failover::Supervisor;
 use crate::faults::Faults;
-use crate::instance::Instance;
-use crate::instance::set::Instances;
-use crate::instance::steps::at_writer;
-use crate::instance::volume::InstanceVolume;
-use crate::io::dir_lock::DirectoryLock;
-use crate::io::temp_file::TempLocation;
 use crate::maintenance::Maintenance;
-use crate::options::OpenOptions;
-use crate::query::Query;
 use crate::repair::Repair;
 use crate::startup::open;
-use crate::storage::Storage;
 use crate::timeline::Timeline;
-use crate::util::clock::wall_us;
-use crate::util::interrupt::check_interrupt;
-use crate::volume::EmbeddedVolume;
-use crate::volume::completions::CompletionQueue;
 
 /// The parts of an open cluster, bottom layer first. Each holds only parts that are listed before it.
 pub(crate) struct Parts {
@@ -208,7 +210,7 @@ impl Cluster {
             .maintenance
             .link_vectors(Some(table), interrupt)?
         {
-            crate::util::interrupt::check_interrupt(interrupt)?;
+            aurora_os::util::interrupt::check_interrupt(interrupt)?;
             std::thread::sleep(std::time::Duration::from_millis(10));
         }
         Ok(())

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
+use aurora_os::error::Result;
 use aurora_proto::NodeId;
+use aurora_volume::meta::layout::NodePlacement;
+use aurora_volume::options::RemoteOptions;
+use aurora_volume::volume::log_device::Device;
 
 use crate::cluster::{Cluster, threads};
-use crate::error::Result;
-use crate::meta::layout::NodePlacement;
-use crate::options::RemoteOptions;
-use crate::volume::log_device::Device;
 
 impl Cluster {
     /// Adds a storage node to one of the cluster's zones, in an empty or new directory. Copies move to it in the

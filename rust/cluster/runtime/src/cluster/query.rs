@@ -4,17 +4,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use aurora_engine::{LeafWalk, OverflowReader, Table};
+use aurora_instance::instance::Instance;
+use aurora_instance::query::on_servers::Gather;
+use aurora_instance::query::ordered::{OrderedScan, Walk};
+use aurora_instance::query::pushdown::{Estimate, ResultKind};
+use aurora_instance::query::spill::Scanned;
+use aurora_instance::query::stats::{PqStatus, ScanReport};
+use aurora_os::error::Result;
 use aurora_page::{KeyBuf, Lsn, OverflowRef};
 use aurora_scan::{Job, ScanError};
 
 use crate::cluster::Cluster;
-use crate::error::Result;
-use crate::instance::Instance;
-use crate::query::on_servers::Gather;
-use crate::query::ordered::{OrderedScan, Walk};
-use crate::query::pushdown::{Estimate, ResultKind};
-use crate::query::spill::Scanned;
-use crate::query::stats::{PqStatus, ScanReport};
 
 impl Cluster {
     /// Runs a plan on the storage nodes over a table, or over the given extents of it, once `at` is durable. An open

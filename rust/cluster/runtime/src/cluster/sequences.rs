@@ -3,10 +3,10 @@
 use std::time::{Duration, Instant};
 
 use aurora_engine::{AutoValueRequest, Drawn, Numbering};
+use aurora_os::error::Result;
+use aurora_os::util::clock::wall_us;
 
 use crate::cluster::{Cluster, Parts};
-use crate::error::Result;
-use crate::util::clock::wall_us;
 
 /// The timeout for returning or looking up reserved auto-increment values. Both operations are best-effort.
 const SEQUENCE_CALL_TIMEOUT: Duration = Duration::from_secs(2);

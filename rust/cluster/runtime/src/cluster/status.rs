@@ -8,19 +8,19 @@ use std::time::Duration;
 use aurora_control::displaced::displaced_groups;
 use aurora_control::health::{groups_by_health, groups_by_node, lowest_behind};
 use aurora_control::placement::{COPIES_PER_ZONE, without_spare};
+use aurora_instance::instance::Instance;
+use aurora_os::io::fault_domains::fault_domains;
+use aurora_os::util::text::plural;
 use aurora_page::Lsn;
 use aurora_page::wire::{self, StaticText};
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, Points, Volume};
 use aurora_redo::{History, Interval};
+use aurora_volume::meta::mounts;
+use aurora_volume::storage::growth::segments_max;
+use aurora_volume::telemetry::metrics::Activity;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::{Cluster, Parts};
-use crate::instance::Instance;
-use crate::io::fault_domains::fault_domains;
-use crate::meta::mounts;
-use crate::storage::growth::segments_max;
-use crate::telemetry::metrics::Activity;
-use crate::util::text::plural;
 
 /// A node that lags by more records than this counts as repairing. A small lag is normal on a separate disk.
 const LAG_MAX: u64 = 10_000;
@@ -288,7 +288,7 @@ impl Cluster {
     /// the [`Cluster::login_fault`].
     pub fn quorum_fault(&self) -> Option<String> {
         let (volume, remote) = (&self.parts().volume, &self.parts().storage.remote);
-        let members: NodeSet = volume.members.read().iter().map(|info| info.id).collect();
+        let members: NodeSet = volume.listed_nodes().iter().map(|info| info.id).collect();
         let unresponsive = remote
             .as_ref()
             .map(|it| members.difference(it.responsive()));
@@ -431,7 +431,7 @@ fn records_between(history: &History, after: Lsn, upto: Lsn) -> u64 {
 /// group's last durable record, which `uptos` lists.
 fn copies(parts: &Parts, uptos: &[Lsn]) -> Vec<(usize, u64)> {
     if let Some(remote) = &parts.storage.remote {
-        let members = parts.volume.members.read().clone();
+        let members = parts.volume.listed_nodes();
         let nodes = members.iter().filter_map(|info| remote.node(info.id));
         let answering = nodes.filter(|node| node.report.is_some());
         return groups_by_health(answering.flat_map(|node| node.scls), uptos);
@@ -488,8 +488,8 @@ fn merge_fault_domains(parts: &Parts, manifest: &Manifest, nodes: &mut [NodeStat
     };
     let devices: BTreeMap<_, _> = nodes.iter().zip(&manifest.nodes).map(mounted).collect();
     // Consult sysfs only for a real disk, since simulated disks have made-up device numbers. Only a cluster on a real
-    // disk has a directory lock (`owner`).
-    if devices.len() > 1 && parts.volume.owner.get().is_some() {
+    // disk has a directory lock.
+    if devices.len() > 1 && parts.volume.has_directory_lock() {
         let domains = fault_domains(Path::new("/"), &devices);
         for node in nodes {
             node.device = domains[&node.device];

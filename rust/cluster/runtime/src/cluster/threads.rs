@@ -7,12 +7,12 @@ use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 
 use aurora_backup::LazyRestore;
+use aurora_os::error::{AtPath, Error, Result};
+use aurora_os::io::watchdog_disk::Caller;
+use aurora_os::util::helpers::spawn_named;
+use aurora_volume::volume::log_device::Device;
 
 use crate::cluster::Parts;
-use crate::error::{AtPath, Error, Result};
-use crate::io::watchdog_disk::Caller;
-use crate::util::helpers::spawn_named;
-use crate::volume::log_device::Device;
 
 type Body = Box<dyn FnOnce() + Send>;
 

@@ -4,24 +4,24 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use aurora_os::encryption::{Encryption, wrapped_key};
+use aurora_os::error::{Error, Result};
+use aurora_os::io::memory::available_bytes;
+use aurora_os::util::interrupt::check_interrupt;
 use aurora_page::Lsn;
 use aurora_store::Disk;
+use aurora_volume::options::OpenOptions;
+use aurora_volume::remote::Remote;
+use aurora_volume::storage::site::Site;
+use aurora_volume::volume::INTERRUPT_EVERY;
 
 use crate::backup::restore::{check_url_is_new, copy, upload};
 use crate::cluster::Cluster;
 use crate::cluster::keeper::keeper;
-use crate::encryption::{Encryption, wrapped_key};
-use crate::error::{Error, Result};
-use crate::io::memory::available_bytes;
-use crate::options::OpenOptions;
-use crate::remote::Remote;
 use crate::startup::open::{prepare_site, site_on};
-use crate::storage::site::Site;
 use crate::timeline::backtrack::{AbandonedTimeline, Backtracked, SnapshotInfo, Window};
 use crate::timeline::kept;
 use crate::timeline::lookup::Target;
-use crate::util::interrupt::check_interrupt;
-use crate::volume::INTERRUPT_EVERY;
 
 impl Cluster {
     /// Moves the whole cluster back, or forward again, to a point in time. It works in place, and its duration does not

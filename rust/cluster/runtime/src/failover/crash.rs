@@ -12,13 +12,13 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use aurora_engine::{Attempt, Commit, Engine};
+use aurora_instance::instance::Instance;
+use aurora_instance::instance::volume::InstanceVolume;
+use aurora_os::error::{Error, Result};
 use aurora_proto::Volume;
 use serde::{Deserialize, Serialize};
 
-use crate::error::{Error, Result};
 use crate::failover::Supervisor;
-use crate::instance::Instance;
-use crate::instance::volume::InstanceVolume;
 use crate::timeline::branch::Branching;
 
 /// How long a crash waits for its triggering commit to become durable.

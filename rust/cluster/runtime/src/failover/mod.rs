@@ -23,23 +23,23 @@ use std::time::{Duration, Instant};
 
 use aurora_control::{Candidate, choose, class_rank};
 use aurora_engine::{InstanceSet, OldWriter, WriterFailover};
+use aurora_instance::instance::Instance;
+use aurora_instance::instance::promotions;
+use aurora_instance::instance::set::{Instances, WriterChooser};
+use aurora_instance::instance::volume::InstanceVolume;
+use aurora_os::error::{Error, Result};
+use aurora_os::util::deadline::Deadline;
+use aurora_os::util::helpers::spawn_named;
+use aurora_os::util::interrupt::{check_interrupt, run_interruptible};
+use aurora_os::util::worker::Rounds;
 use aurora_page::Lsn;
 use aurora_proto::Volume;
+use aurora_volume::storage::Storage;
+use aurora_volume::volume::EmbeddedVolume;
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::error::{Error, Result};
-use crate::instance::Instance;
-use crate::instance::promotions;
-use crate::instance::set::{Instances, WriterChooser};
-use crate::instance::volume::InstanceVolume;
 use crate::repair::Repair;
-use crate::storage::Storage;
 use crate::timeline::Timeline;
-use crate::util::deadline::Deadline;
-use crate::util::helpers::spawn_named;
-use crate::util::interrupt::{check_interrupt, run_interruptible};
-use crate::util::worker::Rounds;
-use crate::volume::EmbeddedVolume;
 
 /// The timeout of the hook that chooses the next writer.
 const CHOOSER_TIMEOUT: Duration = Duration::from_millis(100);

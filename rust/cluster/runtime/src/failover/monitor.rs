@@ -5,11 +5,11 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use aurora_control::Detector;
+use aurora_instance::instance::Instance;
+use aurora_os::error::Result;
+use aurora_os::util::clock::signed_micros;
 
-use crate::error::Result;
 use crate::failover::{Cause, Supervisor};
-use crate::instance::Instance;
-use crate::util::clock::signed_micros;
 
 /// The number of heartbeat checks within one failure detection time. `CHECK_INTERVAL_MAX` caps their interval.
 const CHECKS_PER_DETECTION: u32 = 10;

@@ -2,15 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
+use aurora_os::error::{Error, Result};
+use aurora_os::util::rng::Rng;
 use aurora_proto::NodeSet;
 use aurora_store::{Disk, NodeStore, OpenMode, layer_path};
+use aurora_volume::remote::Remote;
+use aurora_volume::remote::work::Work;
 use serde::{Deserialize, Serialize};
 
-use crate::error::{Error, Result};
 use crate::faults::Faults;
-use crate::remote::Remote;
-use crate::remote::work::Work;
-use crate::util::rng::Rng;
 
 /// The most bytes to corrupt.
 const SECTOR: usize = 512;

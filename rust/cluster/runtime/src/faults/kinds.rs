@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use aurora_net::LinkFault;
+use aurora_os::error::{Error, Result};
+use aurora_os::util::rng::Delay;
+use aurora_volume::node::condition::Condition;
 use serde::{Deserialize, Serialize};
-
-use crate::error::{Error, Result};
-use crate::node::condition::Condition;
-use crate::util::rng::Delay;
 
 /// The longest injected delay. Use [`Fault::Pause`] to stall a node for longer.
 const DELAY_MAX: Duration = Duration::from_secs(60);

@@ -26,16 +26,16 @@ use serde::{Deserialize, Serialize};
 
 pub use kinds::Fault;
 
-use crate::error::{Error, Result};
-use crate::instance::set::Instances;
-use crate::node::Node;
-use crate::node::condition::Condition;
-use crate::storage::Storage;
-use crate::storage::fault_disk::DiskRule;
-use crate::storage::nodes::NodeName;
-use crate::util::helpers::spawn_named;
-use crate::volume::EmbeddedVolume;
-use crate::volume::log_device::{Device, device_of};
+use aurora_instance::instance::set::Instances;
+use aurora_os::error::{Error, Result};
+use aurora_os::util::helpers::spawn_named;
+use aurora_volume::node::Node;
+use aurora_volume::node::condition::Condition;
+use aurora_volume::storage::Storage;
+use aurora_volume::storage::fault_disk::DiskRule;
+use aurora_volume::storage::nodes::NodeName;
+use aurora_volume::volume::EmbeddedVolume;
+use aurora_volume::volume::log_device::{Device, device_of};
 
 /// An active fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,20 +8,20 @@ use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, sync_channel};
 use std::thread::JoinHandle;
 
 use aurora_engine::{Commit, Engine, EngineError, Load, Mode, Stop, Table};
+use aurora_instance::instance::volume::InstanceVolume;
+use aurora_os::error::{AtPath, Error, Result};
+use aurora_os::io::external_sort::SortedRow;
+use aurora_os::util::clock::wall_us;
+use aurora_os::util::helpers::spawn_named;
+use aurora_os::util::interrupt::check_interrupt;
 use aurora_page::{KeyBuf, Lsn, PageError, Value, ValueRef, read_row};
 use aurora_redo::BlobId;
+use aurora_volume::storage::blob_upload::{OpenBlobs, PendingPart};
 use parking_lot::Mutex;
 
 use crate::cluster::Cluster;
-use crate::error::{AtPath, Error, Result};
-use crate::instance::volume::InstanceVolume;
-use crate::io::external_sort::SortedRow;
 use crate::load::error_row::FirstBadRow;
 use crate::load::indexes::IndexBuilder;
-use crate::storage::blob_upload::{OpenBlobs, PendingPart};
-use crate::util::clock::wall_us;
-use crate::util::helpers::spawn_named;
-use crate::util::interrupt::check_interrupt;
 
 /// The number of threads that compress and store parts of blobs. While one waits for the disks, another compresses.
 const STORING_THREADS: usize = 3;

@@ -1,16 +1,16 @@
 //! The rows of a table as of one LSN, in key order, to be merged with those of a load.
 
-use aurora_scan::expr::Kind;
-use aurora_scan::long_value;
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
 use aurora_engine::{Cursor, EngineError, RangeSpec, RowView, Table, Txn};
+use aurora_os::error::Result;
 use aurora_page::{KeyBuf, LeafRef, Lsn, Page, Value, ValueRef};
+use aurora_scan::expr::Kind;
+use aurora_scan::long_value;
 
 use crate::cluster::Cluster;
-use crate::error::Result;
 use crate::load::bulk::BulkLoad;
 
 /// A cursor over the table's rows at the load's base LSN.

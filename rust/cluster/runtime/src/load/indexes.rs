@@ -8,11 +8,11 @@
 //! memory budget, and spill to files beyond it.
 
 use aurora_engine::{Load, LoadEntry, Mode, Txn};
+use aurora_os::error::{Error, Result};
+use aurora_os::io::external_sort::{Merge, SortedRow, Sorter};
 use aurora_page::{KeyBuf, ValueRef};
 
 use crate::cluster::Cluster;
-use crate::error::{Error, Result};
-use crate::io::external_sort::{Merge, SortedRow, Sorter};
 use crate::load::bulk::BulkLoad;
 use crate::load::error_row::FirstBadRow;
 

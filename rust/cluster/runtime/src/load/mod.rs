@@ -24,18 +24,18 @@ mod small;
 use std::sync::Arc;
 
 use aurora_engine::{Commit, Engine, EngineError, ErrorClass, Mode, Table};
+use aurora_instance::instance::volume::InstanceVolume;
 use aurora_memory::Allowance;
+use aurora_os::error::{Error, Result};
+use aurora_os::io::external_sort::{SortedRow, Sorter};
+use aurora_os::util::clock::wall_us;
 use aurora_page::{KeyBuf, Value};
+use serde::{Deserialize, Serialize};
 
 use crate::cluster::Cluster;
-use crate::error::{Error, Result};
-use crate::instance::volume::InstanceVolume;
-use crate::io::external_sort::{SortedRow, Sorter};
 use crate::load::bulk::BulkLoad;
 use crate::load::existing_rows::ExistingRows;
-use crate::util::clock::wall_us;
 use on_conflict::Unique;
-use serde::{Deserialize, Serialize};
 
 /// The number of leading rows that must be in key order for the whole input to be assumed sorted.
 const SAMPLE_ROWS: u64 = 50_000;

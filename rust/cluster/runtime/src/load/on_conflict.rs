@@ -1,10 +1,10 @@
 //! Handles duplicate keys in a load.
 
 use aurora_engine::{EngineError, Table};
+use aurora_os::error::Result;
+use aurora_os::io::external_sort::{Merge, SortedRow, Sorter};
 
 use super::{Counts, OnConflict};
-use crate::error::Result;
-use crate::io::external_sort::{Merge, SortedRow, Sorter};
 use crate::load::error_row::FirstBadRow;
 
 /// Sorted rows with duplicate keys resolved.

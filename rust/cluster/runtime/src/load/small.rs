@@ -5,14 +5,14 @@
 //! then one by one.
 
 use aurora_engine::{Commit, EngineError, Mode, Txn};
+use aurora_os::error::{Error, Result};
+use aurora_os::io::external_sort::{SortedRow, Sorter};
+use aurora_os::util::clock::wall_us;
 use aurora_page::KeyBuf;
 use rustc_hash::FxHashSet;
 
 use super::{Ingest, Unique};
-use crate::error::{Error, Result};
-use crate::io::external_sort::{SortedRow, Sorter};
 use crate::load::error_row::FirstBadRow;
-use crate::util::clock::wall_us;
 
 /// The number of keys that are looked up in one batch.
 const LOOKUP_BATCH_KEYS: usize = 1024;

@@ -3,10 +3,10 @@
 use std::sync::atomic::Ordering;
 
 use aurora_node::policy::{Compaction, slices};
+use aurora_os::io::throttle::Pace;
 use aurora_proto::Volume;
 use aurora_store::{Load, SharedWork};
 
-use crate::io::throttle::Pace;
 use crate::maintenance::{Maintenance, RoundState};
 
 /// One second's budget is spent in this many slices, because nothing is flushed during a slice.

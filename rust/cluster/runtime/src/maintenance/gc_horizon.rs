@@ -7,14 +7,14 @@
 use std::time::Instant;
 
 use aurora_control::retention;
+use aurora_os::error::Result;
+use aurora_os::util::clock::{retention_clock_us, signed_micros};
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, Volume};
 use aurora_redo::History;
 
-use crate::error::Result;
 use crate::maintenance::Maintenance;
 use crate::timeline::space_budget::{CONFIGURED_WINDOW_DIVISOR, SpaceBudget};
-use crate::util::clock::{retention_clock_us, signed_micros};
 
 /// The effects of low disk space that have been reported, so that each is reported once.
 #[derive(Default)]

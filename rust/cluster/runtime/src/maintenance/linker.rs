@@ -11,21 +11,21 @@ use std::time::Duration;
 use aurora_engine::{
     EngineError, Index, LinkerVersion, Mode, Queued, RecordChange, Table, VectorReader, VectorStep,
 };
+use aurora_instance::instance::volume::InstanceVolume;
 use aurora_memory::Allowance;
+use aurora_os::error::{Error, Result};
+use aurora_os::io::parallel::parallel_map;
+use aurora_os::util::clock::wall_us;
+use aurora_os::util::cores::cores;
+use aurora_os::util::cpu_yield::yield_cpu;
+use aurora_os::util::interrupt::check_interrupt;
+use aurora_os::util::worker::Rounds;
 use aurora_page::{Lsn, ObjectId};
 use aurora_proto::Manifest;
 use aurora_vector::{Failure, IndexOptions, Key, Linker, NewNode, Store};
 use parking_lot::Mutex;
 
-use crate::error::{Error, Result};
-use crate::instance::volume::InstanceVolume;
-use crate::io::parallel::parallel_map;
 use crate::maintenance::Maintenance;
-use crate::util::clock::wall_us;
-use crate::util::cores::cores;
-use crate::util::cpu_yield::yield_cpu;
-use crate::util::interrupt::check_interrupt;
-use crate::util::worker::Rounds;
 
 /// How often the thread looks at the queues, on a volume that can have vector indexes and on any other.
 const POLL: Duration = Duration::from_millis(100);

@@ -22,25 +22,25 @@ use std::time::{Duration, Instant};
 
 use aurora_control::repair::Budget;
 use aurora_coordinator::TailTrim;
+use aurora_instance::instance::set::Instances;
 use aurora_node::policy::{FLUSH_AT_MEMORY_BYTES, LoadMeter, unhurried_scrub_budget};
 use aurora_node::{HistoryMeter, Idleness};
+use aurora_os::error::Error;
+use aurora_os::io::throttle::{Inflow, Pace};
+use aurora_os::util::clock::{retention_clock_us, wall_us};
 use aurora_proto::{NodeId, NodeSet, Volume};
+use aurora_volume::remote::rebuild::Absences;
+use aurora_volume::storage::{Storage, TICK};
+use aurora_volume::volume::EmbeddedVolume;
 use parking_lot::Mutex;
 
 use crate::backup::Backups;
-use crate::error::Error;
 use crate::faults::Faults;
-use crate::instance::set::Instances;
-use crate::io::throttle::{Inflow, Pace};
 use crate::maintenance::gc_horizon::SpaceShortage;
 use crate::maintenance::shrink::CheckedGroups;
-use crate::remote::rebuild::Absences;
 use crate::repair::Repair;
 use crate::repair::corruption::REPAIR_TIME_MAX;
-use crate::storage::{Storage, TICK};
 use crate::timeline::Timeline;
-use crate::util::clock::{retention_clock_us, wall_us};
-use crate::volume::EmbeddedVolume;
 
 /// How often the GC horizon advances. Each advance is a CAS of the manifest. A short backtrack window shortens this
 /// interval.

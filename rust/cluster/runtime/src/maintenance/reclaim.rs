@@ -4,14 +4,14 @@ use std::time::{Duration, Instant};
 
 use aurora_node::HistoryMeter;
 use aurora_node::policy::flush_frees_space;
+use aurora_os::error::Result;
+use aurora_os::util::clock::{retention_clock_us, wall_us};
+use aurora_os::util::deadline::Deadline;
 use aurora_proto::Volume;
 use aurora_store::Load;
 
-use crate::error::Result;
 use crate::maintenance::gc_horizon::SpaceShortage;
 use crate::maintenance::{GC_EVERY, Maintenance};
-use crate::util::clock::{retention_clock_us, wall_us};
-use crate::util::deadline::Deadline;
 
 /// The time limit for reclaiming space during a close. No new step starts after it.
 const CLOSE_MAX: Duration = Duration::from_secs(1);

@@ -5,15 +5,15 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use aurora_coordinator::{Rebuilder, rebuild};
+use aurora_os::error::{Error, Result};
 use aurora_proto::{NodeInfo, NodeSet};
+use aurora_volume::remote::Remote;
+use aurora_volume::remote::placement::Spare;
+use aurora_volume::remote::rebuild::NodeChange;
+use aurora_volume::storage::TICK;
+use aurora_volume::telemetry::events::PLANNED;
 
-use crate::error::{Error, Result};
 use crate::maintenance::{Maintenance, RoundState, UPKEEP_EVERY};
-use crate::remote::Remote;
-use crate::remote::placement::Spare;
-use crate::remote::rebuild::NodeChange;
-use crate::storage::TICK;
-use crate::telemetry::events::PLANNED;
 
 /// The longest pause between two rounds of an idle cluster.
 const IDLE_PAUSE_MAX: Duration = Duration::from_secs(1);
@@ -177,7 +177,7 @@ impl Maintenance {
 
     fn record_nodes(&self, remote: &Remote, nodes: &[NodeInfo]) -> Result<()> {
         let next = self.storage.edit(|it| Ok(it.with_rebuilt_nodes(nodes)))?;
-        *self.volume.members.write() = next.nodes.clone().into();
+        self.volume.set_listed_nodes(&next.nodes);
         remote.adopt(&next);
         Ok(())
     }

@@ -6,14 +6,14 @@
 
 use std::time::{Duration, Instant};
 
+use aurora_os::error::{Error, Result};
+use aurora_os::util::clock::wall_us;
+use aurora_os::util::random::random_u64;
 use aurora_page::{LeafRef, PageId};
 use aurora_proto::Volume;
+use aurora_volume::storage::blob_upload::OpenBlobs;
 
-use crate::error::{Error, Result};
 use crate::maintenance::Maintenance;
-use crate::storage::blob_upload::OpenBlobs;
-use crate::util::clock::wall_us;
-use crate::util::random::random_u64;
 
 /// The most leaves in one round and one blob. Nothing is flushed during the round.
 const LEAVES_PER_ROUND: usize = 512;

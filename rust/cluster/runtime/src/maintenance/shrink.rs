@@ -14,14 +14,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
+use aurora_os::error::Result;
 use aurora_page::Lsn;
 use aurora_proto::{NodeSet, Volume};
 use aurora_redo::{History, PgId};
 use aurora_store::Roots;
+use aurora_volume::storage::TICK;
 
-use crate::error::Result;
 use crate::maintenance::Maintenance;
-use crate::storage::TICK;
 
 /// The maximum number of groups whose extent maps are read in one round.
 const GROUPS_PER_ROUND: usize = 16;

@@ -6,9 +6,9 @@ use aurora_coordinator::{Roster, TailFacts, TailTrim, release_point};
 use aurora_node::{Out, ToNode};
 use aurora_page::Lsn;
 use aurora_proto::{NodeSet, Volume};
+use aurora_volume::node::Node;
 
 use crate::maintenance::Maintenance;
-use crate::node::Node;
 
 impl Maintenance {
     /// Lets log-only copies drop the layers that all full copies have. The caller holds the maintenance lock, so the
@@ -45,7 +45,7 @@ impl Maintenance {
         if facts.is_loading || !is_reachable || !roster.manifest.full().is_subset(responsive) {
             return None;
         }
-        trim.tick(&roster, &self.volume.writer.lock(), facts, &mut sends);
+        trim.tick(&roster, &self.volume.lock_writer(), facts, &mut sends);
         // Drop the `Skip` messages, which let a lagging log-only copy skip records that the full copies have. In an
         // embedded cluster, the repair queue sends them instead.
         sends.retain(|(_, message)| !matches!(message, ToNode::Skip { .. }));

@@ -10,16 +10,16 @@ use std::time::{Duration, Instant};
 
 use aurora_control::backfill::{Holdings, with_backfilled};
 use aurora_control::backup::NodeIncarnation;
+use aurora_os::error::Result;
 use aurora_page::{Lsn, PageId};
 use aurora_proto::{Manifest, NodeId, NodeSet, Volume};
 use aurora_redo::{History, PgId};
+use aurora_volume::abandoned_pages::PartRequest;
+use aurora_volume::link::backfill::Transfer;
+use aurora_volume::storage::TICK;
 use parking_lot::Mutex;
 
-use crate::abandoned_pages::PartRequest;
-use crate::error::Result;
-use crate::link::backfill::Transfer;
 use crate::repair::Repair;
-use crate::storage::TICK;
 
 /// The pause after a failed step. The next one asks another source.
 const RETRY_AFTER: Duration = Duration::from_secs(1);

@@ -11,13 +11,13 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use aurora_node::{CorruptPart, CorruptionRepair, Obstacle, RepairStep, ToNode, Wanted};
+use aurora_os::error::{Error, Result};
 use aurora_proto::NodeSet;
 use aurora_redo::BlobId;
 use aurora_store::{ImmutableFile, NodeStore, StoreError};
+use aurora_volume::link::blob_transfer::{BlobCopyError, copy_blob};
+use aurora_volume::node::Node;
 
-use crate::error::{Error, Result};
-use crate::link::blob_transfer::{BlobCopyError, copy_blob};
-use crate::node::Node;
 use crate::repair::Repair;
 use crate::repair::exchange::Exchange;
 
@@ -275,13 +275,13 @@ fn checked_blob(store: &NodeStore, blob: BlobId) -> Result<ImmutableFile, StoreE
 #[cfg(test)]
 mod tests {
     use aurora_engine::{Engine, Mode};
+    use aurora_os::util::clock::wall_us;
     use aurora_page::{PageId, Value, canonical};
     use aurora_proto::Volume;
     use aurora_store::{LayerKind, OpenMode, layer_path};
 
     use super::*;
     use crate::testing::ids;
-    use crate::util::clock::wall_us;
     use crate::{Cluster, OpenOptions};
 
     /// A newer image in the corrupt layer makes the fetched versions look obsolete. Garbage collection must keep them

@@ -3,9 +3,9 @@
 
 use aurora_control::{QuorumChange, next_quorum_change};
 use aurora_coordinator::Change;
+use aurora_os::error::Result;
 use aurora_proto::{Manifest, NodeSet, VolumeState};
 
-use crate::error::Result;
 use crate::repair::Repair;
 
 impl Repair {

@@ -5,16 +5,16 @@ use std::path::Path;
 use std::sync::Arc;
 
 use aurora_control::ProbeResult;
+use aurora_os::error::{Error, Result};
 use aurora_proto::{Manifest, NodeInfo, VolumeState};
 use aurora_store::{NodeIdentity, NodeStore};
+use aurora_volume::meta::mounts::Mount;
+use aurora_volume::meta::{layout, wal_layout};
+use aurora_volume::node::Node;
+use aurora_volume::storage::discarded;
+use aurora_volume::storage::site::{Site, node_config};
 
-use crate::error::{Error, Result};
-use crate::meta::mounts::Mount;
-use crate::meta::{layout, wal_layout};
-use crate::node::Node;
 use crate::repair::set_aside::set_aside;
-use crate::storage::discarded;
-use crate::storage::site::{Site, node_config};
 
 /// Inspects a node's directory. The node counts as lost, and may be rebuilt, only if its disk or a replacement is
 /// mounted.

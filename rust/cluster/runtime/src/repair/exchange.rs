@@ -5,15 +5,14 @@ use std::sync::Arc;
 
 use aurora_coordinator::first_request;
 use aurora_node::{Out, ToNode};
+use aurora_os::error::{Error, Result};
+use aurora_os::io::parallel::parallel_map;
 use aurora_proto::{Job, Manifest, NodeId, NodeSet};
 use aurora_redo::BlobId;
 use aurora_store::StoreError;
-
-use crate::error::{Error, Result};
-use crate::io::parallel::parallel_map;
-use crate::link::blob_transfer::{BlobCopyError, copy_blob};
-use crate::node::Node;
-use crate::volume::log_device::{Device, device_of};
+use aurora_volume::link::blob_transfer::{BlobCopyError, copy_blob};
+use aurora_volume::node::Node;
+use aurora_volume::volume::log_device::{Device, device_of};
 
 /// Routes repair messages between a volume's local nodes and WAL devices, within one epoch.
 pub(crate) struct Exchange {

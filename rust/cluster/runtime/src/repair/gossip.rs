@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use aurora_os::error::Result;
 use aurora_page::Lsn;
 use aurora_proto::{Job, NodeId, Volume, gossip};
 use aurora_redo::PgId;
+use aurora_volume::node::Node;
 
-use crate::error::Result;
-use crate::node::Node;
 use crate::repair::Repair;
 use crate::repair::corruption::sort_sources;
 

@@ -11,13 +11,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_control::liveness::{Downtimes, newly_hung};
+use aurora_os::io::watchdog::Watchdog;
 use aurora_proto::NodeSet;
+use aurora_volume::node::Node;
+use aurora_volume::volume::log_device::device_of;
 use parking_lot::Mutex;
 
-use crate::io::watchdog::Watchdog;
-use crate::node::Node;
 use crate::repair::Repair;
-use crate::volume::log_device::device_of;
 
 /// How long each node has been hung or unreachable. No other lock is taken under this one.
 #[derive(Default)]

@@ -6,11 +6,11 @@
 
 use aurora_coordinator::FULL_COPIES_MIN;
 use aurora_node::{Out, ToNode};
+use aurora_os::error::{Error, Result};
 use aurora_page::Lsn;
 use aurora_proto::{Copy, Job, Volume};
 use aurora_redo::BlobId;
 
-use crate::error::{Error, Result};
 use crate::repair::Repair;
 use crate::repair::exchange::Exchange;
 

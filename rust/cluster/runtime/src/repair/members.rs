@@ -2,14 +2,14 @@
 //! nodes.
 
 use aurora_coordinator::{Change, MemberChange, Members, Outcome};
+use aurora_os::error::{Error, Result};
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, Membership, NodeId};
 use aurora_redo::PgId;
+use aurora_volume::meta::manifest_store::Meta;
+use aurora_volume::volume::excluded_nodes_of;
 
-use crate::error::{Error, Result};
-use crate::meta::manifest_store::Meta;
 use crate::repair::Repair;
-use crate::volume::excluded_nodes_of;
 
 /// Gives [`MemberChange`] access to the cluster while the manifest is locked.
 struct LockedCluster<'a> {
@@ -88,19 +88,19 @@ impl Members for LockedCluster<'_> {
     }
 
     fn prepare(&mut self, next: &[(PgId, Membership)]) -> bool {
-        self.repair.volume.writer.lock().prepare_all(next)
+        self.repair.volume.lock_writer().prepare_all(next)
     }
 
     fn set(&mut self, members: &[(PgId, Membership)]) {
         let volume = &self.repair.volume;
         let out = {
-            let mut writer = volume.writer.lock();
+            let mut writer = volume.lock_writer();
             for (pg, members) in members {
                 writer.set_membership(*pg, members.clone());
             }
             excluded_nodes_of(&writer)
         };
-        *volume.excluded.write() = out;
+        volume.set_excluded(out);
         // Under the new membership, more records may have reached a quorum.
         volume.publish_vdl();
         volume.update_lost();

@@ -26,11 +26,13 @@ use std::sync::atomic::AtomicU64;
 use std::time::Instant;
 
 use aurora_coordinator::{MemberChange, RepairQueue};
+use aurora_os::error::Result;
 use aurora_proto::{Job, NodeId};
 use aurora_redo::PgId;
+use aurora_volume::storage::Storage;
+use aurora_volume::volume::EmbeddedVolume;
 use parking_lot::Mutex;
 
-use crate::error::Result;
 use crate::faults::Faults;
 use crate::repair::backfill::Backfills;
 use crate::repair::hung_nodes::HungNodes;
@@ -38,8 +40,6 @@ use crate::repair::hydrate::Progress;
 use crate::repair::node_rebuild::Rebuilds;
 use crate::repair::rebalance::Rebalancer;
 use crate::repair::wal::WalFaults;
-use crate::storage::Storage;
-use crate::volume::EmbeddedVolume;
 
 /// The repair queue, and the state of rebuilds and rebalancing.
 pub(crate) struct Repair {

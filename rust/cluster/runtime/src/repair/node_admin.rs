@@ -14,22 +14,22 @@ use std::sync::Arc;
 
 use aurora_control::nodes::{with_node, without_node};
 use aurora_control::placement::has_spare;
+use aurora_os::error::{AtPath, Error, Result};
+use aurora_os::util::text::plural;
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, VolumeState};
 use aurora_store::{LogEntry, NodeIdentity};
+use aurora_volume::meta::layout::{self, NodePlacement};
+use aurora_volume::meta::manifest_store::Meta;
+use aurora_volume::meta::mounts;
+use aurora_volume::meta::path_overlap::{check_no_overlap, is_in_other_home};
+use aurora_volume::meta::wal_layout;
+use aurora_volume::options::NODES_MAX;
+use aurora_volume::storage::site::{Site, identity};
+use aurora_volume::volume::log_device::Device;
 use parking_lot::MutexGuard;
 
-use crate::error::{AtPath, Error, Result};
-use crate::meta::layout::{self, NodePlacement};
-use crate::meta::manifest_store::Meta;
-use crate::meta::mounts;
-use crate::meta::path_overlap::{check_no_overlap, is_in_other_home};
-use crate::meta::wal_layout;
-use crate::options::NODES_MAX;
 use crate::repair::Repair;
 use crate::repair::node_rebuild::failure;
-use crate::storage::site::{Site, identity};
-use crate::util::text::plural;
-use crate::volume::log_device::Device;
 
 /// Checks that the node's zone keeps enough nodes for its copies of a group: two, or one full and one log-only node.
 fn check_zone_keeps_enough(manifest: &Manifest, id: NodeId, leaving: NodeSet) -> Result<()> {
@@ -96,8 +96,8 @@ impl Repair {
                 node_placement.path.to_string_lossy(),
             );
             meta.advance(remote.add_node(&meta.manifest, id, (&node_placement.az, &address))?)?;
-            *self.volume.tails.write() = meta.manifest.tails();
-            *self.volume.members.write() = meta.manifest.nodes.clone().into();
+            self.volume.set_tails(meta.manifest.tails());
+            self.volume.set_listed_nodes(&meta.manifest.nodes);
             remote.adopt(&meta.manifest);
             self.storage
                 .note_event("node added", &address, format!("to {}", node_placement.az));
@@ -144,7 +144,7 @@ impl Repair {
         }
         let (id, path) = (info.id, info.path.clone());
         node.with_state(|state| state.begin(&meta.manifest, Vec::new()));
-        *self.volume.tails.write() = tails;
+        self.volume.set_tails(tails);
         if let Some(wal) = joins {
             device.add(id, &site.dir.join(wal));
         }
@@ -233,7 +233,7 @@ impl Repair {
             }
         }
         self.volume.remove_member(id);
-        *self.volume.tails.write() = tails;
+        self.volume.set_tails(tails);
         self.rebuilds.forget(id);
         self.forget_jobs_of(id);
         self.storage

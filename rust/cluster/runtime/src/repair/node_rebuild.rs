@@ -8,21 +8,21 @@ use std::time::{Duration, Instant};
 
 use aurora_control::{ProbeResult, rebuildable_nodes};
 use aurora_coordinator::{Rebuilder, rebuild};
+use aurora_os::error::{Error, Result};
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, Volume, VolumeState};
 use aurora_redo::PgId;
 use aurora_store::{LogEntry, NodeIdentity, WalSet};
+use aurora_volume::meta::layout;
+use aurora_volume::meta::manifest_store::Meta;
+use aurora_volume::node::Node;
+use aurora_volume::storage::site::{Site, identity};
+use aurora_volume::volume::log_device::{Device, device_of};
 use parking_lot::Mutex;
 
-use crate::error::{Error, Result};
-use crate::meta::layout;
-use crate::meta::manifest_store::Meta;
-use crate::node::Node;
 use crate::repair::Repair;
 use crate::repair::empty_node::{create_empty_node, probe_node};
 use crate::repair::set_aside::set_aside_count;
-use crate::storage::site::{Site, identity};
-use crate::volume::log_device::{Device, device_of};
 
 /// The delay after a failed rebuild, which doubles up to [`BACK_OFF_MAX`]. It also applies to a node that is lost again
 /// soon after its rebuild, because its disk may still be failing.

@@ -9,10 +9,10 @@ use aurora_control::backfill::Holdings;
 use aurora_control::displaced::displaced_groups;
 use aurora_control::moves::{Availability, Mover, Step};
 use aurora_coordinator::Change;
+use aurora_os::error::Result;
 use aurora_proto::{Manifest, Membership, NodeId, NodeSet, VolumeState};
 use parking_lot::Mutex;
 
-use crate::error::Result;
 use crate::repair::Repair;
 
 type Absent<'a> = &'a dyn Fn() -> (NodeSet, NodeSet);
@@ -130,11 +130,11 @@ impl Repair {
 #[cfg(test)]
 mod tests {
     use aurora_redo::PgId;
+    use aurora_volume::meta::layout::NodePlacement;
+    use aurora_volume::node::Node;
 
     use super::*;
     use crate::cluster::Parts;
-    use crate::meta::layout::NodePlacement;
-    use crate::node::Node;
     use crate::{Cluster, OpenOptions};
 
     const GROUP: PgId = PgId(0);

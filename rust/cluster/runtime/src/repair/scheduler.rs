@@ -5,17 +5,17 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use aurora_coordinator::{Chunk, CopyStatus, Group, RepairTask, Stepped, Verdict, by_pages};
+use aurora_os::error::{Error, Result};
+use aurora_os::io::parallel::parallel_map;
 use aurora_page::Lsn;
 use aurora_proto::{Job, Volume};
 use aurora_redo::PgId;
+use aurora_volume::node::Node;
+use aurora_volume::storage::TICK;
 
-use crate::error::{Error, Result};
-use crate::io::parallel::parallel_map;
-use crate::node::Node;
 use crate::repair::Repair;
 use crate::repair::hydrate::Progress;
 use crate::repair::node_rebuild::failure;
-use crate::storage::TICK;
 
 type Task = RepairTask<Progress>;
 

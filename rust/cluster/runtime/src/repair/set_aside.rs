@@ -10,8 +10,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use aurora_store::{Disk, IDENTITY_FILE};
-
-use crate::meta::layout;
+use aurora_volume::meta::layout;
 
 /// Moves all node files away from `dir`. Files that were set aside earlier are never overwritten.
 pub(crate) fn set_aside(disk: &dyn Disk, dir: &Path) -> io::Result<()> {

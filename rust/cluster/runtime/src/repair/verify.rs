@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use aurora_node::{ReadBack, blob_mismatch, pages_to_compare};
+use aurora_os::error::{Error, Result};
+use aurora_os::io::parallel::parallel_map;
+use aurora_os::util::cpu_yield::yield_cpu;
 use aurora_page::{Lsn, Page, PageId, canonical};
 use aurora_proto::Job;
 use aurora_redo::{BlobId, History};
 use aurora_store::Export;
+use aurora_volume::node::Node;
 
-use crate::error::{Error, Result};
-use crate::io::parallel::parallel_map;
-use crate::node::Node;
 use crate::repair::exchange::Exchange;
-use crate::util::cpu_yield::yield_cpu;
 
 /// The most threads that compare pages. With several, one builds pages while another waits for the disk.
 const THREADS_MAX: usize = 3;

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use aurora_os::error::Result;
+use aurora_volume::storage::site::name_in;
+use aurora_volume::volume::log_device::Device;
 use parking_lot::Mutex;
 
-use crate::error::Result;
 use crate::repair::Repair;
-use crate::storage::site::name_in;
-use crate::volume::log_device::Device;
 
 /// The pause after a failed repair of a WAL. Commits wait during each attempt.
 const RETRY_AFTER: Duration = Duration::from_secs(5);

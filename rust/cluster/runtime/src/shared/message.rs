@@ -8,14 +8,15 @@ use aurora_engine::{
     Admission, AutoValueRequest, Commit, CommitRequest, HeldLocks, LockReply, LockRequest,
     OldestReadPoints, Update,
 };
+use aurora_os::error::{Error, Result};
 use aurora_page::{Geometry, Lsn, ObjectId, PageId, VolumeId};
+use aurora_volume::options::SharedOptions;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::status::CacheStatus;
-use crate::error::{Error, Result};
-use crate::options::SharedOptions;
-pub(super) use crate::remote::work::Bytes;
-use crate::scan_cache::extent::UsedPages;
+use aurora_instance::scan_cache::extent::UsedPages;
+pub(super) use aurora_volume::remote::work::Bytes;
+
 use crate::shared::ranking::Cause;
 use crate::shared::scan_message::ScanCall;
 use crate::shared::settings::Settings;
@@ -211,11 +212,11 @@ mod tests {
     use std::sync::Arc;
 
     use aurora_engine::Subscriber;
+    use aurora_volume::options::OpenOptions;
     use parking_lot::Mutex;
 
     use super::*;
     use crate::cluster::Cluster;
-    use crate::options::OpenOptions;
     use crate::shared::socket::decode;
     use crate::testing::{damage, make_table};
 

@@ -4,8 +4,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use aurora_engine::SharedWords;
-
-use crate::io::members_file::{MembersFile, member_id_for};
+use aurora_os::io::members_file::{MembersFile, member_id_for};
 
 /// Where the owner's counters are stored.
 pub(super) enum Presence {

@@ -6,9 +6,8 @@
 
 use std::time::Duration;
 
+use aurora_volume::options::{MemberRole, ProcessKind};
 use serde::{Deserialize, Serialize};
-
-use crate::options::{MemberRole, ProcessKind};
 
 /// How long a process must be attached before it takes over from an interactive one. Most scripts have ended by then.
 const SETTLE: Duration = Duration::from_secs(1);

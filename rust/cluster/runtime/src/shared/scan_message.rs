@@ -3,15 +3,15 @@
 //! The member finds the pages and pins the read point against garbage collection. Each call is short and can be
 //! repeated, so a query continues at the next owner.
 
+use aurora_instance::query::stats::ScanReport;
+use aurora_instance::scan_cache::extent::UsedPages;
+use aurora_os::error::Error;
 use aurora_page::{Lsn, ObjectId, PageId, Schema};
 use aurora_scan::expr::EvalError;
 use aurora_scan::{ScanError, WirePartial};
+use aurora_volume::remote::work::RowsResult;
 use serde::{Deserialize, Serialize};
 
-use crate::error::Error;
-use crate::query::stats::ScanReport;
-use crate::remote::work::RowsResult;
-use crate::scan_cache::extent::UsedPages;
 use crate::shared::message::{Bytes, sendable};
 
 /// A scan request. Each variant's comment names the result type of its [`ScanReply`].

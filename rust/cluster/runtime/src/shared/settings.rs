@@ -4,12 +4,12 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use aurora_backup::{BackupOptions, redact};
+use aurora_os::error::{Error, Result};
+use aurora_volume::meta::wal_layout::{WalMode, chosen_mode};
+use aurora_volume::options::{LEASE_DEFAULT, OpenOptions};
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::Cluster;
-use crate::error::{Error, Result};
-use crate::meta::wal_layout::{WalMode, chosen_mode};
-use crate::options::{LEASE_DEFAULT, OpenOptions};
 use crate::startup::open::check_against;
 
 /// Cluster-wide options. `None` means that the option was left at its default.

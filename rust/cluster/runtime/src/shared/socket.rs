@@ -16,7 +16,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_engine::Update;
+use aurora_fork::ClosedInFork;
 use aurora_net::{Inlet, version_mismatch};
+use aurora_os::util::helpers::spawn_named;
 use parking_lot::Mutex;
 use postcard::ser_flavors::Size;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -27,10 +29,6 @@ use rustix::net::{
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-
-use aurora_fork::ClosedInFork;
-
-use crate::util::helpers::spawn_named;
 
 /// The socket's name in the cluster's directory.
 const SOCKET_FILE: &str = "owner.sock";

@@ -3,14 +3,13 @@
 
 use std::time::{Duration, Instant};
 
+use aurora_os::error::Result;
+use aurora_os::io::members_file::has_members;
+use aurora_os::util::interrupt::check_interrupt;
 use aurora_proto::{Manifest, NodeInfo, NodeSet};
-
-use crate::error::Result;
-use crate::io::members_file::has_members;
-use crate::meta::{clean_shutdown, layout, mounts, wal_layout};
-use crate::options::OpenOptions;
-use crate::storage::site::Site;
-use crate::util::interrupt::check_interrupt;
+use aurora_volume::meta::{clean_shutdown, layout, mounts, wal_layout};
+use aurora_volume::options::OpenOptions;
+use aurora_volume::storage::site::Site;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 

@@ -12,13 +12,12 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use aurora_os::error::{AtPath, Result};
+use aurora_os::io::dir_lock::{self, DirectoryLock};
+use aurora_os::io::permissions::FileMode;
+use aurora_os::util::random::random_u64;
 use aurora_store::Disk;
-
-use crate::error::{AtPath, Result};
-use crate::io::dir_lock::{self, DirectoryLock};
-use crate::io::permissions::FileMode;
-use crate::node::Node;
-use crate::util::random::random_u64;
+use aurora_volume::node::Node;
 
 const LINK_DIR_PREFIX: &str = ".aurora-clone-";
 
@@ -150,8 +149,9 @@ pub(crate) fn clear(disk: &dyn Disk, home: &Path) {
 
 #[cfg(test)]
 mod tests {
+    use aurora_os::io::os_disk::OsDisk;
+
     use super::*;
-    use crate::io::os_disk::OsDisk;
 
     /// A lock must decide which directories are in use. Process ids cannot: containers reuse them and hide those of
     /// others.

@@ -4,21 +4,21 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use aurora_os::error::{AtPath, Error, Result};
+use aurora_os::util::clock::wall_us;
+use aurora_os::util::random::random_u64;
 use aurora_page::VolumeId;
 use aurora_proto::{ClusterId, Manifest, MetaStore, NewCluster, NodeId, NodeInfo, WriterStart};
+use aurora_volume::meta::manifest_store::{DirMetaStore, ManifestStore, WINDOW_KEY};
+use aurora_volume::meta::path_overlap::check_no_overlap;
+use aurora_volume::meta::wal_layout::{self, WalMode};
+use aurora_volume::meta::{create_cleanup, layout, mounts, placement};
+use aurora_volume::options::{OpenOptions, SEGMENT_BYTES_DEFAULT};
+use aurora_volume::storage::site::{BYTES_IN_FLIGHT_MAX, Site};
+use aurora_volume::storage::stale_copy;
+use aurora_volume::volume::log_device::Device;
 
-use crate::error::{AtPath, Error, Result};
-use crate::meta::manifest_store::{DirMetaStore, ManifestStore, WINDOW_KEY};
-use crate::meta::path_overlap::check_no_overlap;
-use crate::meta::wal_layout::{self, WalMode};
-use crate::meta::{create_cleanup, layout, mounts, placement};
-use crate::options::{OpenOptions, SEGMENT_BYTES_DEFAULT};
 use crate::startup::open::Opened;
-use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site};
-use crate::storage::stale_copy;
-use crate::util::clock::wall_us;
-use crate::util::random::random_u64;
-use crate::volume::log_device::Device;
 
 /// The LSN allocation limit: how far above the VDL the writer may assign LSNs, as in the Aurora paper (Verbitski et
 /// al., SIGMOD 2017).

@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use aurora_coordinator::{Opener, Send};
 use aurora_node::{Out, ToInstance, ToNode};
+use aurora_os::error::{Error, Result};
 use aurora_page::Lsn;
 use aurora_proto::{Job, Manifest, NodeId, NodeSet, Plan, Refuse};
 use aurora_store::{LogEntry, StoreError};
+use aurora_volume::node::Node;
+use aurora_volume::volume::log_device::Device;
+use aurora_volume::volume::messages::answers;
 
-use crate::error::{Error, Result};
-use crate::node::Node;
 use crate::repair::exchange::Exchange;
-use crate::volume::log_device::Device;
-use crate::volume::messages::answers;
 
 /// The maximum number of source nodes for a job. A *job* fetches the records that one copy lacks, and each attempt
 /// tries the next source.

@@ -3,19 +3,19 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use aurora_os::encryption::{Encryption, wrapped_key};
+use aurora_os::error::Result;
+use aurora_os::io::os_disk::OsDisk;
 use aurora_proto::{Manifest, MetaStore};
 use aurora_store::Disk;
+use aurora_volume::meta::etcd_store::EtcdMetaStore;
+use aurora_volume::meta::manifest_store::DirMetaStore;
+use aurora_volume::options::{OpenOptions, RemoteOptions};
+use aurora_volume::remote::create::is_finished;
+use aurora_volume::remote::reach;
+use aurora_volume::storage::site::Site;
 
-use crate::encryption::{Encryption, wrapped_key};
-use crate::error::Result;
-use crate::io::os_disk::OsDisk;
-use crate::meta::etcd_store::EtcdMetaStore;
-use crate::meta::manifest_store::DirMetaStore;
-use crate::options::{OpenOptions, RemoteOptions};
-use crate::remote::create::is_finished;
-use crate::remote::reach;
 use crate::startup::open::find_newest_manifest;
-use crate::storage::site::Site;
 
 /// Checks the key against the cluster that the options name. Passes if no manifest can be read: the open then creates
 /// the cluster or reports the fault, and it checks the key again in any case.

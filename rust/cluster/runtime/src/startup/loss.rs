@@ -1,13 +1,13 @@
 //! The errors reported when a cluster has lost too much data to open, and the losses that `salvage=True` accepts.
 
+use aurora_os::error::{Error, Result};
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, Membership, NodeInfo, NodeSet, RecoveryError};
 use aurora_store::NodeIdentity;
+use aurora_volume::meta::{clean_shutdown, layout};
+use aurora_volume::storage::site::Site;
 
-use crate::error::{Error, Result};
-use crate::meta::{clean_shutdown, layout};
 use crate::startup::wals::{self, OpenWals};
-use crate::storage::site::Site;
 
 /// The hint that error messages offer as a last resort.
 const SALVAGE: &str = "or pass salvage=True to open what is left, which may lack many commits";

@@ -4,30 +4,30 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use aurora_backup::{BackupOptions, BackupSetup, LazyRestore, Opening, remove_restore_plan};
+use aurora_os::encryption::{is_restored_with_data_key, wrapped_key};
+use aurora_os::error::{AtPath, Error, Result};
+use aurora_os::io::dir_lock::{DirectoryLock, last_owner};
+use aurora_os::io::members_file::has_members;
+use aurora_os::io::os_disk::OsDisk;
+use aurora_os::io::permissions::{FileMode, ModeDisk};
+use aurora_os::io::readonly_disk::ReadOnlyDisk;
+use aurora_os::util::text::plural;
 use aurora_proto::{
     Job, Manifest, ManifestError, MetaError, MetaStore, NodeInfo, NodeSet, WriterStart,
 };
 use aurora_store::{Disk, MemDisk};
+use aurora_volume::meta::create_cleanup;
+use aurora_volume::meta::manifest_store::{DirMetaStore, ManifestStore, Unreadable, is_manifest};
+use aurora_volume::meta::{layout, mounts};
+use aurora_volume::node::Node;
+use aurora_volume::options::OpenOptions;
+use aurora_volume::storage::site::Site;
+use aurora_volume::storage::stale_copy;
+use aurora_volume::volume::log_device::Device;
 
-use crate::encryption::{is_restored_with_data_key, wrapped_key};
-use crate::error::{AtPath, Error, Result};
-use crate::io::dir_lock::{DirectoryLock, last_owner};
-use crate::io::members_file::has_members;
-use crate::io::os_disk::OsDisk;
-use crate::io::permissions::{FileMode, ModeDisk};
-use crate::io::readonly_disk::ReadOnlyDisk;
-use crate::meta::create_cleanup;
-use crate::meta::manifest_store::{DirMetaStore, ManifestStore, Unreadable, is_manifest};
-use crate::meta::{layout, mounts};
-use crate::node::Node;
-use crate::options::OpenOptions;
 use crate::startup::create::create;
 use crate::startup::key_check::check_key;
 use crate::startup::{absent, loss, recover};
-use crate::storage::site::Site;
-use crate::storage::stale_copy;
-use crate::util::text::plural;
-use crate::volume::log_device::Device;
 
 /// The directory of an in-memory cluster.
 pub(crate) const MEMORY_DIR: &str = "/memory";
@@ -170,7 +170,7 @@ pub(crate) fn prepare_site(options: &OpenOptions) -> Result<Site> {
         layout::make_dir(&OsDisk, path).at_path(path)?;
     }
     let dir = path.canonicalize().at_path(path)?;
-    if !dir.join(crate::io::dir_lock::LOCK_FILE).exists() {
+    if !dir.join(aurora_os::io::dir_lock::LOCK_FILE).exists() {
         reject_unrelated_files(&disk, &dir, options)?;
         // The directory already exists. This call sets the permissions of a new cluster on it.
         disk.create_dir_all(&dir).at_path(&dir)?;
@@ -242,7 +242,8 @@ fn reject_unrelated_files(disk: &Arc<dyn Disk>, dir: &Path, options: &OpenOption
 pub(crate) fn check_empty(disk: &Arc<dyn Disk>, dir: &Path, options: &OpenOptions) -> Result<()> {
     let names = layout::contents(&**disk, dir).at_path(dir)?;
     let unfinished = create_cleanup::marked(&**disk, dir).at_path(dir)?.is_some();
-    let ours = |name: &str| [crate::io::dir_lock::LOCK_FILE, create_cleanup::TEMP].contains(&name);
+    let ours =
+        |name: &str| [aurora_os::io::dir_lock::LOCK_FILE, create_cleanup::TEMP].contains(&name);
     let foreign: Vec<String> = names.into_iter().filter(|name| !ours(name)).collect();
     if foreign.iter().any(|name| name == "up.lock") {
         return Err(Error::NotACluster {
@@ -308,7 +309,7 @@ fn open_existing(
     site.unlock(options, &manifest)?;
     if !options.read_only {
         create_cleanup::unmark(&*site.disk, &site.dir).at_path(&site.dir)?;
-        crate::io::temp_file::clear(&*site.disk, &site.dir)?;
+        aurora_os::io::temp_file::clear(&*site.disk, &site.dir)?;
     }
     resume_restore(&mut site, &manifest, options)?;
     recover::recover(site, meta, manifest, options)

@@ -17,17 +17,20 @@ use std::sync::Arc;
 use aurora_backup::{record_salvage, record_writer_end};
 use aurora_control::{OpenDecision, Policy, opening};
 use aurora_coordinator::{Opener, Patience};
+use aurora_os::error::{AtPath, Error, Result};
+use aurora_os::io::access::check_access;
 use aurora_proto::{
     Copy, Manifest, MetaStore, NodeInfo, NodeSet, Plan, Recovery, RecoveryError, Replacement,
 };
 use aurora_store::{LogEntry, NodeIdentity, NodeStore, StoreError};
+use aurora_volume::meta::manifest_store::{DirMetaStore, ManifestStore};
+use aurora_volume::meta::{clean_shutdown, layout, mounts};
+use aurora_volume::node::Node;
+use aurora_volume::options::OpenOptions;
+use aurora_volume::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity, node_config};
+use aurora_volume::storage::{discarded, stale_copy};
+use aurora_volume::volume::log_device::{device_of, join_hosts};
 
-use crate::error::{AtPath, Error, Result};
-use crate::io::access::check_access;
-use crate::meta::manifest_store::{DirMetaStore, ManifestStore};
-use crate::meta::{clean_shutdown, layout, mounts};
-use crate::node::Node;
-use crate::options::OpenOptions;
 use crate::repair::empty_node::{create_empty_node, probe_node};
 use crate::repair::exchange::Exchange;
 use crate::startup::absent;
@@ -37,9 +40,6 @@ use crate::startup::loss::{
 };
 use crate::startup::open::Opened;
 use crate::startup::wals::{self, OpenWals};
-use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity, node_config};
-use crate::storage::{discarded, stale_copy};
-use crate::volume::log_device::{device_of, join_hosts};
 
 /// Recovers a cluster, or opens it read-only if too few copies are left to write.
 pub(crate) fn recover(

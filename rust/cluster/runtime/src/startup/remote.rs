@@ -5,22 +5,22 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use aurora_os::encryption::wrapped_key;
+use aurora_os::error::{Error, Result};
+use aurora_os::io::permissions::{FileMode, ModeDisk};
+use aurora_os::util::interrupt::run_interruptible;
 use aurora_proto::{Manifest, MetaStore};
+use aurora_volume::meta::clean_shutdown;
+use aurora_volume::meta::etcd_store::EtcdMetaStore;
+use aurora_volume::meta::manifest_store::{ManifestStore, Meta};
+use aurora_volume::options::OpenOptions;
+use aurora_volume::remote::create::{is_finished, is_unfinished_copy};
+use aurora_volume::remote::{EPOCH_CHECK_TTL, Remote};
+use aurora_volume::storage::site::{BYTES_IN_FLIGHT_MAX, Site};
 
-use crate::encryption::wrapped_key;
-use crate::error::{Error, Result};
-use crate::io::permissions::{FileMode, ModeDisk};
-use crate::meta::clean_shutdown;
-use crate::meta::etcd_store::EtcdMetaStore;
-use crate::meta::manifest_store::{ManifestStore, Meta};
-use crate::options::OpenOptions;
-use crate::remote::create::{is_finished, is_unfinished_copy};
-use crate::remote::{EPOCH_CHECK_TTL, Remote};
 use crate::startup::create::new_manifest;
 use crate::startup::loss::note_salvage;
 use crate::startup::open::{Opened, check_against};
-use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site};
-use crate::util::interrupt::run_interruptible;
 
 /// How many times an open is retried if its manifest write conflicts with a write by the previous writer.
 const RETRIES_MAX: u32 = 10;

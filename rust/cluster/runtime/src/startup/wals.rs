@@ -6,16 +6,15 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use aurora_os::error::{Error, Result};
+use aurora_os::io::access::check_access;
 use aurora_proto::{Manifest, NodeId, NodeSet};
 use aurora_store::{FoundWals, KnownEnd, LogEntry, LogError, WalSet};
-
-use crate::error::{Error, Result};
-use crate::io::access::check_access;
-use crate::meta::mounts;
-use crate::meta::wal_layout::{self, DeviceWals, WalMode};
-use crate::storage::site::Site;
-use crate::storage::stale_copy;
-use crate::volume::log_device::Device;
+use aurora_volume::meta::mounts;
+use aurora_volume::meta::wal_layout::{self, DeviceWals, WalMode};
+use aurora_volume::storage::site::Site;
+use aurora_volume::storage::stale_copy;
+use aurora_volume::volume::log_device::Device;
 
 /// The WALs of one device, and the result of reading them at startup.
 pub(crate) struct OpenWals {

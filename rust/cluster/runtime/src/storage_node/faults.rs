@@ -4,15 +4,15 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use aurora_node::Directory;
+use aurora_os::error::Result;
+use aurora_os::util::deadline::Deadline;
 use aurora_store::{Disk, NodeStore};
+use aurora_volume::node::condition::DiskFault;
+use aurora_volume::remote::faults::DISK_FAULT_TTL;
+use aurora_volume::storage::fault_disk::{DiskFaults, DiskRule};
 use parking_lot::Mutex;
 
-use crate::error::Result;
 use crate::faults::corrupt::{Corruption, corrupt_one, layers_of};
-use crate::node::condition::DiskFault;
-use crate::remote::faults::DISK_FAULT_TTL;
-use crate::storage::fault_disk::{DiskFaults, DiskRule};
-use crate::util::deadline::Deadline;
 
 /// The injected disk fault of one server.
 pub(super) struct ServerFaults {

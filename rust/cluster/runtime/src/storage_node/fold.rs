@@ -4,18 +4,17 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use aurora_engine::{OverflowReader, Stop};
+use aurora_instance::query::fold::{ExtentEvaluator, QueryError};
+use aurora_instance::scan_cache::ScanCache;
+use aurora_instance::scan_cache::extent::{Changes, ScanPoint, UsedPages};
 use aurora_net::NodeView;
+use aurora_os::error::Error;
+use aurora_os::util::interrupt::Interrupt;
 use aurora_page::{Lsn, OverflowRef, PageId};
 use aurora_scan::{Job, Partial};
 use aurora_store::ColumnChoice;
+use aurora_volume::remote::work::{Extent, Fold, Folded};
 use parking_lot::Mutex;
-
-use crate::error::Error;
-use crate::query::fold::{ExtentEvaluator, QueryError};
-use crate::remote::work::{Extent, Fold, Folded};
-use crate::scan_cache::ScanCache;
-use crate::scan_cache::extent::{Changes, ScanPoint, UsedPages};
-use crate::util::interrupt::Interrupt;
 
 /// A task stops early once its result reaches about this size. The instance then requests the remaining extents.
 const RESULT_BYTES: usize = 4 << 20;
@@ -34,9 +33,12 @@ struct LastScan {
     number: u64,
 }
 
-impl Changes for Extent {
+/// The LSN after which no page of an extent has changed, as the request states it.
+struct LastChange(Lsn);
+
+impl Changes for LastChange {
     fn newest(&self, _: PageId) -> Lsn {
-        self.changed
+        self.0
     }
 
     fn durable(&self) -> Lsn {
@@ -116,7 +118,7 @@ impl Scanner {
                 bits,
             };
             let point = ScanPoint {
-                volume: extent,
+                volume: &LastChange(extent.changed),
                 history: &view.history,
                 at,
                 scan,

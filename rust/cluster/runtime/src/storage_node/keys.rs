@@ -6,17 +6,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_node::{Directory, Unlock};
+use aurora_os::encryption::disk::EncryptedDisk;
+use aurora_os::encryption::{Encryption, wrapped_key};
+use aurora_os::error::{AtPath, Error, Result};
+use aurora_os::io::os_disk::OsDisk;
+use aurora_os::util::helpers::spawn_named;
 use aurora_proto::Manifest;
 use aurora_store::Disk;
+use aurora_volume::options::RemoteOptions;
 use parking_lot::Mutex;
 
-use crate::encryption::disk::EncryptedDisk;
-use crate::encryption::{Encryption, wrapped_key};
-use crate::error::{AtPath, Error, Result};
-use crate::io::os_disk::OsDisk;
-use crate::options::RemoteOptions;
 use crate::startup::key_check::in_etcd;
-use crate::util::helpers::spawn_named;
 
 /// How often a server without a data key asks etcd whether its cluster has been created.
 const ASK_EVERY: Duration = Duration::from_secs(1);

@@ -18,16 +18,16 @@ pub use aurora_net::{
 use aurora_net::{ClusterUrl, METADATA_FILE, MemberEntry, Server, ServerOptions, Survey, Tls};
 use aurora_node::Directory;
 use aurora_node::wire::{Identity, Report};
+use aurora_os::encryption::{Encryption, EncryptionKey};
+use aurora_os::error::{Error, Result};
+use aurora_os::io::dir_lock::{DirectoryLock, LOCK_FILE};
+use aurora_os::io::permissions::{FileMode, ModeDisk};
 use aurora_proto::{NodeId, NodeSet};
 use aurora_store::{Disk, is_placeholder};
+use aurora_volume::meta::etcd_store::manifest_lost;
+use aurora_volume::options::{OpenOptions, RemoteOptions};
+use aurora_volume::storage::fault_disk::FaultDisk;
 
-use crate::encryption::{Encryption, EncryptionKey};
-use crate::error::{Error, Result};
-use crate::io::dir_lock::{DirectoryLock, LOCK_FILE};
-use crate::io::permissions::{FileMode, ModeDisk};
-use crate::meta::etcd_store::manifest_lost;
-use crate::options::{OpenOptions, RemoteOptions};
-use crate::storage::fault_disk::FaultDisk;
 use crate::storage_node::faults::ServerFaults;
 use crate::storage_node::keys::ServerKeys;
 use crate::storage_node::worker::NodeWorker;
@@ -68,7 +68,7 @@ impl StorageNode {
             return Err(Error::invalid("zone", "a name of 1 to 63 bytes", got));
         }
         let mut fitted = OpenOptions::memory();
-        fitted.fit_cache_to(crate::io::memory::available_memory());
+        fitted.fit_cache_to(aurora_os::io::memory::available_memory());
         let cache_bytes = options.cache_bytes.unwrap_or(fitted.cache_bytes);
         let at = RemoteOptions::at(options.url.into(), options.tls.into());
         let mut encryption = Encryption::from(options.encryption_key.clone());
@@ -100,7 +100,7 @@ impl StorageNode {
         ServerKeys::check(dir, &at, &mut encryption)?;
         disk.create_dir_all(dir).map_err(io)?;
         let dir = dir.canonicalize().map_err(io)?;
-        crate::meta::layout::sync_dir_entry(&disk, &dir).map_err(io)?;
+        aurora_volume::meta::layout::sync_dir_entry(&disk, &dir).map_err(io)?;
         let lock = DirectoryLock::take(&dir, false, FileMode::PRIVATE)?;
         let disk = FaultDisk::over(Arc::new(disk));
         let (keys, files) = ServerKeys::over(disk.0, &at.url, encryption);

@@ -5,20 +5,20 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use aurora_engine::LeafInRange;
+use aurora_instance::query::leaf_batches::{BatchMaker, Leaves, LoadedLeaf, Part};
+use aurora_instance::query::ordered_pages::LastExtent;
 use aurora_net::NodeView;
+use aurora_os::error::{Error, Result};
+use aurora_os::util::interrupt::Interrupt;
 use aurora_page::{KeyBuf, Lsn, OverflowRef, PageId};
 use aurora_scan::{Job, WireBatch};
 use aurora_store::{ScanPage, Scanned};
+use aurora_volume::remote::work::{Rows, RowsResult};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
-use crate::error::{Error, Result};
-use crate::query::leaf_batches::{BatchMaker, Leaves, LoadedLeaf, Part};
-use crate::query::ordered_pages::LastExtent;
-use crate::remote::work::{Rows, RowsResult};
 use crate::storage_node::fold::read_long;
 use crate::storage_node::worker::text;
-use crate::util::interrupt::Interrupt;
 
 /// The size limit of a result. Above it the request fails, and the instance reads those pages and builds the rows
 /// itself.

@@ -10,12 +10,12 @@ use aurora_page::Lsn;
 use aurora_proto::Manifest;
 use aurora_redo::{BlobId, History};
 use aurora_store::{Disk, ImmutableFile, Roots, Sealed};
+use aurora_volume::abandoned_pages;
+use aurora_volume::remote::work::{Bytes, PinnedLayerList, RequiredState, Work};
+use aurora_volume::storage::discarded;
 use parking_lot::Mutex;
 use serde::Serialize;
 
-use crate::abandoned_pages;
-use crate::remote::work::{Bytes, PinnedLayerList, RequiredState, Work};
-use crate::storage::discarded;
 use crate::storage_node::faults::ServerFaults;
 use crate::storage_node::fold::Scanner;
 use crate::storage_node::rows::rows;

@@ -13,21 +13,21 @@
 
 use std::time::{Duration, Instant};
 
+use aurora_os::error::{Error, Result};
+use aurora_os::util::clock::{retention_clock_us, wall_us};
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, Volume};
+use aurora_volume::meta::KEPT_KEY;
+use aurora_volume::meta::manifest_store::WINDOW_KEY;
+use aurora_volume::options::check_window;
+use aurora_volume::storage::edit_error;
 use serde::{Deserialize, Serialize};
 
-use crate::error::{Error, Result};
-use crate::meta::KEPT_KEY;
-use crate::meta::manifest_store::WINDOW_KEY;
-use crate::options::check_window;
-use crate::storage::edit_error;
 use crate::timeline::lookup::{Target, TimelineRef, history_of, unknown_snapshot};
 use crate::timeline::space_budget::{
     CONFIGURED_WINDOW_DIVISOR, DEFAULT_WINDOW_DIVISOR, SpaceBudget,
 };
 use crate::timeline::{Timeline, kept};
-use crate::util::clock::{retention_clock_us, wall_us};
 
 /// The default backtrack window, if the disk has space for it.
 const WINDOW_DEFAULT: Duration = Duration::from_secs(24 * 3600);

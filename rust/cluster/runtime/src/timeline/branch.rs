@@ -14,20 +14,20 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use aurora_os::error::{Error, Result};
+use aurora_os::io::parallel::parallel_outcomes;
 use aurora_page::Lsn;
 use aurora_proto::{Copy, Link, Manifest, NodeId, NodeSet, Writer, WriterStart};
 use aurora_redo::{History, PgId};
 use aurora_store::LogEntry;
+use aurora_volume::meta::manifest_store::Meta;
+use aurora_volume::node::Node;
+use aurora_volume::remote::Remote;
+use aurora_volume::storage::site::BYTES_IN_FLIGHT_MAX;
+use aurora_volume::volume::members::first_acks;
 use parking_lot::MutexGuard;
 
-use crate::error::{Error, Result};
-use crate::io::parallel::parallel_outcomes;
-use crate::meta::manifest_store::Meta;
-use crate::node::Node;
-use crate::remote::Remote;
-use crate::storage::site::BYTES_IN_FLIGHT_MAX;
 use crate::timeline::Timeline;
-use crate::volume::members::first_acks;
 
 /// How long commits in flight may take to become durable before the switch is aborted.
 const DRAIN_MAX: Duration = Duration::from_secs(10);
@@ -223,7 +223,7 @@ impl Branching<'_> {
                         "the branch at LSN {at} was recovered at LSN {found}"
                     )));
                 }
-                *volume.members.write() = manifest.nodes.clone().into();
+                volume.set_listed_nodes(&manifest.nodes);
                 self.switch(&Arc::new(manifest.history.clone()), at, || {
                     Writer::new(start)
                 });
@@ -242,7 +242,7 @@ impl Branching<'_> {
         // Include removed instances. A cache left on the old timeline would reject every fetched page, and its readers
         // would retry forever.
         let others = timeline.instances.non_writer_caches();
-        let _applying: Vec<_> = others.iter().map(|other| other.applying.lock()).collect();
+        let _applying: Vec<_> = others.iter().map(|other| other.lock_applying()).collect();
         timeline
             .instances
             .writer()

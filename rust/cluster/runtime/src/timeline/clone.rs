@@ -9,29 +9,29 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use aurora_control::backup::branched;
+use aurora_os::error::{Error, Result};
+use aurora_os::io::parallel::parallel_outcomes;
+use aurora_os::util::random::random_u64;
 use aurora_page::{Lsn, VolumeId};
 use aurora_proto::{
     ClusterId, CopyState, Manifest, Membership, NewCluster, NodeId, NodeInfo, Volume, WriterStart,
 };
 use aurora_redo::{History, PgId};
 use aurora_store::{Fork, ForkTarget, NodeStore, StoreError, fork_linked};
+use aurora_volume::meta::manifest_store::{DirMetaStore, INHERITED_KEYS};
+use aurora_volume::meta::{layout, mounts, wal_layout};
+use aurora_volume::node::Node;
+use aurora_volume::options::OpenOptions;
+use aurora_volume::storage::nodes::CoveringSet;
+use aurora_volume::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity, node_config};
 
-use crate::error::{Error, Result};
-use crate::io::parallel::parallel_outcomes;
-use crate::meta::manifest_store::{DirMetaStore, INHERITED_KEYS};
-use crate::meta::{layout, mounts, wal_layout};
-use crate::node::Node;
-use crate::options::OpenOptions;
 use crate::startup::clone_links::{self, CloneLinks};
 use crate::startup::create::{
     assign_wals, begin, make_directories, make_logs, write_creation_marker,
 };
 use crate::startup::open::{Opened, check_empty, clear_unfinished};
-use crate::storage::nodes::CoveringSet;
-use crate::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity, node_config};
 use crate::timeline::lookup::{Target, TimelineRef, history_of};
 use crate::timeline::{Timeline, kept};
-use crate::util::random::random_u64;
 
 /// A parent with this many unflushed bytes is flushed before it is cloned on disk.
 const FLUSHED_FIRST_BYTES: u64 = 1 << 20;
@@ -128,7 +128,7 @@ impl Timeline {
         if let Some(parent_links) = &*self.parent_links.lock() {
             return parent_links.next().map(Some);
         }
-        if self.volume.owner.get().is_none() {
+        if !self.volume.has_directory_lock() {
             return CloneLinks::within(&self.storage.disk, &self.storage.dir).map(Some);
         }
         for (device, home) in

@@ -3,12 +3,12 @@
 use std::time::{Duration, Instant};
 
 use aurora_control::clock::{ClockError, ClockWatch, DOUBTFUL_KEY, DoubtfulTimes, is_ahead};
+use aurora_os::error::{Error, Result};
+use aurora_os::util::clock::{utc, wall_us};
 use aurora_page::Lsn;
 use aurora_proto::Manifest;
 
-use crate::error::{Error, Result};
 use crate::timeline::Timeline;
-use crate::util::clock::{utc, wall_us};
 
 /// The longest gap between reading the monotonic clock and the wall clock. A longer one would look like a jump.
 const READING_MAX: Duration = Duration::from_millis(100);
@@ -34,20 +34,6 @@ impl Clocks {
         }
         let steady_us = i64::try_from(steady.as_micros()).ok()?;
         self.watch.check(steady_us, now_us, latest_us)
-    }
-}
-
-impl Error {
-    /// Builds the error for a time in a period of unreliable commit timestamps. `last` is that period's last commit.
-    pub(crate) fn doubtful_time(time_us: i64, period: &DoubtfulTimes, last: Lsn) -> Error {
-        let (after, until) = (period.after, utc(period.until_us));
-        Error::OutsideWindow {
-            what: "time",
-            expected: format!(
-                "an LSN from {after} to {last}, a commit or a snapshot (the clock was ahead, so times after LSN {after} and before {until} are unreliable)"
-            ),
-            got: utc(time_us),
-        }
     }
 }
 

@@ -14,13 +14,12 @@
 //! If the commit fails, the backtrack is undone: the timeline that it left has the present roles. If nothing can be
 //! written at all, a read-only open still gives the data, but admits no login. A clone of it inherits the saved state.
 
+use aurora_os::encryption::ClusterKey;
+use aurora_os::error::{Error, Result};
 use aurora_proto::{Manifest, Volume};
+use aurora_volume::meta::KEPT_KEY;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-
-use crate::encryption::ClusterKey;
-use crate::error::{Error, Result};
-use crate::meta::KEPT_KEY;
 
 /// Makes the new transactions of all other threads wait.
 pub(crate) fn begin_hold<V: Volume>(engine: &aurora_engine::Engine<V>) {

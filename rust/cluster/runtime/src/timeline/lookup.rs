@@ -3,15 +3,15 @@
 //! An *abandoned* timeline is one that a backtrack has left. It is kept for the length of the backtrack window.
 
 use aurora_node::CommitQuery;
+use aurora_os::error::{Error, Result};
+use aurora_os::util::clock::{utc, wall_us};
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, Membership, NodeId, Volume};
 use aurora_redo::History;
 use aurora_store::CommitPoint;
 use serde::{Deserialize, Serialize};
 
-use crate::error::{Error, Result};
 use crate::timeline::Timeline;
-use crate::util::clock::{utc, wall_us};
 
 /// A point in time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -11,15 +11,15 @@ pub(crate) mod space_budget;
 use std::sync::Arc;
 use std::time::Duration;
 
+use aurora_instance::instance::set::Instances;
+use aurora_volume::storage::Storage;
+use aurora_volume::volume::EmbeddedVolume;
 use parking_lot::Mutex;
 
 use crate::faults::Faults;
-use crate::instance::set::Instances;
 use crate::repair::Repair;
 use crate::startup::clone_links::CloneLinks;
-use crate::storage::Storage;
 use crate::timeline::doubtful_times::Clocks;
-use crate::volume::EmbeddedVolume;
 
 /// Implements backtracks, snapshots and clones, and resolves times to commits.
 pub(crate) struct Timeline {

@@ -14,9 +14,9 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 use std::time::Duration;
 
+use aurora_os::io::memory;
 use aurora_page::Lsn;
 
-use crate::io::memory;
 use crate::timeline::Timeline;
 
 /// The default window may use `1 / DEFAULT_WINDOW_DIVISOR` of the space.
@@ -212,7 +212,7 @@ mod tests {
 
     #[test]
     fn the_machine_says_what_memory_it_has() {
-        let free = crate::io::memory::available_bytes("/".as_ref());
+        let free = aurora_os::io::memory::available_bytes("/".as_ref());
         assert!(free.is_some_and(|bytes| (1 << 20..1 << 50).contains(&bytes)));
     }
 }

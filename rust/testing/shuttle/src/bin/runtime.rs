@@ -1,4 +1,4 @@
-//! The code of `rust/cluster/runtime` in which threads meet: group commit, waits for locks, completions, pages fetched ahead, scans, the background,
+//! The code of `rust/cluster` in which threads meet: group commit, waits for locks, completions, pages fetched ahead, scans, the background,
 //! backups.
 
 #![allow(
@@ -12,12 +12,16 @@
     reason = "these are the product's threads, and the scheduler's"
 )]
 
+// The files import each other across these crates, which are all this one here.
+extern crate self as aurora_os;
+extern crate self as aurora_volume;
+
 mod sync {
     pub(crate) use aurora_shuttle::sync::*;
 }
 
 // The product's files, and stand-ins for what they import from the others.
-#[path = "../../../../cluster/runtime/src/util"]
+#[path = "../../../../cluster/os/src/util"]
 mod util {
     pub(crate) mod pipeline;
     pub(crate) mod rng;
@@ -26,27 +30,27 @@ mod util {
     pub(crate) mod worker;
     pub(crate) use crate::stand_ins::{clock, cpu_yield, helpers};
 }
-#[path = "../../../../cluster/runtime/src/io"]
+#[path = "../../../../cluster/os/src/io"]
 mod io {
     pub(crate) mod unlink_watch;
     pub(crate) use crate::stand_ins::dir_lock;
 }
-#[path = "../../../../cluster/runtime/src/telemetry"]
+#[path = "../../../../cluster/volume/src/telemetry"]
 mod telemetry {
     pub(crate) mod metrics;
 }
-#[path = "../../../../cluster/runtime/src/node/mod.rs"]
+#[path = "../../../../cluster/volume/src/node/mod.rs"]
 mod node;
-#[path = "../../../../cluster/runtime/src/volume/mod.rs"]
+#[path = "../../../../cluster/volume/src/volume/mod.rs"]
 mod volume;
-#[path = "../../../../cluster/runtime/src/instance"]
+#[path = "../../../../cluster/instance/src/instance"]
 mod instance {
     pub(crate) mod lock_wait;
     pub(crate) mod prefetch;
     pub(crate) use crate::stand_ins::instance::Instance;
     pub(crate) use crate::stand_ins::set;
 }
-#[path = "../../../../cluster/runtime/src/scan_cache/mod.rs"]
+#[path = "../../../../cluster/instance/src/scan_cache/mod.rs"]
 mod scan_cache;
 mod storage {
     pub(crate) use crate::stand_ins::fetch;

@@ -1,13 +1,13 @@
 //! Draws auto-increment values from the owner, and asks which value comes next.
 
 use aurora_engine::{AutoValueCall, Drawn, Numbering};
+use aurora_os::error::Result;
+use aurora_os::util::clock::wall_us;
 use aurora_page::ObjectId;
 
 use crate::cluster::sequences::sequence_call_deadline;
-use crate::error::Result;
 use crate::shared::member::Member;
 use crate::shared::message::Call;
-use crate::util::clock::wall_us;
 
 impl Member {
     pub(super) fn call_for_auto_values(

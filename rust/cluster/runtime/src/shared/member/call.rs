@@ -9,19 +9,19 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use aurora_engine::Prefetch;
+use aurora_os::error::{Error, Result};
+use aurora_os::util::interrupt::check_interrupt;
 use aurora_page::{Lsn, Page, PageId};
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::error::{Error, Result};
 use crate::failover::Failover;
 use crate::shared::member::{Core, Member};
 use crate::shared::message::{Bytes, Call, Opening, Reply};
 use crate::shared::owner::call::{PAGES_MAX, read_pages};
 use crate::shared::owner::own_call::OwnCall;
 use crate::shared::socket::{Inbox, Socket, decode, frame_of};
-use crate::util::interrupt::check_interrupt;
 
 /// The maximum number of idle connections kept for later calls.
 const IDLE_MAX: usize = 4;
@@ -378,7 +378,7 @@ impl Core {
                 Some(locator) => locator.connect_again()?,
                 None => Socket::connect(&self.owner_finder.dir)?,
             };
-            socket.send_all(&frame_of(&Opening::Calls(self.volume.origin))?, &|| true)?;
+            socket.send_all(&frame_of(&Opening::Calls(self.volume.origin()))?, &|| true)?;
             io::Result::Ok(socket)
         };
         let is_gone = |error: &io::Error| {

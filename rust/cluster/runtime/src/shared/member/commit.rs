@@ -5,12 +5,14 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use aurora_engine::{Commit, CommitChannel, CommitReply, CommitRequest, Engine, Txn};
+use aurora_instance::instance::lock_wait::Waiter;
+use aurora_instance::instance::volume::InstanceVolume;
+use aurora_os::error::{Error, Result};
+use aurora_os::util::interrupt::check_interrupt;
+use aurora_os::util::waiters::Parker;
 use aurora_page::Lsn;
 use parking_lot::Mutex;
 
-use crate::error::{Error, Result};
-use crate::instance::lock_wait::Waiter;
-use crate::instance::volume::InstanceVolume;
 use crate::shared::member::call::CANCEL_MAX;
 use crate::shared::member::join::RETRY;
 use crate::shared::member::sender::Route;
@@ -18,8 +20,6 @@ use crate::shared::member::{Core, Member};
 use crate::shared::message::ToOwner;
 use crate::shared::owner::replies::Batch;
 use crate::shared::socket::POLL;
-use crate::util::interrupt::check_interrupt;
-use crate::util::waiters::Parker;
 
 /// With more than this many commits in flight, a new commit does not run on the thread that submits it. That thread is
 /// then probably a busy event loop, which is faster if the owner's threads run the commit on another core.
@@ -356,9 +356,9 @@ impl Core {
 #[cfg(test)]
 mod tests {
     use aurora_engine::Mode;
+    use aurora_volume::options::{OpenOptions, SharedOptions};
 
     use super::*;
-    use crate::options::{OpenOptions, SharedOptions};
 
     #[test]
     fn a_commit_runs_at_once_unless_many_are_in_flight() {

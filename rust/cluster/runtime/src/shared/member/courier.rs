@@ -5,14 +5,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use crate::error::{AtPath, Result};
-use crate::remote::courier::Parcel;
+use aurora_os::error::{AtPath, Result};
+use aurora_os::util::helpers::spawn_named;
+use aurora_os::util::interrupt::Interrupt;
+use aurora_os::util::random::random_u64;
+use aurora_volume::remote::courier::Parcel;
+
 use crate::shared::member::call::Channel;
 use crate::shared::member::{Core, Member};
 use crate::shared::message::Call;
-use crate::util::helpers::spawn_named;
-use crate::util::interrupt::Interrupt;
-use crate::util::random::random_u64;
 
 /// The pause before a member registers again as the courier of its commits.
 const REGISTER_RETRY_PAUSE: Duration = Duration::from_millis(500);

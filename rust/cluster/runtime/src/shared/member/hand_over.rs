@@ -6,14 +6,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use aurora_os::error::Result;
+use aurora_os::util::helpers::spawn_named;
+use aurora_os::util::interrupt::{Interrupt, check_interrupt};
 use parking_lot::Mutex;
 
-use crate::error::Result;
 use crate::shared::member::join::RETRY;
 use crate::shared::member::{Core, Member};
 use crate::shared::owner::{Owner, Successor};
-use crate::util::helpers::spawn_named;
-use crate::util::interrupt::{Interrupt, check_interrupt};
 
 /// If this process is the owner again, its successor may have failed to open the cluster. It gets no second offer for
 /// this long.

@@ -7,21 +7,21 @@ use std::time::{Duration, Instant};
 
 use aurora_backup::BackupAccess;
 use aurora_engine::EngineError;
+use aurora_os::error::{AtPath, Error, Result};
+use aurora_os::io::dir_lock::{already_open, is_free, kill_owner};
+use aurora_os::io::members_file::{has_members, lease_of_members};
+use aurora_os::io::temp_file::TempLocation;
+use aurora_os::util::interrupt::check_interrupt;
+use aurora_os::util::random::random_u64;
+use aurora_volume::options::{MemberRole, OpenOptions, SharedOptions};
 
 use crate::backup::home_of;
-use crate::error::{AtPath, Error, Result};
-use crate::io::dir_lock::{already_open, is_free, kill_owner};
-use crate::io::members_file::{has_members, lease_of_members};
-use crate::io::temp_file::TempLocation;
-use crate::options::{MemberRole, OpenOptions, SharedOptions};
 use crate::shared::member::locator::Locator;
 use crate::shared::message::{Hello, Opening, RejoinState, Succession, Welcome};
 use crate::shared::owner::Owner;
 use crate::shared::owner::call::Service;
 use crate::shared::settings::Settings;
 use crate::shared::socket::{Inbox, POLL, Socket, frame_of};
-use crate::util::interrupt::check_interrupt;
-use crate::util::random::random_u64;
 
 /// The pause between two attempts to find an owner.
 pub(super) const RETRY: Duration = Duration::from_millis(2);

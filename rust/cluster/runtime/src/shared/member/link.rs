@@ -9,17 +9,20 @@ use std::time::{Duration, Instant};
 
 use aurora_backup::BackupAccess;
 use aurora_engine::{HeldLocks, Update};
+use aurora_instance::instance::Instance;
+use aurora_instance::instance::promotions;
 use aurora_net::Backoff;
+use aurora_os::error::{AtPath, Result};
+use aurora_os::io::dir_lock::{is_free, kill_owner, last_owner};
+use aurora_os::io::members_file::{MembersFile, has_members};
+use aurora_os::util::clock::wall_us;
+use aurora_os::util::deadline::Deadline;
 use aurora_page::Lsn;
 use aurora_proto::Volume;
 use aurora_redo::History;
+use aurora_volume::telemetry::events::PLANNED;
 
 use crate::cluster::status::CacheStatus;
-use crate::error::{AtPath, Result};
-use crate::instance::Instance;
-use crate::instance::promotions;
-use crate::io::dir_lock::{is_free, kill_owner, last_owner};
-use crate::io::members_file::{MembersFile, has_members};
 use crate::shared::member::Core;
 use crate::shared::member::hand_over::close_in_background;
 use crate::shared::member::join::{Joined, NotJoined, RETRY, unresponsive_message};
@@ -29,9 +32,6 @@ use crate::shared::owner::{Owner, Successor};
 use crate::shared::presence::Presence;
 use crate::shared::ranking::Cause;
 use crate::shared::socket::{POLL, malformed};
-use crate::telemetry::events::PLANNED;
-use crate::util::clock::wall_us;
-use crate::util::deadline::Deadline;
 
 const REPORT_EVERY: Duration = Duration::from_millis(100);
 /// Before it takes over, a member waits for `rank * delay`, where `rank` is its place in the failover order. The delay
@@ -138,9 +138,9 @@ impl Core {
     /// Whether the link has only carried heartbeats for a while, and none is overdue. Otherwise the member and its
     /// locator watch the owner closely.
     fn is_idle(&self, reads: &mut Reads, is_overdue: bool) -> bool {
-        let numbered = self.volume.numbered.load(Ordering::Acquire);
+        let numbered = self.volume.numbered().0;
         if std::mem::replace(&mut reads.numbered, numbered) != numbered
-            || self.volume.durable.load(Ordering::Acquire) < numbered
+            || self.volume.durable().0 < numbered
             || self.waits_at_gate.load(Ordering::Acquire)
             || reads.quick >= BUSY_READS.0
             || is_overdue
@@ -222,8 +222,8 @@ impl Core {
                 let (lsn, time_us) = (update.numbered.last, update.time_us());
                 self.direct
                     .iter()
-                    .for_each(|it| it.follow(self.volume.geometry, &update));
-                self.volume.numbered.store(lsn.0, Ordering::Release);
+                    .for_each(|it| it.follow(self.volume.geometry(), &update));
+                self.volume.set_numbered(lsn);
                 let pages = self.instance.follow_mtr(*update).map_err(malformed)?;
                 if self.owner_finder.is_replica() {
                     self.instance.applied(pages, wall_us() - time_us);
@@ -242,7 +242,7 @@ impl Core {
                 position,
                 ticket,
             } => {
-                self.volume.durable.fetch_max(lsn.0, Ordering::AcqRel);
+                self.volume.advance_durable(lsn);
                 if lsn.0 >= self.feed_start.load(Ordering::Acquire) {
                     self.position.store(position, Ordering::Release);
                 }
@@ -282,8 +282,7 @@ impl Core {
         self.last_interval_start.store(open.0, Ordering::Release);
         link.history = history.clone();
         self.feed_start.store(at.0, Ordering::Release);
-        self.volume.numbered.store(at.0, Ordering::Release);
-        self.volume.durable.store(durable.0, Ordering::Release);
+        self.volume.reset(at, durable);
     }
 
     fn report(&self, is_replica: bool, backup_access: Option<&BackupAccess>) {
@@ -330,7 +329,7 @@ impl Core {
             self.note_activity();
             let held = self.instance.remote_locks()?.held();
             let returning = RejoinState {
-                origin: self.volume.origin,
+                origin: self.volume.origin(),
                 member_id: self.member_id,
                 applied: if can_resume {
                     self.instance.published()

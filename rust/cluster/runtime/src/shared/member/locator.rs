@@ -6,14 +6,14 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use aurora_net::{Backoff, Claim, Dialer, Etcd, Inlet, MEMBERS_KEY, MemberEntry, WriterEntry};
+use aurora_os::error::{AtPath, Error, Result};
+use aurora_os::util::helpers::spawn_named;
+use aurora_volume::options::{LEASE_DEFAULT, RemoteOptions};
+use aurora_volume::remote::registry::{is_on_this_host, own_process};
+use aurora_volume::remote::{Remote, reach};
 use parking_lot::Mutex;
 
-use crate::error::{AtPath, Error, Result};
-use crate::options::{LEASE_DEFAULT, RemoteOptions};
-use crate::remote::registry::{is_on_this_host, own_process};
-use crate::remote::{Remote, reach};
 use crate::shared::socket::Socket;
-use crate::util::helpers::spawn_named;
 
 /// The lease is polled every tenth of the lease period, clamped to these bounds.
 const POLL_INTERVAL_BOUNDS: (Duration, Duration) =

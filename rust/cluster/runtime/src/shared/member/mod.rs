@@ -43,21 +43,25 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use aurora_engine::{Attempt, Engine, EngineConfig, EngineError, Forwarder, RemoteLocks, Stop};
+use aurora_instance::instance::lock_wait::{LOCK_TIMEOUT_DEFAULT, LockWaiters};
+use aurora_instance::instance::set::{CLASS_DEFAULT, TIER_DEFAULT};
+use aurora_instance::instance::volume::{FollowedVolume, InstanceVolume};
+use aurora_instance::instance::{Instance, InstanceSpec};
 use aurora_net::Backoff;
+use aurora_os::encryption::Encryption;
+use aurora_os::error::{Error, Result};
+use aurora_os::io::temp_file::TempLocation;
+use aurora_os::sync::Condvar;
+use aurora_os::util::helpers::spawn_named;
+use aurora_os::util::interrupt::check_interrupt;
 use aurora_page::Lsn;
 use aurora_proto::Volume;
 use aurora_redo::History;
+use aurora_volume::options::{MemberRole, OpenOptions, RemoteOptions, SharedOptions};
+use aurora_volume::volume::completions::CompletionQueue;
 use parking_lot::{Mutex, RwLock};
 
 use crate::cluster::Cluster;
-use crate::encryption::Encryption;
-use crate::error::{Error, Result};
-use crate::instance::lock_wait::{LOCK_TIMEOUT_DEFAULT, LockWaiters};
-use crate::instance::set::{CLASS_DEFAULT, TIER_DEFAULT};
-use crate::instance::volume::{FollowedVolume, InstanceVolume};
-use crate::instance::{Instance, InstanceSpec};
-use crate::io::temp_file::TempLocation;
-use crate::options::{MemberRole, OpenOptions, RemoteOptions, SharedOptions};
 use crate::shared::member::call::{Channel, Hints};
 use crate::shared::member::hand_over::HandOvers;
 use crate::shared::member::join::{Joined, OwnerFinder};
@@ -70,10 +74,6 @@ use crate::shared::owner::call::Service;
 use crate::shared::presence::Presence;
 use crate::shared::settings::{Settings, for_reopening};
 use crate::startup::key_check::check_key;
-use crate::sync::Condvar;
-use crate::util::helpers::spawn_named;
-use crate::util::interrupt::check_interrupt;
-use crate::volume::completions::CompletionQueue;
 
 /// A handle on a cluster that another process may own. Dropping the handle closes it.
 pub struct Member {
@@ -214,12 +214,12 @@ impl Member {
         owner_finder.note_joined(&welcome.name);
         let start = &welcome.admission.start;
         let (sender, at) = (Arc::<Sender>::default(), start.at);
-        let volume = Arc::new(FollowedVolume {
-            origin: welcome.origin,
-            geometry: welcome.geometry,
-            durable: AtomicU64::new(start.durable.0),
-            numbered: AtomicU64::new(at.0),
-        });
+        let volume = Arc::new(FollowedVolume::new(
+            welcome.origin,
+            welcome.geometry,
+            at,
+            start.durable,
+        ));
         let config = EngineConfig {
             cache_bytes: owner_finder.options.member_cache_bytes(false),
             idle_page_us: owner_finder.options.idle_page_us(),
@@ -423,7 +423,7 @@ impl Member {
                 {
                     return Err(error.into());
                 }
-                crate::instance::steps::yield_step(&self.core.instance, interrupt)
+                aurora_instance::instance::steps::yield_step(&self.core.instance, interrupt)
             }
             Stop::NeedSegment
             | Stop::NeedFeatureLevel

@@ -4,23 +4,23 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use aurora_engine::{Attempt, LeafInRange, LeafWalk, OverflowReader, Prefetch, Stop};
-use aurora_page::{Lsn, OverflowRef, PageId};
-use aurora_scan::Job;
-
-use crate::error::{Error, Result};
-use crate::query::leaf_batches::{
+use aurora_instance::query::leaf_batches::{
     BatchMaker, Leaves, LoadedLeaf, OrderedError, Part, PartOutput, RunLeaves,
 };
-use crate::query::on_servers::Servers;
-use crate::query::ordered::{OrderedScan, ScanHead};
-use crate::query::ordered_pages::{LastExtent, LeafPages};
-use crate::query::rows_on_servers::{Answer, ReachesServers};
-use crate::query::stats::{PqRequest, ScanReport};
+use aurora_instance::query::on_servers::Servers;
+use aurora_instance::query::ordered::{OrderedScan, ScanHead};
+use aurora_instance::query::ordered_pages::{LastExtent, LeafPages};
+use aurora_instance::query::rows_on_servers::{Answer, ReachesServers};
+use aurora_instance::query::stats::{PqRequest, ScanReport};
+use aurora_os::error::{Error, Result};
+use aurora_os::util::interrupt::Interrupt;
+use aurora_page::{Lsn, OverflowRef, PageId};
+use aurora_scan::Job;
+use aurora_volume::volume::group_of;
+
 use crate::shared::member::owner_rows::OwnerRows;
 use crate::shared::member::{Core, Member};
 use crate::shared::owner::call::check_read_point;
-use crate::util::interrupt::Interrupt;
-use crate::volume::group_of;
 
 /// The number of following leaves that are prefetched on a cache miss.
 const READ_AHEAD: usize = 16;
@@ -128,7 +128,7 @@ impl ReachesServers for MemberHead {
         request: &dyn Fn(&Servers<'_>) -> Answer,
     ) -> Answer {
         self.core.check_open()?;
-        let newest = group_of(self.core.volume.geometry, last);
+        let newest = group_of(self.core.volume.geometry(), last);
         self.core
             .on_servers((self.at, newest), is_cancelled, request)
     }

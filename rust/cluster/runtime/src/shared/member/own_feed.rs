@@ -8,16 +8,16 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use aurora_os::error::Result;
+use aurora_os::util::interrupt::Interrupt;
 use aurora_page::Lsn;
 use parking_lot::{Mutex, MutexGuard};
 
-use crate::error::Result;
 use crate::shared::member::Core;
 use crate::shared::member::sender::Route;
 use crate::shared::message::ToMember;
 use crate::shared::owner::own_link::{Effort, Follow};
 use crate::shared::socket::{LocalMessage, Outbox, message_of};
-use crate::util::interrupt::Interrupt;
 
 /// The limits of [`Effort::Brief`]: the size of the queue, and the wait for another thread that is applying it.
 const BRIEF_BYTES_MAX: usize = 256 << 10;

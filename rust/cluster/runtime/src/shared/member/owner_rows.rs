@@ -5,20 +5,20 @@
 //! those leaves itself.
 
 use aurora_engine::LeafWalk;
+use aurora_instance::query::leaf_batches::{BatchMaker, OrderedError, Part, PartOutput};
+use aurora_instance::query::stats::ScanReport;
+use aurora_os::error::{Error, Result};
+use aurora_os::util::interrupt::Interrupt;
 use aurora_scan::Job;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 
-use crate::error::{Error, Result};
-use crate::query::leaf_batches::{BatchMaker, OrderedError, Part, PartOutput};
-use crate::query::stats::ScanReport;
 use crate::shared::member::Core;
 use crate::shared::member::call::{Channel, Failure};
 use crate::shared::member::owner_scan::encode_for_owner;
 use crate::shared::message::Call;
 use crate::shared::scan_message::{LeafRows, RowScan, ScanCall, ScanFault};
 use crate::shared::socket::frame_of;
-use crate::util::interrupt::Interrupt;
 
 /// The connections that the threads of one scan share. Dropping them ends the scan at the owner.
 pub(super) struct OwnerRows {

@@ -6,23 +6,23 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use aurora_engine::Table;
+use aurora_instance::query::fold::QueryError;
+use aurora_instance::query::head::Head;
+use aurora_instance::query::on_servers::{Caller, Gather, Outcome};
+use aurora_instance::query::spill::{Scanned, Spill, spill_share};
+use aurora_instance::query::stats::ScanReport;
+use aurora_os::error::{Error, Result};
+use aurora_os::util::clock::micros;
+use aurora_os::util::interrupt::{Interrupt, check_interrupt};
 use aurora_page::Lsn;
 use aurora_scan::{Job, Partial, ScanError};
 use serde::de::DeserializeOwned;
 
-use crate::error::{Error, Result};
-use crate::query::fold::QueryError;
-use crate::query::head::Head;
-use crate::query::on_servers::{Caller, Gather, Outcome};
-use crate::query::spill::{Scanned, Spill, spill_share};
-use crate::query::stats::ScanReport;
 use crate::shared::member::call::{Channel, Failure};
 use crate::shared::member::{Core, Member};
 use crate::shared::message::{Bytes, Call};
 use crate::shared::owner::call::check_read_point;
 use crate::shared::scan_message::{FoldedParts, ScanCall, ScanFault, ScanReply};
-use crate::util::clock::micros;
-use crate::util::interrupt::{Interrupt, check_interrupt};
 
 /// The size limit of an encoded plan, which must fit in one message.
 const JOB_BYTES_MAX: usize = 512 << 20;

@@ -4,9 +4,9 @@
 use std::sync::{Arc, Weak};
 
 use aurora_engine::{DirectRequest, LockChannel, LockRequest};
+use aurora_instance::instance::Instance;
 use parking_lot::RwLock;
 
-use crate::instance::Instance;
 use crate::shared::message::ToOwner;
 use crate::shared::owner::own_link::OwnLink;
 use crate::shared::socket::{Outbox, Socket};

@@ -15,22 +15,22 @@ use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread::Builder;
 use std::time::{Duration, Instant};
 
+use aurora_instance::query::on_servers::{Gather, Share, encode_job, tasks_of};
+use aurora_instance::query::spill::Scanned;
+use aurora_instance::query::stats::NodeReport;
+use aurora_instance::scan_cache::extent::UsedPages;
+use aurora_os::error::{Error, Result};
+use aurora_os::util::clock::micros;
+use aurora_os::util::interrupt::Interrupt;
 use aurora_page::{Lsn, ObjectId};
 use aurora_redo::PgId;
 use aurora_scan::Job;
+use aurora_volume::remote::work::Folded;
 use serde::{Deserialize, Serialize};
 
-use crate::error::{Error, Result};
-use crate::query::on_servers::{Gather, Share, encode_job, tasks_of};
-use crate::query::spill::Scanned;
-use crate::query::stats::NodeReport;
-use crate::remote::work::Folded;
-use crate::scan_cache::extent::UsedPages;
 use crate::shared::member::Core;
 use crate::shared::message::{Bytes, Call};
 use crate::shared::socket::{POLL, decode};
-use crate::util::clock::micros;
-use crate::util::interrupt::Interrupt;
 
 /// The minimum number of tasks (requests to a storage node) in a fragment. With fewer, a replica has nothing to merge.
 const TASKS_MIN: usize = 2;
@@ -58,7 +58,7 @@ impl Core {
         (job, at): (&Job, Lsn),
         interrupt: Interrupt<'_>,
     ) -> Result<(Vec<Share>, Vec<UsedPages>)> {
-        let tasks: Vec<&[UsedPages]> = tasks_of(self.volume.geometry, &parts).collect();
+        let tasks: Vec<&[UsedPages]> = tasks_of(self.volume.geometry(), &parts).collect();
         let Some(job) = encode_job(job).filter(|_| tasks.len() >= 2 * TASKS_MIN) else {
             return Ok((Vec::new(), parts));
         };

@@ -10,32 +10,32 @@ use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
 use aurora_engine::{LeafWalk, MtrUpdate, Run, Table};
+use aurora_instance::query::fold::QueryError;
+use aurora_instance::query::head::Head;
+use aurora_instance::query::on_servers::{Caller, Gather, Outcome, Servers, Share, groups_of};
+use aurora_instance::query::ordered::Walk;
+use aurora_instance::query::pushdown::{Estimate, ResultKind};
+use aurora_instance::query::spill::{Scanned, Spill};
+use aurora_instance::query::stats::ScanReport;
+use aurora_instance::scan_cache::extent::UsedPages;
+use aurora_instance::scan_cache::loose::worth_repacking;
 use aurora_node::ReadPoint;
+use aurora_os::error::{Error, Result};
+use aurora_os::util::clock::micros;
+use aurora_os::util::interrupt::Interrupt;
 use aurora_page::{Geometry, Lsn, ObjectId, Page, PageId};
 use aurora_proto::NodeSet;
 use aurora_redo::PgId;
 use aurora_scan::{Job, ScanError};
+use aurora_volume::remote::client::NodeClient;
+use aurora_volume::remote::reader::VolumeMap;
+use aurora_volume::volume::change_clock::ChangeClock;
+use aurora_volume::volume::group_of;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
-use crate::error::{Error, Result};
-use crate::query::fold::QueryError;
-use crate::query::head::Head;
-use crate::query::on_servers::{Caller, Gather, Outcome, Servers, Share, groups_of};
-use crate::query::ordered::Walk;
-use crate::query::pushdown::{Estimate, ResultKind};
-use crate::query::spill::{Scanned, Spill};
-use crate::query::stats::ScanReport;
-use crate::remote::client::NodeClient;
-use crate::remote::reader::VolumeMap;
-use crate::scan_cache::extent::UsedPages;
-use crate::scan_cache::loose::worth_repacking;
 use crate::shared::member::{Core, Member};
 use crate::shared::message::Call;
-use crate::util::clock::micros;
-use crate::util::interrupt::Interrupt;
-use crate::volume::change_clock::ChangeClock;
-use crate::volume::group_of;
 
 /// The map is fetched again after this long, because nodes come and go.
 const MAP_TTL: Duration = Duration::from_secs(2);
@@ -189,7 +189,7 @@ impl Core {
         };
         request(&Servers {
             client: &direct.client,
-            geometry: self.volume.geometry,
+            geometry: self.volume.geometry(),
             epoch: map.epoch,
             at,
             changes: &direct.changes,
@@ -207,7 +207,7 @@ impl Core {
         at: Lsn,
         interrupt: Interrupt<'_>,
     ) -> Result<Vec<Page>> {
-        let group = |page: &PageId| group_of(self.volume.geometry, *page);
+        let group = |page: &PageId| group_of(self.volume.geometry(), *page);
         // In the owner's process, read through the owner's buffer pool instead, which will need the pages for the
         // commit.
         let is_owner = self.owner.lock().is_some();
@@ -227,7 +227,7 @@ impl Core {
 
 impl Head for Member {
     fn geometry(&self) -> Geometry {
-        self.core.volume.geometry
+        self.core.volume.geometry()
     }
 
     fn map_at(&self, page: PageId, at: Lsn, interrupt: Interrupt<'_>) -> Result<Arc<Page>> {
@@ -280,7 +280,7 @@ impl Member {
         }
         let (core, table, begun) = (&self.core, source.0.id, Instant::now());
         let parts = self.used_pages(source, at, interrupt)?;
-        let groups = groups_of(core.volume.geometry, &parts);
+        let groups = groups_of(core.volume.geometry(), &parts);
         let (shares, parts) =
             match gather == Gather::All && core.owner_finder.member().share_queries {
                 true => core.split_among_replicas((table, parts, &groups), (job, at), interrupt)?,

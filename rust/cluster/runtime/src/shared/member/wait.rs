@@ -5,16 +5,16 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use aurora_engine::LockWait;
+use aurora_instance::instance::lock_wait::Waiter;
+use aurora_os::error::{Error, Result};
+use aurora_os::util::interrupt::check_interrupt;
+use aurora_os::util::waiters::Parker;
 use aurora_page::Lsn;
+use aurora_volume::remote::EPOCH_CHECK_TTL;
 
-use crate::error::{Error, Result};
-use crate::instance::lock_wait::Waiter;
-use crate::remote::EPOCH_CHECK_TTL;
 use crate::shared::member::{Core, Link, Member};
 use crate::shared::message::{Bytes, ToOwner};
 use crate::shared::socket::{POLL, decode};
-use crate::util::interrupt::check_interrupt;
-use crate::util::waiters::Parker;
 
 impl Member {
     /// Whether a transaction that begins now sees every commit that was acknowledged in any process [18]. Always true

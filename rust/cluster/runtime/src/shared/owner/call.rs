@@ -8,6 +8,8 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use aurora_engine::EngineError;
+use aurora_os::error::{Error, Result};
+use aurora_os::util::interrupt::Interrupt;
 use aurora_page::{Lsn, Page, PageId};
 use aurora_proto::Volume;
 use serde::Serialize;
@@ -15,11 +17,9 @@ use serde::de::DeserializeOwned;
 
 use crate::cluster::Cluster;
 use crate::cluster::status::InstanceStatus;
-use crate::error::{Error, Result};
 use crate::shared::message::{Bytes, Call, Reply, ToMember, sendable};
 use crate::shared::owner::{Server, Stage};
 use crate::shared::socket::{Inbox, POLL, Socket, decode, frame_of, malformed};
-use crate::util::interrupt::Interrupt;
 
 /// The maximum number of pages that one call may request.
 pub(in crate::shared) const PAGES_MAX: usize = 32;

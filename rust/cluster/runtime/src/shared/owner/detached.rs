@@ -8,9 +8,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use aurora_engine::{LockRequest, Received, RowBatch, TxnId, Violation};
+use aurora_os::error::Result;
+use aurora_os::util::interrupt::{Interrupt, check_interrupt};
 use parking_lot::{Condvar, Mutex};
 
-use crate::error::Result;
 use crate::shared::message::ToMember;
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
@@ -18,7 +19,6 @@ use crate::shared::owner::own_link::serve_apart;
 use crate::shared::owner::replies::Batch;
 use crate::shared::owner::slow::{Forwarded, NEVER};
 use crate::shared::socket::{POLL, malformed};
-use crate::util::interrupt::{Interrupt, check_interrupt};
 
 /// The row batches and the cancellation flag that the link's thread passes to one detached commit.
 #[derive(Default)]

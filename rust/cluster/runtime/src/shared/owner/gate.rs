@@ -4,9 +4,8 @@
 use std::time::{Duration, Instant};
 
 use aurora_engine::{Guest, HeldLocks, LockClaims};
+use aurora_os::util::deadline::Deadline;
 use parking_lot::{Condvar, Mutex};
-
-use crate::util::deadline::Deadline;
 
 /// How long members have to reacquire their locks. A slower member is presumed dead or suspended. If it returns, its
 /// open transactions get a retryable error.

@@ -11,10 +11,10 @@ use std::time::Instant;
 use aurora_engine::{Guest, LockWaker, Publisher, Subscriber, TxnId, Update};
 use aurora_net::Backoff;
 use aurora_page::Lsn;
+use aurora_volume::options::MemberRole;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
 use crate::faults::RemoteReplicas;
-use crate::options::MemberRole;
 use crate::shared::message::{Report, ToMember};
 use crate::shared::owner::Server;
 use crate::shared::owner::detached::DetachedCommits;

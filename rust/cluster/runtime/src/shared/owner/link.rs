@@ -10,10 +10,11 @@ use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use aurora_engine::{Commit, CommitId, CommitRequest, LockRequest, WriteSet};
+use aurora_os::error::{Error, Result};
+use aurora_os::util::clock::wall_us;
 use aurora_proto::Volume;
+use aurora_volume::options::MemberRole;
 
-use crate::error::{Error, Result};
-use crate::options::MemberRole;
 use crate::shared::message::{ToMember, ToOwner};
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
@@ -22,7 +23,6 @@ use crate::shared::owner::slow::{
     Forwarded, HandsOffAt, NEVER, SlowCommits, is_long_wait, is_unbounded_wait,
 };
 use crate::shared::socket::{Inbox, malformed};
-use crate::util::clock::wall_us;
 
 /// The other threads of a link. They start when they are needed.
 struct Helpers<'scope, 'env> {

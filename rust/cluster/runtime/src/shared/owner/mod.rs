@@ -24,15 +24,18 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use aurora_engine::{Engine, SHARED_RANGE_WORDS};
+use aurora_instance::instance::volume::InstanceVolume;
+use aurora_os::error::{AtPath, Result};
+use aurora_os::io::members_file::{MembersFile, has_members};
+use aurora_os::util::helpers::spawn_named;
+use aurora_os::util::random::random_u64;
 use aurora_proto::Volume;
 use aurora_redo::History;
+use aurora_volume::options::{MemberRole, OpenOptions};
+use aurora_volume::volume::Failure;
 use parking_lot::Mutex;
 
 use crate::cluster::Cluster;
-use crate::error::{AtPath, Result};
-use crate::instance::volume::InstanceVolume;
-use crate::io::members_file::{MembersFile, has_members};
-use crate::options::{MemberRole, OpenOptions};
 use crate::shared::message::{Opening, Succession, ToMember, Welcome, sendable};
 use crate::shared::owner::call::Service;
 use crate::shared::owner::gate::Gate;
@@ -43,9 +46,6 @@ use crate::shared::ranking::Cause;
 use crate::shared::settings::Settings;
 use crate::shared::socket::{Inbox, Listener, Outbox, Socket};
 use crate::startup::open;
-use crate::util::helpers::spawn_named;
-use crate::util::random::random_u64;
-use crate::volume::Failure;
 
 /// The interval at which queued changes are sent to replicas. Other members get them every [`TICKS_PER_HEARTBEAT`]
 /// ticks.
@@ -434,13 +434,7 @@ impl Server {
             .for_each(|(_, thread)| join(Some(thread)));
         // Remove the socket file only if the lock file is still in place. If the directory was moved, the path may now
         // belong to another owner.
-        let lock = self
-            .cluster
-            .parts()
-            .volume
-            .owner
-            .get()
-            .and_then(|lock| lock.upgrade());
+        let lock = self.cluster.parts().volume.directory_lock();
         if lock.is_some_and(|lock| lock.is_held()) {
             self.listener.unlink();
         }

@@ -12,18 +12,18 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 use aurora_engine::{CommitRequest, DirectRequest, LockRequest, Stop, WriteSet};
+use aurora_os::error::{Error, Result};
+use aurora_os::util::clock::wall_us;
+use aurora_os::util::interrupt::Interrupt;
 use aurora_page::Lsn;
 use parking_lot::RwLock;
 
-use crate::error::{Error, Result};
 use crate::shared::message::{ToMember, ToOwner};
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
 use crate::shared::owner::replies::{Batch, Replier};
 use crate::shared::owner::slow::{HandsOffAt, is_long_wait};
 use crate::shared::socket::{Outbox, frame_of, without_wakeup};
-use crate::util::clock::wall_us;
-use crate::util::interrupt::Interrupt;
 
 /// [`OwnLink::try_commit`] declines a commit of at least this many rows or KiB. Running it on the calling thread would
 /// stall an event loop, and a cache miss would waste the work done.
@@ -333,8 +333,9 @@ impl Server {
 
 #[cfg(test)]
 mod tests {
+    use aurora_os::util::interrupt::check_interrupt;
+
     use super::*;
-    use crate::util::interrupt::check_interrupt;
 
     #[test]
     fn a_wait_ends_with_the_link_without_counting_as_interrupted() {

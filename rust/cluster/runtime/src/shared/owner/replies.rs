@@ -10,14 +10,14 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::{self, Scope};
 
 use aurora_engine::Commit;
+use aurora_os::error::{Error, Result};
+use aurora_os::util::helpers::spawn_named;
 use aurora_page::Lsn;
 use parking_lot::Mutex;
 
-use crate::error::{Error, Result};
 use crate::shared::message::{ToMember, sendable};
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
-use crate::util::helpers::spawn_named;
 
 /// The replies that wait for durability.
 #[derive(Default)]

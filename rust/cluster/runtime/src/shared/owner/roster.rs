@@ -5,24 +5,24 @@ use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
 use aurora_backup::redact;
+use aurora_instance::instance::set::{CLASS_DEFAULT, TIER_DEFAULT};
+use aurora_os::encryption::wrapped_key;
+use aurora_os::error::{Error, Result};
+use aurora_os::util::clock::wall_us;
+use aurora_os::util::text::plural;
 use aurora_page::{Lsn, PageId};
 use aurora_proto::Volume;
+use aurora_volume::options::{MemberRole, REPLICAS_MAX};
+use aurora_volume::remote::registry::own_process;
 use parking_lot::{Mutex, RwLock};
 
 use crate::cluster::status::InstanceStatus;
-use crate::encryption::wrapped_key;
-use crate::error::{Error, Result};
-use crate::instance::set::{CLASS_DEFAULT, TIER_DEFAULT};
-use crate::options::{MemberRole, REPLICAS_MAX};
-use crate::remote::registry::own_process;
 use crate::shared::message::{Hello, ToMember, Welcome};
 use crate::shared::owner::detached::DetachedCommits;
 use crate::shared::owner::hub::Peer;
 use crate::shared::owner::{Server, Stage, wait_until};
 use crate::shared::ranking::Profile;
 use crate::shared::socket::Outbox;
-use crate::util::clock::wall_us;
-use crate::util::text::plural;
 
 /// When a hand-over names a successor, this is added to every other member's failover rank, to delay their takeover.
 const RANK_AFTER_SUCCESSOR: u32 = 20;

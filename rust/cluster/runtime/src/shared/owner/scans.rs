@@ -11,25 +11,25 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 use aurora_engine::LeafInRange;
+use aurora_instance::query::fold::QueryError;
+use aurora_instance::query::leaf_batches::{BatchMaker, OrderedError, Part};
+use aurora_instance::query::on_servers::Caller;
+use aurora_instance::query::ordered::ScanHead;
+use aurora_instance::query::ordered_pages::LeafPages;
+use aurora_instance::query::scan::WhenFull;
+use aurora_instance::query::stats::{PqRequest, ScanReport};
+use aurora_instance::scan_cache::extent::UsedPages;
+use aurora_os::util::interrupt::Interrupt;
 use aurora_page::{KeyBuf, Lsn, ObjectId, PageId};
 use aurora_scan::{Job, Partial, WireBatch};
+use aurora_volume::remote::work::RowsResult;
 use serde::Serialize;
 
-use crate::query::fold::QueryError;
-use crate::query::leaf_batches::{BatchMaker, OrderedError, Part};
-use crate::query::on_servers::Caller;
-use crate::query::ordered::ScanHead;
-use crate::query::ordered_pages::LeafPages;
-use crate::query::scan::WhenFull;
-use crate::query::stats::{PqRequest, ScanReport};
-use crate::remote::work::RowsResult;
-use crate::scan_cache::extent::UsedPages;
 use crate::shared::message::Bytes;
 use crate::shared::owner::call::check_read_point;
 use crate::shared::owner::{Server, Stage};
 use crate::shared::scan_message::{FoldedParts, LeafRows, RowScan, ScanCall, ScanFault, ScanReply};
 use crate::shared::socket::{POLL, Socket};
-use crate::util::interrupt::Interrupt;
 
 /// A call returns early once its result reaches this size, which is well below the message size limit.
 const RESULT_BYTES_MAX: usize = 128 << 20;

@@ -3,14 +3,14 @@
 
 use std::sync::mpsc::{SyncSender, sync_channel};
 
+use aurora_os::util::random::random_u64;
+use aurora_volume::options::MemberRole;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
-use crate::options::MemberRole;
 use crate::shared::message::{Bytes, ToMember};
 use crate::shared::owner::{Server, Stage};
 use crate::shared::socket::{POLL, Socket};
-use crate::util::random::random_u64;
 
 /// The calls that are waiting for a replica's result, by request id (ticket).
 #[derive(Default)]

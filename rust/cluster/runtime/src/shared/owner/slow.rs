@@ -10,10 +10,10 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{self, Scope, ScopedJoinHandle};
 
 use aurora_engine::{CommitId, EngineError, Received, Stop, TxnId, WriteSet};
+use aurora_os::error::Error;
 use parking_lot::Mutex;
 use rustc_hash::FxHashSet;
 
-use crate::error::Error;
 use crate::shared::owner::Server;
 use crate::shared::owner::detached::Mailbox;
 use crate::shared::owner::hub::Peer;

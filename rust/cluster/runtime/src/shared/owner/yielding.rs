@@ -4,7 +4,8 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use crate::options::MemberRole;
+use aurora_volume::options::MemberRole;
+
 use crate::shared::owner::hub::Peer;
 use crate::shared::owner::{Owner, Server, Successor};
 use crate::shared::ranking::{Standing, Tenure};

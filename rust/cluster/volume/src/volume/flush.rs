@@ -1,0 +1,98 @@
+//! Flushes records to layer files and trims the WAL, concurrently with commits.
+//!
+//! ```text
+//!   1. under the device's `io` lock   read the WAL position; freeze the copies' states and in-memory records
+//!   2. without the lock               write the records as delta layers, then the states
+//!   3. last                           run `before_trim`, then trim the WAL to that position
+//! ```
+
+use aurora_node::write_layers;
+use aurora_os::error::Result;
+use aurora_os::sync::{planted, thread};
+use aurora_proto::{NodeSet, Volume};
+use aurora_store::{Position, StoreError};
+
+use crate::volume::EmbeddedVolume;
+use crate::volume::log_device::Device;
+
+impl EmbeddedVolume {
+    /// Flushes the nodes of a device to layers, then trims the WAL. `on_flushed` gets each node's written bytes, or the
+    /// error for which the node was marked as lost. `before_trim` runs while the WAL is still complete.
+    pub(crate) fn flush(
+        &self,
+        device: &Device,
+        on_flushed: &dyn Fn(Result<u64, StoreError>),
+        before_trim: impl FnOnce() -> Result<()>,
+    ) -> Result<()> {
+        let Some(position) = self.flush_nodes(device, on_flushed)? else {
+            return Ok(());
+        };
+        before_trim()?;
+        let position = match planted("the log is trimmed to where it ends by now") {
+            true => device.log().position(),
+            false => position,
+        };
+        Ok(device.log().trim(position)?)
+    }
+
+    /// Writes the layers, and returns the WAL position that they cover. Returns `None` if too few nodes are left to
+    /// trim the WAL safely.
+    fn flush_nodes(
+        &self,
+        device: &Device,
+        on_flushed: &dyn Fn(Result<u64, StoreError>),
+    ) -> Result<Option<Position>> {
+        let mut nodes = self.live_nodes();
+        nodes.retain(|node| device.nodes().contains(node.id()));
+        let (position, (nodes, frozen)): (_, (Vec<_>, Vec<_>)) = {
+            // Holding `io` guarantees that every entry before the WAL position is in the page stores. It also blocks
+            // new records, so all nodes flush the same set.
+            let _io = device.io_unless_stalled()?;
+            // Pass the current VDL to the copies. They normally learn it only from the next batch.
+            let vdl = self.vdl();
+            let frozen = nodes.iter().filter_map(|node| {
+                node.with_state(|state| {
+                    state.raise_vdl_hint(vdl);
+                    Some((node, state.freeze()?))
+                })
+            });
+            (device.log().position(), frozen.unzip())
+        };
+        if planted("the log is trimmed before the layers are there") {
+            device.log().trim(position)?;
+            thread::yield_now();
+        }
+        let (mut blocked, mut failed, mut written) = (None, Vec::new(), NodeSet::EMPTY);
+        for (node, flushed) in nodes.into_iter().zip(write_layers(&frozen)) {
+            match flushed {
+                Ok(bytes) => {
+                    written.insert(node.id());
+                    on_flushed(Ok(bytes));
+                }
+                // The disk is full or busy. Keep the node, and leave the WAL untrimmed until a later flush succeeds.
+                Err(error) if node.may_flush_later(&error) => {
+                    blocked = blocked.or(Some(error));
+                }
+                Err(error) => failed.push((node, error)),
+            }
+        }
+        let unwritten = device.nodes().difference(written);
+        device.set_unflushed(self.is_blocked_without(self.permanently_lost().union(unwritten)));
+        let lost: NodeSet = failed.iter().map(|(node, _)| node.id()).collect();
+        if self.is_blocked_without(self.permanently_lost().union(lost)) {
+            // Do not trim the WAL, because too few nodes have its records in layers.
+            return failed
+                .pop()
+                .map_or(Ok(None), |(_, error)| Err(error.into()));
+        }
+        for (node, error) in failed {
+            // A node that cannot write its layers is lost. Its peers have the data.
+            self.mark_lost(node, &error.to_string());
+            on_flushed(Err(error));
+        }
+        if let Some(error) = blocked {
+            return Err(error.into());
+        }
+        Ok(Some(position))
+    }
+}
