@@ -137,17 +137,6 @@ async def test_pandas_gets_integers_with_nulls_exactly(db):
     assert scan.limit(1).to_pandas()["n"].dtype == np.int64
 
 
-async def test_pandas_gets_integers_with_nulls_as_floats_on_request(db):
-    db.insert_many("readings", [Reading(NOON, n=LARGE, small=3), Reading(NOON.replace(hour=13))])
-    scan = db.scan("readings")
-    with scan.partitions(1) as parts:
-        frames = [source.to_pandas(nullable_integers=False) for source in (scan, parts[0])]
-    frames.append(await db.aio.scan("readings").to_pandas(nullable_integers=False))
-    for frame in frames:
-        assert (frame["n"].dtype, frame["small"].dtype) == (np.float64, np.float64)
-        pd.testing.assert_frame_equal(frame, scan.to_arrow().to_pandas())
-
-
 @pytest.mark.parametrize(
     ("column", "value", "requested"),
     [

@@ -16,13 +16,16 @@ from tests.support import eventually, size
 
 
 @pytest.fixture(params=["exclusive", "shared"])
-def source(tmp_path, monkeypatch, request):
-    # The variable also applies to the replica.
-    monkeypatch.setenv("AURORA_TRANSACTION_SPILL_BYTES", str(SPILLING["transaction_spill_bytes"]))
-    with au.open(tmp_path / "us", region="us", shared=request.param == "shared") as db:
+def source(tmp_path, request):
+    with au.open(tmp_path / "us", region="us", shared=request.param == "shared", **SPILLING) as db:
         fill(db)
         db.enable_change_log()
         yield db
+
+
+def replica_of(source, directory, **options):
+    source.create_region_replica(directory, region="eu").close()
+    return au.open(directory, **options)
 
 
 def test_the_change_stream_has_both_images_of_each_row(source):
@@ -65,13 +68,13 @@ def test_a_region_replica_applies_it_atomically(source, tmp_path):
         assert rows in (BEFORE, AFTER)
         return rows == AFTER
 
-    with source.create_region_replica(tmp_path / "eu", region="eu") as replica:
+    with replica_of(source, tmp_path / "eu", **SPILLING) as replica:
         change(source)
         assert eventually(has_arrived)
 
 
 def test_a_region_replica_applies_a_backfill_of_many_megabytes(source, tmp_path):
-    with source.create_region_replica(tmp_path / "eu", region="eu") as replica, begin_change(source) as session:
+    with replica_of(source, tmp_path / "eu", **SPILLING) as replica, begin_change(source) as session:
         session.sql("ALTER TABLE pairs ADD COLUMN body text")
         session.sql(f"UPDATE pairs SET body = lpad(id::text, {(10 << 20) // len(AFTER)}, 'x')")
         session.sql("ALTER TABLE pairs ALTER body SET NOT NULL")
@@ -82,9 +85,9 @@ def test_a_region_replica_applies_a_backfill_of_many_megabytes(source, tmp_path)
         assert rows_of(replica, "SELECT * FROM pairs") == rows_of(source, "SELECT * FROM pairs")
 
 
-def test_a_region_replica_follows_a_random_workload_in_which_everything_spills(tmp_path, monkeypatch):
-    monkeypatch.setenv("AURORA_TRANSACTION_SPILL_BYTES", "256")
-    with au.open(tmp_path / "us", region="us") as db, db.create_region_replica(tmp_path / "eu", region="eu") as replica:
+def test_a_region_replica_follows_a_random_workload_in_which_everything_spills(tmp_path):
+    tiny = {"transaction_spill_bytes": 256}
+    with au.open(tmp_path / "us", region="us", **tiny) as db, replica_of(db, tmp_path / "eu", **tiny) as replica:
         workload = Workload(1)
         for _ in range(size(quick=40, full=200)):
             workload.step(db)

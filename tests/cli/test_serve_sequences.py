@@ -79,11 +79,9 @@ def test_a_crash_after_a_bulk_statement_skips_few_values(tmp_path):
             assert 0 <= first - (MANY + 2) <= RESERVED_MAX, table
 
 
-def test_a_statement_without_bulk_numbers_leaves_no_gap(tmp_path):
+def test_a_bulk_statement_leaves_no_gap(tmp_path):
     with au.open(tmp_path / "db") as db, db.sql_session() as session:
         session.sql("CREATE TABLE t (id serial, n int)")
-        session.sql("SET aurora_bulk_numbers = off")
-        assert session.sql("SHOW aurora_bulk_numbers").to_list() == [("off",)]
         session.sql(f"INSERT INTO t (n) SELECT generate_series(1, {MANY})")
         assert session.sql(INSERT).to_list() == [(MANY + 1,)]
 

@@ -34,7 +34,7 @@ def write_clusters(folder: Path) -> None:
         sample.write(db)
         db.faults.az_down("az3")
         # A zone leaves the quorum after ten minutes.
-        while not any(event.what == "zone out" for event in db.events()):
+        while not any(event.what == "zone excluded" for event in db.events()):
             time.sleep(1)
     with au.open(folder / "log-only", tails=True) as db:
         sample.write(db)

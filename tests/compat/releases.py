@@ -43,6 +43,7 @@ FORMAT_9 = FORMAT_2.with_name("9")
 FORMAT_10 = FORMAT_2.with_name("10")
 # A cluster of format version 11 and feature level 13: `create_sample` of tests/compat/test_stored_routines.py.
 # "mysql_collations" is `create_sample` of tests/mysql/test_collations.py, from the release of that format.
+# "bulk_settings" has that level too, from a later release: `create_sample` of tests/compat/test_removed_settings.py.
 FORMAT_11 = FORMAT_2.with_name("11")
 # A cluster of format version 12 and feature level 14: `create_sample` of tests/compat/test_stored_search.py.
 FORMAT_12 = FORMAT_2.with_name("12")

@@ -3,11 +3,8 @@
 from __future__ import annotations
 
 import base64
-import os
 import random
 import re
-import subprocess
-import sys
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -208,14 +205,9 @@ def test_a_huge_text_is_not_read_as_a_small_value(db: au.Cluster) -> None:
         db.sql("SELECT repeat('0', 70000000)::int")
 
 
-def test_the_limits_on_inputs_can_be_switched_off() -> None:
-    program = """if True:
-        import aurora_engine as au
-        with au.open(memory=True) as db, db.sql_session(dialect="mysql") as session:
-            assert list(db.sql("SELECT (repeat(' ', 70000000) || '7')::int")) == [(7,)]
-            assert list(session.sql("SELECT LENGTH(DATE_FORMAT(NOW(), REPEAT('x', 1100000)))")) == [(1100000,)]
-    """
-    subprocess.run([sys.executable, "-c", program], env=os.environ | {"AURORA_INPUT_LIMITS": "off"}, check=True)
+def test_a_huge_date_template_is_refused(db: au.Cluster) -> None:
+    with pytest.raises(ex.SqlError, match="longer than 1 MB"):
+        db.sql("SELECT DATE_FORMAT(NOW(), REPEAT('x', 1100000))", dialect="mysql")
 
 
 @pytest.mark.parametrize("target", ["SIGNED", "DOUBLE", "DATETIME", "TIME"])

@@ -150,18 +150,6 @@ def test_one_statement_may_respell_a_stored_parent_and_its_child(stored, action)
             assert ask(connection, "TABLE child") == [(key,)]
 
 
-def test_a_setting_keeps_the_collations_of_earlier_releases(served):
-    with served.connect() as connection:
-        ask(connection, "SET aurora_legacy_collations = ON")
-        ask(connection, "SET NAMES utf8mb4 COLLATE utf8mb4_general_ci")
-        assert ask(connection, "SELECT 'a' = 'A ', @@aurora_legacy_collations") == [(0, 1)]
-        ask(connection, "CREATE TABLE t (s varchar(9) UNIQUE) COLLATE utf8mb4_general_ci")
-        ask(connection, "SET aurora_legacy_collations = OFF")
-        assert ask(connection, "SELECT 'a' = 'A '") == [(1,)]
-        ask(connection, "INSERT INTO t VALUES ('ann'), ('ann '), ('masse')")
-        assert refusal(connection, "INSERT INTO t VALUES ('maße')") == 1062
-
-
 def test_postgresqls_dialect_can_restore_a_case_sensitive_key(served):
     served.db.sql("CREATE TABLE t (s varchar(9) COLLATE utf8mb4_bin UNIQUE)", dialect="mysql")
     definitions = served.db.sql("SELECT indexdef FROM pg_indexes WHERE tablename = 't'").to_list()

@@ -105,9 +105,7 @@ def test_a_view_stores_pipes_as_calls(served):
         assert "|||" not in ask(connection, "SHOW CREATE VIEW v")[0][1]
 
 
-def test_a_setting_shows_a_table_without_adapting_it(served):
+def test_a_check_of_postgresqls_dialect_is_not_shown_under_its_name(served):
     served.db.sql("CREATE TABLE t (n int CONSTRAINT positive CHECK (n > 0))")
     with served.connect() as connection:
         assert "`positive`" not in ask(connection, "SHOW CREATE TABLE t")[0][1]
-        ask(connection, "SET aurora_portable_tables = OFF")
-        assert "`positive`" in ask(connection, "SHOW CREATE TABLE t")[0][1]

@@ -125,6 +125,13 @@ def test_an_index_on_a_column_expression_is_one_on_the_column(db):
     db.create_table("leases", Lease, exist_ok=True)
 
 
+def test_exist_ok_finds_the_index_that_sql_has_built_on_an_enum(db):
+    db.sql("CREATE TYPE mood AS ENUM ('sad', 'happy')")
+    table = table_of(db, "k int PRIMARY KEY, m mood")
+    db.sql(f"CREATE INDEX by_mood ON {table.name} (m)")
+    assert db.create_index(table.name, "by_mood", "m", exist_ok=True).name == "by_mood"
+
+
 def test_a_hash_index_finds_values_but_no_ranges(db):
     db.sql("CREATE TABLE t (k int PRIMARY KEY)")
     table = db.table("t")

@@ -257,12 +257,6 @@ def test_one_call_writes_more_rows_than_fit_in_memory() -> None:
         assert [row.code for row in db.get_many(table, [0, 799, 2499])] == ["799", "0", "2499"]
 
 
-def test_the_variable_must_be_a_number(monkeypatch):
-    monkeypatch.setenv("AURORA_TRANSACTION_SPILL_BYTES", "lots")
-    with pytest.raises(ex.InvalidOption, match="AURORA_TRANSACTION_SPILL_BYTES"):
-        au.open(memory=True)
-
-
 def test_an_index_keeps_the_newest_of_its_unsorted_entries(cluster_dir):
     """Few rows switch between few values, so keys repeat between spills. The values differ only after 16 bytes."""
 

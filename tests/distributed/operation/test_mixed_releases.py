@@ -144,23 +144,19 @@ def socket_path(directory: Path) -> Iterator[str]:
         os.close(descriptor)
 
 
-def test_an_old_member_learns_the_procedure_from_the_owner_of_a_directory(tmp_path: Path) -> None:
-    def refusal() -> io.BytesIO | None:
-        with socket.socket(socket.AF_UNIX) as peer, peer.makefile("rb") as received, socket_path(tmp_path) as path:
-            peer.settimeout(PATIENCE_S)
-            peer.connect(path)
-            peer.sendall(OLD_GREETING + frame(b"\0 the rest of a request to join"))
-            # A member that stalls before its greeting gets the ordinary one.
-            return read_frame(received) if received.read(8) == OLD_GREETING else None
-
-    with au.open(tmp_path, shared=True) as db:
-        answers = []
-        assert eventually(lambda: answers.append(refusal()) or answers[-1])
-        body = answers[-1]
-        # `Err`, and the error with four texts that release 0.2 shows as its second.
-        assert body.read(2) == b"\x01\x03"
-        texts = [read_text(body) for _ in range(4)]
-        assert (PROCEDURE in texts[1], body.read()) == (True, b"")
+def test_the_owner_of_a_directory_refuses_an_old_member(tmp_path: Path) -> None:
+    with (
+        au.open(tmp_path, shared=True) as db,
+        socket.socket(socket.AF_UNIX) as peer,
+        peer.makefile("rb") as received,
+        socket_path(tmp_path) as path,
+    ):
+        peer.settimeout(PATIENCE_S)
+        peer.connect(path)
+        peer.sendall(OLD_GREETING + frame(b"\0 the rest of a request to join"))
+        greeting = received.read(8)
+        assert greeting.startswith(b"AURS")
+        assert greeting != OLD_GREETING
         assert eventually(lambda: any(e.what == "member refused" and PROCEDURE in e.detail for e in db.events()))
 
 

@@ -131,12 +131,13 @@ def test_many_rows_for_an_empty_table_can_be_listed_and_undone(db, many):
     assert db.sql("SELECT count(*) FROM t").to_list() == [(0,)]
 
 
-def test_without_bulk_copy_an_older_transaction_can_still_write(db, many):
+def test_after_a_copy_within_a_transaction_an_older_transaction_can_still_write(db, many):
     with db.sql_session() as older, db.sql_session() as session:
         older.sql("BEGIN ISOLATION LEVEL REPEATABLE READ")
         older.sql("SELECT count(*) FROM t")
-        session.sql("SET aurora_bulk_copy = off")
+        session.sql("BEGIN")
         session.sql(many)
+        session.sql("COMMIT")
         older.sql("INSERT INTO t (id) VALUES (-1)")
         older.sql("COMMIT")
     assert db.sql("SELECT count(*) FROM t").to_list() == [(MANY + 1,)]
