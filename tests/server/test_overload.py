@@ -139,22 +139,33 @@ def test_a_wait_for_memory_obeys_timeouts_and_cancels_and_then_succeeds(server):
         send(holder, HOLDER.format("PERFORM pg_sleep(3600)"))
         assert eventually(lambda: count_waiting(server, "PgSleep") == 1, every_s=0.1)
         send(waiter, LARGE)
+        assert eventually(lambda: count_waiting(server, "MemoryBudget") == 1, every_s=0.1)
         holder.cancel()
         assert (outcome(holder), outcome(waiter)) == ("57014", 1)
 
 
-def test_a_deadlock_of_a_lock_and_memory_ends(server):
+@pytest.mark.parametrize(
+    ("lock", "wait"),
+    [
+        ("SELECT pg_advisory_xact_lock(1)", "PERFORM pg_advisory_xact_lock(1)"),
+        ("UPDATE notes SET body = 'x'", "PERFORM FROM notes FOR UPDATE"),
+    ],
+)
+def test_a_deadlock_of_a_lock_and_memory_ends(server, lock, wait):
+    ask(server.served.url, insert(0, 1))
     with server.within_budget(), crowd(server, 2) as (holder, locker):
-        locker.execute("BEGIN; SELECT pg_advisory_xact_lock(1)")
-        send(holder, HOLDER.format("PERFORM pg_advisory_xact_lock(1)"))
+        locker.execute(f"BEGIN; {lock}")
+        send(holder, HOLDER.format(wait))
         assert eventually(lambda: count_lock_waits(server) == 1, every_s=0.1)
         with pytest.raises(psycopg.errors.OutOfMemory):
             locker.execute(LARGE)
         assert outcome(holder) == 0
 
 
-def test_a_query_without_locks_outlasts_the_lock_wait_of_a_large_statement(server):
+@pytest.mark.parametrize("before", ["SELECT 1", f"BEGIN; SELECT pg_advisory_xact_lock(2); {insert(0, 1)}"])
+def test_a_query_that_blocks_nobody_outlasts_the_lock_wait_of_a_large_statement(server, before):
     with server.within_budget(), crowd(server, 3) as (holder, locker, waiter):
+        waiter.execute(before)
         locker.execute("BEGIN; SELECT pg_advisory_xact_lock(1)")
         send(holder, HOLDER.format("PERFORM pg_advisory_xact_lock(1)"))
         assert eventually(lambda: count_lock_waits(server) == 1, every_s=0.1)

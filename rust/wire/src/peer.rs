@@ -94,8 +94,7 @@ impl<O: Default + AsMut<Vec<u8>>> Peer<O> {
     /// statement may have committed.
     #[inline]
     pub fn flush_if_full(&self) -> Result<()> {
-        let is_full = self.out().as_mut().len() >= SEND_BYTES;
-        if is_full { self.flush() } else { Ok(()) }
+        self.flush_result(|| false)
     }
 
     /// As [`Peer::flush_if_full`], for the rows of a result. If the client does not read, a statement that `can_stop`

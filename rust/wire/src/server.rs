@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use aurora_sql::SqlDatabase;
 use parking_lot::Mutex;
-use rustix::event::{EventfdFlags, PollFd, PollFlags, eventfd, poll};
+use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
 use rustix::net::{SocketFlags, accept_with};
 
 use crate::config::{Config, Tls};
@@ -21,6 +21,9 @@ use crate::{mysql, postgres, socket};
 
 /// The pause after `accept` has failed, as it does while the process has no free descriptor.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(200);
+
+/// How often the server looks for deadlocks of locks and memory.
+const DEADLOCK_CHECK_SECONDS: i64 = 1;
 
 /// What the clients of a socket speak.
 #[derive(Clone, Copy, Debug)]
@@ -64,6 +67,10 @@ impl Server {
         let (shared, stopped) = (server.shared.clone(), server.stopped.clone());
         let thread = thread::Builder::new().name("aurora-liveness".into());
         let thread = thread.spawn(move || shared.liveness.run(&stopped))?;
+        server.threads.lock().push(thread);
+        let (shared, stopped) = (server.shared.clone(), server.stopped.clone());
+        let thread = thread::Builder::new().name("aurora-deadlock".into());
+        let thread = thread.spawn(move || watch_memory_waits(&shared.database, &stopped))?;
         server.threads.lock().push(thread);
         Ok(server)
     }
@@ -143,6 +150,19 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         self.stop();
+    }
+}
+
+/// A statement that waits for memory cannot ask the lock table itself, because it may hold any mutex.
+fn watch_memory_waits(database: &SqlDatabase, stopped: &OwnedFd) {
+    let stops_within = |tv_sec| {
+        let limit = Timespec { tv_sec, tv_nsec: 0 };
+        poll(&mut [PollFd::new(stopped, PollFlags::IN)], Some(&limit)).is_ok_and(|ready| ready > 0)
+    };
+    while !stops_within(DEADLOCK_CHECK_SECONDS) {
+        if aurora_memory::is_awaited() {
+            database.check_memory_waits(&|| stops_within(0));
+        }
     }
 }
 

@@ -407,6 +407,7 @@ impl Socket {
         }
         // This may take hours.
         aurora_memory::release_stack();
+        aurora_runtime::HelperScope::dismiss_helpers();
         aurora_memory::without_large_stack(|| {
             while !self.tcp.unsent.is_empty() {
                 check(self.tcp.stalled.unwrap_or_else(Instant::now))?;

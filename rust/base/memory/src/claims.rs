@@ -64,24 +64,6 @@ impl Drop for Claim {
     }
 }
 
-/// Memory that the allocator does not see, such as a thread's stack. It counts as used until it is dropped.
-#[derive(Debug)]
-pub struct Overhead(usize);
-
-impl Overhead {
-    /// Counts the bytes, whether there is room or not.
-    pub fn new(bytes: usize) -> Overhead {
-        ledger::add(bytes);
-        Overhead(bytes)
-    }
-}
-
-impl Drop for Overhead {
-    fn drop(&mut self) {
-        ledger::subtract(self.0);
-    }
-}
-
 /// The sum of all allowances.
 static ALLOWED: AtomicUsize = AtomicUsize::new(0);
 

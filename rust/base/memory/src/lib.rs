@@ -18,6 +18,7 @@
 //! | `recycling` | the reuse of small blocks by the thread that freed them |
 //! | `address_space` | limits on mappings |
 //! | `stacks` | the large stacks that threads borrow |
+//! | `threads` | what a thread takes unseen by the allocator |
 //! | `queue` | who gets memory next, who waits and who fails |
 //! | `shortage` | the waits |
 //! | `statement` | the work of a thread |
@@ -32,14 +33,16 @@ mod recycling;
 mod shortage;
 mod stacks;
 mod statement;
+mod threads;
 
 pub use allocator::{Counting, purge_with};
-pub use claims::{Allowance, Claim, Overhead, Share, free_for_commit};
+pub use claims::{Allowance, Claim, Share, free_for_commit};
 pub use ledger::{PROCESS_BYTES, is_ample, is_crowded_by, is_short, limit, set_limit, used};
 pub use recycling::{Recycling, with_recycling};
-pub use shortage::{Shortage, check_holder, interrupt_with, is_awaited, note_progress, note_stall};
+pub use shortage::{Shortage, WaitHooks, check_holder, is_awaited, note_progress, note_stall};
 pub use stacks::{release_stack, with_large_stack, without_large_stack};
 pub use statement::{
     Frames, LARGE_BYTES, Lead, Spilling, Statement, check, end_promise, held, note_locks,
     raise_limit, reserve, without_waiting,
 };
+pub use threads::{CountedThread, on_crowd};

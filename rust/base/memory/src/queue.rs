@@ -6,7 +6,7 @@
 //! - **The turn.** One modest holder at a time may grow beyond the mark for refusing, into a reserve. So when twenty
 //!   statements have filled the budget with half of what each needs, they finish one after another.
 //! - **Deadlocks.** A waiter is *stuck* if it would not fit even after all running work had ended. A holder that has made
-//!   no progress for a while does not count as running, because it may wait for a lock that the waiter has. The
+//!   no progress for a while does not count as running for a waiter whose locks may be awaited. The
 //!   largest stuck waiter fails, unless statements whose clients do not read can make room.
 
 use std::collections::BTreeMap;
@@ -16,7 +16,7 @@ use crate::ledger::{modest_bytes, refusal_mark, reserve_mark, small_bytes};
 
 /// How long a holder counts as running after a sign of progress.
 pub(crate) const PROGRESS_LIFETIME: Duration = Duration::from_secs(5);
-/// The same for a waiter without locks. It is bounded, because a schema change can wait even for a reader.
+/// The same for a waiter that blocks nobody. It is bounded, because a schema change can wait even for a reader.
 const LOCK_FREE_LIFETIME: Duration = Duration::from_secs(600);
 /// The turn passes on once its holder has not grown for so long.
 const TURN_LIFETIME: Duration = Duration::from_secs(1);
@@ -41,7 +41,8 @@ pub(crate) struct Request {
     pub bytes: usize,
     /// The budget as that work sees it.
     pub limit: usize,
-    pub may_hold_locks: bool,
+    /// Whether somebody may be waiting for its locks.
+    pub may_block_others: bool,
     /// Whether it may grow only with the turn, even while there is room.
     pub needs_turn: bool,
 }
@@ -160,6 +161,12 @@ impl<W> Queue<W> {
         self.set(ticket, group, bytes, State::Waiting(wait));
     }
 
+    pub fn set_may_block_others(&mut self, ticket: Ticket, may_block: bool) {
+        if let Some(State::Waiting(wait)) = self.holders.get_mut(&ticket).map(|of| &mut of.state) {
+            wait.request.may_block_others = may_block;
+        }
+    }
+
     pub fn leave(&mut self, ticket: Ticket) {
         self.holders.remove(&ticket);
         self.turn.take_if(|(holder, _)| *holder == ticket);
@@ -261,7 +268,7 @@ impl<W> Queue<W> {
             if used.saturating_add(small_bytes(request.limit)) < wait.lowest_used {
                 (wait.lowest_used, wait.stuck) = (used, Duration::ZERO);
             } else if request.shortfall(used)
-                <= freed + if request.may_hold_locks { 0 } else { blocked }
+                <= freed + if request.may_block_others { 0 } else { blocked }
             {
                 wait.stuck = wait.stuck.saturating_sub(step);
             } else {
@@ -343,7 +350,7 @@ mod tests {
                 needed: (held + more) * MIB,
                 bytes: more * MIB,
                 limit: LIMIT,
-                may_hold_locks: self.has_locks,
+                may_block_others: self.has_locks,
                 needs_turn: false,
             };
             (self.queue).wait(ticket, ticket as usize, held * MIB, request, ());

@@ -34,7 +34,7 @@ static SHARED: PerProcess<Shared> = PerProcess::new(|| Shared {
     queue: Mutex::new(Queue::new()),
     wanted: AtomicUsize::new(NOBODY),
 });
-static INTERRUPT: OnceLock<fn() -> bool> = OnceLock::new();
+static HOOKS: OnceLock<WaitHooks> = OnceLock::new();
 
 /// The budget has no room for some work.
 #[derive(Clone, Copy, Debug)]
@@ -60,9 +60,21 @@ impl fmt::Display for Shortage {
 
 impl std::error::Error for Shortage {}
 
-/// Names the function that tells whether the calling thread's statement should stop. Every wait asks it.
-pub fn interrupt_with(is_interrupted: fn() -> bool) {
-    let _ = INTERRUPT.set(is_interrupted);
+/// How a wait reaches the layers above. Each function is about the calling thread's statement.
+pub struct WaitHooks {
+    /// Learns that a wait begins or ends.
+    pub show: fn(bool),
+    /// Whether it should stop.
+    pub is_interrupted: fn() -> bool,
+    /// False if nobody is known to wait for its locks.
+    pub may_block_others: fn() -> bool,
+}
+
+impl WaitHooks {
+    /// Makes every wait use them.
+    pub fn install(self) {
+        let _ = HOOKS.set(self);
+    }
 }
 
 /// Changes the queue, and wakes the waiter that may go on now.
@@ -186,7 +198,7 @@ pub(crate) fn take_in_queue(
             needed,
             bytes,
             limit,
-            may_hold_locks: account.may_hold_locks.get(),
+            may_block_others: account.may_hold_locks.get(),
             needs_turn,
         };
         if needed > refusal_mark(limit) {
@@ -215,14 +227,17 @@ fn wait(account: &Account, request: Request, interrupted: &dyn Fn() -> bool) -> 
     let is_statement = account.is_statement.replace(false);
     let held = (request.needed - request.bytes).saturating_sub(account.inherited.get());
     let held = held.max(if is_statement { account.own_bytes() } else { 0 });
-    let mut ticket = 0;
+    let (mut ticket, hooks) = (0, HOOKS.get());
+    hooks.inspect(|it| (it.show)(true));
     let waited = loop {
+        let may_block = request.may_block_others && hooks.is_none_or(|it| (it.may_block_others)());
         let (verdict, is_first) = update(|queue| {
             // The statement of a signal handler has used the account meanwhile, if it has lost its ticket.
             if ticket != ticket_of(account, queue) {
                 ticket = account.ticket.get();
                 queue.wait(ticket, account.group(), held, request, thread::current());
             }
+            queue.set_may_block_others(ticket, may_block);
             let verdict = queue.decide(ticket, ledger::used(), Instant::now());
             let first = queue.first_waiter();
             (verdict, first.is_some_and(|(first, _)| first == ticket))
@@ -230,12 +245,13 @@ fn wait(account: &Account, request: Request, interrupted: &dyn Fn() -> bool) -> 
         match verdict {
             Verdict::Take(mark) if ledger::add_within(request.bytes, mark) => break Ok(()),
             Verdict::Fail => break Err(false),
-            _ if interrupted() || INTERRUPT.get().is_some_and(|ask| ask()) => break Err(true),
+            _ if interrupted() || hooks.is_some_and(|it| (it.is_interrupted)()) => break Err(true),
             _ if is_first => thread::park_timeout(FIRST_POLL_INTERVAL),
             _ => thread::park_timeout(POLL_INTERVAL),
         }
         purge_if_due(request.bytes);
     };
+    hooks.inspect(|it| (it.show)(false));
     account.is_statement.set(is_statement);
     let bytes = held + waited.map_or(0, |()| request.bytes);
     match is_statement {

@@ -127,4 +127,4 @@ pub use transaction::commit::Submitted;
 pub use transaction::execute::Call;
 pub use transaction::{Options, Phase, Transaction};
 pub use typing::{Form, TextType, TextTypeFinder, Typing, install_text_types};
-pub use waiting::{Awaited, WaitSlot, Waiting};
+pub use waiting::{Awaited, WaitSlot, Waiting, memory_wait_hooks};

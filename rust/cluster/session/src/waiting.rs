@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, Ordering};
 use std::thread::{self, Thread};
 
 use parking_lot::Mutex;
@@ -26,6 +26,8 @@ pub enum Awaited {
     ClientRead,
     /// A client that reads slowly.
     ClientWrite,
+    /// Room in the memory budget.
+    Memory,
 }
 
 impl Awaited {
@@ -40,6 +42,8 @@ impl Awaited {
 pub struct WaitSlot {
     awaited: AtomicU8,
     lock_wait_us: AtomicI64,
+    /// Set during a wait for memory, if somebody may be waiting for the thread's locks.
+    may_block_others: AtomicBool,
     /// The thread of the last wait that can be woken.
     thread: Mutex<Option<Thread>>,
 }
@@ -52,16 +56,30 @@ impl WaitSlot {
 
     /// What the thread waits for.
     pub fn awaited(&self) -> Option<Awaited> {
-        use Awaited::{ClientRead, ClientWrite, Commit, Lock, Page, Sleep, Writer};
+        use Awaited::{ClientRead, ClientWrite, Commit, Lock, Memory, Page, Sleep, Writer};
         let code = self.awaited.load(Ordering::Acquire);
-        [Lock, Page, Commit, Writer, Sleep, ClientRead, ClientWrite]
-            .into_iter()
-            .find(|known| *known as u8 == code)
+        [
+            Lock,
+            Page,
+            Commit,
+            Writer,
+            Sleep,
+            ClientRead,
+            ClientWrite,
+            Memory,
+        ]
+        .into_iter()
+        .find(|known| *known as u8 == code)
     }
 
     /// Has a wait look at its interrupt. Call it after the cause of the interrupt can be seen.
     pub fn wake(&self) {
         self.thread.lock().iter().for_each(Thread::unpark);
+    }
+
+    /// Tells a wait for memory whether somebody may be waiting for the thread's locks.
+    pub fn set_may_block_others(&self, may_block: bool) {
+        self.may_block_others.store(may_block, Ordering::Relaxed);
     }
 
     /// When its present wait for a lock began, in microseconds since 1970.
@@ -95,6 +113,26 @@ impl Waiting {
 impl Drop for Waiting {
     fn drop(&mut self) {
         with_slot(|slot| slot.awaited.store(0, Ordering::Release));
+    }
+}
+
+/// The hooks with which waits for memory use the thread's slot.
+pub fn memory_wait_hooks(is_interrupted: fn() -> bool) -> aurora_memory::WaitHooks {
+    aurora_memory::WaitHooks {
+        is_interrupted,
+        show: |is_waiting| {
+            with_slot(|slot| {
+                slot.set_may_block_others(false);
+                let code = if is_waiting { Awaited::Memory as u8 } else { 0 };
+                slot.awaited.store(code, Ordering::Release);
+            });
+        },
+        may_block_others: || {
+            // Nobody looks at the locks of a thread without a slot.
+            let mut may_block = true;
+            with_slot(|slot| may_block = slot.may_block_others.load(Ordering::Relaxed));
+            may_block
+        },
     }
 }
 

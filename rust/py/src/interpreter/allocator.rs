@@ -76,9 +76,10 @@ unsafe extern "C" {
 /// Called when the module is loaded.
 pub fn configure() {
     set(GENERIC_COLLECT, COLLECT_EVERY);
-    set(PURGE_DELAY, PURGE_DELAY_MS);
+    set_purge_delay();
     aurora_memory::purge_with(give_back_now);
-    aurora_memory::interrupt_with(|| aurora_datum::interrupt::check().is_err());
+    aurora_memory::on_crowd(note_crowd);
+    aurora_session::memory_wait_hooks(|| aurora_datum::interrupt::check().is_err()).install();
 }
 
 fn give_back_now() {
@@ -89,11 +90,35 @@ fn give_back_now() {
 /// Whether a query or a load has begun since the last commit.
 static IS_KEPT: AtomicBool = AtomicBool::new(false);
 static IS_KEPT_FOR_SERVER: AtomicBool = AtomicBool::new(false);
+/// Whether there are so many threads that freed memory must return to the system at once.
+static IS_CROWD: AtomicBool = AtomicBool::new(false);
+
+fn note_crowd(is_crowd: bool) {
+    if is_crowd {
+        // Without a delay, mimalloc forgets what it had put off.
+        give_back_now();
+    }
+    IS_CROWD.store(is_crowd, Ordering::SeqCst);
+    set_purge_delay();
+}
+
+fn set_purge_delay() {
+    let wanted = || match IS_KEPT.load(Ordering::SeqCst) {
+        _ if IS_CROWD.load(Ordering::SeqCst) => 0,
+        true => KEPT_PURGE_DELAY_MS,
+        false => PURGE_DELAY_MS,
+    };
+    // Another thread may change the state meanwhile. A mutex would not survive a fork.
+    let mut delay = None;
+    while delay != Some(wanted()) {
+        set(PURGE_DELAY, *delay.insert(wanted()));
+    }
+}
 
 /// A query or a load begins: what it frees is needed again soon.
 pub fn keep_a_while() {
     if !IS_KEPT.swap(true, Ordering::Relaxed) {
-        set(PURGE_DELAY, KEPT_PURGE_DELAY_MS);
+        set_purge_delay();
     }
 }
 
@@ -108,7 +133,7 @@ pub fn keep_for_server() {
 /// Something is committed: what seconds of commits and flushes free would take the process beyond its budget.
 pub fn give_back_soon() {
     if !IS_KEPT_FOR_SERVER.load(Ordering::Relaxed) && IS_KEPT.swap(false, Ordering::Relaxed) {
-        set(PURGE_DELAY, PURGE_DELAY_MS);
+        set_purge_delay();
     }
 }
 

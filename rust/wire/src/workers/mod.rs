@@ -49,8 +49,6 @@ const SEATS_PER_CORE: usize = 2;
 const TICK: Duration = Duration::from_millis(2);
 /// How long a thread without a seat waits for one before it ends.
 const SPARE_LIFETIME: Duration = Duration::from_secs(2);
-/// What a thread takes unseen by the allocator: its stack, and the free parts of its own heap pages.
-const THREAD_BYTES: usize = 256 << 10;
 const EVENTS_MAX: usize = 64;
 /// The token of [`Workers::bell`]. No connection has it.
 const BELL: Token = Token::MAX;
@@ -199,7 +197,7 @@ impl Workers {
         let thread = thread::Builder::new().name("aurora-client".into());
         let workers = self.clone();
         let work = move || {
-            let _thread = aurora_memory::Overhead::new(THREAD_BYTES);
+            let _counted = aurora_memory::CountedThread::begin();
             WORKER.with(|worker| {
                 let worker = worker.get_or_init(|| Worker {
                     workers,

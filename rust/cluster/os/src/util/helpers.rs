@@ -57,6 +57,11 @@ impl HelperScope {
             _stays_on_its_thread: PhantomData,
         }
     }
+
+    /// Ends this thread's helpers once they are idle. Call it before a wait that may be long.
+    pub fn dismiss_helpers() {
+        drop(take_idle());
+    }
 }
 
 impl Drop for HelperScope {
@@ -130,7 +135,10 @@ impl Job {
 
 fn start_thread() -> io::Result<Sender<Job>> {
     let (sender, jobs) = channel();
-    spawn_named("aurora-helper", move || jobs.into_iter().for_each(Job::run))?;
+    spawn_named("aurora-helper", move || {
+        let _counted = aurora_memory::CountedThread::begin();
+        jobs.into_iter().for_each(Job::run);
+    })?;
     Ok(sender)
 }
 

@@ -23,6 +23,7 @@
 //! | `routines` | `CALL`, `DO`, and the sessions in which functions run |
 //! | `temporary` | the schema of temporary objects |
 //! | `client` | what a server needs besides |
+//! | `memory_waits` | deadlocks of locks and memory |
 //! | `notifications` | `LISTEN` and `NOTIFY` |
 //! | `login` | the role that a session acts as |
 //! | `backtrack` | keeps the roles across a backtrack |
@@ -45,6 +46,7 @@ mod locked_rows;
 mod login;
 mod long_names;
 mod measuring;
+mod memory_waits;
 mod mysql;
 mod notifications;
 mod outcome;

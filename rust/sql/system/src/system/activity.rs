@@ -30,6 +30,7 @@ fn event_of(awaited: Awaited) -> Option<(&'static str, &'static str)> {
         Awaited::Page => ("IO", "DataFileRead"),
         Awaited::Commit => ("IO", "XactSync"),
         Awaited::Writer => ("IO", "WALWrite"),
+        Awaited::Memory => ("IPC", "MemoryBudget"),
         Awaited::Sleep => ("Timeout", "PgSleep"),
         Awaited::ClientRead => ("Client", "ClientRead"),
         Awaited::ClientWrite => ("Client", "ClientWrite"),
