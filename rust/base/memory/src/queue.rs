@@ -7,7 +7,7 @@
 //!   statements have filled the budget with half of what each needs, they finish one after another.
 //! - **Deadlocks.** A waiter is *stuck* if it would not fit even after all running work had ended. A holder that has made
 //!   no progress for a while does not count as running for a waiter whose locks may be awaited. The
-//!   largest stuck waiter fails, unless statements whose clients do not read can make room.
+//!   stuck waiter that holds most fails, unless statements whose clients do not read can make room.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -277,19 +277,33 @@ impl<W> Queue<W> {
                     true => PATIENCE,
                     false => SHORT_PATIENCE,
                 };
-                largest = largest.max(Some((request.needed, ticket, wait.stuck >= patience)));
+                largest = largest.max(Some((
+                    bytes,
+                    request.needed,
+                    ticket,
+                    wait.stuck >= patience,
+                )));
             }
             if request.shortfall(used) <= freed {
                 freed += bytes;
             }
         }
-        self.victim = largest.and_then(|(_, ticket, is_due)| is_due.then_some(ticket));
+        self.victim = largest.and_then(|(.., ticket, is_due)| is_due.then_some(ticket));
     }
 
     /// The number of stalled holders, and their bytes.
     fn stalled(&self) -> (usize, usize) {
         let stalled = (self.holders.values()).filter(|of| matches!(of.state, State::Stalled(_)));
         stalled.fold((0, 0), |(count, sum), of| (count + 1, sum + of.bytes))
+    }
+
+    /// A stalled holder ends. Older waiters may take all of its memory, but the later ones are in no deadlock either.
+    pub fn note_yield(&mut self) {
+        for holder in self.holders.values_mut() {
+            if let State::Waiting(wait) = &mut holder.state {
+                wait.stuck = wait.stuck.min(SHORT_PATIENCE);
+            }
+        }
     }
 
     /// Whether a stalled holder must end, because other work cannot go on otherwise. The larger ones end first.
@@ -408,6 +422,26 @@ mod tests {
         scene.ask(2, 180, 50);
         assert_eq!(scene.poll(1, 350, 60), Verdict::Wait);
         assert_eq!(scene.decide(2, 350), Verdict::Fail);
+    }
+
+    #[test]
+    fn a_waiter_whose_end_would_free_nothing_outlasts_a_deadlock_of_others() {
+        let mut scene = Scene::new();
+        scene.ask(1, 2, 1);
+        scene.ask(2, 0, 10);
+        assert_eq!(scene.poll(2, 450, 60), Verdict::Wait);
+        assert_eq!(scene.decide(1, 450), Verdict::Fail);
+    }
+
+    #[test]
+    fn a_waiter_goes_on_waiting_while_stalled_holders_end() {
+        let mut scene = Scene::new();
+        scene.ask(1, 0, 10);
+        for _ in 0..20 {
+            assert_eq!(scene.poll(1, 450, 3), Verdict::Wait);
+            scene.queue.note_yield();
+        }
+        assert_eq!(scene.poll(1, 450, 5), Verdict::Fail);
     }
 
     #[test]

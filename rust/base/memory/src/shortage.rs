@@ -147,7 +147,11 @@ pub fn note_stall(since: Instant) -> bool {
         let ticket = ticket_of(account, &mut queue);
         queue.stall(ticket, account.group(), account.own_bytes(), since);
         account.reported.set(None);
-        queue.is_in_the_way(ticket, is_exhausted, Instant::now())
+        let must_end = queue.is_in_the_way(ticket, is_exhausted, Instant::now());
+        if must_end {
+            queue.note_yield();
+        }
+        must_end
     })
 }
 
