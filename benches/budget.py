@@ -43,7 +43,7 @@ CODE = {
     "Sessions, plans and statistics": r"aurora_(sql|session|sql_binder|sql_planner|sql_system)::",
     "Execution": r"aurora_(sql_execute|sql_plan|sql_catalog|datum|scan)::",
     "Locks": r"aurora_engine::(locks|read::locking)::",
-    "Commit": r"aurora_engine::(remote|engine::feed|write::(commit|apply|publish))|aurora_(redo|runtime::shared)::",
+    "Commit": r"aurora_engine::(forwarding|engine::feed|write::(commit|apply|publish))|aurora_(redo|runtime::shared)::",
     "Trees, pages and buffered rows": r"aurora_(engine|page)::",
     "Group commit and storage nodes": r"aurora_(os|volume|instance|runtime|proto|store|node)::|^answering::",
 }

@@ -102,7 +102,7 @@
 //! | `analyze` | table statistics |
 //! | `load` | bulk load: writes compressed pages to blobs, bypassing the redo log |
 //! | `ddl` | schema changes within a transaction |
-//! | `remote` | transactions of other processes: the follower's side and the sequencer's |
+//! | `forwarding` | transactions of other processes: the follower's side and the sequencer's |
 //!
 //! # Compile time
 //!
@@ -119,6 +119,7 @@ mod draw;
 mod engine;
 mod error;
 mod failover;
+mod forwarding;
 mod index;
 mod load;
 mod lock_wait;
@@ -126,7 +127,6 @@ mod locks;
 mod naming;
 mod pool;
 mod read;
-mod remote;
 mod schema;
 mod spill;
 mod storage;
@@ -162,6 +162,13 @@ pub use engine::upload::Upload;
 pub use engine::{Engine, EngineConfig, Prefetch};
 pub use error::{Attempt, DisplayCell, EngineError, ErrorClass, EvalFault, Stop};
 pub use failover::{InstanceSet, OldWriter, WriterFailover};
+pub use forwarding::admission::{Admission, FeedStart, LockClaims};
+pub use forwarding::follower::OldestReadPoints;
+pub use forwarding::forwarder::{CommitChannel, CommitReply, CommitRequest, Forwarder};
+pub use forwarding::publisher::Publisher;
+pub use forwarding::row_stream::RowBatch;
+pub use forwarding::sequencer::{Guest, Received, Violation};
+pub use forwarding::write_set::{CommitId, TableRef, WriteSet};
 pub use index::build::{BuildProgress, IndexBuild};
 pub use index::cursor::IndexCursor;
 pub use index::intersection::RowSet;
@@ -171,8 +178,8 @@ pub use index::search::{
 pub use index::vector::{LinkerVersion, Queued, RecordChange, VectorReader, VectorStep};
 pub use load::{Load, LoadEntry, Repack};
 pub use lock_wait::{LockName, LockWait, TxnId, WaitsFor};
-pub use locks::remote::{
-    DirectRequest, HeldLocks, LockChannel, LockReply, LockRequest, RemoteLocks,
+pub use locks::forwarded::{
+    DirectRequest, ForwardedLocks, HeldLocks, LockChannel, LockReply, LockRequest,
 };
 pub use locks::{
     ADVISORY_PREFIX, COMMIT_GATE, LockEntry, LockMode, LockWaitPolicy, LockWaker, WRITERS_ENTRY,
@@ -188,13 +195,6 @@ pub use read::cursor::{Block, Cursor, RangeSpec};
 pub use read::leaf_walk::{LeafInRange, LeafWalk};
 pub use read::range_locking::{RangeLocker, SearchedRange};
 pub use read::row_walk::RowWalk;
-pub use remote::admission::{Admission, FeedStart, LockClaims};
-pub use remote::follower::OldestReadPoints;
-pub use remote::forwarder::{CommitChannel, CommitReply, CommitRequest, Forwarder};
-pub use remote::publisher::Publisher;
-pub use remote::row_stream::RowBatch;
-pub use remote::sequencer::{Guest, Received, Violation};
-pub use remote::write_set::{CommitId, TableRef, WriteSet};
 pub use schema::constraints::{Check, CheckSpec, Reference, ReferenceSpec, can_refer};
 pub use schema::counter::{CounterState, DraftCounter};
 pub use schema::declarations::Declaration;

@@ -12,7 +12,7 @@
 //! | aurora-runtime | recovery, repair, maintenance, timelines, loads and shared mode |
 //!
 //! ```text
-//!   Cluster ── run ──> Engine ── append ──> EmbeddedVolume ── group commit ──> WAL ──> NodeStore x 6
+//!   Cluster ── run ──> Engine ── append ──> ClusterVolume ─── group commit ──> WAL ──> NodeStore x 6
 //!      │                 │                        │                                        │
 //!      │                 │                        └── waiters <── VDL <── acknowledgements ┤
 //!      └── Fetcher <─────┘ a page is missing           flush, compact, GC, scrub, repair ──┘
@@ -112,7 +112,7 @@ pub use aurora_volume::remote::recover_manifest::{RecoveredManifest, recover_man
 pub use aurora_volume::storage::nodes::NodeName;
 pub use aurora_volume::telemetry::events::Event;
 pub use aurora_volume::telemetry::metrics::Activity;
-pub use aurora_volume::volume::EmbeddedVolume;
+pub use aurora_volume::volume::ClusterVolume;
 pub use aurora_volume::volume::completions::{Completion, CompletionQueue};
 pub use backup::copy_snapshot;
 pub use cluster::Cluster;

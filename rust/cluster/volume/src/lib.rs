@@ -4,7 +4,7 @@
 //! pages, and this crate gives them their disks, threads and connections. `aurora-runtime` opens and repairs a volume.
 //!
 //! ```text
-//!   append ──> EmbeddedVolume ── group commit ──> WAL ──> NodeStore x 6
+//!   append ──> ClusterVolume ─── group commit ──> WAL ──> NodeStore x 6
 //!                   │                                        │
 //!                   └── waiters <── VDL <── acknowledgements ┤
 //!   a missing page <── Fetcher <── NodeLink <────────────────┘
@@ -37,6 +37,7 @@
 //! | feature level | the volume's format version; a release refuses a volume whose level it does not know |
 //! | owner | the process that holds the directory lock or the writer's lease, and serves the other processes |
 //! | member | a process's handle on a shared cluster, with its own engine; the owner's process has one too |
+//! | remote | on a storage server of a distributed cluster, as opposed to a node in this process |
 //! | courier | a member that sends its loads or commits to the storage nodes on the owner's behalf |
 //!
 //! # Layers
@@ -50,7 +51,7 @@
 //! | `options` | the options of an open, and their validation | |
 //! | `telemetry` | metrics and the event log | |
 //! | `node` | one storage node, its copies and the state of its link | |
-//! | `volume` | the commit path: group commit, WAL devices, the redo stream [8][9] | `EmbeddedVolume` |
+//! | `volume` | the commit path: group commit, WAL devices, the redo stream [8][9] | `ClusterVolume` |
 //! | `abandoned_pages` | a node's export and import of the pages that only abandoned timelines need | |
 //! | `remote` | the nodes of a distributed cluster, reached over the network | `Remote` |
 //! | `link` | an instance's interface to the local or remote nodes | `NodeLink` |

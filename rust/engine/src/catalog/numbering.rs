@@ -213,7 +213,7 @@ impl<V: Volume> Engine<V> {
             let drawn = counter.drawn.filter(|_| numbering.branch == self.branch());
             let request = AutoValueRequest::Return(counter.id, drawn);
             if counter.has_surplus() {
-                if self.locks.remote.is_some() {
+                if self.locks.forwarded.is_some() {
                     numbering.counters.pop();
                     return Err(call(request, Arc::default()));
                 }
@@ -266,7 +266,7 @@ impl<V: Volume> Engine<V> {
         numbering: &mut Numbering,
         now_us: i64,
     ) -> Attempt<Range<i64>> {
-        match self.locks.remote {
+        match self.locks.forwarded {
             Some(_) => self.draw_in_follower((draw, batch_max), numbering),
             None => (self.draw(draw, false, now_us)).map(|drawn| drawn.next..drawn.end),
         }

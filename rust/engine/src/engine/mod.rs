@@ -29,7 +29,7 @@ use crate::engine::ranges::Ranges;
 use crate::engine::replica::{Role, RoleCell};
 use crate::engine::spilled_claims::SpilledClaims;
 use crate::error::{Attempt, EngineError, Stop};
-use crate::locks::remote::RemoteLocks;
+use crate::locks::forwarded::ForwardedLocks;
 use crate::locks::{Locks, PackingLimits, TxnLockSet};
 use crate::pool::excerpts::ExcerptSource;
 use crate::pool::read_points::{ReadPoint, ReadPoints};
@@ -236,14 +236,14 @@ impl<V: Volume> Engine<V> {
     pub fn follower(
         volume: Arc<V>,
         config: EngineConfig,
-        locks: RemoteLocks,
+        locks: ForwardedLocks,
         branch: u64,
     ) -> Result<Engine<V>, EngineError> {
         let at = volume.last_assigned_lsn();
         let known = SharedState {
             names: Arc::new(RwLock::new(DefinitionCache::after_branches(branch, at))),
             branch: Arc::new(AtomicU64::new(branch)),
-            locks: Arc::new(Locks::remote(locks, config.packing_limits())),
+            locks: Arc::new(Locks::forwarded(locks, config.packing_limits())),
             ..SharedState::default()
         };
         let made = Engine::with(volume, config, Role::Writer, known, (at, at))?;

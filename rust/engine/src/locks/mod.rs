@@ -10,6 +10,7 @@
 
 mod closings;
 mod deadlock;
+pub(crate) mod forwarded;
 mod gates;
 mod grant_cache;
 mod mode;
@@ -18,7 +19,6 @@ mod ranges;
 mod readers;
 mod reading;
 mod releases;
-pub(crate) mod remote;
 mod set;
 mod spans;
 mod spec;
@@ -31,7 +31,7 @@ use std::sync::{Arc, OnceLock};
 use serde::{Deserialize, Serialize};
 
 use crate::lock_wait::TxnId;
-use crate::locks::remote::RemoteLocks;
+use crate::locks::forwarded::ForwardedLocks;
 use crate::sync::Mutex;
 use crate::sync::atomic::AtomicU64;
 
@@ -81,7 +81,7 @@ pub(crate) struct Locks {
     /// In the sequencer: notified of the locks granted to followers.
     pub guest_waker: OnceLock<Arc<dyn LockWaker>>,
     /// In a follower: the client for the sequencer's lock table, used instead of `table`.
-    pub remote: Option<RemoteLocks>,
+    pub forwarded: Option<ForwardedLocks>,
     pub readers: readers::Readers,
     /// The LSN of the newest commit.
     pub newest: AtomicU64,
@@ -97,11 +97,11 @@ impl Locks {
         }
     }
 
-    pub fn remote(mut remote: RemoteLocks, limits: PackingLimits) -> Locks {
-        remote.limits = limits;
+    pub fn forwarded(mut forwarded: ForwardedLocks, limits: PackingLimits) -> Locks {
+        forwarded.limits = limits;
         let locks = Locks {
-            last_txn_id: AtomicU64::new(TxnId::base_of(remote.follower).0),
-            remote: Some(remote),
+            last_txn_id: AtomicU64::new(TxnId::base_of(forwarded.follower).0),
+            forwarded: Some(forwarded),
             ..Locks::local(limits)
         };
         locks.readers.restart(true);

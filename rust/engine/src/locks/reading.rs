@@ -56,8 +56,8 @@ impl TxnLockSet {
         }
         (self.has_reads, self.awaited_read) = (scope > 0, None);
         if self.locks.readers.end(self.txn, scope) {
-            match &self.locks.remote {
-                Some(remote) => remote.tell_of_readers(|| ReaderAction::End(self.txn, scope)),
+            match &self.locks.forwarded {
+                Some(forwarded) => forwarded.tell_of_readers(|| ReaderAction::End(self.txn, scope)),
                 None => {
                     self.release_with(|table, _, woken| table.end_reads(self.txn, scope, woken))
                 }
@@ -69,7 +69,7 @@ impl TxnLockSet {
     pub(super) fn add_reads_to_group(&self, group: TxnId) {
         if self.has_reads
             && self.locks.readers.join_group(self.txn, group)
-            && let Some(remote) = &self.locks.remote
+            && let Some(forwarded) = &self.locks.forwarded
         {
             let report = ReadReport {
                 txn: self.txn,
@@ -77,7 +77,7 @@ impl TxnLockSet {
                 keeps_snapshot: false,
                 reads: Vec::new(),
             };
-            remote.tell_of_readers(|| ReaderAction::Report(0, vec![report]));
+            forwarded.tell_of_readers(|| ReaderAction::Report(0, vec![report]));
         }
     }
 
@@ -102,9 +102,11 @@ impl Locks {
     /// In a follower that has reached a sequencer: asks for its closed tables if the follower `is_writer`. Otherwise its
     /// reads take no locks.
     pub fn restart_readers(&self, is_writer: bool) {
-        let Some(remote) = &self.remote else { return };
+        let Some(forwarded) = &self.forwarded else {
+            return;
+        };
         self.readers.restart(!is_writer);
-        remote.tell_of_readers(|| match is_writer {
+        forwarded.tell_of_readers(|| match is_writer {
             true => ReaderAction::Listen,
             false => ReaderAction::Leave,
         });
@@ -112,9 +114,9 @@ impl Locks {
 
     /// In a follower: takes the list of closed tables, and reports the reads of them.
     pub fn report_reads(&self, version: u64, closed: &[LockId], newest: Lsn) {
-        if let Some(remote) = &self.remote {
+        if let Some(forwarded) = &self.forwarded {
             let reads = || self.readers.report(version, closed, newest);
-            remote.tell_of_readers(|| ReaderAction::Report(version, reads()));
+            forwarded.tell_of_readers(|| ReaderAction::Report(version, reads()));
         }
     }
 }

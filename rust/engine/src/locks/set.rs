@@ -1,4 +1,4 @@
-//! The locks of one transaction. In a follower, each call is forwarded to the sequencer's table through `remote`.
+//! The locks of one transaction. In a follower, each call is forwarded to the sequencer's table through `forwarded`.
 
 use std::sync::Arc;
 
@@ -62,8 +62,8 @@ pub(crate) struct TxnLockSet {
     awaited: Option<(LockSpec, u64)>,
     /// Whether an awaited lock was granted and the snapshot has not been refreshed since.
     has_new_grant: bool,
-    /// Whether the transaction has state in [`Locks::remote`], which must be released too.
-    is_remote: bool,
+    /// Whether the transaction has state in [`Locks::forwarded`], which must be released too.
+    is_forwarded: bool,
     /// The keys for a request for a range lock.
     pub offered: Option<RangeLock>,
     pub inserts: InsertLocks,
@@ -92,7 +92,7 @@ impl TxnLockSet {
             intentions: SmallVec::new(),
             awaited: None,
             has_new_grant: false,
-            is_remote: false,
+            is_forwarded: false,
             offered: None,
             inserts: InsertLocks::default(),
             gaps: 0,
@@ -135,8 +135,8 @@ impl TxnLockSet {
     /// Adds the transaction to a lock group.
     pub fn join_group(&mut self, group: TxnId) {
         if self.context.group.replace(group) != Some(group) {
-            match &self.locks.remote {
-                Some(remote) => remote.join_group(self.txn, group),
+            match &self.locks.forwarded {
+                Some(forwarded) => forwarded.join_group(self.txn, group),
                 None => _ = self.locks.table.lock().groups.insert(self.txn, group),
             }
             self.add_reads_to_group(group);
@@ -154,8 +154,8 @@ impl TxnLockSet {
 
     /// Returns and clears the flag that an awaited lock was granted and the snapshot has not been refreshed since.
     pub fn take_new_grant(&mut self) -> bool {
-        match &self.locks.remote {
-            Some(remote) => remote.take_new_grant(self.txn),
+        match &self.locks.forwarded {
+            Some(forwarded) => forwarded.take_new_grant(self.txn),
             None => std::mem::take(&mut self.has_new_grant),
         }
     }
@@ -185,10 +185,10 @@ impl TxnLockSet {
             mode: table.mode,
             scope: self.context.scope,
         };
-        if let Some(remote) = &self.locks.remote {
-            self.is_remote = true;
+        if let Some(forwarded) = &self.locks.forwarded {
+            self.is_forwarded = true;
             if let Some(taken) =
-                remote.take_with_table((self.txn, self.context), table, (row, policy), name)?
+                forwarded.take_with_table((self.txn, self.context), table, (row, policy), name)?
             {
                 self.intentions.push(intention);
                 return Ok(taken);
@@ -211,10 +211,10 @@ impl TxnLockSet {
     /// Supplies the keys for the next request, which is for this range lock. A follower then also asks for the locks
     /// `ahead`.
     pub fn offer(&mut self, lock: &RangeLock, mut ahead: impl Iterator<Item = LockSpec>) {
-        match &self.locks.remote {
-            Some(remote) => {
-                self.is_remote = true;
-                remote.offer(self.txn, lock, &mut ahead);
+        match &self.locks.forwarded {
+            Some(forwarded) => {
+                self.is_forwarded = true;
+                forwarded.offer(self.txn, lock, &mut ahead);
             }
             None => self.offered = Some(lock.clone()),
         }
@@ -256,9 +256,9 @@ impl TxnLockSet {
         policy: LockWaitPolicy,
         name: &dyn Fn() -> LockName,
     ) -> Result<Acquisition, Stop> {
-        if let Some(remote) = &self.locks.remote {
-            self.is_remote = true;
-            return remote.take((self.txn, self.context), (spec, policy), name);
+        if let Some(forwarded) = &self.locks.forwarded {
+            self.is_forwarded = true;
+            return forwarded.take((self.txn, self.context), (spec, policy), name);
         }
         inject_bug!(LockReleasedEarly => {
             let grants = std::mem::take(&mut self.grants.0);
@@ -361,7 +361,7 @@ impl TxnLockSet {
         specs: &mut dyn Iterator<Item = LockSpec>,
         is_closed: fn(&LockTable) -> bool,
     ) -> (usize, bool) {
-        if self.locks.remote.is_some() {
+        if self.locks.forwarded.is_some() {
             return (self.expect(specs), self.take_new_grant());
         }
         inject_bug!(LockReleasedEarly => return (0, false));
@@ -409,11 +409,11 @@ impl TxnLockSet {
     /// In a follower, adds these row locks to the next request, which saves a round trip for each. Returns the length
     /// of the prefix of `specs` that is already held.
     pub fn expect(&mut self, mut specs: impl Iterator<Item = LockSpec>) -> usize {
-        let Some(remote) = &self.locks.remote else {
+        let Some(forwarded) = &self.locks.forwarded else {
             return 0;
         };
-        self.is_remote = true;
-        remote.expect(self.txn, &mut specs)
+        self.is_forwarded = true;
+        forwarded.expect(self.txn, &mut specs)
     }
 
     /// Releases the locks that were taken since [`TxnLockSet::begin_scope`] was called with `scope`. A lock that was
@@ -422,8 +422,8 @@ impl TxnLockSet {
         self.intentions.retain(|held| held.scope < scope);
         self.end_reads(scope);
         self.inserts.forget();
-        if let Some(remote) = &self.locks.remote {
-            return remote.release_since(self.txn, scope);
+        if let Some(forwarded) = &self.locks.forwarded {
+            return forwarded.release_since(self.txn, scope);
         }
         self.end_wait();
         self.release_packed(scope);
@@ -433,15 +433,16 @@ impl TxnLockSet {
 
     /// The number of grants, apart from packed locks.
     pub fn grant_count(&self) -> usize {
-        (self.locks.remote.as_ref())
-            .map_or(self.grants.0.len(), |remote| remote.grant_count(self.txn))
+        (self.locks.forwarded.as_ref()).map_or(self.grants.0.len(), |forwarded| {
+            forwarded.grant_count(self.txn)
+        })
     }
 
     /// Releases the key locks among the grants from index `from` on. If `only` is set, releases only that lock.
     pub fn unlock_keys(&mut self, from: usize, only: Option<LockId>) {
         self.inserts.forget();
-        if let Some(remote) = &self.locks.remote {
-            return remote.unlock_keys(self.txn, from, only);
+        if let Some(forwarded) = &self.locks.forwarded {
+            return forwarded.unlock_keys(self.txn, from, only);
         }
         self.end_wait();
         let released = self.grants.remove_keys(from, only);
@@ -463,9 +464,9 @@ impl TxnLockSet {
         self.intentions.clear();
         self.end_reads(0);
         self.inserts.forget();
-        if let Some(remote) = &self.locks.remote {
-            if std::mem::take(&mut self.is_remote) {
-                remote.release(self.txn);
+        if let Some(forwarded) = &self.locks.forwarded {
+            if std::mem::take(&mut self.is_forwarded) {
+                forwarded.release(self.txn);
             }
             return;
         }

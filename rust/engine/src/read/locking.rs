@@ -286,7 +286,7 @@ impl<V: Volume> Engine<V> {
     /// The engine's branch counter then differs from the transaction's.
     #[inline]
     fn check_keeps_locks(&self, txn: &Txn) -> Result<(), EngineError> {
-        match self.locks.remote.is_some() && txn.branch != self.branch() {
+        match self.locks.forwarded.is_some() && txn.branch != self.branch() {
             true => Err(EngineError::Branched { at: txn.snapshot() }),
             false => Ok(()),
         }
@@ -502,8 +502,8 @@ impl<V: Volume> Engine<V> {
     /// Whether the transaction is still waiting. The driver checks this after registering with its waker, so that no
     /// wake-up is lost.
     pub fn is_lock_awaited(&self, wait: &LockWait) -> bool {
-        match &self.locks.remote {
-            Some(remote) => remote.is_waiting(wait.txn),
+        match &self.locks.forwarded {
+            Some(forwarded) => forwarded.is_waiting(wait.txn),
             None => self.locks.table.lock().is_waiting(wait.txn),
         }
     }

@@ -65,7 +65,7 @@ impl<V: Volume> Engine<V> {
         // The follower of a read-only handle has no id, and must send no request. Its caller refuses the write.
         if self
             .locks
-            .remote
+            .forwarded
             .as_ref()
             .is_some_and(|own| own.follower == 0)
         {

@@ -18,7 +18,7 @@ use aurora_os::sync::{Condvar, Instant, Mutex, planted};
 use aurora_os::util::cpu_yield::yield_cpu;
 use aurora_page::{Lsn, PageId};
 use aurora_volume::storage::fetch::Fetcher;
-use aurora_volume::volume::EmbeddedVolume;
+use aurora_volume::volume::ClusterVolume;
 
 use crate::instance::Instance;
 
@@ -46,7 +46,7 @@ struct Queue {
 
 /// Prefetches pages for all instances of a cluster.
 pub struct Prefetcher {
-    volume: Arc<EmbeddedVolume>,
+    volume: Arc<ClusterVolume>,
     fetcher: Arc<Fetcher>,
     queue: Mutex<Queue>,
     /// Signalled when pages are queued or the cluster closes.
@@ -73,7 +73,7 @@ impl Prefetch for PrefetchHook {
 }
 
 impl Prefetcher {
-    pub(crate) fn new(volume: Arc<EmbeddedVolume>, fetcher: Arc<Fetcher>) -> Arc<Prefetcher> {
+    pub(crate) fn new(volume: Arc<ClusterVolume>, fetcher: Arc<Fetcher>) -> Arc<Prefetcher> {
         Arc::new(Prefetcher {
             volume,
             fetcher,

@@ -25,7 +25,7 @@ use aurora_proto::Volume;
 use aurora_volume::options::REPLICAS_MAX;
 use aurora_volume::storage::Storage;
 use aurora_volume::telemetry::events::Events;
-use aurora_volume::volume::EmbeddedVolume;
+use aurora_volume::volume::ClusterVolume;
 use aurora_volume::volume::redo_stream::Follower;
 use parking_lot::{Mutex, RwLock};
 
@@ -53,7 +53,7 @@ pub type WriterChooser = Arc<dyn Fn(&[Candidate]) -> Option<String> + Send + Syn
 /// A cluster's instances and the state that they share.
 pub struct Instances {
     pub(super) storage: Arc<Storage>,
-    pub(super) volume: Arc<EmbeddedVolume>,
+    pub(super) volume: Arc<ClusterVolume>,
     writer: RwLock<Arc<Instance>>,
     replicas: RwLock<Vec<Arc<Instance>>>,
     /// Removed instances, whose open views can still read.

@@ -7,12 +7,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use aurora_page::{Geometry, Lsn, VolumeId};
 use aurora_proto::{AssignedLsns, NodeSet, Refused, Volume};
 use aurora_redo::Mtr;
-use aurora_volume::volume::EmbeddedVolume;
+use aurora_volume::volume::ClusterVolume;
 
 /// The volume of an instance.
 pub enum InstanceVolume {
-    /// This process hosts the storage nodes.
-    Embedded(Arc<EmbeddedVolume>),
+    /// This process owns the cluster.
+    Owned(Arc<ClusterVolume>),
     /// Another process owns the cluster, and streams its redo and LSNs to this instance.
     Followed(Arc<FollowedVolume>),
 }
@@ -86,7 +86,7 @@ impl FollowedVolume {
 impl Volume for InstanceVolume {
     fn origin(&self) -> VolumeId {
         match self {
-            InstanceVolume::Embedded(volume) => volume.origin(),
+            InstanceVolume::Owned(volume) => volume.origin(),
             InstanceVolume::Followed(volume) => volume.origin,
         }
     }
@@ -94,7 +94,7 @@ impl Volume for InstanceVolume {
     #[inline]
     fn vdl(&self) -> Lsn {
         match self {
-            InstanceVolume::Embedded(volume) => volume.vdl(),
+            InstanceVolume::Owned(volume) => volume.vdl(),
             InstanceVolume::Followed(volume) => volume.durable(),
         }
     }
@@ -102,7 +102,7 @@ impl Volume for InstanceVolume {
     #[inline]
     fn fetchable(&self) -> Lsn {
         match self {
-            InstanceVolume::Embedded(volume) => volume.vdl(),
+            InstanceVolume::Owned(volume) => volume.vdl(),
             // Any LSN can be fetched, even one that is not durable yet, because the owner serves pages from its buffer
             // pool.
             InstanceVolume::Followed(_) => Lsn::MAX,
@@ -111,34 +111,34 @@ impl Volume for InstanceVolume {
 
     fn last_assigned_lsn(&self) -> Lsn {
         match self {
-            InstanceVolume::Embedded(volume) => volume.last_assigned_lsn(),
+            InstanceVolume::Owned(volume) => volume.last_assigned_lsn(),
             InstanceVolume::Followed(volume) => volume.numbered(),
         }
     }
 
     fn spent(&self) -> Lsn {
-        self.embedded()
+        self.owned()
             .map_or_else(|| self.last_assigned_lsn(), Volume::spent)
     }
 
     fn geometry(&self) -> Geometry {
         match self {
-            InstanceVolume::Embedded(volume) => volume.geometry(),
+            InstanceVolume::Owned(volume) => volume.geometry(),
             InstanceVolume::Followed(volume) => volume.geometry,
         }
     }
 
     fn segments(&self) -> u64 {
-        self.embedded().map_or(0, Volume::segments)
+        self.owned().map_or(0, Volume::segments)
     }
 
     fn can_grow(&self) -> bool {
-        self.embedded().is_some_and(Volume::can_grow)
+        self.owned().is_some_and(Volume::can_grow)
     }
 
     fn append(&self, mtr: Mtr) -> Result<AssignedLsns, Refused> {
         let missing = NodeSet::EMPTY;
-        self.embedded()
+        self.owned()
             .ok_or(Refused::QuorumLost { missing })?
             .append(mtr)
     }
@@ -146,9 +146,9 @@ impl Volume for InstanceVolume {
 
 impl InstanceVolume {
     /// Returns the actual volume if this process is the owner. Only the owner allocates pages and assigns LSNs.
-    fn embedded(&self) -> Option<&EmbeddedVolume> {
+    fn owned(&self) -> Option<&ClusterVolume> {
         match self {
-            InstanceVolume::Embedded(volume) => Some(volume),
+            InstanceVolume::Owned(volume) => Some(volume),
             InstanceVolume::Followed(_) => None,
         }
     }

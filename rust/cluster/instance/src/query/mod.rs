@@ -22,7 +22,7 @@ pub mod stats;
 use std::sync::Arc;
 
 use aurora_volume::storage::Storage;
-use aurora_volume::volume::EmbeddedVolume;
+use aurora_volume::volume::ClusterVolume;
 
 use crate::instance::set::Instances;
 use crate::query::stats::PqCounters;
@@ -30,7 +30,7 @@ use crate::query::stats::PqCounters;
 /// Runs scans against the storage nodes.
 pub struct Query {
     storage: Arc<Storage>,
-    volume: Arc<EmbeddedVolume>,
+    volume: Arc<ClusterVolume>,
     instances: Arc<Instances>,
     pq: PqCounters,
 }

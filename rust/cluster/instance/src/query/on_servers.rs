@@ -268,10 +268,10 @@ impl Servers<'_> {
         let task = |parts: &[UsedPages]| {
             let (segment, turn) = placement(self.geometry, &parts[0]);
             let pg = PgId(segment as u32);
-            let (members, _) = groups[&pg];
-            let mut unasked: VecDeque<NodeId> = members.iter().collect();
+            let (holders, _) = groups[&pg];
+            let mut unasked: VecDeque<NodeId> = holders.iter().collect();
             // Add the segment's number, because with small segments many groups have the same round-robin position.
-            unasked.rotate_left((turn + segment) as usize % members.len().max(1));
+            unasked.rotate_left((turn + segment) as usize % holders.len().max(1));
             Task {
                 pg,
                 extents: parts.iter().map(extent).collect(),
@@ -281,7 +281,7 @@ impl Servers<'_> {
             }
         };
         let tasks = tasks_of(self.geometry, parts).map(task);
-        let routes = self.client.members();
+        let routes = self.client.routes();
         Run {
             servers: self,
             routes: routes.iter().map(|it| (it.id(), it.clone())).collect(),

@@ -186,7 +186,7 @@ impl OrderedScan {
 
     /// Continues the B-tree traversal until `ahead` parts are queued, or there are no more leaves.
     fn plan(&mut self, step: Walk<'_>, ahead: usize) -> Result<()> {
-        while self.parts.len() < ahead {
+        while self.parts.pending() < ahead {
             while self.leaves.len() < self.part_leaves && !self.walked {
                 match step(&mut self.walk)? {
                     Some(leaves) => self.leaves.extend(leaves),

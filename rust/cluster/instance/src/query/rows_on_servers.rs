@@ -155,9 +155,9 @@ impl ServerRows {
             bounds: [&maker.low, &maker.high].map(|key| key.as_deref().map(<[u8]>::to_vec)),
             leaves: part.leaves.iter().map(|it| (it.page, it.is_cut)).collect(),
         });
-        let (work, members) = (work.encode()?, servers.client.members());
+        let (work, all_routes) = (work.encode()?, servers.client.routes());
         let has_all = |node| holders.iter().all(|copies| copies.contains(node));
-        let eligible = (members.iter()).filter(|it| has_all(it.id()) && it.is_up(Lane::Bulk));
+        let eligible = (all_routes.iter()).filter(|it| has_all(it.id()) && it.is_up(Lane::Bulk));
         let mut routes: Vec<_> = eligible.collect();
         let turn = self.turn.fetch_add(1, Ordering::Relaxed) % routes.len().max(1);
         routes.rotate_left(turn);

@@ -143,6 +143,6 @@ impl RowsInOrder {
     /// # Errors
     /// A temporary file failed.
     pub fn next_row(&mut self) -> Result<Option<Vec<u8>>> {
-        Ok(self.0.next()?.map(|row| row.row))
+        Ok(self.0.next_row()?.map(|row| row.row))
     }
 }

@@ -11,7 +11,7 @@ use aurora_proto::Volume;
 use aurora_redo::{History, Record};
 use aurora_scan::{Job, ZoneMap};
 use aurora_store::{ColumnChoice, ScanPage, Scanned};
-use aurora_volume::volume::EmbeddedVolume;
+use aurora_volume::volume::ClusterVolume;
 
 use crate::scan_cache::columns::{ColumnRun, MissingColumns};
 use crate::scan_cache::runs::{CachedRun, leaf_bytes, runs_of, table_of};
@@ -25,7 +25,7 @@ pub trait Changes {
     fn durable(&self) -> Lsn;
 }
 
-impl Changes for EmbeddedVolume {
+impl Changes for ClusterVolume {
     fn newest(&self, page: PageId) -> Lsn {
         self.changes.newest(page)
     }

@@ -9,7 +9,7 @@ use aurora_os::sync::Mutex;
 use aurora_page::Lsn;
 use aurora_proto::{Next, Volume};
 use aurora_redo::{History, Record};
-use aurora_volume::volume::EmbeddedVolume;
+use aurora_volume::volume::ClusterVolume;
 use rustc_hash::FxHashMap;
 
 /// The scan cache's subscriber id in the redo stream. No instance has this id.
@@ -36,7 +36,7 @@ struct BufferedRedo {
 
 impl BufferedRedo {
     /// Appends the newly durable records. Returns false if they exceed the limit or leave a gap.
-    fn extend(&mut self, volume: &EmbeddedVolume) -> bool {
+    fn extend(&mut self, volume: &ClusterVolume) -> bool {
         let mtrs = match volume.stream.next(self.upto, volume.vdl(), usize::MAX) {
             Next::Apply(mtrs) => mtrs,
             Next::Nothing => return true,
@@ -70,7 +70,7 @@ pub struct RecentRedo(Mutex<Option<BufferedRedo>>);
 
 impl RecentRedo {
     /// Joins the redo stream, unless already following it.
-    pub(crate) fn follow(&self, volume: &EmbeddedVolume) {
+    pub(crate) fn follow(&self, volume: &ClusterVolume) {
         self.0.lock().get_or_insert_with(|| {
             let (history, tip) = (volume.history(), volume.join_stream(FOLLOWER));
             BufferedRedo {
@@ -85,7 +85,7 @@ impl RecentRedo {
 
     /// Moves the newly durable records from the redo stream into the buffer. Unsubscribes if the timeline has changed,
     /// the buffer is full, or there is a gap.
-    pub fn collect(&self, volume: &EmbeddedVolume) {
+    pub fn collect(&self, volume: &ClusterVolume) {
         let mut followed = self.0.lock();
         let must_unsubscribe = |followed: &mut BufferedRedo| {
             !Arc::ptr_eq(&followed.history, &volume.history()) || !followed.extend(volume)

@@ -339,7 +339,7 @@ pub struct Merge<'s>(RunMerge<Cursor<'s>>);
 
 impl Merge<'_> {
     /// The next row in key order, or `None` at the end.
-    pub fn next(&mut self) -> Result<Option<SortedRow>> {
+    pub fn next_row(&mut self) -> Result<Option<SortedRow>> {
         let row = self.0.peek().map(|cursor| SortedRow {
             key: KeyBuf::from_slice(cursor.entry.key(cursor.bytes())),
             row: cursor.entry.row(cursor.bytes()).to_vec(),
@@ -394,18 +394,18 @@ mod tests {
             for _ in 0..2 {
                 let mut merge = sorter.sorted().unwrap();
                 for (key, input_index) in &model {
-                    let row = merge.next().unwrap().unwrap();
+                    let row = merge.next_row().unwrap().unwrap();
                     assert_eq!((&row.key[..], row.input_index), (&key[..], *input_index));
                     assert_eq!(row.row, input[*input_index as usize].1);
                 }
-                assert_eq!(merge.next().unwrap(), None);
+                assert_eq!(merge.next_row().unwrap(), None);
             }
             let mut merge = sorter.into_sorted().unwrap();
             for (key, input_index) in &model {
-                let row = merge.next().unwrap().unwrap();
+                let row = merge.next_row().unwrap().unwrap();
                 assert_eq!((&row.key[..], row.input_index), (&key[..], *input_index));
             }
-            assert_eq!(merge.next().unwrap(), None);
+            assert_eq!(merge.next_row().unwrap(), None);
         }
     }
 

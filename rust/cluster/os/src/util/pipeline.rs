@@ -71,7 +71,7 @@ impl<P: Send + 'static, M: Send + 'static> Parts<P, M> {
     }
 
     /// The number of parts whose results have not been returned yet.
-    pub fn len(&self) -> usize {
+    pub fn pending(&self) -> usize {
         self.0.queue.lock().slots.len()
     }
 

@@ -26,7 +26,7 @@ use aurora_proto::{Manifest, Volume};
 use aurora_volume::options::OpenOptions;
 use aurora_volume::storage::Storage;
 use aurora_volume::storage::site::Site;
-use aurora_volume::volume::EmbeddedVolume;
+use aurora_volume::volume::ClusterVolume;
 
 use crate::repair::Repair;
 use crate::timeline::Timeline;
@@ -42,7 +42,7 @@ const RESTORE_POLL: Duration = Duration::from_secs(1);
 /// The backup thread and the state that it shares with the cluster.
 pub(crate) struct Backups {
     storage: Arc<Storage>,
-    volume: Arc<EmbeddedVolume>,
+    volume: Arc<ClusterVolume>,
     repair: Arc<Repair>,
     timeline: Arc<Timeline>,
     setup: BackupSetup,

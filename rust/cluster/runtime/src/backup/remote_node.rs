@@ -17,7 +17,7 @@ use aurora_store::{DiskFile, ImmutableFile, ImmutableKind, Sealed, StoreError};
 use aurora_volume::remote::Remote;
 use aurora_volume::remote::client::Route;
 use aurora_volume::remote::work::{Bytes, PinnedLayerList, RequiredState, Work};
-use aurora_volume::volume::EmbeddedVolume;
+use aurora_volume::volume::ClusterVolume;
 
 /// How long to wait for slightly lagging nodes before choosing the source nodes. Without the wait, the choice would
 /// change with each base backup, and every layer file would be uploaded again.
@@ -36,7 +36,7 @@ struct RemoteNode {
 /// Returns the candidate sets of source nodes. The nodes of each set together hold every log record up to `vdl`. Nodes
 /// with known corruption come last.
 pub(super) fn covers(
-    (remote, volume): (&Arc<Remote>, &EmbeddedVolume),
+    (remote, volume): (&Arc<Remote>, &ClusterVolume),
     manifest: &Manifest,
     vdl: Lsn,
 ) -> Vec<Vec<Arc<dyn SourceNode>>> {
@@ -50,7 +50,7 @@ pub(super) fn covers(
         .map(|pg| (pg, read_point(&writer, pg, vdl).0.need))
         .collect();
     drop(writer);
-    let mut routes = remote.client.members().to_vec();
+    let mut routes = remote.client.routes().to_vec();
     routes.retain(|it| responsive.difference(manifest.tails()).contains(it.id()));
     routes.sort_by_key(|route| route.endpoint.is_corrupt());
     let holds = |route: &Route, pg: PgId| manifest.pgs[pg.0 as usize].holds(route.id());
@@ -161,9 +161,9 @@ impl SourceNode for RemoteNode {
         let work = Work::Blob { blob };
         let fetch = |route: &Route| self.remote.work::<Bytes>(route, &work);
         let Bytes(bytes) = fetch(&self.route).or_else(|first: Error| {
-            let (members, responsive) = (self.remote.client.members(), self.remote.responsive());
+            let (routes, responsive) = (self.remote.client.routes(), self.remote.responsive());
             let others = responsive.without(self.info.id);
-            let mut others = members.iter().filter(|it| others.contains(it.id()));
+            let mut others = routes.iter().filter(|it| others.contains(it.id()));
             others.find_map(|route| fetch(route).ok()).ok_or(first)
         })?;
         let (path, length) = (self.dir().join(blob.to_string()), bytes.len() as u64);

@@ -30,8 +30,8 @@ use aurora_volume::storage::growth::{Growth, segments_max};
 use aurora_volume::storage::site::StartupEvent;
 use aurora_volume::storage::{Background, Storage};
 use aurora_volume::telemetry::events::Events;
-use aurora_volume::volume::members::first_acks;
-use aurora_volume::volume::{EmbeddedVolume, Failure};
+use aurora_volume::volume::nodes::first_acks;
+use aurora_volume::volume::{ClusterVolume, Failure};
 use parking_lot::Mutex;
 
 use crate::backup::{Backups, setup_of};
@@ -106,7 +106,7 @@ impl Cluster {
         first_acks(&mut writer, &opened.nodes);
         let geometry = manifest.geometry();
         let history = Arc::new(manifest.history.clone());
-        let mut volume = EmbeddedVolume::new(
+        let mut volume = ClusterVolume::new(
             writer,
             geometry,
             history.clone(),
@@ -148,7 +148,7 @@ impl Cluster {
             free_memory: aurora_memory::free_for_commit,
             ..EngineConfig::default()
         };
-        let engine = Engine::new(Arc::new(InstanceVolume::Embedded(volume.clone())), config)?;
+        let engine = Engine::new(Arc::new(InstanceVolume::Owned(volume.clone())), config)?;
         let ends_backtrack = kept::is_pending(&manifest) && !read_only;
         // The members of a shared cluster could not tell that its roles are those of the past.
         if let Some(reason) = &opened.read_only
@@ -485,7 +485,7 @@ impl Parts {
 
 /// Returns the newest commit timestamp on any copy. Every copy is queried, because a corrupt one may miss commits.
 fn last_commit_us(
-    volume: &EmbeddedVolume,
+    volume: &ClusterVolume,
     remote: Option<&Remote>,
     history: &History,
 ) -> Result<i64> {

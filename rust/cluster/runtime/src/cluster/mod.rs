@@ -35,7 +35,7 @@ use aurora_proto::{Manifest, Volume};
 use aurora_store::Disk;
 use aurora_volume::options::OpenOptions;
 use aurora_volume::storage::Storage;
-use aurora_volume::volume::EmbeddedVolume;
+use aurora_volume::volume::ClusterVolume;
 use aurora_volume::volume::completions::CompletionQueue;
 use parking_lot::Mutex;
 
@@ -49,7 +49,7 @@ use crate::timeline::Timeline;
 
 /// The parts of an open cluster, bottom layer first. Each holds only parts that are listed before it.
 pub(crate) struct Parts {
-    pub(crate) volume: Arc<EmbeddedVolume>,
+    pub(crate) volume: Arc<ClusterVolume>,
     pub(crate) storage: Arc<Storage>,
     pub(crate) instances: Arc<Instances>,
     pub(crate) query: Arc<Query>,

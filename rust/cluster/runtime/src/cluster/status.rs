@@ -288,10 +288,8 @@ impl Cluster {
     /// the [`Cluster::login_fault`].
     pub fn quorum_fault(&self) -> Option<String> {
         let (volume, remote) = (&self.parts().volume, &self.parts().storage.remote);
-        let members: NodeSet = volume.listed_nodes().iter().map(|info| info.id).collect();
-        let unresponsive = remote
-            .as_ref()
-            .map(|it| members.difference(it.responsive()));
+        let listed: NodeSet = volume.listed_nodes().iter().map(|info| info.id).collect();
+        let unresponsive = remote.as_ref().map(|it| listed.difference(it.responsive()));
         let absent = volume
             .unavailable_nodes()
             .union(unresponsive.unwrap_or(NodeSet::EMPTY));
@@ -431,8 +429,8 @@ fn records_between(history: &History, after: Lsn, upto: Lsn) -> u64 {
 /// group's last durable record, which `uptos` lists.
 fn copies(parts: &Parts, uptos: &[Lsn]) -> Vec<(usize, u64)> {
     if let Some(remote) = &parts.storage.remote {
-        let members = parts.volume.listed_nodes();
-        let nodes = members.iter().filter_map(|info| remote.node(info.id));
+        let listed = parts.volume.listed_nodes();
+        let nodes = listed.iter().filter_map(|info| remote.node(info.id));
         let answering = nodes.filter(|node| node.report.is_some());
         return groups_by_health(answering.flat_map(|node| node.scls), uptos);
     }
@@ -608,7 +606,7 @@ mod tests {
         next.pgs.extend_from_slice(&more[1..]);
         meta.advance(next).unwrap();
         more.into_iter()
-            .for_each(|members| parts.volume.add_segment(members));
+            .for_each(|membership| parts.volume.add_segment(membership));
         drop(meta);
         cluster
     }

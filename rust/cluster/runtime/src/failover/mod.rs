@@ -35,7 +35,7 @@ use aurora_os::util::worker::Rounds;
 use aurora_page::Lsn;
 use aurora_proto::Volume;
 use aurora_volume::storage::Storage;
-use aurora_volume::volume::EmbeddedVolume;
+use aurora_volume::volume::ClusterVolume;
 use parking_lot::{Mutex, MutexGuard};
 
 use crate::repair::Repair;
@@ -49,7 +49,7 @@ const CATCH_UP_MAX: Duration = Duration::from_secs(10);
 /// Watches the instances, and replaces the writer when it fails or on request.
 pub(crate) struct Supervisor {
     storage: Arc<Storage>,
-    volume: Arc<EmbeddedVolume>,
+    volume: Arc<ClusterVolume>,
     instances: Arc<Instances>,
     repair: Arc<Repair>,
     timeline: Arc<Timeline>,

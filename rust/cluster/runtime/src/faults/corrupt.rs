@@ -56,11 +56,11 @@ impl Faults {
 }
 
 fn corrupt_server(remote: &Remote, targets: NodeSet) -> Result<Option<Corruption>> {
-    let (members, targets) = (
-        remote.client.members(),
+    let (routes, targets) = (
+        remote.client.routes(),
         targets.intersection(remote.responsive()),
     );
-    let route = members.iter().find(|it| targets.contains(it.id()));
+    let route = routes.iter().find(|it| targets.contains(it.id()));
     route.map_or(Ok(None), |route| remote.work(route, &Work::Corrupt))
 }
 

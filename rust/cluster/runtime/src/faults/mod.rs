@@ -34,7 +34,7 @@ use aurora_volume::node::condition::Condition;
 use aurora_volume::storage::Storage;
 use aurora_volume::storage::fault_disk::DiskRule;
 use aurora_volume::storage::nodes::NodeName;
-use aurora_volume::volume::EmbeddedVolume;
+use aurora_volume::volume::ClusterVolume;
 use aurora_volume::volume::log_device::{Device, device_of};
 
 /// An active fault.
@@ -47,7 +47,7 @@ pub struct FaultInfo {
 }
 
 /// The replicas of a shared cluster, which are other processes.
-pub(crate) trait RemoteReplicas: Send + Sync {
+pub(crate) trait MemberReplicas: Send + Sync {
     /// Returns the names of the replicas.
     fn names(&self) -> Vec<String>;
     /// Withholds new commits from the named replicas, and lets all others catch up.
@@ -73,10 +73,10 @@ struct Inner {
 /// The faults of a cluster.
 pub(crate) struct Faults {
     storage: Arc<Storage>,
-    volume: Arc<EmbeddedVolume>,
+    volume: Arc<ClusterVolume>,
     instances: Arc<Instances>,
     /// Set by the owner of a shared cluster.
-    pub(crate) remote: OnceLock<Weak<dyn RemoteReplicas>>,
+    pub(crate) members: OnceLock<Weak<dyn MemberReplicas>>,
     inner: Mutex<Inner>,
     /// Set if batches may have been dropped and must be resent.
     lossy: AtomicBool,
@@ -95,7 +95,7 @@ impl Faults {
             volume: storage.volume.clone(),
             storage,
             instances,
-            remote: OnceLock::new(),
+            members: OnceLock::new(),
             inner: Mutex::default(),
             lossy: AtomicBool::new(false),
             unwritten: Mutex::new(NodeSet::EMPTY),
@@ -170,13 +170,13 @@ impl Faults {
         Err(Error::invalid("node", expected, target))
     }
 
-    fn remote(&self) -> Option<Arc<dyn RemoteReplicas>> {
-        self.remote.get()?.upgrade()
+    fn members(&self) -> Option<Arc<dyn MemberReplicas>> {
+        self.members.get()?.upgrade()
     }
 
     fn replicas_of(&self, target: Option<&str>) -> Result<Vec<String>> {
-        if let Some(remote) = self.remote() {
-            return remote_replicas_of(remote.names(), target);
+        if let Some(members) = self.members() {
+            return member_replicas_of(members.names(), target);
         }
         let replicas = self.instances.replicas();
         let Some(name) = target else {
@@ -339,9 +339,9 @@ impl Faults {
             let failing = |active: &Active| active.replicas.iter().any(|n| n == replica.name());
             replica.set_redo_blocked(inner.active.iter().any(failing));
         }
-        if let Some(remote) = self.remote() {
+        if let Some(members) = self.members() {
             let names = inner.active.iter().flat_map(|active| &active.replicas);
-            remote.cut_off(&names.map(String::as_str).collect::<Vec<_>>());
+            members.cut_off(&names.map(String::as_str).collect::<Vec<_>>());
         }
         if !inner.active.is_empty() {
             self.lossy.store(true, Ordering::Release);
@@ -402,7 +402,7 @@ fn link_faults(faults: &[Active]) -> BTreeMap<NodeId, LinkFault> {
     links
 }
 
-fn remote_replicas_of(names: Vec<String>, target: Option<&str>) -> Result<Vec<String>> {
+fn member_replicas_of(names: Vec<String>, target: Option<&str>) -> Result<Vec<String>> {
     match target {
         _ if names.is_empty() => Err(Error::unavailable(
             "to",

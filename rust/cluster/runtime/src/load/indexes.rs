@@ -191,7 +191,7 @@ fn build(
     // existing row has the position `None`, which sorts first.
     let mut holder: Option<(KeyBuf, Option<u64>)> = None;
     let mut seen = 0_u64;
-    while let Some(SortedRow { key, row, .. }) = entries.next()? {
+    while let Some(SortedRow { key, row, .. }) = entries.next_row()? {
         seen += 1;
         if seen.is_multiple_of(INTERRUPT_EVERY_ENTRIES) && interrupt() {
             return Err(Error::Interrupted);
@@ -225,7 +225,7 @@ impl<'s> ParentKeys<'s> {
     }
 
     fn next(&mut self) -> Result<Option<(KeyBuf, u64)>> {
-        while let Some(SortedRow { key, row, .. }) = self.rows.next()? {
+        while let Some(SortedRow { key, row, .. }) = self.rows.next_row()? {
             let input_index = row
                 .first_chunk()
                 .map_or(EXISTING_ROW, |input_index| u64::from_le_bytes(*input_index));
@@ -247,10 +247,10 @@ fn check_self_reference(
     wanted: &mut ParentKeys<'_>,
     mut keys: Merge<'_>,
 ) -> Result<()> {
-    let mut candidate = keys.next()?;
+    let mut candidate = keys.next_row()?;
     while let Some((key, input_index)) = wanted.next()? {
         while candidate.as_ref().is_some_and(|row| row.key < key) {
-            candidate = keys.next()?;
+            candidate = keys.next_row()?;
         }
         if candidate.as_ref().is_none_or(|row| row.key != key) {
             bulk.refuse(Some(input_index), |load| {

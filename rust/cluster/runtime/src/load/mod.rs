@@ -270,7 +270,7 @@ impl Ingest {
             key,
             row,
             input_index,
-        }) = rows.next()?
+        }) = rows.next_row()?
         {
             building.push(&mut self.counts, &key, &row, input_index, interrupt)?;
         }

@@ -25,7 +25,7 @@ impl<'s> Unique<'s> {
     ) -> Result<Unique<'s>> {
         let mut rows = sorter.sorted()?;
         Ok(Unique {
-            next: rows.next()?,
+            next: rows.next_row()?,
             rows,
             on_conflict,
             table,
@@ -38,7 +38,7 @@ impl<'s> Unique<'s> {
             return Ok(None);
         };
         loop {
-            self.next = self.rows.next()?;
+            self.next = self.rows.next_row()?;
             let Some(twin) = self.next.take_if(|next| next.key == row.key) else {
                 return Ok(Some(row));
             };

@@ -31,7 +31,7 @@ use aurora_os::util::clock::{retention_clock_us, wall_us};
 use aurora_proto::{NodeId, NodeSet, Volume};
 use aurora_volume::remote::rebuild::Absences;
 use aurora_volume::storage::{Storage, TICK};
-use aurora_volume::volume::EmbeddedVolume;
+use aurora_volume::volume::ClusterVolume;
 use parking_lot::Mutex;
 
 use crate::backup::Backups;
@@ -61,7 +61,7 @@ const TOKEN_RETENTION_US: i64 = 24 * 3600 * 1_000_000;
 /// The components that the maintenance thread drives, and its counters.
 pub(crate) struct Maintenance {
     storage: Arc<Storage>,
-    volume: Arc<EmbeddedVolume>,
+    volume: Arc<ClusterVolume>,
     instances: Arc<Instances>,
     faults: Arc<Faults>,
     repair: Arc<Repair>,

@@ -139,8 +139,8 @@ impl Repair {
         let manifest = holdings.manifest;
         let sources = holdings.sources(&backfill.timelines).without(node);
         let has_source = |(pg, _): &(PgId, Lsn)| {
-            let members = manifest.membership(*pg);
-            members.is_some_and(|it| !it.nodes().intersection(sources).is_empty())
+            let membership = manifest.membership(*pg);
+            membership.is_some_and(|it| !it.nodes().intersection(sources).is_empty())
         };
         backfill.epoch == manifest.epoch
             && backfill.repaired_parts == self.repaired_parts.load(Ordering::Relaxed)
@@ -165,9 +165,9 @@ impl Repair {
             backfill.timelines.clear();
             return Ok(Some(0));
         };
-        let members = manifest.membership(pg).map(|it| it.nodes());
+        let holders = manifest.membership(pg).map(|it| it.nodes());
         let sources = holdings.sources(&backfill.timelines).without(node.0);
-        let sources = sources.intersection(members.unwrap_or_default());
+        let sources = sources.intersection(holders.unwrap_or_default());
         let from = sources.iter().nth(backfill.failures % sources.len().max(1));
         let Some(from) = from.filter(|_| link.takes_backfill(node.0, pg, need)) else {
             return Ok(None);

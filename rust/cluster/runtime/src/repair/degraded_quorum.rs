@@ -28,7 +28,7 @@ impl Repair {
                 .then(|| next_quorum_change(manifest, long_unavailable, has_all))?
                 .map(Change::Zones)
         };
-        self.change_members(&mut meta, |it| matches!(it, Change::Zones(_)), plan)
+        self.change_membership(&mut meta, |it| matches!(it, Change::Zones(_)), plan)
     }
 
     /// Records the event of a zone that has left or rejoined the quorum.

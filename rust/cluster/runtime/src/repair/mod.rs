@@ -12,7 +12,7 @@ pub(crate) mod exchange;
 pub(crate) mod gossip;
 pub(crate) mod hung_nodes;
 pub(crate) mod hydrate;
-mod members;
+mod membership;
 pub(crate) mod node_admin;
 pub(crate) mod node_rebuild;
 pub(crate) mod rebalance;
@@ -30,7 +30,7 @@ use aurora_os::error::Result;
 use aurora_proto::{Job, NodeId};
 use aurora_redo::PgId;
 use aurora_volume::storage::Storage;
-use aurora_volume::volume::EmbeddedVolume;
+use aurora_volume::volume::ClusterVolume;
 use parking_lot::Mutex;
 
 use crate::faults::Faults;
@@ -44,14 +44,14 @@ use crate::repair::wal::WalFaults;
 /// The repair queue, and the state of rebuilds and rebalancing.
 pub(crate) struct Repair {
     storage: Arc<Storage>,
-    volume: Arc<EmbeddedVolume>,
+    volume: Arc<ClusterVolume>,
     faults: Arc<Faults>,
     /// The queued repairs. Changed only under the maintenance lock.
     jobs: Mutex<RepairQueue<Progress>>,
     /// The zero point of the repair queue's clock.
     began: Instant,
     /// The running membership change, if any. Lock the manifest before this.
-    member_change: Mutex<Option<MemberChange>>,
+    membership_change: Mutex<Option<MemberChange>>,
     pub(crate) rebuilds: Rebuilds,
     pub(crate) backfills: Backfills,
     wal_faults: WalFaults,
@@ -70,7 +70,7 @@ impl Repair {
             faults,
             jobs: Mutex::new(RepairQueue::new(jobs)),
             began: Instant::now(),
-            member_change: Mutex::default(),
+            membership_change: Mutex::default(),
             rebuilds: Rebuilds::default(),
             backfills: Backfills::default(),
             wal_faults: WalFaults::default(),

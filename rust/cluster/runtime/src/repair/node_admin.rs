@@ -148,7 +148,7 @@ impl Repair {
         if let Some(wal) = joins {
             device.add(id, &site.dir.join(wal));
         }
-        self.volume.add_member(Arc::new(node), &device);
+        self.volume.add_node(Arc::new(node), &device);
         let detail = format!("to {}", info.az);
         self.storage.note_event("node added", &path, detail);
         Ok(id)
@@ -184,21 +184,21 @@ impl Repair {
         };
         let dir = site.dir.join(path);
         let io = |source| Error::io(&dir, source);
-        let members = manifest.nodes.iter().map(|info| Path::new(&info.path));
+        let listed = manifest.nodes.iter().map(|info| Path::new(&info.path));
         let wals = wal_layout::home(&site.dir, manifest).map_or(Vec::new(), |home| home.places);
-        let taken = members.chain(wals.iter().map(|wal| wal.dir.as_path()));
+        let taken = listed.chain(wals.iter().map(|wal| wal.dir.as_path()));
         check_no_overlap("path", &site.dir, &node_placement.path, taken)?;
         layout::make_dir(&*site.disk, &dir).map_err(io)?;
         // Clears the remains of an interrupted add. The cluster's current nodes are recognised by their identity files,
         // because several paths may lead to one directory.
-        let is_member = |found| {
+        let is_listed = |found| {
             manifest
                 .nodes
                 .iter()
                 .any(|info| identity(manifest, info) == found)
         };
         let is_leftover =
-            |found: NodeIdentity| found.cluster == manifest.cluster && !is_member(found);
+            |found: NodeIdentity| found.cluster == manifest.cluster && !is_listed(found);
         if NodeIdentity::read(&*site.disk, &dir).is_ok_and(is_leftover)
             && !is_in_other_home(&site.dir, &dir)
             && !has_pages(site, &dir)
@@ -232,7 +232,7 @@ impl Repair {
                 meta.advance_to(next, dirs)?;
             }
         }
-        self.volume.remove_member(id);
+        self.volume.remove_node(id);
         self.volume.set_tails(tails);
         self.rebuilds.forget(id);
         self.forget_jobs_of(id);

@@ -47,7 +47,7 @@ impl Repair {
             let steps = self.next_steps(manifest, absent());
             (!steps.is_empty()).then_some(Change::Moves(steps))
         };
-        self.change_members(&mut meta, |it| matches!(it, Change::Moves(_)), plan)
+        self.change_membership(&mut meta, |it| matches!(it, Change::Moves(_)), plan)
     }
 
     /// Records the events of moves that have begun or ended.

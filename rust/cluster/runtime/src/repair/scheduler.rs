@@ -34,7 +34,7 @@ impl Repair {
                 acknowledges: node.acknowledges(),
             })
         };
-        let full = self.volume.full_members(pg).iter();
+        let full = self.volume.full_nodes_of(pg).iter();
         Group {
             pg,
             copies: self

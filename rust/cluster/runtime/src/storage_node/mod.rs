@@ -216,7 +216,7 @@ pub fn survey(url: &str, tls: &Path) -> Result<ClusterState> {
     let lost = is_manifest_lost.then(|| manifest_lost(url));
     let etcd_fault = refusal.map(|it| it.to_string()).or(lost);
     let manifest = manifest.as_ref();
-    let member = |report: &Report| {
+    let hosted = |report: &Report| {
         report
             .identity
             .filter(|it| manifest.and_then(|m| Identity::of(m, it.node)) == Some(*it))
@@ -224,13 +224,13 @@ pub fn survey(url: &str, tls: &Path) -> Result<ClusterState> {
     let found: Vec<NodeId> = servers
         .values()
         .flatten()
-        .filter_map(member)
+        .filter_map(hosted)
         .map(|it| it.node)
         .collect();
     let state = |(address, report): (&String, &Result<Report, String>)| {
         let mut nodes = manifest.into_iter().flat_map(|it| &it.nodes);
         let expected = nodes.find(|it| it.path == *address && !found.contains(&it.id));
-        let own = report.as_ref().ok().and_then(member);
+        let own = report.as_ref().ok().and_then(hosted);
         let (state, detail) = match report {
             Err(fault) => ("unreachable", Some(fault.clone())),
             Ok(it) if it.failure.is_some() => ("failed", it.failure.clone()),

@@ -24,7 +24,7 @@ use aurora_volume::meta::manifest_store::Meta;
 use aurora_volume::node::Node;
 use aurora_volume::remote::Remote;
 use aurora_volume::storage::site::BYTES_IN_FLIGHT_MAX;
-use aurora_volume::volume::members::first_acks;
+use aurora_volume::volume::nodes::first_acks;
 use parking_lot::MutexGuard;
 
 use crate::timeline::Timeline;

@@ -243,7 +243,7 @@ pub(crate) fn branch_manifest(
     }
     config.extend(options.encryption.first_settings());
     config.extend(super::doubtful_times::inherited(parent, seed.at));
-    let members: Vec<NodeId> = nodes.iter().map(|node| node.id).collect();
+    let holders: Vec<NodeId> = nodes.iter().map(|node| node.id).collect();
     let mut manifest = Manifest::create(NewCluster {
         cluster: ClusterId(u128::from(random_u64()?) << 64 | u128::from(random_u64()?)),
         origin: VolumeId(random_u64()?.max(1)),
@@ -269,7 +269,7 @@ pub(crate) fn branch_manifest(
         parent.window,
     );
     manifest.history = branched(&seed.history, seed.at, floor, manifest.origin, window);
-    manifest.pgs = vec![Membership::new(1, members); parent.pgs.len()];
+    manifest.pgs = vec![Membership::new(1, holders); parent.pgs.len()];
     manifest.collection_floor = parent.collection_floor.min(seed.at);
     Ok(match options.tails.unwrap_or(!parent.tails().is_empty()) {
         true => manifest.with_tails(),

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use aurora_instance::instance::set::Instances;
 use aurora_volume::storage::Storage;
-use aurora_volume::volume::EmbeddedVolume;
+use aurora_volume::volume::ClusterVolume;
 use parking_lot::Mutex;
 
 use crate::faults::Faults;
@@ -24,7 +24,7 @@ use crate::timeline::doubtful_times::Clocks;
 /// Implements backtracks, snapshots and clones, and resolves times to commits.
 pub(crate) struct Timeline {
     storage: Arc<Storage>,
-    volume: Arc<EmbeddedVolume>,
+    volume: Arc<ClusterVolume>,
     instances: Arc<Instances>,
     faults: Arc<Faults>,
     repair: Arc<Repair>,

@@ -62,8 +62,8 @@ impl NodeLink {
                 },
             );
         };
-        let members = remote.client.members();
-        let route = |id| (members.iter().find(|it| it.id() == id)).ok_or_else(|| gone(id));
+        let routes = remote.client.routes();
+        let route = |id| (routes.iter().find(|it| it.id() == id)).ok_or_else(|| gone(id));
         let (from, to) = (route(from)?, route(to)?);
         let state = || RequiredState {
             epoch,

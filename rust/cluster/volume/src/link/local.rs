@@ -19,7 +19,7 @@ use crate::link::Fetched;
 use crate::link::read_pool::ReadPool;
 use crate::node::{Node, is_fatal};
 use crate::remote::PROBE_EVERY;
-use crate::volume::{EmbeddedVolume, group_of};
+use crate::volume::{ClusterVolume, group_of};
 
 /// If a page in the disk cache is behind by at most this many records, all still in the node's memory, replaying them
 /// at each read is cheaper than caching the new version.
@@ -27,7 +27,7 @@ const REPLAYED_MAX: usize = 16;
 
 /// Reads from the storage nodes in this process, and tracks their latencies and corrupt pages.
 pub(super) struct LocalNodes {
-    volume: Arc<EmbeddedVolume>,
+    volume: Arc<ClusterVolume>,
     router: Mutex<ReadRouter>,
     pub(super) read_pool: ReadPool,
     /// Pages whose copy at a node was found corrupt. The maintenance thread rewrites them from a peer.
@@ -35,7 +35,7 @@ pub(super) struct LocalNodes {
 }
 
 impl LocalNodes {
-    pub(super) fn new(volume: Arc<EmbeddedVolume>) -> LocalNodes {
+    pub(super) fn new(volume: Arc<ClusterVolume>) -> LocalNodes {
         LocalNodes {
             volume,
             router: Mutex::new(ReadRouter::new(PROBE_EVERY)),

@@ -33,11 +33,11 @@ use aurora_store::{CommitPoint, Roots};
 
 use crate::link::local::LocalNodes;
 use crate::remote::Remote;
-use crate::volume::EmbeddedVolume;
+use crate::volume::ClusterVolume;
 
 /// Dispatches each request to the local nodes or to the servers.
 pub struct NodeLink {
-    volume: Arc<EmbeddedVolume>,
+    volume: Arc<ClusterVolume>,
     nodes: Nodes,
 }
 
@@ -55,7 +55,7 @@ pub(crate) struct Fetched {
 
 impl NodeLink {
     /// Links to the storage servers of `remote` if it is given, and otherwise to the volume's local nodes.
-    pub fn new(volume: Arc<EmbeddedVolume>, remote: Option<Arc<Remote>>) -> NodeLink {
+    pub fn new(volume: Arc<ClusterVolume>, remote: Option<Arc<Remote>>) -> NodeLink {
         let local = || Nodes::Local(LocalNodes::new(volume.clone()));
         let nodes = remote.map_or_else(local, Nodes::Remote);
         NodeLink { volume, nodes }

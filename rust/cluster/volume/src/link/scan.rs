@@ -15,7 +15,7 @@ use crate::link::read_pool::{Batch, PageRead};
 use crate::link::{NodeLink, Nodes};
 use crate::node::Node;
 use crate::remote::Remote;
-use crate::volume::{EmbeddedVolume, group_of};
+use crate::volume::{ClusterVolume, group_of};
 
 /// A page or a column run, and the index of the node that returned it. The index is `None` if the page came from a
 /// storage server, or from another copy because the chosen node failed.
@@ -28,7 +28,7 @@ pub struct NodePage {
 
 /// Reads the pages of one scan.
 pub struct ScanReads {
-    volume: Arc<EmbeddedVolume>,
+    volume: Arc<ClusterVolume>,
     link: Arc<NodeLink>,
     /// The nodes in this process. A node index is a position in this list.
     nodes: Arc<[Arc<Node>]>,

@@ -48,8 +48,8 @@ fn key(info: &NodeInfo) -> String {
 /// Records the mount points of the `present` nodes, and forgets those of nodes that were removed.
 pub fn note(manifest: &mut Manifest, disk: &dyn Disk, home: &Path, present: NodeSet) {
     let (nodes, config) = (&manifest.nodes, &mut manifest.config);
-    let is_member = |path: &str| nodes.iter().any(|info| info.path == path);
-    config.retain(|key, _| key.strip_prefix(MOUNT_KEY).is_none_or(is_member));
+    let is_listed = |path: &str| nodes.iter().any(|info| info.path == path);
+    config.retain(|key, _| key.strip_prefix(MOUNT_KEY).is_none_or(is_listed));
     let home = resolved(home);
     for info in nodes.iter().filter(|info| present.contains(info.id)) {
         let dir = resolved(&layout::node_dir(&home, info));

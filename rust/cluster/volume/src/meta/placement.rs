@@ -1,4 +1,4 @@
-//! Chooses the members of a protection group: all six nodes, or those that `control::placement` picks.
+//! Chooses the nodes of a protection group: all six nodes, or those that `control::placement` picks.
 
 use aurora_control::nodes::next_members;
 use aurora_control::{Placement, PlacementError};
@@ -6,14 +6,14 @@ use aurora_os::error::Error;
 use aurora_proto::{Manifest, Membership, NodeId, NodeSet};
 use aurora_redo::PgId;
 
-/// With this many nodes, every node is a member of every group.
+/// With this many nodes, every node holds a copy of every group.
 pub const COPIES_PER_GROUP: usize = 6;
 
-/// Assigns the members of `groups` protection groups in a new volume's manifest.
+/// Assigns the nodes of `groups` protection groups in a new volume's manifest.
 pub fn placed(mut manifest: Manifest, groups: usize) -> Result<Manifest, Error> {
     if manifest.nodes.len() <= COPIES_PER_GROUP {
-        let members = manifest.pgs[0].clone();
-        manifest.pgs.resize(groups, members);
+        let membership = manifest.pgs[0].clone();
+        manifest.pgs.resize(groups, membership);
         return Ok(manifest);
     }
     manifest.pgs.clear();
@@ -23,15 +23,15 @@ pub fn placed(mut manifest: Manifest, groups: usize) -> Result<Manifest, Error> 
     Ok(manifest.spread())
 }
 
-/// Chooses the members of the volume's next protection group, avoiding the `unavailable` nodes where possible.
+/// Chooses the nodes of the volume's next protection group, avoiding the `unavailable` nodes where possible.
 pub(crate) fn of_next(manifest: &Manifest, unavailable: NodeSet) -> Result<Membership, Error> {
     next_members(manifest, unavailable).map_err(placement_error)
 }
 
-/// The groups of which a node is a member.
+/// The groups of which a node holds a copy.
 pub(crate) fn groups_of(manifest: &Manifest, node: NodeId) -> impl Iterator<Item = PgId> + '_ {
     let groups = (0..).map(PgId).zip(&manifest.pgs);
-    let held = groups.filter(move |(_, members)| members.holds(node));
+    let held = groups.filter(move |(_, membership)| membership.holds(node));
     held.map(|(pg, _)| pg)
 }
 

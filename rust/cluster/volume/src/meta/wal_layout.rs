@@ -64,14 +64,14 @@ impl DeviceWals {
 /// lost its last entries (its end was zeroed) by comparing it with another on the same device. After the loss of a
 /// zone, the WAL without nodes may be the only one left for that comparison.
 pub fn devices(dir: &Path, manifest: &Manifest) -> Vec<DeviceWals> {
-    let members: NodeSet = manifest.nodes.iter().map(|info| info.id).collect();
+    let listed: NodeSet = manifest.nodes.iter().map(|info| info.id).collect();
     let mut devices: Vec<DeviceWals> = Vec::new();
     for (key, list) in &manifest.config {
         let Some(path) = path_in(key) else { continue };
         let also = manifest.config.get(&format!("{EXTRA_NODES_KEY}{path}"));
         let blocks = parse(list);
         let nodes = blocks.union(also.map(|list| parse(list)).unwrap_or_default());
-        let nodes = nodes.intersection(members);
+        let nodes = nodes.intersection(listed);
         let is_zone = key.starts_with(ZONE_KEY);
         let mut config = LogConfig::default();
         // Use smaller files for per-zone WALs, so that together they take the space of one shared WAL.

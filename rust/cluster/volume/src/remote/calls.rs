@@ -16,7 +16,7 @@ use crate::remote::client::{Call, Key};
 use crate::remote::courier::Parcel;
 use crate::remote::endpoint::Lane;
 use crate::remote::{Remote, TICK};
-use crate::volume::{EmbeddedVolume, group_of};
+use crate::volume::{ClusterVolume, group_of};
 
 /// The deadline of a call.
 const CALL_LIMIT: Duration = Duration::from_secs(60);
@@ -32,7 +32,7 @@ impl Call<'_> {
     /// Fails if the volume has failed or the call is past its deadline.
     fn check(
         &self,
-        volume: &EmbeddedVolume,
+        volume: &ClusterVolume,
         can_succeed: bool,
         late: impl FnOnce() -> Error,
     ) -> Result<()> {
@@ -51,7 +51,7 @@ impl Call<'_> {
 
 impl Remote {
     /// Reads a page as of `at` from a storage server.
-    pub(crate) fn page(&self, volume: &EmbeddedVolume, page: PageId, at: Lsn) -> Result<Page> {
+    pub(crate) fn page(&self, volume: &ClusterVolume, page: PageId, at: Lsn) -> Result<Page> {
         let request = |read, point| ToNode::Read { read, page, point };
         let take = |answer| match answer {
             ToInstance::Page { page, .. } => page.map(Arc::unwrap_or_clone),
@@ -63,7 +63,7 @@ impl Remote {
     /// Reads pages of one extent as of `at`, for a scan.
     pub(crate) fn scan(
         &self,
-        volume: &EmbeddedVolume,
+        volume: &ClusterVolume,
         pages: &[PageId],
         at: Lsn,
     ) -> Result<Vec<(PageId, ScanPage)>> {
@@ -94,7 +94,7 @@ impl Remote {
     /// successful answer.
     fn read<T>(
         &self,
-        volume: &EmbeddedVolume,
+        volume: &ClusterVolume,
         (page, at): (PageId, Lsn),
         lane: Lane,
         request: impl Fn(u64, ReadPoint) -> ToNode,
@@ -145,7 +145,7 @@ impl Remote {
     /// Looks up a commit of a timeline, asking servers until [`CommitSearch`] has enough answers.
     pub fn find_commit(
         &self,
-        volume: &EmbeddedVolume,
+        volume: &ClusterVolume,
         query: CommitQuery,
         history: &History,
     ) -> Result<Option<CommitPoint>> {
@@ -177,12 +177,12 @@ impl Remote {
 
     /// Confirms that no newer writer has fenced this one, by asking the nodes which epoch they have promised
     /// ([`EpochCheck`]).
-    pub(crate) fn confirm_epoch(&self, volume: &EmbeddedVolume) -> Result<()> {
+    pub(crate) fn confirm_epoch(&self, volume: &ClusterVolume) -> Result<()> {
         let ((read, call), mut check) = (self.client.calls.begin_read(), EpochCheck::default());
         let body = Body::new(&ToNode::Confirm { read }).map_err(Error::corrupt)?;
         loop {
             call.check(volume, false, || volume.quorum_lost())?;
-            let nodes = self.client.members_where(|it| check.awaits(it.id()));
+            let nodes = self.client.nodes_where(|it| check.awaits(it.id()));
             self.client.ask(nodes, (Lane::Read, true), &body);
             while let Ok(Reply { node, message, .. }) = call.answers.recv_timeout(TICK) {
                 if let ToInstance::Promised { epoch, .. } = message
@@ -198,14 +198,14 @@ impl Remote {
     /// instance that sends the first attempt on the writer's behalf.
     pub(crate) fn store_blob(
         &self,
-        volume: &EmbeddedVolume,
+        volume: &ClusterVolume,
         blob: Blob,
         courier: Option<u64>,
     ) -> Result<()> {
         let (call, pg) = (self.client.calls.begin(Key::Blob(blob.id)), blob.pg);
         // Send the blob only if a write quorum reports enough free space. Otherwise it would only waste space on the
         // remaining nodes.
-        while let Err(full) = self.check_free_space(volume, &blob, volume.members_of(pg)) {
+        while let Err(full) = self.check_free_space(volume, &blob, volume.nodes_of(pg)) {
             volume.check()?;
             if call.begun.elapsed() >= FREE_SPACE_WAIT {
                 return Err(full);
@@ -218,7 +218,7 @@ impl Remote {
         let from = self.client.routes.read().caller;
         let first = Parcel {
             from,
-            to: volume.members_of(pg),
+            to: volume.nodes_of(pg),
             pg,
             message: message.clone(),
         };

@@ -52,7 +52,7 @@ impl Route {
 #[derive(Default)]
 pub(super) struct Routes {
     pub(super) caller: Caller,
-    pub(super) members: Arc<[Route]>,
+    pub(super) nodes: Arc<[Route]>,
     /// The nodes that do not answer, or are being replaced.
     pub(super) unavailable: NodeSet,
 }
@@ -76,29 +76,29 @@ impl Default for NodeClient {
 
 impl NodeClient {
     /// The route to each node.
-    pub fn members(&self) -> Arc<[Route]> {
-        self.routes.read().members.clone()
+    pub fn routes(&self) -> Arc<[Route]> {
+        self.routes.read().nodes.clone()
     }
 
-    pub(super) fn member_ids(&self) -> NodeSet {
-        self.members_where(|_| true)
+    pub(super) fn node_ids(&self) -> NodeSet {
+        self.nodes_where(|_| true)
     }
 
-    pub(super) fn members_where(&self, holds: impl Fn(&Route) -> bool) -> NodeSet {
-        let members = self.members();
-        let matching = members.iter().filter(|it| holds(it));
+    pub(super) fn nodes_where(&self, holds: impl Fn(&Route) -> bool) -> NodeSet {
+        let routes = self.routes();
+        let matching = routes.iter().filter(|it| holds(it));
         matching.map(Route::id).collect()
     }
 
-    pub(crate) fn caller_and_members(&self) -> (Caller, Arc<[Route]>) {
+    pub(crate) fn caller_and_routes(&self) -> (Caller, Arc<[Route]>) {
         let routes = self.routes.read();
-        (routes.caller, routes.members.clone())
+        (routes.caller, routes.nodes.clone())
     }
 
     /// Sends a message to some nodes. With `only_idle`, skips the links that are still sending earlier messages.
     pub(super) fn ask(&self, nodes: NodeSet, (lane, only_idle): (Lane, bool), body: &Body) {
-        let (caller, members) = self.caller_and_members();
-        for route in members.iter().filter(|it| nodes.contains(it.id())) {
+        let (caller, routes) = self.caller_and_routes();
+        for route in routes.iter().filter(|it| nodes.contains(it.id())) {
             let link = route.endpoint.link(lane);
             if !only_idle || link.is_idle() {
                 link.send(&route.frame(caller, body));

@@ -27,7 +27,7 @@ use serde::{Deserialize, Serialize};
 use crate::remote::client::NodeClient;
 use crate::remote::endpoint::Lane;
 use crate::remote::{Remote, TICK};
-use crate::volume::EmbeddedVolume;
+use crate::volume::ClusterVolume;
 
 /// The writer sends batches itself if they are not durable this long after a courier got them. All later commits wait
 /// meanwhile.
@@ -136,7 +136,7 @@ impl Remote {
     /// call of `send` has no parcels, and confirms the registration.
     pub fn serve_courier(
         &self,
-        (volume, ticket): (&EmbeddedVolume, u64),
+        (volume, ticket): (&ClusterVolume, u64),
         send: impl Fn(&[Parcel]) -> io::Result<()>,
         has_left: impl Fn() -> bool,
     ) {
@@ -177,7 +177,7 @@ impl Remote {
 impl NodeClient {
     /// Whether this client has links to enough of a parcel's nodes for a write quorum.
     pub fn reaches_quorum(&self, parcel: &Parcel) -> bool {
-        let up = self.members_where(|it| it.is_up(parcel.lane()));
+        let up = self.nodes_where(|it| it.is_up(parcel.lane()));
         parcel.to.difference(up).len() <= COPIES_PER_ZONE
     }
 
@@ -189,7 +189,7 @@ impl NodeClient {
         // one blob.
         let lane = parcels.first().map_or(Lane::Bulk, Parcel::lane);
         let mut bytes = 0;
-        for route in self.members().iter().filter(|it| it.is_up(lane)) {
+        for route in self.routes().iter().filter(|it| it.is_up(lane)) {
             let node = route.id();
             let own = bodies.iter().filter(|(it, _)| it.to.contains(node));
             bytes += own.clone().map(|(_, it)| it.bytes() as u64).sum::<u64>();

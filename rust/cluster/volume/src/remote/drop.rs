@@ -43,10 +43,10 @@ impl Remote {
         // reports to find nodes that have changed address.
         self.routes_of(&manifest);
         self.probe(|_| false);
-        let members = self.routes_of(&manifest);
+        let routes = self.routes_of(&manifest);
         // Erase every server that holds this cluster's data, including replaced or drained nodes. `not_erased` tracks
         // the manifest's nodes that have not answered.
-        let mut not_erased: BTreeSet<String> = members
+        let mut not_erased: BTreeSet<String> = routes
             .iter()
             .map(|it| it.endpoint.address.clone())
             .collect();
@@ -59,7 +59,7 @@ impl Remote {
                 self.work::<()>(&Route { identity, endpoint }, &Work::Erase)?;
             }
         }
-        if not_erased.len() == members.len() {
+        if not_erased.len() == routes.len() {
             return Err(self.unavailable("no storage node answers; start them, and repeat the drop with skip_final_snapshot=True"));
         }
         store.remove()?;

@@ -61,8 +61,8 @@ impl Remote {
     /// Sends these nodes their injected disk faults. Returns the nodes that confirm within `timeout`.
     fn send_disk_faults(&self, nodes: NodeSet, timeout: Duration) -> NodeSet {
         let (mut exchange, begun) = (self.client.exchange(), Instant::now());
-        let members = self.client.members();
-        for route in members.iter().filter(|it| nodes.contains(it.id())) {
+        let routes = self.client.routes();
+        for route in routes.iter().filter(|it| nodes.contains(it.id())) {
             let faults = self.faults.lock();
             let work = Work::DiskFault {
                 version: (self.instance, faults.changes),

@@ -74,7 +74,7 @@ use crate::remote::endpoint::Endpoint;
 use crate::remote::faults::InjectedFaults;
 use crate::remote::manifest_copies::StoredManifest;
 use crate::remote::writing::HeartbeatState;
-use crate::volume::{EmbeddedVolume, Failure};
+use crate::volume::{ClusterVolume, Failure};
 
 /// The interval between two heartbeats.
 const TICK: Duration = Duration::from_millis(100);
@@ -121,7 +121,7 @@ pub struct Remote {
     phase: Mutex<Phase>,
     /// Wakes the threads that wait on `phase` when replies from nodes have been handled.
     changed: Condvar,
-    volume: OnceLock<Weak<EmbeddedVolume>>,
+    volume: OnceLock<Weak<ClusterVolume>>,
     /// Each group's PGCL (the LSN up to which a write quorum is complete) at the heartbeat before the last one.
     recent_pgcls: Mutex<Vec<Lsn>>,
     /// Lets the periodic threads rest while nothing is written and every server answers.
@@ -252,7 +252,7 @@ impl Remote {
         self.is_etcd_reachable.load(Ordering::Relaxed)
     }
 
-    fn volume(&self) -> Option<Arc<EmbeddedVolume>> {
+    fn volume(&self) -> Option<Arc<ClusterVolume>> {
         self.volume.get()?.upgrade()
     }
 
@@ -297,7 +297,7 @@ impl Remote {
         }
         self.backoff.note_activity();
         self.endpoints.write().clear();
-        self.client.routes.write().members = Arc::default();
+        self.client.routes.write().nodes = Arc::default();
         if self.is_etcd_reachable() {
             self.claim.lock().release();
         }

@@ -49,9 +49,9 @@ impl Remote {
     /// Prepares the writer to count acknowledgements from new copies. Returns false until their nodes have reported at
     /// least manifest `version` ([`aurora_coordinator::Roster::admit`]).
     pub fn admit(&self, copies: &[(PgId, NodeId)], version: u64) -> bool {
-        let members = self.client.members();
+        let routes = self.client.routes();
         let reported = |node| {
-            let route = members.iter().find(|it| it.id() == node)?;
+            let route = routes.iter().find(|it| it.id() == node)?;
             Some(route.report(self.silent_after)?.manifest_version)
         };
         let Phase::Writing(roster) = &mut *self.phase.lock() else {
@@ -69,7 +69,7 @@ impl Remote {
 
     /// Returns the nodes whose servers respond but no longer have the node's data.
     pub fn wiped(&self) -> NodeSet {
-        self.client.members_where(|route| {
+        self.client.nodes_where(|route| {
             let report = route.endpoint.report(self.silent_after);
             report.is_some_and(|it| it.identity != Some(route.identity))
         })

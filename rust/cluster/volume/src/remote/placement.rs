@@ -150,9 +150,9 @@ impl Remote {
     /// Sends messages that the caller retries periodically. Skips a link that is still busy, so that retries do not
     /// pile up.
     pub(super) fn send_if_idle(&self, sends: Vec<(NodeId, ToNode)>) {
-        let (caller, members) = self.client.caller_and_members();
+        let (caller, routes) = self.client.caller_and_routes();
         let is_idle = |route: &&Route| route.endpoint.link(Lane::Log).is_idle();
-        let idle: Vec<&Route> = members.iter().filter(is_idle).collect();
+        let idle: Vec<&Route> = routes.iter().filter(is_idle).collect();
         for route in idle {
             let own = sends.iter().filter(|(node, _)| *node == route.id());
             let frames = own.filter_map(|(_, it)| route.frame(caller, &Body::new(it).ok()?));
@@ -173,7 +173,7 @@ impl Remote {
     /// Sends a manifest to the nodes that have not reported it yet.
     pub(super) fn configure(&self, manifest: &Manifest) {
         self.inform_replaced(manifest);
-        for route in self.client.members().iter() {
+        for route in self.client.routes().iter() {
             let lacks = |it: Report| it.manifest_version < manifest.version;
             if route.report(TICK * 5).is_some_and(lacks) {
                 route

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::remote::client::{NodeClient, Route};
 use crate::remote::endpoint::{Endpoint, Lane};
 use crate::remote::{Phase, Remote};
-use crate::volume::EmbeddedVolume;
+use crate::volume::ClusterVolume;
 
 /// How long a reader waits for new connections. Slower ones are still used once they are established.
 const CONNECT_WAIT: Duration = Duration::from_millis(200);
@@ -38,12 +38,12 @@ pub struct VolumeMap {
 
 impl Remote {
     /// The current map of the volume, or `None` during a recovery.
-    pub fn map(&self, volume: &EmbeddedVolume) -> Option<VolumeMap> {
+    pub fn map(&self, volume: &ClusterVolume) -> Option<VolumeMap> {
         let Phase::Writing(roster) = &*self.phase.lock() else {
             return None;
         };
-        let (members, responsive) = (self.client.members(), self.responsive());
-        let answering = members.iter().filter(|it| responsive.contains(it.id()));
+        let (routes, responsive) = (self.client.routes(), self.responsive());
+        let answering = routes.iter().filter(|it| responsive.contains(it.id()));
         let writer = volume.writer.lock();
         let tails = roster.manifest.tails();
         let group = |pg| {
@@ -66,7 +66,7 @@ impl Remote {
 impl NodeClient {
     /// Connects to the nodes of a map, and drops the links to all others.
     pub fn follow(&self, dialer: &Dialer, map: &VolumeMap, sends_commits: bool) {
-        let (known, mut new) = (self.members(), Vec::new());
+        let (known, mut new) = (self.routes(), Vec::new());
         let route = |(identity, address): &(Identity, String)| {
             let same = known.iter().find(|it| it.endpoint.address == *address);
             let endpoint = same.map(|it| it.endpoint.clone()).unwrap_or_else(|| {
@@ -81,8 +81,8 @@ impl NodeClient {
             let identity = *identity;
             Route { identity, endpoint }
         };
-        let members = map.nodes.iter().map(route).collect();
-        self.routes.write().members = members;
+        let routes = map.nodes.iter().map(route).collect();
+        self.routes.write().nodes = routes;
         let begun = Instant::now();
         while new.iter().any(|it| it.is_connecting()) && begun.elapsed() < CONNECT_WAIT {
             std::thread::sleep(Duration::from_millis(1));
@@ -91,7 +91,7 @@ impl NodeClient {
 
     /// Drops all links.
     pub fn disconnect(&self) {
-        self.routes.write().members = Arc::default();
+        self.routes.write().nodes = Arc::default();
     }
 
     /// Reads pages of one group, in order. Tries each copy only once, because the caller can fall back to the owner.
@@ -99,7 +99,7 @@ impl NodeClient {
     /// The result ends before the first page that no copy returned.
     pub fn read_pages(&self, pages: &[PageId], point: ReadPoint, copies: NodeSet) -> Vec<Page> {
         let (read_id, call) = self.calls.begin_read();
-        let copies = copies.intersection(self.members_where(|it| it.is_up(Lane::Read)));
+        let copies = copies.intersection(self.nodes_where(|it| it.is_up(Lane::Read)));
         let (mut found, mut read) = (vec![None::<Page>; pages.len()], Read::default());
         let mut is_last = false;
         while !is_last && found.iter().any(Option::is_none) {

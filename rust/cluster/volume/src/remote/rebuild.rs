@@ -9,7 +9,7 @@ use crate::options::OpenOptions;
 use crate::remote::client::Route;
 use crate::remote::placement::Spare;
 use crate::remote::{Phase, Remote};
-use crate::volume::EmbeddedVolume;
+use crate::volume::ClusterVolume;
 
 /// The time at which each unavailable node became unavailable.
 #[derive(Default)]
@@ -55,7 +55,7 @@ impl Remote {
     /// makes the others stale.
     pub fn node_changes(
         &self,
-        (volume, manifest): (&EmbeddedVolume, &Manifest),
+        (volume, manifest): (&ClusterVolume, &Manifest),
         absences: &Absences,
         options: &OpenOptions,
     ) -> Vec<NodeChange> {
@@ -80,7 +80,7 @@ impl Remote {
             );
             Some(NodeChange::Replaced(spare.into(), node, why))
         };
-        self.client.members().iter().filter_map(change).collect()
+        self.client.routes().iter().filter_map(change).collect()
     }
 
     /// The server that should replace an unavailable node now, and why.
@@ -118,14 +118,14 @@ impl Remote {
             let report = route.endpoint.report(self.silent_after)?;
             Some((route.id(), report.repaired))
         };
-        self.client.members().iter().filter_map(repaired).collect()
+        self.client.routes().iter().filter_map(repaired).collect()
     }
 
     /// If a node has corruption that it cannot repair, returns its own server as the spare on which to rebuild it, and
     /// the reason. Requires a write quorum of other nodes that are intact and up to date.
     fn corrupt_server(
         &self,
-        volume: &EmbeddedVolume,
+        volume: &ClusterVolume,
         route: &Route,
     ) -> Option<(Spare, &'static str)> {
         let report = route
@@ -140,14 +140,14 @@ impl Remote {
             report.is_none_or(|it| it.is_corrupt)
                 || !roster.behind(&volume.writer.lock(), other.id()).is_empty()
         };
-        let unsound = self.client.members_where(is_unsound);
+        let unsound = self.client.nodes_where(is_unsound);
         let endpoint = route.endpoint.clone();
         (!volume.is_blocked_without(unsound))
             .then_some((Spare { endpoint, report }, "had corrupt files"))
     }
 
     /// Excludes nodes from quorums. Returns false while some durable record lacks a write quorum among the others.
-    pub fn retire(&self, volume: &EmbeddedVolume, nodes: NodeSet) -> bool {
+    pub fn retire(&self, volume: &ClusterVolume, nodes: NodeSet) -> bool {
         let Phase::Writing(roster) = &mut *self.phase.lock() else {
             return false;
         };
@@ -163,7 +163,7 @@ impl Remote {
     /// the available spares.
     pub fn needs_recovery(
         &self,
-        (volume, manifest): (&EmbeddedVolume, &Manifest),
+        (volume, manifest): (&ClusterVolume, &Manifest),
         absences: &Absences,
         options: &OpenOptions,
     ) -> bool {
@@ -173,7 +173,7 @@ impl Remote {
                 .is_some_and(|absent| self.successor((manifest, route), absent, options).is_some())
         };
         volume.lacks_quorum()
-            && self.client.members().iter().any(is_due)
+            && self.client.routes().iter().any(is_due)
             && self.can_recover(manifest)
     }
 }

@@ -128,7 +128,7 @@ impl Remote {
                     instance: self.instance,
                     stamp: 0,
                 },
-                members: self.routes_of(&opening).into(),
+                nodes: self.routes_of(&opening).into(),
                 unavailable: NodeSet::EMPTY,
             };
             let patience = Patience {
@@ -200,8 +200,8 @@ impl Remote {
     }
 
     fn stored_bytes(&self) -> u64 {
-        let members = self.client.members();
-        let reports = members
+        let routes = self.client.routes();
+        let reports = routes
             .iter()
             .filter_map(|it| it.endpoint.report(Duration::MAX));
         reports.map(|report| report.size.bytes).sum()
@@ -212,7 +212,7 @@ impl Remote {
     ///
     /// It reuses the `version` stored in etcd, so that the manifest written at the end of the recovery supersedes it.
     fn with_current_addresses(&self, mut opening: Manifest, version: u64) -> Manifest {
-        for (info, route) in opening.nodes.iter_mut().zip(self.client.members().iter()) {
+        for (info, route) in opening.nodes.iter_mut().zip(self.client.routes().iter()) {
             info.path.clone_from(&route.endpoint.address);
         }
         Manifest { version, ..opening }
@@ -261,7 +261,7 @@ impl Remote {
         let has_copies = (groups.clone()).all(|pg| !pg.nodes().intersection(full).is_empty());
         let can_read = has_copies && groups.all(|pg| pg.write_quorum().blocked(alive));
         let is_salvage = may_salvage && !can_read && has_copies;
-        let (mut spares, mut members) = (self.spares_of(manifest), alive);
+        let (mut spares, mut usable) = (self.spares_of(manifest), alive);
         let (mut replace, mut chosen) = (Vec::new(), Vec::new());
         // First rebuild the nodes whose own servers respond but have lost their data. An unresponsive node may come
         // back, so replace it only if it is still needed after that.
@@ -273,10 +273,10 @@ impl Remote {
                 };
                 let needs_it = |pg: &Membership| {
                     let would_help = !pg.excluded_nodes().contains(info.id)
-                        && !pg.write_quorum().satisfied(members);
+                        && !pg.write_quorum().satisfied(usable);
                     pg.holds(info.id) && (is_salvage || would_help)
                 };
-                if !members.contains(info.id)
+                if !usable.contains(info.id)
                     && manifest.pgs.iter().any(needs_it)
                     && let Some(at) = spares.iter().position(fits)
                 {
@@ -286,11 +286,11 @@ impl Remote {
                         with: spare.successor(info),
                     });
                     chosen.push(spare);
-                    members.insert(info.id);
+                    usable.insert(info.id);
                 }
             }
         }
-        if can_read && is_write_quorum(manifest, members) {
+        if can_read && is_write_quorum(manifest, usable) {
             return Ok((replace, chosen, None));
         }
         let hint = match (can_read, has_copies) {
@@ -301,7 +301,7 @@ impl Remote {
         let loss = self.quorum_error(manifest, alive, hint);
         // A salvage must replace every missing node. If one rejoined, it could hold different records at the LSNs that
         // the new writer assigns.
-        if is_salvage && manifest.members().is_subset(members) {
+        if is_salvage && manifest.members().is_subset(usable) {
             return Ok((replace, chosen, Some(loss)));
         }
         Err(loss)

@@ -86,8 +86,8 @@ impl Remote {
             return self.claim.lock().release();
         }
         let is_cut_off = volume.is_some_and(|volume| {
-            let members = self.client.member_ids();
-            volume.is_blocked_without(members.difference(self.responsive_within(self.lease)))
+            let listed = self.client.node_ids();
+            volume.is_blocked_without(listed.difference(self.responsive_within(self.lease)))
         });
         let hold = |may_skip_check: bool| {
             let mut claim = self.claim.lock();

@@ -13,14 +13,14 @@ use aurora_store::{Roots, Shortage};
 use crate::remote::Remote;
 use crate::remote::client::Route;
 use crate::remote::work::{RequiredState, Work, result_of};
-use crate::volume::EmbeddedVolume;
+use crate::volume::ClusterVolume;
 
 /// Maintenance waits this long for the servers to free space. A later round asks again.
 const ANSWER_LIMIT: Duration = Duration::from_millis(500);
 
 impl Remote {
     /// Returns the last status report of each responsive node that stores pages.
-    fn full_reports(&self, volume: &EmbeddedVolume) -> Vec<(Route, Report)> {
+    fn full_reports(&self, volume: &ClusterVolume) -> Vec<(Route, Report)> {
         let reported = |route: &Route| {
             // Skip failed nodes. They collect no garbage, so shortening the backtrack window would not free their
             // space.
@@ -28,12 +28,12 @@ impl Remote {
             (report.failure.is_none() && !volume.is_tail(route.id()))
                 .then(|| (route.clone(), report))
         };
-        let members = self.client.members();
-        members.iter().filter_map(reported).collect()
+        let routes = self.client.routes();
+        routes.iter().filter_map(reported).collect()
     }
 
     /// Returns the host name and disk usage of each responsive node that stores pages.
-    pub(crate) fn disk_usage(&self, volume: &EmbeddedVolume) -> Vec<(String, DiskUsage)> {
+    pub(crate) fn disk_usage(&self, volume: &ClusterVolume) -> Vec<(String, DiskUsage)> {
         let on_host = |(route, report): (Route, Report)| {
             let (host, _port) = route.endpoint.address.rsplit_once(':')?;
             Some((host.to_owned(), report.size.disk?))
@@ -46,7 +46,7 @@ impl Remote {
     /// have not stored it yet.
     pub(super) fn check_free_space(
         &self,
-        volume: &EmbeddedVolume,
+        volume: &ClusterVolume,
         blob: &Blob,
         lacking: NodeSet,
     ) -> Result<()> {
@@ -55,11 +55,11 @@ impl Remote {
             let free = report.and_then(|it| it.size.disk?.free);
             lacking.contains(route.id()) && free.is_some_and(|free| !blob.fits_in(free))
         };
-        let members = self.client.members();
+        let routes = self.client.routes();
         let mut writable_nodes = volume
-            .members_of(blob.pg)
+            .nodes_of(blob.pg)
             .difference(volume.unavailable_nodes());
-        let full: Vec<&Route> = members.iter().filter(is_full).collect();
+        let full: Vec<&Route> = routes.iter().filter(is_full).collect();
         // Check whether a quorum would exist if the nodes with full disks had space. Count them even if they are
         // unavailable, since the lack of space may be the reason.
         let with_free_space = writable_nodes.union(full.iter().map(|it| it.id()).collect());
@@ -81,14 +81,14 @@ impl Remote {
 
     /// Estimates the garbage collection rate of all servers together, given the background I/O `limit` in bytes per
     /// second.
-    pub(crate) fn collected_bytes_per_s(&self, volume: &EmbeddedVolume, limit: u64) -> u64 {
+    pub(crate) fn collected_bytes_per_s(&self, volume: &ClusterVolume, limit: u64) -> u64 {
         // The limit applies to each server.
         aurora_net::collected_bytes_per_s(limit) * self.full_reports(volume).len() as u64
     }
 
     /// The fraction of the stored bytes that only old page versions need, according to the largest node that has an
     /// estimate.
-    pub fn history_share(&self, volume: &EmbeddedVolume) -> Option<f64> {
+    pub fn history_share(&self, volume: &ClusterVolume) -> Option<f64> {
         let sizes = self.full_reports(volume).into_iter().map(|it| it.1.size);
         let estimated = sizes.filter(|size| size.history_share.is_some());
         estimated.max_by_key(|size| size.bytes)?.history_share
@@ -97,12 +97,12 @@ impl Remote {
     /// Sends a call to the `asked` nodes. Yields the answers that arrive in time, each with its server's address.
     fn call_each<'a>(
         &'a self,
-        members: &'a [Route],
+        routes: &'a [Route],
         asked: NodeSet,
         call: Vec<u8>,
     ) -> impl Iterator<Item = (&'a String, Called)> {
         let (mut exchange, begun) = (self.client.exchange(), Instant::now());
-        for route in members.iter().filter(|it| asked.contains(it.id())) {
+        for route in routes.iter().filter(|it| asked.contains(it.id())) {
             exchange.send(route, call.clone(), &route.endpoint.address);
         }
         let next = move || exchange.next(ANSWER_LIMIT.saturating_sub(begun.elapsed()));
@@ -114,17 +114,17 @@ impl Remote {
         let Ok(call) = Work::DiscardBlobs(blobs.to_vec()).encode() else {
             return false;
         };
-        let members = self.client.members();
-        let answers = self.call_each(&members, self.responsive(), call);
+        let routes = self.client.routes();
+        let answers = self.call_each(&routes, self.responsive(), call);
         let done = answers.filter(|(_, called)| matches!(result_of(called), Some(Ok(()))));
-        done.count() == members.len()
+        done.count() == routes.len()
     }
 
     /// Asks these copies to drop a protection group's pages if no retained version uses it. `on_answer` is called for
     /// each timely reply, with true if the group is unused.
     pub(crate) fn vacate(
         &self,
-        volume: &EmbeddedVolume,
+        volume: &ClusterVolume,
         (pg, copies): (PgId, NodeSet),
         roots: &Roots,
         on_answer: &mut dyn FnMut(Result<bool>) -> ControlFlow<()>,
@@ -141,8 +141,8 @@ impl Remote {
             Ok(call) => call,
             Err(error) => return on_answer(Err(error)),
         };
-        let members = self.client.members();
-        let answers = self.call_each(&members, copies.intersection(self.responsive()), call);
+        let routes = self.client.routes();
+        let answers = self.call_each(&routes, copies.intersection(self.responsive()), call);
         let mut answers = answers.filter_map(|(address, called)| {
             let failed = |it| self.unavailable(format!("the node at {address} has failed: {it}"));
             Some(result_of(&called)?.map_err(failed))

@@ -8,11 +8,11 @@ use aurora_proto::NodeSet;
 use crate::remote::client::Route;
 use crate::remote::endpoint::Lane;
 use crate::remote::{Phase, Remote};
-use crate::volume::EmbeddedVolume;
+use crate::volume::ClusterVolume;
 
 impl Remote {
     /// Runs one tick of trimming the log-only nodes, without waiting for any node.
-    pub fn trim_tails(&self, volume: &EmbeddedVolume, is_loading: bool) {
+    pub fn trim_tails(&self, volume: &ClusterVolume, is_loading: bool) {
         let has_layers = |it: &Route| {
             it.endpoint
                 .report(self.silent_after)
@@ -20,7 +20,7 @@ impl Remote {
         };
         let facts = TailFacts {
             responsive: self.responsive(),
-            with_layers: self.client.members_where(has_layers),
+            with_layers: self.client.nodes_where(has_layers),
             is_loading,
         };
         let mut sends = Vec::new();

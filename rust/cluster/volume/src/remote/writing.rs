@@ -17,7 +17,7 @@ use crate::remote::client::Routes;
 use crate::remote::courier::Parcel;
 use crate::remote::endpoint::Lane;
 use crate::remote::{Phase, Remote, TICK};
-use crate::volume::EmbeddedVolume;
+use crate::volume::ClusterVolume;
 use crate::volume::remote::RemoteNodes;
 
 /// How long the nodes may take to install a new epoch.
@@ -93,7 +93,7 @@ impl RemoteNodes for Remote {
 impl Remote {
     /// Enters the writing phase, with the manifest that a recovery has just written. Returns when every group can be
     /// read and written.
-    pub fn attach(&self, volume: &Arc<EmbeddedVolume>, manifest: Manifest) -> Result<()> {
+    pub fn attach(&self, volume: &Arc<ClusterVolume>, manifest: Manifest) -> Result<()> {
         self.volume.get_or_init(|| Arc::downgrade(volume));
         let (mut roster, mut sends) = (Roster::new(manifest), Vec::new());
         // Send the epoch to every node. Even a node that currently holds no copies needs it, or it would never delete
@@ -144,20 +144,20 @@ impl Remote {
 
     /// Updates the routing table: the server of each node, and the unavailable nodes.
     pub(super) fn route(&self, roster: &Roster) {
-        let members = self.routes_of(&roster.manifest);
-        let serving = Remote::serving(&members, self.silent_after);
+        let all_routes = self.routes_of(&roster.manifest);
+        let serving = Remote::serving(&all_routes, self.silent_after);
         let all = roster.manifest.nodes.iter().map(|info| info.id);
         let unavailable = all.filter(|id| !serving.contains(*id) || roster.is_retired(*id));
         let unavailable = unavailable.collect();
         let faults = self.faults.lock().links.clone();
-        for route in &members {
+        for route in &all_routes {
             let fault = faults.get(&route.id()).copied();
             route.endpoint.set_fault(fault.unwrap_or_default());
         }
         let routes = Routes {
             caller: roster.caller(self.instance),
             unavailable,
-            members: members.into(),
+            nodes: all_routes.into(),
         };
         let before = std::mem::replace(&mut *self.client.routes.write(), routes);
         if let Some(volume) = self.volume().filter(|_| before.unavailable != unavailable) {
@@ -234,7 +234,7 @@ impl Remote {
     fn send_refill_limit(&self, epoch: u64) {
         let bytes_per_s = self.repair_bytes_per_s;
         let limit = Extension::RefillLimit { epoch, bytes_per_s };
-        for route in self.client.members().iter() {
+        for route in self.client.routes().iter() {
             if route.endpoint.report(TICK * 5).is_some()
                 && let Ok(call) = limit.to_call(route.identity)
             {
@@ -244,7 +244,7 @@ impl Remote {
     }
 
     /// Checks the reports, and resends what the nodes lack. Returns the payload of the next heartbeat.
-    fn watch(&self, volume: &EmbeddedVolume, watch: &mut HeartbeatState) -> Option<WriterState> {
+    fn watch(&self, volume: &ClusterVolume, watch: &mut HeartbeatState) -> Option<WriterState> {
         let phase = self.phase.lock();
         let (Phase::Writing(roster), None) = (&*phase, volume.failure()) else {
             return None;
@@ -264,7 +264,7 @@ impl Remote {
         volume.note_saturation(vdl < points.0 && watch.cpu_load.is_saturated());
         let is_stalled = vdl == points.0 && vdl < numbered;
         let mut vouchers = Vec::new();
-        for route in self.client.members().iter() {
+        for route in self.client.routes().iter() {
             let Some(report) = route.report(TICK * 5) else {
                 continue;
             };
@@ -330,7 +330,7 @@ impl Remote {
 
     /// The nodes that have answered a heartbeat within `limit`.
     pub(super) fn responsive_within(&self, limit: Duration) -> NodeSet {
-        Remote::serving(&self.client.members(), limit)
+        Remote::serving(&self.client.routes(), limit)
     }
 
     /// The nodes that have answered one of the last few heartbeats.
@@ -378,13 +378,13 @@ impl Remote {
                 .all(|pg| available.iter().any(|id| pg.holds(id)));
             is_covered.then_some(timeline_holders)
         });
-        let all = || self.client.member_ids();
+        let all = || self.client.node_ids();
         timeline_holders.flatten().unwrap_or_else(all)
     }
 
     /// Returns the id and incarnation of each node that has all records, after a short wait for slow nodes. No batch
     /// may be in flight.
-    pub fn complete(&self, volume: &EmbeddedVolume) -> Vec<(NodeId, u64)> {
+    pub fn complete(&self, volume: &ClusterVolume) -> Vec<(NodeId, u64)> {
         let has_all = |roster: &Roster, node| roster.behind(&volume.writer.lock(), node).is_empty();
         self.wait_for(CATCH_UP_LIMIT, |phase| {
             let mut responsive = self.responsive().iter();
@@ -405,8 +405,8 @@ impl Remote {
     pub fn node(&self, id: NodeId) -> Option<RemoteNode> {
         // Refresh the routes first, so that the status and the next commit agree on which nodes are unreachable.
         self.with_roster(|roster| self.route(roster));
-        let members = self.client.members();
-        let route = members.iter().find(|route| route.id() == id)?;
+        let routes = self.client.routes();
+        let route = routes.iter().find(|route| route.id() == id)?;
         let report = route.endpoint.report(self.silent_after);
         let scls = self.with_roster(|roster| {
             groups_of(&roster.manifest, id)

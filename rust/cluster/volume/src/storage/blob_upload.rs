@@ -111,7 +111,7 @@ impl Storage {
         let parts = Parts::new(move |part, _: &dyn Fn() -> bool| storage.store_part(part));
         let mut blobs = OpenBlobs::default();
         loop {
-            while parts.len() < COMMIT_PARTS_AHEAD
+            while parts.pending() < COMMIT_PARTS_AHEAD
                 && let Some(part) = upload.take_part()?
             {
                 parts.push(blobs.join(part));

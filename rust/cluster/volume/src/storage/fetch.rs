@@ -9,7 +9,7 @@ use aurora_proto::Volume;
 
 use crate::link::NodeLink;
 use crate::storage::disk_cache::DiskCache;
-use crate::volume::EmbeddedVolume;
+use crate::volume::ClusterVolume;
 
 /// Serves buffer pool misses.
 pub struct Fetcher {
@@ -21,7 +21,7 @@ pub struct Fetcher {
 
 impl Fetcher {
     /// Reads a page as of `at`: from the disk cache if that version is current, or else from a storage node.
-    pub fn page(&self, volume: &EmbeddedVolume, page: PageId, at: Lsn) -> Result<Page> {
+    pub fn page(&self, volume: &ClusterVolume, page: PageId, at: Lsn) -> Result<Page> {
         let history = volume.history();
         let mut cached = self.disk_cache.get(page, at, &history);
         let is_current =
@@ -39,7 +39,7 @@ impl Fetcher {
     }
 
     /// Returns the source from which an engine on `volume` reads excerpts of the leaves in the disk cache.
-    pub fn excerpts(self: &Arc<Self>, volume: &Arc<EmbeddedVolume>) -> Arc<CachedExcerpts> {
+    pub fn excerpts(self: &Arc<Self>, volume: &Arc<ClusterVolume>) -> Arc<CachedExcerpts> {
         Arc::new(CachedExcerpts {
             fetcher: Arc::downgrade(self),
             volume: volume.clone(),
@@ -50,7 +50,7 @@ impl Fetcher {
 /// The excerpts in the disk cache. The reference is weak, because an open view keeps its engine after a close.
 pub struct CachedExcerpts {
     fetcher: Weak<Fetcher>,
-    volume: Arc<EmbeddedVolume>,
+    volume: Arc<ClusterVolume>,
 }
 
 impl ExcerptSource for CachedExcerpts {

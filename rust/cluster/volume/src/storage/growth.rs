@@ -99,13 +99,13 @@ impl Storage {
         if !self.volume.can_grow() {
             return Ok(false);
         }
-        let members = placement::of_next(&meta.manifest, self.volume.permanently_lost())?;
+        let membership = placement::of_next(&meta.manifest, self.volume.permanently_lost())?;
         let next = meta
             .manifest
-            .add_segment(members.clone())
+            .add_segment(membership.clone())
             .map_err(Error::corrupt)?;
         meta.advance(next)?;
-        self.volume.add_segment(members);
+        self.volume.add_segment(membership);
         *self.growth.grown.lock() = Some(Instant::now());
         Ok(true)
     }

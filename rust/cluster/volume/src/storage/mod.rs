@@ -39,7 +39,7 @@ use crate::storage::fault_disk::DiskFaults;
 use crate::storage::fetch::Fetcher;
 use crate::storage::growth::Growth;
 use crate::telemetry::events::Events;
-use crate::volume::EmbeddedVolume;
+use crate::volume::ClusterVolume;
 
 /// The interval between two rounds of the maintenance thread.
 pub const TICK: Duration = Duration::from_millis(100);
@@ -59,7 +59,7 @@ pub struct Storage {
     /// The cluster's key, if it is encrypted.
     pub key: ClusterKey,
     /// The commit path.
-    pub volume: Arc<EmbeddedVolume>,
+    pub volume: Arc<ClusterVolume>,
     /// How instances reach the nodes.
     pub link: Arc<NodeLink>,
     /// The handle for administering the nodes of a distributed cluster. In such a cluster, `dir` holds only temporary

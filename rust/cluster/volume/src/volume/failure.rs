@@ -6,7 +6,7 @@ use aurora_os::sync::planted;
 use aurora_proto::{NodeSet, Volume};
 use aurora_store::Shortage;
 
-use super::{EmbeddedVolume, IN_DOUBT};
+use super::{ClusterVolume, IN_DOUBT};
 
 /// Why no more commits become durable.
 #[derive(Clone, Debug)]
@@ -39,7 +39,7 @@ pub enum Failure {
     Closed,
 }
 
-impl EmbeddedVolume {
+impl ClusterVolume {
     /// Returns the failure that has stopped commits, if any.
     #[inline]
     pub fn failure(&self) -> Option<Failure> {

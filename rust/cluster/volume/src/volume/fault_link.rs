@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 
 use crate::node::Node;
 use crate::node::condition::Condition;
-use crate::volume::EmbeddedVolume;
+use crate::volume::ClusterVolume;
 use crate::volume::log_device::device_of;
 
 /// How often the delivery thread checks its stop flag.
@@ -119,7 +119,7 @@ impl FaultLink {
     }
 }
 
-impl EmbeddedVolume {
+impl ClusterVolume {
     /// Resends the batches that a node has missed. Returns whether any were sent.
     pub fn send_missed(&self, node: &Node) -> bool {
         let link = &self.fault_link;

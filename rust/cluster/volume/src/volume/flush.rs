@@ -12,10 +12,10 @@ use aurora_os::sync::{planted, thread};
 use aurora_proto::{NodeSet, Volume};
 use aurora_store::{Position, StoreError};
 
-use crate::volume::EmbeddedVolume;
+use crate::volume::ClusterVolume;
 use crate::volume::log_device::Device;
 
-impl EmbeddedVolume {
+impl ClusterVolume {
     /// Flushes the nodes of a device to layers, then trims the WAL. `on_flushed` gets each node's written bytes, or the
     /// error for which the node was marked as lost. `before_trim` runs while the WAL is still complete.
     pub(crate) fn flush(

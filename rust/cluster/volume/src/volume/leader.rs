@@ -8,12 +8,12 @@ use aurora_os::util::waiters::Parker;
 use aurora_proto::Volume;
 use aurora_store::{LogError, Shortage};
 
-use super::{EmbeddedVolume, Failure, INTERRUPT_EVERY};
+use super::{ClusterVolume, Failure, INTERRUPT_EVERY};
 
 /// The log thread's wait while no event loop awaits a commit. A new waiter wakes it.
 const IDLE_WAIT: Duration = Duration::from_secs(5);
 
-impl EmbeddedVolume {
+impl ClusterVolume {
     /// The body of the log thread: leads group commits on behalf of event loops, which cannot block to lead their own.
     pub fn run_log_thread(&self, stop: &AtomicBool) {
         let parker = Parker::current();

@@ -18,7 +18,7 @@ use aurora_redo::PgBatch;
 use aurora_store::{Appended, LogEntry, LogError, Shortage, WalSet};
 
 use crate::node::Node;
-use crate::volume::EmbeddedVolume;
+use crate::volume::ClusterVolume;
 
 /// The maximum number of batches queued for a slow device. Beyond that, the oldest batches that are durable elsewhere
 /// are dropped, and the device's copies fetch them from their peers by gossip.
@@ -253,7 +253,7 @@ impl Device {
     }
 
     /// The body of the device's thread: one append for everything that is queued.
-    pub fn run(&self, volume: &EmbeddedVolume, stop: &AtomicBool) {
+    pub fn run(&self, volume: &ClusterVolume, stop: &AtomicBool) {
         let parker = Parker::current();
         *self.thread.lock() = Some(parker.clone());
         while !stop.load(Ordering::Acquire) && !self.closed.load(Ordering::Acquire) {
@@ -281,7 +281,7 @@ impl Device {
 
     /// Writes the remaining queue at shutdown, after the thread has exited, so that a slow device catches up. Errors
     /// are ignored: either a quorum has the batches, or their committers got an error.
-    pub fn write_last(&self, volume: &EmbeddedVolume) {
+    pub fn write_last(&self, volume: &ClusterVolume) {
         let batches: Vec<_> = self.queue.lock().drain(..).collect();
         if !batches.is_empty() && !self.has_held() {
             let _ = volume.write(self, &batches);

@@ -1,6 +1,6 @@
-//! The volume of an embedded cluster, and its group commit.
+//! The volume of a cluster, and its group commit.
 //!
-//! A *member* here is a storage node that the manifest lists. No other lock is taken while a *leaf lock* is held.
+//! No other lock is taken while a *leaf lock* is held.
 //!
 //! `append` assigns LSNs to an MTR under the engine's commit lock, without I/O. The committer then calls `wait`. One
 //! waiting thread becomes the *leader* and runs a *round*, which is one group commit:
@@ -33,8 +33,8 @@ pub(crate) mod fault_link;
 pub(crate) mod flush;
 mod leader;
 pub mod log_device;
-pub mod members;
 pub mod messages;
+pub mod nodes;
 mod outage;
 pub mod redo_stream;
 pub(crate) mod remote;
@@ -64,7 +64,7 @@ use crate::volume::commit_outcomes::CommitOutcomes;
 use crate::volume::completions::CompletionQueue;
 use crate::volume::fault_link::FaultLink;
 use crate::volume::log_device::{Device, join_hosts};
-use crate::volume::members::first_acks;
+use crate::volume::nodes::first_acks;
 use crate::volume::redo_stream::Stream;
 use crate::volume::remote::{Commits, RemoteNodes};
 
@@ -90,7 +90,7 @@ pub fn group_of(geometry: Geometry, page: PageId) -> PgId {
 }
 
 /// The volume: the protocol's state machines and the WAL devices.
-pub struct EmbeddedVolume {
+pub struct ClusterVolume {
     origin: VolumeId,
     /// The volume epoch. It changes with each timeline switch, under the writer's lock.
     epoch: AtomicU64,
@@ -123,12 +123,12 @@ pub struct EmbeddedVolume {
     /// The open nodes. A lost node stays until its rebuilt incarnation replaces it.
     pub(crate) nodes: RwLock<Arc<[Arc<Node>]>>,
     /// The nodes that the manifest lists.
-    pub(crate) members: RwLock<Arc<[NodeInfo]>>,
-    /// The members that hold log-only copies.
+    pub(crate) listed: RwLock<Arc<[NodeInfo]>>,
+    /// The nodes that hold log-only copies.
     pub(crate) tails: RwLock<NodeSet>,
-    /// The members that are excluded from quorums. A leaf lock.
+    /// The nodes that are excluded from quorums. A leaf lock.
     pub(crate) excluded: RwLock<NodeSet>,
-    /// The (available, voting) member counts of the group with the fewest available members. A leaf lock.
+    /// The (available, voting) node counts of the group with the fewest available nodes. A leaf lock.
     pub(crate) weakest_group_counts: RwLock<(usize, usize)>,
     /// The start of the current loss of the write quorum. A leaf lock.
     outage_since: Mutex<Option<Instant>>,
@@ -158,7 +158,7 @@ pub struct EmbeddedVolume {
     log_thread: Mutex<Option<Arc<Parker>>>,
 }
 
-impl EmbeddedVolume {
+impl ClusterVolume {
     /// Builds the volume around a recovered `writer`, with its open nodes and their devices.
     pub fn new(
         writer: Writer,
@@ -166,14 +166,14 @@ impl EmbeddedVolume {
         history: Arc<History>,
         nodes: Vec<Arc<Node>>,
         devices: Vec<Arc<Device>>,
-        members: &[NodeInfo],
-    ) -> Result<EmbeddedVolume> {
+        listed: &[NodeInfo],
+    ) -> Result<ClusterVolume> {
         let completions =
             CompletionQueue::new().map_err(|source| Error::io("eventfd".as_ref(), source))?;
         let since = writer.vdl().max(writer.last_assigned_lsn());
         let excluded = excluded_nodes_of(&writer);
         join_hosts(&nodes, &devices);
-        Ok(EmbeddedVolume {
+        Ok(ClusterVolume {
             origin: writer.origin(),
             epoch: AtomicU64::new(writer.epoch()),
             geometry,
@@ -196,7 +196,7 @@ impl EmbeddedVolume {
             fault_link: FaultLink::default(),
             history: RwLock::new(history),
             nodes: RwLock::new(nodes.into()),
-            members: RwLock::new(members.into()),
+            listed: RwLock::new(listed.into()),
             tails: RwLock::default(),
             excluded: RwLock::new(excluded),
             weakest_group_counts: RwLock::new((0, 0)),
@@ -239,7 +239,7 @@ impl EmbeddedVolume {
         self.vdl().max(Lsn(self.settled.load(Ordering::Acquire)))
     }
 
-    /// Stops assigning LSNs until [`EmbeddedVolume::resume`]. Appends fail with `Refused::Branching` meanwhile.
+    /// Stops assigning LSNs until [`ClusterVolume::resume`]. Appends fail with `Refused::Branching` meanwhile.
     pub fn pause(&self) {
         let _writer = self.writer.lock();
         self.branching.store(true, Ordering::Release);
@@ -256,8 +256,8 @@ impl EmbeddedVolume {
         }
     }
 
-    /// Simulates a writer crash: assigns no LSNs and ignores acknowledgements until [`EmbeddedVolume::switch`] or
-    /// [`EmbeddedVolume::resume`]. Returns the frozen VDL.
+    /// Simulates a writer crash: assigns no LSNs and ignores acknowledgements until [`ClusterVolume::switch`] or
+    /// [`ClusterVolume::resume`]. Returns the frozen VDL.
     pub fn halt(&self) -> Lsn {
         let writer = self.writer.lock();
         self.branching.store(true, Ordering::Release);
@@ -340,7 +340,7 @@ impl EmbeddedVolume {
         self.writer.lock().points()
     }
 
-    /// The members of a group that can serve a read at `at`.
+    /// The nodes of a group that can serve a read at `at`.
     pub fn readable(&self, pg: PgId, at: Lsn) -> NodeSet {
         let complete = self.writer.lock().readable(pg, at);
         complete.difference(self.tails())
@@ -351,7 +351,7 @@ impl EmbeddedVolume {
         self.writer
             .lock()
             .membership(pg)
-            .is_some_and(|members| members.write_quorum().satisfied(nodes))
+            .is_some_and(|membership| membership.write_quorum().satisfied(nodes))
     }
 
     /// The LSN up to which a write quorum of the group is complete.
@@ -383,14 +383,14 @@ impl EmbeddedVolume {
     }
 
     /// Adds a protection group, which must already be in the manifest.
-    pub fn add_segment(&self, members: Membership) {
+    pub fn add_segment(&self, membership: Membership) {
         let mut writer = self.writer.lock();
         let pg = PgId(writer.pgs() as u32);
-        let holders = members.nodes();
+        let holders = membership.nodes();
         for node in self.nodes().iter().filter(|n| holders.contains(n.id())) {
             node.add_copy(pg);
         }
-        writer.add_pg(members);
+        writer.add_pg(membership);
         let segments = writer.pgs() as u64;
         self.segments.store(segments, Ordering::Release);
         // Update under the lock, so that a write to the previous segment cannot set `nearly_full` again.
@@ -407,16 +407,16 @@ impl EmbeddedVolume {
     }
 }
 
-/// The members that are excluded from some group's quorum.
+/// The nodes that are excluded from some group's quorum.
 pub fn excluded_nodes_of(writer: &Writer) -> NodeSet {
     let groups = (0..writer.pgs() as u32).map(PgId);
-    let members = groups.filter_map(|pg| writer.membership(pg));
-    members
+    let memberships = groups.filter_map(|pg| writer.membership(pg));
+    memberships
         .map(Membership::excluded_nodes)
         .fold(NodeSet::EMPTY, NodeSet::union)
 }
 
-impl Volume for EmbeddedVolume {
+impl Volume for ClusterVolume {
     #[inline]
     fn origin(&self) -> VolumeId {
         self.origin

@@ -9,13 +9,13 @@ use aurora_os::error::Result;
 use aurora_os::sync::Instant;
 use aurora_proto::Volume;
 
-use super::EmbeddedVolume;
-use crate::volume::members::Outage;
+use super::ClusterVolume;
+use crate::volume::nodes::Outage;
 
 /// How long an outage may last before waiting committers get an error.
 const OUTAGE_MAX: Duration = Duration::from_secs(10);
 
-impl EmbeddedVolume {
+impl ClusterVolume {
     /// Whether too many nodes are unreachable for a commit to become durable.
     pub fn lacks_quorum(&self) -> bool {
         let unavailable = self.unavailable_nodes();

@@ -14,7 +14,7 @@ use aurora_os::util::waiters::Parker;
 use aurora_proto::{Ack, NodeSet, Volume};
 use aurora_redo::PgBatch;
 
-use super::EmbeddedVolume;
+use super::ClusterVolume;
 use super::commit_delay::{CommitDelay, LIMIT_MAX};
 
 /// The storage nodes of a distributed cluster.
@@ -88,7 +88,7 @@ impl Commits {
     }
 }
 
-impl EmbeddedVolume {
+impl ClusterVolume {
     /// Directs a new volume's group commits to remote storage nodes.
     pub fn set_remote(&mut self, remote: Arc<dyn RemoteNodes>) {
         (self.remote, self.lead) = (Some(remote), Mutex::new(CommitDelay::patient()));

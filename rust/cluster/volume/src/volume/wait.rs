@@ -10,10 +10,10 @@ use aurora_os::util::waiters::Parker;
 use aurora_page::Lsn;
 use aurora_proto::Volume;
 
-use super::{EmbeddedVolume, INTERRUPT_EVERY};
+use super::{ClusterVolume, INTERRUPT_EVERY};
 use crate::volume::commit_outcomes::CommitOutcome;
 
-impl EmbeddedVolume {
+impl ClusterVolume {
     /// Waits up to `limit` for the VDL to pass `vdl`, leading a round if possible. Used under back-pressure.
     pub fn wait_past(&self, vdl: Lsn, limit: Duration, interrupt: &dyn Fn() -> bool) -> Result<()> {
         self.check()?;

@@ -14,11 +14,11 @@ use aurora_redo::PgBatch;
 use aurora_store::{LogError, Shortage};
 use smallvec::SmallVec;
 
-use super::{ACKS_ACCEPTED, DIRECTORY_MISSING, EmbeddedVolume, Failure};
+use super::{ACKS_ACCEPTED, ClusterVolume, DIRECTORY_MISSING, Failure};
 use crate::node::Node;
 use crate::volume::log_device::Device;
 
-impl EmbeddedVolume {
+impl ClusterVolume {
     /// Writes batches to one device and acknowledges them [8].
     ///
     /// Entries that do not fit on the disk are kept in memory, and written first at the next attempt.

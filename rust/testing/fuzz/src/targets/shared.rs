@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use aurora_engine::{
-    Attempt, CommitId, Engine, EngineConfig, Guest, Isolation, LockChannel, LockRequest, RangeSpec,
-    RemoteLocks, Stop, Subscriber, Update, WriteSet,
+    Attempt, CommitId, Engine, EngineConfig, ForwardedLocks, Guest, Isolation, LockChannel,
+    LockRequest, RangeSpec, Stop, Subscriber, Update, WriteSet,
 };
 use aurora_page::{DataType, Geometry, Lsn, Value};
 use aurora_sim::shared::volume::{FollowedVolume, ModelVolume};
@@ -114,7 +114,12 @@ impl Pair {
         sequencer.subscribe(Some(feed.clone()));
         let guest = sequencer.guest(1, "follower");
         let followed = Arc::new(FollowedVolume::new(geometry, at, at));
-        let follower = Engine::follower(followed, config, RemoteLocks::new(1, requests.clone()), 0);
+        let follower = Engine::follower(
+            followed,
+            config,
+            ForwardedLocks::new(1, requests.clone()),
+            0,
+        );
         let follower = follower.expect("a valid configuration");
         let mut txn = follower
             .begin_isolated(Isolation::Serializable, true)

@@ -11,7 +11,7 @@ use aurora_shuttle::sync::one_in;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Condvar, Mutex, thread};
 use crate::util::worker::Rounds;
-use crate::volume::EmbeddedVolume;
+use crate::volume::ClusterVolume;
 use crate::world::{Commits, body, never, together, volume};
 use object_store::BackupStore;
 use progress::{Progress, UploadState, WaitError};
@@ -55,7 +55,7 @@ struct Store {
 
 /// A volume, and its backup. The uploader here puts a number where the real one puts objects.
 struct Backup {
-    volume: Arc<EmbeddedVolume>,
+    volume: Arc<ClusterVolume>,
     commits: Commits,
     rounds: Arc<Rounds>,
     progress: Progress,

@@ -12,7 +12,7 @@ use crate::slow_disk::SlowDisk;
 use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::sync::{let_time_pass, thread};
 use crate::volume::redo_stream::Follower;
-use crate::volume::{EmbeddedVolume, Failure};
+use crate::volume::{ClusterVolume, Failure};
 use crate::world::{Commits, body, never, together, volume, volume_on};
 
 pub(crate) const SCENARIOS: &[Scenario] = &[
@@ -62,7 +62,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
 ];
 
 /// What a write quorum has on its devices, whatever the writer thinks.
-fn on_disk(volume: &EmbeddedVolume) -> Lsn {
+fn on_disk(volume: &ClusterVolume) -> Lsn {
     let scls = volume
         .nodes()
         .iter()
@@ -74,7 +74,7 @@ fn on_disk(volume: &EmbeddedVolume) -> Lsn {
     sorted[2]
 }
 
-fn commit(volume: &Arc<EmbeddedVolume>, commits: &Commits, page: u64) {
+fn commit(volume: &Arc<ClusterVolume>, commits: &Commits, page: u64) {
     let lsn = commits.number(volume, page);
     volume
         .wait_to_acknowledge(lsn, &never)
@@ -88,7 +88,7 @@ fn commit(volume: &Arc<EmbeddedVolume>, commits: &Commits, page: u64) {
     assert!(disk >= lsn, "{lsn} was told, and a quorum has {disk}");
 }
 
-fn commit_on(volume: Arc<EmbeddedVolume>) {
+fn commit_on(volume: Arc<ClusterVolume>) {
     let commits = Arc::new(Commits::default());
     let stop = Arc::new(AtomicBool::new(false));
     let mut writers = Vec::new();
@@ -141,7 +141,7 @@ struct Replica {
 }
 
 impl Replica {
-    fn follow(&self, volume: &EmbeddedVolume) -> bool {
+    fn follow(&self, volume: &ClusterVolume) -> bool {
         let applied = Lsn(self.applied.load(Ordering::Acquire));
         let Next::Apply(redos) = volume.stream.next(applied, volume.vdl(), 8) else {
             self.idle.fetch_add(1, Ordering::AcqRel);
@@ -157,7 +157,7 @@ impl Replica {
         true
     }
 
-    fn run(&self, volume: &EmbeddedVolume, stop: &AtomicBool) {
+    fn run(&self, volume: &ClusterVolume, stop: &AtomicBool) {
         volume.stream.run(Follower {
             vdl: &|| volume.vdl(),
             should_continue: &|| !stop.load(Ordering::Acquire),

@@ -10,7 +10,7 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::thread;
-use crate::volume::{EmbeddedVolume, Failure};
+use crate::volume::{ClusterVolume, Failure};
 use crate::world::{Commits, body, never, together, volume};
 
 pub(crate) const SCENARIOS: &[Scenario] = &[
@@ -30,7 +30,7 @@ pub(crate) const SCENARIOS: &[Scenario] = &[
 ];
 
 /// Whether the loop would be woken.
-pub(crate) fn is_readable(volume: &EmbeddedVolume) -> bool {
+pub(crate) fn is_readable(volume: &ClusterVolume) -> bool {
     // SAFETY: the queue, which owns the descriptor, outlives the call.
     let fd = unsafe { BorrowedFd::borrow_raw(volume.completions.fd()) };
     let mut polled = [PollFd::new(&fd, PollFlags::IN)];
@@ -42,7 +42,7 @@ pub(crate) fn is_readable(volume: &EmbeddedVolume) -> bool {
 }
 
 /// Sleeps until the descriptor is readable, again and again, until every id has come; each once.
-pub(crate) fn collect(volume: &EmbeddedVolume, ids: impl Iterator<Item = u64>) -> usize {
+pub(crate) fn collect(volume: &ClusterVolume, ids: impl Iterator<Item = u64>) -> usize {
     let (mut left, mut failed): (BTreeSet<u64>, usize) = (ids.collect(), 0);
     while !left.is_empty() {
         while !is_readable(volume) {

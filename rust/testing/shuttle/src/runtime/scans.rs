@@ -14,7 +14,7 @@ use crate::scan_cache::extent::{ScanPoint, UsedPages};
 use crate::sync::atomic::{AtomicU64, Ordering};
 use crate::sync::{Mutex, thread};
 use crate::util::pipeline::Parts;
-use crate::volume::EmbeddedVolume;
+use crate::volume::ClusterVolume;
 use crate::world::{Commits, body, never, together, volume};
 
 pub(crate) const SCENARIOS: &[Scenario] = &[
@@ -49,7 +49,7 @@ fn made_ahead() {
     };
     let mut put = 0;
     for wanted in 0..PARTS {
-        while put < PARTS && parts.len() < 4 {
+        while put < PARTS && parts.pending() < 4 {
             parts.push(put);
             put += 1;
         }
@@ -72,7 +72,7 @@ fn made_ahead() {
 
 /// Two pages of one extent, and their changes.
 struct Changes {
-    volume: Arc<EmbeddedVolume>,
+    volume: Arc<ClusterVolume>,
     commits: Commits,
     cache: ScanCache,
     made: Mutex<Vec<(PageId, Lsn)>>,

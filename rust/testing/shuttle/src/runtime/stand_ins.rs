@@ -41,7 +41,7 @@ pub(crate) mod set {
 
     use crate::instance::lock_wait::LockWaiters;
     use crate::sync::atomic::{AtomicBool, Ordering};
-    use crate::volume::EmbeddedVolume;
+    use crate::volume::ClusterVolume;
     use crate::world::{Db, StillVolume};
 
     #[derive(Default)]
@@ -59,7 +59,7 @@ pub(crate) mod set {
     pub(crate) struct Instances {
         pub(crate) db: Db,
         pub(crate) storage: Storage,
-        pub(crate) volume: Arc<EmbeddedVolume>,
+        pub(crate) volume: Arc<ClusterVolume>,
         pub(crate) locks: Arc<LockWaiters>,
     }
 
@@ -75,7 +75,7 @@ pub(crate) mod fetch {
 
     use crate::error::Error;
     use crate::sync::atomic::{AtomicU64, Ordering};
-    use crate::volume::EmbeddedVolume;
+    use crate::volume::ClusterVolume;
 
     /// Storage that has every page, empty.
     #[derive(Default)]
@@ -86,7 +86,7 @@ pub(crate) mod fetch {
     impl Fetcher {
         pub(crate) fn page(
             &self,
-            _volume: &EmbeddedVolume,
+            _volume: &ClusterVolume,
             page: PageId,
             _at: Lsn,
         ) -> Result<Page, Error> {

@@ -14,7 +14,7 @@ use crate::node::Node;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::sync::{Condvar, Mutex, thread};
 use crate::util::worker::{MaintenanceLock, Rounds};
-use crate::volume::{EmbeddedVolume, Failure};
+use crate::volume::{ClusterVolume, Failure};
 use crate::world::{Commits, LOG, SALT, body, manifest, never, together, volume_on};
 
 pub(crate) const SCENARIOS: &[Scenario] = &[
@@ -42,7 +42,7 @@ const CONTENT: &[u8] = &[7; 900];
 /// A volume on a disk that remembers what was synced.
 struct Site {
     disk: MemDisk,
-    volume: Arc<EmbeddedVolume>,
+    volume: Arc<ClusterVolume>,
     commits: Commits,
 }
 

@@ -17,7 +17,7 @@ use aurora_store::{
 use crate::node::Node;
 use crate::sync::Mutex;
 use crate::sync::thread::{self, JoinHandle};
-use crate::volume::EmbeddedVolume;
+use crate::volume::ClusterVolume;
 use crate::volume::log_device::Device;
 
 #[path = "../../../../engine/tests/common/mod.rs"]
@@ -79,12 +79,12 @@ fn node(disk: &Arc<dyn Disk>, manifest: &Manifest, info: &NodeInfo) -> Arc<Node>
 pub(crate) const SALT: u64 = 1;
 
 /// A new volume whose nodes share so many log devices.
-pub(crate) fn volume(devices: u16) -> Arc<EmbeddedVolume> {
+pub(crate) fn volume(devices: u16) -> Arc<ClusterVolume> {
     volume_on(Arc::new(MemDisk::new()), devices)
 }
 
 /// The same on a disk that others look at.
-pub(crate) fn volume_on(disk: Arc<dyn Disk>, devices: u16) -> Arc<EmbeddedVolume> {
+pub(crate) fn volume_on(disk: Arc<dyn Disk>, devices: u16) -> Arc<ClusterVolume> {
     let manifest = manifest();
     let nodes = manifest
         .nodes
@@ -108,7 +108,7 @@ pub(crate) fn volume_on(disk: Arc<dyn Disk>, devices: u16) -> Arc<EmbeddedVolume
         let log = WalSet::create(layout).expect("a log");
         Arc::new(Device::new(&manifest, log, vec![own], devices == 1))
     };
-    let volume = EmbeddedVolume::new(
+    let volume = ClusterVolume::new(
         Writer::new(WriterStart::of_new(&manifest, 1 << 20)),
         Geometry::new(PAGE_BYTES, SEGMENT_PAGES),
         Arc::new(manifest.history.clone()),
@@ -125,12 +125,12 @@ pub(crate) struct Commits(Mutex<i64>);
 
 impl Commits {
     /// Numbers a commit that changes one page: its LSN.
-    pub(crate) fn number(&self, volume: &EmbeddedVolume, page: u64) -> Lsn {
+    pub(crate) fn number(&self, volume: &ClusterVolume, page: u64) -> Lsn {
         self.fill(volume, page..page + 1, b"content")
     }
 
     /// The same of one that fills some pages.
-    pub(crate) fn fill(&self, volume: &EmbeddedVolume, pages: Range<u64>, bytes: &[u8]) -> Lsn {
+    pub(crate) fn fill(&self, volume: &ClusterVolume, pages: Range<u64>, bytes: &[u8]) -> Lsn {
         let mut time = self.0.lock();
         *time += 1;
         let mut mtr = Mtr::new(*time);

@@ -10,8 +10,8 @@ use std::task::{Context, Poll, Waker};
 
 use aurora_engine::{
     Admission, Attempt, Commit, CommitChannel, CommitRequest, DirectRequest, Engine, EngineError,
-    FeedStart, Forwarder, Guest, HeldLocks, LockChannel, LockRequest, LockWait, RemoteLocks, Stop,
-    Txn, Update,
+    FeedStart, ForwardedLocks, Forwarder, Guest, HeldLocks, LockChannel, LockRequest, LockWait,
+    Stop, Txn, Update,
 };
 use aurora_page::{Lsn, PageId};
 use aurora_proto::Volume;
@@ -248,7 +248,7 @@ impl Member {
     fn new(cluster: &Rc<Cluster>, number: u32, start: &FeedStart) -> Result<Member, EngineError> {
         let sender = Arc::<Sender>::default();
         let volume = FollowedVolume::new(cluster.volume.geometry(), start.durable, start.at);
-        let locks = RemoteLocks::new(number, sender.clone());
+        let locks = ForwardedLocks::new(number, sender.clone());
         let engine = Engine::follower(Arc::new(volume), cluster.engine_config(), locks, 0)?;
         engine.set_spill_store(cluster.spill_store.clone());
         Ok(Member {
@@ -266,9 +266,9 @@ impl Member {
         })
     }
 
-    fn locks(&self) -> &RemoteLocks {
+    fn locks(&self) -> &ForwardedLocks {
         self.engine
-            .remote_locks()
+            .forwarded_locks()
             .expect("the engine is a follower")
     }
 

@@ -65,11 +65,11 @@ fn a_volume_of_128_tib_opens_and_commits_and_grows_no_more() {
     let groups = segments_max(VOLUME_BYTES_MAX, SEGMENT_BYTES_DEFAULT);
     {
         let mut meta = parts.storage.meta.lock();
-        let members = meta.manifest.next_members();
-        let mut next = meta.manifest.add_segment(members.clone()).unwrap();
-        next.pgs.resize(groups as usize, members.clone());
+        let membership = meta.manifest.next_members();
+        let mut next = meta.manifest.add_segment(membership.clone()).unwrap();
+        next.pgs.resize(groups as usize, membership.clone());
         meta.advance(next).unwrap();
-        (1..groups).for_each(|_| parts.volume.add_segment(members.clone()));
+        (1..groups).for_each(|_| parts.volume.add_segment(membership.clone()));
     }
     for opened in 0..2 {
         let cluster = if opened == 0 { cluster.clone() } else { open() };

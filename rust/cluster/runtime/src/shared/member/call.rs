@@ -1,4 +1,4 @@
-//! A member's remote procedure calls to the owner. Each call has its own connection, so a long call delays no other,
+//! A member's calls to the owner. Each call has its own connection, so a long call delays no other,
 //! and closing the connection cancels the call.
 
 use std::cell::RefCell;
@@ -288,7 +288,7 @@ impl Core {
     }
 
     /// Reads pages through the buffer pool of the owner's engine, if this process is the owner. A failure returns
-    /// `None`, so that the caller falls back on a remote call, which survives a hand-over.
+    /// `None`, so that the caller falls back on a call over the socket, which survives a hand-over.
     fn read_own(
         &self,
         pages: &[PageId],

@@ -327,7 +327,7 @@ impl Core {
         };
         while !is_closed() {
             self.note_activity();
-            let held = self.instance.remote_locks()?.held();
+            let held = self.instance.forwarded_locks()?.held();
             let returning = RejoinState {
                 origin: self.volume.origin(),
                 member_id: self.member_id,
@@ -500,8 +500,8 @@ impl Core {
         if is_member {
             self.instance.restart_readers(self.instance.is_writer());
         }
-        if let Some((remote, (_, held))) = self.instance.remote_locks().zip(reported_state) {
-            remote.resend(held);
+        if let Some((locks, (_, held))) = self.instance.forwarded_locks().zip(reported_state) {
+            locks.resend(held);
         }
         commits.link_up(self, start.branch);
         drop(commits);

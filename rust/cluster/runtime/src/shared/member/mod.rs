@@ -42,7 +42,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use aurora_engine::{Attempt, Engine, EngineConfig, EngineError, Forwarder, RemoteLocks, Stop};
+use aurora_engine::{Attempt, Engine, EngineConfig, EngineError, ForwardedLocks, Forwarder, Stop};
 use aurora_instance::instance::lock_wait::{LOCK_TIMEOUT_DEFAULT, LockWaiters};
 use aurora_instance::instance::set::{CLASS_DEFAULT, TIER_DEFAULT};
 use aurora_instance::instance::volume::{FollowedVolume, InstanceVolume};
@@ -233,7 +233,7 @@ impl Member {
         let engine = Engine::follower(
             followed,
             config,
-            RemoteLocks::new(welcome.member_id, sender.clone()),
+            ForwardedLocks::new(welcome.member_id, sender.clone()),
             branch,
         )?;
         let completions = Arc::new(CompletionQueue::new().map_err(io)?);

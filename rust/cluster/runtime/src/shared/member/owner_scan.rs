@@ -1,5 +1,5 @@
 //! Runs a grouped or sorted query on the storage nodes in the owner's process: directly if this process is the owner,
-//! and otherwise through remote procedure calls.
+//! and otherwise through calls over the socket.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

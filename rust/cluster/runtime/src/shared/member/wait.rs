@@ -169,8 +169,8 @@ impl Member {
 
     /// Abandons a lock wait without waiting for the owner's reply.
     pub fn abandon_lock_wait(&self, wait: &LockWait) {
-        if let Some(remote) = self.core.instance.remote_locks() {
-            remote.forget(wait);
+        if let Some(locks) = self.core.instance.forwarded_locks() {
+            locks.forget(wait);
         }
         self.core.lock_waiters.unregister(wait.txn);
     }
@@ -232,8 +232,8 @@ impl Core {
     }
 
     pub(super) fn cancel_lock_wait(&self, wait: &LockWait, waited: Duration) {
-        if let Some(remote) = self.instance.remote_locks() {
-            remote.time_out(wait, u64::try_from(waited.as_millis()).unwrap_or(u64::MAX));
+        if let Some(locks) = self.instance.forwarded_locks() {
+            locks.time_out(wait, u64::try_from(waited.as_millis()).unwrap_or(u64::MAX));
         }
     }
 

@@ -1,4 +1,4 @@
-//! Serves members' remote procedure calls: page reads, auto-increment ranges, and requests for the [`Service`].
+//! Serves members' calls: page reads, auto-increment ranges, and requests for the [`Service`].
 
 use std::cell::{Cell, RefCell};
 use std::io;

@@ -14,7 +14,7 @@ use aurora_page::Lsn;
 use aurora_volume::options::MemberRole;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 
-use crate::faults::RemoteReplicas;
+use crate::faults::MemberReplicas;
 use crate::shared::message::{Report, ToMember};
 use crate::shared::owner::Server;
 use crate::shared::owner::detached::DetachedCommits;
@@ -239,7 +239,7 @@ impl Subscriber for Hub {
     }
 }
 
-impl RemoteReplicas for Server {
+impl MemberReplicas for Server {
     fn names(&self) -> Vec<String> {
         let peers = self.candidates().into_iter();
         let replicas = peers.filter(|peer| peer.profile.role == MemberRole::Replica);

@@ -200,7 +200,7 @@ impl Owner {
         });
         if server.hub.presence.is_some() {
             let replicas = Arc::downgrade(&server);
-            let _ = server.cluster.parts().faults.remote.set(replicas);
+            let _ = server.cluster.parts().faults.members.set(replicas);
         }
         let acceptor = server.spawn("aurora-accept", |server| server.accept_all());
         let dir = &server.cluster.parts().storage.dir;

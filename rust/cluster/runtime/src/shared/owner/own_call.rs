@@ -1,4 +1,4 @@
-//! Lets the member in the owner's process run a request directly on its own thread, instead of as a remote call.
+//! Lets the member in the owner's process run a request directly on its own thread, instead of over the socket.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 use crate::cluster::Cluster;
 use crate::shared::owner::{Owner, Server, Stage};
 
-/// A running in-process call. A hand-over waits for it with the same timeout as for a remote call, and then closes the
+/// A running in-process call. A hand-over waits for it with the same timeout as for any member's call, and then closes the
 /// cluster even if the call is still running.
 pub struct OwnCall {
     /// Weak, so that a stalled caller does not keep the server alive after a hand-over.

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::engine::Engine;
 use crate::engine::feed::BranchUpdate;
-use crate::locks::remote::HeldLocks;
-use crate::remote::sequencer::Guest;
+use crate::forwarding::sequencer::Guest;
+use crate::locks::forwarded::HeldLocks;
 
 /// The state after which a member's feed begins.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -117,8 +117,8 @@ impl<V: Volume> Engine<V> {
         let mut valid_pages = missed.map_or(Vec::new(), |_| self.cached_heads());
         let is_unchanged = |page| missed.is_some_and(|missed| missed.binary_search(&page).is_err());
         valid_pages.retain(|head| head.lsn() <= applied && is_unchanged(head.id()));
-        if let Some(remote) = self.remote_locks() {
-            remote.lose_all();
+        if let Some(forwarded) = self.forwarded_locks() {
+            forwarded.lose_all();
         }
         let update = BranchUpdate {
             history,

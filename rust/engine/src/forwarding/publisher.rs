@@ -15,8 +15,8 @@ use aurora_redo::History;
 
 use crate::engine::Engine;
 use crate::engine::feed::Update;
-use crate::remote::admission::{Admission, FeedStart};
-use crate::remote::sequencer::Guest;
+use crate::forwarding::admission::{Admission, FeedStart};
+use crate::forwarding::sequencer::Guest;
 
 const BACKLOG_BYTES_MAX: usize = 16 << 20;
 /// A member that has missed more records than this starts with an empty cache: finding their pages would delay it.

@@ -17,7 +17,7 @@ use aurora_page::ObjectId;
 use serde::{Deserialize, Serialize};
 
 use crate::error::EngineError;
-use crate::remote::write_set::{ListedTable, RowChange, RowWrite, TableRef};
+use crate::forwarding::write_set::{ListedTable, RowChange, RowWrite, TableRef};
 use crate::txn::{Txn, WriteCursor};
 
 /// A batch ends as soon as its size exceeds this many bytes. Batches are small because the follower cannot apply

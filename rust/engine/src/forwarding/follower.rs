@@ -11,9 +11,9 @@ use crate::catalog::table_of;
 use crate::engine::Engine;
 use crate::engine::feed::{BranchUpdate, CatalogChange, MtrUpdate};
 use crate::error::{Attempt, EngineError, Stop};
+use crate::forwarding::write_set::WriteSet;
+use crate::locks::forwarded::{ForwardedLocks, LockReply, Outcome};
 use crate::locks::key_hash;
-use crate::locks::remote::{LockReply, Outcome, RemoteLocks};
-use crate::remote::write_set::WriteSet;
 use crate::txn::conflicts::Verdict;
 use crate::txn::{Commit, Txn};
 
@@ -27,8 +27,8 @@ pub struct OldestReadPoints {
 
 impl<V: Volume> Engine<V> {
     /// The locks of a follower; `None` in any other engine.
-    pub fn remote_locks(&self) -> Option<&RemoteLocks> {
-        self.locks.remote.as_ref()
+    pub fn forwarded_locks(&self) -> Option<&ForwardedLocks> {
+        self.locks.forwarded.as_ref()
     }
 
     /// Applies the next MTR of the feed. Returns the number of cached pages that it changed.
@@ -104,8 +104,8 @@ impl<V: Volume> Engine<V> {
         }
         let txn = reply.txn;
         if self
-            .remote_locks()
-            .is_some_and(|remote| remote.receive(reply))
+            .forwarded_locks()
+            .is_some_and(|forwarded| forwarded.receive(reply))
         {
             self.locks.wake(&[txn]);
         }
@@ -113,8 +113,8 @@ impl<V: Volume> Engine<V> {
 
     /// Ends every lock wait of a follower with an error.
     pub fn fail_lock_waits(&self, error: &EngineError) {
-        if let Some(remote) = self.remote_locks() {
-            self.locks.wake(&remote.fail_waits(error));
+        if let Some(forwarded) = self.forwarded_locks() {
+            self.locks.wake(&forwarded.fail_waits(error));
         }
     }
 
@@ -190,11 +190,11 @@ impl<V: Volume> Engine<V> {
         // Skip the message that releases the locks if the sequencer has already released them. Always send it after a
         // large commit, which can bypass the request queue: an earlier, cancelled lock request may then reach the
         // sequencer after the commit, and acquire a lock that nothing else would release.
-        if let Some(remote) = self
-            .remote_locks()
+        if let Some(forwarded) = self
+            .forwarded_locks()
             .filter(|_| is_released && !self.is_large(txn))
         {
-            remote.committed(txn.id());
+            forwarded.committed(txn.id());
         }
         let after = txn.newest_read();
         txn.close();

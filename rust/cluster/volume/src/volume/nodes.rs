@@ -1,6 +1,4 @@
 //! The volume's nodes: their availability, loss and replacement.
-//!
-//! A *member* here is a storage node that the manifest lists, not a process that shares the cluster.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -15,12 +13,12 @@ use aurora_store::{IDENTITY_FILE, LogError};
 
 use crate::node::Node;
 use crate::volume::log_device::{Device, join_hosts};
-use crate::volume::{EmbeddedVolume, Failure};
+use crate::volume::{ClusterVolume, Failure};
 
 /// The number of copies in a protection group.
 const COPIES: usize = 6;
 
-/// The (available, voting) member counts of the group with the fewest available members.
+/// The (available, voting) node counts of the group with the fewest available nodes.
 fn weakest_group_counts(writer: &Writer, unavailable: NodeSet) -> (usize, usize) {
     let groups = (0..writer.pgs() as u32).map(PgId);
     let counts = groups.filter_map(|pg| writer.membership(pg)).map(|pg| {
@@ -53,13 +51,13 @@ impl Outage {
     }
 }
 
-impl EmbeddedVolume {
-    /// The members that cannot be read, because they are absent, lost or unreachable.
+impl ClusterVolume {
+    /// The nodes that cannot be read, because they are absent, lost or unreachable.
     pub fn lost(&self) -> NodeSet {
         self.without(Node::is_readable)
     }
 
-    /// The members that take no part in commits, because they are lost, their WAL has failed, or a fault blocks them.
+    /// The nodes that take no part in commits, because they are lost, their WAL has failed, or a fault blocks them.
     pub fn unavailable_nodes(&self) -> NodeSet {
         self.without(Node::acknowledges)
     }
@@ -80,12 +78,12 @@ impl EmbeddedVolume {
         }
         let nodes = self.nodes();
         let qualifies = |id: NodeId| nodes.iter().any(|node| node.id() == id && holds(node));
-        let members = self.members.read();
-        let ids = members.iter().map(|info| info.id);
+        let listed = self.listed.read();
+        let ids = listed.iter().map(|info| info.id);
         ids.filter(|id| !qualifies(*id)).collect()
     }
 
-    /// The members that are excluded from quorums after a long outage of their zone. They still receive all records.
+    /// The nodes that are excluded from quorums after a long outage of their zone. They still receive all records.
     pub fn excluded(&self) -> NodeSet {
         *self.excluded.read()
     }
@@ -152,13 +150,13 @@ impl EmbeddedVolume {
     /// known to hold all of it. It names the nodes whose return may help.
     pub fn abandoned_timeline_unavailable(&self, past: &Abandoned) -> Error {
         let held_timeline = |info: &&NodeInfo| {
-            // Prefer the open node's incarnation, because a local rebuild does not update `members`.
+            // Prefer the open node's incarnation, because a local rebuild does not update `listed`.
             let rebuilt = self.node(info.id).map(|node| node.info.incarnation);
             past.complete
                 .contains(&(info.id, rebuilt.unwrap_or(info.incarnation)))
         };
-        let members = self.members.read().clone();
-        let held_timeline: NodeSet = members
+        let listed = self.listed.read().clone();
+        let held_timeline: NodeSet = listed
             .iter()
             .filter(held_timeline)
             .map(|info| info.id)
@@ -190,8 +188,8 @@ impl EmbeddedVolume {
     }
 
     fn paths_of(&self, nodes: NodeSet) -> Vec<String> {
-        let members = self.members.read();
-        let selected = members.iter().filter(|info| nodes.contains(info.id));
+        let listed = self.listed.read();
+        let selected = listed.iter().filter(|info| nodes.contains(info.id));
         selected.map(|info| info.path.clone()).collect()
     }
 
@@ -288,10 +286,10 @@ impl EmbeddedVolume {
         self.is_blocked_without(self.permanently_lost())
     }
 
-    /// The directory of a member, as the manifest names it.
+    /// The directory of a node, as the manifest names it.
     pub fn path_of(&self, id: NodeId) -> String {
-        let members = self.members.read();
-        let info = members.iter().find(|info| info.id == id);
+        let listed = self.listed.read();
+        let info = listed.iter().find(|info| info.id == id);
         info.map_or_else(|| id.to_string(), |info| info.path.clone())
     }
 
@@ -302,12 +300,12 @@ impl EmbeddedVolume {
 
     /// The nodes that the manifest lists, whether or not they are open.
     pub fn listed_nodes(&self) -> Arc<[NodeInfo]> {
-        self.members.read().clone()
+        self.listed.read().clone()
     }
 
     /// Records the nodes of a new manifest.
     pub fn set_listed_nodes(&self, nodes: &[NodeInfo]) {
-        *self.members.write() = nodes.into();
+        *self.listed.write() = nodes.into();
     }
 
     /// The open nodes, ordered by id.
@@ -322,17 +320,18 @@ impl EmbeddedVolume {
         living.cloned().collect()
     }
 
-    /// The members of a group, including those that a membership change is adding.
-    pub(crate) fn members_of(&self, pg: PgId) -> NodeSet {
+    /// The nodes of a group, including those that a membership change is adding.
+    pub(crate) fn nodes_of(&self, pg: PgId) -> NodeSet {
         self.writer.lock().recipients(pg)
     }
 
-    /// The voting members of a group that store pages.
-    pub fn full_members(&self, pg: PgId) -> NodeSet {
+    /// The voting nodes of a group that store pages.
+    pub fn full_nodes_of(&self, pg: PgId) -> NodeSet {
         let writer = self.writer.lock();
-        let members = writer.membership(pg);
-        let members = members.map_or(NodeSet::EMPTY, |m| m.nodes().difference(m.excluded_nodes()));
-        members.difference(self.tails())
+        let membership = writer.membership(pg);
+        let voting =
+            membership.map_or(NodeSet::EMPTY, |m| m.nodes().difference(m.excluded_nodes()));
+        voting.difference(self.tails())
     }
 
     /// Notifies each node's store of the groups that it does not hold. A store does not know this after an open.
@@ -340,7 +339,8 @@ impl EmbeddedVolume {
         let groups = || (0..).map(PgId).zip(&manifest.pgs);
         for node in self.nodes().iter().filter(|_| manifest.is_spread()) {
             let id = node.id();
-            let elsewhere = groups().filter(|(pg, members)| !members.holds(id) && !node.holds(*pg));
+            let elsewhere =
+                groups().filter(|(pg, membership)| !membership.holds(id) && !node.holds(*pg));
             node.store.leave(elsewhere.map(|(pg, _)| pg));
         }
     }
@@ -391,10 +391,10 @@ impl EmbeddedVolume {
     }
 
     /// Adds a node that is already in the manifest, with its WAL device.
-    pub fn add_member(&self, node: Arc<Node>, device: &Arc<Device>) {
+    pub fn add_node(&self, node: Arc<Node>, device: &Arc<Device>) {
         {
-            let mut members = self.members.write();
-            *members = members.iter().chain([&node.info]).cloned().collect();
+            let mut listed = self.listed.write();
+            *listed = listed.iter().chain([&node.info]).cloned().collect();
         }
         let mut devices = self.devices.write();
         if !devices.iter().any(|known| Arc::ptr_eq(known, device)) {
@@ -405,10 +405,10 @@ impl EmbeddedVolume {
     }
 
     /// Removes a node that has no copies and has left the manifest. Closes its WAL device unless that is shared.
-    pub fn remove_member(&self, id: NodeId) {
+    pub fn remove_node(&self, id: NodeId) {
         let keep = |info: &&NodeInfo| info.id != id;
-        let members = self.members.read().iter().filter(keep).cloned().collect();
-        *self.members.write() = members;
+        let listed = self.listed.read().iter().filter(keep).cloned().collect();
+        *self.listed.write() = listed;
         let nodes = self.nodes();
         let nodes = nodes.iter().filter(|node| node.id() != id);
         *self.nodes.write() = nodes.cloned().collect();

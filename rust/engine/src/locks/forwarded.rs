@@ -160,18 +160,18 @@ struct OpenRequest {
 }
 
 /// The locks of a follower's transactions. Requests are sent under its mutex, which keeps them in order.
-pub struct RemoteLocks {
+pub struct ForwardedLocks {
     pub(crate) follower: u32,
     pub(super) limits: PackingLimits,
     channel: Arc<dyn LockChannel>,
     txns: Mutex<FxHashMap<TxnId, TxnLocks>>,
 }
 
-impl RemoteLocks {
+impl ForwardedLocks {
     /// Creates the lock client of a follower. Its id `follower` must be below 2^24, and unique among the volume's
     /// followers that write.
-    pub fn new(follower: u32, channel: Arc<dyn LockChannel>) -> RemoteLocks {
-        RemoteLocks {
+    pub fn new(follower: u32, channel: Arc<dyn LockChannel>) -> ForwardedLocks {
+        ForwardedLocks {
             follower,
             limits: PackingLimits::default(),
             channel,

@@ -4,9 +4,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use aurora_engine::{
-    Attempt, Commit, CommitId, DirectRequest, Engine, EngineConfig, EngineError, Guest, Isolation,
-    LockChannel, LockMode, LockRequest, LockWaitPolicy, RemoteLocks, Stop, Subscriber, Table, Txn,
-    Update, WriteSet,
+    Attempt, Commit, CommitId, DirectRequest, Engine, EngineConfig, EngineError, ForwardedLocks,
+    Guest, Isolation, LockChannel, LockMode, LockRequest, LockWaitPolicy, Stop, Subscriber, Table,
+    Txn, Update, WriteSet,
 };
 use aurora_page::{DataType, Geometry, Lsn, Schema, Value, VolumeId};
 use aurora_proto::{AssignedLsns, Refused, Volume};
@@ -126,7 +126,7 @@ fn cluster_with(config: EngineConfig) -> (Db, [Follower; 2]) {
             requests: requests.clone(),
             direct: Mutex::default(),
         });
-        let locks = RemoteLocks::new(number, link.clone());
+        let locks = ForwardedLocks::new(number, link.clone());
         let mut follower = Follower {
             engine: Engine::follower(volume, db.config, locks, 0).unwrap(),
             guest: Arc::new(db.engine.guest(number, &format!("w{number}"))),

@@ -13,9 +13,14 @@ use thiserror::Error;
 use crate::catalog::table_of;
 use crate::engine::Engine;
 use crate::error::{Attempt, EngineError, Stop};
+use crate::forwarding::follower::OldestReadPoints;
+use crate::forwarding::row_stream::RowBatch;
+use crate::forwarding::write_set::{
+    CommitId, ListedTable, RowChange, RowWrite, SetRows, TableRef, WriteSet,
+};
 use crate::lock_wait::{LockWait, TxnId};
 use crate::locks::COMMIT_GATE_LOCK;
-use crate::locks::remote::{
+use crate::locks::forwarded::{
     DirectRequest, HeldLocks, LockAction, LockReply, LockRequest, Outcome, Take,
 };
 use crate::locks::{
@@ -24,11 +29,6 @@ use crate::locks::{
 };
 use crate::naming::{SCRATCH_PREFIX, check_draft_name};
 use crate::pool::read_points::{ReadPoint, ReadPoints};
-use crate::remote::follower::OldestReadPoints;
-use crate::remote::row_stream::RowBatch;
-use crate::remote::write_set::{
-    CommitId, ListedTable, RowChange, RowWrite, SetRows, TableRef, WriteSet,
-};
 use crate::schema::table::Table;
 use crate::storage::overflow::Spill;
 use crate::sync::Mutex;

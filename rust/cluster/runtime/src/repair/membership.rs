@@ -20,7 +20,7 @@ struct LockedCluster<'a> {
 impl Repair {
     /// Advances the running membership change by one step, if `handles_change` accepts its kind (moving copies, or
     /// changing zones). If none is running, first starts the one that `plan` returns.
-    pub(super) fn change_members(
+    pub(super) fn change_membership(
         &self,
         meta: &mut Meta,
         handles_change: fn(&Change) -> bool,
@@ -28,7 +28,7 @@ impl Repair {
     ) -> Result<()> {
         let (mut cluster, mut slot) = (
             LockedCluster { repair: self, meta },
-            self.member_change.lock(),
+            self.membership_change.lock(),
         );
         if slot.is_none() {
             let planned = plan(&cluster.meta.manifest);
@@ -91,12 +91,12 @@ impl Members for LockedCluster<'_> {
         self.repair.volume.lock_writer().prepare_all(next)
     }
 
-    fn set(&mut self, members: &[(PgId, Membership)]) {
+    fn set(&mut self, next: &[(PgId, Membership)]) {
         let volume = &self.repair.volume;
         let out = {
             let mut writer = volume.lock_writer();
-            for (pg, members) in members {
-                writer.set_membership(*pg, members.clone());
+            for (pg, membership) in next {
+                writer.set_membership(*pg, membership.clone());
             }
             excluded_nodes_of(&writer)
         };

@@ -18,10 +18,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::engine::Engine;
 use crate::error::{EngineError, Stop};
+use crate::forwarding::row_stream::{RowBatch, RowStream};
+use crate::forwarding::write_set::{CommitId, WriteSet};
 use crate::lock_wait::LockWait;
 use crate::locks::{COMMIT_GATE, LockWaitPolicy};
-use crate::remote::row_stream::{RowBatch, RowStream};
-use crate::remote::write_set::{CommitId, WriteSet};
 use crate::txn::{Commit, Txn};
 
 /// The most times that a commit is sent before a retryable rejection, such as `SnapshotTooOld`, reaches its caller.
