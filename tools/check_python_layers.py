@@ -20,7 +20,7 @@ PACKAGE = "aurora_engine"
 LAYERS = (
     "exceptions verifier _engine _util audit _schema _files _query history backup change_log replication status "
     "endpoints notifications faults aio console server cluster watch dbapi _sqlalchemy_async sqlalchemy django "
-    "_supervisor _local cli _hooks _compat __init__ pytest_plugin __main__"
+    "_supervisor _local cli _hooks __init__ pytest_plugin __main__"
 ).split()
 """The top-level modules and subpackages, bottom layer first."""
 

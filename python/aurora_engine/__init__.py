@@ -17,7 +17,7 @@ with au.open("data/bank") as db:
 
 from __future__ import annotations
 
-from aurora_engine import _compat, _hooks, exceptions, faults  # noqa: F401 - importing _hooks registers them
+from aurora_engine import _hooks, exceptions, faults  # noqa: F401 - importing _hooks registers them
 from aurora_engine._engine import (
     Agg,
     AsyncSavepoint,
@@ -212,5 +212,3 @@ __all__ = [
     "when",
     "zoned",
 ]
-
-_compat.install()

@@ -10,7 +10,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
-from aurora_engine.aio_reads import in_thread
+from aurora_engine.aio.reads import in_thread
 
 
 class Account(au.Row, key="id"):

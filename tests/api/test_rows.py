@@ -14,7 +14,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-from aurora_engine.rows import row_class
+from aurora_engine._schema.rows import row_class
 
 
 class Everything(au.Row, key=("region", au.desc("at"))):

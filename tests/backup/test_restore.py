@@ -19,7 +19,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-from aurora_engine import progress
+from aurora_engine._util import progress
 from tests.deadlines import extended
 from tests.interrupts import ctrl_c, is_running
 from tests.support import PATIENCE_S

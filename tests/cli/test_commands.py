@@ -12,7 +12,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine._util import progress
 from aurora_engine.cli import main
-from tests.compat.surface import commands
+from tests.compat.manual import commands
 from tests.support import PATIENCE_S
 
 

@@ -124,17 +124,6 @@ def test_a_generated_password_stays_out_of_the_log_file(tmp_path: Path, flags, p
     assert not any(password in log.read_text() for password in re.findall(r"admin is (\w+)", output.read_text()))
 
 
-def test_a_variable_lets_sighup_end_the_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("AURORA_SIGHUP", "stop")
-    # Under nohup, the server would inherit that the signal is ignored.
-    inherited = signal.signal(signal.SIGHUP, signal.SIG_DFL)
-    try:
-        with serving(tmp_path / "shop", "--trust") as served:
-            assert served.stop(signal.SIGHUP) == -signal.SIGHUP
-    finally:
-        signal.signal(signal.SIGHUP, inherited)
-
-
 def test_a_program_reloads_its_server(tmp_path: Path) -> None:
     with au.open(memory=True) as db, db.serve(port=0, password=PASSWORD, **self_signed(tmp_path)) as server:
         with connect(server.url, password=PASSWORD, sslmode="require") as earlier:

@@ -8,7 +8,6 @@ from __future__ import annotations
 import json
 import multiprocessing
 import os
-import pickle
 import signal
 import sys
 import tarfile
@@ -17,7 +16,7 @@ import time
 from pathlib import Path
 
 import aurora_engine as au
-from tests.compat import sample, surface
+from tests.compat import manual, sample
 
 
 def write_and_die(path: Path) -> None:
@@ -54,26 +53,6 @@ def write_backups(folder: Path) -> None:
             db.backup_now()
 
 
-def pickles() -> dict[str, object]:
-    errors = [getattr(au.exceptions, name) for name in dir(au.exceptions)]
-    errors = [one for one in errors if isinstance(one, type) and issubclass(one, au.AuroraError)]
-    with au.open(memory=True) as db:
-        sample.write(db)
-        db.failover()
-        orders = db.table("orders", sample.Order)
-        try:
-            with db.transaction() as tx:
-                tx.insert(orders, sample.ORDERS[0])
-        except au.exceptions.DuplicateKey as error:
-            raised = error
-        return {
-            "row": db.get(orders, 1),
-            "raised": raised,
-            "errors": {one.__name__: one("a message") for one in errors},
-            "records": [db.status(), db.events(), db.snapshots(), db.backtrack_window, db.analyze(orders)],
-        }
-
-
 def main(release: Path) -> None:
     release.mkdir(parents=True)
     with tempfile.TemporaryDirectory() as folder:
@@ -82,9 +61,7 @@ def main(release: Path) -> None:
         for path in Path(folder).iterdir():
             with tarfile.open(release / f"{path.name}.tar.xz", "w:xz") as archive:
                 archive.add(path, ".")
-    (release / "objects.pickle").write_bytes(pickle.dumps(pickles()))
-    api = {"modules": surface.modules(), "commands": surface.commands()}
-    (release / "api.json").write_text(json.dumps(api) + "\n")
+    (release / "manual.json").write_text(json.dumps(manual.shown()) + "\n")
 
 
 if __name__ == "__main__":

@@ -1,7 +1,6 @@
 """Finds and unpacks the stored releases. Release 0.1 is commit 6fd96ab, 0.2 is dcfaccb2, and 0.3 is 45c3b278.
 
-Releases 0.2 and 0.3 have only their API and flags. Those of 0.2 come from its Python source and its extension's stub.
-The samples of formats 2 to 14 cover what they store.
+The samples of formats 2 to 14 cover what 0.2 and 0.3 store. From 0.3 on, the names in the manual are stored.
 """
 
 import tarfile
@@ -9,9 +8,10 @@ from pathlib import Path
 
 import pytest
 
-ALL_RELEASES = sorted((Path(__file__).parents[1] / "data" / "releases").iterdir())
-# The releases that have clusters, backups and pickles.
-RELEASES = [release for release in ALL_RELEASES if (release / "objects.pickle").exists()]
+_STORED = Path(__file__).parents[1] / "data" / "releases"
+MANUALS = sorted(_STORED.glob("*/manual.json"))
+# The releases that have clusters and backups.
+RELEASES = sorted({archive.parent for archive in _STORED.glob("*/*.tar.xz")})
 # Clusters of format version 2, which has a WAL for each zone.
 FORMAT_2 = Path(__file__).parents[1] / "data" / "formats" / "2"
 # A cluster and its backup of format version 3, which stores loaded rows in column runs.
@@ -55,7 +55,7 @@ FORMAT_13 = FORMAT_2.with_name("13")
 FORMAT_14 = FORMAT_2.with_name("14")
 # Clusters of feature level 17. The test that opens a sample has the function that made it.
 FORMAT_15 = FORMAT_2.with_name("15")
-each_api = pytest.mark.parametrize("release", ALL_RELEASES, ids=lambda path: path.name)
+each_manual = pytest.mark.parametrize("shown", MANUALS, ids=lambda path: path.parent.name)
 each_release = pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 
 

@@ -23,8 +23,8 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
-from aurora_engine.numpy_columns import to_numpy
-from aurora_engine.progress import late_bar
+from aurora_engine._query.numpy import to_numpy
+from aurora_engine._util.progress import late_bar
 from tests.interrupts import ctrl_c
 from tests.support import PATIENCE_S
 

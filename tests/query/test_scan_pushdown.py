@@ -15,7 +15,7 @@ import pytest
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
-from aurora_engine.progress import LateBar
+from aurora_engine._util.progress import LateBar
 
 if TYPE_CHECKING:
     pass

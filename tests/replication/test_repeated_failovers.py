@@ -31,9 +31,8 @@ from pathlib import Path
 import pytest
 
 import aurora_engine as au
-from aurora_engine import col
+from aurora_engine import Isolation, col
 from aurora_engine import exceptions as ex
-from aurora_engine.isolation import Isolation
 from aurora_engine.status import Event
 from tests.support import PATIENCE_S, count, eventually
 

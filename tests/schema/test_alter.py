@@ -10,7 +10,8 @@ from typing import Annotated, Any
 import pytest
 
 import aurora_engine as au
-from aurora_engine import exceptions, tables
+from aurora_engine import exceptions
+from aurora_engine.cluster import tables
 
 
 class Account(au.Row, key="id"):

@@ -15,7 +15,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 import aurora_engine as au
 from aurora_engine import col
 from aurora_engine import exceptions as ex
-from aurora_engine.rules import OnDelete
+from aurora_engine._schema.constraints import OnDelete
 from tests.spilling import THRESHOLDS
 
 

@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, ClassVar
 
 import aurora_engine as au
+from aurora_engine import Isolation
 from aurora_engine import exceptions as ex
-from aurora_engine.isolation import Isolation
 
 LEVELS: tuple[Isolation, ...] = ("read committed", "snapshot", "serializable")
 

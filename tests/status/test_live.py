@@ -20,7 +20,7 @@ from rich.console import Console
 import aurora_engine as au
 from aurora_engine.__main__ import main
 from aurora_engine.exceptions import AuroraError
-from aurora_engine.live import SOCKET, look
+from aurora_engine.status.server import SOCKET, fetch_status
 from aurora_engine.watch import watch
 from tests.deadlines import command_with
 from tests.support import PATIENCE_S, eventually, not_rebuilt, remove
@@ -149,14 +149,14 @@ def test_a_socket_that_was_left_is_replaced(cluster_dir: Path) -> None:
     ) as owner:
         assert owner.stdout is not None
         assert owner.stdout.readline() == b"open\n"
-        seen = look(cluster_dir)
+        seen = fetch_status(cluster_dir)
         assert seen is not None
         assert seen["pid"] == owner.pid
         owner.send_signal(signal.SIGKILL)
     assert (cluster_dir / SOCKET).exists()
-    assert look(cluster_dir) is None
+    assert fetch_status(cluster_dir) is None
     with au.open(cluster_dir):
-        seen = look(cluster_dir)
+        seen = fetch_status(cluster_dir)
         assert seen is not None
         assert seen["pid"] == os.getpid()
         assert stat.S_IMODE((cluster_dir / SOCKET).stat().st_mode) == 0o600
@@ -168,22 +168,22 @@ def test_long_names_forgotten_clusters_and_places_that_are_none(
     home = tmp_path / ("d" * 120) / "cluster"
     home.parent.mkdir()
     db = au.open(home)
-    assert look(home) is not None
+    assert fetch_status(home) is not None
     # The thread that answers keeps no cluster open.
     del db
-    assert look(home) is None
+    assert fetch_status(home) is None
     assert not (home / SOCKET).exists()
-    assert look(tmp_path / "nothing") is None
+    assert fetch_status(tmp_path / "nothing") is None
     assert main(["status", str(tmp_path / "nothing")]) == 2
     assert main(["status", "--watch", str(tmp_path / "nothing")]) == 2
     # Somebody who is there and says nothing.
-    monkeypatch.setattr("aurora_engine.live._PATIENCE_S", 0.05)
+    monkeypatch.setattr("aurora_engine.status.server._PATIENCE_S", 0.05)
     with socket.socket(socket.AF_UNIX) as silent:
         monkeypatch.chdir(tmp_path)
         silent.bind(SOCKET)
         silent.listen()
         with pytest.raises(AuroraError, match="did not respond within"):
-            look(tmp_path)
+            fetch_status(tmp_path)
 
 
 def test_watching_ends_after_its_looks(cluster_dir: Path) -> None:
@@ -201,7 +201,7 @@ def test_a_fork_leaves_the_socket_of_its_parent(cluster_dir: Path) -> None:
             db.close()
             os._exit(0)
         assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 0
-        assert look(cluster_dir) is not None
+        assert fetch_status(cluster_dir) is not None
 
 
 @pytest.mark.parametrize("is_terminal", [True, False])

@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 
 import aurora_engine as au
-from aurora_engine.metrics import metrics_of
+from aurora_engine.status.metrics import metrics_of
 from tests.support import PATIENCE_S
 
 SEGMENT = 1 << 20

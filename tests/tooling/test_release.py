@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.compat.releases import ALL_RELEASES
+from tests.compat.releases import MANUALS
 from tools.check_wheel import CheckError, check_extension, missing_symbols
 
 ROOT = Path(__file__).parents[2]
@@ -19,8 +19,8 @@ def test_the_version_has_upgrade_notes():
     assert version.rpartition(".")[0] in DOCUMENTED
 
 
-def test_the_api_of_each_earlier_release_is_stored():
-    assert set(DOCUMENTED[1:]) <= {release.name for release in ALL_RELEASES}
+def test_the_names_in_the_manual_of_the_previous_release_are_stored():
+    assert DOCUMENTED[1] in {shown.parent.name for shown in MANUALS}
 
 
 def test_the_manifest_names_the_image_of_the_newest_release():

@@ -9,9 +9,8 @@ from typing import Any
 import pytest
 
 import aurora_engine as au
-from aurora_engine import col
+from aurora_engine import Isolation, col
 from aurora_engine import exceptions as ex
-from aurora_engine.isolation import Isolation
 
 JOBS = 200
 every_level = pytest.mark.parametrize("isolation", ["read committed", "snapshot", "serializable"])

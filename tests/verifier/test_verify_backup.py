@@ -13,7 +13,7 @@ import pytest
 
 import aurora_engine as au
 from aurora_engine import exceptions as ex
-from aurora_engine.digest import digests
+from aurora_engine.backup.digest import digests
 from aurora_engine.verifier.backup.packed import unpack
 from aurora_engine.verifier.backup.reader import Backup
 from aurora_engine.verifier.checked import Checks

@@ -15,8 +15,6 @@ from aurora_engine.exceptions import InvalidOption
 
 LOG_VARIABLE = "AURORA_LOG_PATH"
 """Tells a child process the name of the log that it inherits as standard error. The file may have been renamed."""
-HANGUP_VARIABLE = "AURORA_SIGHUP"
-"""If this variable is ``stop``, SIGHUP ends the process."""
 _STDOUT, _STDERR = 1, 2
 
 
@@ -46,8 +44,7 @@ def handle_hangups(log_file: str | None) -> None:
         _process.registered.enter_context(on_reload("the log file", _reopen_log))
         _process.thread = threading.Thread(target=_reload_on_request, name="aurora-reload", daemon=True)
         _process.thread.start()
-    if os.environ.get(HANGUP_VARIABLE) != "stop":
-        signal.signal(signal.SIGHUP, lambda *_: request_reload())
+    signal.signal(signal.SIGHUP, lambda *_: request_reload())
 
 
 def request_reload() -> None:

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import datetime as dt
-from dataclasses import dataclass, fields
+from dataclasses import dataclass
 from typing import Any, Protocol
 
 from aurora_engine._util import html
@@ -117,11 +117,6 @@ class InstanceStatus:
     """Its buffer pool."""
     direct_bytes: int = 0
     """The bytes of loads and commits that it has sent to storage servers while another process was the owner."""
-
-    def __setstate__(self, state: list[Any]) -> None:
-        # The pickles of release 1 end before `direct_bytes`.
-        for field, value in zip(fields(self), [*state, 0], strict=False):
-            object.__setattr__(self, field.name, value)
 
 
 @dataclass(frozen=True, slots=True)
@@ -241,12 +236,6 @@ class Status:
     """An alarm: the folders in which nodes keep records that a recovery has missed, and that may hold acknowledged
     commits. ``au.open(folder, salvage=True, read_only=True)`` reads one, and removing it ends the alarm. In a
     distributed cluster, the node's ``HOST:PORT:`` precedes the path."""
-
-    def __setstate__(self, state: list[Any]) -> None:
-        # The pickles of release 1 end before `history_bytes`.
-        defaults = [field.default for field in fields(self)[len(state) :]]
-        for field, value in zip(fields(self), [*state, *defaults], strict=False):
-            object.__setattr__(self, field.name, value)
 
     @property
     def live_bytes(self) -> int | None:
