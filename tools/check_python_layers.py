@@ -2,8 +2,9 @@
 """Checks that imports in the Python package point one way.
 
 A module may import from its own layer and from the layers listed before it, and no modules may import each other in
-a cycle. Every import statement counts, also under `TYPE_CHECKING` and inside functions. `_engine.pyi` is not read: it
-describes the extension module, which imports only the exceptions.
+a cycle. So the core imports none of the tools. Every import counts, also under `TYPE_CHECKING`, inside functions and
+through `import_module`. `_engine.pyi` is not read: it describes the extension module, which imports only the
+exceptions.
 
 Usage: tools/check_python_layers.py [ROOT]. It prints one line per violation and exits with 1 if there is any.
 """
@@ -14,15 +15,25 @@ import ast
 import sys
 from collections.abc import Collection, Iterator
 from graphlib import CycleError, TopologicalSorter
+from importlib.util import resolve_name
 from pathlib import Path
 
 PACKAGE = "aurora_engine"
-LAYERS = (
-    "exceptions verifier _engine _util audit _schema _files _query history backup change_log replication status "
-    "endpoints notifications faults aio console server cluster watch dbapi _sqlalchemy_async sqlalchemy django "
-    "_supervisor _local cli _hooks __init__ pytest_plugin __main__"
+CORE = (
+    "exceptions _engine _util audit _schema _files _query history backup change_log replication status endpoints "
+    "notifications faults aio cluster _hooks"
 ).split()
+"""What an open cluster is made of."""
+TOOLS = ["verifier", "_http", "console", "server"]
+"""What checks or serves a cluster."""
+FRONT = (
+    "api watch dbapi _sqlalchemy_async sqlalchemy django _supervisor _local cli __init__ pytest_plugin __main__"
+).split()
+"""`api` joins the core and the tools into the public `Cluster`. The others use that."""
+LAYERS = CORE + TOOLS + FRONT
 """The top-level modules and subpackages, bottom layer first."""
+INDEPENDENT = {"verifier": ("verifier", "exceptions")}
+"""The layers that may import only these. The verifier must share no code with what it checks."""
 
 
 def layer_of(module: str) -> str:
@@ -39,6 +50,9 @@ def imports_of(path: Path, package: str, modules: Collection[str]) -> Iterator[t
             anchor = package.rsplit(".", node.level - 1)[0] if node.level else None
             base = ".".join(filter(None, (anchor, node.module)))
             targets = {name if (name := f"{base}.{alias.name}") in modules else base for alias in node.names}
+        elif isinstance(node, ast.Call) and ast.unparse(node.func).endswith(("import_module", "__import__")):
+            names = [first.value for first in node.args[:1] if isinstance(first, ast.Constant)]
+            targets = {resolve_name(name, package) for name in names if isinstance(name, str)}
         else:
             continue
         yield from ((node.lineno, target) for target in sorted(targets) if target.partition(".")[0] == PACKAGE)
@@ -58,7 +72,7 @@ def violations(root: Path) -> Iterator[str]:
     for module, path in paths.items():
         layer, shown = layer_of(module), path.relative_to(root)
         if layer not in LAYERS:
-            yield f"{shown}: {layer} is not a known layer; add it to LAYERS"
+            yield f"{shown}: {layer} is not a known layer; add it to CORE, TOOLS or FRONT"
             continue
         for line, target in imports_of(path, ".".join(path.parent.relative_to(source).parts), modules):
             graph.add(module, target)
@@ -66,6 +80,8 @@ def violations(root: Path) -> Iterator[str]:
                 yield f"{shown}:{line}: {target} is not a module of the package; import from the current path"
             elif layer_of(target) in LAYERS[LAYERS.index(layer) + 1 :]:
                 yield f"{shown}:{line}: {layer} imports {target}, which is in a higher layer"
+            elif layer_of(target) not in INDEPENDENT.get(layer, LAYERS):
+                yield f"{shown}:{line}: {layer} imports {target}, but must stay independent"
     try:
         graph.prepare()
     except CycleError as error:

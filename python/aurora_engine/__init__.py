@@ -65,6 +65,12 @@ from aurora_engine.aio import Aio
 from aurora_engine.aio.change_log import AsyncChangeStream
 from aurora_engine.aio.notifications import AsyncListener
 from aurora_engine.aio.reads import AsyncScan, AsyncView
+from aurora_engine.api import Cluster
+from aurora_engine.api.drill import drill
+from aurora_engine.api.drop import drop_cluster
+from aurora_engine.api.open import open  # noqa: A004 - `au.open` is meant
+from aurora_engine.api.restore import RestoredCluster, RestoreProof, restore
+from aurora_engine.api.verify import verify
 from aurora_engine.backup import (
     Backups,
     BackupSnapshot,
@@ -78,13 +84,7 @@ from aurora_engine.backup import (
     copy_snapshot,
     explain_restore,
 )
-from aurora_engine.backup.verify import verify
 from aurora_engine.change_log import ChangeBatch, ChangeLog, ChangeStream, LoggedCommit, RowChange, TableChange
-from aurora_engine.cluster import Cluster
-from aurora_engine.cluster.drill import drill
-from aurora_engine.cluster.drop import drop_cluster
-from aurora_engine.cluster.open import open  # noqa: A004 - `au.open` is meant
-from aurora_engine.cluster.restore import RestoredCluster, RestoreProof, restore
 from aurora_engine.cluster.schema_editor import SchemaEditor
 from aurora_engine.endpoints import Endpoint, Failover, Reader
 from aurora_engine.exceptions import (

@@ -27,9 +27,9 @@ from sqlalchemy.exc import ArgumentError
 
 from aurora_engine import dbapi
 from aurora_engine._sqlalchemy_async import AsyncConnection
+from aurora_engine.api import Cluster
+from aurora_engine.api.open import open as open_cluster
 from aurora_engine.backup import read_encryption_key
-from aurora_engine.cluster import Cluster
-from aurora_engine.cluster.open import open as open_cluster
 
 _Processor = Callable[[Any], Any]
 

@@ -17,7 +17,7 @@ from rich.table import Column, Table
 from rich.text import Text
 
 from aurora_engine._util.text import plural, printable
-from aurora_engine.cluster.open import open as open_cluster
+from aurora_engine.api.open import open as open_cluster
 from aurora_engine.status import size
 from aurora_engine.status.server import live_status
 

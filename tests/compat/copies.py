@@ -34,7 +34,7 @@ def brought_back(old: Path, way: str) -> Iterator[au.Cluster]:
     """Opens a writable cluster that has got the state of an old one in one of the ``WAYS_BACK``."""
     backup, copy = old.with_name("backup"), old.with_name("copy")
     # An earlier release would have made these, so nothing is converted yet.
-    with mock.patch("aurora_engine.cluster.open.upgrade_catalog"), au.open(old, backup=backup) as db:
+    with mock.patch("aurora_engine.api.open.upgrade_catalog"), au.open(old, backup=backup) as db:
         db.snapshot("old")
         db.backup_now()
         if way.startswith("promotion"):

@@ -136,7 +136,7 @@ def test_a_unique_index_that_now_has_duplicates_takes_no_new_keys(outdated, capl
 
 @pytest.mark.parametrize("statement", ["REINDEX TABLE t", "REINDEX SCHEMA public", "REINDEX DATABASE aurora"])
 def test_reindex_rebuilds_what_the_open_has_left(outdated, monkeypatch, statement):
-    monkeypatch.setattr("aurora_engine.cluster.open.upgrade_catalog", lambda *_, **__: None)
+    monkeypatch.setattr("aurora_engine.api.open.upgrade_catalog", lambda *_, **__: None)
     with au.open(outdated) as db:
         db.sql("TRUNCATE u")
         db.sql("INSERT INTO u VALUES (1, 'a')")

@@ -13,10 +13,9 @@ from urllib.parse import urlsplit
 import pytest
 
 import aurora_engine as au
-from aurora_engine import console
+from aurora_engine import _http, console
 from aurora_engine._util.reload import reload_all
 from aurora_engine.cli import main
-from aurora_engine.console import web
 from aurora_engine.console.api import Api
 from aurora_engine.exceptions import InvalidOption
 from tests.console.client import PASSWORD, Client
@@ -103,13 +102,13 @@ def test_bad_input_gets_a_clear_error(admin: Client) -> None:
         assert admin.try_post(path, **body).status == 404, (path, body)
     assert admin.try_get("metrics?after=yesterday").status == 400
     assert admin.try_get("failover").status == 405
-    assert admin.request("POST", "/api/sql", b"", {"Content-Length": str(web.BODY_BYTES_MAX + 1)}).status == 413
+    assert admin.request("POST", "/api/sql", b"", {"Content-Length": str(_http.BODY_BYTES_MAX + 1)}).status == 413
     assert admin.request("POST", "/api/sql", b"", {"Content-Length": "-1"}).status == 411
     assert admin.rows("SELECT count(*) FROM secret") == [["2"]]
 
 
 def test_silent_connections_do_not_keep_users_out(admin: Client, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(web, "CONNECTIONS_MAX", 8)
+    monkeypatch.setattr(_http, "CONNECTIONS_MAX", 8)
     with ExitStack() as stack:
         silent = [stack.enter_context(socket.create_connection(address_of(admin), PATIENCE_S)) for _ in range(20)]
         assert admin.get("session")["user"] == "admin"

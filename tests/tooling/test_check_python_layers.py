@@ -45,6 +45,8 @@ def test_downward_imports_pass(tmp_path):
         "from ..cluster import ddl",
         "if TYPE_CHECKING:\n    from aurora_engine.cluster import Cluster",
         "def late():\n    from aurora_engine.cluster import Cluster",
+        "def late():\n    return importlib.import_module('aurora_engine.cluster')",
+        "def late():\n    return import_module('..cluster', __package__)",
     ],
 )
 def test_an_upward_import_fails(tmp_path, text):
@@ -52,6 +54,20 @@ def test_an_upward_import_fails(tmp_path, text):
     assert status == 1
     assert "status/metrics.py" in output
     assert "higher layer" in output
+
+
+@pytest.mark.parametrize("tool", ["server", "console", "verifier", "_http", "api", "cli"])
+def test_the_core_imports_no_tool_even_in_a_function(tmp_path, tool):
+    files = {tool: "", "cluster/ddl": f"def late():\n    from aurora_engine import {tool}"}
+    status, output = check(package(tmp_path, files))
+    assert status == 1
+    assert f"cluster imports aurora_engine.{tool}, which is in a higher layer" in output
+
+
+def test_the_verifier_imports_nothing_of_the_engine(tmp_path):
+    status, output = check(package(tmp_path, {"verifier": "from aurora_engine import _engine"}))
+    assert status == 1
+    assert "must stay independent" in output
 
 
 def test_a_cycle_within_a_layer_fails(tmp_path):

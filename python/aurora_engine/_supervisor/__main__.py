@@ -16,7 +16,7 @@ from aurora_engine._supervisor.channel import Channel
 from aurora_engine._supervisor.hangup import request_reload
 from aurora_engine._supervisor.instance import InstanceOptions, open_instance, open_worker, prepare_process
 from aurora_engine._util.text import for_commands
-from aurora_engine.cluster import Cluster
+from aurora_engine.api import Cluster
 from aurora_engine.exceptions import AuroraError
 from aurora_engine.server.options import ServerOptions
 from aurora_engine.server.probe import Probe

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 
-from aurora_engine.cluster import Cluster
+from aurora_engine.api import Cluster
 from aurora_engine.exceptions import AuroraError
 from aurora_engine.status import Event
 

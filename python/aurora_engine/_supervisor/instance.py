@@ -22,9 +22,9 @@ from aurora_engine._util.paths import file_path
 from aurora_engine._util.process_kind import opening_as
 from aurora_engine._util.text import for_commands, printable, printable_lines
 from aurora_engine._util.urls import is_url
+from aurora_engine.api import Cluster
+from aurora_engine.api.open import open as open_cluster
 from aurora_engine.backup import read_encryption_key
-from aurora_engine.cluster import Cluster
-from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import (
     AlreadyOpen,
     AuroraError,

@@ -1,7 +1,7 @@
 """Backups in an object store: their status, contents and restore plans.
 
-``alerts`` reports a faulty backup, ``digest`` computes table digests, and ``verify`` runs the independent verifier.
-``aurora_engine.restore`` and ``aurora_engine.drill`` create clusters, so they are in the ``cluster`` package.
+``alerts`` reports a faulty backup, and ``digest`` computes table digests. ``aurora_engine.restore``, ``drill`` and
+``verify`` are in the package ``api``.
 """
 
 from __future__ import annotations

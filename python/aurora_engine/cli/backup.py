@@ -9,8 +9,9 @@ from dataclasses import asdict
 from pathlib import Path
 
 from aurora_engine._util.paths import location
+from aurora_engine.api.restore import restore
+from aurora_engine.api.verify import verify
 from aurora_engine.backup import backups, key_of_backup
-from aurora_engine.backup.verify import verify
 from aurora_engine.cli.common import (
     POINT,
     Commands,
@@ -28,7 +29,6 @@ from aurora_engine.cli.common import (
     show,
     shows_progress,
 )
-from aurora_engine.cluster.restore import restore
 from aurora_engine.exceptions import AuroraError, BackupWarning
 
 _DAMAGED = 1

@@ -18,9 +18,9 @@ from aurora_engine._util.process_kind import opening_as
 from aurora_engine._util.progress import time_progress
 from aurora_engine._util.text import printable_lines
 from aurora_engine._util.urls import TLS_VARIABLE, is_url
+from aurora_engine.api import Cluster
+from aurora_engine.api.open import open as open_cluster
 from aurora_engine.backup import read_encryption_key
-from aurora_engine.cluster import Cluster
-from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import AlreadyOpen, InvalidOption
 
 Commands: TypeAlias = "argparse._SubParsersAction[argparse.ArgumentParser]"  # noqa: SLF001 - it has no public name

@@ -6,8 +6,8 @@ import argparse
 import dataclasses
 import os
 
+from aurora_engine.api import Cluster
 from aurora_engine.cli.common import Commands, add_audit_log, add_command, add_directory, add_output, operating, show
-from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import InvalidOption
 
 

@@ -8,6 +8,7 @@ from typing import Any
 from aurora_engine._files.options import FileOptions
 from aurora_engine._schema.types import annotation_of
 from aurora_engine._util.urls import is_url
+from aurora_engine.api import Cluster
 from aurora_engine.cli.common import (
     PLACE,
     Commands,
@@ -21,7 +22,6 @@ from aurora_engine.cli.common import (
     show,
     shows_progress,
 )
-from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import InvalidOption
 
 

@@ -25,6 +25,7 @@ from aurora_engine._supervisor.instance import (
 from aurora_engine._supervisor.supervisor import Supervisor
 from aurora_engine._util.arguments import REPLICAS_MAX, check_number
 from aurora_engine._util.urls import TLS_VARIABLE, is_url, tls_directory
+from aurora_engine.api import Cluster
 from aurora_engine.cli.common import (
     Commands,
     add_command,
@@ -38,7 +39,6 @@ from aurora_engine.cli.common import (
     opener,
     show,
 )
-from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.shared import WRITERS_MAX
 from aurora_engine.exceptions import AlreadyOpen, InvalidOption
 from aurora_engine.server import Server

@@ -14,6 +14,7 @@ from typing import Any
 from aurora_engine._util.arguments import seconds_of
 from aurora_engine._util.text import printable
 from aurora_engine._util.urls import is_url, tls_directory
+from aurora_engine.api import Cluster
 from aurora_engine.cli.common import (
     Commands,
     add_command,
@@ -25,7 +26,6 @@ from aurora_engine.cli.common import (
     opener,
     show,
 )
-from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import AuroraError, MissingExtra, QuorumLost
 from aurora_engine.status.server import background_problems, live_status, problems_of, view_of
 from aurora_engine.status.survey import survey

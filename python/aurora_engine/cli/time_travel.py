@@ -9,6 +9,7 @@ from dataclasses import asdict
 from aurora_engine._util.paths import location
 from aurora_engine._util.progress import time_progress
 from aurora_engine._util.text import printable
+from aurora_engine.api import Cluster
 from aurora_engine.backup import read_encryption_key
 from aurora_engine.cli.common import (
     POINT,
@@ -24,7 +25,6 @@ from aurora_engine.cli.common import (
     show,
     shows_progress,
 )
-from aurora_engine.cluster import Cluster
 from aurora_engine.exceptions import InvalidOption
 
 

@@ -16,6 +16,8 @@ from typing import Any
 from aurora_engine._util.arguments import seconds_of
 from aurora_engine._util.text import for_commands, printable
 from aurora_engine._util.urls import tls_directory
+from aurora_engine.api import Cluster
+from aurora_engine.api.open import open as open_cluster
 from aurora_engine.cli.common import (
     Commands,
     add_command,
@@ -25,8 +27,6 @@ from aurora_engine.cli.common import (
     encryption_key,
     show,
 )
-from aurora_engine.cluster import Cluster
-from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import AuroraError, InvalidOption
 from aurora_engine.status.survey import survey
 

@@ -1,8 +1,8 @@
-"""The ``Cluster`` class, and the functions that open, restore and drop clusters.
+"""``ClusterCore``: what an open cluster does without the tools that serve it.
 
-Transactions, pages and quorums are implemented in Rust. ``Cluster`` adds independent mixins on top: ``tables``,
-``ddl``, ``objects``, ``functions``, ``indexes``, ``writes``, ``time_travel``, ``backups``, ``regions`` and ``serve``.
-The modules ``open``, ``restore``, ``drill`` and ``drop`` use ``Cluster``, so this module must not import them.
+Transactions, pages and quorums are implemented in Rust. ``ClusterCore`` adds independent mixins on top: ``tables``,
+``ddl``, ``objects``, ``functions``, ``indexes``, ``writes``, ``time_travel``, ``backups`` and ``regions``. The servers
+and the console build on it, and the package ``api`` joins them with it into the public ``Cluster``.
 """
 
 from __future__ import annotations
@@ -25,7 +25,6 @@ from aurora_engine.cluster.indexes import Indexing
 from aurora_engine.cluster.instance_classes import instance
 from aurora_engine.cluster.mysql_source import MySqlFollowing
 from aurora_engine.cluster.objects import Objects
-from aurora_engine.cluster.serve import Serving
 from aurora_engine.cluster.shared import TIER_MAX
 from aurora_engine.cluster.tables import Tables
 from aurora_engine.cluster.time_travel import TimeTravel
@@ -34,31 +33,25 @@ from aurora_engine.endpoints import Endpoint, Endpoints, Failover, Reader, failo
 from aurora_engine.exceptions import AuroraError
 from aurora_engine.faults import Faults
 from aurora_engine.status import Event, NodeStatus, Status, status_of
-from aurora_engine.status.metrics import Metric, MetricsServer, metrics_of
+from aurora_engine.status.metrics import Metric, metrics_of
 from aurora_engine.status.server import StatusServer
 
 _MAKING = threading.Lock()
 """Guards attributes that are created on first use and shared by all threads."""
 
 
-class Cluster(
-    Writing, Tables, Definitions, Objects, Functions, Indexing, TimeTravel, BackupControl, MySqlFollowing, Serving
+class ClusterCore(
+    Writing, Tables, Definitions, Objects, Functions, Indexing, TimeTravel, BackupControl, MySqlFollowing
 ):
-    """An open cluster. It is a context manager, and any number of threads and event loops can share it."""
+    """An open cluster, without the methods that start servers."""
 
     _aio: Aio[Self] | None = None
     _endpoints: Endpoints | None = None
     _faults: Faults | None = None
     _status_server: StatusServer | None = None
-    _metrics_servers: tuple[MetricsServer, ...] = ()
 
     def close(self) -> None:
-        """Closes the cluster and releases its directory lock. Acknowledged commits are already durable.
-
-        It waits up to ten seconds for the backup, and issues a ``BackupWarning`` if that is faulty or lacks commits.
-        The owner of a shared cluster hands it over to another process.
-        """
-        self._stop_servers()
+        """Stops the background work, and closes the engine."""
         self._stop_following()
         alerts, self._backup_alerts = self._backup_alerts, None
         if alerts is not None:
@@ -67,9 +60,6 @@ class Cluster(
             self._drills.stop()
         if self._status_server is not None:
             self._status_server.close()
-        for server in self._metrics_servers:
-            server.close()
-        self._metrics_servers = ()
         super().close()
         audit.detach(self)
         if self._faults is not None:
@@ -262,24 +252,15 @@ class Cluster(
         """Returns the current value of every metric, under Aurora's name if Aurora has one."""
         return metrics_of(self)
 
-    def serve_metrics(self, port: int = 9187, *, address: str = "127.0.0.1") -> MetricsServer:
-        """Serves the metrics to Prometheus until the server or the cluster closes. Needs the ``metrics`` extra.
-
-        Args:
-            port: The port to listen on, or 0 for any free port.
-            address: The address to listen on. The default accepts local connections only.
-
-        Raises:
-            InvalidOption: ``prometheus-client`` is not installed.
-        """
-        server = MetricsServer(self, port, address)
-        with _MAKING:
-            self._metrics_servers += (server,)
-        return server
-
     def events(self) -> list[Event]:
         """Returns the latest 1,000 events of instances and storage, oldest first. Events survive a restart."""
         return [Event(**event) for event in self._events()]
+
+    def _set_recording(self, audit_log: str | os.PathLike[str] | None, *, statement_stats: bool) -> None:
+        if audit_log is not None:
+            audit.attach(self, audit_log)
+        if not statement_stats:
+            self._turn_statement_stats_off()
 
     def __repr__(self) -> str:
         return f"<Cluster {self.path or 'in memory'}{' (closed)' if self.closed else ''}>"

@@ -8,13 +8,13 @@ import socket
 from collections.abc import Callable
 from contextlib import AbstractContextManager, closing, nullcontext, suppress
 from http import HTTPStatus
-from typing import Any, cast
+from typing import Any
 
-from aurora_engine import _engine, audit
+from aurora_engine import audit
+from aurora_engine.cluster import ClusterCore
 from aurora_engine.console import overview
 from aurora_engine.console.errors import ApiError
 from aurora_engine.console.instances import READ_S, Address, receive, send
-from aurora_engine.console.operated import Operated
 from aurora_engine.console.preview import may_differ, preview
 from aurora_engine.console.roles import role_in
 from aurora_engine.exceptions import (
@@ -43,7 +43,7 @@ class Agent:
     """Each public method but ``answer`` is an operation of ``Instance.call``."""
 
     def __init__(
-        self, db: Operated, adopt: Callable[[int, Address], None], open_worker: Callable[[], Operated] | None
+        self, db: ClusterCore, adopt: Callable[[int, Address], None], open_worker: Callable[[], ClusterCore] | None
     ) -> None:
         """``adopt`` hands a socket to the PostgreSQL server. ``open_worker`` opens a handle that may write."""
         self._db, self._adopt, self._open_worker = db, adopt, open_worker
@@ -79,9 +79,9 @@ class Agent:
 
     def audit(self, event: str, outcome: str, fields: dict[str, Any]) -> None:
         """Writes a record to the audit log."""
-        audit.record(cast("_engine.Cluster", self._db), event, outcome, **fields)
+        audit.record(self._db, event, outcome, **fields)
 
-    def _writable(self) -> AbstractContextManager[Operated]:
+    def _writable(self) -> AbstractContextManager[ClusterCore]:
         """After a failover to another server's instance, this one may be a replica. It then acts as a command does."""
         _, is_writable, _ = self._db._own_instance()  # noqa: SLF001 - made for the server
         return nullcontext(self._db) if is_writable or self._open_worker is None else closing(self._open_worker())
@@ -169,7 +169,7 @@ class Agent:
         return {"id": number, "description": active}
 
 
-def _moment(db: Operated, target: dict[str, Any]) -> int | str | dt.datetime:
+def _moment(db: ClusterCore, target: dict[str, Any]) -> int | str | dt.datetime:
     if "time" in target:
         return dt.datetime.fromisoformat(target["time"])
     if "snapshot" in target:
@@ -183,7 +183,7 @@ def _moment(db: Operated, target: dict[str, Any]) -> int | str | dt.datetime:
     return lsn
 
 
-def _unchanged_up_to(db: Operated, seen_lsn: int) -> int:
+def _unchanged_up_to(db: ClusterCore, seen_lsn: int) -> int:
     """Returns the present LSN, or fails if a user's commit has arrived after ``seen_lsn``."""
     for _ in range(_CHECKS_MAX):
         if (present := db.vdl) == seen_lsn:

@@ -11,12 +11,12 @@ import time
 from dataclasses import asdict
 from typing import Any
 
-from aurora_engine.console.operated import Operated
+from aurora_engine.cluster import ClusterCore
 from aurora_engine.console.storage import COPIES, READ_QUORUM, WRITE_QUORUM, healthy_copies, node_state
 from aurora_engine.status import InstanceStatus, NodeStatus, Status, problem_of
 
 
-def overview(db: Operated, settled_lsn: int, own_faults: list[dict[str, Any]], *, details: bool) -> dict[str, Any]:
+def overview(db: ClusterCore, settled_lsn: int, own_faults: list[dict[str, Any]], *, details: bool) -> dict[str, Any]:
     """Returns the present state of the cluster.
 
     Every copy should by now have reached ``settled_lsn``. ``own_faults`` are those that the console has started.
@@ -72,7 +72,7 @@ def overview(db: Operated, settled_lsn: int, own_faults: list[dict[str, Any]], *
     }  # fmt: skip
 
 
-def history(db: Operated, *, details: bool) -> dict[str, Any]:
+def history(db: ClusterCore, *, details: bool) -> dict[str, Any]:
     """Returns the points in time to which the cluster can return."""
     window = db.backtrack_window
     return {
@@ -89,7 +89,7 @@ def history(db: Operated, *, details: bool) -> dict[str, Any]:
     }
 
 
-def sample(db: Operated, seconds: int) -> dict[str, Any]:
+def sample(db: ClusterCore, seconds: int) -> dict[str, Any]:
     """Returns the figures of the charts. It reads only counters that the engine keeps anyway."""
     status, activity = db.status(), db._activity(seconds)  # noqa: SLF001 - made for monitoring
     commits = activity["commits"]
@@ -104,7 +104,7 @@ def sample(db: Operated, seconds: int) -> dict[str, Any]:
     }
 
 
-def events(db: Operated, seconds: float) -> list[dict[str, Any]]:
+def events(db: ClusterCore, seconds: float) -> list[dict[str, Any]]:
     """Returns the events of the last ``seconds``. A node has the name that the overview gives it."""
     since = time.time() - seconds
     recent = [event for event in db.events() if event.time.timestamp() >= since]
@@ -118,11 +118,11 @@ def events(db: Operated, seconds: float) -> list[dict[str, Any]]:
     ]  # fmt: skip
 
 
-def _node_names(db: Operated) -> dict[str, str]:
+def _node_names(db: ClusterCore) -> dict[str, str]:
     return {path: name for name, _, path in db.faults._raw.nodes()}  # noqa: SLF001 - the names that faults take
 
 
-def _faults(db: Operated, own: list[dict[str, Any]]) -> list[dict[str, Any]]:
+def _faults(db: ClusterCore, own: list[dict[str, Any]]) -> list[dict[str, Any]]:
     # A new writer numbers its faults from the start.
     known = {(fault["id"], fault["description"]): fault for fault in own}
     return [

@@ -13,8 +13,8 @@ from typing import Any
 
 from aurora_engine import _engine
 from aurora_engine._util.urls import is_url
+from aurora_engine.cluster import ClusterCore
 from aurora_engine.console.catalog import Catalog, catalog_of, shown
-from aurora_engine.console.operated import Operated
 from aurora_engine.exceptions import OutsideWindow
 
 COMPARE_S = 20.0
@@ -24,7 +24,7 @@ _TABLE_S_MIN = 0.5
 _OBJECTS_MAX = 200
 
 
-def preview(db: Operated, lsn: int, moment: int | str) -> dict[str, Any]:
+def preview(db: ClusterCore, lsn: int, moment: int | str) -> dict[str, Any]:
     """Compares the present with the commit at ``lsn``, which a clone finds by ``moment``."""
     with ExitStack() as stack:
         now = stack.enter_context(closing(db.view(at=db.vdl)))
@@ -47,7 +47,7 @@ def preview(db: Operated, lsn: int, moment: int | str) -> dict[str, Any]:
         }
 
 
-def may_differ(db: Operated, earlier: int, later: int) -> bool:
+def may_differ(db: ClusterCore, earlier: int, later: int) -> bool:
     """Returns false if the commits between two LSNs have changed no row and no object, as the engine's own do not."""
     try:
         with closing(db.view(at=later)) as now, closing(db.view(at=earlier)) as then:
@@ -58,7 +58,7 @@ def may_differ(db: Operated, earlier: int, later: int) -> bool:
         return True
 
 
-def _why_not_cloned(db: Operated) -> str | None:
+def _why_not_cloned(db: ClusterCore) -> str | None:
     """The clone of a distributed cluster is a full copy in the writer's memory."""
     status, (_, _, is_owner) = db.status(), db._own_instance()  # noqa: SLF001 - made for the server
     if not is_url(status.path):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from hashlib import sha256
 from typing import Any
 
-from aurora_engine.console.operated import Operated
+from aurora_engine.cluster import ClusterCore
 
 # It runs as admin. Without the schema, a user's function with closer argument types would be called instead.
 _ROLE = (
@@ -15,7 +15,7 @@ _ROLE = (
 )
 
 
-def role_in(reader: Operated, name: str) -> dict[str, Any] | None:
+def role_in(reader: ClusterCore, name: str) -> dict[str, Any] | None:
     """Returns the role, or ``None`` if it cannot log in. Its ``stamp`` changes with its password."""
     for oid, password, has_expired, is_superuser, is_monitor in reader.sql(_ROLE, [name]).to_list():
         return {

@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from typing import Any, Self
 
 from aurora_engine._util.paths import StrPath, location
-from aurora_engine.cluster import Cluster
-from aurora_engine.cluster.open import open as open_cluster
+from aurora_engine.api import Cluster
+from aurora_engine.api.open import open as open_cluster
 from aurora_engine.dbapi._cursor import Cursor
 from aurora_engine.dbapi._errors import InterfaceError, ProgrammingError, translated
 from aurora_engine.dbapi._placeholders import Parameters

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 
 from aurora_engine._util.paths import StrPath, location
 from aurora_engine._util.urls import is_url
-from aurora_engine.cluster.open import open as open_cluster
+from aurora_engine.api.open import open as open_cluster
 from aurora_engine.server.options import LOGIN_TIMEOUT_S, MAX_CONNECTIONS, MAX_MESSAGE_BYTES, PORT, ServerOptions
 from aurora_engine.server.service import Service
 

@@ -13,8 +13,8 @@ from contextlib import ExitStack
 from functools import partial
 from typing import Self
 
-from aurora_engine import _engine
 from aurora_engine._util.reload import reload_all
+from aurora_engine.cluster import ClusterCore
 from aurora_engine.server.binding import Binding
 from aurora_engine.server.options import ServerOptions
 from aurora_engine.server.service import Service
@@ -27,14 +27,14 @@ class Server:
 
     def __init__(
         self,
-        cluster: _engine.Cluster,
+        cluster: ClusterCore,
         options: ServerOptions,
         postgres: Binding,
         http: Binding | None,
         mysql: Binding | None = None,
         *,
         console: Binding | None = None,
-        open_worker: Callable[[], _engine.Cluster] | None = None,
+        open_worker: Callable[[], ClusterCore] | None = None,
         relays: bool = False,
     ) -> None:
         self._console_url = None if console is None else console.web_url(has_tls=options.tls_cert is not None)

@@ -8,15 +8,16 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
-from typing import Any, Protocol, cast
+from typing import Any, Protocol
 
 from aurora_engine import _engine
 from aurora_engine._util.text import printable
+from aurora_engine.cluster import ClusterCore
 from aurora_engine.exceptions import AuroraError, ClusterClosed
 from aurora_engine.server.certificates import check_not_expired, expiry_of, watching, watching_cluster_certificates
 from aurora_engine.server.options import ServerOptions
 from aurora_engine.server.probe import Probe
-from aurora_engine.status import Monitored, problem_of
+from aurora_engine.status import problem_of
 from aurora_engine.status.metrics import INSTANCE, Metric, metrics_of
 
 HEALTH_S = 0.7
@@ -65,19 +66,18 @@ class Service:
 
     def __init__(
         self,
-        cluster: _engine.Cluster,
+        cluster: ClusterCore,
         options: ServerOptions,
         bindings: Sequence[Listening] = (),
         *,
         peers: Peers | None = None,
         must_own: bool = False,
-        open_relay: Callable[[], _engine.Cluster] | None = None,
+        open_relay: Callable[[], ClusterCore] | None = None,
     ) -> None:
         self._cluster, self._options, self._tls = cluster, options, options.read_tls()
         options.warn_of_readable_key()
-        monitored = cast("Monitored", cluster)
-        self._health = Probe(lambda: _health_of(monitored), HEALTH_S)
-        self._cluster_metrics = Probe(lambda: metrics_of(monitored), METRICS_S)
+        self._health = Probe(lambda: _health_of(cluster), HEALTH_S)
+        self._cluster_metrics = Probe(lambda: metrics_of(cluster), METRICS_S)
         self._bindings, self._peers, self._must_own = bindings, peers, must_own
         self._lock, self._stopped = threading.Lock(), threading.Event()
         self._open_relay = open_relay
@@ -111,7 +111,7 @@ class Service:
             if is_taken:
                 self._listener.adopt(connection, is_mysql=is_mysql)
 
-    def answer_console(self, console: socket.socket, open_worker: Callable[[], Any] | None) -> None:
+    def answer_console(self, console: socket.socket, open_worker: Callable[[], ClusterCore] | None) -> None:
         """Answers one request of the web console, and closes the socket. A replica acts through ``open_worker``."""
         from aurora_engine.console.agent import Agent  # noqa: PLC0415 - most servers have no console
 
@@ -120,7 +120,7 @@ class Service:
                 self._check_role()
                 self._listener.adopt(connection, is_mysql=False, client=client)
 
-        Agent(cast("Any", self._cluster), adopt, open_worker).answer(console)
+        Agent(self._cluster, adopt, open_worker).answer(console)
 
     def cancel(self, process_id: int, secret: str) -> None:
         """Cancels the statement of a connection, if it is here and the secret is right."""
@@ -229,7 +229,7 @@ class Service:
         if not is_writer:
             _log.info("%s serves as a replica", self.name)
 
-    def _try_relay(self) -> _engine.Cluster | None:
+    def _try_relay(self) -> ClusterCore | None:
         """Opens the handle that relays writes, if one is needed. A failure is kept, for another attempt."""
         known, self._relay_fault = self._relay_fault, None
         if self._open_relay is None or self.is_writer or self._stopped.is_set():
@@ -276,7 +276,7 @@ class Service:
                 self._peers.relay_cancel(number, text)
 
 
-def _health_of(cluster: Monitored) -> dict[str, str]:
+def _health_of(cluster: ClusterCore) -> dict[str, str]:
     status = cluster.status()
     # The backup has a field of its own, so that a load balancer keeps a writer whose backup has stalled.
     backup = {} if status.backup is None else {"backup": status.backup.problem or "ok"}

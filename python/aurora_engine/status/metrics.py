@@ -1,4 +1,4 @@
-"""Metrics under Aurora's names, and an optional Prometheus endpoint.
+"""Metrics under Aurora's names, and their text for Prometheus.
 
 Metrics are computed on request, and reading them resets nothing. Rates cover Aurora's periods of one or five minutes,
 or the time since the cluster was opened if that is shorter. Names that start with ``aurora_engine_`` have no
@@ -7,19 +7,14 @@ counterpart in Aurora.
 
 from __future__ import annotations
 
-import os
 from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from threading import Thread
-from typing import TYPE_CHECKING, Any, Self
+from typing import Any
 
 from aurora_engine.backup import BackupStatus
 from aurora_engine.exceptions import AuroraError, InvalidOption
 from aurora_engine.status import Monitored
-
-if TYPE_CHECKING:
-    from wsgiref.simple_server import WSGIServer
 
 INSTANCE = "DBInstanceIdentifier"
 """The label that names an instance."""
@@ -194,39 +189,3 @@ def _registry(read: Callable[[], list[Metric]]) -> Any:
     registry = CollectorRegistry()
     registry.register(_Collector(read))
     return registry
-
-
-class MetricsServer:
-    """Serves ``GET /metrics`` in the Prometheus text format. Close it, or use it in a ``with`` block."""
-
-    def __init__(self, cluster: Monitored, port: int, address: str) -> None:
-        registry = registry_of(cluster)
-        from prometheus_client import start_http_server  # noqa: PLC0415 - optional
-
-        self._pid = os.getpid()
-        self._server: WSGIServer
-        self._thread: Thread
-        self._server, self._thread = start_http_server(port, addr=address, registry=registry)
-
-    @property
-    def url(self) -> str:
-        """The URL of the metrics."""
-        host, port = self._server.server_address[:2]
-        return f"http://{host!s}:{port}/metrics"
-
-    def close(self) -> None:
-        """Stops the server. In a forked child this does nothing, because the server belongs to the parent."""
-        if os.getpid() != self._pid:
-            return
-        self._server.shutdown()
-        self._server.server_close()
-        self._thread.join()
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *_exc: object) -> None:
-        self.close()
-
-    def __repr__(self) -> str:
-        return f"<MetricsServer at {self.url}>"

@@ -26,11 +26,11 @@ from aurora_engine._util.arguments import (
     node_directory,
     seconds_of,
 )
+from aurora_engine.api import Cluster
+from aurora_engine.api.drill import Drills
+from aurora_engine.api.drill_space import DrillSpace, check_drill_directory, remove_killed_drills
 from aurora_engine.backup import BYTES_PER_S, RETENTION_DAYS, Place, key_of, place_of, rest_of
 from aurora_engine.backup import Key as BackupKey
-from aurora_engine.cluster import Cluster
-from aurora_engine.cluster.drill import Drills
-from aurora_engine.cluster.drill_space import DrillSpace, check_drill_directory, remove_killed_drills
 from aurora_engine.cluster.instance_classes import instance
 from aurora_engine.cluster.shared import Role, close_at_exit, shared_options
 from aurora_engine.cluster.upgrade import upgrade_catalog

@@ -17,8 +17,8 @@ from aurora_engine._engine import drop_distributed
 from aurora_engine._util.arguments import cluster_place
 from aurora_engine._util.paths import location
 from aurora_engine._util.urls import is_url
+from aurora_engine.api.open import open as open_cluster
 from aurora_engine.backup import Key, key_of
-from aurora_engine.cluster.open import open as open_cluster
 from aurora_engine.exceptions import AlreadyOpen, InvalidOption
 
 OF_NODE = re.compile(

@@ -13,6 +13,7 @@ from aurora_engine import audit
 from aurora_engine._engine import Commit
 from aurora_engine._util.arguments import MIB, Remote, check_flag, check_path_or_memory, cluster_place, path_of
 from aurora_engine._util.progress import byte_progress
+from aurora_engine.api import Cluster
 from aurora_engine.backup import (
     BYTES_PER_S,
     KEY_BYTES,
@@ -28,7 +29,6 @@ from aurora_engine.backup import (
     plan_of,
 )
 from aurora_engine.backup.digest import digests
-from aurora_engine.cluster import Cluster
 from aurora_engine.cluster.upgrade import upgrade_catalog
 from aurora_engine.exceptions import InvalidOption, OutsideWindow
 from aurora_engine.history import Moment, plain

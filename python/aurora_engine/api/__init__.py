@@ -1,4 +1,8 @@
-"""The method of ``Cluster`` that serves it to PostgreSQL clients."""
+"""The public ``Cluster``, which joins the core with the servers, and the functions that return or check one.
+
+The modules ``open``, ``restore``, ``drill`` and ``drop`` create a ``Cluster``, so this module must not import them.
+``verify`` joins the independent verifier with the engine's expressions.
+"""
 
 from __future__ import annotations
 
@@ -7,12 +11,13 @@ import os
 import threading
 from contextlib import ExitStack
 
-from aurora_engine import _engine, audit
 from aurora_engine._util.arguments import check_flag, seconds_of
 from aurora_engine._util.paths import file_path
+from aurora_engine.cluster import ClusterCore
 from aurora_engine.server import Server
 from aurora_engine.server.binding import Binding
 from aurora_engine.server.certificates import reload_cluster_certificates
+from aurora_engine.server.metrics import MetricsServer
 from aurora_engine.server.options import (
     HOST,
     LOGIN_TIMEOUT_S,
@@ -27,10 +32,25 @@ from aurora_engine.server.password import announcement, apply_password, generate
 _ADDING = threading.Lock()
 
 
-class Serving(_engine.Cluster):
-    """The PostgreSQL servers of ``Cluster``."""
+class Cluster(ClusterCore):
+    """An open cluster. It is a context manager, and any number of threads and event loops can share it."""
 
     _servers: tuple[Server, ...] = ()
+    _metrics_servers: tuple[MetricsServer, ...] = ()
+
+    def close(self) -> None:
+        """Closes the cluster and releases its directory lock. Acknowledged commits are already durable.
+
+        It waits up to ten seconds for the backup, and issues a ``BackupWarning`` if that is faulty or lacks commits.
+        The owner of a shared cluster hands it over to another process.
+        """
+        servers, self._servers = self._servers, ()
+        for server in servers:
+            server.stop()
+        metrics_servers, self._metrics_servers = self._metrics_servers, ()
+        for metrics_server in metrics_servers:
+            metrics_server.close()
+        super().close()
 
     def serve(
         self,
@@ -114,6 +134,21 @@ class Serving(_engine.Cluster):
             self._servers = (*(other for other in self._servers if not other.stopped), server)
         return server
 
+    def serve_metrics(self, port: int = 9187, *, address: str = "127.0.0.1") -> MetricsServer:
+        """Serves the metrics to Prometheus until the server or the cluster closes. Needs the ``metrics`` extra.
+
+        Args:
+            port: The port to listen on, or 0 for any free port.
+            address: The address to listen on. The default accepts local connections only.
+
+        Raises:
+            InvalidOption: ``prometheus-client`` is not installed, or the port is in use.
+        """
+        server = MetricsServer(lambda: [] if self.closed else self.metrics(), port, address)
+        with _ADDING:
+            self._metrics_servers += (server,)
+        return server
+
     def reload_certificates(self) -> None:
         """Reads the certificates of a distributed cluster again, after a step of their rotation. Connections stay open.
 
@@ -122,14 +157,3 @@ class Serving(_engine.Cluster):
         """
         if self._tls is not None:
             reload_cluster_certificates(str(self._tls))
-
-    def _set_recording(self, audit_log: str | os.PathLike[str] | None, *, statement_stats: bool) -> None:
-        if audit_log is not None:
-            audit.attach(self, audit_log)
-        if not statement_stats:
-            self._turn_statement_stats_off()
-
-    def _stop_servers(self) -> None:
-        servers, self._servers = self._servers, ()
-        for server in servers:
-            server.stop()

@@ -15,11 +15,11 @@ from tempfile import TemporaryDirectory
 
 from aurora_engine._files.paths import StrPath
 from aurora_engine._util.arguments import path_of
+from aurora_engine.api import Cluster
+from aurora_engine.api.drill_space import PREFIX, DrillSpace
+from aurora_engine.api.restore import RestoredCluster, restore_watched, scratch_key
 from aurora_engine.backup import DrillReport, Key, RestorePlan, TableDigest, TableProof, backups, key_of_backup
 from aurora_engine.backup.digest import digest_of
-from aurora_engine.cluster import Cluster
-from aurora_engine.cluster.drill_space import PREFIX, DrillSpace
-from aurora_engine.cluster.restore import RestoredCluster, restore_watched, scratch_key
 from aurora_engine.exceptions import AuroraError
 from aurora_engine.history import Moment
 
