@@ -8,10 +8,11 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from aurora_engine._files.errors import bad_file, place
+from aurora_engine._files.errors import bad_file, leave_out_or_rename, place
 from aurora_engine._files.options import FileOptions
 from aurora_engine._files.paths import File
 from aurora_engine._schema.native import Convert
+from aurora_engine._util.wording import argument, worded
 from aurora_engine.exceptions import UnknownColumn
 
 
@@ -70,12 +71,17 @@ def check_columns(columns: Sequence[str | None], into: Destination, path: Path, 
             continue
         if not into.is_new and column not in into.names:
             raise UnknownColumn(
-                f'{place(path, line)}: column "{column}" does not exist; the columns are {", ".join(into.names)}; '
-                f"pass columns={{{column!r}: None}} to leave it out, or a column's name in place of None",
+                worded(
+                    f'{place(path, line)}: column "{column}" does not exist; the columns are {", ".join(into.names)}; ',
+                    leave_out_or_rename(column),
+                ),
                 table=into.table, column=column, path=str(path), line=line,
             )  # fmt: skip
         if column in seen:
-            fault = "the column appears twice; rename one with columns=, or name all with header= and skip_rows="
+            fault = worded(
+                "the column appears twice; rename one with ", argument("columns"),
+                ", or name all with ", argument("header"), " and ", argument("skip_rows"),
+            )  # fmt: skip
             raise bad_file(path, fault, line, column, option="columns")
         seen.add(column)
 

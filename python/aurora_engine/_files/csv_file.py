@@ -9,11 +9,12 @@ from aurora_engine._engine import Cells, CsvSplitter
 from aurora_engine._files.columns import Destination, check_columns, match_columns
 from aurora_engine._files.csv_header import find_header, usual_delimiter
 from aurora_engine._files.decoding import Text, after_lines
-from aurora_engine._files.errors import bad_file, shown
+from aurora_engine._files.errors import bad_file, leave_out_or_rename, shown
 from aurora_engine._files.fields import Block, TextFile
 from aurora_engine._files.options import FileOptions
 from aurora_engine._files.paths import File
 from aurora_engine._util.text import plural
+from aurora_engine._util.wording import argument, worded
 from aurora_engine.exceptions import StreamFailed
 
 RECORD_BYTES_MAX = 256 << 20
@@ -102,24 +103,32 @@ class CsvFile(TextFile):
     def _check_nameless(self, cells: Cells, first_row: int) -> None:
         for index in self.nameless:
             if self.columns[index] is None and (row := cells.first_filled(index)) is not None:
-                fault = (
-                    f"field {index + 1} is {shown(cells.text(row, index))}, but the header gives it no name; "
-                    "pass columns={'': None} to leave it out, or a column's name in place of None"
+                fault = worded(
+                    f"field {index + 1} is {shown(cells.text(row, index))}, but the header gives it no name; ",
+                    leave_out_or_rename(""),
                 )
                 raise bad_file(self.path, fault, cells.line(row, index), row=first_row + row, option="columns")
 
     def _error(self, bad: _BadRecord, row: int) -> StreamFailed:
         flaw, line, index, count = bad
-        no_quotes = 'quote="" if quotes are ordinary characters in this file'
+        no_quotes = worded(argument("quote", '""'), " if quotes are ordinary characters in this file")
         fault = {
-            "open quote": f"the quote that opens here does not close at the end of a field; close it and double any "
-            f"quotes inside, or pass {no_quotes}",
-            "quoted rows": f"the quote that opens here encloses lines that look like rows, which is ambiguous; pass "
-            f"quote='\"' if they are one field, or {no_quotes}",
-            "too long": f"the row is longer than {RECORD_BYTES_MAX >> 20} MiB; close the quote that opens in it, or "
-            f"pass {no_quotes}",
-            "width": f"expected {plural(len(self.columns), 'field')}, got {count}; correct the line, or pass "
-            f"delimiter= if the fields are not separated by {self.delimiter!r}",
-        }[flaw]
+            "open quote": worded(
+                "the quote that opens here does not close at the end of a field; close it and double any quotes "
+                "inside, or pass ", no_quotes,
+            ),
+            "quoted rows": worded(
+                "the quote that opens here encloses lines that look like rows, which is ambiguous; pass ",
+                argument("quote", "'\"'"), " if they are one field, or ", no_quotes,
+            ),
+            "too long": worded(
+                f"the row is longer than {RECORD_BYTES_MAX >> 20} MiB; close the quote that opens in it, or pass ",
+                no_quotes,
+            ),
+            "width": worded(
+                f"expected {plural(len(self.columns), 'field')}, got {count}; correct the line, or pass ",
+                argument("delimiter"), f" if the fields are not separated by {self.delimiter!r}",
+            ),
+        }[flaw]  # fmt: skip
         column = self.columns[index] if index is not None and index < len(self.columns) else None
         return bad_file(self.path, fault, line, column, row=row, option="delimiter" if flaw == "width" else "quote")

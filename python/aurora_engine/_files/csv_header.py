@@ -12,6 +12,7 @@ from aurora_engine._files.columns import Destination, match_columns
 from aurora_engine._files.decoding import LINE_END, Text, after_lines
 from aurora_engine._files.errors import bad_file
 from aurora_engine._files.options import FileOptions
+from aurora_engine._util.wording import argument, worded
 
 _DELIMITERS = ",\t;|"
 _HEAD_BYTES = 1 << 19
@@ -85,7 +86,8 @@ class _Head:
             return records
         if not self._data.strip():
             raise bad_file(self._path, "the file is empty", self._first_line)
-        fault = 'a quote in the first row is not closed; close it, or pass quote="" or skip_rows='
+        remedy = worded("close it, or pass ", argument("quote", '""'), " or ", argument("skip_rows"))
+        fault = worded("a quote in the first row is not closed; ", remedy)
         raise bad_file(self._path, fault, self._first_line, option="quote")
 
     def best_header(self, key: list[str]) -> _Record:
@@ -143,9 +145,10 @@ class _Head:
             if above is None or above.line >= header.line or len(above.fields) != len(header.fields):
                 continue
             if 2 * sum(bool(field.strip()) for field in above.fields) > len(above.fields):
-                fault = (
-                    f"this line looks like a row, but the header is on line {header.line}; "
-                    f"pass skip_rows={header.line - 1} to skip the lines above the header"
+                fault = worded(
+                    f"this line looks like a row, but the header is on line {header.line}; pass ",
+                    argument("skip_rows", str(header.line - 1)),
+                    " to skip the lines above the header",
                 )
                 raise bad_file(self._path, fault, above.line, option="skip_rows")
         return header

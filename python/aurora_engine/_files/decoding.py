@@ -12,6 +12,7 @@ from contextlib import ExitStack, suppress
 from aurora_engine._files.errors import bad_file
 from aurora_engine._files.paths import DECOMPRESSORS, File
 from aurora_engine._util.encodings import Undecodable, decoded, encoding_of, line_breaks
+from aurora_engine._util.wording import argument, worded
 
 BLOCK_BYTES = 1 << 20
 LINE_END = re.compile(rb"\r\n?|\n")
@@ -37,7 +38,8 @@ class Text:
             with suppress(Undecodable):
                 for block in self._blocks(None):
                     line += line_breaks(block)
-            fault = f'{error}; pass the file\'s encoding, such as encoding="cp1252", "utf-16-le" or "shift_jis"'
+            examples = worded(argument("encoding", '"cp1252"'), ', "utf-16-le" or "shift_jis"')
+            fault = worded(f"{error}; pass the file's encoding, such as ", examples)
             raise bad_file(self.path, fault, line, option="encoding") from None
 
     def _blocks(self, on_read: Callable[[int], None] | None) -> Iterator[bytes]:

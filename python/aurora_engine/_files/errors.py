@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+from aurora_engine._util.wording import argument, either, worded
 from aurora_engine.exceptions import AuroraError, StreamFailed
 
 _SHOWN_MAX = 60
@@ -19,8 +20,19 @@ def place(path: Path, line: int | None = None, column: str | None = None) -> str
 
 def bad_file(path: Path, fault: str, line: int | None = None, column: str | None = None, **more: Any) -> StreamFailed:
     """Returns the error for a fault in a file. ``more`` has further attributes of ``StreamFailed``."""
-    message = f"{place(path, line, column)}: {fault}; nothing was loaded"
+    message = worded(f"{place(path, line, column)}: ", fault, "; nothing was loaded")
     return StreamFailed(message, path=str(path), line=line, column=column, **more)
+
+
+def left_out(field: str) -> str:
+    """The argument that keeps a file's field out of a load."""
+    return argument("columns", f"{{{field!r}: None}}", after_flag=f"{field}=")
+
+
+def leave_out_or_rename(field: str) -> str:
+    """The remedy for a field that matches no column."""
+    renamed = either("a column's name in place of None", f"--column {field}=COLUMN")
+    return worded("pass ", left_out(field), " to leave it out, or ", renamed)
 
 
 def shown(text: str) -> str:

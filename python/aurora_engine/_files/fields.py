@@ -12,6 +12,7 @@ from aurora_engine._files.columns import Destination, partition_values
 from aurora_engine._files.errors import bad_file, shown
 from aurora_engine._files.options import FileOptions, date_format_of
 from aurora_engine._files.paths import File
+from aurora_engine._util.wording import argument, either, worded
 from aurora_engine.exceptions import StreamFailed
 
 PLAIN = "plain"
@@ -162,27 +163,29 @@ class Converter:
         fault = f"{got} is ambiguous" if miss == "unsettled" else f"expected {kind}, got {got}"
         if miss in _REASONS:
             fault = f"{fault}: {_REASONS[miss]}"
-        fault = f"{fault}; {remedy}" if remedy else fault
+        fault = worded(f"{fault}; ", remedy) if remedy else fault
         # The row of partition folders is on no line.
         return bad_file(self._file.path, fault, line or None, column, row=row, expected=kind, got=got, option=option)
 
     def _remedy(self, miss: str, column: str, kind: str, text: str) -> tuple[str | None, str | None]:
         """The option that would make a field readable, and advice on it."""
         if miss == "encoding":
-            return "encoding", "the field is not UTF-8, so pass the file's encoding="
+            return "encoding", worded("the field is not UTF-8, so pass the file's ", argument("encoding"))
         if miss in _REASONS:
             return None, self._more_places(column, kind, text) if miss == "scale" else None
         convention = self._settled.get(column)
         others = f"other values in the file are written with {convention!r}, so " if convention else ""
-        nulls = "" if miss == "unsettled" else ", or null_values= if it stands for null"
+        as_null = worded(argument("null_values"), " if it stands for null")
+        nulls = "" if miss == "unsettled" else worded(", or ", as_null)
         if kind.startswith(_DATE_TYPES):
-            usual = f'{others}pass date_format="DMY", "MDY" or a pattern such as "%d/%m/%y"{nulls}'
-            return "date_format", self._short_year(column, text) or usual
+            orders = worded(argument("date_format", '"DMY"'), ', "MDY" or a pattern such as "%d/%m/%y"')
+            return "date_format", self._short_year(column, text) or worded(f"{others}pass ", orders, nulls)
         if kind.startswith(_NUMBER_TYPES) and (miss == "unsettled" or convention):
-            return "decimal", f'{others}pass the decimal mark as decimal="." or decimal=","{nulls}'
+            marks = worded(argument("decimal", '"."'), " or ", argument("decimal", '","'))
+            return "decimal", worded(f"{others}pass the decimal mark as ", marks, nulls)
         if kind == "bool":
-            return "true_values", f"pass true_values= and false_values={nulls}"
-        return "null_values", "correct the field, or pass null_values= if it stands for null"
+            return "true_values", worded("pass ", argument("true_values"), " and ", argument("false_values"), nulls)
+        return "null_values", worded("correct the field, or pass ", as_null)
 
     def _short_year(self, column: str, text: str) -> str | None:
         """Advice on a date whose order is given and whose year has two digits."""
@@ -190,11 +193,13 @@ class Converter:
         if order not in ("DMY", "MDY") or short is None:
             return None
         pattern = short[1].join(["%d", "%m", "%y"] if order == "DMY" else ["%m", "%d", "%y"])
-        return f'a year of two digits needs a pattern; date_format="{pattern}" reads 1969 to 2068'
+        given = argument("date_format", f'"{pattern}"')
+        return worded("a year of two digits needs a pattern; ", given, " reads 1969 to 2068")
 
     def _more_places(self, column: str, kind: str, text: str) -> str:
         """Advice on a column type that holds all the decimal places of a number."""
-        as_float = f'create the table with types={{"{column}": float}}'
+        types = argument("types", f'{{"{column}": float}}', after_flag=f"{column}=float64")
+        as_float = worded("create the table with ", types)
         into, decimal, number = self._file.into, DECIMAL.fullmatch(kind), _PLACES.search(text)
         if decimal is None or number is None or column in into.key:
             return as_float
@@ -202,5 +207,8 @@ class Converter:
         digits = int(decimal[1]) - int(decimal[2]) + places
         if digits > DECIMAL_DIGITS_MAX:
             return as_float
-        wider = f"Annotated[Decimal, au.precision({digits}, {places})]"
-        return f'widen the column with db.alter_column("{into.table}", "{column}", {wider}), or {as_float}'
+        widen = either(
+            f'db.alter_column("{into.table}", "{column}", Annotated[Decimal, au.precision({digits}, {places})])',
+            f'ALTER TABLE "{into.table}" ALTER "{column}" TYPE numeric({digits}, {places})',
+        )
+        return worded("widen the column with ", widen, ", or ", as_float)

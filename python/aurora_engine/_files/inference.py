@@ -16,6 +16,7 @@ from aurora_engine._files.paths import File
 from aurora_engine._files.reader import open_text
 from aurora_engine._schema.types import declared_type, stored_type
 from aurora_engine._util.json_text import NotFinite, Number
+from aurora_engine._util.wording import argument, worded
 from aurora_engine.exceptions import SchemaError
 
 _WIDENING = (("int8", "int16", "int32", "int64"), ("float32", "float64"))
@@ -86,8 +87,9 @@ class Inference:
                 found = ", ".join(self._stated)
                 remedy = "correct the name"
                 if self._has_csv:
-                    remedy += ", or describe the CSV file with delimiter=, skip_rows= or header="
-                raise self._error(name, f"the source has no such column; it has {found}; {remedy}")
+                    layout = worded(argument("delimiter"), ", ", argument("skip_rows"), " or ", argument("header"))
+                    remedy = worded(remedy, ", or describe the CSV file with ", layout)
+                raise self._error(name, worded(f"the source has no such column; it has {found}; ", remedy))
         # 1.500 is an integer if the other columns have decimal commas.
         if len(marks := {mark for guess in self._guesses.values() if (mark := guess.decimal)}) == 1:
             for guess in self._guesses.values():
@@ -143,11 +145,11 @@ class Inference:
         kinds = self._stated[name] | ({guess} if guess else set())
         if common := _common_type(kinds):
             return common
-        fault = f"the files differ in its type: {', '.join(sorted(kinds))}; choose one with types="
+        fault = worded(f"the files differ in its type: {', '.join(sorted(kinds))}; choose one with ", argument("types"))
         raise self._error(name, fault)
 
     def _error(self, column: str, fault: str) -> SchemaError:
-        return SchemaError(f'table "{self._table}", column "{column}": {fault}', column=column)
+        return SchemaError(worded(f'table "{self._table}", column "{column}": ', fault), column=column)
 
 
 def _common_type(kinds: set[str]) -> str | None:

@@ -16,6 +16,7 @@ from aurora_engine._files.fields import Block, TextFile
 from aurora_engine._files.options import FileOptions
 from aurora_engine._files.paths import File
 from aurora_engine._util.json_text import NotFinite, Number, Pairs, json_text
+from aurora_engine._util.wording import argument, worded
 
 _decode = json.JSONDecoder(
     object_pairs_hook=Pairs, parse_float=Number, parse_int=Number, parse_constant=NotFinite
@@ -104,9 +105,8 @@ class JsonLinesFile(TextFile):
         if self.into.kind(column) == "json":
             if NotFinite in types:
                 row = next(row for row, value in enumerate(values) if isinstance(value, NotFinite))
-                fault = (
-                    f'a json column cannot hold {values[row]}; pass null_values=["{values[row]}"] to load it as null'
-                )
+                as_null = argument("null_values", f'["{values[row]}"]', after_flag=f'"{values[row]}"')
+                fault = worded(f"a json column cannot hold {values[row]}; pass ", as_null, " to load it as null")
                 raise bad_file(self.path, fault, rows[row][0], column, option="null_values")
             if self.into.types[column][1]:
                 return [None if value is None else json_text(value) for value in values]

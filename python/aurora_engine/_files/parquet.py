@@ -11,7 +11,7 @@ from typing import Any
 
 from aurora_engine._engine import Batches, arrow_columns
 from aurora_engine._files.columns import Destination, check_columns, match_columns
-from aurora_engine._files.errors import bad_file
+from aurora_engine._files.errors import bad_file, left_out
 from aurora_engine._files.extensions import extension_faults, pandas_faults
 from aurora_engine._files.fields import Converter, PartitionFolders
 from aurora_engine._files.libraries import library, parquet_library
@@ -19,6 +19,7 @@ from aurora_engine._files.nested import flat_arrow, flat_polars
 from aurora_engine._files.options import FileOptions
 from aurora_engine._files.paths import File
 from aurora_engine._util.read_ahead import read_ahead
+from aurora_engine._util.wording import worded
 from aurora_engine.exceptions import StreamFailed
 
 _PANDAS_INDEX = re.compile(r"__index_level_\d+__")
@@ -61,8 +62,8 @@ class ParquetFile(ABC):
         self._columns = {name: column for name, column in zip(names, columns, strict=True) if column is not None}
         for name, fault in self._faults(schema).items():
             if name in self._columns:
-                remedy = f"or pass columns={{{name!r}: None}} to leave the column out"
-                raise bad_file(self.path, f"{fault}, {remedy}", column=self._columns[name], option="columns")
+                message = worded(f"{fault}, or pass ", left_out(name), " to leave the column out")
+                raise bad_file(self.path, message, column=self._columns[name], option="columns")
         self.folders = PartitionFolders(file, into, options)
         self.folders.partitions = {name: it for name, it in self.folders.partitions.items() if name not in columns}
 

@@ -13,6 +13,7 @@ from urllib.parse import unquote
 
 from aurora_engine._files.options import FileOptions, Format
 from aurora_engine._util.paths import file_path
+from aurora_engine._util.wording import argument, worded
 from aurora_engine.exceptions import InvalidOption
 
 StrPath = str | os.PathLike[str]
@@ -98,10 +99,11 @@ def _data_in(folder: Path, options: FileOptions) -> list[Path]:
     skipped = [str(path) for path in is_read if not is_read[path] and _may_have_rows(path, options, stems, series)]
     if skipped:
         more = f" and {len(skipped) - _NAMED_MAX} more" if len(skipped) > _NAMED_MAX else ""
-        message = (
+        message = worded(
             f"load: the folder has files that may hold rows, but would be skipped: {', '.join(skipped[:_NAMED_MAX])}"
-            f"{more}; name the files to load with a pattern such as {folder / '*.csv'}, and their format= if they lack "
-            "its suffix"
+            f"{more}; name the files to load with a pattern such as {folder / '*.csv'}, and their ",
+            argument("format"),
+            " if they lack its suffix",
         )
         raise InvalidOption(message, option="source", expected="a folder of files with known suffixes", got=str(folder))
     return read
@@ -190,5 +192,6 @@ def _format(path: Path, options: FileOptions) -> Format:
     elif _is_parquet(path):
         return "parquet"
     else:
-        expected = f"a file name that ends in {', '.join(_FORMATS)}, or format="
-    raise InvalidOption(f"load: expected {expected}, got {path}", option="source", expected=expected, got=str(path))
+        expected = worded(f"a file name that ends in {', '.join(_FORMATS)}, or ", argument("format"))
+    message = worded("load: expected ", expected, f", got {path}")
+    raise InvalidOption(message, option="source", expected=str(expected), got=str(path))

@@ -14,6 +14,7 @@ from aurora_engine._files.json_lines import JsonLinesFile
 from aurora_engine._files.options import FileOptions
 from aurora_engine._files.parquet import open_parquet
 from aurora_engine._files.paths import File
+from aurora_engine._util.wording import worded
 from aurora_engine.exceptions import AuroraError
 
 
@@ -76,7 +77,7 @@ class Reader:
                 line = self._line_of(file, row - self._first_rows[index], error.details.get("column"))
             except (AuroraError, OSError, EOFError):
                 line = None  # the file has changed, and the first error is the one that matters
-        error.args = (f"{place(file.path, line)}: {error.message}", *error.args[1:])
+        error.args = (worded(f"{place(file.path, line)}: ", error.args[0]), *error.args[1:])
         error.details.update(path=str(file.path), line=line)
 
     def _line_of(self, file: File, row: int, column: str | None) -> int | None:

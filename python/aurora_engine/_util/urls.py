@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TypeGuard
 
 from aurora_engine._util.paths import StrPath, file_path, holds_data
+from aurora_engine._util.wording import argument, worded
 from aurora_engine.exceptions import InvalidOption
 
 TLS_VARIABLE = "AURORA_TLS"
@@ -41,6 +42,7 @@ def tls_directory(tls: StrPath | None) -> str:
     given = os.environ.get(TLS_VARIABLE) if tls is None else tls
     if not given:
         expected = "the directory that `aurora-engine certs` has made, or DIR/tls for `aurora-engine up DIR`"
-        message = f"a distributed cluster needs its certificates; pass tls= or set {TLS_VARIABLE} to {expected}"
+        remedy = worded("pass ", argument("tls"), f" or set {TLS_VARIABLE} to {expected}")
+        message = worded("a distributed cluster needs its certificates; ", remedy)
         raise InvalidOption(message, option="tls", expected=expected, got="none")
     return str(file_path(os.fsdecode(given)))

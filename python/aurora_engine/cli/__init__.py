@@ -74,7 +74,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except (AuroraError, OSError) as error:
         # The note of that error only repeats its remedy for callers in Python.
         notes = () if isinstance(error, OwnerUnavailable) else getattr(error, "__notes__", ())
-        lines = [for_commands(in_flags(str(error), options.parser)), *notes]
+        lines = [for_commands(in_flags(error, options.parser)), *notes]
         message = printable_lines("\n".join(lines))
         print(f"{type(error).__name__}: {message}", file=sys.stderr)
         return _NOT_DONE

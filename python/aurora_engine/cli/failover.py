@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import dataclasses
-import os
 
 from aurora_engine.api import Cluster
 from aurora_engine.cli.common import Commands, add_audit_log, add_command, add_directory, add_output, operating, show
@@ -35,7 +34,7 @@ def _failover(options: argparse.Namespace) -> int:
 
 def _check_successor(db: Cluster) -> None:
     """Refuses a failover that would only restart the writer, or make this command the writer."""
-    owner, *others = db.status().instances
-    if all(other.role == "reader" or other.name == f"worker-{os.getpid()}" for other in others):
+    (owner, *others), (own_name, _, _) = db.status().instances, db._own_instance()  # noqa: SLF001 - of this process
+    if all(other.role == "reader" or other.name == own_name for other in others):
         message = f"{owner.name} is the only instance; start a replica with aurora-engine serve first"
         raise InvalidOption(message, option="to", expected="a second instance", got="none")

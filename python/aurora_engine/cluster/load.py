@@ -19,6 +19,7 @@ from aurora_engine._schema.keys import Key, key_parts
 from aurora_engine._schema.types import stored_type
 from aurora_engine._util.arguments import MIB, check_size, invalid_option
 from aurora_engine._util.progress import progress, row_progress
+from aurora_engine._util.wording import argument, worded
 from aurora_engine.cluster.tables import Tables
 from aurora_engine.exceptions import AuroraError, LoadOrder, SchemaError, SchemaMismatch, TableExists, UnknownTable
 
@@ -146,7 +147,8 @@ def _infer(  # noqa: PLR0917
 ) -> tuple[Inferred, Any]:
     """Returns the schema of a new table, and a source that still has all the rows."""
     if key is None:
-        raise UnknownTable(f'table "{name}" does not exist; pass key= to create it from the source', table=name)
+        remedy = worded("pass ", argument("key"), " to create it from the source")
+        raise UnknownTable(worded(f'table "{name}" does not exist; ', remedy), table=name)
     types = {**dict.fromkeys(address_columns(source), IPv4Interface | IPv6Interface), **types}
     inference = Inference(name, key_parts(key, f'table "{name}"'), types)
     if files := files_of(source, options):
