@@ -114,14 +114,14 @@ def test_without_a_token_a_customer_is_charged_twice(shop: Shop) -> None:
 
 def test_orders_survive_a_zone_outage_and_a_slow_disk(shop: Shop) -> None:
     """Four of six copies are enough. A commit waits for the fourth."""
-    with shop.db.faults.az_down("az1"), shop.db.faults.disk_congestion(1, 5, node="az2-a"):
+    with shop.db.faults.az_down("az1"), shop.db.faults.disk_congestion(1, 5, node="az2/node3"):
         shop.order("1", "Ann", 30)
     assert is_charged_once(shop)
 
 
 def test_a_lost_quorum_is_reported_and_nothing_is_charged(shop: Shop) -> None:
     """With a zone and one more node down, reads work, but orders fail until a node returns."""
-    with shop.db.faults.az_down("az1"), shop.db.faults.node_down("az2-a"):
+    with shop.db.faults.az_down("az1"), shop.db.faults.node_down("az2/node3"):
         with pytest.raises(au.EnvironmentFault, match="3 of 6 copies left"):
             shop.order("1", "Ann", 30)
         assert shop.db.get(shop.accounts, "Ann") == Account("Ann", 100)

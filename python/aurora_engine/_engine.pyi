@@ -1927,7 +1927,7 @@ class Cluster:
         you can call ``remove_node``.
 
         Args:
-            node: The node's directory as in ``status().nodes``, or its name as in ``faults.nodes``, such as ``az1-a``.
+            node: The node's ``path`` as in ``status().nodes``, or its alias in ``faults.nodes``.
                 A name passes to the next node after a removal, so use the directory in code that may be retried.
             undo: Cancel the drain. The node receives its share of copies again.
 

@@ -58,7 +58,7 @@ class Spec:
     draws: ClassVar[bool] = False
     """Whether a schedule picks a random node if none is given."""
     node: str | None = None
-    """A storage node such as ``az1-a``, its directory, or an Availability Zone. ``None`` means all nodes."""
+    """A storage node such as ``az1/node1``, its alias, or an Availability Zone. ``None`` means all nodes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -200,7 +200,7 @@ class Faults:
 
     @property
     def nodes(self) -> tuple[str, ...]:
-        """The names of the storage nodes, each a zone and a letter such as ``az1-a``."""
+        """An alias for each storage node, such as ``az1-a``, which is the same wherever the nodes are placed."""
         return tuple(name for name, _, _ in self._raw.nodes())
 
     @property
@@ -221,7 +221,7 @@ class Faults:
         its peers.
 
         Args:
-            node: A name from ``nodes``, a node's directory, or an Availability Zone.
+            node: A node's ``path`` as in ``status().nodes``, an alias from ``nodes``, or an Availability Zone.
             interval: The fault's duration. By default it lasts until ``end()``.
 
         Raises:
@@ -304,7 +304,7 @@ class Faults:
 
     def corrupt_page(self, node: str) -> Corruption:
         """Corrupts one sector of a page on a node's disk. Reads use another copy, and the page is repaired."""
-        return Corruption(*self._raw.corrupt_page(node))
+        return Corruption(*self._raw.corrupt_page(self._name_of(node)))
 
     def start(self, spec: Spec, *, interval: dt.timedelta | None = None) -> Fault:
         """Starts a lasting fault from its description."""
@@ -319,8 +319,13 @@ class Faults:
                 "interval", "a datetime.timedelta above 0 (a pause blocks its callers, so it must end)", None
             )
         percent, least, most = _values(spec)
-        number, text = self._raw.start(spec.kind, spec.node, percent=percent, least_ms=least, most_ms=most)
+        target = spec.node if spec.node is None or isinstance(spec, ReplicaFailure) else self._name_of(spec.node)
+        number, text = self._raw.start(spec.kind, target, percent=percent, least_ms=least, most_ms=most)
         return Fault(self, number, text, interval)
+
+    def _name_of(self, target: str) -> str:
+        """Resolves a node's alias, so that a fault and its events name the node as the status does."""
+        return next((path for alias, _, path in self._raw.nodes() if alias == target), target)
 
     def _check(self, spec: Spec) -> None:
         """Refuses what could never begin."""

@@ -84,20 +84,20 @@ def test_an_operator_loses_a_zone_fails_over_and_backtracks(browser: Browser, tm
         expect(tile(page, "Zone az2")).to_contain_text("unreachable")
         expect(tile(page, "Repairs")).to_contain_text("for 2 nodes to return")
         sql("CREATE TABLE accounts AS SELECT id, 100 AS balance FROM generate_series(1, 3) id")
-        expect(page.get_by_role("listitem", name="az2-a")).to_contain_text("LSNs behind")
-        click(page, "Take down node az1-a")
+        expect(page.get_by_role("listitem", name="az2/node3")).to_contain_text("LSNs behind")
+        click(page, "Take down node az1/node1")
         expect(page.get_by_role("dialog")).to_contain_text("Commits will stop")
         confirm(page, "Cancel")
         expect(tile(page, "Write quorum")).to_contain_text("Met")
 
         click(page, "Bring it back now")
         expect(tile(page, "Copies")).to_contain_text("6 of 6")
-        expect(page.get_by_role("listitem", name="az2-a")).to_contain_text("up to date")
+        expect(page.get_by_role("listitem", name="az2/node3")).to_contain_text("up to date")
         expect(page.locator("#health")).to_have_text("Healthy")
 
         for node in list((tmp_path / "shop" / "az3").iterdir()):
             remove(node)
-        for name in ("az3-a", "az3-b"):
+        for name in ("az3/node5", "az3/node6"):
             expect(page.get_by_role("main")).to_contain_text(f"Node repaired: {name}")
         expect(tile(page, "Copies")).to_contain_text("6 of 6")
 
@@ -361,7 +361,7 @@ def test_the_keyboard_is_enough(browser: Browser, db: au.Cluster, server: Server
         keys.press("Tab")
         keys.type(f"{PASSWORD}\n")
 
-        button = page.get_by_role("button", name="Take down node az1-b")
+        button = page.get_by_role("button", name="Take down node az1/node2")
         tab_to(page, button)
         # The focus stays while the page changes around it.
         with db.faults.node_down("az1-a"):

@@ -26,26 +26,26 @@ def states(client: Client) -> dict[str, str]:
 
 
 def test_a_fault_shows_and_ends_by_itself(admin: Client) -> None:
-    admin.post("faults", target="az2-b", seconds=1)
+    admin.post("faults", target="az2/node4", seconds=1)
     assert eventually(lambda: "fault ended" in [one["kind"] for one in admin.get("metrics")["events"]], every_s=0.1)
     assert eventually(lambda: admin.get("cluster")["health"] == "healthy", every_s=0.1)
-    assert [one["subject"] for one in admin.get("metrics")["events"] if "fault" in one["kind"]] == ["az2-b"] * 2
+    assert [one["subject"] for one in admin.get("metrics")["events"] if "fault" in one["kind"]] == ["az2/node4"] * 2
 
 
 def test_a_fault_ends_with_the_console(db: au.Cluster, server: Server, admin: Client) -> None:
     admin.post("faults", target="az1", seconds=600)
     with db.faults.node_down("az2-a"):
         server.stop()
-        assert db.faults.active == ("node down at az2-a",)
+        assert db.faults.active == ("node down at az2/node3",)
 
 
 def test_the_console_works_without_a_quorum(visitor: Client, admin: Client) -> None:
     admin.post("faults", target="az1", seconds=600)
     cluster = admin.get("cluster")
     assert (cluster["health"], cluster["copies"]["fewest"], cluster["quorum"]["can_commit"]) == ("degraded", 4, True)
-    assert [name for name, state in states(admin).items() if state == "unreachable"] == ["az1-a", "az1-b"]
+    assert [name for name, state in states(admin).items() if state == "unreachable"] == ["az1/node1", "az1/node2"]
 
-    admin.post("faults", target="az3-a", seconds=600)
+    admin.post("faults", target="az3/node5", seconds=600)
     later = visitor.log_in()
     cluster = later.get("cluster")
     assert (cluster["health"], cluster["quorum"]["can_commit"]) == ("critical", False)

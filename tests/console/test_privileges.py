@@ -145,6 +145,7 @@ def test_paths_are_for_monitoring_roles(tmp_path: Path) -> None:
     ):
         db.sql("CREATE ROLE ann LOGIN")
         ann = Client(server.console_url).log_in("ann")
+        Client(server.console_url).log_in().post("faults", target="az1/node2", seconds=600)
 
         def seen() -> str:
             return json.dumps([ann.get(path) for path in ("cluster", "metrics", "history")])

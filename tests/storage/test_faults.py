@@ -70,7 +70,7 @@ def test_a_node_that_is_down_is_not_missed_and_catches_up(db: au.Cluster, counte
     assert db.faults.zones == ("az1", "az2", "az3")
     before = db.vdl
     with db.faults.node_down("az1-a") as fault:
-        assert repr(db.faults) == "<Faults: node down at az1-a>"
+        assert repr(db.faults) == "<Faults: node down at az1/node1>"
         for n in range(20):
             put(db, counters, 1, n)
         status = db.status()
@@ -80,7 +80,7 @@ def test_a_node_that_is_down_is_not_missed_and_catches_up(db: au.Cluster, counte
     assert repr(db.faults) == "<Faults: none active>"
     assert eventually(lambda: caught_up(db))
     events = [(event.what, event.who) for event in db.events()]
-    assert events == [("fault started", "az1-a"), ("fault ended", "az1-a")]
+    assert events == [("fault started", "az1/node1"), ("fault ended", "az1/node1")]
 
 
 def test_a_zone_may_go_and_one_node_more_stops_commits_until_it_is_back(
@@ -204,7 +204,11 @@ def test_a_page_that_rots_is_read_elsewhere_and_repaired(db: au.Cluster, counter
     with db.view() as view:
         assert [row.value for row in view.range(counters)] == list(range(2_000))
     assert eventually(lambda: caught_up(db))
-    assert [event.who for event in db.events() if event.what == "page corrupted"] == ["az1-a", "az2-b", "az3-a"]
+    assert [event.who for event in db.events() if event.what == "page corrupted"] == [
+        "az1/node1",
+        "az2/node4",
+        "az3/node5",
+    ]
     # It was repaired silently: nobody learnt that a disk rots.
     nodes = ["az1/node1", "az2/node4", "az3/node5"]
     for what in ("corruption found", "corruption repaired"):
@@ -366,7 +370,7 @@ def test_a_fault_that_was_ended_by_another_is_over_and_so_is_its_timer(db: au.Cl
     db.faults.end_all()
     assert first.ended
     assert second.ended
-    assert repr(first) == "<Fault node down at az1-a (ended)>"
+    assert repr(first) == "<Fault node down at az1/node1 (ended)>"
     assert eventually(lambda: timers() == before)
     third = db.faults.pause("az1-a", interval=3600 * SECOND)
     db.close()

@@ -152,8 +152,8 @@ class Agent:
 
     def take_down(self, target: str) -> dict[str, Any]:
         """Cuts off a node or a zone until ``end_fault``."""
-        faults = self._db.faults
-        if target not in (known := (*faults.zones, *faults.nodes)):
+        nodes = self._db.status().nodes
+        if target not in (known := (*self._db.faults.zones, *(node.path for node in nodes))):
             message = f'there is no zone or node "{target}"; choose one of {", ".join(known)}'
             raise ApiError(HTTPStatus.NOT_FOUND, message)
         with self._writable() as db:

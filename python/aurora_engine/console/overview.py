@@ -21,13 +21,18 @@ def overview(db: ClusterCore, settled_lsn: int, own_faults: list[dict[str, Any]]
 
     Every copy should by now have reached ``settled_lsn``. ``own_faults`` are those that the console has started.
     """
-    status, names, faults = db.status(), _node_names(db), _faults(db, own_faults)
+    status, faults = db.status(), _faults(db, own_faults)
+    # A node's name is its path or its address, which only some roles may see.
+    aliases = {} if details else _node_aliases(db)
     settled_lsn, taken_down = min(settled_lsn, status.points.vdl), {fault["target"] for fault in faults}
     nodes = []
     for node in status.nodes:
-        name = names.get(node.path, f"node {node.id}")
-        state = node_state(node, settled_lsn, is_taken_down=not taken_down.isdisjoint((name, node.az)))
-        nodes.append({"name": name, "state": state, **_node(node, state, status, details=details)})
+        name = node.path if details else aliases.get(node.path, str(node.id))
+        state = node_state(node, settled_lsn, is_taken_down=not taken_down.isdisjoint((node.path, node.az)))
+        nodes.append({"name": name, "state": state, **_node(node, state, status)})
+    if not details:
+        public = aliases | {node.az: node.az for node in status.nodes}
+        faults = [{**fault, "description": None, "target": public.get(fault["target"])} for fault in faults]
     copies = healthy_copies(status, [node["state"] for node in nodes])
     writer, *others = status.instances
     blocked = problem_of(db, status)
@@ -68,7 +73,7 @@ def overview(db: ClusterCore, settled_lsn: int, own_faults: list[dict[str, Any]]
         "replication": replication and {
             "state": replication.state, "lag_s": None if replication.lag is None else replication.lag.total_seconds(),
         },
-        "faults": faults if details else [{**fault, "description": None} for fault in faults],
+        "faults": faults,
     }  # fmt: skip
 
 
@@ -105,21 +110,20 @@ def sample(db: ClusterCore, seconds: int) -> dict[str, Any]:
 
 
 def events(db: ClusterCore, seconds: float) -> list[dict[str, Any]]:
-    """Returns the events of the last ``seconds``. A node has the name that the overview gives it."""
+    """Returns the events of the last ``seconds``."""
     since = time.time() - seconds
     recent = [event for event in db.events() if event.time.timestamp() >= since]
-    names = _node_names(db) if recent else {}
     return [
         {
-            "time": event.time, "kind": event.kind, "subject": names.get(event.who, event.who),
+            "time": event.time, "kind": event.kind, "subject": event.who,
             "detail": event.detail, "took_s": event.took_s,
         }
         for event in recent
     ]  # fmt: skip
 
 
-def _node_names(db: ClusterCore) -> dict[str, str]:
-    return {path: name for name, _, path in db.faults._raw.nodes()}  # noqa: SLF001 - the names that faults take
+def _node_aliases(db: ClusterCore) -> dict[str, str]:
+    return {path: alias for alias, _, path in db.faults._raw.nodes()}  # noqa: SLF001 - the public list has no paths
 
 
 def _faults(db: ClusterCore, own: list[dict[str, Any]]) -> list[dict[str, Any]]:
@@ -149,10 +153,9 @@ def _warnings(status: Status, nodes: list[dict[str, Any]], copies: dict[int, int
     return found
 
 
-def _node(node: NodeStatus, state: str, status: Status, *, details: bool) -> dict[str, Any]:
+def _node(node: NodeStatus, state: str, status: Status) -> dict[str, Any]:
     return {
         "zone": node.az,
-        "path": node.path if details else None,
         "bytes": node.bytes,
         "groups": node.groups,
         "lag_lsns": 0 if state == "healthy" else max(status.points.vdl - node.complete_to, 0),

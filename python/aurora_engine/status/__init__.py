@@ -23,11 +23,11 @@ class NodeStatus:
     """The state of one storage node."""
 
     id: int
-    """The node's number, counted from 0."""
+    """The node's number, counted from 0, as ``ALTER SYSTEM SIMULATE`` takes it."""
     az: str
     """Its Availability Zone."""
     path: str
-    """Its directory."""
+    """Its name in events, errors and commands: its directory, or in a distributed cluster its ``HOST:PORT``."""
     device: int
     """Its fault domain: nodes on one disk have the same number, also on different partitions or volumes."""
     state: str
@@ -277,15 +277,15 @@ class Status:
                 f"  {instance.role:<8}  {instance.name} (tier {instance.tier}, {instance.instance_class})"
                 f" at LSN {instance.readable:,}{behind}, {plural(instance.connections, 'connection')}"
             )
-        width = max((len(f"{node.az} {node.path}") for node in self.nodes), default=0)
+        width = max((len(f"{node.path}  {node.az}") for node in self.nodes), default=0)
         for node in self.nodes:
-            place = f"{node.az} {node.path}".ljust(width)
+            place = node.path.ljust(width - len(node.az)) + node.az
             filled = "" if node.progress is None else f", {node.progress:.0%} rebuilt"
             log_only = ", log-only" if node.log_only else ""
             groups = "" if node.groups == self.segments else f", {plural(node.groups, 'group')}"
             draining = ", draining" if node.draining else ""
             lines.append(
-                f"  node {node.id}    {place}  {node.state:<12}  {size(node.bytes):>10}"
+                f"  node      {place}  {node.state:<12}  {size(node.bytes):>10}"
                 f" in {plural(node.layers, 'layer')}, complete to LSN {node.complete_to:,}"
                 f"{groups}{filled}{log_only}{draining}"
             )
@@ -309,13 +309,13 @@ class Status:
         ]
         # Unhealthy nodes come first, so that a long list is never cut before them.
         nodes = [
-            (node.id, node.az, node.state, size(node.bytes), f"{node.complete_to:,}", node.path)
+            (node.path, node.az, node.state, size(node.bytes), f"{node.complete_to:,}")
             for node in sorted(self.nodes, key=lambda node: node.state == "healthy")
         ]
         grids = (
             html.grid([("cluster", f"{self.cluster[:8]} in {self.path or 'memory'}")], summary, html.TEXT_CHARS_MAX),
             html.grid([("instance", "role", "class", "LSN", "lag", "connections")], instances),
-            html.grid([("node", "zone", "health", "size", "complete to LSN", "path")], nodes),
+            html.grid([("node", "zone", "health", "size", "complete to LSN")], nodes),
         )
         return f"<div>{''.join(grids)}</div>"
 

@@ -42,9 +42,8 @@ def survey(url: str, tls: str) -> dict[str, Any]:
     lines += [f"  {problem}" for problem in problems if problem != _NO_WRITER]
     lines += [f"  {one['role']:<7} {one['name']:<30} {one['process']}" for one in instances]
     for node in nodes:
-        name = "-" if node["node"] is None else f"node {node['node']}"
         size = f"{node['bytes'] / _MIB:,.1f} MiB" if node["state"] == "up" else ""
-        line = f"  {name:<6} {node['zone']:<8} {node['address']:<22} {node['state']:<12} {node['detail'] or size}"
+        line = f"  node    {node['address']:<22} {node['zone']:<8} {node['state']:<12} {node['detail'] or size}"
         lines.append(line.rstrip())
     alarms = [node for node in nodes if (node["detail"] or "").startswith(_ALARM)]
     problems += [f"{node['detail']} on {node['address']}" for node in alarms]

@@ -86,7 +86,7 @@ function nodeBox(node) {
     facts(
       tone !== "bad" && bytes(node.bytes), node.log_only && "log only", node.draining && "draining",
       node.progress !== null && `${Math.floor(100 * node.progress)}% rebuilt`,
-      node.lag_lsns ? `${plural(node.lag_lsns, "LSN")} behind` : tone === "good" && "up to date", node.path),
+      node.lag_lsns ? `${plural(node.lag_lsns, "LSN")} behind` : tone === "good" && "up to date"),
     node.progress !== null && bar(node.progress, "warn"));
 }
 
