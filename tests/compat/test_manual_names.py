@@ -11,7 +11,13 @@ from tests.compat.releases import each_manual
 
 REMOVED = {
     "aurora_engine.open(unlimited_read_at)",
+    *(f"aurora_engine.{name}.to_pandas(nullable_integers)" for name in ("AsyncScan", "Partition", "Scan", "SqlResult")),
+    "aurora_engine.NodeStatus.tail",
+    "aurora_engine.status.Points.floor",
+    "aurora_engine.status.BackgroundStatus.mended_parts",
+    "aurora_engine.exceptions.UnknownInstance.there",
     "serve --unlimited-read-at",
+    "status --looks",
 }
 """What is gone on purpose. The last word of each must be on the upgrade page."""
 
