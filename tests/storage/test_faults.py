@@ -512,7 +512,7 @@ def test_faults_end_with_the_cluster(tmp_path: Path) -> None:
 
 
 def test_what_cannot_be_is_refused(db: au.Cluster) -> None:
-    here = "one of az1-a, az1-b, az2-a, az2-b, az3-a, az3-b, az1, az2, az3"
+    here = "one of az1/node1, az1/node2, az2/node3, az2/node4, az3/node5, az3/node6, az1, az2, az3"
     for call in (db.faults.node_down, db.faults.partition, db.faults.disk_full, db.faults.corrupt_page):
         with pytest.raises(ex.InvalidOption, match="node") as refused:
             call("az9")

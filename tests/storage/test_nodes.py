@@ -162,9 +162,9 @@ def test_what_cannot_come_or_go_is_refused(cluster_dir: Path, tmp_path: Path) ->
             db.drain_node("az1/node1")
         with pytest.raises(InvalidOption, match="drain_node"):
             db.remove_node("az1/node1")
-        with pytest.raises(InvalidOption, match=r"of a node \(az1-a, .*az3-b\)"):
+        with pytest.raises(InvalidOption, match=r"of a node \(az1/node1, .*az3/node6\)"):
             db.drain_node("az9/node1")
-        with pytest.raises(InvalidOption, match="directory of a node"):
+        with pytest.raises(InvalidOption, match="directory or address of a node"):
             db.drain_node("az1")
         assert len(db.status().nodes) == 6
     with au.open(tmp_path / "tails", tails=True) as db:

@@ -22,12 +22,10 @@ _ROUTINE = frozenset({
     "backup resumed", "restore drill", "fault started", "fault ended",
 })  # fmt: skip
 """The events that an operator has asked for, or that end a fault. Any other is a warning, unless it was planned."""
-_PLANNED = "as planned"
-"""The end of the detail of a failover, or of a node's absence, that follows an orderly stop."""
 
 
 def _level(event: Event) -> int:
-    return logging.INFO if event.what in _ROUTINE or (event.detail or "").endswith(_PLANNED) else logging.WARNING
+    return logging.INFO if event.what in _ROUTINE or event.planned else logging.WARNING
 
 
 class _EventLog:

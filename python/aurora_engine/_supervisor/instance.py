@@ -5,7 +5,6 @@ from __future__ import annotations
 import datetime as dt
 import logging
 import os
-import re
 import resource
 import signal
 import threading
@@ -136,10 +135,12 @@ def _await_hand_over(db: Cluster, name: str) -> None:
     """Lets a script or an application that came first hand over, so that the first clients find a writer."""
     try:
         for _ in range(_HAND_OVER_POLLS):
-            if not re.fullmatch(r"worker-\d+", owner := db.instances[0]):
+            if not (owner := db.status().instances[0]).is_worker:
                 return
             time.sleep(_HAND_OVER_POLL_S)
-        _log.warning("%s is a replica until %s can hand over; a load or an index build may be running", name, owner)
+        _log.warning(
+            "%s is a replica until %s can hand over; a load or an index build may be running", name, owner.name
+        )
     except AuroraError as error:
         _log.warning("%s stays a replica: %s", name, error)
 

@@ -117,6 +117,8 @@ class InstanceStatus:
     """Its buffer pool."""
     direct_bytes: int = 0
     """The bytes of loads and commits that it has sent to storage servers while another process was the owner."""
+    is_worker: bool = False
+    """Whether it joined a shared cluster as a worker. A worker that owns the cluster has the role ``writer``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,6 +135,8 @@ class Event:
     """A description for people to read."""
     took_s: float | None
     """The duration. For a failover, the time without a writer. For a repair, the time since the node was lost."""
+    planned: bool = False
+    """Whether a failover in a shared cluster, or the absence of a storage server, follows an orderly stop."""
 
     @property
     def kind(self) -> str:

@@ -104,6 +104,7 @@ fn instances<'py>(py: Python<'py>, status: &Status) -> PyResult<Bound<'py, PyLis
         out.set_item("rejoins", instance.rejoins)?;
         out.set_item("connections", instance.connections)?;
         out.set_item("direct_bytes", instance.direct_bytes)?;
+        out.set_item("is_worker", instance.is_worker)?;
         out.set_item("cache", cache(py, &instance.cache)?)?;
         instances.append(out)?;
     }
@@ -120,6 +121,7 @@ pub fn events<'py>(py: Python<'py>, events: &[Event]) -> PyResult<Bound<'py, PyL
         out.set_item("who", &event.who)?;
         out.set_item("detail", &event.detail)?;
         out.set_item("took_s", event.took.map(|took| took.as_secs_f64()))?;
+        out.set_item("planned", event.is_planned())?;
         list.append(out)?;
     }
     Ok(list)

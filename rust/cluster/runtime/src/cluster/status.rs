@@ -142,6 +142,8 @@ pub struct InstanceStatus {
     /// `writer`, `replica`, `fenced` or `crashed`.
     #[serde(with = "wire::static_text")]
     pub role: StaticText,
+    /// Whether it joined a shared cluster as a worker. A worker that owns the cluster has the role `writer`.
+    pub is_worker: bool,
     /// Its promotion tier.
     pub tier: u8,
     /// Its instance class, a size such as `large`. In a failover, it breaks ties between equal promotion tiers.
@@ -445,6 +447,7 @@ fn instance_status(cluster: &Cluster, instance: &Instance) -> InstanceStatus {
     InstanceStatus {
         name: instance.name().to_owned(),
         role: instance.role().name(),
+        is_worker: false,
         tier: instance.tier(),
         class: instance.class().to_owned(),
         readable: instance.readable(),

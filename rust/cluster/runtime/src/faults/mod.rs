@@ -164,7 +164,7 @@ impl Faults {
         let mut zones: Vec<&str> = names.iter().map(|(_, name)| name.az.as_str()).collect();
         zones.sort_unstable();
         zones.dedup();
-        let nodes = names.iter().map(|(_, name)| name.name.as_str());
+        let nodes = names.iter().map(|(_, name)| name.path.as_str());
         let known: Vec<&str> = nodes.chain(zones).collect();
         let expected = format!("one of {}", known.join(", "));
         Err(Error::invalid("node", expected, target))

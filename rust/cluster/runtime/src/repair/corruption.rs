@@ -174,10 +174,10 @@ impl Repair {
         };
         for peer in self.storage.peers(node) {
             if let Ok(file) = checked_blob(&peer.store, blob) {
-                let (events, who) = (&self.storage.events, format!("node {}", node.id().0));
+                let (events, who) = (&self.storage.events, &node.info.path);
                 events.note(
                     "backup found corruption",
-                    &who,
+                    who,
                     Some(first.to_string()),
                     None,
                 );

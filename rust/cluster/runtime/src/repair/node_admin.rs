@@ -78,8 +78,8 @@ impl Repair {
         let mut candidates = names.iter();
         let found = candidates.find(|(_, node)| node.name == name || node.path == name);
         found.map(|(id, _)| *id).ok_or_else(|| {
-            let known: Vec<&str> = names.iter().map(|(_, node)| node.name.as_str()).collect();
-            let expected = format!("the name or directory of a node ({})", known.join(", "));
+            let known: Vec<&str> = names.iter().map(|(_, node)| node.path.as_str()).collect();
+            let expected = format!("the directory or address of a node ({})", known.join(", "));
             Error::invalid("node", &expected, name)
         })
     }

@@ -283,7 +283,7 @@ fn invalid_fault_parameters_are_rejected() {
     let refused = cluster.start_fault(down("az4"));
     assert!(
         matches!(&refused, Err(Error::InvalidOption { option: "node", expected, .. })
-            if expected.contains("az3-b, az1, az2, az3")),
+            if expected.contains("az3/node6, az1, az2, az3")),
         "{refused:?}"
     );
     let percent = Fault::DiskFailure {

@@ -20,7 +20,7 @@ pub type CoveringSet = Vec<Arc<Node>>;
 /// The names of a storage node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeName {
-    /// The node's zone and a letter, such as `az1-a`.
+    /// An alias for faults: the node's zone and a letter, such as `az1-a`.
     pub name: String,
     /// Its zone.
     pub az: String,

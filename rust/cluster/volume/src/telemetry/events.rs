@@ -23,7 +23,7 @@ pub(crate) const EVENTS_MAX: usize = 1000;
 /// minute.
 const RATE_LIMIT_US: i64 = 60_000_000;
 
-/// Ends the detail of an event that follows an orderly stop. A server logs such an event as routine.
+/// Ends the detail of an event that follows an orderly stop. The event file stores the fact only in this way.
 pub const PLANNED: &str = "as planned";
 
 /// One entry of the event log.
@@ -39,6 +39,13 @@ pub struct Event {
     pub detail: Option<String>,
     /// The duration, if the event has one.
     pub took: Option<Duration>,
+}
+
+impl Event {
+    /// Whether it follows an orderly stop, as a failover or the absence of a node may.
+    pub fn is_planned(&self) -> bool {
+        self.detail.as_ref().is_some_and(|it| it.ends_with(PLANNED))
+    }
 }
 
 /// A test callback that receives the kind of each event.

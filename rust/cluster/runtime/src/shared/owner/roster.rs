@@ -311,6 +311,7 @@ impl Server {
                 } else {
                     peer.profile.role.name()
                 },
+                is_worker: peer.profile.role == MemberRole::Worker,
                 tier: peer.profile.tier,
                 class: CLASS_DEFAULT.to_owned(),
                 readable,
