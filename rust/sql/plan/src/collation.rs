@@ -37,7 +37,7 @@ pub(crate) static FUNCTIONS: LazyLock<Vec<Function>> = LazyLock::new(|| {
 });
 
 /// Gives the bytes by which a text compares. Indexes on such columns hold them.
-pub fn key_function() -> &'static Function {
+pub(crate) fn key_function() -> &'static Function {
     &FUNCTIONS[0]
 }
 

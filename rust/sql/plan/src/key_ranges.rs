@@ -35,6 +35,7 @@ pub type Compute<'c, 'e> = dyn FnMut(&'e Expr) -> Result<Datum> + 'c;
 type Keys = SmallVec<[KeyBuf; 1]>;
 
 impl Interval {
+    #[inline]
     fn with_expected_rows(prefix: KeyBuf) -> Interval {
         Interval {
             high: prefix_end(&prefix),
@@ -44,6 +45,7 @@ impl Interval {
     }
 
     /// The interval of a whole primary key.
+    #[inline]
     pub fn of_key(key: KeyBuf) -> Interval {
         Interval {
             is_key: true,
@@ -86,6 +88,7 @@ impl Interval {
         })
     }
 
+    #[inline]
     pub fn range(&self, reverse: bool) -> RangeSpec {
         RangeSpec {
             low: match self.low.is_empty() {

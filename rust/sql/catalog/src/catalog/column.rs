@@ -191,6 +191,7 @@ impl SqlColumn {
     }
 
     /// Whether stored values compare and sort as SQL's do.
+    #[inline]
     pub fn is_native(&self) -> bool {
         match (self.stored, self.ty) {
             (DataType::Text, Type::Text | Type::Varchar) => true,

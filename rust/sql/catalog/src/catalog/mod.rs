@@ -45,7 +45,7 @@ use aurora_page::Lsn;
 use aurora_session::{Database, TableHandle, Transaction, Waiter};
 
 pub use authority::{Authority, living_role, present_objects};
-pub use calls::{CallFinder, Caller, Calls};
+pub use calls::{Caller, Calls};
 pub use collation::{Locale, TextCollation, collator};
 pub use column::{ColumnDefault, SqlColumn, key_value, visible_column};
 pub use config::{Config, DefaultPrivileges, StoredSetting};
@@ -124,11 +124,13 @@ impl SqlTable {
         })
     }
 
+    #[inline]
     pub fn table(&self) -> &Arc<Table> {
         &self.handle.table
     }
 
     /// Its name in the engine.
+    #[inline]
     pub fn name(&self) -> &str {
         &self.table().name
     }

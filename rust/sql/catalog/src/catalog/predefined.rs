@@ -10,7 +10,7 @@ pub const READ_ALL_SETTINGS: u32 = 3374;
 pub const READ_ALL_STATS: u32 = 3375;
 /// It adds nothing, because it is for extensions that do not exist here.
 const STAT_SCAN_TABLES: u32 = 3377;
-pub const SIGNAL_BACKEND: u32 = 4200;
+pub(crate) const SIGNAL_BACKEND: u32 = 4200;
 pub const CHECKPOINT: u32 = 4544;
 pub const READ_SERVER_FILES: u32 = 4569;
 pub const WRITE_SERVER_FILES: u32 = 4570;
@@ -21,7 +21,7 @@ pub const DATABASE_OWNER: u32 = 6171;
 pub const READ_ALL_DATA: u32 = 6181;
 const WRITE_ALL_DATA: u32 = 6182;
 /// Its members may read the past of what they may read now. PostgreSQL leaves this OID unused.
-pub const READ_PAST: u32 = 9001;
+pub(crate) const READ_PAST: u32 = 9001;
 
 /// Each has the roles that it is a member of.
 const ALL: [(u32, &str, &[u32]); 13] = [

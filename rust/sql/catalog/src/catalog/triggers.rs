@@ -106,6 +106,7 @@ impl Trigger {
         if self.is_row { "ROW" } else { "STATEMENT" }
     }
 
+    #[inline]
     pub fn constraint_timing(&self) -> Timing {
         self.constraint
             .as_ref()

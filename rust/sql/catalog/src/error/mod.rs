@@ -14,7 +14,8 @@ use aurora_scan::expr::EvalError;
 use aurora_session::Error as SessionError;
 use aurora_sql_syntax::error::fail;
 
-pub use mysql::{PARTITION_CHECK, Signaled, mysql_code, mysql_state};
+pub(crate) use mysql::PARTITION_CHECK;
+pub use mysql::{Signaled, mysql_code, mysql_state};
 
 const CANNOT_CONNECT_NOW: SqlState = SqlState("57P03");
 

@@ -83,9 +83,10 @@ pub use change::write::{stored_value, with_row_if_readable};
 pub use change::writer_context::writing_in;
 pub(crate) use change::writer_context::{lenient_context, writer_context};
 pub use explain::{Explain, ExplainFormat, Explained};
+pub(crate) use expression::invocation::trigger_depth;
 pub use expression::invocation::{
     Invocation, Returned, RoutineRunner, Series, SetRows, TriggerData, Unread, check_routine_depth,
-    in_routine, install_default_runner, routine_depth, trigger_depth,
+    in_routine, install_default_runner, routine_depth,
 };
 pub use expression::nested::{Running, check_not_in_use, is_within_write, locks_as_expression};
 pub use expression::standalone::Evaluator;

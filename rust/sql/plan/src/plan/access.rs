@@ -144,6 +144,7 @@ impl Range {
 }
 
 impl Search {
+    #[inline]
     pub fn tree<'t>(&'t self, table: &'t SqlTable) -> &'t Arc<Table> {
         self.index
             .as_ref()
@@ -179,6 +180,7 @@ impl Access {
     }
 
     /// Its range, if it reads one unbroken stretch of the primary key.
+    #[inline]
     pub fn key_range(&self) -> Option<&Range> {
         let [
             Search {
@@ -196,6 +198,7 @@ impl Access {
     }
 
     /// Whether it reads one row by its whole primary key.
+    #[inline]
     pub fn is_key_lookup(&self, table: &SqlTable) -> bool {
         let parts = table.table().schema.key().len();
         self.key_range()

@@ -36,6 +36,7 @@ impl PartialEq for Expr {
 }
 
 /// Whether no expression can tell two values apart. Equal values can differ, as 1.0 and 1.00 do.
+#[inline]
 pub fn is_identical(a: &Datum, b: &Datum) -> bool {
     match (a, b) {
         (Datum::Numeric(a), Datum::Numeric(b)) => a == b && a.scale() == b.scale(),
@@ -307,6 +308,7 @@ impl Expr {
         Expr::new(ExprKind::IsNull(Box::new(self)), Type::Bool)
     }
 
+    #[inline]
     pub fn as_slot(&self) -> Option<Slot> {
         match self.kind {
             ExprKind::Slot(slot) => Some(slot),

@@ -35,7 +35,7 @@ pub use change::{
     Change, ChangeKind, ConflictAction, InTurn, LateWork, MergeArm, OnConflict, Routes, Target,
     UniqueKey,
 };
-pub use collated::{CASE_FUNCTIONS, Derivation, FieldCollations};
+pub use collated::{CASE_FUNCTIONS, Derivation};
 pub use estimates::Estimates;
 pub use expr::{
     Comparison, Expr, ExprKind, Quantifier, Subquery, SubqueryKind, XMIN_FUNCTION, equality,

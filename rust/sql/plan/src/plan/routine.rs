@@ -71,6 +71,7 @@ impl RoutineCall {
         }
     }
 
+    #[inline]
     pub fn routine(&self) -> &Routine {
         self.object.as_routine().expect("only a routine is called")
     }
@@ -78,6 +79,7 @@ impl RoutineCall {
 
 impl Expr {
     /// The call and its arguments, if it calls a function that takes many rows at once.
+    #[inline]
     pub fn as_batch_call(&self) -> Option<(&RoutineCall, &[Expr])> {
         let ExprKind::Routine(call, arguments) = &self.kind else {
             return None;

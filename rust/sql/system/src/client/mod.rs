@@ -33,16 +33,18 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 pub use activity::{Activities, Activity, Encryption, Signal, Task, Transport, without_passwords};
-pub use advisory::{AdvisoryLocks, lock_key, lock_name};
+pub(crate) use advisory::AdvisoryLocks;
+pub use advisory::{lock_key, lock_name};
 pub use claims::Claims;
 pub use counters::{Counted, Counters, Event, Totals};
 pub use exports::Export;
 pub use mysql::{Checkpoint, MySqlState, Tally, Warning};
-pub use outbox::{CHANNEL_BYTES_MAX, ChannelRequest, Notification, Outbox};
+pub(crate) use outbox::Outbox;
+pub use outbox::{CHANNEL_BYTES_MAX, ChannelRequest, Notification};
 pub use statement_stats::{
-    Entry, FinishedStatement, Sample, StatementKey, StatementStats, Times,
-    count_statements_of_thread,
+    Entry, FinishedStatement, Sample, StatementKey, count_statements_of_thread,
 };
+pub(crate) use statement_stats::{StatementStats, Times};
 
 /// Notices wait for the end of their statement. Once they have so many bytes, further ones are dropped.
 const NOTICE_BYTES_MAX: usize = 8 << 20;

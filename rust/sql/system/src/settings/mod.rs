@@ -20,9 +20,8 @@ use aurora_sql_catalog::{Identity, SearchPath};
 
 pub use audit::refusal_reason;
 pub use definitions::{Definition, IDENTITY, canonical_name};
-pub use mysql::{
-    LoggedSettings, MYSQL_VERSION, MySqlSettings, SystemVariable, TableLock, unsigned,
-};
+pub(crate) use mysql::MySqlSettings;
+pub use mysql::{LoggedSettings, MYSQL_VERSION, SystemVariable, TableLock, unsigned};
 
 use crate::client::{Activities, Notice, SessionState};
 

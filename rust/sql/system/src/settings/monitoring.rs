@@ -31,6 +31,7 @@ impl Settings {
         Some(&self.activities.as_ref()?.statements)
     }
 
+    #[inline]
     pub fn count(&self, table: &Table, event: Event, count: u64) {
         if let Some(counters) = self.counters() {
             counters.add(Counted::table(table), &[(event, count)]);

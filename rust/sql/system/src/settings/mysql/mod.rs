@@ -108,6 +108,7 @@ impl Default for MySqlSettings {
 
 impl Settings {
     /// The limit of a wait for a table. In MySQL's dialect, `lock_timeout` is that for rows and gaps.
+    #[inline]
     pub fn table_lock_timeout(&self) -> Option<Duration> {
         match self.is_mysql() && self.mysql.logged.is_none() {
             true => Some(self.mysql.table_lock_timeout),
@@ -150,6 +151,7 @@ impl Settings {
     }
 
     /// What a row's own value in an auto-increment column does to the counter.
+    #[inline]
     pub fn explicit_values(&self) -> aurora_session::ExplicitValues {
         match self.is_mysql() {
             true => aurora_session::ExplicitValues::Advance,

@@ -29,11 +29,9 @@ use aurora_sql_catalog::{
 };
 use aurora_sql_syntax::ObjectKind;
 
-pub use entries::{
-    Attribute, Constraint, ConstraintKind, Counter, IndexEntry, IndexPart, Referred, Relation,
-    RelationKind,
-};
+pub use entries::{Attribute, Constraint, Counter, IndexEntry, Referred, Relation, RelationKind};
 pub(super) use entries::{BuiltIn, FIRST_VIEW};
+pub(crate) use entries::{ConstraintKind, IndexPart};
 pub use family::Family;
 pub(super) use family::Key;
 pub use inventory::Inventory;
