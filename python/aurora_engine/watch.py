@@ -110,7 +110,7 @@ def _nodes(view: dict[str, Any]) -> Table:
             # A plain string would be read as markup, which can make a link.
             Text(node["path"]),
             Text(node["az"]),
-            "log only" if node["log_only"] else "pages",
+            "log only" if node["tail"] else "pages",
             Text(node["state"], style=_COLOURS[node["state"]]),
             size(node["bytes"]),
             str(node["layers"]),
@@ -155,7 +155,7 @@ def _background(view: dict[str, Any], before: dict[str, Any] | None, since_s: fl
         f"background: {', '.join(rates)} of {size(now['budget_bytes_per_s'])}/s;"
         f" {plural(now['repairs_pending'], 'repair')} pending at {size(now['repair_bytes_per_s'])}/s,"
         f" {plural(now['repaired_records'], 'record')} caught up,"
-        f" {plural(now.get('repaired_parts', 0), 'corrupt part')} repaired"
+        f" {plural(now['mended_parts'], 'corrupt part')} repaired"
     )
     return Text.assemble(text, ("" if now["last_error"] is None else f"\nlast error: {now['last_error']}", "red"))
 

@@ -12,9 +12,6 @@ from tests.compat.releases import each_manual
 REMOVED = {
     "aurora_engine.open(unlimited_read_at)",
     *(f"aurora_engine.{name}.to_pandas(nullable_integers)" for name in ("AsyncScan", "Partition", "Scan", "SqlResult")),
-    "aurora_engine.NodeStatus.tail",
-    "aurora_engine.status.Points.floor",
-    "aurora_engine.status.BackgroundStatus.mended_parts",
     "aurora_engine.exceptions.UnknownInstance.there",
     "serve --unlimited-read-at",
     "status --looks",

@@ -41,7 +41,7 @@ def create_texts(db):
 
 def test_texts_of_an_earlier_release_can_be_read_and_corrected(tmp_path):
     with au.open(unpack(FORMAT_14, "texts", tmp_path), create=False) as db:
-        jobs = db.table("jobs", Job)
+        jobs = db.create_table("jobs", Job, exist_ok=True)
         assert [row.id for row in db.scan(jobs).filter(col("wait") > dt.timedelta(days=9))] == [1]
         assert [row["k"] for row in db.scan(db.table("t").index("by_mood"))] == ["c", "a", "b"]
         assert db.sql("SELECT c::text FROM seen").to_list() == [("(9999999999097255,0)",)]
@@ -49,16 +49,6 @@ def test_texts_of_an_earlier_release_can_be_read_and_corrected(tmp_path):
         assert [row["k"] for row in db.scan("t").filter(col("n").cast(str) == "many")] == ["b"]
         db.run(lambda tx: tx.update("t", "b", n="50", m="sad"))
         assert [row["k"] for row in db.scan("t").sort("n")] == ["a", "b", "c"]
-
-
-def test_a_stored_check_that_compares_texts_differs_until_it_is_added_again(tmp_path):
-    with au.open(unpack(FORMAT_14, "texts", tmp_path), create=False) as db:
-        with pytest.raises(ex.SchemaMismatch):
-            db.create_table("jobs", Job, exist_ok=True)
-        db.drop_constraint("jobs", "is_set")
-        db.add_check("jobs", "is_set", col("wait") != "00:00:00")
-        jobs = db.create_table("jobs", Job, exist_ok=True)
-        assert [row.id for row in db.scan(jobs)] == [1, 2]
 
 
 def test_collated_calls_bind_every_interface(tmp_path):

@@ -19,8 +19,8 @@ def test_the_kind_of_an_event_is_what_happened():
 def test_status_and_metrics_agree_on_their_names(monkeypatch):
     with au.open(memory=True) as db:
         real = db.status()
-        node = dataclasses.replace(real.nodes[0], state="unresponsive", log_only=True)
-        background = dataclasses.replace(real.background, repaired_parts=3)
+        node = dataclasses.replace(real.nodes[0], state="unresponsive", tail=True)
+        background = dataclasses.replace(real.background, mended_parts=3)
         status = dataclasses.replace(real, nodes=(node, *real.nodes[1:]), background=background)
         monkeypatch.setattr(db, "status", lambda: status)
         metrics = {metric.name.removeprefix("aurora_engine_"): metric for metric in db.metrics()}

@@ -32,7 +32,7 @@ class NodeStatus:
     """Its fault domain: nodes on one disk have the same number, also on different partitions or volumes."""
     state: str
     """``healthy``, ``repairing``, ``lost``, ``unresponsive`` (a disk hangs) or ``unreachable`` (an injected fault)."""
-    log_only: bool
+    tail: bool
     """Whether the node is log-only: it stores recent log records and no pages. See ``tails`` in ``open``."""
     bytes: int
     """The size of its layer and blob files."""
@@ -52,10 +52,15 @@ class NodeStatus:
         """The same as ``state``."""
         return self.state
 
+    @property
+    def log_only(self) -> bool:
+        """The standard name of ``tail``."""
+        return self.tail
+
 
 @dataclass(frozen=True, slots=True)
 class Points:
-    """The volume's LSNs, ordered as ``gc_horizon <= vdl <= vcl <= allocated <= lal``."""
+    """The volume's LSNs, ordered as ``floor <= vdl <= vcl <= allocated <= lal``."""
 
     vdl: int
     """The volume durable LSN. Read-only work sees all commits up to it."""
@@ -65,8 +70,13 @@ class Points:
     """The newest LSN that has been assigned."""
     lal: int
     """The LSN allocation limit. No higher LSN may be assigned."""
-    gc_horizon: int
+    floor: int
     """The garbage collection horizon: the oldest LSN that can still be read."""
+
+    @property
+    def gc_horizon(self) -> int:
+        """The standard name of ``floor``."""
+        return self.floor
 
 
 @dataclass(frozen=True, slots=True)
@@ -156,7 +166,7 @@ class BackgroundStatus:
     """Bytes read by scrubbing."""
     repaired_records: int
     """Log records sent to copies that were missing them."""
-    repaired_parts: int
+    mended_parts: int
     """Corrupt parts of layers, pages and blobs that were repaired from a peer."""
     budget_bytes_per_s: int
     """The I/O rate limit for compaction and scrubbing: ``background_bytes_per_s``."""
@@ -170,6 +180,11 @@ class BackgroundStatus:
     """Segments that were allocated before they were needed."""
     last_error: str | None
     """The latest error of background maintenance."""
+
+    @property
+    def repaired_parts(self) -> int:
+        """The standard name of ``mended_parts``."""
+        return self.mended_parts
 
 
 @dataclass(frozen=True, slots=True, repr=False)

@@ -42,7 +42,7 @@ fn points<'py>(py: Python<'py>, status: &Status) -> PyResult<Bound<'py, PyDict>>
     out.set_item("vcl", status.points.vcl.0)?;
     out.set_item("allocated", status.points.allocated.0)?;
     out.set_item("lal", status.points.lal.0)?;
-    out.set_item("gc_horizon", status.floor.0)?;
+    out.set_item("floor", status.floor.0)?;
     Ok(out)
 }
 
@@ -55,7 +55,7 @@ fn nodes<'py>(py: Python<'py>, status: &Status) -> PyResult<Bound<'py, PyList>> 
         out.set_item("path", &node.path)?;
         out.set_item("device", node.device)?;
         out.set_item("state", state_name(node.state))?;
-        out.set_item("log_only", node.tail)?;
+        out.set_item("tail", node.tail)?;
         out.set_item("bytes", node.bytes)?;
         out.set_item("layers", node.layers)?;
         out.set_item("groups", node.groups)?;
@@ -133,7 +133,7 @@ fn background<'py>(py: Python<'py>, status: &Status) -> PyResult<Bound<'py, PyDi
     out.set_item("compacted_bytes", status.background.compacted_bytes)?;
     out.set_item("scrubbed_bytes", status.background.scrubbed_bytes)?;
     out.set_item("repaired_records", status.background.repaired_records)?;
-    out.set_item("repaired_parts", status.background.repaired_parts)?;
+    out.set_item("mended_parts", status.background.repaired_parts)?;
     out.set_item("budget_bytes_per_s", status.background.budget_bytes_per_s)?;
     out.set_item("repair_bytes_per_s", status.background.repair_bytes_per_s)?;
     out.set_item("repairs_pending", status.background.repairs_pending)?;

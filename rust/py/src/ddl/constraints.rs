@@ -86,7 +86,9 @@ pub fn add_check(
     report: &Bound<'_, PyAny>,
 ) -> PyResult<()> {
     let (typing, context) = (table.get().typing(table.py())?, format!("check {name}"));
-    let condition = condition.get().to_store(table.py(), typing, &context)?;
+    let condition = condition
+        .get()
+        .to_store(table.py(), typing, &context, None)?;
     add(
         &scope,
         table,

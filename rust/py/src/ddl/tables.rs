@@ -64,7 +64,7 @@ pub fn create_table(
     let collation = with_host(py, |host| {
         aurora_sql::default_collation(&scope.db.session, host, name)
     })?;
-    let existing = match exist_ok && (collation.is_some() || extras.may_index_sql_types()) {
+    let existing = match exist_ok && (collation.is_some() || extras.may_compare_sql_types()) {
         true => TableHandle::named(&scope.db.session, Gil(py), name, None).or_raise(py)?,
         false => None,
     };

@@ -616,8 +616,18 @@ impl Expr {
         })
     }
 
-    /// The tree for a check or an index.
-    pub fn to_store(&self, py: Python<'_>, typing: Typing<'_>, context: &str) -> PyResult<Tree> {
+    /// The tree for a check or an index. `old` is what an existing one of the same name has in its place.
+    pub fn to_store(
+        &self,
+        py: Python<'_>,
+        typing: Typing<'_>,
+        context: &str,
+        old: Option<&Tree>,
+    ) -> PyResult<Tree> {
+        // A stored definition may compare the texts, and `exist_ok` must find it.
+        if old.is_some_and(|old| !old.has_sql_call()) {
+            return Ok(Tree::clone(&self.tree));
+        }
         let typed = typing.compared(&self.tree);
         typed.map_err(|error| raise_expr(py, context, None, error))
     }

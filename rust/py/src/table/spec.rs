@@ -69,28 +69,33 @@ impl IndexArgs {
         existing: Option<&Table>,
     ) -> PyResult<IndexSpec> {
         let IndexArgs(name, columns, unique, filter, timing) = self;
+        // `exist_ok` must still find an index that SQL or an earlier release has built on the texts.
+        let old = existing.and_then(|of| of.index(name)).map(|of| of.spec());
+        let old_part = |at: usize| Some(&old.as_ref()?.parts.get(at)?.0);
         let context = format!("index {name}");
-        let part = |(column, descending): &(IndexColumn, bool)| {
-            let tree = match column {
-                IndexColumn::Name(name) => Tree::column(name.clone()),
-                IndexColumn::Expr(expr) => expr.get().to_store(py, typing, &context)?,
+        let part = |(at, (column, descending)): (usize, &(IndexColumn, bool))| {
+            let tree = match (column, old_part(at)) {
+                (IndexColumn::Name(name), _) => Tree::column(name.clone()),
+                (IndexColumn::Expr(expr), Some(IndexOn::Expr(old))) => {
+                    expr.get().to_store(py, typing, &context, Some(old))?
+                }
+                (IndexColumn::Expr(expr), _) => expr.get().to_store(py, typing, &context, None)?,
             };
             Ok((tree, *descending))
         };
-        let parts = columns.iter().map(part).collect::<PyResult<_>>()?;
+        let parts = columns.iter().enumerate().map(part);
+        let parts = parts.collect::<PyResult<_>>()?;
+        let old_filter = old.as_ref().and_then(|of| of.filter.as_ref());
         let filter = filter.as_ref();
-        let filter = filter.map(|of| of.get().to_store(py, typing, &context));
+        let filter = filter.map(|of| of.get().to_store(py, typing, &context, old_filter));
         let mut spec = IndexSpec {
             filter: filter.transpose()?,
             timing: choice(py, "timing", &TIMINGS, timing)?,
             ..aurora_session::index_spec(table, schema, name, parts, *unique).or_raise(py)?
         };
-        // SQL indexes the stored labels of an enum, and `exist_ok` must find such an index.
-        let found = existing.and_then(|of| of.index(name)).map(|of| of.spec());
-        let found_part = |at: usize| Some(&found.as_ref()?.parts.get(at)?.0);
         for (at, (on, _)) in spec.parts.iter_mut().enumerate() {
             if let IndexOn::Column(position) = *on
-                && found_part(at) != Some(&*on)
+                && old_part(at) != Some(&*on)
                 && let name = &schema.columns()[usize::from(position)].name
                 && let Some(key) = typing.sort_key(&Tree::column(name.clone()))
             {
@@ -238,9 +243,9 @@ pub struct Extras {
 }
 
 impl Extras {
-    /// Whether an index may be on a column that stores a SQL type as text.
-    pub fn may_index_sql_types(&self) -> bool {
-        !(self.indexes.is_empty() || self.sql_types.is_empty())
+    /// Whether an index or a check may be on a column that stores a SQL type as text.
+    pub fn may_compare_sql_types(&self) -> bool {
+        !(self.indexes.is_empty() && self.checks.is_empty() || self.sql_types.is_empty())
     }
 
     /// The complete table definition. `bare` has the columns and the key.
@@ -268,11 +273,11 @@ impl Extras {
         let place = |column: &String| column_position(table, schema, column).or_raise(py);
         let index = |index: &IndexArgs| index.spec(py, (table, schema), typing, existing);
         let check = |(name, condition): &(String, Py<Expr>)| {
+            let old = existing.and_then(|of| of.checks.iter().find(|check| check.name == *name));
+            let (old, context) = (old.map(|of| of.condition.expr()), format!("check {name}"));
             Ok(CheckSpec {
                 name: name.clone(),
-                condition: condition
-                    .get()
-                    .to_store(py, typing, &format!("check {name}"))?,
+                condition: condition.get().to_store(py, typing, &context, old)?,
             })
         };
         let indexes: Vec<_> = self.indexes.iter().map(index).collect::<PyResult<_>>()?;
