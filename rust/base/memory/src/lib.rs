@@ -45,4 +45,4 @@ pub use statement::{
     Frames, LARGE_BYTES, Lead, Spilling, Statement, check, end_promise, held, note_locks,
     raise_limit, reserve, without_waiting,
 };
-pub use threads::{CountedThread, on_crowd};
+pub use threads::{CountedThread, is_crowd, on_crowd};

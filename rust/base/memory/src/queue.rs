@@ -255,6 +255,7 @@ impl<W> Queue<W> {
         let mut freed = running_bytes(Duration::ZERO);
         let blocked = running_bytes(LOCK_FREE_LIFETIME) - freed;
         let (_, stalled_bytes) = self.stalled();
+        let all_bytes: usize = self.holders.values().map(|holder| holder.bytes).sum();
         let mut waits: Vec<_> = (self.holders.iter_mut())
             .filter_map(|(ticket, holder)| match &mut holder.state {
                 State::Waiting(wait) => Some((*ticket, holder.bytes, wait)),
@@ -277,18 +278,16 @@ impl<W> Queue<W> {
                     true => PATIENCE,
                     false => SHORT_PATIENCE,
                 };
-                largest = largest.max(Some((
-                    bytes,
-                    request.needed,
-                    ticket,
-                    wait.stuck >= patience,
-                )));
+                // No other victim would make enough room for such a waiter.
+                let is_hopeless = request.shortfall(used) > all_bytes - bytes;
+                let rank = (is_hopeless, bytes, request.needed, ticket);
+                largest = largest.max(Some((rank, wait.stuck >= patience)));
             }
             if request.shortfall(used) <= freed {
                 freed += bytes;
             }
         }
-        self.victim = largest.and_then(|(.., ticket, is_due)| is_due.then_some(ticket));
+        self.victim = largest.and_then(|((.., ticket), is_due)| is_due.then_some(ticket));
     }
 
     /// The number of stalled holders, and their bytes.
@@ -297,10 +296,14 @@ impl<W> Queue<W> {
         stalled.fold((0, 0), |(count, sum), of| (count + 1, sum + of.bytes))
     }
 
-    /// A stalled holder ends. Older waiters may take all of its memory, but the later ones are in no deadlock either.
-    pub fn note_yield(&mut self) {
+    /// A stalled holder ends. Older waiters may take all of its memory, but a later one is in no deadlock if the stalled
+    /// holders together have enough for it.
+    pub fn note_yield(&mut self, used: usize) {
+        let (_, stalled_bytes) = self.stalled();
         for holder in self.holders.values_mut() {
-            if let State::Waiting(wait) = &mut holder.state {
+            if let State::Waiting(wait) = &mut holder.state
+                && wait.request.shortfall(used) <= stalled_bytes
+            {
                 wait.stuck = wait.stuck.min(SHORT_PATIENCE);
             }
         }
@@ -427,8 +430,9 @@ mod tests {
     #[test]
     fn a_waiter_whose_end_would_free_nothing_outlasts_a_deadlock_of_others() {
         let mut scene = Scene::new();
-        scene.ask(1, 2, 1);
-        scene.ask(2, 0, 10);
+        scene.ask(1, 5, 1);
+        scene.ask(3, 4, 1);
+        scene.ask(2, 0, 8);
         assert_eq!(scene.poll(2, 450, 60), Verdict::Wait);
         assert_eq!(scene.decide(1, 450), Verdict::Fail);
     }
@@ -438,10 +442,23 @@ mod tests {
         let mut scene = Scene::new();
         scene.ask(1, 0, 10);
         for _ in 0..20 {
+            scene.queue.stall(2, 2, 10 * MIB, scene.now);
             assert_eq!(scene.poll(1, 450, 3), Verdict::Wait);
-            scene.queue.note_yield();
+            scene.queue.note_yield(450 * MIB);
         }
-        assert_eq!(scene.poll(1, 450, 5), Verdict::Fail);
+        scene.queue.stall(2, 2, MIB, scene.now);
+        assert_eq!(scene.poll(1, 450, 3), Verdict::Wait);
+        scene.queue.note_yield(450 * MIB);
+        assert_eq!(scene.poll(1, 450, 2), Verdict::Fail);
+    }
+
+    #[test]
+    fn a_waiter_that_no_other_victim_would_help_fails_first() {
+        let mut scene = Scene::new();
+        scene.ask(1, 130, 1);
+        scene.ask(2, 90, 200);
+        assert_eq!(scene.poll(1, 360, 60), Verdict::Wait);
+        assert_eq!(scene.decide(2, 360), Verdict::Fail);
     }
 
     #[test]

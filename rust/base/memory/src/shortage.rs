@@ -149,7 +149,7 @@ pub fn note_stall(since: Instant) -> bool {
         account.reported.set(None);
         let must_end = queue.is_in_the_way(ticket, is_exhausted, Instant::now());
         if must_end {
-            queue.note_yield();
+            queue.note_yield(ledger::used());
         }
         must_end
     })

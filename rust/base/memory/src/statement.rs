@@ -17,6 +17,7 @@ pub const LARGE_BYTES: usize = 64 << 10;
 pub struct Lead {
     held: usize,
     group: usize,
+    may_hold_locks: bool,
 }
 
 impl Lead {
@@ -26,6 +27,7 @@ impl Lead {
             account.is_statement.get().then(|| Lead {
                 held: account.held.get(),
                 group: account.group(),
+                may_hold_locks: account.may_hold_locks.get(),
             })
         })
     }
@@ -43,7 +45,11 @@ impl Statement {
     /// Begins a statement that holds nothing yet.
     #[inline]
     pub fn begin() -> Statement {
-        Statement::helping(Lead { held: 0, group: 0 })
+        Statement::helping(Lead {
+            held: 0,
+            group: 0,
+            may_hold_locks: true,
+        })
     }
 
     /// Begins a helper thread's part of a statement.
@@ -51,6 +57,7 @@ impl Statement {
     pub fn helping(lead: Lead) -> Statement {
         ACCOUNT.with(|account| {
             account.held.set(lead.held);
+            account.may_hold_locks.set(lead.may_hold_locks);
             Statement {
                 was_statement: account.is_statement.replace(true),
                 outer: (

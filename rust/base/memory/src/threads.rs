@@ -1,6 +1,9 @@
 //! Counts the threads that work for statements. What each takes is unseen by the allocator.
 
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Mutex, OnceLock};
+use std::time::{Duration, Instant};
 
 use aurora_fork::PerProcess;
 
@@ -11,19 +14,26 @@ const THREAD_BYTES: usize = 256 << 10;
 /// A thread has a heap page for each size of block, some megabytes in all, and touches little of most. But a page that
 /// is cut from memory which was freed and not yet returned to the system is resident in full.
 const HEAP_PAGES_BYTES: usize = 8 << 20;
+/// Helpers come and go with each statement, which must not begin and end a crowd each time.
+const CROWD_LIFETIME: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 struct Threads {
-    count: usize,
-    is_crowd: bool,
+    /// Their number, and when they last were too many.
+    counted: Mutex<(usize, Option<Instant>)>,
+    is_crowd: AtomicBool,
 }
 
-static THREADS: PerProcess<Mutex<Threads>> = PerProcess::new(Mutex::default);
-static ON_CROWD: OnceLock<fn(bool)> = OnceLock::new();
+static THREADS: PerProcess<Threads> = PerProcess::new(Threads::default);
+static ON_CROWD: OnceLock<fn()> = OnceLock::new();
 
-/// Names the function that learns when the threads become a crowd, and when they no longer are. The heap pages of a
-/// crowd could fill the budget, so the allocator must then return freed memory to the system at once.
-pub fn on_crowd(tell: fn(bool)) {
+/// Whether the heap pages of the threads could fill the budget. Freed memory must then return to the system at once.
+pub fn is_crowd() -> bool {
+    THREADS.is_crowd.load(SeqCst)
+}
+
+/// Names the function that is called when [`is_crowd`] has changed.
+pub fn on_crowd(tell: fn()) {
     let _ = ON_CROWD.set(tell);
 }
 
@@ -48,13 +58,16 @@ impl Drop for CountedThread {
 }
 
 fn recount(change: isize) {
-    let mut threads = locked(&THREADS);
-    threads.count = threads.count.saturating_add_signed(change);
-    let most = ledger::limit() / HEAP_PAGES_BYTES;
-    // A count that swings around the mark must not switch at each thread.
-    let mark = if threads.is_crowd { most / 4 * 3 } else { most };
-    if threads.is_crowd != (threads.count > mark) {
-        threads.is_crowd = !threads.is_crowd;
-        ON_CROWD.get().inspect(|tell| tell(threads.is_crowd));
+    let mut counted = locked(&THREADS.counted);
+    let (count, crowded) = &mut *counted;
+    *count = count.saturating_add_signed(change);
+    if *count > ledger::limit() / HEAP_PAGES_BYTES {
+        *crowded = Some(Instant::now());
+    }
+    crowded.take_if(|at| at.elapsed() > CROWD_LIFETIME);
+    let has_changed = THREADS.is_crowd.swap(crowded.is_some(), SeqCst) != crowded.is_some();
+    drop(counted);
+    if has_changed {
+        ON_CROWD.get().inspect(|tell| tell());
     }
 }

@@ -2,12 +2,15 @@
 
 use std::cell::RefCell;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU8, Ordering};
 use std::thread::{self, Thread};
 
 use parking_lot::Mutex;
 
 thread_local!(static SLOT: RefCell<Option<Arc<WaitSlot>>> = const { RefCell::new(None) });
+
+/// Fewer checks may have met only the short waits of an ordinary load.
+const BLOCKING_CHECKS_MIN: u8 = 3;
 
 /// What a thread can wait for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -42,8 +45,8 @@ impl Awaited {
 pub struct WaitSlot {
     awaited: AtomicU8,
     lock_wait_us: AtomicI64,
-    /// Set during a wait for memory, if somebody may be waiting for the thread's locks.
-    may_block_others: AtomicBool,
+    /// How many checks in a row have found, during a wait for memory, that the thread's locks may be awaited.
+    blocking_checks: AtomicU8,
     /// The thread of the last wait that can be woken.
     thread: Mutex<Option<Thread>>,
 }
@@ -77,9 +80,15 @@ impl WaitSlot {
         self.thread.lock().iter().for_each(Thread::unpark);
     }
 
-    /// Tells a wait for memory whether somebody may be waiting for the thread's locks.
-    pub fn set_may_block_others(&self, may_block: bool) {
-        self.may_block_others.store(may_block, Ordering::Relaxed);
+    /// Tells a wait for memory whether a check has found that the thread's locks may be awaited.
+    pub fn note_blocking(&self, may_block: bool) {
+        let before = self.blocking_checks.load(Ordering::Relaxed);
+        let checks = if may_block {
+            before.saturating_add(1)
+        } else {
+            0
+        };
+        self.blocking_checks.store(checks, Ordering::Relaxed);
     }
 
     /// When its present wait for a lock began, in microseconds since 1970.
@@ -122,7 +131,7 @@ pub fn memory_wait_hooks(is_interrupted: fn() -> bool) -> aurora_memory::WaitHoo
         is_interrupted,
         show: |is_waiting| {
             with_slot(|slot| {
-                slot.set_may_block_others(false);
+                slot.note_blocking(false);
                 let code = if is_waiting { Awaited::Memory as u8 } else { 0 };
                 slot.awaited.store(code, Ordering::Release);
             });
@@ -130,7 +139,9 @@ pub fn memory_wait_hooks(is_interrupted: fn() -> bool) -> aurora_memory::WaitHoo
         may_block_others: || {
             // Nobody looks at the locks of a thread without a slot.
             let mut may_block = true;
-            with_slot(|slot| may_block = slot.may_block_others.load(Ordering::Relaxed));
+            with_slot(|slot| {
+                may_block = slot.blocking_checks.load(Ordering::Relaxed) >= BLOCKING_CHECKS_MIN
+            });
             may_block
         },
     }

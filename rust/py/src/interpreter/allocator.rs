@@ -90,21 +90,18 @@ fn give_back_now() {
 /// Whether a query or a load has begun since the last commit.
 static IS_KEPT: AtomicBool = AtomicBool::new(false);
 static IS_KEPT_FOR_SERVER: AtomicBool = AtomicBool::new(false);
-/// Whether there are so many threads that freed memory must return to the system at once.
-static IS_CROWD: AtomicBool = AtomicBool::new(false);
 
-fn note_crowd(is_crowd: bool) {
-    if is_crowd {
+fn note_crowd() {
+    if aurora_memory::is_crowd() {
         // Without a delay, mimalloc forgets what it had put off.
         give_back_now();
     }
-    IS_CROWD.store(is_crowd, Ordering::SeqCst);
     set_purge_delay();
 }
 
 fn set_purge_delay() {
     let wanted = || match IS_KEPT.load(Ordering::SeqCst) {
-        _ if IS_CROWD.load(Ordering::SeqCst) => 0,
+        _ if aurora_memory::is_crowd() => 0,
         true => KEPT_PURGE_DELAY_MS,
         false => PURGE_DELAY_MS,
     };
