@@ -44,5 +44,5 @@ def test_the_limit_delays_a_refill_but_not_a_node_that_missed_records(cluster: D
         wait_until_whole(db)
         check_big(db)
         check_wide(db)
-    for warning in ("differs", "older release", "read back"):
+    for warning in ("differs", "read back"):
         assert warning not in cluster.log("az1-a")

@@ -1,12 +1,11 @@
-"""Members of release 0.2 and of this one refuse each other, and say how to upgrade.
+"""Members of an earlier release and of this one refuse each other, and say how to upgrade.
 
-The old side is played by its greetings, and by the way in which it decodes the answers.
+The old side is played by its greetings.
 """
 
 from __future__ import annotations
 
 import contextlib
-import io
 import os
 import socket
 import ssl
@@ -22,27 +21,15 @@ from aurora_engine import exceptions as ex
 from aurora_engine.verifier.encoding.crc import crc32c
 from tests.distributed.deployment import NAMES, Deployment, Etcd, free_ports, insert, keys
 from tests.distributed.test_long_history import Stored
-from tests.distributed.test_strangers import connected, frame, hello
+from tests.distributed.test_strangers import connected, frame, hello, version_of
 from tests.support import PATIENCE_S, eventually
 
 OLD_VERSION = 7
+VERSION_OF_0_3 = 10
 OLD_GREETING = b"AURS\x07\0\0\0"
 PROCEDURE = "stop all instances, then all storage nodes, install the same release everywhere"
 FROM_NEW_SIDE = f"an older release with protocol version 7.*{PROCEDURE}"
 PLAIN_ETCD = pytest.mark.parametrize("own_etcd", ["plain"], indirect=True)
-
-
-def read_frame(stream: io.BufferedIOBase) -> io.BytesIO:
-    return io.BytesIO(stream.read(struct.unpack("<I", stream.read(4))[0]))
-
-
-def read_number(body: io.BytesIO) -> int:
-    (byte,) = body.read(1)
-    return byte if byte < 0x80 else byte - 0x80 + (read_number(body) << 7)
-
-
-def read_text(body: io.BytesIO) -> str:
-    return body.read(read_number(body)).decode()
 
 
 @contextlib.contextmanager
@@ -76,23 +63,16 @@ def old_server(cluster: Deployment, address: str) -> contextlib.AbstractContextM
     return answering(socket.create_server(("127.0.0.1", int(address.rpartition(":")[2]))), answer)
 
 
-def shown_by_old_client(cluster: Deployment, name: str) -> str:
-    """Release 0.2 shows the peer's cluster name if the versions are equal and the names are not."""
-    with connected(cluster, cluster.tls, name) as peer, peer.makefile("rb") as received:
-        peer.sendall(hello(cluster.name, OLD_VERSION))
-        body = read_frame(received)
-        assert len(body.getvalue()) <= 1024
-        version, text = read_number(body), read_text(body)
-        assert body.read() == b"\0"
-        return text if version == OLD_VERSION else "its own text"
-
-
-def test_an_old_member_learns_the_procedure_from_a_node_and_from_a_writer(cluster: Deployment) -> None:
+def test_a_node_and_a_writer_tell_an_old_member_their_version_and_hang_up(cluster: Deployment) -> None:
     cluster.addresses["writer"] = f"127.0.0.1:{free_ports(1)[0]}"
     db = cluster.open(shared=True, listen=cluster.addresses["writer"])
     for name in ("az1-a", "writer"):
-        # A client that stalls after its TLS handshake gets the ordinary greeting.
-        assert eventually(lambda name=name: PROCEDURE in shown_by_old_client(cluster, name))
+        version = version_of(cluster, name)
+        assert version > VERSION_OF_0_3
+        for old in (OLD_VERSION, VERSION_OF_0_3):
+            with connected(cluster, cluster.tls, name) as peer, peer.makefile("rb") as received:
+                peer.sendall(hello(cluster.name, old))
+                assert received.read() == hello(cluster.name, version)
     assert eventually(lambda: PROCEDURE in cluster.log("az1-a"))
     insert(db, range(3))
 

@@ -19,7 +19,7 @@ use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::upgrade::{notice_for_older_peer, version_mismatch};
+use crate::upgrade::version_mismatch;
 
 const LENGTH_BYTES: usize = 4;
 /// A frame holds at least the largest transaction. Memory is touched only as its bytes arrive.
@@ -36,8 +36,8 @@ const COPIED_BYTES_MAX: usize = 16 << 10;
 const READ_BYTES_MAX: usize = 4 << 20;
 /// The time for the TLS handshake and both greetings.
 const HELLO_LIMIT: Duration = Duration::from_secs(10);
-/// A server waits this long for the client's greeting before it sends its own, which depends on the client's version.
-const HELLO_WAIT: Duration = Duration::from_millis(500);
+/// That deadline is checked this often.
+const HELLO_POLL: Duration = Duration::from_millis(500);
 const PING_EVERY: Duration = Duration::from_secs(5);
 /// A thread that is awake anyway pings this much early. The two sides then ping together, and wake each other less.
 const PING_EARLY: Duration = Duration::from_secs(2);
@@ -181,7 +181,7 @@ impl Input {
     /// The time until a ping is due, or until the peer has been silent for too long.
     fn wait_limit(&self, now: Instant) -> Duration {
         if !self.is_greeted() {
-            return HELLO_WAIT;
+            return HELLO_POLL;
         }
         let until_ping = PING_EVERY.saturating_sub(now - self.sent);
         until_ping.min(SILENCE_MAX.saturating_sub(self.silent))
@@ -248,7 +248,6 @@ impl Connection {
         tls: rustls::Connection,
         own: &Hello,
     ) -> io::Result<(Connection, Input, Hello)> {
-        let is_client = matches!(tls, rustls::Connection::Client(_));
         socket.set_nodelay(true)?;
         socket.set_nonblocking(true)?;
         let connection = Connection {
@@ -265,13 +264,8 @@ impl Connection {
         let begun = Instant::now();
         let mut input = Input::new(begun);
         // rustls holds it back until the handshake has checked the peer's certificate.
-        let greet = |hello: &Hello| Frame::new(hello).map(|it| connection.send(&it));
-        let mut has_greeted = false;
+        connection.send(&Frame::new(own).map_err(invalid)?);
         let peer: Hello = loop {
-            if !has_greeted && (is_client || begun.elapsed() >= HELLO_WAIT) {
-                greet(own).map_err(invalid)?;
-                has_greeted = true;
-            }
             if let Some(hello) = input.next()? {
                 break hello;
             }
@@ -280,15 +274,6 @@ impl Connection {
             }
             connection.receive(&mut input)?;
         };
-        if !has_greeted {
-            // The only text of ours that an older release shows is the name of a cluster that is not its own.
-            let notice = (peer.version < VERSION).then(|| Hello {
-                version: peer.version,
-                cluster: notice_for_older_peer(),
-                instance: None,
-            });
-            greet(notice.as_ref().unwrap_or(own)).map_err(invalid)?;
-        }
         if peer.version != VERSION {
             let fault = version_mismatch(peer.version, VERSION);
             return Err(io::Error::new(ErrorKind::Unsupported, fault));

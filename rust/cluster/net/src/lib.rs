@@ -10,7 +10,7 @@
 //! | Module | Role |
 //! |---|---|
 //! | `backoff` | lets periodic threads rest while a cluster is idle |
-//! | `upgrade` | the messages for a mix of releases |
+//! | `upgrade` | the error for a mix of releases |
 //! | `connection` | frames over TLS, with size limits, deadlines and a bounded queue |
 //! | `fault` | injected delay and loss of a link |
 //! | `link` | a client's connection, which reconnects by itself |
@@ -40,4 +40,4 @@ pub use manifest_keys::ManifestKeys;
 pub use server::{LocalNode, NodeView, Server, ServerOptions, Worker, collected_bytes_per_s};
 pub use survey::{Survey, survey};
 pub use tunnel::{Inlet, Tunnel};
-pub use upgrade::{notice_for_older_peer, version_mismatch};
+pub use upgrade::version_mismatch;

@@ -1,4 +1,4 @@
-//! What members of different releases say to each other, and to the operator.
+//! What the operator is told when members of different releases meet.
 
 /// How to get out of a mix of releases whose protocols differ.
 const UPGRADE_PROCEDURE: &str = "these releases cannot run together; to upgrade, stop all instances, then all \
@@ -14,10 +14,4 @@ pub fn version_mismatch(theirs: u32, ours: u32) -> String {
         "the peer runs {age} release with protocol version {theirs}, and this is release {release} with version \
          {ours}; {UPGRADE_PROCEDURE}"
     )
-}
-
-/// The text that a peer of an older release is made to show, because its own message lacks the procedure.
-pub fn notice_for_older_peer() -> String {
-    let release = env!("CARGO_PKG_VERSION");
-    format!("the peer runs the newer release {release}; {UPGRADE_PROCEDURE}")
 }

@@ -12,7 +12,7 @@ use crate::message::ToNode;
 
 /// The assumed size of an answer until it arrives.
 const ANSWER_BYTES: i64 = 4 << 20;
-/// How long a server waits to hear the limit. A writer of an older release sends none.
+/// How long a server waits to hear the limit. Refills must go on without a writer, because a recovery may need them.
 const LIMIT_WAIT: Duration = Duration::from_secs(2);
 
 /// A token bucket that may go into debt, because an answer's size is known only when it arrives.

@@ -17,7 +17,7 @@ use crate::message::{Caller, Reply, ToNode};
 use crate::space::DiskUsage;
 
 /// The version of the frames. Peers must have the same one.
-pub const VERSION: u32 = 10;
+pub const VERSION: u32 = 11;
 
 /// The first frame. Its encoding is the same in every version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,39 +108,6 @@ pub enum Request {
     Cancel(u64),
 }
 
-/// A request that older servers of this [`VERSION`] do not know.
-///
-/// An unknown frame would end the connection, so it travels in a [`Request::Call`]. An older server answers that with
-/// [`Called::Refused`]. A server that knows it sends no [`Called`].
-#[derive(Debug, Serialize, Deserialize)]
-pub enum Extension {
-    /// A [`ToNode::Compare`], and its caller.
-    Message(Caller, ToNode),
-    /// A writer's limit on the rate at which the server refills its copies.
-    RefillLimit {
-        /// The writer's epoch.
-        epoch: u64,
-        /// The limit.
-        bytes_per_s: u64,
-    },
-}
-
-impl Extension {
-    /// No request for the workers starts with these bytes, which encode the variant number 16,383.
-    const PREFIX: [u8; 2] = [0xff, 0x7f];
-
-    /// Wraps the extension in a call, under a number that no other call has.
-    pub fn to_call(&self, to: Identity) -> Result<Request, FrameError> {
-        let (id, work) = (u64::MAX, encode(self, Extension::PREFIX.to_vec())?);
-        Ok(Request::Call { to, id, work })
-    }
-
-    /// The extension in a call, if it is one that this release knows.
-    pub fn in_call(work: &[u8]) -> Option<Extension> {
-        decode(work.strip_prefix(&Extension::PREFIX)?).ok()
-    }
-}
-
 /// What a writer tells its nodes with each heartbeat.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct WriterState {
@@ -152,6 +119,8 @@ pub struct WriterState {
     pub vdl: Lsn,
     /// Each node's limit on the I/O of compaction and scrubbing.
     pub background_bytes_per_s: u64,
+    /// Each node's limit on the rate at which it refills its copies.
+    pub refill_bytes_per_s: u64,
 }
 
 /// The answer to a [`Request::Call`].

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
-use aurora_node::wire::{Extension, Identity, Request, Response};
+use aurora_node::wire::{Identity, Request};
 use aurora_node::{Caller, ToNode};
 use aurora_proto::{Manifest, NodeId};
 
@@ -17,8 +16,6 @@ pub(super) struct Peers {
     pub(super) manifest: Option<Arc<Manifest>>,
     /// By address.
     links: BTreeMap<String, Arc<Link>>,
-    /// Set when a peer refuses an [`Extension`], because it runs an older release.
-    pub(super) has_refused: Arc<AtomicBool>,
 }
 
 impl Peers {
@@ -30,13 +27,8 @@ impl Peers {
         let mut known = std::mem::take(&mut self.links);
         for info in manifest.nodes.iter().filter(|info| info.id != own) {
             let link = known.remove(&info.path);
-            // A peer answers over its own link. Only a refusal comes back on this one.
-            let has_refused = self.has_refused.clone();
-            let on_responses = move |responses: Vec<Response>| {
-                let is_refusal = |it: &Response| matches!(it, Response::Called(..));
-                has_refused.fetch_or(responses.iter().any(is_refusal), Ordering::Relaxed);
-            };
-            let link = link.unwrap_or_else(|| dialer.link(&info.path, None, on_responses).into());
+            // A peer answers over its own link.
+            let link = link.unwrap_or_else(|| dialer.link(&info.path, None, drop).into());
             self.links.insert(info.path.clone(), link);
         }
         self.manifest = Some(manifest);
@@ -65,10 +57,7 @@ pub(super) struct Route {
 impl Route {
     pub(super) fn send(&self, from: Caller, message: ToNode) {
         let to = self.to;
-        let request = match message {
-            ToNode::Compare { .. } => Extension::Message(from, message).to_call(to),
-            _ => Ok(Request::Message { to, from, message }),
-        };
-        self.link.send(&request.and_then(|it| Frame::new(&it)));
+        self.link
+            .send(&Frame::new(&Request::Message { to, from, message }));
     }
 }

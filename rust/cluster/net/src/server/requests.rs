@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use aurora_node::wire::{Extension, Request, Response, WriterState};
+use aurora_node::wire::{Request, Response, WriterState};
 use aurora_node::{Blob, Caller, Host, Mismatch, Out, ToNode};
 use parking_lot::MutexGuard;
 
@@ -90,13 +90,7 @@ impl Session<'_> {
                 return self.on_message(served, from, message);
             }
             (Request::Message { .. }, _) => return false,
-            (Request::Call { to, id, work }, slot) => {
-                if let Some(extension) = Extension::in_call(&work) {
-                    return match slot {
-                        Slot::Served(it) if to == it.identity => self.on_extension(it, extension),
-                        _ => false,
-                    };
-                }
+            (Request::Call { to, id, work }, _) => {
                 self.state.work.push(Work {
                     connection: self.connection.clone(),
                     to,
@@ -148,22 +142,11 @@ impl Session<'_> {
         false
     }
 
-    fn on_extension(&self, served: &Served, extension: Extension) -> bool {
-        match extension {
-            Extension::Message(from, message) => {
-                !is_premature(served, &message) && self.on_message(served, from, message)
-            }
-            Extension::RefillLimit { epoch, bytes_per_s } => {
-                if epoch >= served.promised(&served.host.lock()) {
-                    served.refill_limit.lock().bytes_per_s = Some(bytes_per_s);
-                }
-                false
-            }
-        }
-    }
-
     fn on_heartbeat(&self, served: &Served, writer: WriterState) {
         let (mut host, epoch) = (served.host.lock(), writer.epoch);
+        if epoch >= served.promised(&host) {
+            served.refill_limit.lock().bytes_per_s = Some(writer.refill_bytes_per_s);
+        }
         let node = host.nodes.get_mut(&served.identity.node);
         if let Some(node) = node.filter(|it| (it.installed, it.promised) == (epoch, epoch)) {
             node.raise_vdl_hint(writer.vdl);

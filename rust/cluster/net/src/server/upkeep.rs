@@ -67,7 +67,7 @@ pub(super) fn run(state: &State) {
         let failure = match &*state.slot.read() {
             Slot::Blank => None,
             Slot::Served(served) => {
-                continue_refills(state, served, elapsed, is_rare);
+                continue_refills(state, served, elapsed);
                 let mark = |()| match served.mark(&state.directory, is_rare) {
                     // The new manifest may be the one that lets garbage collection free space.
                     Err(error) if is_full(&error) => Ok(()),
@@ -90,17 +90,8 @@ pub(super) fn run(state: &State) {
     }
 }
 
-/// Sends the requests that the rate limit has delayed. Also suspends the second peer's check after a peer has refused
-/// it, until the next rare round.
-fn continue_refills(state: &State, served: &Served, elapsed: Duration, is_rare: bool) {
-    let has_refused = (served.peers.lock().has_refused).swap(false, Ordering::Relaxed);
-    if has_refused {
-        (state.events)
-            .warn("a peer runs an older release, so copied pages are not compared; upgrade it");
-    }
-    if has_refused || is_rare {
-        served.host.lock().checks_refills = !has_refused;
-    }
+/// Sends the requests that the rate limit has delayed.
+fn continue_refills(state: &State, served: &Served, elapsed: Duration) {
     let due = served.refill_limit.lock().tick(elapsed);
     for (peer, message) in due {
         state.backoff.note_activity();

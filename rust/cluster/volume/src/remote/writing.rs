@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use aurora_coordinator::{Roster, ends_of};
-use aurora_node::wire::{Extension, Report, Request, WriterState};
+use aurora_node::wire::{Report, Request, WriterState};
 use aurora_node::{Reply, ToInstance, ToNode};
 use aurora_os::error::Result;
 use aurora_os::util::cpu_load::CpuLoad;
@@ -214,10 +214,8 @@ impl Remote {
     /// `rest` is the length of the pause before it, if the cluster was idle.
     pub(super) fn tick(&self, watch: &mut HeartbeatState, rest: Option<Duration>) {
         let writer = self.volume().and_then(|volume| self.watch(&volume, watch));
-        match writer {
-            Some(_) if rest.is_some() => {}
-            Some(writer) => self.send_refill_limit(writer.epoch),
-            None => self.backoff.note_activity(),
+        if writer.is_none() {
+            self.backoff.note_activity();
         }
         self.renew_disk_faults();
         for endpoint in self.all_endpoints() {
@@ -227,18 +225,6 @@ impl Remote {
             // Skip an unresponsive server with a backlog, where heartbeats would pile up.
             if endpoint.link(Lane::Log).is_idle() || endpoint.report(TICK * 5).is_some() {
                 endpoint.request(&Request::Heartbeat { writer });
-            }
-        }
-    }
-
-    fn send_refill_limit(&self, epoch: u64) {
-        let bytes_per_s = self.repair_bytes_per_s;
-        let limit = Extension::RefillLimit { epoch, bytes_per_s };
-        for route in self.client.routes().iter() {
-            if route.endpoint.report(TICK * 5).is_some()
-                && let Ok(call) = limit.to_call(route.identity)
-            {
-                route.endpoint.request(&call);
             }
         }
     }
@@ -310,6 +296,7 @@ impl Remote {
             epoch: manifest.epoch,
             vdl: points.0,
             background_bytes_per_s: self.background_bytes_per_s,
+            refill_bytes_per_s: self.repair_bytes_per_s,
         };
         drop(phase);
         sends.retain(|(node, _)| self.responsive().contains(*node));

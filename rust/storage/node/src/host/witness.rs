@@ -71,7 +71,7 @@ impl Host {
             return false;
         };
         check.held.take_if(|it| {
-            let lacks_witness = !self.checks_refills || it.unsuitable >= DROP_AFTER;
+            let lacks_witness = it.unsuitable >= DROP_AFTER;
             scl >= it.digest.part.at || lacks_witness && it.dispute.is_none()
         });
         let Some(held) = &mut check.held else {
@@ -267,15 +267,6 @@ mod tests {
     fn the_only_complete_peer_is_its_own_witness() {
         let mut hosts = hosts(&[1]);
         gossip(&mut hosts, &[1; SOURCE_SERVES_AFTER as usize + 2]);
-        assert!(is_refilled(&hosts));
-    }
-
-    #[test]
-    fn a_refill_goes_on_among_servers_that_cannot_compare() {
-        let mut hosts = hosts(&[1]);
-        gossip(&mut hosts, &[1]);
-        hosts[0].checks_refills = false;
-        gossip(&mut hosts, &[1, 1]);
         assert!(is_refilled(&hosts));
     }
 }
