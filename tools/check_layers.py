@@ -59,7 +59,7 @@ ALLOWED: dict[str, set[str]] = {
     "stack": set(),
     "memory": {"fork", "stack"},
     "etcd": {"store", "node", "fork"},
-    "net": {"page", "redo", "proto", "store", "node", "fork", "etcd"},
+    "net": {"proto", "node", "fork", "etcd"},
     "vector": set(),
     "unicode": set(),
     "scan": {"page", "stack", "unicode", "vector"},

@@ -1,7 +1,8 @@
-//! The network of a distributed cluster: frames over mutual TLS, and the storage server. It re-exports the crate `etcd`.
+//! The network of a distributed cluster: frames over mutual TLS, and the threads of a storage server. It re-exports the
+//! crate `etcd`.
 //!
 //! ```text
-//!   instance ── Link ──> Server ──> aurora_node::Host        Server ── Link ──> Server   (gossip)
+//!   instance ── Link ──> Server ──> StorageServer        Server ── Link ──> Server   (gossip)
 //!       └────── Etcd <─────┘   the manifest, the writer's lease, the addresses of the nodes
 //! ```
 //!
@@ -16,7 +17,7 @@
 //! | `link` | a client's connection, which reconnects by itself |
 //! | `listener` | accepts connections, and admits only members |
 //! | `tunnel` | byte streams between instances |
-//! | `server` | the storage server |
+//! | `server` | the sockets, threads and clock of a storage server |
 //! | `manifest_keys` | the manifest's bytes in etcd, whole or in parts |
 //! | `survey` | a look at a cluster from outside |
 
@@ -37,7 +38,7 @@ pub use connection::{Body, Frame};
 pub use fault::LinkFault;
 pub use link::{Dialer, Link, LinkState};
 pub use manifest_keys::ManifestKeys;
-pub use server::{LocalNode, NodeView, Server, ServerOptions, Worker, collected_bytes_per_s};
+pub use server::{Server, ServerOptions, Worker};
 pub use survey::{Survey, survey};
 pub use tunnel::{Inlet, Tunnel};
 pub use upgrade::version_mismatch;

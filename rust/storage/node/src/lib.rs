@@ -1,14 +1,18 @@
 //! A storage node that is reached by messages: request in, response out.
 //!
 //! ```text
+//!   StorageServer   the node of one directory: assignment, reports, reviews, peers, the rounds of upkeep
+//!     NodeServer    a host that threads share: its locks, syncs, failures and the steps of upkeep
+//!       Host        one WAL and its nodes
+//!
 //!   ToNode ──> Host::handle ──> Out::Reply, Out::Peer
 //!                   │ accepted records, fences and installs wait
 //!                   └──> Host::begin_sync ──> Group::append (WAL, fsync) ──> Host::finish_sync ──> acknowledgements [8]
 //! ```
 //!
 //! The crate has no clock, threads, sockets or randomness, and its only I/O goes through a
-//! [`Disk`](aurora_store::Disk). The storage server in `aurora-net`, an embedded cluster and the simulator drive
-//! the same code. Any message may be lost, repeated or delayed: senders repeat what is not answered.
+//! [`Disk`](aurora_store::Disk). `aurora-net` drives a [`StorageServer`], the simulator a [`NodeServer`], and an
+//! embedded cluster a [`Host`]. Any message may be lost, repeated or delayed: senders repeat what is not answered.
 //!
 //! A module imports only from those listed before it.
 //!
@@ -30,6 +34,8 @@
 //! | `wire` | the frames of a connection, with those that manage a storage server |
 //! | `testimony` | what a node tells when the manifest is lost |
 //! | `directory` | the files of a storage server |
+//! | `node_server` | a host that several threads may call at once |
+//! | `storage_server` | a storage server without its sockets, threads and clock |
 
 mod asking;
 mod codec;
@@ -39,11 +45,13 @@ mod directory;
 mod host;
 mod message;
 mod node;
+mod node_server;
 pub mod policy;
 mod refill_limit;
 mod replay;
 mod space;
 mod states;
+mod storage_server;
 mod suspicion;
 mod testimony;
 #[cfg(test)]
@@ -64,8 +72,11 @@ pub use message::{
     Reply, Scanned, ToInstance, ToNode, referred_to,
 };
 pub use node::Node;
-pub use refill_limit::RefillLimit;
+pub use node_server::{Driver, NodeServer, NodeServerConfig, Upkeep};
 pub use space::{DiskUsage, HistoryMeter, Idleness};
 pub use states::{FrozenNode, States, write_layers};
+pub use storage_server::{
+    Environment, LocalNode, NodeView, PeerLink, Rounds, StorageServer, collected_bytes_per_s,
+};
 pub use suspicion::{DISCARDED_PREFIX, DISCARDING, SuspectedLoss, discarded_in};
 pub use testimony::Testimony;

@@ -46,21 +46,25 @@ pub(crate) fn host(id: NodeId, disk: &MemDisk) -> Host {
         .unwrap()
 }
 
-/// Installs the manifest's epoch for the first group.
-pub(crate) fn install(host: &mut Host, id: NodeId) {
-    let (manifest, pg) = (manifest(), PgId(0));
-    let install = ToNode::Install {
+/// The message that installs the manifest's epoch for the first group.
+pub(crate) fn installation() -> ToNode {
+    let manifest = manifest();
+    ToNode::Install {
         epoch: manifest.epoch,
         history: manifest.history.into(),
         incarnation: 2,
         recalled: Lsn::NONE,
-        pgs: vec![pg],
-    };
-    host.handle(id, Caller::default(), install);
+        pgs: vec![PgId(0)],
+    }
 }
 
-/// Gives a node the next record of the first group, durably.
-pub(crate) fn commit_to(host: &mut Host, id: NodeId, lsn: u64, page: PageId) {
+/// Gives a node that message.
+pub(crate) fn install(host: &mut Host, id: NodeId) {
+    host.handle(id, Caller::default(), installation());
+}
+
+/// The message with one record of the first group, which follows the LSN before it.
+pub(crate) fn batch(lsn: u64, page: PageId) -> ToNode {
     let (manifest, pg) = (manifest(), PgId(0));
     let record = Record {
         lsn: Lsn(lsn),
@@ -77,8 +81,13 @@ pub(crate) fn commit_to(host: &mut Host, id: NodeId, lsn: u64, page: PageId) {
         vdl: Lsn(lsn - 1),
         records: vec![record],
     };
+    ToNode::Batch(batch.into())
+}
+
+/// Gives a node the next record of the first group, durably.
+pub(crate) fn commit_to(host: &mut Host, id: NodeId, lsn: u64, page: PageId) {
     install(host, id);
-    host.handle(id, Caller::default(), ToNode::Batch(batch.into()));
+    host.handle(id, Caller::default(), batch(lsn, page));
     sync(host);
 }
 

@@ -1,4 +1,4 @@
-//! The storage server: one node behind a TCP port.
+//! The sockets and threads that put a [`StorageServer`] behind a TCP port.
 //!
 //! ```text
 //!   listener   accepts connections; each gets a thread, which handles its requests and syncs the WAL for them
@@ -8,11 +8,8 @@
 //! ```
 //! The server needs etcd only to be found. It learns everything else from the writer.
 
-mod peers;
-mod requests;
-mod review;
-mod state;
-mod upkeep;
+mod process;
+mod session;
 mod work;
 
 use std::io::ErrorKind;
@@ -23,14 +20,13 @@ use std::thread::{Builder, JoinHandle};
 use std::time::Duration;
 
 use aurora_etcd::{Claim, ClusterUrl, Etcd, NODES_KEY, NetError, Tls};
-use aurora_node::Directory;
+use aurora_node::{Directory, Environment, Rounds, StorageServer};
 use parking_lot::Mutex;
 
 use crate::link::Dialer;
 use crate::listener::{Admitted, Listener};
-use crate::server::state::State;
-pub use crate::server::upkeep::collected_bytes_per_s;
-pub use crate::server::work::{LocalNode, NodeView, Worker};
+use crate::server::process::Process;
+pub use crate::server::work::Worker;
 
 /// A server's key outlives it by this long.
 const REGISTRATION: Duration = Duration::from_secs(10);
@@ -55,7 +51,8 @@ pub struct ServerOptions {
 
 /// A running storage server. It stops when it is dropped.
 pub struct Server {
-    state: Arc<State>,
+    storage: Arc<StorageServer>,
+    process: Arc<Process>,
     listener: Arc<Listener>,
     threads: Mutex<Vec<JoinHandle<()>>>,
 }
@@ -78,30 +75,39 @@ impl Server {
             tls: options.tls,
             cluster: options.url.name,
         };
+        let process = Arc::new(Process::new(dialer, worker));
+        let storage = StorageServer::open(directory, options.zone, process.clone());
         let server = Server {
-            state: Arc::new(
-                State::open(directory, options.zone, dialer, worker).map_err(Box::new)?,
-            ),
+            storage: Arc::new(storage.map_err(Box::new)?),
+            process,
             listener: listener.clone(),
             threads: Mutex::default(),
         };
-        server.spawn("aurora-listen", move |state| accept(state, &listener))?;
+        server.spawn("aurora-listen", move |storage, process| {
+            accept(storage, process, &listener)
+        })?;
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         for _ in 0..cores.clamp(WORKERS.0, WORKERS.1) {
-            server.spawn("aurora-worker", |state| work::run(state))?;
+            server.spawn("aurora-worker", |storage, process| {
+                work::run(storage, process)
+            })?;
         }
-        server.spawn("aurora-upkeep", |state| upkeep::run(state))?;
-        server.spawn("aurora-registry", |state| register(state, claim))?;
+        server.spawn("aurora-upkeep", |storage, process| {
+            keep_up(storage, process)
+        })?;
+        server.spawn("aurora-registry", |_, process| register(process, claim))?;
         Ok(server)
     }
 
     fn spawn(
         &self,
         name: &str,
-        body: impl FnOnce(&Arc<State>) + Send + 'static,
+        body: impl FnOnce(&Arc<StorageServer>, &Arc<Process>) + Send + 'static,
     ) -> Result<(), NetError> {
-        let state = self.state.clone();
-        let thread = Builder::new().name(name.into()).spawn(move || body(&state));
+        let (storage, process) = (self.storage.clone(), self.process.clone());
+        let thread = Builder::new()
+            .name(name.into())
+            .spawn(move || body(&storage, &process));
         self.threads.lock().push(thread.map_err(NetError::Thread)?);
         Ok(())
     }
@@ -113,7 +119,7 @@ impl Server {
 
     /// Waits up to `limit` for lines for the log, and returns them. Each says whether it is a warning.
     pub fn take_events(&self, limit: Duration) -> Vec<(bool, String)> {
-        self.state.events.take(limit)
+        self.process.events.take(limit)
     }
 
     /// Whether one of its threads has panicked. The process should then end, and be started again.
@@ -124,7 +130,8 @@ impl Server {
     /// Stops the server. Everything that it has acknowledged is on disk already.
     pub fn stop(&self) {
         self.listener.close();
-        self.state.stop();
+        self.process.halt();
+        self.storage.close();
         for thread in self.threads.lock().drain(..) {
             // A panic has been reported on standard error.
             let _ = thread.join();
@@ -138,36 +145,55 @@ impl Drop for Server {
     }
 }
 
-fn register(state: &State, mut claim: Claim) {
+fn keep_up(storage: &StorageServer, process: &Process) {
+    let mut rounds = Rounds::new(storage);
+    loop {
+        let has_rested = process.backoff.rest(Rounds::REST);
+        if process.is_stopped() || !has_rested && !process.sleep(Rounds::PAUSE) {
+            return;
+        }
+        rounds.run(has_rested);
+    }
+}
+
+fn register(process: &Process, mut claim: Claim) {
     let mut was_registered = None;
     loop {
         // The server has the port, so another holder of the key is an earlier run of it.
         let held = claim.keep(&|_| true);
         if was_registered.replace(held.is_ok()) != Some(held.is_ok()) {
             match &held {
-                Ok(_) => state.events.info("registered in etcd"),
-                Err(error) => state.events.warn(error),
+                Ok(_) => process.events.info("registered in etcd"),
+                Err(error) => process.events.warn(error),
             }
         }
-        if !state.sleep(held.map_or(REGISTER_AGAIN, |_| REGISTRATION * 2 / 5)) {
+        if !process.sleep(held.map_or(REGISTER_AGAIN, |_| REGISTRATION * 2 / 5)) {
             return claim.release();
         }
     }
 }
 
-fn accept(state: &Arc<State>, listener: &Listener) {
-    let served = state.clone();
+fn accept(storage: &Arc<StorageServer>, process: &Arc<Process>, listener: &Listener) {
+    let (storage, served) = (storage.clone(), process.clone());
     let serve = move |peer, admitted| {
         // A panic may have left the node half changed.
-        catch_unwind(AssertUnwindSafe(|| serve(&served, peer, admitted)))
-            .unwrap_or_else(|_| served.halt());
+        catch_unwind(AssertUnwindSafe(|| {
+            serve(&storage, &served, peer, admitted)
+        }))
+        .unwrap_or_else(|_| served.halt());
     };
-    listener.run(&state.dialer, |line| state.events.warn(line), serve);
+    listener.run(&process.dialer, |line| process.events.warn(line), serve);
 }
 
-fn serve(state: &State, peer: SocketAddr, admitted: Admitted) {
+fn serve(storage: &StorageServer, process: &Process, peer: SocketAddr, admitted: Admitted) {
     let served = admitted.and_then(|(connection, input, hello)| {
-        requests::serve(state, &Arc::new(connection), input, hello.instance)
+        session::serve(
+            storage,
+            process,
+            &Arc::new(connection),
+            input,
+            hello.instance,
+        )
     });
     if let Err(error) = served
         && matches!(
@@ -175,6 +201,8 @@ fn serve(state: &State, peer: SocketAddr, admitted: Admitted) {
             ErrorKind::InvalidData | ErrorKind::Unsupported
         )
     {
-        state.events.warn(format!("refused {}: {error}", peer.ip()));
+        process
+            .events
+            .warn(format!("refused {}: {error}", peer.ip()));
     }
 }

@@ -7,7 +7,7 @@ use aurora_engine::{OverflowReader, Stop};
 use aurora_instance::query::fold::{ExtentEvaluator, QueryError};
 use aurora_instance::scan_cache::ScanCache;
 use aurora_instance::scan_cache::extent::{Changes, ScanPoint, UsedPages};
-use aurora_net::NodeView;
+use aurora_node::NodeView;
 use aurora_os::error::Error;
 use aurora_os::util::interrupt::Interrupt;
 use aurora_page::{Lsn, OverflowRef, PageId};

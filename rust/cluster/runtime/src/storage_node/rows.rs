@@ -7,7 +7,7 @@ use std::sync::Arc;
 use aurora_engine::LeafInRange;
 use aurora_instance::query::leaf_batches::{BatchMaker, Leaves, LoadedLeaf, Part};
 use aurora_instance::query::ordered_pages::LastExtent;
-use aurora_net::NodeView;
+use aurora_node::NodeView;
 use aurora_os::error::{Error, Result};
 use aurora_os::util::interrupt::Interrupt;
 use aurora_page::{KeyBuf, Lsn, OverflowRef, PageId};

@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use aurora_net::{LocalNode, NodeView, Worker};
-use aurora_node::{Blob, Node, SuspectedLoss, wire};
+use aurora_net::Worker;
+use aurora_node::{Blob, LocalNode, Node, NodeView, SuspectedLoss, wire};
 use aurora_page::Lsn;
 use aurora_proto::Manifest;
 use aurora_redo::{BlobId, History};

@@ -83,7 +83,7 @@ impl Remote {
     /// second.
     pub(crate) fn collected_bytes_per_s(&self, volume: &ClusterVolume, limit: u64) -> u64 {
         // The limit applies to each server.
-        aurora_net::collected_bytes_per_s(limit) * self.full_reports(volume).len() as u64
+        aurora_node::collected_bytes_per_s(limit) * self.full_reports(volume).len() as u64
     }
 
     /// The fraction of the stored bytes that only old page versions need, according to the largest node that has an

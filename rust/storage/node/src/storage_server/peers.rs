@@ -3,32 +3,35 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use aurora_node::wire::{Identity, Request};
-use aurora_node::{Caller, ToNode};
 use aurora_proto::{Manifest, NodeId};
 
-use crate::connection::Frame;
-use crate::link::{Dialer, Link};
+use crate::message::{Caller, ToNode};
+use crate::storage_server::environment::{Environment, PeerLink};
+use crate::wire::{Identity, Request};
 
 /// The newest manifest that a writer has sent, and a link to each other node in it.
 #[derive(Default)]
 pub(super) struct Peers {
     pub(super) manifest: Option<Arc<Manifest>>,
     /// By address.
-    links: BTreeMap<String, Arc<Link>>,
+    links: BTreeMap<String, Arc<dyn PeerLink>>,
 }
 
 impl Peers {
     /// Adopts a manifest, unless it has a newer one.
-    pub(super) fn configure(&mut self, manifest: Arc<Manifest>, own: NodeId, dialer: &Dialer) {
+    pub(super) fn configure(
+        &mut self,
+        manifest: Arc<Manifest>,
+        own: NodeId,
+        env: &dyn Environment,
+    ) {
         if manifest.version <= self.version() {
             return;
         }
         let mut known = std::mem::take(&mut self.links);
         for info in manifest.nodes.iter().filter(|info| info.id != own) {
             let link = known.remove(&info.path);
-            // A peer answers over its own link.
-            let link = link.unwrap_or_else(|| dialer.link(&info.path, None, drop).into());
+            let link = link.unwrap_or_else(|| env.link(&info.path));
             self.links.insert(info.path.clone(), link);
         }
         self.manifest = Some(manifest);
@@ -51,13 +54,12 @@ impl Peers {
 /// A peer and the link to it.
 pub(super) struct Route {
     to: Identity,
-    pub(super) link: Arc<Link>,
+    pub(super) link: Arc<dyn PeerLink>,
 }
 
 impl Route {
     pub(super) fn send(&self, from: Caller, message: ToNode) {
         let to = self.to;
-        self.link
-            .send(&Frame::new(&Request::Message { to, from, message }));
+        self.link.send(Request::Message { to, from, message });
     }
 }

@@ -2,13 +2,16 @@
 
 use std::sync::atomic::Ordering;
 
-use aurora_node::{Host, Node, ToNode};
 use aurora_proto::Manifest;
 
-use crate::server::state::{Served, State};
+use crate::host::Host;
+use crate::message::ToNode;
+use crate::node::Node;
+use crate::storage_server::StorageServer;
+use crate::storage_server::served::Served;
 
 /// Compares a node with a manifest. Returns whether it may follow that manifest, or be erased for it.
-pub(super) fn review(state: &State, served: &Served, manifest: &Manifest) -> bool {
+pub(super) fn review(storage: &StorageServer, served: &Served, manifest: &Manifest) -> bool {
     let first = manifest.history.first_new_lsn().0;
     if served.reviewed.load(Ordering::Acquire) >= first {
         return true;
@@ -22,31 +25,33 @@ pub(super) fn review(state: &State, served: &Served, manifest: &Manifest) -> boo
         let is_new = kept != Some(node.timeline().first_new_lsn());
         node.suspected_loss(manifest).filter(|_| is_new)
     };
-    let is_suspect = suspected(&served.host.lock()).is_some();
+    let is_suspect = suspected(&served.server.host.lock()).is_some();
     if is_suspect {
         let _still = (
-            served.background.lock(),
+            served.server.background.lock(),
             served.marking.lock(),
-            served.wal.lock(),
+            served.server.wal.lock(),
         );
-        let mut host = served.host.lock();
+        let mut host = served.server.host.lock();
         if let Some((node, loss)) = host.nodes.get(&id).zip(suspected(&host)) {
-            if let Err(fault) = state.worker.keep(node, manifest, &loss) {
+            if let Err(fault) = storage.env.keep(node, manifest, &loss) {
                 let fault = format!("{loss}; its records cannot be kept: {fault}");
-                served.fail(&mut host, fault);
+                served.server.fail(&mut host, fault);
                 return false;
             }
             *served.kept.lock() = Some(node.timeline().first_new_lsn());
-            let folder = loss.folder(state.directory.path());
-            state.events.warn(format!(
+            let folder = loss.folder(storage.directory.path());
+            storage.env.warn(&format!(
                 "{loss}; its records are kept in {}, which opens with salvage=True",
                 folder.display()
             ));
-            state.list_discarded();
+            storage.list_discarded();
             if loss.conflicts {
-                let erased = state.directory.clear().err().map(|it| it.to_string());
+                let erased = storage.directory.clear().err().map(|it| it.to_string());
                 let conflict = "the node's records conflict with the cluster's, so it is rebuilt";
-                served.fail(&mut host, erased.as_deref().unwrap_or(conflict));
+                served
+                    .server
+                    .fail(&mut host, erased.as_deref().unwrap_or(conflict));
                 return false;
             }
         }
@@ -63,5 +68,5 @@ pub(super) fn is_premature(served: &Served, message: &ToNode) -> bool {
     let first = history.first_new_lsn();
     let is_older = |node: &Node| node.timeline().first_new_lsn() < first;
     served.reviewed.load(Ordering::Acquire) < first.0
-        && served.host.lock().nodes.values().any(is_older)
+        && served.server.host.lock().nodes.values().any(is_older)
 }

@@ -1,17 +1,17 @@
 //! What a storage server does by itself: flush, compaction, garbage collection, scrub and gossip.
 
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use aurora_node::policy::{
-    Compaction, flush_frees_space, is_flush_due, slices, unhurried_scrub_budget,
-};
-use aurora_node::{Caller, HostError, Node, ToNode};
 use aurora_proto::Manifest;
-use aurora_store::{LogError, NodeStore, Shortage, StoreError, is_full};
-use parking_lot::MutexGuard;
+use aurora_store::{LogError, NodeStore, Roots, Shortage, StoreError, is_full};
 
-use crate::server::state::{Served, Slot, State};
+use crate::message::{Caller, HostError};
+use crate::node::Node;
+use crate::node_server::Upkeep;
+use crate::policy::{flush_frees_space, is_flush_due, slices, unhurried_scrub_budget};
+use crate::storage_server::served::Served;
+use crate::storage_server::{Slot, StorageServer};
 
 const TICK: Duration = Duration::from_millis(100);
 /// Slower work is done in one of so many rounds: counting bytes, and opening a node again after a failure.
@@ -38,17 +38,38 @@ pub fn collected_bytes_per_s(limit: u64) -> u64 {
     limit.min(DISK_BYTES_PER_S) / COMPACT_SHARE * 1000 / round.as_millis() as u64
 }
 
-/// The body of the thread.
-pub(super) fn run(state: &State) {
-    let (mut round, mut next_estimate) = (0_u64, Instant::now() + ESTIMATE_PAUSE);
-    let mut started = Instant::now();
-    loop {
-        let has_rested = state.backoff.rest(IDLE_TICK);
-        if state.is_stopped() || !has_rested && !state.sleep(TICK) {
-            return;
+/// The rounds of a server's upkeep.
+pub struct Rounds<'s> {
+    storage: &'s StorageServer,
+    round: u64,
+    /// When the last round began.
+    started: Duration,
+    next_estimate: Duration,
+}
+
+impl<'s> Rounds<'s> {
+    /// The pause before a round.
+    pub const PAUSE: Duration = TICK;
+    /// The pause while the server is idle. Activity ends it early.
+    pub const REST: Duration = IDLE_TICK;
+
+    /// Begins the upkeep of a server, which must have no other.
+    pub fn new(storage: &'s StorageServer) -> Rounds<'s> {
+        let started = storage.env.now();
+        Rounds {
+            storage,
+            round: 0,
+            started,
+            next_estimate: started + ESTIMATE_PAUSE,
         }
-        let mut elapsed = std::mem::replace(&mut started, Instant::now()).elapsed();
-        if has_rested && state.backoff.is_idle() {
+    }
+
+    /// Runs a round. `has_rested` says whether the pause before it was a [`Rounds::REST`].
+    pub fn run(&mut self, has_rested: bool) {
+        let (storage, mut round) = (self.storage, self.round);
+        let now = storage.env.now();
+        let mut elapsed = now - std::mem::replace(&mut self.started, now);
+        if has_rested && storage.env.is_idle() {
             round = round.next_multiple_of(SLOW_EVERY);
         } else if has_rested {
             // A rest must not add to the budget of a refill that has just begun.
@@ -56,96 +77,100 @@ pub(super) fn run(state: &State) {
         }
         let is_slow = round.is_multiple_of(SLOW_EVERY);
         let is_rare = round > 0 && round.is_multiple_of(RARE_EVERY);
-        round += 1;
+        self.round = round + 1;
         if is_rare {
-            retry_lost(state);
-            retry_unusable(state);
+            retry_lost(storage);
+            retry_unusable(storage);
         }
         if is_slow {
-            state.list_discarded();
+            storage.list_discarded();
         }
-        let failure = match &*state.slot.read() {
+        let failure = match &*storage.slot.read() {
             Slot::Blank => None,
             Slot::Served(served) => {
-                continue_refills(state, served, elapsed);
-                let mark = |()| match served.mark(&state.directory, is_rare) {
+                continue_refills(storage, served, elapsed);
+                let mark = |()| match served.mark(&storage.directory, is_rare) {
                     // The new manifest may be the one that lets garbage collection free space.
                     Err(error) if is_full(&error) => Ok(()),
                     marked => marked.map_err(|it| it.to_string()),
                 };
-                if let Err(fault) = tend(state, served, is_slow).and_then(mark) {
-                    served.fail(&mut served.host.lock(), fault);
+                if let Err(fault) = tend(storage, served, is_slow).and_then(mark) {
+                    served.server.fail(&mut served.server.host.lock(), fault);
                 }
-                let now = Instant::now();
-                if now >= next_estimate {
+                let now = storage.env.now();
+                if now >= self.next_estimate {
                     estimate_history(served);
-                    next_estimate = now + ESTIMATE_PAUSE.max(now.elapsed() * ESTIMATE_PAUSE_FACTOR);
+                    let took = storage.env.now() - now;
+                    self.next_estimate = now + ESTIMATE_PAUSE.max(took * ESTIMATE_PAUSE_FACTOR);
                 }
-                served.failure.lock().clone()
+                served.server.failure()
             }
         };
         if let Some(fault) = failure.filter(|_| is_slow) {
-            reopen(state, &fault);
+            reopen(storage, &fault);
         }
     }
 }
 
 /// Sends the requests that the rate limit has delayed.
-fn continue_refills(state: &State, served: &Served, elapsed: Duration) {
+fn continue_refills(storage: &StorageServer, served: &Served, elapsed: Duration) {
     let due = served.refill_limit.lock().tick(elapsed);
     for (peer, message) in due {
-        state.backoff.note_activity();
+        storage.env.note_activity();
         let route = served.peers.lock().route(peer);
         route.inspect(|it| it.send(Caller::default(), message));
     }
 }
 
 /// The read error that made a node count as lost may have passed.
-fn retry_lost(state: &State) {
-    if matches!(*state.slot.read(), Slot::Blank) && !state.directory.is_blank() {
-        let mut slot = state.slot.write();
-        if matches!(*slot, Slot::Blank) && !state.is_stopped() {
-            state
+fn retry_lost(storage: &StorageServer) {
+    if matches!(*storage.slot.read(), Slot::Blank) && !storage.directory.is_blank() {
+        let mut slot = storage.slot.write();
+        if matches!(*slot, Slot::Blank) && !storage.env.is_stopped() {
+            storage
                 .load(&mut slot)
-                .unwrap_or_else(|it| state.events.warn(it));
+                .unwrap_or_else(|it| storage.env.warn(&it.to_string()));
         }
     }
 }
 
 /// Makes a server that could not create its node a spare again, once its disk takes writes.
-fn retry_unusable(state: &State) {
-    let slot = state.slot.read();
-    let is_due = state.unusable.lock().is_some() && !state.is_stopped();
-    if is_due && (matches!(*slot, Slot::Served(_)) || state.directory.is_writable(0)) {
-        *state.unusable.lock() = None;
+fn retry_unusable(storage: &StorageServer) {
+    let slot = storage.slot.read();
+    let is_due = storage.unusable.lock().is_some() && !storage.env.is_stopped();
+    if is_due && (matches!(*slot, Slot::Served(_)) || storage.directory.is_writable(0)) {
+        *storage.unusable.lock() = None;
     }
 }
 
 /// Starts again from the disk, as after a crash. A node that came back only to fail again would never be replaced, so
 /// the disk must take a write first.
-fn reopen(state: &State, fault: &str) {
-    state.events.warn(format!(
+fn reopen(storage: &StorageServer, fault: &str) {
+    storage.env.warn(&format!(
         "the disk has failed ({fault}); the node opens again once the disk takes writes"
     ));
-    if let Slot::Served(served) = &*state.slot.read()
+    if let Slot::Served(served) = &*storage.slot.read()
         && let _marking = served.marking.lock()
-        && let needed = served.needed_bytes.load(Ordering::Relaxed)
-        && !state.directory.is_writable(needed)
+        && let needed = served.server.needed_bytes.load(Ordering::Relaxed)
+        && !storage.directory.is_writable(needed)
     {
         return;
     }
-    let mut slot = state.slot.write();
-    let has_failed = matches!(&*slot, Slot::Served(served) if served.failure.lock().is_some());
-    if has_failed && !state.is_stopped() {
-        state
+    let mut slot = storage.slot.write();
+    let has_failed = matches!(&*slot, Slot::Served(served) if served.server.failure().is_some());
+    if has_failed && !storage.env.is_stopped() {
+        storage
             .load(&mut slot)
-            .unwrap_or_else(|it| state.events.warn(it));
+            .unwrap_or_else(|it| storage.env.warn(&it.to_string()));
     }
 }
 
 /// Lets the node go on when background work finds the disk full. The WAL keeps the records, and garbage collection
 /// may free space.
-fn unless_full<T>(state: &State, done: Result<T, impl Into<HostError>>) -> Result<(), HostError> {
+fn unless_full<T>(
+    storage: &StorageServer,
+    done: Result<T, impl Into<HostError>>,
+) -> Result<(), HostError> {
     match done.map_err(Into::into) {
         Err(
             HostError::Store(StoreError::Full { source, .. })
@@ -154,18 +179,20 @@ fn unless_full<T>(state: &State, done: Result<T, impl Into<HostError>>) -> Resul
             // The same text for every step, because the log drops only repeated lines.
             let shortage = Shortage::of(&source);
             let (fault, remedy) = (shortage.fault(), shortage.remedy());
-            (state.events).warn(format!("{fault} the node's new layers; {remedy}"));
+            storage
+                .env
+                .warn(&format!("{fault} the node's new layers; {remedy}"));
             Ok(())
         }
         done => done.map(drop),
     }
 }
 
-fn tend(state: &State, served: &Served, is_slow: bool) -> Result<(), String> {
+fn tend(storage: &StorageServer, served: &Served, is_slow: bool) -> Result<(), String> {
     let id = served.identity.node;
-    let is_tail = served.host.lock().tails.contains(id);
+    let is_tail = served.server.host.lock().tails.contains(id);
     let (store, wal) = {
-        let host = served.host.lock();
+        let host = served.server.host.lock();
         let store = host.nodes.get(&id).and_then(|node| node.store.clone());
         let Some(open) = store.zip(host.log.clone()) else {
             return Ok(());
@@ -181,10 +208,10 @@ fn tend(state: &State, served: &Served, is_slow: bool) -> Result<(), String> {
     }
     // Before any write, because the writer must hear of a disk that is full.
     if is_slow {
-        measure(state, served, &store);
+        measure(storage, served, &store);
     }
     let work = || -> Result<(), HostError> {
-        unless_full(state, wal.prepare())?;
+        unless_full(storage, wal.prepare())?;
         // A log-only node keeps a blob until the references to it are in a layer, and they are few.
         let keeps_blobs = is_tail && is_slow && store.layers().is_empty() && store.has_blobs()?;
         let has_paused = is_slow && has_paused(served);
@@ -194,77 +221,76 @@ fn tend(state: &State, served: &Served, is_slow: bool) -> Result<(), String> {
             || is_slow && served.flush_soon.swap(false, Ordering::Relaxed)
             || has_paused && flush_frees_space(&wal, [&*store])
         {
-            state.backoff.note_activity();
-            unless_full(state, served.flush())?;
+            storage.env.note_activity();
+            unless_full(storage, served.server.flush())?;
         }
         if shrinks {
-            unless_full(state, wal.shrink())?;
+            unless_full(storage, wal.shrink())?;
         }
-        let mut background = served.background.lock();
+        let mut upkeep = served.server.upkeep();
         if is_slow && leave_groups(served) {
-            served.flush()?;
+            served.server.flush()?;
         }
-        let rate = state.background_bytes_per_s.load(Ordering::Relaxed);
-        let begun = Instant::now();
+        let rate = storage.background_bytes_per_s.load(Ordering::Relaxed);
+        let begun = storage.env.now();
         for slice in slices(rate, SLICE_BYTES_PER_S) {
-            let has_more = scrub_and_compact(state, served, &store, slice)?;
-            if !has_more || begun.elapsed() >= TICK {
+            let has_more = scrub_and_compact(storage, served, &upkeep, &store, slice)?;
+            if !has_more || storage.env.now() - begun >= TICK {
                 break;
             }
-            MutexGuard::bump(&mut background);
+            upkeep.give_way();
         }
         let Some(manifest) = served.peers.lock().manifest.clone() else {
             return Ok(());
         };
-        gossip(served, &manifest);
-        repair(state, served, &store, &manifest)
+        gossip(served, &upkeep, &manifest);
+        repair(storage, served, &upkeep, &store, &manifest)
     };
     work().map_err(|error| error.to_string())
 }
 
-/// Spends one slice. Returns whether another would find work. The caller holds `background`.
+/// Spends one slice. Returns whether another would find work.
 fn scrub_and_compact(
-    state: &State,
+    storage: &StorageServer,
     served: &Served,
+    upkeep: &Upkeep<'_>,
     store: &NodeStore,
     slice: u64,
 ) -> Result<bool, HostError> {
     let (budget, mut used) = (slice.div_ceil(COMPACT_SHARE), 0);
     let stored = served.size.lock().bytes;
     let load = served.load.lock().0.load();
-    let scrubbed = match state.backoff.is_idle() {
+    let scrubbed = match storage.env.is_idle() {
         true => unhurried_scrub_budget(budget * SLOW_EVERY, stored, IDLE_TICK),
         false if load.is_heavy() => unhurried_scrub_budget(budget, stored, TICK),
         false => budget,
     };
-    let has_scrubbed_all = served.repairs.lock().scrub(store, scrubbed)?.finished;
+    let has_scrubbed_all = upkeep.scrub(store, scrubbed)?.finished;
     let manifest = served.peers.lock().manifest.clone();
-    let roots = manifest.and_then(|it| served.host.lock().roots(served.identity.node, &it));
-    if let Some(roots) = roots {
-        let (meter, measured) = &mut *served.load.lock();
-        let elapsed = std::mem::replace(measured, Instant::now()).elapsed();
-        let compaction = Compaction {
-            load: meter.measure(roots.vdl, store.pages_read(), elapsed),
-            ..Compaction::new(&roots, budget)
+    if let Some(manifest) = manifest {
+        let measure = |roots: &Roots| {
+            let ((meter, measured), now) = (&mut *served.load.lock(), storage.env.now());
+            let elapsed = now - std::mem::replace(measured, now);
+            meter.measure(roots.vdl, store.pages_read(), elapsed)
         };
-        let compacted = compaction.run(store, [], drop);
-        unless_full(state, compacted.map(|bytes| used = bytes))?;
+        let compacted = upkeep.compact(store, &manifest, budget, [], measure);
+        unless_full(storage, compacted.map(|bytes| used = bytes))?;
     }
     if used > 0 {
-        state.backoff.note_activity();
+        storage.env.note_activity();
     }
     Ok(!has_scrubbed_all || used >= budget / 2)
 }
 
-fn measure(state: &State, served: &Served, store: &NodeStore) {
+fn measure(storage: &StorageServer, served: &Served, store: &NodeStore) {
     let bytes = store.used_bytes() + store.unflushed_bytes();
-    let (layers, disk) = (store.layers().len() as u64, state.directory.usage(store));
+    let (layers, disk) = (store.layers().len() as u64, storage.directory.usage(store));
     let mut size = served.size.lock();
     (size.bytes, size.layers, size.disk) = (bytes, layers, Some(disk));
 }
 
 fn estimate_history(served: &Served) {
-    let (host, id) = (served.host.lock(), served.identity.node);
+    let (host, id) = (served.server.host.lock(), served.identity.node);
     let node = host.nodes.get(&id).filter(|_| !host.tails.contains(id));
     let present = node.and_then(|it| Some((it.store.clone()?, it.history.clone(), it.vdl_hint())));
     drop(host);
@@ -277,14 +303,14 @@ fn estimate_history(served: &Served) {
 
 /// True once when the commits pause. An idle node would never fill the memory that triggers a flush.
 fn has_paused(served: &Served) -> bool {
-    let vdl = (served.host.lock().nodes.get(&served.identity.node)).map(Node::vdl_hint);
+    let vdl = (served.server.host.lock().nodes.get(&served.identity.node)).map(Node::vdl_hint);
     vdl.is_some_and(|vdl| served.idleness.lock().begins(vdl, TICK * SLOW_EVERY as u32))
 }
 
 /// Drops the copies that have moved to other nodes. Returns whether there were any.
 fn leave_groups(served: &Served) -> bool {
     // The host stays locked, so nothing is acknowledged under a later manifest before this has ended.
-    let mut host = served.host.lock();
+    let mut host = served.server.host.lock();
     let manifest = served.peers.lock().manifest.clone();
     let manifest = manifest.filter(|it| it.is_spread());
     manifest.is_some_and(|it| host.nodes.values_mut().any(|node| node.leave_groups(&it)))
@@ -292,42 +318,39 @@ fn leave_groups(served: &Served) -> bool {
 
 /// One round of the repair of what is corrupt. If the peers do not help, the writer rebuilds the node.
 fn repair(
-    state: &State,
+    storage: &StorageServer,
     served: &Served,
+    upkeep: &Upkeep<'_>,
     store: &NodeStore,
     manifest: &Manifest,
 ) -> Result<(), HostError> {
-    let id = served.identity.node;
-    if !(served.host.lock().nodes.get(&id)).is_some_and(|node| node.follows(manifest)) {
+    let Some(round) = upkeep.repair(store, manifest)? else {
         return Ok(());
-    }
-    let next_patch = |damage: &_| served.host.lock().next_patch(id, damage);
-    let round = served.repairs.lock().round(store, manifest, next_patch)?;
+    };
     for file in round.repaired {
         served.repaired.fetch_add(1, Ordering::Relaxed);
-        state
-            .events
-            .warn(format!("repaired corruption in {file} from a peer"));
+        storage
+            .env
+            .warn(&format!("repaired corruption in {file} from a peer"));
     }
     served.is_corrupt.store(round.is_stuck, Ordering::Relaxed);
     if let Some((peer, message)) = round.send {
-        state.backoff.note_activity();
+        storage.env.note_activity();
         let route = served.peers.lock().route(peer);
         route.inspect(|it| it.send(Caller::default(), message));
     }
     Ok(())
 }
 
-fn gossip(served: &Served, manifest: &Manifest) {
-    let round = served.host.lock().gossip(served.identity.node, manifest);
-    let Some((peer, summaries)) = round else {
+fn gossip(served: &Served, upkeep: &Upkeep<'_>, manifest: &Manifest) {
+    let Some((peer, summaries)) = upkeep.gossip(served.identity.node, manifest) else {
         return;
     };
     // A peer that has not taken the last answers yet would only ask for the same again.
     let route = served.peers.lock().route(peer);
     if let Some(route) = route.filter(|route| route.link.is_idle()) {
         for summary in summaries {
-            route.send(Caller::default(), ToNode::Summary(summary));
+            route.send(Caller::default(), summary);
         }
     }
 }
