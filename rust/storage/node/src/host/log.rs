@@ -251,6 +251,11 @@ impl Host {
         appended: Appended,
         mut answer: impl FnMut(Out),
     ) {
+        assert_eq!(
+            appended.tokens.len(),
+            group.waits.len(),
+            "[8] each answer needs the token of its own write"
+        );
         for (token, waiting) in appended.tokens.into_iter().zip(group.waits) {
             if let Some(out) = self.redeem(token, waiting) {
                 answer(out);
@@ -310,8 +315,14 @@ impl Host {
                 (reply, ToInstance::Ack(ack))
             }
             Waiting::Promise { reply } => {
+                let inventory = copy.fenced(token)?;
+                // Only the node's promise binds the copies that it gets later.
+                assert!(
+                    inventory.epoch <= node.promised,
+                    "[12] {id} answers a fence that it has not promised"
+                );
                 let answer = ToInstance::Inventory {
-                    inventory: copy.fenced(token)?,
+                    inventory,
                     released: is_tail.then(|| store.released(pg)),
                     is_doubtful,
                 };

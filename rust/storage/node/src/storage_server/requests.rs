@@ -163,10 +163,17 @@ pub(super) fn send(
     let mut replies = Vec::new();
     for out in outs {
         match out {
-            Out::Reply(reply) => match respond.filter(|_| reply.message.read().is_some()) {
-                Some(respond) => respond(Response::Reply(reply)),
-                None => replies.push(reply),
-            },
+            Out::Reply(reply) => {
+                assert_eq!(
+                    (reply.node, reply.incarnation),
+                    (served.identity.node, served.identity.incarnation),
+                    "[20] an answer names another node than the request did"
+                );
+                match respond.filter(|_| reply.message.read().is_some()) {
+                    Some(respond) => respond(Response::Reply(reply)),
+                    None => replies.push(reply),
+                }
+            }
             Out::Peer { to, from, message } => {
                 let route = served.peers.lock().route(to);
                 let admitted = served.refill_limit.lock().admit(to, message);
