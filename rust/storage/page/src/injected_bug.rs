@@ -151,6 +151,8 @@ pub enum Bug {
     LalIgnored,
     /// Protocol: a copy's SCL advances over a gap.
     SclOverGap,
+    /// Protocol and node: a copy accepts and acknowledges the batches of an old epoch.
+    FenceIgnored,
     /// Protocol: recovery after an undone backtrack does not tell the copies that they hold the resumed timeline.
     ResumedTimelineNotAnnounced,
     /// Protocol: a new timeline keeps one record beyond the LSN at which it branches off.
@@ -159,6 +161,8 @@ pub enum Bug {
     GcIgnoresHorizon,
     /// Store: pages from layers are not checked against their CRC.
     CrcIgnored,
+    /// Store: a write to the WAL is acknowledged without a sync.
+    AcknowledgeBeforeSync,
     /// Store: a layer is not synced before the WAL is truncated.
     LayerNotSynced,
     /// Store: the readable part of a torn write at the WAL's end is accepted.
@@ -205,6 +209,14 @@ pub enum Bug {
     BlobOverwritten,
     /// Node: an empty rebuilt node replies to a recovery's fence as if it were the lost node that it replaces.
     LostCopyNotNoticed,
+    /// Node: a fence is acknowledged, but the WAL lacks its epoch.
+    FenceNotPersisted,
+    /// Node: a copy reports its records (its inventory) to a recovery without applying the fence.
+    InventoryUnfenced,
+    /// Node: a new epoch's timeline is ignored, so gossip brings back records that a recovery truncated.
+    HistoryIgnored,
+    /// Node: one copy applies some records differently.
+    CopyDiverges,
     /// Node: the WAL is trimmed before the layers have its records.
     TrimBeforeFlush,
     /// Node: a copy accepts a record from the writer that refers to a blob which the copy lacks.
@@ -267,7 +279,7 @@ pub enum Bug {
 
 impl Bug {
     /// Every bug.
-    pub const ALL: [Bug; 96] = [
+    pub const ALL: [Bug; 102] = [
         Bug::ReadOnlyAboveVdl,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -311,10 +323,12 @@ impl Bug {
         Bug::DropKeepsExtents,
         Bug::LalIgnored,
         Bug::SclOverGap,
+        Bug::FenceIgnored,
         Bug::ResumedTimelineNotAnnounced,
         Bug::BranchTakesNext,
         Bug::GcIgnoresHorizon,
         Bug::CrcIgnored,
+        Bug::AcknowledgeBeforeSync,
         Bug::LayerNotSynced,
         Bug::TornTailAccepted,
         Bug::ShortestWalWins,
@@ -338,6 +352,10 @@ impl Bug {
         Bug::LostRangeLeftOut,
         Bug::BlobOverwritten,
         Bug::LostCopyNotNoticed,
+        Bug::FenceNotPersisted,
+        Bug::InventoryUnfenced,
+        Bug::HistoryIgnored,
+        Bug::CopyDiverges,
         Bug::TrimBeforeFlush,
         Bug::ReferenceWithoutBlob,
         Bug::GossipWithoutBlob,

@@ -226,6 +226,9 @@ impl Copy {
         let CopyState {
             epoch, installed, ..
         } = self.state;
+        inject_bug!(FenceIgnored => if batch.epoch < epoch && self.check(batch).is_ok() {
+            return self.accept_batch(batch);
+        });
         self.check_epoch(batch.epoch)?;
         if batch.epoch > epoch || installed != epoch {
             return Err(Refuse::NotInstalled {

@@ -12,24 +12,14 @@ use crate::workloads::Workload;
 /// A bug that can be injected into a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InjectedBug {
-    /// Nodes acknowledge what is not yet on disk.
-    AcknowledgeBeforeSync,
     /// A commit counts as durable with three copies.
     QuorumOfThree,
-    /// A fence is acknowledged but not persisted.
-    FenceNotPersisted,
-    /// Batches from old epochs are accepted.
-    FenceIgnored,
-    /// Nodes ignore the timeline, so gossip brings back records that a recovery truncated.
-    HistoryIgnored,
     /// A recovery continues right above its VDL, without skipping the LSNs that the old writer may have assigned.
     WindowNotSkipped,
     /// A recovery proceeds with only two copies.
     RecoveryFromTwo,
     /// A recovery opens the volume without first copying the recovered records to a write quorum.
     NoReplication,
-    /// Some record is applied differently by one copy.
-    CopyDiverges,
     /// A commit is split into two MTRs, so that it is no longer atomic.
     CommitInTwoParts,
     /// Pages are read from copies that may not have them yet.
@@ -40,8 +30,6 @@ pub enum InjectedBug {
     SealedWithoutFlush,
     /// A truncated download is accepted as the whole object.
     TornObjectAccepted,
-    /// A copy reports its records (its inventory) to a recovery before it has applied the fence.
-    InventoryUnfenced,
     /// A page split is two MTRs: one truncates the page, and the other writes the moved rows.
     SplitInTwoParts,
     /// A scan aggregates a page twice if two copies return it.
@@ -92,22 +80,16 @@ pub enum InjectedBug {
 
 impl InjectedBug {
     /// The bugs that are injected into the simulator's drivers.
-    pub const DRIVER_BUGS: [InjectedBug; 36] = [
-        InjectedBug::AcknowledgeBeforeSync,
+    pub const DRIVER_BUGS: [InjectedBug; 30] = [
         InjectedBug::QuorumOfThree,
-        InjectedBug::FenceNotPersisted,
-        InjectedBug::FenceIgnored,
-        InjectedBug::HistoryIgnored,
         InjectedBug::WindowNotSkipped,
         InjectedBug::RecoveryFromTwo,
         InjectedBug::NoReplication,
-        InjectedBug::CopyDiverges,
         InjectedBug::CommitInTwoParts,
         InjectedBug::ReadAnywhere,
         InjectedBug::RedoInParts,
         InjectedBug::SealedWithoutFlush,
         InjectedBug::TornObjectAccepted,
-        InjectedBug::InventoryUnfenced,
         InjectedBug::SplitInTwoParts,
         InjectedBug::PagesFoldedTwice,
         InjectedBug::PanicAtStart,

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use aurora_page::{Lsn, inject_bug};
-use aurora_proto::{NodeId, NodeSet, Refuse};
-use aurora_redo::{History, PgBatch, PgId};
+use aurora_page::{Lsn, VolumeId, inject_bug};
+use aurora_proto::{Ack, NodeId, NodeSet, Refuse};
+use aurora_redo::{History, Op, PgBatch, PgId};
 use aurora_store::{Appended, LogEntry, LogError, PersistedToken, StoreError, Ticket, WalSet};
 
 use crate::host::{At, Host};
@@ -100,6 +100,7 @@ type Epoch<'h> = (u64, &'h Arc<History>, Lsn);
 
 impl Host {
     pub(super) fn on_batch(&mut self, (id, from): At, batch: &Arc<PgBatch>, outs: &mut Vec<Out>) {
+        inject_bug!(CopyDiverges => let batch = &diverged(id, batch));
         let is_current = |node: &mut Node| node.copy(batch.pg).state().epoch == batch.epoch;
         let needs_blobs =
             self.config.checks_files && self.nodes.get_mut(&id).is_some_and(is_current);
@@ -162,6 +163,11 @@ impl Host {
             return;
         };
         let (sender, copy) = (node.sender(), node.copy(pg));
+        inject_bug!(InventoryUnfenced => if copy.state().epoch < epoch {
+            let (inventory, released, is_doubtful) = (copy.survey(epoch), None, false);
+            let answer = ToInstance::Inventory { inventory, released, is_doubtful };
+            return outs.push(sender.reply(from, answer));
+        });
         let is_unproven = copy.loses_back_link(history) || copy.scl_on_timeline(history) < recalled;
         match copy.fence_complete(epoch, history, recalled) {
             Ok(promise) => {
@@ -169,6 +175,7 @@ impl Host {
                     node.owe_state(pg);
                 }
                 node.promise(epoch, history);
+                inject_bug!(FenceNotPersisted => let epoch = 0);
                 let entry = LogEntry::Fence {
                     nodes: NodeSet::one(id),
                     tickets: [ticket(id, pg, promise.ticket)].into_iter().collect(),
@@ -194,6 +201,7 @@ impl Host {
         let Some(node) = self.nodes.get_mut(&id) else {
             return;
         };
+        inject_bug!(HistoryIgnored => let history = &Arc::new(History::new(VolumeId(1))));
         let (sender, known) = (node.sender(), node.installed);
         for pg in pgs {
             let copy = node.copy(*pg);
@@ -305,7 +313,11 @@ impl Host {
         // The copy may have moved to another node meanwhile.
         let copy = node.copies.get_mut(&pg)?;
         let (to, answer) = match waiting {
-            Waiting::Records { reply, .. } => (reply, ToInstance::Ack(copy.persisted(token))),
+            Waiting::Records { reply, fresh } => {
+                let ack = copy.persisted(token);
+                inject_bug!(FenceIgnored => let ack = Ack { epoch: fresh.epoch, ..ack });
+                (reply, ToInstance::Ack(ack))
+            }
             Waiting::Range { reply } => {
                 let before = copy.scl();
                 let ack = copy.persisted(token);
@@ -331,6 +343,19 @@ impl Host {
         };
         node.answer(pg, to?, answer)
     }
+}
+
+/// For an injected bug: the batch with one bit changed in each update, if it is for node 2.
+fn diverged(id: NodeId, batch: &PgBatch) -> Arc<PgBatch> {
+    let mut batch = batch.clone();
+    for record in batch.records.iter_mut().filter(|_| id == NodeId(2)) {
+        let mut op = record.op.to_vec();
+        if let (Ok(Op::LeafUpdate { .. }), Some(last)) = (Op::parse(&record.op), op.last_mut()) {
+            *last ^= 1;
+            record.op = op.into();
+        }
+    }
+    batch.into()
 }
 
 #[cold]

@@ -9,7 +9,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use aurora_page::crc32c;
 use aurora_store::{Disk, DiskFile, MemDisk, OpenMode, forward};
@@ -27,7 +27,6 @@ pub struct FaultyDisk {
 /// Fault settings and counters, shared by the disk and its open files.
 #[derive(Debug, Default)]
 struct FaultState {
-    skips_syncs: AtomicBool,
     misdirected: Mutex<Option<MisdirectedWrite>>,
     /// Files that contain a misdirected write.
     misdirected_files: Mutex<Vec<PathBuf>>,
@@ -58,13 +57,6 @@ impl FaultyDisk {
     /// The disk's state after a power failure, with all faults disabled.
     pub fn crash(&self, seed: u64) -> FaultyDisk {
         FaultyDisk::new(self.disk.crash(seed), &self.switches.contents)
-    }
-
-    /// Sets whether syncs report success without doing anything.
-    pub fn set_skip_syncs(&self, skips_syncs: bool) {
-        self.switches
-            .skips_syncs
-            .store(skips_syncs, Ordering::Relaxed);
     }
 
     /// Schedules a misdirected write to a file under the directory `below`. The next `after` writes there are normal,
@@ -117,12 +109,9 @@ fn name_of(path: &Path) -> u32 {
 }
 
 impl FaultState {
-    /// Counts a sync, and performs it unless syncs are skipped.
+    /// Counts a sync, and performs it.
     fn sync(&self, perform: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
         self.count();
-        if self.skips_syncs.load(Ordering::Relaxed) {
-            return Ok(());
-        }
         perform()
     }
 

@@ -3,7 +3,6 @@
 use aurora_control::{OpenDecision, Policy, ProbeResult, opening};
 use aurora_coordinator::Send;
 use aurora_node::Out;
-use aurora_node::ToNode;
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, Refused, Replacement};
 use aurora_store::NodeStore;
 
@@ -267,9 +266,9 @@ impl Simulation {
             let running = &mut self.machines[machine];
             let round = running
                 .incarnation(id)
-                .and_then(|_| running.gossip(id, &manifest));
+                .and_then(|_| running.serve(|server| server.upkeep().gossip(id, &manifest)));
             if let Some((to, summaries)) = round {
-                let messages = summaries.into_iter().map(ToNode::Summary);
+                let messages = summaries.into_iter();
                 let outs = messages.map(|message| Out::Peer { to, from, message });
                 self.route(machine, Some(id), outs.collect());
             }

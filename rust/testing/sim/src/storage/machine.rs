@@ -1,27 +1,25 @@
 //! A simulated machine: one disk, one WAL, and the storage nodes on that disk.
 //!
-//! The nodes run in the production [`Host`]. The machine adds crashes and restarts, and records the LSNs, fences and
-//! blobs that the nodes acknowledge, for the checkers.
+//! The nodes run in the production [`NodeServer`]. The machine adds crashes and restarts, and records the LSNs, fences
+//! and blobs that the nodes acknowledge, for the checkers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use aurora_node::policy::Compaction;
-use aurora_node::{CorruptionRepair, Host, HostConfig, Node};
+use aurora_node::{Host, HostConfig, Node, NodeServer, NodeServerConfig};
 use aurora_page::Lsn;
 use aurora_proto::{ClusterId, Manifest, NodeId, NodeSet};
 use aurora_redo::{BlobId, PgId};
 use aurora_store::{
-    Disk, LayerKind, LogEntry, MemDisk, NodeConfig, NodeIdentity, NodeStore, WalSet,
+    Disk, LayerKind, Load, LogEntry, MemDisk, NodeConfig, NodeIdentity, NodeStore, WalSet,
 };
 
 use crate::config::{Config, Scenario};
 use crate::env::digest::Contents;
 use crate::env::disk::FaultyDisk;
 use crate::injected_bug::InjectedBug;
-use crate::storage::bugs::Bugs;
 
 /// The cluster id of every run.
 pub const CLUSTER: ClusterId = ClusterId(7);
@@ -33,15 +31,15 @@ pub struct Machine {
     /// Its disk.
     pub disk: FaultyDisk,
     /// Its WAL and its nodes while it runs.
-    pub(super) host: Host,
-    pub(super) repairs: BTreeMap<NodeId, CorruptionRepair>,
+    host: Host,
+    /// It has the host only during [`Machine::serve`].
+    server: NodeServer,
     /// Which nodes it has, running or not.
     pub ids: NodeSet,
     /// Whether the machine is running.
     pub up: bool,
     /// The number of times that the machine has started.
     pub boot: u64,
-    pub(super) bugs: Bugs,
     /// Whether a sync is scheduled.
     pub(crate) syncing: bool,
     /// The highest SCL that each copy has acknowledged. The copy must still have those records after a crash [8].
@@ -92,21 +90,12 @@ impl Machine {
         let disk = FaultyDisk::new(MemDisk::faulty(), contents);
         let mut machine = Machine {
             disk,
-            host: Host::new(HostConfig {
-                segment_pages: config.segment_pages,
-                nodes: config.nodes,
-                gossip_reply_bytes: config.gossip_reply_bytes,
-                part_bytes: config.part_bytes(),
-                export_bytes: config.part_bytes().min(16 << 10),
-                blobs_at_once: 2,
-                checks_files: true,
-            }),
-            repairs: BTreeMap::new(),
+            host: empty_host(config),
+            server: server(config),
             ids,
             up: true,
             boot: 1,
             syncing: false,
-            bugs: Bugs::default(),
             acked: BTreeMap::new(),
             last_backtrack: (0, Lsn::NONE),
             promised: BTreeMap::new(),
@@ -127,6 +116,14 @@ impl Machine {
             machine.create_node(id, 1, None)?;
         }
         Ok(machine)
+    }
+
+    /// Calls the machine's server. The host is only lent to it, so that the checkers can read the nodes without a lock.
+    pub(crate) fn serve<T>(&mut self, call: impl FnOnce(&NodeServer) -> T) -> T {
+        std::mem::swap(&mut self.host, self.server.host_mut());
+        let result = call(&self.server);
+        std::mem::swap(&mut self.host, self.server.host_mut());
+        result
     }
 
     /// The store of a node, unless the node is lost.
@@ -193,7 +190,7 @@ impl Machine {
             node.begin_empty(manifest).map_err(|e| e.to_string())?;
         }
         self.host.insert(node);
-        self.repairs.remove(&id);
+        self.server.forget(id);
         Ok(())
     }
 
@@ -262,7 +259,7 @@ impl Machine {
     pub fn crash(&mut self, seed: u64) {
         self.up = false;
         self.host.stop();
-        self.repairs.clear();
+        self.server = server(&self.config);
         self.syncing = false;
         self.disk = self.disk.crash(seed);
         (self.log_is_flipped, self.wal_is_misdirected) = (false, false);
@@ -341,24 +338,26 @@ impl Machine {
 
     /// Flushes the nodes' buffered records to layers, and trims the WAL.
     pub fn flush(&mut self) -> Result<(), String> {
-        self.host.flush().map_err(|e| e.to_string())
+        self.serve(NodeServer::flush).map_err(|e| e.to_string())
     }
 
     /// Runs compaction and GC. Corruption is handled elsewhere.
     pub fn compact_and_collect(&mut self, manifest: &Manifest) -> Result<(), String> {
         self.host.kept = manifest.histories().cloned().map(Arc::new).collect();
-        for node in self.nodes.values().filter(|node| node.alive()) {
-            let Some((store, roots)) = node.store.as_ref().zip(self.roots(node.id, manifest))
+        let has_maps = self.config.kind.workload().is_some();
+        for id in Vec::from_iter(self.nodes.keys().copied()) {
+            let Some((store, node)) = self.alive(id).and_then(|it| Some((it.store.clone()?, it)))
             else {
                 continue;
             };
             // List the groups whose storage compaction may free if their extent maps show no page in use. Exclude the
             // first group, which holds the catalogue, and all groups of page-level runs, which have no extent maps.
-            let has_maps = self.config.kind.workload().is_some();
             let groups = node.copies.keys().filter(|pg| has_maps && pg.0 > 0);
-            Compaction::new(&roots, 64 << 10)
-                .run(store, groups.copied(), drop)
-                .map_err(|e| e.to_string())?;
+            let groups: Vec<PgId> = groups.copied().collect();
+            self.serve(|it| {
+                (it.upkeep()).compact(&store, manifest, 64 << 10, groups, |_| Load::Light)
+            })
+            .map_err(|e| e.to_string())?;
         }
         Ok(())
     }
@@ -400,6 +399,26 @@ impl Machine {
                 .disk
                 .has_hidden_misdirected_write(&node_dir(id), in_use)
     }
+}
+
+fn empty_host(config: &Config) -> Host {
+    Host::new(HostConfig {
+        segment_pages: config.segment_pages,
+        nodes: config.nodes,
+        gossip_reply_bytes: config.gossip_reply_bytes,
+        part_bytes: config.part_bytes(),
+        export_bytes: config.part_bytes().min(16 << 10),
+        blobs_at_once: 2,
+        checks_files: true,
+    })
+}
+
+fn server(config: &Config) -> NodeServer {
+    let server_config = NodeServerConfig {
+        flush_bytes: config.flush_bytes,
+        syncs_transfers: false,
+    };
+    NodeServer::new(empty_host(config), server_config)
 }
 
 /// Whether a node's file still has its temporary name.

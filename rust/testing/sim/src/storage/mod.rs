@@ -1,7 +1,6 @@
 //! Drives the storage nodes of `aurora-node` on machines with a faulty disk.
 
 pub mod blobs;
-mod bugs;
 pub mod machine;
 mod observe;
 pub(crate) mod repair;

@@ -1,11 +1,34 @@
 //! Passes messages to a machine's storage nodes, and records the LSNs, fences and blobs that they acknowledge, for the
 //! checkers.
 
-use aurora_node::{Caller, Out, Reply, ToInstance, ToNode};
+use std::io;
+
+use aurora_node::{Caller, Driver, NodeServer, Out, Reply, ToInstance, ToNode};
 use aurora_proto::NodeId;
 
-use crate::injected_bug::InjectedBug;
 use crate::storage::machine::Machine;
+
+/// Collects what a server puts out.
+#[derive(Default)]
+struct Outbox(Vec<Out>);
+
+impl Driver for Outbox {
+    fn send(&mut self, outs: Vec<Out>) {
+        self.0.extend(outs);
+    }
+
+    fn warn(&mut self, _: &str) {}
+
+    /// A simulated disk is smaller than the reserve that a server keeps, and fills without warning.
+    fn free_bytes(&self) -> Option<u64> {
+        None
+    }
+
+    /// A machine keeps no marks.
+    fn record_wal_end(&self) -> io::Result<()> {
+        Ok(())
+    }
+}
 
 impl Machine {
     /// Delivers a message to one of the machine's nodes and returns the node's output.
@@ -13,16 +36,14 @@ impl Machine {
         if self.log.is_none() || self.alive(id).is_none() {
             return Vec::new();
         }
-        self.handle_with_bug(id, from, message)
-    }
-
-    pub(super) fn deliver(&mut self, id: NodeId, from: Caller, message: ToNode) -> Vec<Out> {
         let truncated = match &message {
             ToNode::Fence { pg, .. } => vec![*pg],
             ToNode::Install { pgs, .. } => pgs.clone(),
             _ => Vec::new(),
         };
-        let outs = self.host.handle(id, from, message);
+        let mut outbox = Outbox::default();
+        self.serve(|server| server.handle(id, from, message, &mut outbox));
+        let outs = outbox.0;
         let is_stale = |out: &Out| matches!(out, Out::Reply(Reply { message, .. }) if matches!(message, ToInstance::Stale { .. }));
         for pg in truncated.into_iter().filter(|_| !outs.iter().any(is_stale)) {
             // A fence or a new epoch may truncate the copy's log. Lower its recorded acknowledgement to match, so that
@@ -37,26 +58,11 @@ impl Machine {
 
     /// Writes all accepted entries to the WAL, syncs it and returns the resulting replies.
     pub fn sync(&mut self) -> Vec<Out> {
-        let Some(mut group) = self.host.begin_sync() else {
-            return Vec::new();
-        };
-        self.inject_into_wal(&mut group.entries);
-        self.disk
-            .set_skip_syncs(self.config.has(InjectedBug::AcknowledgeBeforeSync));
-        let appended = group.append();
-        self.disk.set_skip_syncs(false);
-        let finish = || {
-            let mut outs = self.host.finish_sync(group, appended?);
-            outs.extend(self.host.write_owed_states()?);
-            if self.unflushed_bytes() >= self.config.flush_bytes {
-                self.host.flush()?;
-            }
-            Ok(self.observe(outs))
-        };
-        finish().unwrap_or_else(|error| vec![Out::Failed(error)])
+        let outs = self.serve(NodeServer::sync);
+        self.observe(outs)
     }
 
-    fn observe(&mut self, mut outs: Vec<Out>) -> Vec<Out> {
+    fn observe(&mut self, outs: Vec<Out>) -> Vec<Out> {
         for out in &outs {
             let Out::Reply(Reply { node, message, .. }) = out else {
                 continue;
@@ -80,7 +86,6 @@ impl Machine {
             let acked = self.acked.entry((*node, pg)).or_default();
             *acked = scl.max(*acked);
         }
-        self.inject_into_replies(&mut outs);
         outs
     }
 }

@@ -14,11 +14,7 @@ impl Simulation {
             let machine = &mut self.machines[self.home[&id]];
             if let Some(store) = machine.alive(id).and_then(|node| node.store.clone()) {
                 // Ignore an I/O error, because the next periodic check scrubs again.
-                let _ = machine
-                    .repairs
-                    .entry(id)
-                    .or_default()
-                    .scrub(&store, u64::MAX);
+                let _ = machine.serve(|server| server.upkeep().scrub(&store, u64::MAX));
             }
         }
     }
@@ -30,14 +26,12 @@ impl Simulation {
         }
         let (home, manifest) = (self.home[&id], self.meta.latest());
         let machine = &mut self.machines[home];
-        let node = machine.alive(id).filter(|node| node.follows(&manifest));
-        let Some(store) = node.and_then(|node| node.store.clone()) else {
+        let Some(store) = machine.alive(id).and_then(|node| node.store.clone()) else {
             return;
         };
-        let next_patch = |damage: &_| machine.host.next_patch(id, damage);
-        let repairs = machine.repairs.entry(id).or_default();
-        let round = match repairs.round(&store, &manifest, next_patch) {
-            Ok(round) => round,
+        let round = match machine.serve(|server| server.upkeep().repair(&store, &manifest)) {
+            Ok(Some(round)) => round,
+            Ok(None) => return,
             Err(error) => return self.on_disk_failure(home, error),
         };
         for file in round.repaired {
