@@ -178,8 +178,9 @@ fn parts_of_a_query_count_once() {
 /// order.
 #[test]
 fn backtracks_and_clones_keep_history_up_to_the_branch_point() {
-    cover(
+    cover_with_spares(
         runs(Scenario::Branches, 0..16),
+        runs(Scenario::Branches, 16..48),
         &[
             ("backtracks", &|report| report.backtracks, 32),
             ("forward backtracks", &|report| report.resumed, 8),
