@@ -110,6 +110,8 @@
 //! calls it. Large generic functions carry `#[inline(never)]`, because rustc then compiles them once and lets dependent
 //! crates reuse that copy.
 
+#![forbid(unsafe_code)]
+
 mod analyze;
 mod catalog;
 mod changes;

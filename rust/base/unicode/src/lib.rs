@@ -4,6 +4,8 @@
 //! index keys. Whatever an index can store uses this crate instead. New tables change [`VERSION`], and the indexes that
 //! depend on them are then rebuilt.
 
+#![forbid(unsafe_code)]
+
 mod tables;
 
 pub use tables::VERSION;

@@ -35,6 +35,8 @@
 //! - A *round* is one pass of the uploader, or of a lazy restore's background download.
 //! - A *table proof* is a table's row count and digest at a snapshot, against which a restore can be checked.
 
+#![forbid(unsafe_code)]
+
 mod error;
 mod format;
 mod lazy_restore;

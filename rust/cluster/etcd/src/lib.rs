@@ -14,6 +14,8 @@
 //! | `client` | keys and leases in etcd |
 //! | `metadata` | a server that stands in for etcd on one machine |
 
+#![forbid(unsafe_code)]
+
 mod certificates;
 mod client;
 mod error;

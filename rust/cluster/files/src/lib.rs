@@ -20,6 +20,8 @@
 //! | `convert` | cells as Arrow arrays |
 //! | `guess` | infers a column's type and convention |
 
+#![forbid(unsafe_code)]
+
 mod cells;
 mod convert;
 mod csv;

@@ -26,6 +26,8 @@
 //! | `query` | parallel query and ordered scans | `Query` |
 //! | `thread_safety` | declares the largest types `Send` and `Sync`, which shortens builds | |
 
+#![forbid(unsafe_code)]
+
 pub mod instance;
 pub mod query;
 pub mod scan_cache;

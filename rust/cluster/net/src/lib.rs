@@ -21,6 +21,8 @@
 //! | `manifest_keys` | the manifest's bytes in etcd, whole or in parts |
 //! | `survey` | a look at a cluster from outside |
 
+#![forbid(unsafe_code)]
+
 mod backoff;
 mod connection;
 mod fault;

@@ -74,6 +74,8 @@
 //! replicas' `applying`, the engine's commit lock, the volume's writer, then each node's copies in
 //! turn.
 
+#![forbid(unsafe_code)]
+
 pub mod abandoned_pages;
 pub mod link;
 pub mod meta;

@@ -44,6 +44,8 @@
 //! | `directory_id` | whether a directory is a copy of another |
 //! | `nodes` | whether a new node is full or log-only, how a node is removed, and which nodes hold a new group |
 
+#![forbid(unsafe_code)]
+
 pub mod backfill;
 pub mod backup;
 pub mod clock;

@@ -20,6 +20,8 @@
 //! | `repairs` | the queue of such repairs |
 //! | `tails` | what log-only copies may drop or skip |
 
+#![forbid(unsafe_code)]
+
 mod group;
 mod manifest_recovery;
 mod manifest_writer;

@@ -37,6 +37,8 @@
 //! | `node_server` | a host that several threads may call at once |
 //! | `storage_server` | a storage server without its sockets, threads and clock |
 
+#![forbid(unsafe_code)]
+
 mod asking;
 mod codec;
 mod comparison;

@@ -61,6 +61,8 @@
 //! | [`recovery`], `replicate` | crash recovery and its re-replication jobs [11][12][13] |
 //! | [`volume`] | the storage interface of the database engine |
 
+#![forbid(unsafe_code)]
+
 pub mod answer;
 pub mod codec;
 pub mod copy;

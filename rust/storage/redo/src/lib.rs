@@ -30,6 +30,8 @@
 //! | [`apply`] | applying records to pages, for the writer, storage nodes, replicas and restore [5] |
 //! | [`varint`] | variable-length integers and a bounds-checked reader |
 
+#![forbid(unsafe_code)]
+
 pub mod apply;
 pub mod batch;
 mod error;

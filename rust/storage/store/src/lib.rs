@@ -62,6 +62,8 @@
 //! Data from disk is always validated [7]: a checksum failure is an error with the file, the offset and the fault, and
 //! the runtime then reads another copy. See `docs/design/storage-node.md` for the design.
 
+#![forbid(unsafe_code)]
+
 pub mod atomic_file;
 mod backup;
 mod blob;

@@ -58,6 +58,8 @@
 //!
 //! `docs/contributing/simulator.md` says what is checked, and how it is known that the checks can fail.
 
+#![forbid(unsafe_code)]
+
 pub mod backup;
 pub mod check;
 mod clones;
