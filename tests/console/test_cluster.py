@@ -32,6 +32,11 @@ def test_a_fault_shows_and_ends_by_itself(admin: Client) -> None:
     assert [one["subject"] for one in admin.get("metrics")["events"] if "fault" in one["kind"]] == ["az2/node4"] * 2
 
 
+def test_a_fault_takes_the_alias_of_a_node(admin: Client) -> None:
+    assert admin.post("faults", target="az2-b", seconds=600)["target"] == "az2/node4"
+    assert [node["path"] for node in admin.get("cluster")["nodes"] if node["state"] == "unreachable"] == ["az2/node4"]
+
+
 def test_a_fault_ends_with_the_console(db: au.Cluster, server: Server, admin: Client) -> None:
     admin.post("faults", target="az1", seconds=600)
     with db.faults.node_down("az2-a"):

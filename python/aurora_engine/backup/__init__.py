@@ -298,7 +298,7 @@ class RestorePlan:
     def __str__(self) -> str:
         return (
             f"restore {self.url} to LSN {self.lsn} at {self.time:%Y-%m-%d %H:%M:%S}:"
-            f" {plural(len(self.objects), 'object')}, {self.bytes:,} bytes"
+            f" {plural(len(self.objects), 'object')}, {self.bytes:,} bytes; base"
             f" to LSN {self.base_lsn}, {plural(len(self.log), 'log range')}"
         )
 

@@ -153,12 +153,13 @@ class Agent:
     def take_down(self, target: str) -> dict[str, Any]:
         """Cuts off a node or a zone until ``end_fault``."""
         nodes = self._db.status().nodes
+        target = self._db.faults._name_of(target)  # noqa: SLF001 - the aliases have no public map
         if target not in (known := (*self._db.faults.zones, *(node.path for node in nodes))):
             message = f'there is no zone or node "{target}"; choose one of {", ".join(known)}'
             raise ApiError(HTTPStatus.NOT_FOUND, message)
         with self._writable() as db:
             number, description = db.faults._raw.start("node_down", target)  # noqa: SLF001 - it has a number
-        return {"id": number, "description": description}
+        return {"id": number, "description": description, "target": target}
 
     def end_fault(self, number: int, description: str | None = None) -> dict[str, Any]:
         """Ends an injected fault. With ``description``, only if the number still means that fault."""

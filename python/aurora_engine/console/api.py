@@ -226,7 +226,7 @@ class Api:
         target, seconds = request.text("target"), request.integer("seconds", 1, FAULT_S_MAX)
         started = self._act(request, session, "take_down", target=target)
         self._audit(request.client, session.user, "fault", action="take down", target=target, seconds=seconds)
-        return self.outages.add(started, target, seconds)
+        return self.outages.add(started, seconds)
 
     def _end_fault(self, request: Request, session: Session) -> Document:
         ended = self._act(request, session, "end_fault", number=request.integer("id", 0, 2**53))

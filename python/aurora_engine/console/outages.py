@@ -26,9 +26,9 @@ class Outages:
         self._by_id: dict[int, tuple[dict[str, Any], threading.Timer]] = {}
         self._is_closed = False
 
-    def add(self, started: dict[str, Any], target: str, seconds: int) -> dict[str, Any]:
+    def add(self, started: dict[str, Any], seconds: int) -> dict[str, Any]:
         """Ends a fault after ``seconds``. Returns it as the API shows it."""
-        fault = {**started, "target": target, "ends": dt.datetime.now(dt.UTC) + dt.timedelta(seconds=seconds)}
+        fault = {**started, "ends": dt.datetime.now(dt.UTC) + dt.timedelta(seconds=seconds)}
         with self._lock:
             self._schedule(fault, 0 if self._is_closed else seconds)
         return fault

@@ -29,7 +29,7 @@ def overview(db: ClusterCore, settled_lsn: int, own_faults: list[dict[str, Any]]
     for node in status.nodes:
         name = node.path if details else aliases.get(node.path, str(node.id))
         state = node_state(node, settled_lsn, is_taken_down=not taken_down.isdisjoint((node.path, node.az)))
-        nodes.append({"name": name, "state": state, **_node(node, state, status)})
+        nodes.append({"name": name, "state": state, **_node(node, state, status, details=details)})
     if not details:
         public = aliases | {node.az: node.az for node in status.nodes}
         faults = [{**fault, "description": None, "target": public.get(fault["target"])} for fault in faults]
@@ -153,9 +153,10 @@ def _warnings(status: Status, nodes: list[dict[str, Any]], copies: dict[int, int
     return found
 
 
-def _node(node: NodeStatus, state: str, status: Status) -> dict[str, Any]:
+def _node(node: NodeStatus, state: str, status: Status, *, details: bool) -> dict[str, Any]:
     return {
         "zone": node.az,
+        "path": node.path if details else None,
         "bytes": node.bytes,
         "groups": node.groups,
         "lag_lsns": 0 if state == "healthy" else max(status.points.vdl - node.complete_to, 0),
