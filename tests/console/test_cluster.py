@@ -34,7 +34,8 @@ def test_a_fault_shows_and_ends_by_itself(admin: Client) -> None:
 
 def test_a_fault_takes_the_alias_of_a_node(admin: Client) -> None:
     assert admin.post("faults", target="az2-b", seconds=600)["target"] == "az2/node4"
-    assert [node["path"] for node in admin.get("cluster")["nodes"] if node["state"] == "unreachable"] == ["az2/node4"]
+    nodes = [node for zone in admin.get("cluster")["zones"] for node in zone["nodes"]]
+    assert [node["path"] for node in nodes if node["state"] == "unreachable"] == ["az2/node4"]
 
 
 def test_a_fault_ends_with_the_console(db: au.Cluster, server: Server, admin: Client) -> None:
