@@ -119,6 +119,7 @@ def test_lock_table_waits_for_the_readers_of_writers_only(cluster: Deployment) -
             reader.sql("TABLE locked")
 
 
+@extended("direct read")
 def test_a_member_reads_its_pages_from_the_nodes(cluster: Deployment) -> None:
     owner = cluster.open(shared=True, segment_bytes=4 << 20)
     fill_wide(owner)

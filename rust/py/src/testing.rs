@@ -16,6 +16,7 @@ pub fn replace_deadline(py: Python<'_>, name: &str, seconds: Option<f64>) -> PyR
         ("creation", Deadline::Creation),
         ("disk fault", Deadline::DiskFault),
         ("chooser", Deadline::Chooser),
+        ("direct read", Deadline::DirectRead),
         ("reclaim", Deadline::Reclaim),
         ("backup start", Deadline::BackupStart),
         ("backup close", Deadline::BackupClose),

@@ -21,6 +21,8 @@ pub enum Deadline {
     DiskFault,
     /// How long a failover waits for the user's promotion policy.
     Chooser,
+    /// How long a member waits for a page from the storage servers, before it asks the owner.
+    DirectRead,
     /// How long a close spends on freeing space.
     Reclaim,
     /// How long an open waits for each step of the backup's start.

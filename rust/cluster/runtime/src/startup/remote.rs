@@ -23,7 +23,8 @@ use crate::startup::loss::note_salvage;
 use crate::startup::open::{Opened, check_against};
 
 /// How many times an open is retried if its manifest write conflicts with a write by the previous writer.
-const RETRIES_MAX: u32 = 10;
+/// While a node is silent, each attempt waits for it, so a writer that takes a series of snapshots can win many times.
+const RETRIES_MAX: u32 = 100;
 
 /// Opens the cluster, and creates it on empty nodes if there is none and the options allow it.
 ///

@@ -8,6 +8,7 @@ use aurora_coordinator::{Next, Read};
 use aurora_net::{Body, Dialer};
 use aurora_node::wire::Identity;
 use aurora_node::{ReadPoint, Reply, ToInstance, ToNode};
+use aurora_os::util::deadline::Deadline;
 use aurora_page::{Lsn, Page, PageId};
 use aurora_proto::NodeSet;
 use aurora_redo::{History, PgId};
@@ -116,7 +117,7 @@ impl NodeClient {
                 }
                 Next::Wait(_) | Next::Failed(_) => {
                     is_last = true;
-                    LAST_WAIT
+                    Deadline::DirectRead.or(LAST_WAIT)
                 }
             };
             while found.iter().any(Option::is_none)
