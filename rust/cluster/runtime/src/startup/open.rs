@@ -136,6 +136,8 @@ fn open_site(
     options: &OpenOptions,
     interrupt: &dyn Fn() -> bool,
 ) -> Result<Opened> {
+    #[cfg(test)]
+    Device::use_tiny_parts();
     if options.read_only {
         site.disk = Arc::new(ReadOnlyDisk(site.disk));
     }

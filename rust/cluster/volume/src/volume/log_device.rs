@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use aurora_node::{Group, Host, HostConfig};
@@ -32,9 +33,8 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often a device's thread checks its stop flag.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The size limit of the records or pages in one message between nodes. It is tiny in unit tests, so that a repair
-/// takes many steps.
-const PART_BYTES: u64 = if cfg!(test) { 1 } else { 8 << 20 };
+/// The size limit of the records or pages in one message between nodes.
+static PART_BYTES: AtomicU64 = AtomicU64::new(8 << 20);
 
 /// One log device.
 pub struct Device {
@@ -64,12 +64,17 @@ pub struct Device {
 }
 
 impl Device {
+    /// Makes each repair take many steps, on the devices that this process creates from now on. Only tests call this.
+    pub fn use_tiny_parts() {
+        PART_BYTES.store(1, Ordering::Relaxed);
+    }
+
     /// Creates a device from a disk's WALs. `nodes` lists the nodes of each WAL.
     pub fn new(manifest: &Manifest, log: WalSet, nodes: Vec<NodeSet>, is_home: bool) -> Device {
         let log = Arc::new(log);
         let mut host = Host::new(HostConfig {
             checks_files: false,
-            ..HostConfig::of(manifest, PART_BYTES)
+            ..HostConfig::of(manifest, PART_BYTES.load(Ordering::Relaxed))
         });
         host.log = Some(log.clone());
         Device {
