@@ -114,9 +114,8 @@ impl ModeSet {
     pub fn includes(self, mode: LockMode) -> bool {
         let keeps_row = modes!(Share | ForShare | ForNoKeyUpdate | Update | ForUpdate);
         let stronger = match mode {
-            LockMode::Read | LockMode::SnapshotRead => {
-                return !self.without(modes!(Closing)).is_empty();
-            }
+            LockMode::SnapshotRead => return !self.without(modes!(Closing)).is_empty(),
+            LockMode::Read => return !self.without(modes!(Closing | SnapshotRead)).is_empty(),
             LockMode::Redefine => return self.intersects(modes!(Redefine | AccessExclusive)),
             LockMode::AccessExclusive | LockMode::Closing => return self.contains(mode),
             LockMode::RowShare => modes!(Write),
