@@ -1,6 +1,10 @@
 //! The only source of randomness in a run: xoshiro256**, seeded by splitmix64. A seed gives the same sequence on every
 //! machine.
 
+use std::collections::BTreeMap;
+
+use aurora_page::SplitMix;
+
 /// A random generator. [`Rng::fork`] gives each component its own, so that its draws do not affect the others.
 #[derive(Clone, Debug)]
 pub struct Rng {
@@ -16,7 +20,7 @@ impl Default for Rng {
 impl Rng {
     /// Creates a generator from a seed.
     pub fn new(seed: u64) -> Rng {
-        let mut seeds = aurora_page::SplitMix(seed);
+        let mut seeds = SplitMix(seed);
         Rng {
             state: std::array::from_fn(|_| seeds.next()),
         }
@@ -71,6 +75,33 @@ impl Rng {
         for i in (1..list.len()).rev() {
             list.swap(i, self.index(i + 1));
         }
+    }
+}
+
+/// Random choices for the numbered events of many sources, such as the messages of each link. An event's choices depend
+/// only on the seed, its source and its number there, so one more event leaves those of all other sources as they were.
+#[derive(Debug)]
+pub struct Draws {
+    seed: u64,
+    /// The number of events so far, by source.
+    counts: BTreeMap<u64, u64>,
+}
+
+impl Draws {
+    /// Takes its seed from `rng`.
+    pub fn new(mut rng: Rng) -> Draws {
+        Draws {
+            seed: rng.bits(),
+            counts: BTreeMap::new(),
+        }
+    }
+
+    /// The generator for the next event of `source`.
+    pub fn next(&mut self, source: u64) -> Rng {
+        let count = self.counts.entry(source).or_default();
+        *count += 1;
+        let of_source = SplitMix(self.seed ^ source).next();
+        Rng::new(SplitMix(of_source ^ *count).next())
     }
 }
 

@@ -7,7 +7,7 @@ use aurora_control::Detector;
 
 use super::{DETECTION_TICKS, Occurrence};
 use crate::config::Config;
-use crate::env::net::InstanceId;
+use crate::env::net::{Endpoint, InstanceId};
 use crate::faults::transient::Process;
 use crate::injected_bug::InjectedBug;
 use crate::simulation::Simulation;
@@ -52,7 +52,8 @@ impl Simulation {
             suspected.retain(|other| *other != id);
             self.count(Occurrence::WriterFenced);
         }
-        if self.is_reachable(id) && !self.work.chance(self.net.loss()) {
+        let mut arrivals = (self.net).arrivals(Endpoint::Instance(id), Endpoint::Detector);
+        if self.is_reachable(id) && arrivals.next().is_some() {
             let now_us = self.queue.now_us();
             self.managed
                 .heartbeats

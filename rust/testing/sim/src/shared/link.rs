@@ -11,9 +11,8 @@ use aurora_engine::{
     OldestReadPoints, Update,
 };
 use aurora_page::Lsn;
-use aurora_proto::NodeId;
 
-use crate::env::net::Direction;
+use crate::env::net::{Endpoint, InstanceId};
 use crate::shared::Cluster;
 
 const RETRANSMIT_US: u64 = 2_000;
@@ -61,13 +60,21 @@ impl From<EngineError> for CommitError {
     }
 }
 
-#[derive(Default)]
 pub(super) struct Link {
     pub to_owner: Stream<ToOwner>,
     pub to_member: Stream<ToMember>,
 }
 
 impl Link {
+    /// Connects the process with this number to the owner.
+    pub fn new(process: u32) -> Link {
+        let member = Endpoint::Instance(InstanceId(process));
+        Link {
+            to_owner: Stream::new(member, Endpoint::Owner),
+            to_member: Stream::new(Endpoint::Owner, member),
+        }
+    }
+
     /// Closes both streams, dropping a random suffix of the messages in flight.
     pub fn cut(&self, cluster: &Cluster) {
         self.to_owner.cut(cluster);
@@ -78,21 +85,21 @@ impl Link {
 pub(super) struct Stream<M>(RefCell<State<M>>);
 
 struct State<M> {
+    ends: (Endpoint, Endpoint),
     /// The queued messages, each with its arrival time. The time is `None` until the stream is flushed.
     messages: VecDeque<(M, Option<u64>)>,
     is_closed: bool,
 }
 
-impl<M> Default for Stream<M> {
-    fn default() -> Stream<M> {
+impl<M> Stream<M> {
+    fn new(from: Endpoint, to: Endpoint) -> Stream<M> {
         Stream(RefCell::new(State {
+            ends: (from, to),
             messages: VecDeque::new(),
             is_closed: false,
         }))
     }
-}
 
-impl<M> Stream<M> {
     /// Queues a message for the next flush.
     pub fn put(&self, message: M) {
         let mut state = self.0.borrow_mut();
@@ -103,10 +110,11 @@ impl<M> Stream<M> {
 
     pub fn flush(&self, cluster: &Cluster) {
         let (mut state, mut net) = (self.0.borrow_mut(), cluster.net.borrow_mut());
+        let (from, to) = state.ends;
         for (_, arrival_us) in state.messages.iter_mut().filter(|(_, at)| at.is_none()) {
             let mut attempts = (cluster.now_us.get()..).step_by(RETRANSMIT_US as usize);
             *arrival_us = attempts.find_map(|sent_us| {
-                let first = net.arrivals(NodeId(0), Direction::In).min()?;
+                let first = net.arrivals(from, to).min()?;
                 Some(sent_us + first)
             });
         }

@@ -192,7 +192,7 @@ impl Process {
     fn connect(&mut self, cluster: &Cluster) {
         let mut owner = cluster.owner.borrow_mut();
         let Some(owner) = owner.as_mut() else { return };
-        let (link, number) = (Rc::<Link>::default(), self.number);
+        let (link, number) = (Rc::new(Link::new(self.number)), self.number);
         self.hello_state =
             (self.member.as_ref()).map(|member| (member.engine.published(), member.locks().held()));
         let returning = self.hello_state.clone();

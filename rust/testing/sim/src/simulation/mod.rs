@@ -25,7 +25,7 @@ use crate::database::session::ClientContext;
 use crate::env::meta::{MetaLink, SimMeta};
 use crate::env::net::{InstanceId, Net};
 use crate::env::queue::Queue;
-use crate::env::rng::Rng;
+use crate::env::rng::{Draws, Rng};
 use crate::faults::manifest_loss::ManifestLoss;
 use crate::faults::transient::{End, Process};
 use crate::injected_bug::InjectedBug;
@@ -52,6 +52,8 @@ pub struct Simulation {
     pub(crate) config: Config,
     pub(crate) fault_rng: Rng,
     pub(crate) work: Rng,
+    /// How long each machine's syncs take. Their number follows that of the messages, so they do not draw from `work`.
+    sync_delays: Draws,
     pub(crate) queue: Queue<Event>,
     pub(crate) trace: Trace,
     pub(crate) net: Net,
@@ -171,6 +173,7 @@ impl Simulation {
             queue: Queue::default(),
             trace,
             net: Net::new(rng.fork(), config.net),
+            sync_delays: Draws::new(Rng::new(config.seed ^ 0x5f9c)),
             meta,
             machines,
             stragglers: Default::default(),

@@ -6,7 +6,7 @@ use aurora_coordinator::Send;
 use aurora_node::{Caller, Out, Reply, ToInstance, ToNode};
 use aurora_proto::NodeId;
 
-use crate::env::net::{Direction, InstanceId};
+use crate::env::net::{Endpoint, InstanceId};
 use crate::simulation::Simulation;
 use crate::simulation::messages::{Event, name};
 use crate::writer::instance::Step;
@@ -61,7 +61,7 @@ impl Simulation {
             let boot = running.boot;
             let event = Event::Sync { machine, boot };
             let busy_us = running.busy_until_us.saturating_sub(self.queue.now_us());
-            let delay = self.work.between(20, 400) * running.slow;
+            let delay = self.sync_delays.next(machine as u64).between(20, 400) * running.slow;
             self.queue.after(busy_us + delay, event);
         }
     }
@@ -106,7 +106,8 @@ impl Simulation {
                         continue;
                     }
                     self.trace.sent_to_instance(&reply.message);
-                    for delay in self.net.arrivals(reply.node, Direction::Out) {
+                    let to = Endpoint::Instance(reply.to.into());
+                    for delay in self.net.arrivals(Endpoint::Node(reply.node), to) {
                         let event = Event::ToInstance(reply.clone());
                         self.queue.after(late_us + delay, event);
                     }
@@ -115,7 +116,7 @@ impl Simulation {
                     if sender.is_some_and(|node| self.net.is_cut(node)) {
                         continue;
                     }
-                    self.send_late(from, (to, message), late_us);
+                    self.send_late(Endpoint::Machine(machine), from, (to, message), late_us);
                 }
                 Out::Violation(what) => self.fail(what),
                 Out::Note(what) | Out::Refused(what) => self.note(format_args!("{what}")),
@@ -140,13 +141,13 @@ impl Simulation {
             return;
         }
         for send in sends {
-            self.send_late(self.caller(from), send, 0);
+            self.send_late(Endpoint::Instance(from), self.caller(from), send, 0);
         }
     }
 
-    fn send_late(&mut self, from: Caller, (node, message): Send, late_us: u64) {
+    fn send_late(&mut self, sender: Endpoint, from: Caller, (node, message): Send, late_us: u64) {
         self.trace.sent_to_node(&message);
-        for delay in self.net.arrivals(node, Direction::In) {
+        for delay in self.net.arrivals(sender, Endpoint::Node(node)) {
             let message = message.clone();
             let event = Event::ToNode {
                 node,
