@@ -188,7 +188,7 @@ pub(crate) fn read_object(
     let damaged = |damage| StepError::damaged(name, damage);
     let (raw, got) = unpack(name, options.key(), &object).map_err(damaged)?;
     match entry {
-        Some(expected) if *expected != got => Err(StepError::mismatch(
+        Some(expected) if !expected.accepts(&got) => Err(StepError::mismatch(
             name,
             format!("sha-256 {}", expected.sha256),
             format!("sha-256 {}", got.sha256),

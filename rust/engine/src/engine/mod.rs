@@ -634,6 +634,8 @@ impl<V: Volume> Engine<V> {
         } = &mut *committing;
         let time_us = now_us.max(last_time_us.saturating_add(1));
         inject_bug!(ClockTrusted => let time_us = now_us);
+        inject_bug!(CommitInTwoParts => let time_us = time_us + 1);
+        inject_bug!(SplitInTwoParts => let time_us = time_us + 1);
         let mut edit = self.edit(space, time_us, *branch);
         let (mut feed_update, mut writers) = (None, None);
         let made = concurrency.take(claimed.as_ref(), &mut edit, |edit| {

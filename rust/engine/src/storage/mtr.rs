@@ -8,7 +8,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use aurora_page::{
-    Geometry, LeafRef, Lsn, ObjectId, Page, PageId, PageKind, VolumeId, skip_if_bug,
+    Geometry, LeafRef, Lsn, ObjectId, Page, PageId, PageKind, VolumeId, inject_bug, skip_if_bug,
 };
 use aurora_proto::{AssignedLsns, Refused, Volume};
 use aurora_redo::{Mtr, MtrRecord, Op, Prev, Record, RowsRef, apply_op, apply_op_in_place};
@@ -472,8 +472,13 @@ impl<'p> MtrBuilder<'p> {
         time_us: i64,
         offers: bool,
     ) -> Attempt<(AssignedLsns, Offered)> {
-        let numbered = volume
-            .append(self.mtr(time_us)?)
+        let append: fn(&V, Mtr) -> _ = V::append;
+        inject_bug!(CommitInTwoParts => let append = |volume: &V, mtr: Mtr| append_in_two(volume, mtr.len() / 2, mtr));
+        inject_bug!(SplitInTwoParts => let append = |volume: &V, mtr: Mtr| {
+            let cuts = |it: &MtrRecord| matches!(Op::parse(&it.op), Ok(Op::LeafTruncate { .. }));
+            append_in_two(volume, mtr.records.iter().position(cuts).map_or(0, |at| at + 1), mtr)
+        });
+        let numbered = append(volume, self.mtr(time_us)?)
             .map_err(|refused| rejection_error(refused, volume, self.records.len() as u64))?;
         Ok((
             numbered,
@@ -548,6 +553,23 @@ fn inserts_at_end(leaf: &Page, op: &Op<'_>) -> bool {
         return false;
     };
     LeafRef::new(leaf).is_ok_and(|leaf| leaf.len() == usize::from(*rank))
+}
+
+/// For injected bugs: appends the records before `at` as an MTR of their own, with an earlier commit time.
+fn append_in_two<V: Volume + ?Sized>(
+    volume: &V,
+    at: usize,
+    mtr: Mtr,
+) -> Result<AssignedLsns, Refused> {
+    if at == 0 || at == mtr.len() {
+        return volume.append(mtr);
+    }
+    let base = volume.spent().next();
+    let mut first = mtr.part(0..at, base);
+    first.time_us -= 1;
+    volume.append(first)?;
+    let last = volume.append(mtr.part(at..mtr.len(), base))?.last;
+    Ok(AssignedLsns { base, last })
 }
 
 fn rejection_error<V: Volume + ?Sized>(refused: Refused, volume: &V, records: u64) -> Stop {

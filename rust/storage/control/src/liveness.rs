@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use aurora_page::inject_bug;
 use aurora_proto::{NodeId, NodeSet};
 
 /// The I/O calls in progress on one disk. They age only through [`PendingCalls::tick`], so a pause of the whole process
@@ -36,6 +37,7 @@ impl PendingCalls {
     pub fn tick(&mut self, passed: Duration) -> Option<Duration> {
         // Read the age before adding to it, because a call seen for the first time may have only just begun.
         let oldest = self.ages.values().next().copied();
+        inject_bug!(HangUnnoticed => let oldest = self.ages.values().next_back().copied());
         self.ages.values_mut().for_each(|age| *age += passed);
         oldest
     }

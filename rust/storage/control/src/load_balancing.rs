@@ -1,26 +1,39 @@
 //! Chooses the instance that serves a connection to a reader endpoint.
 
+use aurora_page::inject_bug;
+
 /// A reader with more lag than this is chosen only if all readers exceed it.
 pub const LAG_US_MAX: i64 = 1_000_000;
 
 /// A candidate instance.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Reader {
+    /// Whether it answers.
+    pub is_responsive: bool,
     /// The number of its open views and transactions.
     pub connections: usize,
     /// The replication lag. `None` if the reader is so far behind that the redo log no longer covers it.
     pub lag_us: Option<i64>,
 }
 
-/// Picks the reader with the fewest connections among those within [`LAG_US_MAX`], or else the one with the least lag.
-/// Ties are broken round-robin, starting at index `turn`.
+/// Picks the responsive reader with the fewest connections among those within [`LAG_US_MAX`], or else the one with the
+/// least lag. Ties are broken round-robin by `turn`.
 pub fn pick(readers: &[Reader], turn: usize) -> Option<usize> {
-    let count = readers.len();
-    let order = (0..count).map(|n| (turn % count.max(1) + n) % count);
+    let is_usable = |n: &usize| {
+        inject_bug!(DeadReaderTaken => return true);
+        readers[*n].is_responsive
+    };
+    let usable = (0..readers.len()).filter(is_usable);
+    let count = usable.clone().count();
+    let order = usable.cycle().skip(turn % count.max(1)).take(count);
     order.min_by_key(|&n| {
-        let lag_us = readers[n].lag_us.unwrap_or(i64::MAX);
-        let behind_us = (lag_us > LAG_US_MAX).then_some(lag_us);
-        (behind_us, readers[n].connections)
+        let (lag_us, connections) = (
+            readers[n].lag_us.unwrap_or(i64::MAX),
+            readers[n].connections,
+        );
+        inject_bug!(LagIgnored => let lag_us = 0);
+        inject_bug!(ConnectionsIgnored => let connections = 0);
+        ((lag_us > LAG_US_MAX).then_some(lag_us), connections)
     })
 }
 
@@ -30,6 +43,7 @@ mod tests {
 
     fn reader(connections: usize, lag_us: i64) -> Reader {
         Reader {
+            is_responsive: true,
             connections,
             lag_us: Some(lag_us),
         }
@@ -40,8 +54,8 @@ mod tests {
     #[test]
     fn one_that_has_fallen_out_of_the_redo_log_comes_last() {
         let fallen = Reader {
-            connections: 0,
             lag_us: None,
+            ..reader(0, 0)
         };
         assert_eq!(pick(&[fallen, reader(9, 5 * LAG_US_MAX)], 0), Some(1));
         assert_eq!(pick(&[fallen], 0), Some(0));

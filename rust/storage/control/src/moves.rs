@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use aurora_page::inject_bug;
 use aurora_proto::{Manifest, Membership, NodeId, NodeSet, QuorumSlot};
 use aurora_redo::PgId;
 
@@ -126,6 +127,10 @@ impl Mover {
 
     /// Recomputes the plan, unless the cached one is still valid.
     fn plan(&mut self, manifest: &Manifest, nodes: &Availability) {
+        inject_bug!(ReplacedAtOnce => let nodes = &Availability { long_unresponsive: nodes.unresponsive, ..*nodes });
+        inject_bug!(ZoneNeverLeft => let nodes = &Availability { across_zones: false, ..*nodes });
+        inject_bug!(ZoneLeftUnasked => let nodes = &Availability { across_zones: true, ..*nodes });
+        inject_bug!(DrainIgnored => let manifest = &manifest.clone().with_draining(NodeSet::EMPTY));
         let stranded = without_spare(manifest, nodes.long_unresponsive);
         let inputs = PlanInputs {
             nodes: manifest.nodes.iter().map(|info| info.id).collect(),

@@ -7,7 +7,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use aurora_page::Lsn;
+use aurora_page::{Lsn, inject_bug};
 
 /// The promotion tier with the lowest priority. Tier 0 has the highest.
 pub const TIER_MAX: u8 = 15;
@@ -45,12 +45,9 @@ pub struct Candidate {
 /// The candidate that the built-in rule promotes.
 pub fn choose(candidates: &[Candidate]) -> Option<&Candidate> {
     candidates.iter().min_by_key(|c| {
-        (
-            c.tier,
-            Reverse(c.class),
-            Reverse(c.applied),
-            c.name.as_str(),
-        )
+        let tier = c.tier;
+        inject_bug!(TierIgnored => let tier = 0);
+        (tier, Reverse(c.class), Reverse(c.applied), c.name.as_str())
     })
 }
 
@@ -92,6 +89,7 @@ impl Detector {
     ///
     /// The next check then restarts the timer, so a failed failover is retried after another detection time.
     pub fn check(&mut self, name: &str, has_heartbeat: bool, now_us: i64) -> Option<i64> {
+        inject_bug!(SilenceUnnoticed => let has_heartbeat = true);
         match has_heartbeat {
             true => self.record_heartbeat(name, now_us),
             false => self.watch(name, now_us),

@@ -6,6 +6,7 @@
 
 use std::time::Duration;
 
+use aurora_page::inject_bug;
 use aurora_proto::{Manifest, Membership, NodeId, NodeInfo, NodeSet, Replacement};
 
 /// The result of probing a node's directory.
@@ -125,6 +126,7 @@ fn rebuilt_in_place(info: &NodeInfo) -> Replacement {
 ///
 /// [`Writer::forget`]: aurora_proto::Writer::forget
 pub fn rebuildable_nodes(manifest: &Manifest, lost: &[(NodeId, ProbeResult)]) -> Vec<Replacement> {
+    inject_bug!(LossUnnoticed => return Vec::new());
     let gone: NodeSet = lost.iter().map(|(id, _)| *id).collect();
     let surviving = manifest.members().difference(gone);
     let write = |pg: &Membership| pg.settled() && pg.write_quorum().satisfied(surviving);
@@ -174,6 +176,7 @@ impl Budget {
 
     /// Records the bytes that the round transferred.
     pub fn spend(&mut self, moved: u64) {
+        inject_bug!(DebtForgotten => return);
         self.debt += moved.saturating_sub(std::mem::take(&mut self.granted));
     }
 }

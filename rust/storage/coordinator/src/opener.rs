@@ -126,6 +126,7 @@ impl Opener {
         patience: Patience,
         now_us: u64,
     ) -> Result<Opener, RecoveryError> {
+        inject_bug!(LostCopyNotNoticed => let replace = &[][..]);
         let rebuilt = replace.iter().map(|replacement| &replacement.with);
         let nodes = recovering.nodes.iter().chain(rebuilt);
         Ok(Opener {

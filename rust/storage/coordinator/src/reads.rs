@@ -1,7 +1,7 @@
 //! A read goes to one copy, and to another one when that is late or refuses it.
 
 use aurora_node::{NoPage, ReadPoint};
-use aurora_page::Lsn;
+use aurora_page::{Lsn, inject_bug};
 use aurora_proto::{NodeId, NodeSet, ReadRouter, Writer};
 use aurora_redo::PgId;
 
@@ -15,6 +15,7 @@ pub fn read_point(writer: &Writer, pg: PgId, at: Lsn) -> (ReadPoint, NodeSet) {
         need: writer.pgcl(pg).min(at),
         epoch: writer.epoch(),
     };
+    inject_bug!(ReadAnywhere => return (ReadPoint { need: Lsn::NONE, ..point }, writer.recipients(pg)));
     (point, writer.readable(pg, at))
 }
 

@@ -262,6 +262,7 @@ impl Round {
             };
             let having = full.intersection(self.settled).iter();
             let having = having.filter(|node| roster.scl(pg, *node) >= last).count();
+            inject_bug!(GivenUpBetweenRecords => let last = upto);
             let (epoch, may_skip) = (manifest.epoch, having >= FULL_COPIES_MIN && upto <= vdl);
             let behind = skip
                 .nodes

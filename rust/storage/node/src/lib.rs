@@ -74,7 +74,7 @@ pub use message::{
     Reply, Scanned, ToInstance, ToNode, referred_to,
 };
 pub use node::Node;
-pub use node_server::{Driver, NodeServer, NodeServerConfig, Upkeep};
+pub use node_server::{Driver, NodeServer, Upkeep};
 pub use space::{DiskUsage, HistoryMeter, Idleness};
 pub use states::{FrozenNode, States, write_layers};
 pub use storage_server::{

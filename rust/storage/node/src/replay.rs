@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use aurora_page::Lsn;
+use aurora_page::{Lsn, inject_bug};
 use aurora_proto::{Copy, CopyState, Manifest, NodeId};
 use aurora_redo::{History, PgId};
 use aurora_store::{LogEntry, NodeStore, StoreError};
@@ -19,6 +19,7 @@ impl Node {
             let states = self.replay(&store, entries);
             self.copies = with_links(&store, states.into_values().collect())?;
         }
+        inject_bug!(PanicAtStart => assert!(self.promised <= 3, "a machine starts once more"));
         Ok(())
     }
 

@@ -275,11 +275,66 @@ pub enum Bug {
     LostSourceAwaited,
     /// Coordinator: a log-only copy trims durable records that a full copy still lacks.
     LogOnlyCopyTrimsEarly,
+    /// Engine: a commit is appended as two MTRs, so that it is no longer atomic.
+    CommitInTwoParts,
+    /// Engine: a page split is appended as two MTRs: one truncates the page, and the other writes the moved rows.
+    SplitInTwoParts,
+    /// Protocol: a commit counts as durable with three of six copies.
+    QuorumOfThree,
+    /// Protocol: a recovery continues right above its VDL, and does not skip the LSNs that the old writer may have
+    /// assigned.
+    WindowNotSkipped,
+    /// Protocol: a recovery looks for the end of the log on only two copies of each group.
+    RecoveryFromTwo,
+    /// Protocol: a recovery opens the volume before it has copied the recovered records to a write quorum.
+    NoReplication,
+    /// Protocol: replicas get an MTR record by record.
+    RedoInParts,
+    /// Protocol: a lost node's acknowledgements count for its replacement.
+    LostStillCounts,
+    /// Node: a flush that is asked for does nothing, so a base backup omits the node's unflushed records.
+    SealedWithoutFlush,
+    /// Node: a node panics when it starts after its third epoch.
+    PanicAtStart,
+    /// Coordinator: pages are read from copies that may not have them yet.
+    ReadAnywhere,
+    /// Coordinator: a log-only copy that skips a range is told that the end of the range is the group's last record.
+    GivenUpBetweenRecords,
+    /// Backup: a truncated download is accepted as the whole object.
+    TornObjectAccepted,
+    /// Control: the failure detector never notices that heartbeats have stopped.
+    SilenceUnnoticed,
+    /// Control: promotion ignores the replicas' tiers.
+    TierIgnored,
+    /// Control: hang detection times only the newest call to a disk, so no call ever looks overdue.
+    HangUnnoticed,
+    /// Control: the copies of an unreachable node move without a grace period.
+    ReplacedAtOnce,
+    /// Control: moves are planned as if no node were being drained.
+    DrainIgnored,
+    /// Control: repair bytes in excess of the budget are not charged to later rounds.
+    DebtForgotten,
+    /// Control: copies never move to another zone, even if that is enabled and necessary.
+    ZoneNeverLeft,
+    /// Control: copies move to another zone although that is disabled.
+    ZoneLeftUnasked,
+    /// Control: a lost node is not rebuilt until the next recovery.
+    LossUnnoticed,
+    /// Control: the last segment never counts as nearly full, so the next one is not added in advance.
+    GrowsOnDemandOnly,
+    /// Control: the last segment still counts as nearly full after the volume has grown.
+    StaysNearlyFull,
+    /// Control: the reader endpoint ignores replica lag.
+    LagIgnored,
+    /// Control: the reader endpoint ignores the replicas' connection counts.
+    ConnectionsIgnored,
+    /// Control: readers are routed to replicas that do not respond.
+    DeadReaderTaken,
 }
 
 impl Bug {
     /// Every bug.
-    pub const ALL: [Bug; 102] = [
+    pub const ALL: [Bug; 129] = [
         Bug::ReadOnlyAboveVdl,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -382,6 +437,33 @@ impl Bug {
         Bug::FailedSourceKept,
         Bug::LostSourceAwaited,
         Bug::LogOnlyCopyTrimsEarly,
+        Bug::CommitInTwoParts,
+        Bug::SplitInTwoParts,
+        Bug::QuorumOfThree,
+        Bug::WindowNotSkipped,
+        Bug::RecoveryFromTwo,
+        Bug::NoReplication,
+        Bug::RedoInParts,
+        Bug::LostStillCounts,
+        Bug::SealedWithoutFlush,
+        Bug::PanicAtStart,
+        Bug::ReadAnywhere,
+        Bug::GivenUpBetweenRecords,
+        Bug::TornObjectAccepted,
+        Bug::SilenceUnnoticed,
+        Bug::TierIgnored,
+        Bug::HangUnnoticed,
+        Bug::ReplacedAtOnce,
+        Bug::DrainIgnored,
+        Bug::DebtForgotten,
+        Bug::ZoneNeverLeft,
+        Bug::ZoneLeftUnasked,
+        Bug::LossUnnoticed,
+        Bug::GrowsOnDemandOnly,
+        Bug::StaysNearlyFull,
+        Bug::LagIgnored,
+        Bug::ConnectionsIgnored,
+        Bug::DeadReaderTaken,
     ];
 }
 

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_page::Lsn;
+use aurora_page::{Lsn, inject_bug};
 use aurora_redo::{PgBatch, Record};
 use smallvec::SmallVec;
 
@@ -43,6 +43,7 @@ impl Pg {
             blocked: false,
         };
         pg.set_members(members);
+        inject_bug!(InstallAssumed => pg.scls.iter_mut().for_each(|(_, scl)| *scl = tail));
         pg
     }
 
@@ -71,6 +72,7 @@ impl Pg {
         let is_plain = self.next.is_none() && self.members.is_plain();
         self.joint = (!is_plain).then(|| self.write_quorum());
         self.k = usize::from(self.members.write_k());
+        inject_bug!(QuorumOfThree => self.k = 3);
     }
 
     /// The recipients of batches: the nodes of the current and the prepared membership.

@@ -345,6 +345,7 @@ impl Manifest {
         let mut next = self.edit();
         let unknown = self.window.saturating_mul(self.unknown_windows());
         next.history = (self.history).branch(vdl, self.origin, self.window.saturating_add(unknown));
+        inject_bug!(WindowNotSkipped => next.history = self.history.clip(vdl).branch(vdl, self.origin, 0));
         next.config.remove(UNKNOWN_WINDOWS_KEY);
         next.state = VolumeState::Open;
         next.pgs = pgs;

@@ -35,7 +35,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use aurora_page::Lsn;
+use aurora_page::{Lsn, inject_bug};
 use aurora_redo::{History, PgId};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -506,7 +506,13 @@ impl Recovery {
     /// horizon. The horizon was once a VDL, and the records below it may be gone.
     fn durable_points(&self) -> (Lsn, Lsn) {
         let history = &self.manifest.history;
-        let inventories = || self.pgs.iter().flat_map(|fence| &fence.inventories);
+        let inventories = || {
+            self.pgs.iter().flat_map(|fence| {
+                let all = &fence.inventories[..];
+                inject_bug!(RecoveryFromTwo => let all = &all[..all.len().min(2)]);
+                all
+            })
+        };
         let known = inventories()
             .map(|inv| history.floor(inv.vdl_hint))
             .fold(self.known_durable_lsn(), Lsn::max);
@@ -670,6 +676,7 @@ impl Plan {
 
     /// Whether a write quorum of every new membership is complete up to the VDL.
     pub fn ready(&self) -> bool {
+        inject_bug!(NoReplication => return true);
         self.unready().is_none()
     }
 

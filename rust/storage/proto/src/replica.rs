@@ -111,6 +111,14 @@ impl RedoLog {
     /// Appends an MTR, and evicts the oldest ones while the log exceeds its budget.
     pub fn push(&mut self, redo: Arc<Redo>) {
         debug_assert!(redo.numbered.base > self.tip);
+        inject_bug!(RedoInParts => if redo.mtr.len() > 1 {
+            let (base, origin) = (redo.numbered.base, redo.origin);
+            for at in 0..redo.mtr.len() {
+                let (lsn, mtr) = (base.offset(at as u64), redo.mtr.part(at..at + 1, base));
+                self.push(Redo::new(AssignedLsns { base: lsn, last: lsn }, origin, mtr).into());
+            }
+            return;
+        });
         self.tip = redo.numbered.last;
         self.bytes += redo.weight;
         self.mtrs.push_back(redo);

@@ -395,6 +395,7 @@ impl Writer {
         if !self.pgs.iter().all(has_all) {
             return false;
         }
+        inject_bug!(LostStillCounts => return true);
         for pg in &mut self.pgs {
             let slots = pg.scls.iter_mut();
             slots

@@ -85,6 +85,19 @@ impl Mtr {
         }
     }
 
+    /// Some of its records as an MTR of their own, if its first record gets the LSN `base`. Only injected bugs divide
+    /// an MTR.
+    pub fn part(&self, indexes: std::ops::Range<usize>, base: Lsn) -> Mtr {
+        let record = |index| MtrRecord {
+            prev: Prev::Lsn(self.prev_page(index, base)),
+            ..self.records[index].clone()
+        };
+        Mtr {
+            records: indexes.map(record).collect(),
+            time_us: self.time_us,
+        }
+    }
+
     /// Checks that every [`Prev::InMtr`] refers to an earlier record of the same page.
     pub fn check(&self) -> Result<(), RedoError> {
         for (index, record) in self.records.iter().enumerate() {

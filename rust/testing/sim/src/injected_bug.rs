@@ -1,8 +1,8 @@
 //! Bugs that are injected into a run, to prove that the checkers catch them.
 //!
-//! Each stands for a line of the product that could be missing or wrong. Bugs of the runtime are
-//! injected in this crate, which has its own drivers. Bugs of the core crates are `inject_bug!`
-//! lines there; see [`aurora_page::injected_bug`].
+//! Each stands for a line of the product that could be missing or wrong. Nearly all are `inject_bug!` lines there; see
+//! [`aurora_page::injected_bug`]. The others stand for lines that need threads or Python, and are in this crate's models
+//! of them.
 
 use aurora_page::injected_bug::Bug;
 
@@ -12,66 +12,11 @@ use crate::workloads::Workload;
 /// A bug that can be injected into a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InjectedBug {
-    /// A commit counts as durable with three copies.
-    QuorumOfThree,
-    /// A recovery continues right above its VDL, without skipping the LSNs that the old writer may have assigned.
-    WindowNotSkipped,
-    /// A recovery proceeds with only two copies.
-    RecoveryFromTwo,
-    /// A recovery opens the volume without first copying the recovered records to a write quorum.
-    NoReplication,
-    /// A commit is split into two MTRs, so that it is no longer atomic.
-    CommitInTwoParts,
-    /// Pages are read from copies that may not have them yet.
-    ReadAnywhere,
-    /// Replicas get an MTR in two parts.
-    RedoInParts,
-    /// A base backup omits the node's unflushed records.
-    SealedWithoutFlush,
-    /// A truncated download is accepted as the whole object.
-    TornObjectAccepted,
-    /// A page split is two MTRs: one truncates the page, and the other writes the moved rows.
-    SplitInTwoParts,
     /// A scan aggregates a page twice if two copies return it.
     PagesFoldedTwice,
-    /// A machine that starts for the fourth time panics.
-    PanicAtStart,
-    /// The failure detector never notices that a writer's heartbeats have stopped.
-    SilenceUnnoticed,
-    /// Promotion ignores the replicas' tiers (their configured failover priorities).
-    TierIgnored,
-    /// Hang detection times only the newest call to a disk, so no call ever looks overdue.
-    HangUnnoticed,
-    /// An unreachable node is replaced without a grace period.
-    ReplacedAtOnce,
-    /// Copy moves are planned as if no node were being drained.
-    DrainIgnored,
-    /// Repair bytes in excess of the budget are not charged to later rounds.
-    DebtForgotten,
-    /// Copies never move to another zone, even if that is enabled and necessary.
-    ZoneNeverLeft,
-    /// Copies move to another zone although that is disabled.
-    ZoneLeftUnasked,
-    /// A lost node is not rebuilt until the next recovery.
-    LossUnnoticed,
-    /// A lost node's acknowledgements count for its replacement.
-    LostStillCounts,
-    /// A log-only copy that skips an LSN range gets the wrong LSN for its last discarded record: the end of the range,
-    /// instead of the LSN of the group's last record.
-    GivenUpBetweenRecords,
     /// The old writer keeps committing after a backtrack has written its manifest. That would be safe only if one lock
     /// covered all nodes.
     WriterOutlivesBranch,
-    /// Segments are not preallocated.
-    GrowsOnDemandOnly,
-    /// The "nearly full" flag is not cleared after the volume has grown.
-    StaysNearlyFull,
-    /// The reader endpoint ignores replica lag.
-    LagIgnored,
-    /// The reader endpoint ignores the replicas' connection counts.
-    ConnectionsIgnored,
-    /// Readers are routed to crashed replicas.
-    DeadReaderTaken,
     /// A session reads from a replica that has not reached the LSN of the session's previous read.
     SessionForgets,
     /// A bug injected into a production crate.
@@ -80,36 +25,9 @@ pub enum InjectedBug {
 
 impl InjectedBug {
     /// The bugs that are injected into the simulator's drivers.
-    pub const DRIVER_BUGS: [InjectedBug; 30] = [
-        InjectedBug::QuorumOfThree,
-        InjectedBug::WindowNotSkipped,
-        InjectedBug::RecoveryFromTwo,
-        InjectedBug::NoReplication,
-        InjectedBug::CommitInTwoParts,
-        InjectedBug::ReadAnywhere,
-        InjectedBug::RedoInParts,
-        InjectedBug::SealedWithoutFlush,
-        InjectedBug::TornObjectAccepted,
-        InjectedBug::SplitInTwoParts,
+    pub const DRIVER_BUGS: [InjectedBug; 3] = [
         InjectedBug::PagesFoldedTwice,
-        InjectedBug::PanicAtStart,
-        InjectedBug::SilenceUnnoticed,
-        InjectedBug::TierIgnored,
-        InjectedBug::HangUnnoticed,
-        InjectedBug::ReplacedAtOnce,
-        InjectedBug::DrainIgnored,
-        InjectedBug::DebtForgotten,
-        InjectedBug::ZoneNeverLeft,
-        InjectedBug::ZoneLeftUnasked,
-        InjectedBug::LossUnnoticed,
-        InjectedBug::LostStillCounts,
-        InjectedBug::GivenUpBetweenRecords,
         InjectedBug::WriterOutlivesBranch,
-        InjectedBug::GrowsOnDemandOnly,
-        InjectedBug::StaysNearlyFull,
-        InjectedBug::LagIgnored,
-        InjectedBug::ConnectionsIgnored,
-        InjectedBug::DeadReaderTaken,
         InjectedBug::SessionForgets,
     ];
 
@@ -122,10 +40,10 @@ impl InjectedBug {
     /// The scenario needed to expose this bug, if it needs a particular one.
     pub fn only_in(self) -> Option<Scenario> {
         match self {
-            InjectedBug::SealedWithoutFlush
-            | InjectedBug::TornObjectAccepted
-            | InjectedBug::In(
-                Bug::RangeCutShort
+            InjectedBug::In(
+                Bug::SealedWithoutFlush
+                | Bug::TornObjectAccepted
+                | Bug::RangeCutShort
                 | Bug::RangeHoleAccepted
                 | Bug::BaseUsedForAnyTimeline
                 | Bug::PartialTimelineCountsAsComplete
@@ -140,9 +58,11 @@ impl InjectedBug {
                 | Bug::LostRangeLeftOut
                 | Bug::BlobOverwritten,
             ) => Some(Scenario::Backup),
-            InjectedBug::In(Bug::LogOnlyCopyTrimsEarly | Bug::LogOnlyCopyHidesTruncation) => {
-                Some(Scenario::Tails)
-            }
+            InjectedBug::In(
+                Bug::LogOnlyCopyTrimsEarly
+                | Bug::LogOnlyCopyHidesTruncation
+                | Bug::GivenUpBetweenRecords,
+            ) => Some(Scenario::Tails),
             InjectedBug::PagesFoldedTwice | InjectedBug::In(Bug::PatchesIgnored) => {
                 Some(Scenario::Database(Workload::Scans))
             }
@@ -159,32 +79,34 @@ impl InjectedBug {
             InjectedBug::In(Bug::FirstManifestTaken | Bug::ManifestCopyUnchecked) => {
                 Some(Scenario::LostManifest)
             }
-            InjectedBug::TierIgnored => Some(Scenario::Service),
-            InjectedBug::SilenceUnnoticed
-            | InjectedBug::HangUnnoticed
-            | InjectedBug::ReplacedAtOnce
-            | InjectedBug::DrainIgnored
-            | InjectedBug::DebtForgotten
-            | InjectedBug::In(
-                Bug::RepairsUnordered
+            InjectedBug::In(Bug::TierIgnored) => Some(Scenario::Service),
+            InjectedBug::In(
+                Bug::SilenceUnnoticed
+                | Bug::HangUnnoticed
+                | Bug::ReplacedAtOnce
+                | Bug::DrainIgnored
+                | Bug::DebtForgotten
+                | Bug::RepairsUnordered
                 | Bug::RepairsOneByOne
                 | Bug::FailedRepairForgotten
                 | Bug::FailedSourceKept,
             ) => Some(Scenario::Managed),
-            InjectedBug::ZoneNeverLeft
-            | InjectedBug::ZoneLeftUnasked
-            | InjectedBug::LossUnnoticed
-            | InjectedBug::LostStillCounts
-            | InjectedBug::In(Bug::RebuiltBeforeQuorum) => Some(Scenario::Repair),
-            InjectedBug::In(Bug::LostSourceAwaited) | InjectedBug::GivenUpBetweenRecords => {
-                Some(Scenario::RepairTails)
-            }
-            InjectedBug::GrowsOnDemandOnly
-            | InjectedBug::StaysNearlyFull
-            | InjectedBug::LagIgnored
-            | InjectedBug::ConnectionsIgnored
-            | InjectedBug::DeadReaderTaken
-            | InjectedBug::SessionForgets => Some(Scenario::Elastic),
+            InjectedBug::In(
+                Bug::ZoneNeverLeft
+                | Bug::ZoneLeftUnasked
+                | Bug::LossUnnoticed
+                | Bug::LostStillCounts
+                | Bug::RebuiltBeforeQuorum,
+            ) => Some(Scenario::Repair),
+            InjectedBug::In(Bug::LostSourceAwaited) => Some(Scenario::RepairTails),
+            InjectedBug::SessionForgets
+            | InjectedBug::In(
+                Bug::GrowsOnDemandOnly
+                | Bug::StaysNearlyFull
+                | Bug::LagIgnored
+                | Bug::ConnectionsIgnored
+                | Bug::DeadReaderTaken,
+            ) => Some(Scenario::Elastic),
             InjectedBug::In(
                 Bug::ForwardedNotValidated
                 | Bug::IdentityNotStored

@@ -478,13 +478,10 @@ impl Instances {
 
     /// Picks an instance of `among` for a read, or the writer if none is usable.
     pub fn reader(&self, among: &[Arc<Instance>]) -> Arc<Instance> {
-        let living: Vec<_> = among
-            .iter()
-            .filter(|instance| instance.is_responsive())
-            .collect();
-        let readers: Vec<_> = living
+        let readers: Vec<_> = among
             .iter()
             .map(|instance| Reader {
+                is_responsive: instance.is_responsive(),
                 connections: instance.connections(),
                 lag_us: (instance.is_writer() || !self.volume.stream.has_missed(instance.taken()))
                     .then(|| self.lag_us(instance)),
@@ -492,7 +489,7 @@ impl Instances {
             .collect();
         let turn = self.turn.fetch_add(1, Ordering::Relaxed);
         match load_balancing::pick(&readers, turn) {
-            Some(index) => living[index].clone(),
+            Some(index) => among[index].clone(),
             None => self.writer(),
         }
     }

@@ -44,7 +44,7 @@ mod write;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
-use aurora_control::growth::growth_trigger_page;
+use aurora_control::growth::GrowthWatch;
 use aurora_os::error::{Error, Result};
 use aurora_os::io::dir_lock::DirectoryLock;
 use aurora_os::io::unlink_watch::UnlinkWatch;
@@ -110,9 +110,7 @@ pub struct ClusterVolume {
     segments: AtomicU64,
     /// The maximum number of segments.
     segments_max: AtomicU64,
-    /// A write to this page or a later one means that the last segment is nearly full.
-    growth_trigger_page: AtomicU64,
-    nearly_full: AtomicBool,
+    growth: GrowthWatch,
     /// Whether acknowledgements are applied: `ACKS_ACCEPTED`, `HALTED` or `IN_DOUBT`. Changed under the writer's lock.
     ack_state: AtomicU8,
     /// The outcomes of commits that were in flight at a writer crash.
@@ -185,10 +183,7 @@ impl ClusterVolume {
             numbered: AtomicU64::new(writer.last_assigned_lsn().0),
             segments: AtomicU64::new(writer.pgs() as u64),
             segments_max: AtomicU64::new(u64::MAX),
-            growth_trigger_page: AtomicU64::new(
-                growth_trigger_page(&geometry, writer.pgs() as u64).0,
-            ),
-            nearly_full: AtomicBool::new(false),
+            growth: GrowthWatch::new(&geometry, writer.pgs() as u64),
             stream: Stream::new(writer.last_assigned_lsn()),
             writer: Mutex::new(writer),
             ack_state: AtomicU8::new(ACKS_ACCEPTED),
@@ -393,17 +388,12 @@ impl ClusterVolume {
         writer.add_pg(membership);
         let segments = writer.pgs() as u64;
         self.segments.store(segments, Ordering::Release);
-        // Update under the lock, so that a write to the previous segment cannot set `nearly_full` again.
-        self.growth_trigger_page.store(
-            growth_trigger_page(&self.geometry, segments).0,
-            Ordering::Relaxed,
-        );
-        self.nearly_full.store(false, Ordering::Relaxed);
+        self.growth.on_grown(&self.geometry, segments);
     }
 
     /// Whether the last segment will be full soon.
     pub(crate) fn is_nearly_full(&self) -> bool {
-        self.nearly_full.load(Ordering::Relaxed)
+        self.growth.is_nearly_full()
     }
 }
 
@@ -470,10 +460,7 @@ impl Volume for ClusterVolume {
         if planted("marked after it is numbered") {
             self.numbered.store(numbered.last.0, Ordering::Release);
         }
-        let from = self.growth_trigger_page.load(Ordering::Relaxed);
-        if pages.iter().any(|page| page.0 >= from) {
-            self.nearly_full.store(true, Ordering::Relaxed);
-        }
+        self.growth.on_written(&pages);
         // Mark the pages as changed under the writer's lock, before these records can be durable and visible to a scan.
         self.changes.mark(&pages, numbered.last);
         self.numbered.store(numbered.last.0, Ordering::Release);

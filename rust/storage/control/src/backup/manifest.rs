@@ -9,7 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use aurora_page::{Lsn, VolumeId};
+use aurora_page::{Lsn, VolumeId, inject_bug};
 use aurora_redo::{BlobId, CommitPoint, History, Interval, RedoError};
 use serde::{Deserialize, Serialize};
 
@@ -199,6 +199,14 @@ pub struct ObjectEntry {
     pub bytes: u64,
     pub raw: u64,
     pub sha256: String,
+}
+
+impl ObjectEntry {
+    /// Whether a download is the object that this entry lists.
+    pub fn accepts(&self, got: &ObjectEntry) -> bool {
+        inject_bug!(TornObjectAccepted => return true);
+        self == got
+    }
 }
 
 /// The entries that a delta manifest removes from its full manifest.

@@ -89,8 +89,8 @@ impl NodeServer {
             next = Out::take_again(&mut outs);
         }
         drop(writing);
-        let syncs = is_from_peer && self.config.syncs_transfers;
-        if syncs {
+        // No garbage collection may come between the pages from a peer and the records that complete them.
+        if is_from_peer {
             outs.extend(self.sync());
         }
         for out in &outs {
@@ -102,7 +102,7 @@ impl NodeServer {
         }
         driver.send(outs);
         self.arriving_bytes.fetch_sub(blob_bytes, Ordering::Relaxed);
-        needs_sync && !syncs
+        needs_sync && !is_from_peer
     }
 
     /// Returns the lock under which the blob is written, or `None` if the node refuses it.

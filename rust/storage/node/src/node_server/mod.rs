@@ -9,6 +9,7 @@ mod upkeep;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use aurora_page::inject_bug;
 use aurora_proto::NodeId;
 use aurora_redo::BlobId;
 use parking_lot::Mutex;
@@ -20,20 +21,11 @@ use crate::message::{Caller, HostError, Out};
 pub use crate::node_server::messages::Driver;
 pub use crate::node_server::upkeep::Upkeep;
 
-/// How a [`NodeServer`] works.
-#[derive(Clone, Copy, Debug)]
-pub struct NodeServerConfig {
-    /// A sync also flushes once a node has this much only in memory and in the WAL. That slows the writer down.
-    pub flush_bytes: u64,
-    /// Whether data from a peer is synced before [`NodeServer::handle`] returns, so that no garbage collection comes
-    /// between. Otherwise it waits for the next sync, as a batch does.
-    pub syncs_transfers: bool,
-}
-
 /// See the module.
 #[derive(Debug)]
 pub struct NodeServer {
-    config: NodeServerConfig,
+    /// A sync also flushes once a node has this much only in memory and in the WAL. That slows the writer down.
+    flush_bytes: u64,
     /// Held during compaction and a trim, while data from a peer is on its way to disk, and while the epoch changes.
     /// Garbage collection removes the blobs of older epochs that the store has no reference to.
     pub(crate) background: Mutex<()>,
@@ -56,9 +48,9 @@ pub struct NodeServer {
 
 impl NodeServer {
     /// Serves a host that has just been opened or created.
-    pub fn new(host: Host, config: NodeServerConfig) -> NodeServer {
+    pub fn new(host: Host, flush_bytes: u64) -> NodeServer {
         NodeServer {
-            config,
+            flush_bytes,
             background: Mutex::default(),
             blobs: Mutex::default(),
             repairs: Mutex::default(),
@@ -117,7 +109,7 @@ impl NodeServer {
         let finish = || -> Result<Vec<Out>, HostError> {
             let mut outs = host.finish_sync(group, appended?);
             outs.extend(host.write_owed_states()?);
-            if host.unflushed_bytes() >= self.config.flush_bytes {
+            if host.unflushed_bytes() >= self.flush_bytes {
                 host.flush()?;
             }
             Ok(outs)
@@ -130,6 +122,7 @@ impl NodeServer {
 
     /// Writes the records in memory to layers, and trims the WAL. Commits go on meanwhile.
     pub fn flush(&self) -> Result<(), HostError> {
+        inject_bug!(SealedWithoutFlush => return Ok(()));
         let checkpoint = (self.wal.lock(), self.host.lock().checkpoint()).1;
         checkpoint.map_or(Ok(()), Checkpoint::write)
     }

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use crate::directory::{Directory, Marks};
 use crate::host::Host;
 use crate::node::Node;
-use crate::node_server::{NodeServer, NodeServerConfig};
+use crate::node_server::NodeServer;
 use crate::policy::LoadMeter;
 use crate::refill_limit::RefillLimit;
 use crate::space::{HistoryMeter, Idleness};
@@ -20,11 +20,8 @@ use crate::storage_server::peers::Peers;
 use crate::testimony::Testimony;
 use crate::wire::{Identity, Size};
 
-const CONFIG: NodeServerConfig = NodeServerConfig {
-    // Upkeep flushes much earlier, unless it has fallen behind.
-    flush_bytes: 128 << 20,
-    syncs_transfers: true,
-};
+/// Upkeep flushes much earlier, unless it has fallen behind.
+const FLUSH_BYTES: u64 = 128 << 20;
 
 /// A node that is open.
 pub(super) struct Served {
@@ -64,7 +61,7 @@ impl Served {
     ) -> Box<Served> {
         Box::new(Served {
             identity,
-            server: NodeServer::new(host, CONFIG),
+            server: NodeServer::new(host, FLUSH_BYTES),
             refill_limit: Mutex::default(),
             peers: Mutex::default(),
             repaired: AtomicU64::new(0),

@@ -141,11 +141,10 @@ pub(super) fn append_to_all(
 /// # Errors
 /// [`LogError::Full`] if a write runs out of space. In that case every WAL rolls the group back.
 fn write(parts: &mut [WalAppend<'_>], submit: Submit) -> Result<(), LogError> {
-    let unsynced: Submit = |writes| {
+    inject_bug!(AcknowledgeBeforeSync => let submit = |writes: &[DurableWrite<'_>]| {
         let write = |it: &DurableWrite<'_>| it.file.write_all_at(it.bytes, it.offset);
         writes.iter().map(|it| write(it).map(|()| true)).collect()
-    };
-    inject_bug!(AcknowledgeBeforeSync => let submit = unsynced);
+    });
     let rounds = parts.iter().map(|part| part.pieces.len()).max();
     for round in 0..rounds.unwrap_or(0) {
         let is_due = |part: &WalAppend<'_>| part.outcome.is_ok() && round < part.pieces.len();

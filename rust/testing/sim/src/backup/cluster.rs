@@ -12,7 +12,6 @@ use aurora_store::{ImmutableFile, NodeStore, StoreError};
 
 use super::objects::File;
 use crate::env::net::InstanceId;
-use crate::injected_bug::InjectedBug;
 use crate::simulation::Simulation;
 use crate::writer::instance::Instance;
 
@@ -118,9 +117,7 @@ impl Simulation {
         let cluster = self.cluster_of(id)?;
         let node = self.backup_source(id, &cluster, Lsn::NONE)?;
         let home = self.home[&node.0];
-        if !self.config.has(InjectedBug::SealedWithoutFlush)
-            && let Err(error) = self.machines[home].flush()
-        {
+        if let Err(error) = self.machines[home].flush() {
             self.on_disk_failure(home, error);
             return None;
         }

@@ -239,11 +239,10 @@ impl Simulation {
     }
 
     fn begin_restore(&mut self, target: Target) {
-        let bug = self.config.bug;
         let Some(backup) = &self.backup else { return };
         let delete_after_us = backup.delete_after_us;
         let mailbox = Rc::new(Mailbox::default());
-        let future = restore::restore(Rc::clone(&mailbox), target, delete_after_us, bug);
+        let future = restore::restore(Rc::clone(&mailbox), target, delete_after_us);
         self.begin_task(mailbox, Box::pin(future), None);
     }
 

@@ -341,7 +341,7 @@ impl ObjectReader for &Mailbox {
     async fn read(&self, name: &str, entry: Option<&ObjectEntry>) -> Step<Vec<u8>> {
         match self.object(Request::Get(name.into())).await {
             Reply::Content(Content::File(bytes))
-                if entry.is_none_or(|it| *it == entry_of(&bytes)) =>
+                if entry.is_none_or(|it| it.accepts(&entry_of(&bytes))) =>
             {
                 Ok(bytes.to_vec())
             }

@@ -13,7 +13,6 @@ use aurora_redo::{BlobId, CommitPoint, History};
 
 use super::mailbox::Mailbox;
 use super::owner::SALT_BYTES;
-use crate::injected_bug::InjectedBug;
 
 /// The maximum number of attempts for one object.
 const TRIES: usize = 6;
@@ -56,16 +55,10 @@ struct Restore<'a> {
     why: String,
     begun_us: u64,
     delete_after_us: u64,
-    bug: Option<InjectedBug>,
 }
 
 /// Restores `target` and compares the result with the model.
-pub(super) async fn restore(
-    mailbox: Rc<Mailbox>,
-    target: Target,
-    delete_after_us: u64,
-    bug: Option<InjectedBug>,
-) {
+pub(super) async fn restore(mailbox: Rc<Mailbox>, target: Target, delete_after_us: u64) {
     let begun_us = mailbox.now_us.get();
     let Some(manifest) = read_newest(&mailbox).await else {
         return;
@@ -76,7 +69,6 @@ pub(super) async fn restore(
         manifest,
         begun_us,
         delete_after_us,
-        bug,
     };
     if let Some(restored) = restore.read(&target).await {
         mailbox.post(move |sim| sim.compare_restored(&restored));
@@ -196,10 +188,9 @@ impl Restore<'_> {
         let entry: ObjectEntry = self
             .ok_or_fail(entry.ok_or(format!("{name} has no entry")))?
             .clone();
-        let checked = (self.bug != Some(InjectedBug::TornObjectAccepted)).then_some(&entry);
         let (since_us, mut fault) = (self.mailbox.now_us.get(), Fault::Other);
         for _ in 0..TRIES {
-            match self.mailbox.read(name, checked).await {
+            match self.mailbox.read(name, Some(&entry)).await {
                 Ok(bytes) => return Some(bytes),
                 Err(failed) => fault = failed.fault(),
             }

@@ -8,7 +8,6 @@ use aurora_control::load_balancing::{Reader, pick};
 use crate::check::reader_endpoint::Choices;
 use crate::database::client::Client;
 use crate::database::members::Member;
-use crate::injected_bug::InjectedBug;
 
 /// The load balancer that all readers of a run share.
 #[derive(Debug, Default)]
@@ -21,27 +20,17 @@ impl Endpoint {
     /// Picks the engine for the next reader. Falls back to the writer if no replica is alive.
     pub(crate) fn pick(&self, client: &Client) -> usize {
         let (members, now_us) = (&client.session.members, client.now_us());
-        let beats = |engine_index| {
-            !members.at(engine_index).is_crashed() || members.has(InjectedBug::DeadReaderTaken)
+        let replicas: Vec<usize> = (0..members.count())
+            .filter(|it| *it != members.writer())
+            .collect();
+        let reader = |member: Rc<Member>| Reader {
+            is_responsive: !member.is_crashed(),
+            connections: member.connections.get(),
+            lag_us: (!member.has_missed()).then(|| member.lag_us(now_us)),
         };
-        let replica_indexes = (0..members.count())
-            .filter(|engine_index| *engine_index != members.writer() && beats(*engine_index));
-        let replica_indexes: Vec<usize> = replica_indexes.collect();
-        let reader = |engine_index: &usize| Reader {
-            connections: match members.has(InjectedBug::ConnectionsIgnored) {
-                true => 0,
-                false => members.at(*engine_index).connections.get(),
-            },
-            lag_us: match members.has(InjectedBug::LagIgnored) {
-                true => Some(0),
-                false => (!members.at(*engine_index).has_missed())
-                    .then(|| members.at(*engine_index).lag_us(now_us)),
-            },
-        };
-        let readers: Vec<Reader> = replica_indexes.iter().map(reader).collect();
+        let readers: Vec<Reader> = replicas.iter().map(|it| reader(members.at(*it))).collect();
         let turn = self.turn.replace(self.turn.get() + 1);
-        let engine_index =
-            pick(&readers, turn).map_or(members.writer(), |index| replica_indexes[index]);
+        let engine_index = pick(&readers, turn).map_or(members.writer(), |index| replicas[index]);
         if let Err(what) = self.choices.borrow_mut().check(client, engine_index) {
             client.fail(format!("readers: {what}"));
         }

@@ -14,7 +14,6 @@ use crate::database::TaskId;
 use crate::database::members::Member;
 use crate::database::session::{Response, Session};
 use crate::env::net::InstanceId;
-use crate::injected_bug::InjectedBug;
 use crate::simulation::Simulation;
 use crate::simulation::messages::Event;
 
@@ -37,7 +36,6 @@ pub(crate) struct Read {
 impl Simulation {
     /// Requests the page from the next copy, and schedules a retry at another copy.
     pub(crate) fn ask_copy(&mut self, ticket: u64) {
-        let anywhere = self.config.has(InjectedBug::ReadAnywhere);
         let Some(database) = &mut self.database else {
             return;
         };
@@ -46,12 +44,9 @@ impl Simulation {
         };
         let pg = PgId((read.page.0 / self.config.segment_pages) as u32);
         let writer = read.session.volume.writer();
-        let (mut point, mut candidates) = read_point(&writer, pg, read.at);
-        if anywhere || self.config.stresses_reads_and_transfers() {
+        let (point, mut candidates) = read_point(&writer, pg, read.at);
+        if self.config.stresses_reads_and_transfers() {
             candidates = writer.membership(pg).map_or(NodeSet::EMPTY, |m| m.nodes());
-        }
-        if anywhere {
-            point.need = Lsn::NONE;
         }
         let candidates = candidates.difference(self.tails);
         drop(writer);

@@ -11,7 +11,6 @@ use aurora_proto::{NodeId, NodeInfo, NodeSet};
 
 use super::{HANG_TICKS, Occurrence, REPLACE_TICKS};
 use crate::faults::transient::Process;
-use crate::injected_bug::InjectedBug;
 use crate::simulation::Simulation;
 
 #[derive(Debug, Default)]
@@ -76,9 +75,8 @@ impl Simulation {
     /// The nodes with an overdue disk call. A hung disk always has a call, because maintenance does I/O in every round.
     fn overdue(&mut self, hanging: NodeSet) -> NodeSet {
         let (passed, limit) = (self.ticks(1), self.ticks(HANG_TICKS));
-        let forgets = self.config.has(InjectedBug::HangUnnoticed);
         let disks = &mut self.managed.disks.calls;
-        disks.retain(|id, _| hanging.contains(*id) && !forgets);
+        disks.retain(|id, _| hanging.contains(*id));
         let is_overdue = |id: &NodeId| {
             let calls = disks.entry(*id).or_default();
             calls.begin();
@@ -105,19 +103,11 @@ impl Simulation {
         let unresponsive = lost
             .union(self.unreachable_nodes())
             .union(self.managed.disks.declared_hung);
-        let long_unresponsive = match self.config.has(InjectedBug::ReplacedAtOnce) {
-            true => self.unreachable_for(0),
-            false => self.unreachable_for(REPLACE_TICKS),
-        };
         Availability {
             unresponsive: unresponsive.intersection(self.meta.nodes()),
             lost,
-            long_unresponsive,
-            across_zones: match self.config.bug {
-                Some(InjectedBug::ZoneNeverLeft) => false,
-                Some(InjectedBug::ZoneLeftUnasked) => true,
-                _ => self.config.across_zones,
-            },
+            long_unresponsive: self.unreachable_for(REPLACE_TICKS),
+            across_zones: self.config.across_zones,
         }
     }
 

@@ -4,7 +4,6 @@ use aurora_page::Lsn;
 
 use super::Occurrence;
 use crate::env::net::InstanceId;
-use crate::injected_bug::InjectedBug;
 use crate::simulation::Simulation;
 
 impl Simulation {
@@ -16,8 +15,8 @@ impl Simulation {
             self.meta.latest().pgs.len(),
         );
         let writing = self.instances[&writer].written();
-        let is_nearly_full = writing.is_some_and(|writing| writing.volume.is_nearly_full());
-        if is_nearly_full && !self.config.has(InjectedBug::GrowsOnDemandOnly) {
+        let is_nearly_full = writing.is_some_and(|writing| writing.volume.growth.is_nearly_full());
+        if is_nearly_full {
             self.grow();
         }
         match (is_due, self.meta.latest().pgs.len() > before) {

@@ -9,7 +9,6 @@ use super::{DETECTION_TICKS, Occurrence};
 use crate::config::Config;
 use crate::env::net::{Endpoint, InstanceId};
 use crate::faults::transient::Process;
-use crate::injected_bug::InjectedBug;
 use crate::simulation::Simulation;
 use crate::writer::instance::Instance;
 
@@ -68,8 +67,7 @@ impl Simulation {
         let id = self.newest_instance();
         let (name, now_us) = (id.to_string(), self.queue.now_us() as i64);
         let detector = &mut self.managed.heartbeats.detector;
-        let is_heard = self.config.has(InjectedBug::SilenceUnnoticed);
-        let Some(silence_us) = detector.check(&name, is_heard, now_us) else {
+        let Some(silence_us) = detector.check(&name, false, now_us) else {
             return;
         };
         self.check_suspicion(id);

@@ -9,7 +9,6 @@ use aurora_proto::{Manifest, MetaStore, NodeId, NodeInfo, NodeSet};
 
 use super::{EXCLUDE_ZONE_TICKS, Occurrence};
 use crate::env::net::InstanceId;
-use crate::injected_bug::InjectedBug;
 use crate::simulation::{Simulation, node_info};
 use crate::writer::instance::Instance;
 
@@ -107,10 +106,7 @@ impl Simulation {
     }
 
     fn next_change(&mut self, writer: InstanceId) -> Option<Change> {
-        let (mut manifest, nodes) = (self.meta.latest(), self.presence());
-        if self.config.has(InjectedBug::DrainIgnored) {
-            manifest = (*manifest).clone().with_draining(NodeSet::EMPTY).into();
-        }
+        let (manifest, nodes) = (self.meta.latest(), self.presence());
         let writing = self.instances[&writer].written()?;
         let scls = self.scls(nodes.unresponsive);
         let has_all = |pg, id| scls.get(&(pg, id)) >= Some(&writing.writer().pgcl(pg));

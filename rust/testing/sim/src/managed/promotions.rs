@@ -10,7 +10,6 @@ use super::{DETECTION_TICKS, Occurrence};
 use crate::config::{Config, Scenario};
 use crate::database::client::Client;
 use crate::database::failover::fail_over;
-use crate::injected_bug::InjectedBug;
 
 /// The polling interval. `DETECTION_TICKS` polls take one second, which is production's default detection timeout.
 const POLL_US: u64 = 100_000;
@@ -25,7 +24,6 @@ struct Rank {
 
 struct Monitor {
     client: Client,
-    bug: Option<InjectedBug>,
     detector: Detector,
     /// The promotion rank by engine index. A restarted engine keeps its rank.
     ranks: Vec<Rank>,
@@ -44,8 +42,6 @@ pub(crate) async fn watch_engines(client: Client, config: Config) {
         detector: Detector::new((DETECTION_TICKS * POLL_US) as i64),
         missed: BTreeMap::new(),
         client: client.clone(),
-
-        bug: config.bug,
     };
     while client.session.alive.get() && !(client.ending() && watch.missed.is_empty()) {
         let now_us = client.context.now_us.get();
@@ -141,10 +137,7 @@ impl Monitor {
             || (0..members.count()).filter(|engine_index| !self.missed.contains_key(engine_index));
         let candidate = |engine_index: usize| Candidate {
             name: members.at(engine_index).name.clone(),
-            tier: match self.bug {
-                Some(InjectedBug::TierIgnored) => 0,
-                _ => self.ranks[engine_index].tier,
-            },
+            tier: self.ranks[engine_index].tier,
             class: self.ranks[engine_index].class,
             applied: members.at(engine_index).readable(),
         };

@@ -3,13 +3,11 @@
 use aurora_control::liveness::Downtimes;
 use aurora_control::{ProbeResult, rebuildable_nodes};
 use aurora_coordinator::{Rebuilder, rebuild};
-use aurora_proto::{Ack, Manifest, NodeId, NodeInfo, NodeSet};
+use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet};
 
 use super::{Occurrence, REBUILD_TICKS};
 use crate::env::net::InstanceId;
-use crate::injected_bug::InjectedBug;
 use crate::simulation::Simulation;
-use crate::writer::instance::Writing;
 
 /// For how long nodes have been lost.
 #[derive(Debug, Default)]
@@ -26,10 +24,7 @@ impl Simulation {
 
     /// Tries to rebuild the nodes that have been lost for long enough.
     pub(super) fn rebuild_lost(&mut self, writer: Option<InstanceId>) {
-        let lost = match self.config.has(InjectedBug::LossUnnoticed) {
-            true => NodeSet::EMPTY,
-            false => self.presence().lost,
-        };
+        let lost = self.presence().lost;
         let (passed, long) = (self.ticks(1), self.ticks(REBUILD_TICKS));
         self.managed.losses.0.tick(passed, lost);
         let ready = self.managed.losses.0.at_least(long);
@@ -91,7 +86,6 @@ impl Rebuilder for RebuildDriver<'_> {
     type Error = ();
 
     fn forget(&mut self, nodes: NodeSet) -> bool {
-        let still_counts = self.sim.config.has(InjectedBug::LostStillCounts);
         let Some(writing) = self.sim.writing_of(self.writer) else {
             return false;
         };
@@ -101,9 +95,6 @@ impl Rebuilder for RebuildDriver<'_> {
             // caught them up.
             self.sim.ask_all_members(self.writer);
             return false;
-        }
-        if still_counts {
-            acknowledge_again(writing, nodes);
         }
         writing.roster.retire(nodes);
         true
@@ -145,23 +136,5 @@ impl Rebuilder for RebuildDriver<'_> {
         sim.forget_repairs(|job| job.to == info.id);
         sim.repeat_old_acks(info.id, None);
         sim.watch_rebuilt(writer, &info);
-    }
-}
-
-/// Injected bug: replays the last acknowledgements of lost nodes after the writer has discarded them.
-fn acknowledge_again(writing: &Writing, ids: NodeSet) {
-    let epoch = writing.writer().epoch();
-    for (&(pg, node), &scl) in &writing.roster.scls {
-        if ids.contains(node) {
-            writing.writer().on_ack(
-                node,
-                &Ack {
-                    pg,
-                    node,
-                    epoch,
-                    scl,
-                },
-            );
-        }
     }
 }

@@ -15,7 +15,6 @@ use aurora_redo::PgId;
 
 use super::Occurrence;
 use crate::env::net::InstanceId;
-use crate::injected_bug::InjectedBug;
 use crate::simulation::Simulation;
 use crate::simulation::messages::{name, payload_bytes};
 
@@ -148,9 +147,7 @@ impl Simulation {
             let results = next.into_iter().map(step).collect();
             self.managed.repairs.queue.put_back(results);
         }
-        if !self.config.has(InjectedBug::DebtForgotten) {
-            self.managed.repairs.budget.spend(moved);
-        }
+        self.managed.repairs.budget.spend(moved);
         if !self.ready_repairs().is_empty() {
             self.count(Occurrence::RepairsThrottled);
             self.disturb_repairs();

@@ -232,7 +232,7 @@ impl<'a> Volume<'a> {
         };
         Ok(Volume {
             machines: (0..scale.nodes).map(machine).collect::<Result<_, _>>()?,
-            instance: Instance::first(InstanceId(1), &first, None, 1),
+            instance: Instance::first(InstanceId(1), &first, 1),
             meta,
             rng: Rng::new(7),
             table: Table::new(config.page_bytes),
@@ -374,7 +374,7 @@ impl<'a> Volume<'a> {
         let versions = self.meta.count();
         let mut costs = RecoveryCosts::default();
         let began = (self.clock)();
-        self.instance = Instance::new(InstanceId(2), None, 1);
+        self.instance = Instance::new(InstanceId(2), 1);
         checked(
             self.instance
                 .take_epoch(MetaLink(&self.meta, WriteOutcome::Answered), &[], 0),

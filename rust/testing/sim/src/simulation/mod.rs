@@ -166,7 +166,7 @@ impl Simulation {
             .iter_mut()
             .for_each(|machine| machine.tails = tails);
         meta.cas(0, &manifest).map_err(|e| e.to_string())?;
-        let first = Instance::first(InstanceId(1), &manifest, config.bug, config.time_scale);
+        let first = Instance::first(InstanceId(1), &manifest, config.time_scale);
         let mut sim = Simulation {
             fault_rng: rng.fork(),
             work: rng.fork(),
@@ -414,7 +414,7 @@ impl Simulation {
     /// Starts a new instance, which will recover the volume.
     pub(crate) fn start_instance(&mut self) -> InstanceId {
         let id = InstanceId(self.newest_instance().0 + 1);
-        let mut instance = Instance::new(id, self.config.bug, self.config.time_scale);
+        let mut instance = Instance::new(id, self.config.time_scale);
         instance.distrusts_crashed_nodes = self.config.kind == Scenario::Outages;
         instance.awaits_quorum = self.config.kind.is_managed();
         self.instances.insert(id, instance);

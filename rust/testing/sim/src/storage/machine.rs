@@ -8,7 +8,7 @@ use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use aurora_node::{Host, HostConfig, Node, NodeServer, NodeServerConfig};
+use aurora_node::{Host, HostConfig, Node, NodeServer};
 use aurora_page::Lsn;
 use aurora_proto::{ClusterId, Manifest, NodeId, NodeSet};
 use aurora_redo::{BlobId, PgId};
@@ -19,7 +19,6 @@ use aurora_store::{
 use crate::config::{Config, Scenario};
 use crate::env::digest::Contents;
 use crate::env::disk::FaultyDisk;
-use crate::injected_bug::InjectedBug;
 
 /// The cluster id of every run.
 pub const CLUSTER: ClusterId = ClusterId(7);
@@ -270,8 +269,6 @@ impl Machine {
     pub fn start(&mut self) -> Result<Vec<String>, String> {
         self.up = true;
         self.boot += 1;
-        let panics = self.config.has(InjectedBug::PanicAtStart) && self.boot > 3;
-        assert!(!panics, "a machine starts once more");
         let mut notes = Vec::new();
         for id in self.ids {
             let dir = node_dir(id);
@@ -414,11 +411,7 @@ fn empty_host(config: &Config) -> Host {
 }
 
 fn server(config: &Config) -> NodeServer {
-    let server_config = NodeServerConfig {
-        flush_bytes: config.flush_bytes,
-        syncs_transfers: false,
-    };
-    NodeServer::new(empty_host(config), server_config)
+    NodeServer::new(empty_host(config), config.flush_bytes)
 }
 
 /// Whether a node's file still has its temporary name.

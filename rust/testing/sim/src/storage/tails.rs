@@ -10,7 +10,6 @@ use aurora_proto::{Manifest, Membership, NodeId, NodeSet, Writer};
 use aurora_redo::PgId;
 
 use crate::env::net::InstanceId;
-use crate::injected_bug::InjectedBug;
 use crate::simulation::Simulation;
 use crate::writer::instance::{Instance, Writing};
 use crate::writer::loads::Loads;
@@ -136,9 +135,6 @@ impl Simulation {
 
     /// The LSN of a group's last record at or below `upto`, from the writer or from the next record's back link.
     pub(crate) fn last_record(&self, writer: &Writer, pg: PgId, upto: Lsn) -> Lsn {
-        if self.config.has(InjectedBug::GivenUpBetweenRecords) {
-            return upto;
-        }
         let latest = self.meta.latest();
         let named = |id| {
             let store = self.present(id, &latest)?.store.as_ref()?;

@@ -8,16 +8,14 @@ use aurora_coordinator::{
 };
 use aurora_node::{Caller, Reply, ToInstance, ToNode};
 use aurora_page::Lsn;
-use aurora_page::injected_bug::Bug;
 use aurora_proto::{
-    Ack, Inventory, Job, Manifest, NodeId, RecoveryError, Replacement, Writer, WriterStart,
+    Ack, Inventory, Manifest, NodeId, RecoveryError, Replacement, Writer, WriterStart,
 };
 use aurora_redo::PgId;
 use parking_lot::MutexGuard;
 
 use crate::env::meta::MetaLink;
 use crate::env::net::InstanceId;
-use crate::injected_bug::InjectedBug;
 use crate::writer::random_mtrs::LatestPages;
 use crate::writer::volume::SimVolume;
 
@@ -112,33 +110,26 @@ pub struct Instance {
     manifests: ManifestWriter,
     /// The manifest that the instance has read, and will replace by CAS to claim the next epoch.
     read: Option<Manifest>,
-    bug: Option<InjectedBug>,
     time_scale: u64,
 }
 
 impl Instance {
     /// Creates an instance that will recover the volume.
-    pub fn new(id: InstanceId, bug: Option<InjectedBug>, time_scale: u64) -> Instance {
+    pub fn new(id: InstanceId, time_scale: u64) -> Instance {
         Instance {
             id,
             manifests: ManifestWriter::new(id.0.into()),
-            bug,
             time_scale,
             ..Instance::default()
         }
     }
 
     /// Creates the first writer of a new volume, which needs no recovery.
-    pub fn first(
-        id: InstanceId,
-        manifest: &Manifest,
-        bug: Option<InjectedBug>,
-        time_scale: u64,
-    ) -> Instance {
+    pub fn first(id: InstanceId, manifest: &Manifest, time_scale: u64) -> Instance {
         let start = WriterStart::of_new(manifest, BYTES_IN_FLIGHT_MAX);
-        let mut first = Instance::new(id, bug, time_scale);
+        let mut first = Instance::new(id, time_scale);
         first.epoch = manifest.epoch;
-        first.phase = Phase::Writing(Box::new(Writing::new(start, manifest.clone(), bug)));
+        first.phase = Phase::Writing(Box::new(Writing::new(start, manifest.clone())));
         first
     }
 
@@ -194,10 +185,6 @@ impl Instance {
         if let Err(step) = self.write_manifest(meta, &next) {
             return step;
         }
-        let replace = match self.bug {
-            Some(InjectedBug::In(Bug::LostCopyNotNoticed)) => &[],
-            _ => replace,
-        };
         let patience = Patience {
             stragglers_us: STRAGGLER_WAIT_US,
             write_quorum_us: u64::from(self.awaits_quorum) * COPYING_US_MAX,
@@ -274,23 +261,11 @@ impl Instance {
         let Some(plan) = self.plan() else {
             return Step::Nothing;
         };
-        let (vcl, vdl, jobs) = (plan.vcl(), plan.vdl(), plan.jobs().to_vec());
-        let note = format!("{} plans vcl {vcl} vdl {vdl} jobs {jobs:?}", self.id);
-        if self.bug == Some(InjectedBug::NoReplication) {
-            for Job { pg, to: node, .. } in jobs {
-                let (epoch, scl) = (self.epoch, Lsn::MAX);
-                self.on_ack(
-                    node,
-                    &Ack {
-                        pg,
-                        node,
-                        epoch,
-                        scl,
-                    },
-                );
-            }
-        }
-        Step::Note(note)
+        let (vcl, vdl, jobs) = (plan.vcl(), plan.vdl(), plan.jobs());
+        Step::Note(format!(
+            "{} plans vcl {vcl} vdl {vdl} jobs {jobs:?}",
+            self.id
+        ))
     }
 
     fn plan(&self) -> Option<&aurora_proto::Plan> {
@@ -309,10 +284,6 @@ impl Instance {
             Ok(opened) => opened,
             Err(error) => return Step::Violation(format!("a ready plan cannot open: {error}")),
         };
-        if self.bug == Some(InjectedBug::WindowNotSkipped) {
-            let kept = opened.history.clip(plan.vdl());
-            opened.history = kept.branch(plan.vdl(), opened.origin, 0);
-        }
         if let Some(cut) = plan.cut().filter(|_| self.distrusts_crashed_nodes) {
             opened.record_cut(cut);
         }
@@ -320,34 +291,13 @@ impl Instance {
         let found = groups.map(|pg| plan.tail(pg)).collect();
         let vdl = plan.vdl();
         let start = plan.writer_start(&opened, BYTES_IN_FLIGHT_MAX);
-        let assumed = self.assumed_acks(plan, &opened);
         self.found = found;
         if let Err(step) = self.write_manifest(meta, &opened) {
             return step;
         }
-        let writing = Writing::new(start, opened, self.bug);
-        assumed
-            .iter()
-            .for_each(|ack| _ = writing.writer().on_ack(ack.node, ack));
+        let writing = Writing::new(start, opened);
         self.phase = Phase::Writing(Box::new(writing));
         Step::Opened { vdl }
-    }
-
-    /// For the injected bug `InstallAssumed`: forges the acknowledgement that each copy would send after installing the
-    /// epoch. Empty without that bug.
-    fn assumed_acks(&self, plan: &aurora_proto::Plan, opened: &Manifest) -> Vec<Ack> {
-        let groups = (0..).map(PgId).zip(&opened.pgs);
-        let groups = groups.filter(|_| self.bug == Some(InjectedBug::In(Bug::InstallAssumed)));
-        let acks = groups.flat_map(|(pg, members)| {
-            let (epoch, scl) = (opened.epoch, plan.tail(pg));
-            (members.nodes().iter()).map(move |node| Ack {
-                pg,
-                node,
-                epoch,
-                scl,
-            })
-        });
-        acks.collect()
     }
 
     /// Tells the recovery that a fenced node has crashed, and so may have lost acknowledged records.
@@ -362,41 +312,20 @@ impl Instance {
         let Phase::Recovering(opener) = &mut self.phase else {
             return Step::Nothing;
         };
-        let (pg, epoch) = (inventory.pg, inventory.epoch);
         if let Err(error) = opener.on_inventory(inventory, released) {
             return Step::Violation(format!("an inventory is refused: {error}"));
-        }
-        if self.bug == Some(InjectedBug::RecoveryFromTwo) {
-            let mut unfenced = opener.unfenced();
-            unfenced.retain(|(of, _)| *of == pg);
-            // Once two of six have answered, forge empty inventories for the rest.
-            for (pg, node) in unfenced.iter().copied().filter(|_| unfenced.len() == 4) {
-                let nothing = Inventory {
-                    pg,
-                    node,
-                    epoch,
-                    scl: Lsn::NONE,
-                    vdl_hint: Lsn::NONE,
-                    records: Vec::new(),
-                };
-                let _ = opener.on_inventory(nothing, None);
-            }
         }
         Step::Nothing
     }
 
     /// Handles a copy's acknowledgement.
     pub fn on_ack(&mut self, from: NodeId, ack: &Ack) -> Step {
-        let three = self.bug == Some(InjectedBug::QuorumOfThree);
         match &mut self.phase {
             Phase::Recovering(opener) => opener.on_ack(ack),
             Phase::Writing(writing) => {
                 writing.roster.on_ack(ack);
                 let before = writing.writer().vdl();
                 writing.writer().on_ack(from, ack);
-                if three {
-                    writing.forge_fourth_ack(ack);
-                }
                 let points = writing.writer().points();
                 if !points.ordered() {
                     return Step::Violation(format!("[2] {points:?}"));
@@ -432,10 +361,10 @@ impl Instance {
 const BYTES_IN_FLIGHT_MAX: u64 = 64 << 10;
 
 impl Writing {
-    fn new(start: WriterStart, manifest: Manifest, bug: Option<InjectedBug>) -> Writing {
+    fn new(start: WriterStart, manifest: Manifest) -> Writing {
         let (writer, geometry) = (Writer::new(start), manifest.geometry());
         Writing {
-            volume: SimVolume::new(writer, &manifest.history, geometry, bug),
+            volume: SimVolume::new(writer, &manifest.history, geometry),
             latest_pages: LatestPages::new(),
             roster: Roster::new(manifest),
             tail_trim: TailTrim::default(),
@@ -463,31 +392,6 @@ impl Writing {
                 members
                     .iter()
                     .map(|node| (node, ToNode::Batch(Arc::clone(&batch)))),
-            );
-        }
-    }
-
-    /// For the injected bug `QuorumOfThree`: forges acknowledgements, so that records on three copies count as durable.
-    fn forge_fourth_ack(&mut self, ack: &Ack) {
-        let Some(nodes) = self.writer().membership(ack.pg).map(|m| m.nodes()) else {
-            return;
-        };
-        let scl = |node: NodeId| self.roster.scl(ack.pg, node);
-        let mut scls: Vec<Lsn> = nodes.iter().map(scl).collect();
-        scls.sort_unstable();
-        let third = scls[scls.len() - 3];
-        for node in nodes
-            .iter()
-            .filter(|node| scl(*node) < third)
-            .collect::<Vec<_>>()
-        {
-            self.writer().on_ack(
-                node,
-                &Ack {
-                    node,
-                    scl: third,
-                    ..*ack
-                },
             );
         }
     }

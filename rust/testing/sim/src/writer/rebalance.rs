@@ -6,12 +6,10 @@ use aurora_control::moves::Step;
 use aurora_control::nodes::next_members;
 use aurora_control::{QuorumChange, next_quorum_change};
 use aurora_coordinator::{Change, MemberChange, Members, Outcome};
-use aurora_page::injected_bug::Bug;
 use aurora_proto::{Manifest, Membership, MetaStore, NodeId, NodeSet};
 use aurora_redo::PgId;
 
 use crate::env::net::InstanceId;
-use crate::injected_bug::InjectedBug;
 use crate::simulation::Simulation;
 use crate::writer::instance::{self, Instance};
 
@@ -213,10 +211,7 @@ impl Simulation {
         let acked = |pg: PgId, node: NodeId| writing.roster.scls.get(&(pg, node)).copied();
         let complete = |pg: PgId, node: NodeId| {
             let pgcl = writing.writer().pgcl(pg);
-            let bug = self
-                .config
-                .has(InjectedBug::In(Bug::MembershipChangedEarly));
-            bug || pgcl.is_none() || acked(pg, node) >= Some(pgcl)
+            pgcl.is_none() || acked(pg, node) >= Some(pgcl)
         };
         let moving = manifest.pgs.iter().enumerate().find_map(|(pg, members)| {
             let (from, to) = members.moves().next()?;
