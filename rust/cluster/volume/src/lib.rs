@@ -54,7 +54,7 @@
 //! | `volume` | the commit path: group commit, WAL devices, the redo stream [8][9] | `ClusterVolume` |
 //! | `abandoned_pages` | a node's export and import of the pages that only abandoned timelines need | |
 //! | `remote` | the nodes of a distributed cluster, reached over the network | `Remote` |
-//! | `link` | an instance's interface to the local or remote nodes | `NodeLink` |
+//! | `link` | the transports to the local or remote nodes | `NodeLink` |
 //! | `storage` | the volume with its manifest and disk: page fetches, flush, growth | `Storage` |
 //! | `thread_safety` | declares the largest types `Send` and `Sync`, which shortens builds | |
 //!

@@ -23,12 +23,19 @@ pub(crate) struct Asking {
     /// The end of the first range that was asked for, and where the last request for a rest of it begins.
     upto: Lsn,
     continued: Option<Lsn>,
+    /// No request is on its way, so there is nothing to wait for.
+    is_lost: bool,
 }
 
 impl Asking {
     /// Something has arrived, so the last request is being served.
     pub(crate) fn on_progress(&mut self) {
         (self.period, self.summaries) = ((self.period * 3 / 4).max(2), 0);
+    }
+
+    /// The last request will get no answer.
+    pub(crate) fn on_lost(&mut self) {
+        self.is_lost = true;
     }
 
     /// The copy asks a peer for a range. Its parts ask for their rests, whatever earlier ranges have brought.
@@ -48,6 +55,9 @@ impl Asking {
 
     /// Counts a summary that has what the copy lacks. Returns whether the copy asks that peer.
     pub(crate) fn is_due(&mut self, position: Position) -> bool {
+        if std::mem::take(&mut self.is_lost) {
+            return true;
+        }
         self.summaries += 1;
         if self.position.replace(position) != Some(position) {
             self.on_progress();

@@ -1,11 +1,12 @@
 //! Compares the pages that a copy has received with those of a second peer, the *witness*.
 //!
 //! Checksums find bytes that changed on a disk. They miss a page that was already wrong when its source computed the
-//! checksum, and a refill would spread that page. Nodes in one process compare the pages themselves. Storage servers
-//! send a [`PartDigest`].
+//! checksum, and a refill would spread that page. The receiver sends the witness a [`PartDigest`].
 //!
-//! The comparison skips free pages, pages that the witness cannot read, and a transfer whose LSN is below the GC
+//! The comparison skips free pages, pages that the witness cannot read, and a part whose LSN is below the GC
 //! horizon. A restart or a new epoch forgets a dispute.
+
+use std::sync::OnceLock;
 
 use aurora_page::{Lsn, Page, PageId, canonical, crc32c};
 use aurora_redo::{BlobId, History, Op, PgId};
@@ -18,8 +19,23 @@ const COMPARED_MAX: usize = 4096;
 /// that the records lead to them.
 const LOADED_COMPARED_EVERY: usize = 64;
 
+/// Calls a function once with each index below a count. A driver with threads may spread the calls over them.
+pub type ForEach = fn(usize, &(dyn Fn(usize) + Sync));
+
+/// The results of `work` that are not `None`, in the order of their items.
+fn filter_map<I: Sync, T: Send + Sync>(
+    for_each: ForEach,
+    items: &[I],
+    work: impl Fn(&I) -> Option<T> + Sync,
+) -> Vec<T> {
+    let results = Vec::from_iter(items.iter().map(|_| OnceLock::new()));
+    for_each(items.len(), &|at| _ = results[at].set(work(&items[at])));
+    let take = |result: OnceLock<_>| result.into_inner().expect("every index is visited");
+    results.into_iter().filter_map(take).collect()
+}
+
 /// The pages of an export that are compared.
-pub fn pages_to_compare(export: &Export) -> Vec<PageId> {
+fn pages_to_compare(export: &Export) -> Vec<PageId> {
     let is_only_in_blob = |chain: &&PageChain| {
         chain.images.is_empty()
             && matches!(&chain.records[..], [only] if Op::blob_in(&only.op).is_some())
@@ -31,22 +47,22 @@ pub fn pages_to_compare(export: &Export) -> Vec<PageId> {
     chains.map(|chain| chain.page).collect()
 }
 
-/// A received page as read back from the receiver's disk. `T` is the page or its digest.
+/// A received page as read back from the receiver's disk.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum ReadBack<T> {
-    /// The read succeeded.
-    Page(T),
+enum ReadBack {
+    /// The read succeeded, and the page has this digest.
+    Page(u32),
     /// A record of the page is missing.
     Gap,
     /// The read failed for another reason.
     Unreadable,
 }
 
-impl<T> ReadBack<T> {
+impl ReadBack {
     /// Classifies a read. `None` if the version is below the GC horizon, so that there is nothing to compare.
-    pub fn of(read: Result<T, &StoreError>) -> Option<ReadBack<T>> {
+    fn of(read: Result<Page, StoreError>) -> Option<ReadBack> {
         match read {
-            Ok(page) => Some(ReadBack::Page(page)),
+            Ok(page) => Some(ReadBack::Page(digest_of(&page))),
             Err(StoreError::BelowFloor { .. }) => None,
             Err(StoreError::Gap { .. }) => Some(ReadBack::Gap),
             Err(_) => Some(ReadBack::Unreadable),
@@ -54,18 +70,17 @@ impl<T> ReadBack<T> {
     }
 
     /// Compares the page with the witness's version. A witness that cannot read its own version has no objection.
-    pub fn mismatch(
+    fn mismatch(
         &self,
         witness: &NodeStore,
         (page, at, history): (PageId, Lsn, &History),
-        is_same: impl FnOnce(&T, &Page) -> bool,
     ) -> Option<Mismatch> {
         let theirs = witness.materialise(page, at, history).ok()?;
         // Each copy discards free pages at a different time.
         let is_free = || witness.is_free(page, at, history);
         match self {
             ReadBack::Page(ours) => {
-                (!is_same(ours, &theirs) && !is_free()).then_some(Mismatch::Page(page, at))
+                (*ours != digest_of(&theirs) && !is_free()).then_some(Mismatch::Page(page, at))
             }
             ReadBack::Gap if is_free() => None,
             ReadBack::Gap | ReadBack::Unreadable => Some(Mismatch::Unreadable(page)),
@@ -74,7 +89,7 @@ impl<T> ReadBack<T> {
 }
 
 /// Compares the digest of a received blob with the witness's, if the witness can read that.
-pub fn blob_mismatch(witness: &NodeStore, blob: BlobId, digest: u32) -> Option<Mismatch> {
+fn blob_mismatch(witness: &NodeStore, blob: BlobId, digest: u32) -> Option<Mismatch> {
     (witness.blob_digest(blob).ok()?.0 != digest).then_some(Mismatch::Blob(blob))
 }
 
@@ -97,7 +112,7 @@ pub enum Mismatch {
 pub struct PartId {
     pub(crate) pg: PgId,
     pub(crate) epoch: u64,
-    /// The end of the transfer's range. Pages are compared as of this LSN.
+    /// Pages are compared as of this LSN, which is not below the end of the transfer's range.
     pub(crate) at: Lsn,
     pub(crate) resume: Option<PageId>,
 }
@@ -106,7 +121,7 @@ pub struct PartId {
 #[derive(Debug, Serialize, Deserialize)]
 pub struct PartDigest {
     pub(crate) part: PartId,
-    pages: Vec<(PageId, ReadBack<u32>)>,
+    pages: Vec<(PageId, ReadBack)>,
     blobs: Vec<(BlobId, u32)>,
 }
 
@@ -117,13 +132,14 @@ impl PartDigest {
         part: PartId,
         exports: &[Export],
         history: &History,
+        for_each: ForEach,
     ) -> Result<Option<PartDigest>, StoreError> {
-        let read_back = |page| {
-            let read = store.materialise(page, part.at, history);
-            Some((page, ReadBack::of(read.as_ref().map(digest_of))?))
+        let read_back = |page: &PageId| {
+            let read = store.materialise(*page, part.at, history);
+            Some((*page, ReadBack::of(read)?))
         };
-        let pages = exports.iter().flat_map(pages_to_compare);
-        let (pages, mut blobs) = (Vec::from_iter(pages.filter_map(read_back)), Vec::new());
+        let pages = Vec::from_iter(exports.iter().flat_map(pages_to_compare));
+        let (pages, mut blobs) = (filter_map(for_each, &pages, read_back), Vec::new());
         for blob in exports.iter().flat_map(|export| &export.blobs) {
             blobs.push((*blob, store.blob_digest(*blob)?.0));
         }
@@ -131,12 +147,18 @@ impl PartDigest {
     }
 
     /// The first difference from the witness's copy.
-    pub(crate) fn mismatch(&self, witness: &NodeStore, history: &History) -> Option<Mismatch> {
-        let is_same = |ours: &u32, theirs: &Page| *ours == digest_of(theirs);
-        let blobs = (self.blobs.iter()).map(|(blob, ours)| blob_mismatch(witness, *blob, *ours));
-        let pages = (self.pages.iter())
-            .map(|(page, ours)| ours.mismatch(witness, (*page, self.part.at, history), is_same));
-        blobs.chain(pages).flatten().next()
+    pub(crate) fn mismatch(
+        &self,
+        witness: &NodeStore,
+        history: &History,
+        for_each: ForEach,
+    ) -> Option<Mismatch> {
+        let of_blob = |(blob, ours): &(BlobId, u32)| blob_mismatch(witness, *blob, *ours);
+        let of_page = |(page, ours): &(PageId, ReadBack)| {
+            ours.mismatch(witness, (*page, self.part.at, history))
+        };
+        (self.blobs.iter().find_map(of_blob))
+            .or_else(|| filter_map(for_each, &self.pages, of_page).first().copied())
     }
 }
 

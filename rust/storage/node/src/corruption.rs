@@ -72,6 +72,17 @@ pub enum Wanted {
     Pages(PageRequest),
 }
 
+impl Wanted {
+    /// The message with which a node asks a peer for it.
+    pub fn request(self, asker: NodeId) -> ToNode {
+        let pg = PgId::default();
+        match self {
+            Wanted::Blob(blob) => ToNode::WantBlob { asker, pg, blob },
+            Wanted::Pages(request) => ToNode::WantPages { asker, request },
+        }
+    }
+}
+
 /// The state of a part after a step.
 #[derive(Debug)]
 pub enum RepairStep {
@@ -273,12 +284,8 @@ impl CorruptionRepair {
             return None;
         }
         self.turn += usize::from(self.rounds > 0);
-        let pg = PgId::default();
-        let message = match wanted {
-            Wanted::Blob(blob) => ToNode::WantBlob { asker, pg, blob },
-            Wanted::Pages(request) => ToNode::WantPages { asker, request },
-        };
-        Some((peers.iter().nth(self.turn % peers.len().max(1))?, message))
+        let peer = peers.iter().nth(self.turn % peers.len().max(1))?;
+        Some((peer, wanted.request(asker)))
     }
 }
 

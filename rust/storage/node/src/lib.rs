@@ -61,7 +61,7 @@ mod testing;
 pub mod wire;
 
 pub use aurora_store::CommitPoint;
-pub use comparison::{Mismatch, PartDigest, PartId, ReadBack, blob_mismatch, pages_to_compare};
+pub use comparison::{ForEach, Mismatch, PartDigest, PartId};
 pub use corruption::{CorruptPart, CorruptionRepair, Obstacle, RepairRound, RepairStep, Wanted};
 pub use directory::{Directory, Found, Marks, Seed, Unlock};
 pub use host::blobs::reference;

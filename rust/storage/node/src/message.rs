@@ -43,6 +43,8 @@ pub struct Pages {
     /// The pages, ascending.
     #[serde(with = "codec::shared")]
     pub exports: Arc<Vec<Export>>,
+    /// They lack no record up to this durable LSN. In a long transfer it lies far above the end of the range.
+    pub complete_to: Lsn,
     /// Whether the receiver has stored them. See [`Out::Again`].
     #[serde(skip)]
     pub is_stored: bool,

@@ -9,8 +9,8 @@ use aurora_redo::{BlobId, History, PgBatch, PgId};
 use aurora_store::{Damage, NodeStore, StoreError};
 
 use crate::asking::Asking;
-use crate::comparison::{Mismatch, PartDigest};
-use crate::message::{Caller, Out, PageRequest, Reply, ToInstance, ToNode};
+use crate::comparison::{Mismatch, PartDigest, PartId};
+use crate::message::{Caller, Out, PageRequest, Reply, ToInstance, ToNode, referred_to};
 use crate::states::{FrozenNode, States, Turns};
 
 /// A storage node while its host runs.
@@ -297,6 +297,22 @@ impl Node {
     /// The part of a group's transfer that waits for its witness.
     pub(crate) fn held(&self, pg: PgId) -> Option<&HeldPart> {
         self.checks.get(&pg)?.held.as_ref()
+    }
+
+    /// For a driver that knows that no message of a copy is on its way. The copy acts on the next summary without a
+    /// pause, and looks for a second peer again if it has had to do without one.
+    pub fn ask_again(&mut self, pg: PgId) {
+        self.asking.entry(pg).or_default().on_lost();
+        if let Some(check) = self.checks.get_mut(&pg) {
+            check.lacks_second_peer = false;
+            check.held.iter_mut().for_each(|it| it.asking.on_lost());
+        }
+    }
+
+    /// The blobs that the node must have before it takes a witness's answer about a part.
+    pub fn blobs_of_held(&self, part: &PartId) -> BTreeSet<BlobId> {
+        let held = self.held(part.pg);
+        referred_to(held.map_or(&[], |it| &it.answer.batch.records), &[])
     }
 
     /// A blob has arrived. Returns the message with which its transfer goes on.

@@ -119,10 +119,7 @@ impl Backups {
         let groups = manifest.pgs.len();
         let pgs = (0..groups as u32).map(PgId);
         let tails: Vec<Lsn> = pgs.map(|pg| self.volume.tail(pg).min(vdl)).collect();
-        let has = |node: &Arc<Node>, pg: PgId| {
-            let is_complete = self.storage.scl(node, pg) >= tails[pg.0 as usize];
-            is_complete && !self.repair.repairs_group(node.id(), pg)
-        };
+        let has = |node: &Arc<Node>, pg: PgId| self.storage.scl(node, pg) >= tails[pg.0 as usize];
         let mut living = self.storage.full();
         living.retain(|node| node.acknowledges() && !self.repair.rebuilds.is_hydrating(node.id()));
         // Nodes with known corruption come last.

@@ -352,7 +352,7 @@ impl Cluster {
             segment_bytes,
             page_bytes: manifest.page_bytes as usize,
             nodes,
-            copies: copies(parts, &uptos),
+            copies: groups_by_health(parts.storage.link.available_copies(), &uptos),
             devices: devices.len(),
             zone_out: volume
                 .excluded()
@@ -393,7 +393,7 @@ impl Cluster {
                 scrubbed_bytes: count(&parts.maintenance.scrubbed_bytes),
                 repaired_records: count(&parts.repair.repaired_records),
                 repaired_parts: count(&parts.repair.repaired_parts),
-                repairs_pending: parts.repair.pending(),
+                repairs_pending: parts.repair.catch_ups.pending(),
                 last_error: parts.storage.background.last_error(),
             },
         }
@@ -425,20 +425,6 @@ fn records_between(history: &History, after: Lsn, upto: Lsn) -> u64 {
         interval.last.min(upto).0.saturating_sub(before.0)
     };
     history.intervals().iter().map(within).sum()
-}
-
-/// Returns pairs of (healthy copies, number of groups with that many). A copy is healthy if it is complete up to its
-/// group's last durable record, which `uptos` lists.
-fn copies(parts: &Parts, uptos: &[Lsn]) -> Vec<(usize, u64)> {
-    if let Some(remote) = &parts.storage.remote {
-        let listed = parts.volume.listed_nodes();
-        let nodes = listed.iter().filter_map(|info| remote.node(info.id));
-        let answering = nodes.filter(|node| node.report.is_some());
-        return groups_by_health(answering.flat_map(|node| node.scls), uptos);
-    }
-    let nodes = parts.volume.nodes();
-    let answering = nodes.iter().filter(|node| node.acknowledges());
-    groups_by_health(answering.flat_map(|node| node.scls()), uptos)
 }
 
 fn instance_status(cluster: &Cluster, instance: &Instance) -> InstanceStatus {
@@ -554,7 +540,7 @@ fn node_status(parts: &Parts, info: &NodeInfo, vdl: Lsn, uptos: &[Lsn]) -> NodeS
             complete_to,
         );
     }
-    let repairing = parts.repair.repairs(info.id)
+    let repairing = parts.repair.catch_ups.has(info.id)
         || parts.repair.rebuilds.is_hydrating(info.id)
         || !node.counts_for_quorum()
         || lag_of(complete_to) > LAG_MAX

@@ -3,7 +3,6 @@
 use std::sync::atomic::Ordering;
 
 use aurora_node::policy::{Compaction, slices};
-use aurora_os::io::throttle::Pace;
 use aurora_proto::Volume;
 use aurora_store::{Load, SharedWork};
 
@@ -16,18 +15,18 @@ const TURN_BYTES_MAX: u64 = 4 << 20;
 
 impl Maintenance {
     /// Spends `budget` in several slices, and flushes between them.
-    pub(super) fn rewrite_in_slices(&self, budget: u64, mut pace: Pace, state: &mut RoundState) {
+    pub(super) fn rewrite_in_slices(&self, budget: u64, state: &mut RoundState) {
         let nodes = self.storage.full();
         let reads = nodes.iter().map(|node| node.store.pages_read()).sum();
         drop(nodes);
-        let load = (state.load).measure(self.volume.vdl(), reads, state.last_round);
+        let load = (state.local.load).measure(self.volume.vdl(), reads, state.last_round);
         let slice_bytes = self.storage.options.background_bytes_per_s.div_ceil(SLICES);
         for (index, slice) in slices(budget.max(1), slice_bytes.max(1)).enumerate() {
             if index > 0 {
-                pace = self.pace(state);
-                pace.runs(|| self.storage.prepare_and_flush());
+                state.pace = self.pace(state);
+                state.pace.runs(|| self.storage.prepare_and_flush());
             }
-            if !pace.runs(|| self.rewrite(slice, load)) || self.storage.is_closed() {
+            if !state.pace.runs(|| self.rewrite(slice, load)) || self.storage.is_closed() {
                 break;
             }
         }

@@ -3,33 +3,28 @@
 //! ```text
 //!   WAL --flush--> delta layers --compact--> larger deltas, images --collect--> versions below the GC horizon deleted
 //! ```
-//! The thread works in *rounds*, each under the maintenance lock. The policies that both this thread and the storage
-//! servers follow are in `aurora_node::policy`.
+//! The thread works in *rounds*, each under the maintenance lock. A round is the same in every cluster, apart from how
+//! it learns of absent nodes, and from the upkeep that storage servers do themselves (`local_nodes`, `servers`).
 
 mod compaction;
 pub(crate) mod gc_horizon;
 mod linker;
+mod local_nodes;
 mod reclaim;
-mod remote;
 mod repack;
+mod servers;
 pub(crate) mod shrink;
-pub(crate) mod tail_trim;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
 use aurora_control::repair::Budget;
-use aurora_coordinator::TailTrim;
 use aurora_instance::instance::set::Instances;
-use aurora_node::policy::{FLUSH_AT_MEMORY_BYTES, LoadMeter, unhurried_scrub_budget};
-use aurora_node::{HistoryMeter, Idleness};
 use aurora_os::error::Error;
-use aurora_os::io::throttle::{Inflow, Pace};
+use aurora_os::io::throttle::Pace;
 use aurora_os::util::clock::{retention_clock_us, wall_us};
-use aurora_proto::{NodeId, NodeSet, Volume};
-use aurora_volume::remote::rebuild::Absences;
+use aurora_proto::NodeSet;
 use aurora_volume::storage::{Storage, TICK};
 use aurora_volume::volume::ClusterVolume;
 use parking_lot::Mutex;
@@ -37,9 +32,10 @@ use parking_lot::Mutex;
 use crate::backup::Backups;
 use crate::faults::Faults;
 use crate::maintenance::gc_horizon::SpaceShortage;
+use crate::maintenance::local_nodes::LocalState;
+use crate::maintenance::servers::ServersState;
 use crate::maintenance::shrink::CheckedGroups;
 use crate::repair::Repair;
-use crate::repair::corruption::REPAIR_TIME_MAX;
 use crate::timeline::Timeline;
 
 /// How often the GC horizon advances. Each advance is a CAS of the manifest. A short backtrack window shortens this
@@ -51,8 +47,8 @@ const GC_EVERY_LOW_SPACE: Duration = Duration::from_secs(1);
 const GC_EVERY_MIN: Duration = Duration::from_millis(200);
 /// How often the engine's housekeeping runs.
 const UPKEEP_EVERY: Duration = Duration::from_secs(5);
-/// How often the nodes' bytes are counted for the scrub. That opens every blob.
-const COUNT_EVERY: Duration = Duration::from_secs(300);
+/// The longest pause between two rounds of an idle cluster.
+const IDLE_PAUSE_MAX: Duration = Duration::from_secs(1);
 /// The time limit per round for freeing extents, because that competes with transactions for the commit lock.
 const SWEEP_MAX: Duration = Duration::from_millis(10);
 /// How long a commit's idempotency token is retained: one day.
@@ -82,33 +78,39 @@ struct RoundState {
     last_upkeep: Instant,
     /// Whether the engine's last housekeeping run hit its time limit with work left.
     has_more_to_sweep: bool,
-    idleness: Idleness,
     next_repack: Instant,
-    history: HistoryMeter,
-    inflow: Inflow,
-    load: LoadMeter,
+    /// The pace of background I/O.
+    pace: Pace,
     /// Records are piling up in memory, so this thread must get to the next flush quickly.
     is_backlogged: bool,
     started: Instant,
     /// The time from the start of the previous round to the start of this one.
     last_round: Duration,
-    scrub_next: usize,
-    /// The size of all nodes, and when it was counted.
-    stored_bytes: Option<(u64, Instant)>,
     repairs: Budget,
     /// The nodes that were unavailable in the previous round.
     unavailable: NodeSet,
     short: SpaceShortage,
     checked_groups: CheckedGroups,
-    tail_trim: TailTrim,
-    absences: Absences,
-    /// How many corrupt parts each storage server had repaired as of the previous round.
-    repaired: BTreeMap<NodeId, u64>,
-    /// Whether etcd was unreachable in the previous round.
-    is_etcd_down: bool,
-    lacks_manifest: bool,
-    /// Whether a round of a distributed cluster has looked at its nodes.
-    has_run: bool,
+    local: LocalState,
+    servers: ServersState,
+}
+
+impl RoundState {
+    /// What a rate limit has allowed since the previous round.
+    fn earned(&self, bytes_per_s: u64) -> u64 {
+        let elapsed = self.last_round.min(Duration::from_secs(1));
+        ((bytes_per_s as f64 * elapsed.as_secs_f64()) as u64).max(1)
+    }
+}
+
+/// The nodes that a round must do without.
+struct Absent {
+    /// Those whose data is gone.
+    lost: NodeSet,
+    /// Those whose zone may leave the quorum.
+    past_narrow_after: NodeSet,
+    /// Those whose copies should move away.
+    past_replace_after: NodeSet,
 }
 
 impl Maintenance {
@@ -138,39 +140,22 @@ impl Maintenance {
     /// The body of the maintenance thread.
     pub(crate) fn maintain(&self) {
         let now = Instant::now();
-        if self.storage.has_tails()
-            && let Ok(_work) = self.storage.lock_maintenance()
-        {
-            // Make the full copies persist the new VDL first. During the recovery, a log-only copy may have skipped a
-            // range of records before the full copies had persisted that VDL.
-            self.storage
-                .note_failure(self.storage.persist_vdl_on_full_copies());
-        }
         let mut state = RoundState {
             gc_advanced: now,
             space_checked: now,
             last_upkeep: now,
             has_more_to_sweep: false,
-            idleness: Idleness::default(),
             next_repack: now,
-            history: HistoryMeter::default(),
-            inflow: Inflow::new(now),
-            load: LoadMeter::default(),
+            pace: Pace::Unthrottled,
             is_backlogged: false,
             started: now,
             last_round: Duration::ZERO,
-            scrub_next: 0,
-            stored_bytes: None,
             repairs: Budget::default(),
             unavailable: NodeSet::EMPTY,
             short: SpaceShortage::default(),
             checked_groups: CheckedGroups::default(),
-            tail_trim: TailTrim::default(),
-            absences: Absences::default(),
-            repaired: BTreeMap::new(),
-            is_etcd_down: false,
-            lacks_manifest: false,
-            has_run: false,
+            local: LocalState::new(now),
+            servers: ServersState::default(),
         };
         self.storage.background.rounds.run(|| {
             if self.storage.is_closed() {
@@ -187,91 +172,103 @@ impl Maintenance {
         });
     }
 
-    /// Runs one round. Returns true if the next should follow at once, because copies are being hydrated.
+    /// The pause until the next round, if a distributed cluster is idle. The control thread ends it when work arrives.
+    fn idle_pause(&self, state: &RoundState) -> Option<Duration> {
+        let has_work = state.has_more_to_sweep
+            || self.instances.warmup.is_pending()
+            || !self.repair.backfills.is_empty();
+        // The GC horizon must keep up with a short backtrack window.
+        let pause = || (self.timeline.window() / 4).clamp(TICK, IDLE_PAUSE_MAX);
+        (self.storage.is_idle() && !has_work).then(pause)
+    }
+
+    /// Runs one round. Returns true if the next should follow at once, because copies are catching up.
     fn maintain_once(&self, state: &mut RoundState) -> bool {
-        if let Some(remote) = &self.storage.remote {
-            self.maintain_remote(remote, state);
-            return false;
-        }
-        state.last_round = state.started.elapsed();
-        let elapsed = state.last_round.min(Duration::from_secs(1));
-        state.started = Instant::now();
-        let earned =
-            |bytes_per_s: u64| ((bytes_per_s as f64 * elapsed.as_secs_f64()) as u64).max(1);
-        let budget = earned(self.storage.options.background_bytes_per_s);
-        // Grow the volume first: that is quick, and a commit may need the new protection group before a long round
-        // ends.
-        self.storage.note_failure(self.storage.grow_ahead());
-        self.storage.events.write();
+        let (storage, remote) = (&self.storage, self.storage.remote.as_deref());
+        state.last_round = std::mem::replace(&mut state.started, Instant::now()).elapsed();
+        storage.events.write();
         self.instances.resize_scan_cache();
-        self.instances.scans.redo.collect(&self.volume);
-        self.storage.find_lost();
-        let pace = self.pace(state);
-        pace.runs(|| self.storage.prepare_and_flush());
-        self.volume.flush_pending();
-        if self.storage.is_restoring() {
-            // The remaining steps would block on files that the lazy restore has not downloaded yet.
-            self.faults.resend();
-            return false;
-        }
-        self.timeline.check_clock();
-        self.repair.rebuild_lost(false);
-        self.storage.note_discarded();
-        let long_unavailable = self
-            .repair
-            .unavailable_for(self.storage.options.narrow_after);
-        let adjusted = self.repair.adjust_quorum(long_unavailable);
-        let rebalanced = adjusted.and_then(|()| self.repair.rebalance());
-        self.storage.note_failure(rebalanced);
-        let unavailable = self.volume.unavailable_nodes();
-        if std::mem::replace(&mut state.unavailable, unavailable) != unavailable {
-            // Reorder the repair queue, because group priorities may have changed and a repair's source may be back.
-            self.repair.reschedule();
-        }
-        let granted = state
-            .repairs
-            .grant(earned(self.storage.options.repair_bytes_per_s));
-        let repair_pace = match state.is_backlogged {
-            true => Pace::Unthrottled,
-            false => Pace::of_repairs(self.storage.options.repair_bytes_per_s, state.last_round),
+        let absent = match remote {
+            Some(_) if self.volume.failure().is_some() => return false,
+            Some(remote) => self.watch_servers(remote, &mut state.servers),
+            None if !self.flush_local_nodes(state) => return false,
+            None => Some(self.watch_local_nodes()),
         };
-        let repaired = repair_pace.runs(|| {
-            let repaired = self.repair.repair_some(granted);
-            repaired + self.repair.backfill_some(granted.saturating_sub(repaired))
-        });
-        state.repairs.spend(repaired);
+        // Without the manifest's store nothing is changed. An attempt would hold the manifest lock, which statements
+        // need, until it timed out.
+        let may_edit = absent.is_some();
+        storage.note_discarded();
+        if let Some(absent) = absent {
+            self.timeline.check_clock();
+            storage.note_failure(self.repair.adjust_quorum(absent.past_narrow_after));
+            storage.note_failure(
+                self.repair
+                    .rebalance(absent.lost, absent.past_replace_after),
+            );
+        }
+        storage.trim_tails(|| self.is_loading());
+        let (repaired, has_more) = self.fill_copies(state, may_edit);
         self.instances.warm_some();
-        self.repair.fetch_missing_blobs();
-        self.repair.gossip();
-        self.faults.resend();
-        self.release_tails(&mut state.tail_trim);
-        self.repair.repair_corruption(Some(REPAIR_TIME_MAX));
-        self.watch_space(state, true);
-        if state.last_upkeep.elapsed() >= UPKEEP_EVERY && !state.is_backlogged {
-            self.measure_history(&mut state.history);
+        let has_quorum = !self.volume.lacks_quorum();
+        self.watch_space(state, may_edit && has_quorum);
+        // After a copy has failed to answer, pause these checks, so that not every round waits for its timeout.
+        let unanswered = state.checked_groups.unanswered;
+        if may_edit && has_quorum && unanswered.is_none_or(|at| at.elapsed() >= UPKEEP_EVERY) {
+            storage.note_failure(self.release_groups(&mut state.checked_groups));
+        }
+        match remote {
+            Some(remote) => {
+                *self.history_share.lock() = remote.history_share(&self.volume);
+                remote.adopt(&storage.meta.lock().manifest);
+            }
+            None => self.tend_local_nodes(state, repaired),
         }
         if state.has_more_to_sweep || state.last_upkeep.elapsed() >= UPKEEP_EVERY {
             state.last_upkeep = Instant::now();
-            state.has_more_to_sweep = self.engine_upkeep();
+            state.has_more_to_sweep = !self.volume.lacks_quorum() && self.engine_upkeep();
         }
-        if state.idleness.begins(self.volume.vdl(), state.last_round) {
-            self.flush_for_space();
-        }
-        self.storage
-            .note_failure(self.release_groups(&mut state.checked_groups));
-        // Repairs take their bytes from the budget first, but compaction keeps at least half of it.
-        self.rewrite_in_slices(budget.saturating_sub(repaired).max(budget / 2), pace, state);
-        if repaired == 0 && !state.is_backlogged {
-            pace.runs(|| self.repack_some(&mut state.next_repack));
-        }
-        if repaired == 0 {
-            // Scrub only in rounds without repairs: filling a missing copy is more urgent than searching for
-            // corruption.
-            self.scrub(budget, state);
+        if may_edit && repaired == 0 && !state.is_backlogged {
+            state.pace.runs(|| self.repack_some(&mut state.next_repack));
         }
         // Run the next round at once after any repair, even one that overspent its budget. The budget grows with
         // elapsed time, so this round's duration may already cover the excess.
-        repaired > 0
+        repaired > 0 || has_more
+    }
+
+    /// Lets the copies in this process catch up, and advances the backfills. Returns the bytes that count against the
+    /// rate limit, and whether more records are on their way.
+    fn fill_copies(&self, state: &mut RoundState, may_backfill: bool) -> (u64, bool) {
+        let (repair, limit) = (&self.repair, self.storage.options.repair_bytes_per_s);
+        let unavailable = self.volume.unavailable_nodes();
+        if std::mem::replace(&mut state.unavailable, unavailable) != unavailable {
+            // The source of a failed repair may be back.
+            repair.catch_ups.end_back_offs();
+        }
+        repair.fetch_missing_blobs();
+        let (has_more, gossiped) = repair.gossip();
+        self.storage.note_failure(gossiped);
+        self.faults.resend();
+        let granted = state.repairs.grant(state.earned(limit));
+        let pace = match state.is_backlogged {
+            true => Pace::Unthrottled,
+            false => Pace::of_repairs(limit, state.last_round),
+        };
+        let repaired = pace.runs(|| {
+            let (moved, hydrated) = repair.hydrate(granted);
+            self.storage.note_failure(hydrated);
+            match may_backfill {
+                true => moved + repair.backfill_some(granted.saturating_sub(moved)),
+                false => moved,
+            }
+        });
+        state.repairs.spend(repaired);
+        (repaired, has_more)
+    }
+
+    /// Whether a bulk load may be under way.
+    fn is_loading(&self) -> bool {
+        let is_loading = self.instances.serve(|engine| Ok(engine.is_loading()));
+        is_loading.unwrap_or(true)
     }
 
     /// Resizes the disk cache to the free disk space. If `may_collect`, also advances the GC horizon when that is due.
@@ -287,49 +284,6 @@ impl Maintenance {
             state.gc_advanced = Instant::now();
             self.storage
                 .note_failure(self.advance_gc_horizon(&mut state.short));
-        }
-    }
-
-    /// Chooses the pace of background I/O: throttled, unless records would pile up or the work falls behind its budget.
-    fn pace(&self, state: &mut RoundState) -> Pace {
-        let bytes = self
-            .storage
-            .live_nodes()
-            .iter()
-            .map(|node| node.store.unflushed_bytes())
-            .max();
-        let bytes = bytes.unwrap_or(0);
-        state.is_backlogged =
-            state.inflow.is_high(bytes, Instant::now()) || bytes >= 2 * FLUSH_AT_MEMORY_BYTES;
-        match state.is_backlogged {
-            true => Pace::Unthrottled,
-            false => Pace::within(
-                self.storage.options.background_bytes_per_s,
-                state.last_round,
-            ),
-        }
-    }
-
-    fn scrub(&self, mut budget: u64, state: &mut RoundState) {
-        let mut nodes = self.storage.live_nodes();
-        nodes.retain(|node| !node.reach.is_hung());
-        let Some(node) = nodes.get(state.scrub_next % nodes.len().max(1)) else {
-            return;
-        };
-        if state.load.load().is_heavy() {
-            let count = || nodes.iter().map(|node| node.store.used_bytes()).sum();
-            (state.stored_bytes).take_if(|(_, counted)| counted.elapsed() >= COUNT_EVERY);
-            let (stored, _) =
-                *(state.stored_bytes).get_or_insert_with(|| (count(), Instant::now()));
-            budget = unhurried_scrub_budget(budget, stored, state.last_round);
-        }
-        match node.corruption.lock().scrub(&node.store, budget) {
-            Ok(report) => {
-                self.scrubbed_bytes
-                    .fetch_add(report.bytes, Ordering::Relaxed);
-                state.scrub_next += usize::from(report.finished);
-            }
-            Err(error) => self.storage.background.note(error),
         }
     }
 
@@ -394,24 +348,7 @@ impl Maintenance {
 mod tests {
     use std::time::Duration;
 
-    use aurora_page::Lsn;
-    use aurora_redo::PgId;
-
     use crate::{Cluster, OpenOptions};
-
-    /// The GC horizon belongs to the whole volume, so the last record of an idle group may be far below it.
-    #[test]
-    fn a_copy_is_filled_also_in_a_group_that_ends_below_the_floor() {
-        let cluster = Cluster::open(OpenOptions::memory()).unwrap();
-        let parts = cluster.parts();
-        let _work = parts.storage.lock_maintenance().unwrap();
-        let (group, node) = (PgId(0), parts.storage.live_nodes().swap_remove(5));
-        let complete = parts.volume.pgcl(group);
-        let job = parts
-            .repair
-            .whole_group(&node, group, Lsn(complete.0 + 1000));
-        assert_eq!(job.map(|job| (job.upto, job.pages)), Some((complete, true)));
-    }
 
     /// Waiting under the maintenance lock would deadlock with a second crash of the writer, which needs that lock.
     #[test]

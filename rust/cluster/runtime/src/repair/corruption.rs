@@ -4,22 +4,21 @@
 //! If no suitable peer answers for several passes, the manifest stops counting on the node for abandoned timelines, so
 //! that any complete peer may answer.
 
-use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use aurora_node::{CorruptPart, CorruptionRepair, Obstacle, RepairStep, ToNode, Wanted};
+use aurora_node::{CorruptPart, CorruptionRepair, Obstacle, RepairStep, Wanted};
 use aurora_os::error::{Error, Result};
 use aurora_proto::NodeSet;
 use aurora_redo::BlobId;
 use aurora_store::{ImmutableFile, NodeStore, StoreError};
 use aurora_volume::link::blob_transfer::{BlobCopyError, copy_blob};
+use aurora_volume::link::local_network::{Conversation, LocalNetwork, Undelivered};
 use aurora_volume::node::Node;
 
 use crate::repair::Repair;
-use crate::repair::exchange::Exchange;
 
 /// The time that one maintenance round spends on a node's corruption. Nothing is flushed meanwhile, and unflushed
 /// records slow the repair down.
@@ -51,14 +50,14 @@ impl Repair {
     }
 
     fn run_pass(&self, node: &Node, repair: &mut CorruptionRepair, limit: Duration) -> Result<()> {
-        let (begun, mut checked, mut fetched) = (Instant::now(), BTreeSet::new(), None);
+        let (begun, mut talk, mut fetched) = (Instant::now(), Conversation::default(), None);
         while let Some(part) = repair.next_part(&node.store) {
             let previous = fetched.take();
             if previous.is_none() {
                 self.report_corruption(&node.info.path, &part);
             }
-            let (manifest, exchange) = (self.storage.manifest(), self.exchange());
-            let device = exchange.reach(node.id())?.1;
+            let (manifest, network) = (self.storage.manifest(), self.network());
+            let device = network.reach(node.id())?.1;
             // Wait until the node has installed the manifest's epoch. A read-only open is exempt, because it installs
             // none.
             if !node.with_state(|it| it.follows(&manifest)) && self.storage.read_only.is_none() {
@@ -77,7 +76,7 @@ impl Repair {
                     Some(self.no_source())
                 }
                 Some(RepairStep::Fetch(wanted, peers)) => {
-                    let outcome = self.fetch(&exchange, node, (wanted, peers), &mut checked);
+                    let outcome = self.fetch(&network, node, (wanted, peers), &mut talk);
                     outcome.map(|()| fetched = Some(wanted)).err()
                 }
             };
@@ -133,19 +132,28 @@ impl Repair {
     /// Tries the permitted peers in turn, until one has supplied the data.
     fn fetch(
         &self,
-        exchange: &Exchange,
+        network: &LocalNetwork,
         node: &Node,
         (wanted, permitted): (Wanted, NodeSet),
-        checked: &mut BTreeSet<BlobId>,
+        talk: &mut Conversation,
     ) -> Result<(), Failure> {
-        let (mut peers, mut failure) = (self.storage.peers(node), None);
+        let (id, mut peers, mut failure) = (node.id(), self.storage.peers(node), None);
         peers.retain(|peer| permitted.contains(peer.id()));
-        sort_sources(&mut peers);
+        // The smallest peer has the least garbage to copy.
+        peers.sort_by_cached_key(|it| (!it.store.damage().is_empty(), it.store.used_bytes()));
         for peer in &peers {
-            match fetch_from(exchange, (peer, node), wanted, checked) {
+            talk.send(id, peer.id(), wanted.request(id));
+            let fetched = network.step(talk).and_then(|()| {
+                // A peer that is behind does not answer.
+                let is_served = matches!(wanted, Wanted::Blob(_)) || talk.next_message().is_some();
+                network.finish(talk).map(|()| is_served)
+            });
+            failure = match fetched {
                 Ok(true) => return Ok(()),
-                outcome => failure = outcome.err().or(failure),
-            }
+                Ok(false) => failure,
+                Err(Undelivered { node, error }) if node == id => Some((Obstacle::Disk, error)),
+                Err(Undelivered { error, .. }) => Some((Obstacle::Peers, error)),
+            };
         }
         Err(failure.unwrap_or_else(|| self.no_source()))
     }
@@ -224,46 +232,6 @@ impl Repair {
             self.faults.request_resend();
         }
     }
-}
-
-/// Orders peers as sources of pages. Peers with known corruption come last. Otherwise the smallest comes first, because
-/// it has the least garbage to copy.
-pub(crate) fn sort_sources(peers: &mut [Arc<Node>]) {
-    peers.sort_by_cached_key(|peer| {
-        let is_damaged = !peer.store.damage().is_empty();
-        (is_damaged, peer.store.used_bytes())
-    });
-}
-
-/// Copies data from one peer to the node. Returns false if the peer is behind or has no copy.
-///
-/// A corrupt blob may be the reason why a page is unreadable, so the blobs of the pages are verified too, unless they
-/// are `checked` already.
-fn fetch_from(
-    exchange: &Exchange,
-    (peer, node): (&Node, &Node),
-    wanted: Wanted,
-    checked: &mut BTreeSet<BlobId>,
-) -> Result<bool, Failure> {
-    let copy = |blob| match copy_blob(&peer.store, &node.store, blob, exchange.epoch) {
-        Ok(_) => Ok(true),
-        Err(BlobCopyError::Source(error)) => Err((Obstacle::Peers, Error::from(error))),
-        Err(BlobCopyError::Target(error)) => Err((Obstacle::Disk, Error::from(error))),
-    };
-    let (asker, request) = match wanted {
-        Wanted::Blob(blob) => return copy(blob),
-        Wanted::Pages(request) => (node.id(), request),
-    };
-    let fetched = exchange.fetch(peer.id(), ToNode::WantPages { asker, request });
-    let Some(part) = fetched.map_err(|error| (Obstacle::Peers, error))? else {
-        return Ok(false);
-    };
-    for blob in &part.blobs() - checked {
-        copy(blob)?;
-        checked.insert(blob);
-    }
-    let delivered = exchange.deliver(asker, part, &|_| Ok(()));
-    delivered.map(|_| true).map_err(|it| (Obstacle::Disk, it))
 }
 
 fn checked_blob(store: &NodeStore, blob: BlobId) -> Result<ImmutableFile, StoreError> {

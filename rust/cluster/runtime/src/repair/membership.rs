@@ -3,7 +3,6 @@
 
 use aurora_coordinator::{Change, MemberChange, Members, Outcome};
 use aurora_os::error::{Error, Result};
-use aurora_page::Lsn;
 use aurora_proto::{Manifest, Membership, NodeId};
 use aurora_redo::PgId;
 use aurora_volume::meta::manifest_store::Meta;
@@ -51,7 +50,7 @@ impl Repair {
     }
 
     pub(crate) fn drop_copy(&self, pg: PgId, node: NodeId) {
-        self.forget_job(node, pg);
+        self.catch_ups.forget(|of, on| (of, on) == (pg, node));
         if let Some(node) = self.volume.node(node) {
             node.with_state(|state| state.leave(pg));
         }
@@ -59,20 +58,7 @@ impl Repair {
 
     /// Whether a node is available and has every durable record of a group.
     pub(crate) fn has_all(&self, pg: PgId, node: NodeId) -> bool {
-        if let Some(remote) = &self.storage.remote {
-            // Compare with the group's durable LSN of a recent heartbeat. Under a steady load, a node that is slower
-            // than the quorum never has the very last commit.
-            let upto = self
-                .volume
-                .pgcl(pg)
-                .min(remote.recent_pgcl(pg).unwrap_or(Lsn::MAX));
-            return !self.volume.unavailable_nodes().contains(node)
-                && remote.has_upto(pg, node, upto);
-        }
-        let node = self.volume.node(node).filter(|node| node.acknowledges());
-        node.is_some_and(|node| {
-            !self.rebuilds.is_hydrating(node.id()) && node.has_upto(pg, self.volume.pgcl(pg))
-        })
+        !self.rebuilds.is_hydrating(node) && self.storage.link.has_all(pg, node)
     }
 }
 

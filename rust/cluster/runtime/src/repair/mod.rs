@@ -8,50 +8,41 @@ mod backfill;
 pub(crate) mod corruption;
 pub(crate) mod degraded_quorum;
 pub(crate) mod empty_node;
-pub(crate) mod exchange;
 pub(crate) mod gossip;
 pub(crate) mod hung_nodes;
-pub(crate) mod hydrate;
 mod membership;
 pub(crate) mod node_admin;
 pub(crate) mod node_rebuild;
 pub(crate) mod rebalance;
-pub(crate) mod scheduler;
 mod set_aside;
-pub(crate) mod verify;
 mod wal;
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::time::Instant;
 
-use aurora_coordinator::{MemberChange, RepairQueue};
+use aurora_coordinator::MemberChange;
 use aurora_os::error::Result;
-use aurora_proto::{Job, NodeId};
-use aurora_redo::PgId;
+use aurora_proto::Job;
 use aurora_volume::storage::Storage;
 use aurora_volume::volume::ClusterVolume;
 use parking_lot::Mutex;
 
 use crate::faults::Faults;
 use crate::repair::backfill::Backfills;
+use crate::repair::gossip::CatchUps;
 use crate::repair::hung_nodes::HungNodes;
-use crate::repair::hydrate::Progress;
 use crate::repair::node_rebuild::Rebuilds;
 use crate::repair::rebalance::Rebalancer;
 use crate::repair::wal::WalFaults;
 
-/// The repair queue, and the state of rebuilds and rebalancing.
+/// The state of repairs, rebuilds and rebalancing.
 pub(crate) struct Repair {
     storage: Arc<Storage>,
     volume: Arc<ClusterVolume>,
     faults: Arc<Faults>,
-    /// The queued repairs. Changed only under the maintenance lock.
-    jobs: Mutex<RepairQueue<Progress>>,
-    /// The zero point of the repair queue's clock.
-    began: Instant,
     /// The running membership change, if any. Lock the manifest before this.
     membership_change: Mutex<Option<MemberChange>>,
+    pub(crate) catch_ups: CatchUps,
     pub(crate) rebuilds: Rebuilds,
     pub(crate) backfills: Backfills,
     wal_faults: WalFaults,
@@ -68,8 +59,7 @@ impl Repair {
             volume: storage.volume.clone(),
             storage,
             faults,
-            jobs: Mutex::new(RepairQueue::new(jobs)),
-            began: Instant::now(),
+            catch_ups: CatchUps::new(&jobs),
             membership_change: Mutex::default(),
             rebuilds: Rebuilds::default(),
             backfills: Backfills::default(),
@@ -81,58 +71,23 @@ impl Repair {
         }
     }
 
-    /// The number of queued repairs.
-    pub(crate) fn pending(&self) -> usize {
-        self.jobs.lock().tasks().len()
-    }
-
-    /// Reorders the queue and ends every back-off, after the set of responsive nodes has changed.
-    pub(crate) fn reschedule(&self) {
-        self.queue(Vec::new());
-        self.jobs.lock().end_back_offs();
-    }
-
-    /// Empties the queue after a change of timeline. Gossip then finds out again what each copy lacks.
-    pub(crate) fn forget_jobs(&self) {
-        self.jobs.lock().retain(|_| false);
-    }
-
-    /// Whether any copy of a node has a queued repair.
-    pub(crate) fn repairs(&self, node: NodeId) -> bool {
-        self.jobs.lock().tasks().any(|task| task.job.to == node)
-    }
-
-    /// Whether a node's copy of one group has a queued repair.
-    pub(crate) fn repairs_group(&self, node: NodeId, pg: PgId) -> bool {
-        self.jobs.lock().has(pg, node)
-    }
-
-    /// Drops the repairs of a node that was replaced or removed.
-    pub(crate) fn forget_jobs_of(&self, node: NodeId) {
-        self.jobs.lock().retain(|job| job.to != node);
-    }
-
-    /// Drops the repair of one copy, so that a later copy of that group on the node starts from the beginning.
-    pub(crate) fn forget_job(&self, node: NodeId, pg: PgId) {
-        self.jobs
-            .lock()
-            .retain(|job| (job.to, job.pg) != (node, pg));
-    }
-
     /// Does every repair that is pending, now and in the calling thread.
     pub(crate) fn repair_all(&self) -> Result<()> {
         self.storage.check_restored("a repair")?;
         let _work = self.storage.lock_maintenance()?;
         self.storage.find_lost();
-        let mut filled = Ok(());
-        // Three rounds: catch up the surviving nodes, rebuild the lost ones, and record that they are complete.
+        // Catch up the surviving nodes, then rebuild the lost ones and fill them. A move takes a round to begin, and
+        // another to end.
+        self.fetch_missing_blobs();
+        let mut filled = self.catch_up_all();
         for _ in 0..3 {
-            self.fetch_missing_blobs();
-            self.gossip();
-            self.rebuild_lost(true);
-            self.storage.note_failure(self.rebalance());
-            filled = self.repair_pending();
             self.storage.check_open()?;
+            self.fetch_missing_blobs();
+            self.rebuild_lost(true);
+            let away = self.unavailable_for(self.storage.options.replace_after);
+            let rebalanced = self.rebalance(self.volume.permanently_lost(), away);
+            self.storage.note_failure(rebalanced);
+            filled = self.catch_up_all();
         }
         // Corruption is repaired even if a hydration has failed.
         self.repair_corruption(None);

@@ -235,7 +235,7 @@ impl Repair {
         self.volume.remove_node(id);
         self.volume.set_tails(tails);
         self.rebuilds.forget(id);
-        self.forget_jobs_of(id);
+        self.catch_ups.forget(|_, node| node == id);
         self.storage
             .events
             .note("node removed", &info.path, None, None);

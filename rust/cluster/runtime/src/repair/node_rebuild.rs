@@ -1,5 +1,5 @@
-//! Rebuilds lost nodes of an embedded cluster while it is open. It drives [`rebuild`], and then has the repair queue
-//! fill the new nodes.
+//! Rebuilds lost nodes of an embedded cluster while it is open. It drives [`rebuild`], and watches gossip fill the
+//! new nodes.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -95,11 +95,6 @@ impl Rebuilds {
     /// Whether a node has been recreated and is not complete yet.
     pub(crate) fn is_hydrating(&self, node: NodeId) -> bool {
         self.with_hydration(node, |_| ()).is_some()
-    }
-
-    /// Whether a recreated node still lacks pages.
-    pub(crate) fn lacks_pages(&self, node: NodeId) -> bool {
-        self.with_hydration(node, |filling| filling.upto.is_none()) == Some(true)
     }
 
     /// Forgets a node that was removed from the cluster.
@@ -329,7 +324,7 @@ impl Repair {
         let id = node.id();
         self.volume.replace(node);
         // Drop the previous incarnation's repairs, whose progress does not apply to the empty node.
-        self.forget_jobs_of(id);
+        self.catch_ups.forget(|_, node| node == id);
         // Resend the in-flight batches, which went to the previous incarnation, and reapply its injected faults.
         self.faults.request_resend();
         self.faults.apply_faults();
@@ -390,12 +385,8 @@ impl Repair {
             // The node is unavailable. If it was lost again, the next maintenance round records that.
             return;
         };
-        if self.repairs(id) {
-            return;
-        }
-        let jobs = self.jobs_for(&node);
-        if !jobs.is_empty() {
-            self.queue(jobs);
+        let is_empty = |(pg, scl): (PgId, Lsn)| scl.is_none() && !self.volume.pgcl(pg).is_none();
+        if self.catch_ups.has(id) || node.scls().into_iter().any(is_empty) {
             return;
         }
         let vdl = self.volume.vdl();

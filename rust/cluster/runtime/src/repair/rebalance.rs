@@ -10,30 +10,19 @@ use aurora_control::displaced::displaced_groups;
 use aurora_control::moves::{Availability, Mover, Step};
 use aurora_coordinator::Change;
 use aurora_os::error::Result;
-use aurora_proto::{Manifest, Membership, NodeId, NodeSet, VolumeState};
+use aurora_proto::{Manifest, NodeId, NodeSet, VolumeState};
 use parking_lot::Mutex;
 
 use crate::repair::Repair;
-
-type Absent<'a> = &'a dyn Fn() -> (NodeSet, NodeSet);
 
 /// The planned moves.
 #[derive(Default)]
 pub(crate) struct Rebalancer(Mutex<Mover>);
 
 impl Repair {
-    /// Begins and ends moves. The caller holds the maintenance lock, so the timeline cannot change.
-    pub(crate) fn rebalance(&self) -> Result<()> {
-        self.rebalance_around(&|| {
-            (
-                self.volume.permanently_lost(),
-                self.unavailable_for(self.storage.options.replace_after),
-            )
-        })
-    }
-
-    /// Like [`Repair::rebalance`]. `absent` returns the lost nodes, and the nodes whose copies should move away.
-    pub(crate) fn rebalance_around(&self, absent: Absent<'_>) -> Result<()> {
+    /// Begins and ends moves, around the nodes that are `lost`. The copies on those that are `away` move elsewhere. The
+    /// caller holds the maintenance lock, so the timeline cannot change.
+    pub(crate) fn rebalance(&self, lost: NodeSet, away: NodeSet) -> Result<()> {
         if self.volume.failure().is_some() {
             return Ok(());
         }
@@ -42,9 +31,8 @@ impl Repair {
         if meta.manifest.state != VolumeState::Open || !meta.manifest.is_spread() {
             return Ok(());
         }
-        self.fill_move_targets(&meta.manifest);
         let plan = |manifest: &Manifest| {
-            let steps = self.next_steps(manifest, absent());
+            let steps = self.next_steps(manifest, (lost, away));
             (!steps.is_empty()).then_some(Change::Moves(steps))
         };
         self.change_membership(&mut meta, |it| matches!(it, Change::Moves(_)), plan)
@@ -111,24 +99,11 @@ impl Repair {
         }
         steps
     }
-
-    /// Queues the hydration of the targets of moves.
-    fn fill_move_targets(&self, manifest: &Manifest) {
-        let moves = manifest.pgs.iter().flat_map(Membership::moves);
-        let targets: NodeSet = moves.map(|(_, to)| to).collect();
-        for id in targets {
-            let node = self.volume.node(id).filter(|node| node.acknowledges());
-            let mut jobs = node.map_or_else(Vec::new, |node| self.jobs_for(&node));
-            jobs.retain(|job| !self.repairs_group(id, job.pg));
-            if !jobs.is_empty() {
-                self.queue(jobs);
-            }
-        }
-    }
 }
 
 #[cfg(test)]
 mod tests {
+    use aurora_proto::Membership;
     use aurora_redo::PgId;
     use aurora_volume::meta::layout::NodePlacement;
     use aurora_volume::node::Node;
@@ -155,11 +130,14 @@ mod tests {
         meta.advance(next.with_draining(NodeSet::one(id))).unwrap();
         drop(meta);
         loop {
-            parts.repair.rebalance().unwrap();
+            parts
+                .repair
+                .rebalance(NodeSet::EMPTY, NodeSet::EMPTY)
+                .unwrap();
             if is_done(parts.storage.manifest().membership(GROUP).unwrap()) {
                 return;
             }
-            parts.repair.repair_some(u64::MAX);
+            parts.repair.catch_up_all().unwrap();
         }
     }
 
@@ -218,9 +196,9 @@ mod tests {
             parts.storage.live_nodes().swap_remove(5),
         );
         begin_again(parts, &node);
-        parts.repair.queue(parts.repair.jobs_for(&node));
-        assert!(parts.repair.repairs_group(node.id(), GROUP));
+        parts.repair.gossip().1.unwrap();
+        assert!(parts.repair.catch_ups.has(node.id()));
         begin_again(parts, &node);
-        assert!(!parts.repair.repairs_group(node.id(), GROUP));
+        assert!(!parts.repair.catch_ups.has(node.id()));
     }
 }

@@ -4,16 +4,15 @@
 use std::sync::Arc;
 
 use aurora_coordinator::{Opener, Send};
-use aurora_node::{Out, ToInstance, ToNode};
+use aurora_node::{ToInstance, ToNode};
 use aurora_os::error::{Error, Result};
 use aurora_page::Lsn;
 use aurora_proto::{Job, Manifest, NodeId, NodeSet, Plan, Refuse};
 use aurora_store::{LogEntry, StoreError};
+use aurora_volume::link::local_network::{Conversation, LocalNetwork};
 use aurora_volume::node::Node;
 use aurora_volume::volume::log_device::Device;
 use aurora_volume::volume::messages::answers;
-
-use crate::repair::exchange::Exchange;
 
 /// The maximum number of source nodes for a job. A *job* fetches the records that one copy lacks, and each attempt
 /// tries the next source.
@@ -150,7 +149,7 @@ impl Recovering<'_> {
 }
 
 /// Runs the plan's jobs until the volume may open. The remaining jobs run concurrently with the writer.
-pub(super) fn replicate(opener: &mut Opener, exchange: &Exchange) -> Result<()> {
+pub(super) fn replicate(opener: &mut Opener, network: &LocalNetwork, tails: NodeSet) -> Result<()> {
     let is_ready = |opener: &Opener| opener.plan().is_some_and(Plan::ready);
     let (mut fruitless, mut retries, mut failed) = (0, 0_usize, None);
     while !is_ready(opener) {
@@ -161,16 +160,16 @@ pub(super) fn replicate(opener: &mut Opener, exchange: &Exchange) -> Result<()> 
         fruitless += 1;
         let mut sends = Vec::new();
         opener.tick(0, &mut sends).map_err(Error::corrupt)?;
-        for (_, message) in sends {
+        for (first, message) in sends {
             let (ToNode::Give { job, .. } | ToNode::Replicate { job, .. }) = message else {
                 continue;
             };
-            let scl = || exchange.reach(job.to).ok()?.0.scl(job.pg);
+            let scl = || network.reach(job.to).ok()?.0.scl(job.pg);
             let before = scl();
-            if let Err(error) = run_job(opener, exchange, &job, message) {
+            if let Err(error) = run_job(opener, network, &job, (first, message)) {
                 // Prefer to report a full copy's error. A log-only copy depends on the full ones, so its error is only
                 // a consequence.
-                if failed.is_none() || !exchange.tails.contains(job.to) {
+                if failed.is_none() || !tails.contains(job.to) {
                     failed = Some(error);
                 }
                 retries += 1;
@@ -193,24 +192,15 @@ pub(super) fn replicate(opener: &mut Opener, exchange: &Exchange) -> Result<()> 
 }
 
 /// Passes the messages of a job between its two nodes, until the target asks for no more.
-fn run_job(opener: &mut Opener, exchange: &Exchange, job: &Job, first: ToNode) -> Result<()> {
-    let mut next = Some(first);
-    while let Some(message) = next {
-        if let ToNode::Give { .. } = message {
-            next = exchange.fetch(job.from, message)?;
-            continue;
-        }
-        let missing = exchange.missing_blobs(job.to, &message)?;
-        if !missing.is_empty() {
-            exchange.copy_blobs((job.from, job.to), &missing)?;
-        }
-        let mut outs = exchange.deliver(job.to, message, &|_| Ok(()))?;
-        next = Out::take_for_peer(&mut outs);
-        outs.extend((exchange.reach(job.to)?.0).with_state(|state| state.take_answers()));
-        for (_, answer) in answers(outs) {
-            if let ToInstance::Ack(ack) = answer {
-                opener.on_ack(&ack);
-            }
+fn run_job(opener: &mut Opener, network: &LocalNetwork, job: &Job, first: Send) -> Result<()> {
+    let mut conversation = Conversation::default();
+    conversation.send(job.from, first.0, first.1);
+    network.finish(&mut conversation).map_err(|it| it.error)?;
+    let held_back = (network.reach(job.to)?.0).with_state(|state| state.take_answers());
+    let replies = conversation.replies.into_iter().map(|it| it.message);
+    for answer in replies.chain(answers(held_back).map(|(_, answer)| answer)) {
+        if let ToInstance::Ack(ack) = answer {
+            opener.on_ack(&ack);
         }
     }
     Ok(())

@@ -23,6 +23,7 @@ use aurora_proto::{
     Copy, Manifest, MetaStore, NodeInfo, NodeSet, Plan, Recovery, RecoveryError, Replacement,
 };
 use aurora_store::{LogEntry, NodeIdentity, NodeStore, StoreError};
+use aurora_volume::link::local_network::LocalNetwork;
 use aurora_volume::meta::manifest_store::{DirMetaStore, ManifestStore};
 use aurora_volume::meta::{clean_shutdown, layout, mounts};
 use aurora_volume::node::Node;
@@ -32,7 +33,6 @@ use aurora_volume::storage::{discarded, stale_copy};
 use aurora_volume::volume::log_device::{device_of, join_hosts};
 
 use crate::repair::empty_node::{create_empty_node, probe_node};
-use crate::repair::exchange::Exchange;
 use crate::startup::absent;
 use crate::startup::fence::{Recovering, replicate};
 use crate::startup::loss::{
@@ -126,7 +126,7 @@ pub(crate) fn recover(
         .filter(|node| device_of(&devices, node.id()).is_none())
         .for_each(|node| _ = node.mark_lost("its WAL is missing"));
     join_hosts(&nodes, &devices);
-    let exchange = Exchange::new(&recovering, nodes.clone().into(), devices.clone().into());
+    let network = LocalNetwork::new(&recovering, nodes.clone().into(), devices.clone().into());
     let rebuilt: NodeSet = replace.iter().map(|made| made.with.id).collect();
     let refused = |error| refused(&recovering, ids(&nodes).difference(rebuilt), error);
     let mut opener = Opener::new(&recovering, &replace, Patience::default(), 0).map_err(refused)?;
@@ -158,7 +158,7 @@ pub(crate) fn recover(
             ..Opened::new(site, meta, recovering, writer, nodes, devices)
         });
     }
-    replicate(&mut opener, &exchange)?;
+    replicate(&mut opener, &network, recovering.tails())?;
     let plan = opener.stop_waiting().map_err(refused)?;
     let jobs = plan.open_jobs().copied().collect();
     let mut opened = plan.opened().map_err(Error::corrupt)?;

@@ -142,7 +142,7 @@ impl Timeline {
         };
         let mut next = edited
             .map_err(edit_error)?
-            .with_complete(branching.complete());
+            .with_complete(self.storage.link.complete_nodes());
         let complete_nodes = self.complete_nodes_of(manifest, &timeline_ref);
         if let (TimelineRef::Abandoned(past), []) = (&timeline_ref, &complete_nodes[..]) {
             return Err(self

@@ -114,24 +114,6 @@ impl Branching<'_> {
         &self.meta.manifest
     }
 
-    /// The nodes whose copies hold all of the current timeline, each with its incarnation.
-    pub(crate) fn complete(&self) -> Vec<(NodeId, u64)> {
-        let volume = &self.timeline.volume;
-        if let Some(remote) = &self.timeline.storage.remote {
-            return remote.complete(volume);
-        }
-        let has_all = |node: &&Arc<Node>| {
-            // Lock order: `tail` takes the writer's lock, so call it before `has_upto` locks the node's protocol state.
-            let is_complete = |pg: &PgId| node.has_upto(*pg, volume.tail(*pg));
-            node.has_log() && node.groups().iter().all(is_complete)
-        };
-        let nodes = volume.nodes();
-        let complete = nodes.iter().filter(has_all);
-        complete
-            .map(|node| (node.id(), node.info.incarnation))
-            .collect()
-    }
-
     /// Writes the manifest `next` and switches the volume to its timeline. The caller derives `next` from
     /// [`Branching::manifest`], with a new epoch and a timeline that continues after `at`. When returning to a timeline
     /// that an earlier backtrack abandoned, `complete_nodes` lists the nodes that hold all its records up to `at`.
@@ -362,7 +344,7 @@ impl Branching<'_> {
                     .mark_lost(node, "writing its state panicked"),
             }
         }
-        timeline.repair.forget_jobs();
+        timeline.repair.catch_ups.forget(|_, _| true);
         timeline.storage.background.wake();
         timeline.volume.check()
     }

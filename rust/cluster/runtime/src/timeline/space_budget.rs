@@ -132,7 +132,7 @@ impl Timeline {
             false => self.storage.disk.free_bytes(dir).ok(),
         };
         let mut space = BTreeMap::new();
-        for (machine, usage) in self.storage.link.disk_usage(free) {
+        for (machine, usage) in self.storage.link.disk_usage(&free) {
             let disk = space.entry((machine, usage.device)).or_insert(DiskSpace {
                 // Treat unknown free space as unlimited.
                 free: usage.free.unwrap_or(u64::MAX),

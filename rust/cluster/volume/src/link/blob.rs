@@ -10,7 +10,7 @@ use aurora_redo::{BlobId, PgId};
 use aurora_store::{BlobLayout, BlobPart, BlobWriter, StoreError};
 use bytes::Bytes;
 
-use crate::link::{NodeLink, Nodes};
+use crate::link::NodeLink;
 use crate::node::Node;
 
 /// A blob that is being stored.
@@ -113,18 +113,6 @@ impl NodeLink {
         }
     }
 
-    /// Removes blobs that no record refers to, or ever will. Returns whether every node has done so.
-    pub(crate) fn discard_blobs(&self, blobs: &[BlobId]) -> bool {
-        if let Nodes::Remote(remote) = &self.nodes {
-            return remote.discard_blobs(blobs);
-        }
-        let mut is_done = true;
-        for node in self.volume.nodes().iter().filter(|node| node.is_alive()) {
-            is_done &= node.is_readable() && node.store.discard_blobs(blobs).is_ok();
-        }
-        is_done
-    }
-
     /// Appends compressed (sealed) pages to a blob. Returns the blob's id once all of it is durable on a write quorum,
     /// because only then may a log record refer to it. A copy that missed the blob fetches it from its peers before it
     /// accepts such a record.
@@ -138,7 +126,7 @@ impl NodeLink {
         if storing.is_aborted {
             return Ok(None);
         }
-        if let Nodes::Remote(remote) = &self.nodes {
+        if let Some(remote) = self.servers() {
             storing.unsent.extend(sealed);
             if let Some(LastPart { courier, .. }) = last {
                 let pages = std::mem::take(&mut storing.unsent);

@@ -10,9 +10,9 @@ use aurora_proto::Volume;
 use aurora_redo::{History, PgId};
 use aurora_store::{ColumnChoice, ScanPage, Scanned};
 
+use crate::link::NodeLink;
 use crate::link::pace::{NodeLatencies, RoundRobin};
 use crate::link::read_pool::{Batch, PageRead};
-use crate::link::{NodeLink, Nodes};
 use crate::node::Node;
 use crate::remote::Remote;
 use crate::volume::{ClusterVolume, group_of};
@@ -79,10 +79,9 @@ impl ScanReads {
         turn: RoundRobin<'_>,
         check_cancelled: &dyn Fn() -> Result<()>,
     ) -> Result<Vec<NodePage>> {
-        let helpers = match &self.link.nodes {
-            Nodes::Local(local) => &local.read_pool,
-            Nodes::Remote(remote) => return self.remote_pages(remote, pages),
-        };
+        if let Some(remote) = self.link.servers() {
+            return self.remote_pages(remote, pages);
+        }
         let (mut read, mut missing) = (Vec::new(), pages.to_vec());
         while let Some(next) = missing.first() {
             let node_index = self.choose_node(turn);
@@ -97,7 +96,7 @@ impl ScanReads {
                 let should_abandon = |waited| {
                     check_cancelled().map(|()| self.paces.should_abandon(node_index, waited, turn))
                 };
-                let (received, is_finished) = helpers.read(batch, should_abandon)?;
+                let (received, is_finished) = self.link.read_pool.read(batch, should_abandon)?;
                 for PageRead { found, took } in received {
                     let pages = found.pages();
                     self.paces.note(node_index, pages.len(), took);

@@ -76,6 +76,7 @@ impl Device {
             checks_files: false,
             ..HostConfig::of(manifest, PART_BYTES.load(Ordering::Relaxed))
         });
+        host.checks_refills = true;
         host.log = Some(log.clone());
         Device {
             log: RwLock::new(log),

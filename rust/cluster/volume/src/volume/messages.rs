@@ -9,22 +9,26 @@ use crate::node::Node;
 use crate::volume::log_device::Device;
 
 impl Device {
-    /// Delivers a message to a node. `on_stored` runs once the message's pages are stored, before the copy counts them
-    /// as received.
+    /// Delivers a message to a node, and makes its effects durable.
     ///
     /// # Errors
     /// The node's failure. An ignored message is not an error.
-    pub fn request(
-        &self,
-        node: &Node,
-        message: ToNode,
-        on_stored: &dyn Fn(&ToNode) -> Result<()>,
-    ) -> Result<Vec<Out>> {
+    pub(crate) fn request(&self, node: &Node, message: ToNode) -> Result<Vec<Out>> {
+        if matches!(message, ToNode::Settle { .. } | ToNode::Release { .. }) {
+            drop(self.io_unless_stalled()?);
+        }
         let io = may_log(&message).then(|| self.io_for(node)).transpose()?;
+        let has_logged = io.is_some();
         let mut outs = self.handle(io, [(node.id(), message)])?;
         if let Some(message) = Out::take_again(&mut outs) {
-            on_stored(&message)?;
-            return self.request(node, message, on_stored);
+            return self.request(node, message);
+        }
+        if has_logged {
+            node.write_owed_states()?;
+            // Writes to the open files of a node succeed even after its directory was removed.
+            if !node.is_alive() {
+                return Err(Error::corrupt(format!("{} is gone", node.id())));
+            }
         }
         let check = |out| match out {
             Out::Failed(error) => Err(Error::from(error)),
@@ -90,7 +94,10 @@ fn may_log(message: &ToNode) -> bool {
         ToNode::Hydrate { pages, .. } => pages.is_stored && pages.next().is_none(),
         message => matches!(
             message,
-            ToNode::Answer(..) | ToNode::Replicate { .. } | ToNode::Skip { .. }
+            ToNode::Answer(..)
+                | ToNode::Compared { .. }
+                | ToNode::Replicate { .. }
+                | ToNode::Skip { .. }
         ),
     }
 }

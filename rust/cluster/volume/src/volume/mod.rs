@@ -342,7 +342,7 @@ impl ClusterVolume {
     }
 
     /// Whether these nodes are a write quorum of a group.
-    pub(crate) fn is_write_quorum(&self, pg: PgId, nodes: NodeSet) -> bool {
+    pub fn is_write_quorum(&self, pg: PgId, nodes: NodeSet) -> bool {
         self.writer
             .lock()
             .membership(pg)

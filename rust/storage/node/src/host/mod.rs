@@ -30,6 +30,7 @@ use aurora_proto::{Manifest, NodeId, NodeSet};
 use aurora_redo::{History, PgId};
 use aurora_store::WalSet;
 
+use crate::comparison::ForEach;
 use crate::host::log::Pending;
 use crate::message::{Caller, Out, ToInstance, ToNode};
 use crate::node::Node;
@@ -94,9 +95,10 @@ pub struct Host {
     pub tails: NodeSet,
     /// The timelines that are kept, the present one first. Transfers of pages leave out what none of them needs.
     pub kept: Vec<Arc<History>>,
-    /// Whether gossip refills an empty copy with pages, and has a second peer confirm all pages that arrive. A driver
-    /// that can read every node compares the pages itself.
+    /// Whether gossip refills an empty copy with pages, and has a second peer confirm all pages that arrive.
     pub checks_refills: bool,
+    /// Builds the pages that are compared. By default it takes them one by one.
+    pub for_each: ForEach,
     config: HostConfig,
     pending: Pending,
 }
@@ -111,6 +113,7 @@ impl Host {
             config,
             kept: Vec::new(),
             checks_refills: false,
+            for_each: |count, work| (0..count).for_each(work),
             pending: Pending::default(),
         }
     }
@@ -120,6 +123,7 @@ impl Host {
         *self = Host {
             tails: self.tails,
             checks_refills: self.checks_refills,
+            for_each: self.for_each,
             ..Host::new(self.config)
         };
     }

@@ -17,6 +17,8 @@ pub(super) struct Source {
     pub(super) state: CopyState,
     /// No recovery needs the links of the records up to here.
     settled: Lsn,
+    /// The copy has every record up to here, and knows that they are durable.
+    durable: Lsn,
     config: HostConfig,
     /// Empty unless the host knows all timelines that are kept.
     kept: Vec<Arc<History>>,
@@ -41,7 +43,9 @@ impl Host {
         let is_known = self.kept.first() == Some(&state.history);
         // A copy that was just filled with pages has heard of no VDL.
         let branch = state.history.first_new_lsn().prev();
+        let durable = copy.last_upto(state.vdl_hint).unwrap_or(state.vdl_hint);
         let source = Source {
+            durable: durable.min(state.scl),
             settled: (copy.oldest_tracked_lsn().map_or(Lsn::MAX, Lsn::prev)).max(branch),
             store: self.nodes.get(&id)?.store.clone()?,
             kept: if is_known {
@@ -194,6 +198,7 @@ impl Source {
         let pages = Pages {
             resume: resume.filter(|page| *page != first),
             exports: Arc::new(exports),
+            complete_to: self.durable,
             ..Pages::default()
         };
         Ok((pages, records))

@@ -35,7 +35,7 @@ enum Part {
 
 impl Host {
     /// What a copy can tell its peers. A copy that is being recovered tells nothing.
-    pub(super) fn summary(&self, id: NodeId, pg: PgId) -> Option<Summary> {
+    pub fn summary(&self, id: NodeId, pg: PgId) -> Option<Summary> {
         let copy = self.nodes.get(&id)?.copies.get(&pg)?;
         (copy.is_open()).then(|| gossip::summary(copy, self.records_from(id, pg)))
     }
@@ -109,7 +109,9 @@ impl Host {
         match self.take_part((id, from), (source, &ask), gap, part, outs) {
             Part::Done => return None,
             Part::Unstored => {
-                let (at, resume) = (gap.upto, pages.as_ref()?.resume);
+                // The GC horizon may pass the end of the range, and nothing could be compared as of that.
+                let at = gap.upto.max(pages.as_ref()?.complete_to);
+                let resume = pages.as_ref()?.resume;
                 let again = move |pages| ToNode::Hydrate {
                     source,
                     answer,

@@ -27,10 +27,11 @@ impl Host {
     pub(super) fn with_digest(&self, id: NodeId, part: PartId, import: Task) -> Option<Task> {
         let store = self.nodes.get(&id)?.store.clone()?;
         let history = Arc::clone(&self.copy_of(id, part.pg, part.epoch)?.state().history);
+        let for_each = self.for_each;
         Some(Box::new(move || {
             let mut outs = import();
             if let Some(Out::Again(ToNode::Hydrate { pages, .. })) = outs.last_mut() {
-                match PartDigest::of(&store, part, &pages.exports, &history) {
+                match PartDigest::of(&store, part, &pages.exports, &history, for_each) {
                     Ok(digest) => pages.digest = digest.map(Arc::new),
                     Err(error) => return vec![Out::Unreadable(error)],
                 }
@@ -72,7 +73,7 @@ impl Host {
         };
         check.held.take_if(|it| {
             let lacks_witness = it.unsuitable >= DROP_AFTER;
-            scl >= it.digest.part.at || lacks_witness && it.dispute.is_none()
+            scl >= it.answer.complete_to || lacks_witness && it.dispute.is_none()
         });
         let Some(held) = &mut check.held else {
             return false;
@@ -101,8 +102,9 @@ impl Host {
         if !copy.is_open() || copy.scl() < part.at || self.tails.contains(witness) {
             return None;
         }
+        let for_each = self.for_each;
         self.reading_for((at, asker), copy, move |own| {
-            let mismatch = digest.mismatch(&own.store, &own.state.history);
+            let mismatch = digest.mismatch(&own.store, &own.state.history, for_each);
             let can_judge = match dispute {
                 Some(Mismatch::Page(page, at)) => {
                     own.store.materialise(page, at, &own.state.history).is_ok()
@@ -154,7 +156,7 @@ impl Host {
                 ..Export::default()
             }]),
             is_stored: true,
-            digest: None,
+            ..Pages::default()
         };
         // Garbage collection may have run while the part was held.
         self.has_blobs(at, None, (part.pg, &answer.batch.records, &[]), outs)

@@ -1,41 +1,39 @@
-//! The maintenance round of a distributed cluster. The nodes flush, compact and fill their copies themselves.
+//! The steps of a round that watch the storage servers and etcd, and replace servers.
 
+use std::collections::BTreeMap;
 use std::slice::from_ref;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
 
 use aurora_coordinator::{Rebuilder, rebuild};
 use aurora_os::error::{Error, Result};
-use aurora_proto::{NodeInfo, NodeSet};
+use aurora_proto::{NodeId, NodeInfo, NodeSet};
 use aurora_volume::remote::Remote;
 use aurora_volume::remote::placement::Spare;
-use aurora_volume::remote::rebuild::NodeChange;
-use aurora_volume::storage::TICK;
+use aurora_volume::remote::rebuild::{Absences, NodeChange};
 use aurora_volume::telemetry::events::PLANNED;
 
-use crate::maintenance::{Maintenance, RoundState, UPKEEP_EVERY};
+use crate::maintenance::{Absent, Maintenance};
 
-/// The longest pause between two rounds of an idle cluster.
-const IDLE_PAUSE_MAX: Duration = Duration::from_secs(1);
+/// What those steps keep between rounds.
+#[derive(Default)]
+pub(super) struct ServersState {
+    absences: Absences,
+    /// How many corrupt parts each storage server had repaired as of the previous round.
+    repaired: BTreeMap<NodeId, u64>,
+    /// Whether etcd was unreachable in the previous round.
+    is_etcd_down: bool,
+    lacks_manifest: bool,
+    /// Whether a round has looked at the nodes.
+    has_run: bool,
+}
 
 impl Maintenance {
-    /// The pause until the next round, if a distributed cluster is idle. The control thread ends it when work arrives.
-    pub(super) fn idle_pause(&self, state: &RoundState) -> Option<Duration> {
-        let has_work = state.has_more_to_sweep
-            || self.instances.warmup.is_pending()
-            || !self.repair.backfills.is_empty();
-        // The GC horizon must keep up with a short backtrack window.
-        let pause = || (self.timeline.window() / 4).clamp(TICK, IDLE_PAUSE_MAX);
-        (self.storage.is_idle() && !has_work).then(pause)
-    }
-
-    pub(super) fn maintain_remote(&self, remote: &Remote, state: &mut RoundState) {
-        self.storage.events.write();
-        self.instances.resize_scan_cache();
-        self.instances.warm_some();
-        if self.volume.failure().is_some() {
-            return;
-        }
+    /// Reports what has changed, and replaces a server if that is due. `None` while the manifest cannot be changed.
+    pub(super) fn watch_servers(
+        &self,
+        remote: &Remote,
+        state: &mut ServersState,
+    ) -> Option<Absent> {
         let (left, back) = state.absences.update(self.volume.unavailable_nodes());
         let events = &self.storage.events;
         for node in left {
@@ -50,10 +48,6 @@ impl Maintenance {
         }
         state.has_run = true;
         self.report_repairs(remote, state);
-        self.storage.note_discarded();
-        if self.storage.has_tails() {
-            remote.trim_tails(&self.volume, self.is_loading());
-        }
         let is_etcd_down = !remote.is_etcd_reachable();
         if std::mem::replace(&mut state.is_etcd_down, is_etcd_down) != is_etcd_down {
             let what = if is_etcd_down {
@@ -63,56 +57,26 @@ impl Maintenance {
             };
             self.storage.events.note(what, &remote.url(), None, None);
         }
-        let is_etcd_down = self.report_manifest(remote, state) || is_etcd_down;
-        // Skip manifest changes while etcd is unavailable. They would hold the manifest lock, which statements need,
-        // until the request timed out.
-        if !is_etcd_down {
-            self.storage.note_failure(self.storage.grow_ahead());
-            self.storage.note_failure(self.change_nodes(remote, state));
+        if self.report_manifest(remote, state) || is_etcd_down {
+            return None;
+        }
+        self.storage.note_failure(self.storage.grow_ahead());
+        self.storage.note_failure(self.change_nodes(remote, state));
+        let (absences, options) = (&state.absences, &self.storage.options);
+        Some(Absent {
+            lost: remote.wiped(),
             // With more than six nodes, never exclude a zone from the quorum. That would block the moves of copies to
             // other nodes, which the zone may need in order to recover.
-            let is_spread = self.storage.meta.lock().manifest.is_spread();
-            let long_unavailable = state.absences.at_least(self.storage.options.narrow_after);
-            let long_unavailable = if is_spread {
-                NodeSet::EMPTY
-            } else {
-                long_unavailable
-            };
-            self.storage
-                .note_failure(self.repair.adjust_quorum(long_unavailable));
-            let absent = || {
-                (
-                    remote.wiped(),
-                    state.absences.at_least(self.storage.options.replace_after),
-                )
-            };
-            self.storage
-                .note_failure(self.repair.rebalance_around(&absent));
-            let earned = self.storage.options.repair_bytes_per_s as f64 * TICK.as_secs_f64();
-            let granted = state.repairs.grant((earned as u64).max(1));
-            state.repairs.spend(self.repair.backfill_some(granted));
-            self.repack_some(&mut state.next_repack);
-            self.timeline.check_clock();
-        }
-        let may_collect = !is_etcd_down && !self.volume.lacks_quorum();
-        self.watch_space(state, may_collect);
-        // After a server has failed to answer, pause these checks, so that not every round waits for its timeout.
-        if may_collect
-            && (state.checked_groups.unanswered).is_none_or(|at| at.elapsed() >= UPKEEP_EVERY)
-        {
-            self.storage
-                .note_failure(self.release_groups(&mut state.checked_groups));
-        }
-        *self.history_share.lock() = remote.history_share(&self.volume);
-        remote.adopt(&self.storage.meta.lock().manifest);
-        if state.has_more_to_sweep || state.last_upkeep.elapsed() >= UPKEEP_EVERY {
-            state.last_upkeep = Instant::now();
-            state.has_more_to_sweep = !self.volume.lacks_quorum() && self.engine_upkeep();
-        }
+            past_narrow_after: match self.storage.meta.lock().manifest.is_spread() {
+                true => NodeSet::EMPTY,
+                false => absences.at_least(options.narrow_after),
+            },
+            past_replace_after: absences.at_least(options.replace_after),
+        })
     }
 
     /// Records an event when the manifest disappears from etcd or reappears. Returns whether it is missing.
-    fn report_manifest(&self, remote: &Remote, state: &mut RoundState) -> bool {
+    fn report_manifest(&self, remote: &Remote, state: &mut ServersState) -> bool {
         let fault = remote.manifest_fault();
         let is_lost = fault.is_some();
         if std::mem::replace(&mut state.lacks_manifest, is_lost) != is_lost {
@@ -127,7 +91,7 @@ impl Maintenance {
     }
 
     /// Records the corruption that nodes have repaired since this writer first heard from them.
-    fn report_repairs(&self, remote: &Remote, state: &mut RoundState) {
+    fn report_repairs(&self, remote: &Remote, state: &mut ServersState) {
         for (node, repaired) in remote.repaired_parts() {
             let known = state.repaired.insert(node, repaired).unwrap_or(repaired);
             for _ in known..repaired {
@@ -138,7 +102,7 @@ impl Maintenance {
         }
     }
 
-    fn change_nodes(&self, remote: &Remote, state: &RoundState) -> Result<()> {
+    fn change_nodes(&self, remote: &Remote, state: &ServersState) -> Result<()> {
         let (manifest, options) = (self.storage.manifest(), &self.storage.options);
         let volume = (&*self.volume, &manifest);
         if remote.needs_recovery(volume, &state.absences, options) {
