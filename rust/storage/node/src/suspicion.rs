@@ -82,15 +82,64 @@ impl Node {
         let has_skipped = is_unheard && cut.ends.iter().any(has_more);
         let highest = self.copies.values().map(Copy::highest_on_disk).max();
         let highest = self.timeline().floor(highest.unwrap_or_default());
-        let is_certain = has_skipped || self.vdl_hint() > cut.at;
+        // After a backtrack, a fence brings the new timeline before it is installed. A hint from the abandoned one proves
+        // nothing.
+        let hints = self.copies.values().map(|copy| copy.state().vdl_hint);
+        let durable = self.timeline().floor(hints.max().unwrap_or_default());
+        let is_certain = has_skipped || durable > cut.at;
         // The next interval begins one window above the cut, or above the start of an interval without commits.
         let is_reused = highest.0 > cut.at.max(first.prev()).0.saturating_add(manifest.window);
         (is_certain || is_unheard && highest > cut.at).then(|| SuspectedLoss {
             cut: cut.at,
             first,
-            newest: highest.max(self.vdl_hint()),
+            newest: highest.max(durable),
             is_certain,
             conflicts: has_skipped || is_reused,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use aurora_page::PageId;
+    use aurora_proto::{Cut, NodeId, NodeSet};
+    use aurora_store::MemDisk;
+
+    use super::*;
+    use crate::message::{Caller, ToNode};
+    use crate::testing::{commit_to, host, manifest, sync};
+
+    /// The writer dies after it has stored a backtrack, and a node is absent from the next recovery. Every other node
+    /// reported that acknowledged commits were lost.
+    #[test]
+    fn commits_that_a_backtrack_has_abandoned_are_no_loss() {
+        let (id, at) = (NodeId(0), Lsn(2));
+        let mut host = host(id, &MemDisk::new());
+        (1..=5).for_each(|lsn| commit_to(&mut host, id, lsn, PageId(lsn)));
+        let recovering = manifest().backtracked(at, Lsn(5), 0).unwrap().recovering();
+        let loss_after = |host: &crate::Host, mut opened: Manifest| {
+            opened.record_cut(Cut {
+                first: opened.history.first_new_lsn(),
+                at,
+                possibly_ahead: NodeSet::EMPTY,
+                ends: Vec::new(),
+            });
+            host.nodes[&id].suspected_loss(&opened)
+        };
+        assert!(
+            loss_after(&host, manifest()).is_some_and(|it| it.is_certain),
+            "without a backtrack"
+        );
+        let fence = ToNode::Fence {
+            pg: PgId(0),
+            epoch: recovering.epoch,
+            history: recovering.history.clone().into(),
+            incarnation: 2,
+            recalled: Lsn::NONE,
+        };
+        host.handle(id, Caller::default(), fence);
+        sync(&mut host);
+        assert_eq!(host.nodes[&id].timeline(), &recovering.history);
+        assert_eq!(loss_after(&host, recovering), None);
     }
 }
