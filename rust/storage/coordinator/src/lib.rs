@@ -7,6 +7,7 @@
 //!
 //! | Module | Role |
 //! |---|---|
+//! | `clean_shutdown` | the VDL at which the last writer closed the volume |
 //! | `manifest_writer` | compare-and-swap of the manifest when answers are lost [4] |
 //! | `manifest_recovery` | rebuilding a lost manifest from the nodes' copies |
 //! | `group` | what a copy that is far behind needs, and who can give it |
@@ -19,9 +20,11 @@
 //! | `rebuild` | putting empty nodes in the place of lost ones |
 //! | `repairs` | the queue of such repairs |
 //! | `tails` | what log-only copies may drop or skip |
+//! | `servers` | nodes on storage servers: their reports, heartbeats, spares and recovery |
 
 #![forbid(unsafe_code)]
 
+pub mod clean_shutdown;
 mod group;
 mod manifest_recovery;
 mod manifest_writer;
@@ -32,6 +35,7 @@ mod reads;
 mod rebuild;
 mod repairs;
 mod roster;
+pub mod servers;
 mod tails;
 #[cfg(test)]
 mod testing;

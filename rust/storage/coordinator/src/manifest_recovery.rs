@@ -19,6 +19,8 @@ use aurora_node::wire::Identity;
 use aurora_page::inject_bug;
 use aurora_proto::{Manifest, NodeId, NodeSet};
 
+use crate::clean_shutdown;
+
 /// The epochs and versions that are left out, because a node that is away or an old process may have used them.
 const EPOCH_GAP: u64 = 1_000;
 const VERSION_GAP: u64 = 1_000_000;
@@ -141,8 +143,14 @@ fn rebuild(
         return Err(Doubt::Outdated { epoch, node });
     }
     let seen = witnesses.iter().map(|it| it.seen_version);
+    let mut manifest = copy.rebuilt(epoch, seen.fold(copy.version, u64::max) + VERSION_GAP);
+    // A recovery would trust a stale record of a clean shutdown. Earlier releases did not clear it when the next writer
+    // opened the volume.
+    if clean_shutdown::closed_at(&manifest) < Some(manifest.history.first_new_lsn()) {
+        clean_shutdown::forget(&mut manifest);
+    }
     Ok(Rebuilt {
-        manifest: copy.rebuilt(epoch, seen.fold(copy.version, u64::max) + VERSION_GAP),
+        manifest,
         copy_epoch: copy.epoch,
         absent,
     })

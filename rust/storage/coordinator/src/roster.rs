@@ -46,6 +46,50 @@ impl Roster {
         }
     }
 
+    /// The same for storage servers. Even one without copies needs the epoch, or it would never delete the data of its
+    /// former copies.
+    pub fn of_servers(manifest: Manifest) -> Roster {
+        Roster {
+            uninstalled: manifest.nodes.iter().map(|info| info.id).collect(),
+            ..Roster::new(manifest)
+        }
+    }
+
+    /// Takes a later manifest of its epoch, whose new nodes need that epoch. Returns whether it is one.
+    pub fn adopt(&mut self, manifest: &Manifest) -> bool {
+        let is_later =
+            self.manifest.epoch == manifest.epoch && self.manifest.version < manifest.version;
+        if is_later {
+            let new = (manifest.nodes.iter()).filter(|info| !self.manifest.nodes.contains(info));
+            self.uninstalled = self.uninstalled.union(new.map(|info| info.id).collect());
+            self.manifest = manifest.clone();
+        }
+        is_later
+    }
+
+    /// The nodes that do not count now, if these are `serving`.
+    pub fn unavailable(&self, serving: NodeSet) -> NodeSet {
+        let all = self.manifest.nodes.iter().map(|info| info.id);
+        all.filter(|id| !serving.contains(*id) || self.is_retired(*id))
+            .collect()
+    }
+
+    /// The nodes that had all records of an abandoned timeline, if every group has such a full copy that is available.
+    pub fn holders_of(&self, history: &History, unavailable: NodeSet) -> Option<NodeSet> {
+        let manifest = &self.manifest;
+        let past = manifest
+            .abandoned
+            .iter()
+            .find(|past| past.history == *history)?;
+        let had_all = |id: &NodeId| {
+            (manifest.node(*id)).is_some_and(|it| past.complete.contains(&(*id, it.incarnation)))
+        };
+        let holders: NodeSet = manifest.members().iter().filter(had_all).collect();
+        let available = holders.difference(unavailable.union(manifest.tails()));
+        let is_covered = (manifest.pgs.iter()).all(|pg| available.iter().any(|id| pg.holds(id)));
+        is_covered.then_some(holders)
+    }
+
     /// The sender of a request that goes out now.
     pub fn caller(&self, instance: u64) -> Caller {
         let stamp = self.stamp;

@@ -37,15 +37,32 @@ const STORE: &str = "store";
 const SEED: &str = "seed";
 const STOPPED: &str = "stopped";
 const VOLUME_BYTES_MAX: u64 = 64 << 20;
-/// The size of one message from node to node. Reading it delays the sender's acknowledgements.
-const PART_BYTES: u64 = 4 << 20;
 
-/// A disk that has failed must take this much before it is used again. It is the size of a WAL file.
-const PROBE_BYTES: u64 = 16 << 20;
 /// A file is longer than the pages in it, by its headers and checksums.
 const PROBE_MARGIN_BYTES: u64 = 1 << 20;
 
 const MARKS_KEY: &str = "node.marks";
+
+/// The sizes that a storage server works with. The simulator makes them small, so that short runs cross them.
+#[derive(Clone, Copy, Debug)]
+pub struct Sizes {
+    /// The files of its WAL. A disk that has failed must take one before it is used again.
+    pub wal: LogConfig,
+    /// The size of one message from node to node. Reading it delays the sender's acknowledgements.
+    pub part_bytes: u64,
+    /// A sync flushes once this much is unflushed. Upkeep flushes much earlier, unless it has fallen behind.
+    pub flush_bytes: u64,
+}
+
+impl Default for Sizes {
+    fn default() -> Sizes {
+        Sizes {
+            wal: LogConfig::default(),
+            part_bytes: 4 << 20,
+            flush_bytes: 128 << 20,
+        }
+    }
+}
 
 /// How far a node has come. Whatever is behind these has lost something.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -102,6 +119,7 @@ pub struct Directory {
     disk: Arc<dyn Disk>,
     path: PathBuf,
     keys: Option<Arc<dyn Unlock>>,
+    pub(crate) sizes: Sizes,
 }
 
 impl Directory {
@@ -113,8 +131,18 @@ impl Directory {
 
     /// A directory on a disk.
     pub fn new(disk: Arc<dyn Disk>, path: PathBuf) -> Directory {
-        let keys = None;
-        Directory { disk, path, keys }
+        let (keys, sizes) = (None, Sizes::default());
+        Directory {
+            disk,
+            path,
+            keys,
+            sizes,
+        }
+    }
+
+    /// The same directory, with other sizes.
+    pub fn with_sizes(self, sizes: Sizes) -> Directory {
+        Directory { sizes, ..self }
     }
 
     /// The same directory, with the keys of its server.
@@ -141,6 +169,11 @@ impl Directory {
     /// The folder of its node's page store.
     pub fn store_path(&self) -> PathBuf {
         self.path.join(STORE)
+    }
+
+    /// The folder of its WAL.
+    pub fn wal_path(&self) -> PathBuf {
+        self.path.join(WAL)
     }
 
     /// What its node's store keeps of the log, and the space that is left.
@@ -219,7 +252,7 @@ impl Directory {
         };
         Ok(Found::Node(
             identity,
-            host(&manifest, wal.set, node).into(),
+            self.host(&manifest, wal.set, node).into(),
             marks,
         ))
     }
@@ -246,7 +279,11 @@ impl Directory {
     /// Whether the disk takes writes, one of `needed_bytes` among them. It writes that much, because the free space
     /// does not show a quota. No other thread may write the marks meanwhile.
     pub fn is_writable(&self, needed_bytes: u64) -> bool {
-        let bytes = PROBE_BYTES.max(needed_bytes + PROBE_MARGIN_BYTES);
+        let bytes = self
+            .sizes
+            .wal
+            .file_bytes
+            .max(needed_bytes + PROBE_MARGIN_BYTES);
         // A probe that cannot fit would take the last bytes from other users of the disk.
         if (self.free_bytes()).is_some_and(|free| free < bytes) {
             return false;
@@ -296,7 +333,7 @@ impl Directory {
         let mut node = Node::new(identity.node, Some(store.into()));
         node.begin_empty(manifest)?;
         self.write_volume(manifest).map_err(io_error(&self.path))?;
-        Ok(host(manifest, wal, node))
+        Ok(self.host(manifest, wal, node))
     }
 
     /// Durably writes a piece of a file that [`Directory::adopt`] will use.
@@ -336,7 +373,7 @@ impl Directory {
         let mut node = Node::new(identity.node, Some(store.into()));
         node.restore(&[])?;
         self.write_volume(&manifest).map_err(io_error(&self.path))?;
-        Ok(host(&manifest, wal, node))
+        Ok(self.host(&manifest, wal, node))
     }
 
     /// Erases the directory's node. A crash on the way leaves the directory blank.
@@ -379,23 +416,23 @@ impl Directory {
         WalLayout {
             disk: self.disk.clone(),
             places: vec![WalLocation {
-                dir: self.path.join(WAL),
+                dir: self.wal_path(),
                 blocks: NodeSet::one(id),
-                config: LogConfig::default(),
+                config: self.sizes.wal,
             }],
             // Blocks of another cluster do not pass the checksums.
             salt: manifest.cluster.0 as u64,
             submit: write_sequentially,
         }
     }
-}
 
-fn host(manifest: &Manifest, wal: WalSet, node: Node) -> Host {
-    let mut host = Host::new(HostConfig::of(manifest, PART_BYTES));
-    (host.log, host.tails) = (Some(Arc::new(wal)), manifest.tails());
-    host.checks_refills = true;
-    host.insert(node);
-    host
+    fn host(&self, manifest: &Manifest, wal: WalSet, node: Node) -> Host {
+        let mut host = Host::new(HostConfig::of(manifest, self.sizes.part_bytes));
+        (host.log, host.tails) = (Some(Arc::new(wal)), manifest.tails());
+        host.checks_refills = true;
+        host.insert(node);
+        host
+    }
 }
 
 fn stored(identity: Identity) -> NodeIdentity {

@@ -11,8 +11,8 @@
 //! ```
 //!
 //! The crate has no clock, threads, sockets or randomness, and its only I/O goes through a
-//! [`Disk`](aurora_store::Disk). `aurora-net` drives a [`StorageServer`], the simulator a [`NodeServer`], and an
-//! embedded cluster a [`Host`]. Any message may be lost, repeated or delayed: senders repeat what is not answered.
+//! [`Disk`](aurora_store::Disk). `aurora-net` drives a [`StorageServer`], an embedded cluster a [`Host`], and the
+//! simulator both. Any message may be lost, repeated or delayed: senders repeat what is not answered.
 //!
 //! A module imports only from those listed before it.
 //!
@@ -63,7 +63,7 @@ pub mod wire;
 pub use aurora_store::CommitPoint;
 pub use comparison::{ForEach, Mismatch, PartDigest, PartId};
 pub use corruption::{CorruptPart, CorruptionRepair, Obstacle, RepairRound, RepairStep, Wanted};
-pub use directory::{Directory, Found, Marks, Seed, Unlock};
+pub use directory::{Directory, Found, Marks, Seed, Sizes, Unlock};
 pub use host::blobs::reference;
 pub use host::log::Group;
 pub use host::patch::NextPatch;

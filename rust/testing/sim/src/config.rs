@@ -45,18 +45,19 @@ pub enum Scenario {
     ZoneWals,
     /// Shared mode: several processes send their locks and commits to one sequencer, which fails over.
     Shared,
-    /// `Wide` with storage servers. Each server deletes the copies that its possibly stale manifest says have moved
-    /// away, and writers query the servers for epochs and commits.
+    /// `Wide` on storage servers, whose writers also query them for epochs and commits.
     Servers,
-    /// Page-level. Six machines lose power together, and one zone loses the ends of its WALs.
+    /// Page-level. Six storage servers lose power together, and one zone loses the ends of its WALs.
     Outages,
-    /// `Pages` or `Wide`, where the manifest is occasionally lost and rebuilt from the nodes.
+    /// `Pages` or `Wide` on storage servers, where the manifest is occasionally lost and rebuilt from the nodes.
     LostManifest,
     /// One of the scenarios that have a client workload, chosen by the seed. The write buffer is so small that most
     /// transactions spill their changes to temporary files.
     Spilled,
     /// `Shared` with the small write buffer of `Spilled`.
     SpilledShared,
+    /// `Tails`, `WideTails`, `Together` or a `Database` on storage servers, chosen by the seed.
+    Served,
 }
 
 impl Scenario {
@@ -86,6 +87,7 @@ impl Scenario {
             Scenario::LostManifest,
             Scenario::Spilled,
             Scenario::SpilledShared,
+            Scenario::Served,
         ])
     }
 
@@ -169,8 +171,8 @@ pub struct Config {
     pub seed: u64,
     /// The scenario that the caller asked for. Use this one, not `kind`, to replay the run.
     pub requested: Scenario,
-    /// The scenario that actually runs. It equals `requested`, except for `Spilled` and `SpilledShared`, which run
-    /// another scenario with a small write buffer.
+    /// The scenario that actually runs. It equals `requested`, except for `Spilled`, `SpilledShared` and `Served`,
+    /// which vary another scenario.
     pub kind: Scenario,
     /// The number of storage nodes. They are spread over three zones.
     pub nodes: u16,
@@ -185,6 +187,8 @@ pub struct Config {
     /// The number of machines, each with one disk and one WAL. The nodes are spread over them. A single machine models
     /// an embedded cluster.
     pub machines: usize,
+    /// Whether each machine is a storage server. Otherwise its nodes share a WAL, as in an embedded cluster.
+    pub servers: bool,
     /// The page size in bytes.
     pub page_bytes: usize,
     /// The number of pages per segment.
@@ -240,6 +244,7 @@ impl Config {
             across_zones: false,
             checks_refills: true,
             machines: *rng.pick(&[1, 3, 6, 6]),
+            servers: false,
             page_bytes: *rng.pick(&[1024, 2048]),
             segment_pages: rng.between(2, 6),
             segments: rng.between(1, 3),
@@ -306,13 +311,22 @@ impl Config {
                 return Config::of(seed, bases[seed as usize % bases.len()]).spilling(kind);
             }
             Scenario::SpilledShared => return Config::of(seed, Scenario::Shared).spilling(kind),
+            Scenario::Served => {
+                let workload = Workload::ALL[seed as usize / 4 % Workload::ALL.len()];
+                let bases = [
+                    Scenario::Tails,
+                    Scenario::WideTails,
+                    Scenario::Together,
+                    Scenario::Database(workload),
+                ];
+                return Config {
+                    requested: kind,
+                    ..Config::of(seed, bases[seed as usize % 4]).on_servers()
+                };
+            }
             Scenario::ZoneWals => Config {
                 machines: 1,
                 fault_interval_us: 20_000,
-                ..Config::draw(seed)
-            },
-            Scenario::Outages => Config {
-                machines: 6,
                 ..Config::draw(seed)
             },
             Scenario::Shared => Config {
@@ -332,9 +346,11 @@ impl Config {
                 ..Config::draw(seed)
             },
             Scenario::Database(workload) => Config::database(seed, workload),
-            Scenario::Wide | Scenario::Servers => Config::draw(seed).spread(),
-            Scenario::LostManifest if seed % 3 == 2 => Config::draw(seed).spread(),
-            Scenario::Pages | Scenario::LostManifest => Config::draw(seed),
+            Scenario::Pages => Config::draw(seed),
+            Scenario::Wide => Config::draw(seed).spread(),
+            Scenario::Servers => Config::draw(seed).spread().on_servers(),
+            Scenario::LostManifest if seed % 3 == 2 => Config::draw(seed).spread().on_servers(),
+            Scenario::Outages | Scenario::LostManifest => Config::draw(seed).on_servers(),
             Scenario::WideTails => Config::of(seed, Scenario::Tails).spread(),
             Scenario::Together => Config::database(seed, Workload::Replicas).spread(),
             Scenario::Managed => Config {
@@ -386,6 +402,15 @@ impl Config {
         Config {
             requested,
             spill_bytes,
+            ..self
+        }
+    }
+
+    /// Gives each node a storage server.
+    fn on_servers(self) -> Config {
+        Config {
+            servers: true,
+            machines: self.nodes.into(),
             ..self
         }
     }

@@ -237,6 +237,26 @@ fn groups_move_and_nothing_is_lost() {
     );
 }
 
+/// Databases and log-only copies on storage servers, whose lost nodes are rebuilt while the writer runs.
+#[test]
+fn storage_servers_lose_no_commit() {
+    let rebuilt = |report: &Report| {
+        report
+            .occurred
+            .get(&Occurrence::NodeRebuilt)
+            .copied()
+            .unwrap_or(0)
+    };
+    cover(
+        runs(Scenario::Served, 0..16),
+        &[
+            ("commits", &|report| report.clients[0], 400),
+            ("recoveries", &|report| report.opened, 20),
+            ("rebuilt nodes", &rebuilt, 4),
+        ],
+    );
+}
+
 /// The manifest is rebuilt from the nodes, or refused, while writers go on and machines fail.
 #[test]
 fn a_lost_manifest_loses_no_commit() {

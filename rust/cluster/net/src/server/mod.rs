@@ -152,7 +152,7 @@ fn keep_up(storage: &StorageServer, process: &Process) {
         if process.is_stopped() || !has_rested && !process.sleep(Rounds::PAUSE) {
             return;
         }
-        rounds.run(has_rested);
+        rounds.run(storage, has_rested);
     }
 }
 

@@ -9,15 +9,16 @@ use std::time::Instant;
 
 use aurora_backup::PutPiece;
 use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
+use aurora_coordinator::servers::{ANSWER_LIMIT, STRAGGLER_WAIT};
 use aurora_node::Seed;
 use aurora_os::error::{Error, Result};
+use aurora_os::util::clock::wall_us;
 use aurora_os::util::deadline::Deadline;
 use aurora_proto::{Manifest, MetaStore, NodeId, NodeInfo};
 
 use crate::meta::etcd_store::EtcdMetaStore;
 use crate::remote::Remote;
 use crate::remote::placement::Spare;
-use crate::remote::recover::{ANSWER_LIMIT, STRAGGLER_WAIT};
 use crate::remote::work::{Bytes, Work};
 
 /// The manifest setting that flags a volume as partly created or partly dropped. Such a volume has no commits that must
@@ -73,7 +74,8 @@ impl Remote {
             return Err(self.unavailable("a drop of this cluster did not finish; repeat drop_cluster() with skip_final_snapshot=True"));
         }
         let spares = self.six_spares(unfinished.as_ref())?;
-        let info = |(id, spare): (u16, &Spare)| spare.new_node(NodeId(id));
+        let info =
+            |(id, spare): (u16, &Spare)| spare.new_node(NodeId(id), wall_us().unsigned_abs());
         let mut manifest = new((0..).zip(&spares).map(info).collect())?;
         if let Some(old) = &unfinished {
             // Reuse the unfinished volume's cluster id with a higher epoch, because its servers reject any other id or
@@ -118,7 +120,10 @@ impl Remote {
                 self.check_no_data(READ_QUORUM)?;
             }
             let mut zones: BTreeMap<String, Vec<Spare>> = BTreeMap::new();
-            for spare in self.spares(|it| unfinished.is_some_and(|own| own.cluster == it.cluster)) {
+            for spare in self
+                .fleet()
+                .spares(|it| unfinished.is_some_and(|own| own.cluster == it.cluster))
+            {
                 zones
                     .entry(spare.report.zone.clone())
                     .or_default()

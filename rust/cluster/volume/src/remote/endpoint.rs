@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use aurora_coordinator::servers::Server;
 use aurora_net::{Dialer, Frame, Link, LinkFault, LinkState};
-use aurora_node::wire::{Identity, Report, Request, Response};
+use aurora_node::wire::{Report, Request, Response};
 use aurora_node::{Reply, ToInstance};
 use parking_lot::Mutex;
 
@@ -128,16 +129,15 @@ impl Endpoint {
             .filter(|_| last_report.age < limit)
     }
 
-    /// Whether the server is healthy and reports the given node identity.
-    pub(super) fn serves(&self, identity: Identity, limit: Duration) -> bool {
-        let report = self.report(limit);
-        report.is_some_and(|it| it.identity == Some(identity) && it.failure.is_none())
-    }
-
-    /// Whether the server has reported that its disk takes no writes.
-    pub(super) fn has_failed(&self) -> bool {
-        self.report(Duration::MAX)
-            .is_some_and(|it| it.failure.is_some())
+    /// What is known of the server now.
+    pub(super) fn state(&self) -> Server {
+        let is_down = self.fault().is_some();
+        let last = self.last_report.lock();
+        Server {
+            report: last.report.clone(),
+            age: last.age,
+            is_down,
+        }
     }
 
     /// Whether the server has reported corruption.

@@ -1,7 +1,8 @@
 //! The storage nodes of a distributed cluster, as its writer reaches them over the network.
 //!
 //! The volume of such a cluster has no nodes or WALs in this process. It hands its batches to [`Remote`], and gets the
-//! acknowledgements from the threads that serve the network connections (links).
+//! acknowledgements from the threads that serve the network connections (links). The procedures of
+//! [`aurora_coordinator::servers`] decide, and this module carries their messages.
 //!
 //! | module | job |
 //! |---|---|
@@ -10,15 +11,14 @@
 //! | `work` | requests for a node's worker threads |
 //! | `reader` | reads by an instance that is not the writer |
 //! | `courier` | the writer's messages that another instance sends |
-//! | `placement` | which server is, or becomes, which node |
+//! | `placement` | the servers' reports as a `Fleet`, and the loop that runs a procedure over them |
 //! | `calls` | the writer's reads, scans, commit times and blobs |
 //! | `writing` | acknowledgements, heartbeats and resends |
 //! | `faults` | injected faults of the links and of the servers' disks |
 //! | `create` | creating a volume, empty or from the files of another |
 //! | `manifest_copies` | updates the nodes' copies of the manifest, and detects when etcd has lost the manifest |
 //! | `drop` | deleting a volume |
-//! | `absent` | makes recovery wait for silent nodes, because nodes that restarted after a crash may lack records |
-//! | `recover` | recovery |
+//! | `recover` | a recovery's steps in etcd, and its errors |
 //! | `recover_manifest` | rebuilding a lost manifest from the nodes' copies |
 //! | `rebuild` | replacing lost nodes while the writer runs |
 //! | `moves` | adding nodes, and the writer's part in moving a copy |
@@ -28,7 +28,6 @@
 //!
 //! Lock order: `phase`, then the volume's writer. Every other lock is a leaf: no lock is taken while it is held.
 
-mod absent;
 mod calls;
 pub mod client;
 pub mod courier;
@@ -55,7 +54,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
-use aurora_coordinator::{Opener, Roster, TailTrim};
+use aurora_coordinator::servers::{ServerRecovery, TICK};
+use aurora_coordinator::{Roster, TailTrim};
 use aurora_net::{Backoff, Claim, ClusterUrl, Dialer, Etcd, Inlet, Tls};
 use aurora_os::error::{AtPath, Error, Result};
 use aurora_os::io::permissions::{FileMode, ModeDisk};
@@ -76,8 +76,6 @@ use crate::remote::manifest_copies::StoredManifest;
 use crate::remote::writing::HeartbeatState;
 use crate::volume::{ClusterVolume, Failure};
 
-/// The interval between two heartbeats.
-const TICK: Duration = Duration::from_millis(100);
 /// The longest interval between two heartbeats of an idle cluster.
 const IDLE_TICK_MAX: Duration = Duration::from_secs(1);
 /// One in this many reads probes a copy other than the fastest.
@@ -132,8 +130,7 @@ pub struct Remote {
 /// The writer's phase, which decides how replies from nodes are handled.
 enum Phase {
     Idle,
-    /// A running recovery, and the epoch of another process that has fenced it, if any.
-    Recovering(Box<Opener>, Option<u64>),
+    Recovering(Box<ServerRecovery>),
     Writing(Box<Roster>),
 }
 

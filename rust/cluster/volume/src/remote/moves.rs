@@ -2,6 +2,7 @@
 
 use aurora_control::nodes::with_node;
 use aurora_os::error::{Error, Result};
+use aurora_os::util::clock::wall_us;
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeId, NodeSet};
 use aurora_redo::PgId;
@@ -12,9 +13,9 @@ impl Remote {
     /// Waits for the report of a server that may have just started. The caller holds no lock that statements need.
     pub fn find_server(&self, address: &str) -> Result<()> {
         self.list_servers()?;
-        self.probe(|remote| {
-            let mut all = remote.all_endpoints().into_iter();
-            all.all(|it| it.address != address || it.report(self.silent_after).is_some())
+        self.probe(|fleet| {
+            let server = fleet.servers.get(address);
+            server.is_none_or(|it| it.report(self.silent_after).is_some())
         });
         Ok(())
     }
@@ -27,12 +28,12 @@ impl Remote {
         id: NodeId,
         (zone, address): (&str, &str),
     ) -> Result<Manifest> {
-        let mut spares = self.spares_of(manifest);
+        let mut spares = self.fleet().spares_of(manifest);
         // Exclude spares at the address of an existing node, because they are reserved for rebuilding that node.
         let is_free = |address: &String| manifest.nodes.iter().all(|it| it.path != *address);
-        spares.retain(|it| it.report.zone == zone && is_free(&it.endpoint.address));
-        let Some(spare) = spares.iter().find(|it| it.endpoint.address == address) else {
-            let known: Vec<&str> = spares.iter().map(|it| &*it.endpoint.address).collect();
+        spares.retain(|it| it.report.zone == zone && is_free(&it.address));
+        let Some(spare) = spares.iter().find(|it| it.address == address) else {
+            let known: Vec<&str> = spares.iter().map(|it| &*it.address).collect();
             let expected = match &known[..] {
                 [] => format!(
                     "the HOST:PORT of a spare in {zone} (start one with `aurora-engine node`)"
@@ -41,7 +42,7 @@ impl Remote {
             };
             return Err(Error::invalid("path", expected, address));
         };
-        let next = with_node(manifest, spare.new_node(id));
+        let next = with_node(manifest, spare.new_node(id, wall_us().unsigned_abs()));
         self.assign(&next, std::slice::from_ref(spare))?;
         Ok(next)
     }
@@ -49,15 +50,11 @@ impl Remote {
     /// Prepares the writer to count acknowledgements from new copies. Returns false until their nodes have reported at
     /// least manifest `version` ([`aurora_coordinator::Roster::admit`]).
     pub fn admit(&self, copies: &[(PgId, NodeId)], version: u64) -> bool {
-        let routes = self.client.routes();
-        let reported = |node| {
-            let route = routes.iter().find(|it| it.id() == node)?;
-            Some(route.report(self.silent_after)?.manifest_version)
-        };
+        let fleet = self.fleet();
         let Phase::Writing(roster) = &mut *self.phase.lock() else {
             return false;
         };
-        let is_admitted = roster.admit(copies, version, reported);
+        let is_admitted = fleet.admit(roster, copies, version);
         self.route(roster);
         is_admitted
     }

@@ -1,27 +1,21 @@
-//! Decides which storage server replaces a lost node, and when. The new node is empty, and fills itself by gossip.
+//! Replaces lost nodes while the writer runs. [`Replacer`] makes the decisions.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use aurora_proto::{Manifest, Membership, NodeId, NodeInfo, NodeSet};
+pub use aurora_coordinator::servers::NodeChange;
+use aurora_coordinator::servers::{Replacer, ServerRecovery};
+use aurora_os::util::clock::wall_us;
+use aurora_proto::{Manifest, NodeId, NodeSet};
 
 use crate::options::OpenOptions;
 use crate::remote::client::Route;
-use crate::remote::placement::Spare;
 use crate::remote::{Phase, Remote};
 use crate::volume::ClusterVolume;
 
 /// The time at which each unavailable node became unavailable.
 #[derive(Default)]
 pub struct Absences(BTreeMap<NodeId, Instant>);
-
-/// A change of the manifest's nodes.
-pub enum NodeChange {
-    /// A node answers at another address.
-    Moved(NodeInfo),
-    /// A node is replaced. Holds the spare server, the node's next incarnation, and the reason for the event log.
-    Replaced(Box<Spare>, NodeInfo, String),
-}
 
 impl Absences {
     /// How long a node has been unavailable.
@@ -59,57 +53,29 @@ impl Remote {
         absences: &Absences,
         options: &OpenOptions,
     ) -> Vec<NodeChange> {
-        let change = |route: &Route| {
-            let (info, path) = (manifest.node(route.id())?, route.endpoint.address.clone());
-            if path != info.path && route.identity.incarnation == info.incarnation {
-                return Some(NodeChange::Moved(NodeInfo {
-                    path,
-                    ..info.clone()
-                }));
-            }
-            let (spare, why) = match absences.of(info.id) {
-                // Replace no node while copies are moving. This cannot block forever: a move whose target is lost is
-                // reverted, and any other move can finish without this node.
-                _ if !manifest.pgs.iter().all(Membership::settled) => None,
-                Some(absent) => self.successor((manifest, route), absent, options),
-                None => self.corrupt_server(volume, route),
-            }?;
-            let (node, why) = (
-                spare.successor(info),
-                format!("the node at {} {why}", info.path),
-            );
-            Some(NodeChange::Replaced(spare.into(), node, why))
-        };
-        self.client.routes().iter().filter_map(change).collect()
+        let changes =
+            |it: &Replacer<'_>| it.changes(|| volume.writer.lock(), wall_us().unsigned_abs());
+        (self.with_replacer(manifest, absences, options, changes)).unwrap_or_default()
     }
 
-    /// The server that should replace an unavailable node now, and why.
-    fn successor(
+    fn with_replacer<T>(
         &self,
-        (manifest, route): (&Manifest, &Route),
-        absent: Duration,
+        manifest: &Manifest,
+        absences: &Absences,
         options: &OpenOptions,
-    ) -> Option<(Spare, &'static str)> {
-        let info = manifest.node(route.id())?;
-        let mut spares = self.spares_of(manifest);
-        // A node may come back after a failed attempt to replace it. It is already excluded from quorums (retired), so
-        // treat its server as a spare.
-        if self.with_roster(|roster| roster.is_retired(info.id))? {
-            spares.extend(self.spares(|it| it == route.identity));
-        }
-        spares.retain(|spare| spare.report.zone == info.az);
-        if let Some(own) = spares.iter().find(|it| it.endpoint.address == info.path) {
-            return (absent >= options.rebuild_after).then(|| (own.clone(), "had lost its data"));
-        }
-        // Skip spares at another node's address, because they are reserved for rebuilding that node.
-        let is_free = |spare: &Spare| {
-            manifest
-                .nodes
-                .iter()
-                .all(|it| it.path != spare.endpoint.address)
-        };
-        let spare = spares.into_iter().find(is_free)?;
-        (absent >= options.replace_after).then_some((spare, "did not answer"))
+        ask: impl FnOnce(&Replacer<'_>) -> T,
+    ) -> Option<T> {
+        let fleet = &self.fleet_of(manifest);
+        self.with_roster(|roster| {
+            ask(&Replacer {
+                fleet,
+                manifest,
+                roster,
+                absence: &|node| absences.of(node),
+                rebuild_after: options.rebuild_after,
+                replace_after: options.replace_after,
+            })
+        })
     }
 
     /// Returns, for each responsive node, the number of corrupt parts that it has repaired since its server started.
@@ -119,31 +85,6 @@ impl Remote {
             Some((route.id(), report.repaired))
         };
         self.client.routes().iter().filter_map(repaired).collect()
-    }
-
-    /// If a node has corruption that it cannot repair, returns its own server as the spare on which to rebuild it, and
-    /// the reason. Requires a write quorum of other nodes that are intact and up to date.
-    fn corrupt_server(
-        &self,
-        volume: &ClusterVolume,
-        route: &Route,
-    ) -> Option<(Spare, &'static str)> {
-        let report = route
-            .endpoint
-            .report(self.silent_after)
-            .filter(|it| it.is_corrupt)?;
-        let Phase::Writing(roster) = &*self.phase.lock() else {
-            return None;
-        };
-        let is_unsound = |other: &Route| {
-            let report = other.report(self.silent_after);
-            report.is_none_or(|it| it.is_corrupt)
-                || !roster.behind(&volume.writer.lock(), other.id()).is_empty()
-        };
-        let unsound = self.client.nodes_where(is_unsound);
-        let endpoint = route.endpoint.clone();
-        (!volume.is_blocked_without(unsound))
-            .then_some((Spare { endpoint, report }, "had corrupt files"))
     }
 
     /// Excludes nodes from quorums. Returns false while some durable record lacks a write quorum among the others.
@@ -167,13 +108,11 @@ impl Remote {
         absences: &Absences,
         options: &OpenOptions,
     ) -> bool {
-        let is_due = |route: &Route| {
-            let absent = absences.of(route.id());
-            absent
-                .is_some_and(|absent| self.successor((manifest, route), absent, options).is_some())
-        };
-        volume.lacks_quorum()
-            && self.client.routes().iter().any(is_due)
-            && self.can_recover(manifest)
+        let is_due = || self.with_replacer(manifest, absences, options, |it| it.is_any_due());
+        if !volume.lacks_quorum() || is_due() != Some(true) {
+            return false;
+        }
+        self.probe(|fleet| fleet.has_write_quorum(manifest));
+        ServerRecovery::could_rebuild(manifest, &self.fleet_of(manifest))
     }
 }

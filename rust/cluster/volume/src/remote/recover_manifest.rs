@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use aurora_coordinator::servers::ANSWER_LIMIT;
 use aurora_coordinator::{Doubt, Rebuilt, plan_manifest, rebuild_manifest};
 use aurora_net::{Dialer, Etcd};
 use aurora_node::Testimony;
@@ -15,12 +16,10 @@ use aurora_os::error::Error;
 use aurora_os::util::random::random_u64;
 use aurora_proto::{Manifest, MetaStore};
 
-use crate::meta::clean_shutdown;
 use crate::meta::etcd_store::EtcdMetaStore;
 use crate::options::RemoteOptions;
 use crate::remote::client::{NodeClient, Route};
 use crate::remote::endpoint::Endpoint;
-use crate::remote::recover::ANSWER_LIMIT;
 use crate::remote::work::{Lane, Work, result_of};
 use crate::remote::{TICK, reach};
 
@@ -68,16 +67,11 @@ pub fn recover_manifest(at: &RemoteOptions) -> Result<RecoveredManifest, Error> 
     nodes.retain(|it| it.identity.cluster == cluster);
     let reports = collect_manifest_reports(&client, &nodes, Some(epoch))?;
     let Rebuilt {
-        mut manifest,
+        manifest,
         copy_epoch,
         absent,
     } = rebuild_manifest(stored.as_ref(), &reports, epoch)
         .map_err(|doubt| refusal(&url, &doubt, "the last writer may be fenced"))?;
-    // Remove a stale clean-shutdown record, which a recovery would trust. Earlier releases did not clear it when the
-    // next writer opened the volume.
-    if clean_shutdown::closed_at(&manifest) < Some(manifest.history.first_new_lsn()) {
-        clean_shutdown::forget(&mut manifest);
-    }
     store.cas(stored.map_or(0, |it| it.version), &manifest)?;
     let is_encrypted = wrapped_key(&manifest).is_some();
     let name = |it: aurora_proto::Snapshot| match is_encrypted {

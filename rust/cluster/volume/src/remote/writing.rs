@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use aurora_coordinator::{Roster, ends_of};
+use aurora_coordinator::Roster;
+use aurora_coordinator::servers::{Fleet, Heartbeat, Outbox, RECENT};
 use aurora_node::wire::{Report, Request, WriterState};
 use aurora_node::{Reply, ToInstance, ToNode};
 use aurora_os::error::Result;
@@ -25,36 +26,13 @@ const INSTALL_LIMIT: Duration = Duration::from_secs(30);
 /// How long a backtrack waits for slower nodes, so that they hold all of the timeline that it abandons.
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(2);
 
-/// The resend timeout grows by one heartbeat for every this many bytes in flight.
-const BYTES_PER_TICK: u64 = 2 << 20;
-/// The most heartbeats by which the resend timeout grows. It is capped, because a batch that really is lost stalls all
-/// commits.
-const EXTRA_TICKS_MAX: u64 = 20;
-
 /// The state that the heartbeat thread keeps between ticks.
 #[derive(Default)]
 pub(super) struct HeartbeatState {
-    /// The VDL and the newest assigned LSN.
-    points: (Lsn, Lsn),
+    heartbeat: Heartbeat,
     /// For each group, the LSN up to which a write quorum is complete.
     pgcls: Vec<Lsn>,
-    /// The number of heartbeats since the VDL last advanced or the batches were last resent.
-    stalled_ticks: u64,
     cpu_load: CpuLoad,
-}
-
-impl HeartbeatState {
-    /// Counts a heartbeat, and returns whether to send the batches in flight again. A large batch takes long to write,
-    /// and a second copy of it would delay every later commit.
-    fn is_resend_due(&mut self, is_stalled: bool, bytes_in_flight: u64) -> bool {
-        let waited = std::mem::take(&mut self.stalled_ticks);
-        let is_due =
-            is_stalled && waited >= (bytes_in_flight / BYTES_PER_TICK).min(EXTRA_TICKS_MAX);
-        if is_stalled && !is_due {
-            self.stalled_ticks = waited + 1;
-        }
-        is_due
-    }
 }
 
 /// The writer's view of a node.
@@ -95,21 +73,16 @@ impl Remote {
     /// read and written.
     pub fn attach(&self, volume: &Arc<ClusterVolume>, manifest: Manifest) -> Result<()> {
         self.volume.get_or_init(|| Arc::downgrade(volume));
-        let (mut roster, mut sends) = (Roster::new(manifest), Vec::new());
-        // Send the epoch to every node. Even a node that currently holds no copies needs it, or it would never delete
-        // the data of its former copies.
-        roster.uninstalled = roster.manifest.nodes.iter().map(|info| info.id).collect();
+        let (roster, mut out) = (Roster::of_servers(manifest), Outbox::default());
         // Send the epoch twice. The first message installs it, and the second makes the node acknowledge its copies'
         // SCLs.
         for _ in 0..2 {
-            roster.remind_of_epoch(&volume.writer.lock(), &mut sends);
+            roster.remind_of_epoch(&volume.writer.lock(), &mut out.sends);
         }
-        self.route(&roster);
-        // Send the manifest first, because a node does not install a timeline without it.
-        self.configure(&roster.manifest);
+        self.route(&roster).configure(&roster.manifest, &mut out);
         *self.phase.lock() = Phase::Writing(Box::new(roster));
         volume.update_lost();
-        self.send_if_idle(sends);
+        self.post(out);
         let is_readable = |pg| !volume.readable(PgId(pg), Lsn::MAX).is_empty();
         let is_ready = |phase: &Phase| {
             // Also wait for status reports. A restarted node may install the epoch before it reports, and commits are
@@ -130,25 +103,18 @@ impl Remote {
     /// current epoch.
     pub fn adopt(&self, manifest: &Manifest) {
         if let Phase::Writing(roster) = &mut *self.phase.lock()
-            && roster.manifest.epoch == manifest.epoch
-            && roster.manifest.version < manifest.version
+            && roster.adopt(manifest)
         {
-            let is_new = |info: &&_| !roster.manifest.nodes.contains(info);
-            let new = manifest.nodes.iter().filter(is_new).map(|info| info.id);
-            roster.uninstalled = roster.uninstalled.union(new.collect());
-            roster.manifest = manifest.clone();
             self.backoff.note_activity();
             self.route(roster);
         }
     }
 
-    /// Updates the routing table: the server of each node, and the unavailable nodes.
-    pub(super) fn route(&self, roster: &Roster) {
-        let all_routes = self.routes_of(&roster.manifest);
-        let serving = Remote::serving(&all_routes, self.silent_after);
-        let all = roster.manifest.nodes.iter().map(|info| info.id);
-        let unavailable = all.filter(|id| !serving.contains(*id) || roster.is_retired(*id));
-        let unavailable = unavailable.collect();
+    /// Updates the routing table: the server of each node, and the unavailable nodes. Returns what it was made from.
+    pub(super) fn route(&self, roster: &Roster) -> Fleet {
+        let fleet = self.fleet_of(&roster.manifest);
+        let all_routes = self.routes_in(&fleet, &roster.manifest);
+        let unavailable = roster.unavailable(fleet.serving(&roster.manifest));
         let faults = self.faults.lock().links.clone();
         for route in &all_routes {
             let fault = faults.get(&route.id()).copied();
@@ -163,6 +129,7 @@ impl Remote {
         if let Some(volume) = self.volume().filter(|_| before.unavailable != unavailable) {
             volume.update_lost();
         }
+        fleet
     }
 
     /// Handles replies from nodes, on the thread of their link.
@@ -174,9 +141,7 @@ impl Remote {
         let (mut acks, mut has_moved) = (Vec::new(), false);
         for reply in replies {
             match (&mut *phase, &volume) {
-                (Phase::Recovering(opener, fenced_by), _) => {
-                    Remote::on_recovery_reply(opener, fenced_by, reply);
-                }
+                (Phase::Recovering(recovery), _) => recovery.on_reply(reply),
                 (Phase::Writing(roster), Some(volume)) if roster.counts(&reply) => {
                     match &reply.message {
                         ToInstance::Ack(ack) => {
@@ -223,7 +188,7 @@ impl Remote {
                 self.backoff.note_activity();
             }
             // Skip an unresponsive server with a backlog, where heartbeats would pile up.
-            if endpoint.link(Lane::Log).is_idle() || endpoint.report(TICK * 5).is_some() {
+            if endpoint.link(Lane::Log).is_idle() || endpoint.report(RECENT).is_some() {
                 endpoint.request(&Request::Heartbeat { writer });
             }
         }
@@ -235,11 +200,8 @@ impl Remote {
         let (Phase::Writing(roster), None) = (&*phase, volume.failure()) else {
             return None;
         };
-        self.route(roster);
-        self.configure(&roster.manifest);
-        let (manifest, mut sends) = (&roster.manifest, Vec::new());
-        let points = (volume.vdl(), volume.last_assigned_lsn());
-        let (vdl, numbered) = std::mem::replace(&mut watch.points, points);
+        let (manifest, fleet, mut out) = (&roster.manifest, self.route(roster), Outbox::default());
+        let beat = (watch.heartbeat).tick(roster, || volume.writer.lock(), &fleet, &mut out);
         let pgcls = {
             let writer = volume.writer.lock();
             (0..writer.pgs() as u32)
@@ -247,36 +209,11 @@ impl Remote {
                 .collect()
         };
         *self.recent_pgcls.lock() = std::mem::replace(&mut watch.pgcls, pgcls);
-        volume.note_saturation(vdl < points.0 && watch.cpu_load.is_saturated());
-        let is_stalled = vdl == points.0 && vdl < numbered;
-        let mut vouchers = Vec::new();
-        for route in self.client.routes().iter() {
-            let Some(report) = route.report(TICK * 5) else {
-                continue;
-            };
-            if report.promised > manifest.epoch {
-                volume.fenced(report.promised);
-            }
-            if let Some(crashed) = report.crashed {
-                let ends = ends_of(&volume.writer.lock(), route.id());
-                let epoch = manifest.epoch;
-                vouchers.push((
-                    route.endpoint.clone(),
-                    Request::Vouch {
-                        crashed,
-                        epoch,
-                        ends,
-                    },
-                ));
-            }
-            roster.ask_if_behind(&volume.writer.lock(), route.id(), &mut sends);
+        volume.note_saturation(beat.has_advanced && watch.cpu_load.is_saturated());
+        if let Some(epoch) = beat.fenced_by {
+            volume.fenced(epoch);
         }
-        roster.remind_of_epoch(&volume.writer.lock(), &mut sends);
-        let bytes_in_flight = volume.writer.lock().bytes_in_flight();
-        if watch.is_resend_due(is_stalled, bytes_in_flight) {
-            roster.remind_of_batches(&volume.writer.lock(), &mut sends);
-        }
-        if is_stalled {
+        if beat.is_stalled {
             // Pass the copies' known SCLs to the volume again as acknowledgements, because it drops those that arrive
             // while an injected crash is pending.
             let ack = |(&(pg, node), &scl)| Ack {
@@ -287,25 +224,18 @@ impl Remote {
             };
             volume.acknowledge_remote(&roster.scls.iter().map(ack).collect::<Vec<_>>());
         }
-        let has_work = vdl < points.1 || !sends.is_empty() || !vouchers.is_empty();
-        if has_work || !self.unavailable_nodes().is_empty() {
+        if beat.has_work || !self.unavailable_nodes().is_empty() {
             self.backoff.note_activity();
         }
         let heartbeat = WriterState {
             cluster: manifest.cluster,
             epoch: manifest.epoch,
-            vdl: points.0,
+            vdl: beat.vdl,
             background_bytes_per_s: self.background_bytes_per_s,
             refill_bytes_per_s: self.repair_bytes_per_s,
         };
         drop(phase);
-        sends.retain(|(node, _)| self.responsive().contains(*node));
-        self.send_if_idle(sends);
-        for (endpoint, voucher) in vouchers {
-            if endpoint.link(Lane::Log).is_idle() {
-                endpoint.request(&voucher);
-            }
-        }
+        self.post(out);
         volume.send_next();
         Some(heartbeat)
     }
@@ -315,14 +245,9 @@ impl Remote {
         self.recent_pgcls.lock().get(pg.0 as usize).copied()
     }
 
-    /// The nodes that have answered a heartbeat within `limit`.
-    pub(super) fn responsive_within(&self, limit: Duration) -> NodeSet {
-        Remote::serving(&self.client.routes(), limit)
-    }
-
     /// The nodes that have answered one of the last few heartbeats.
     pub fn responsive(&self) -> NodeSet {
-        self.responsive_within(TICK * 5)
+        self.responsive_within(RECENT)
     }
 
     pub(super) fn with_roster<T>(&self, read: impl FnOnce(&Roster) -> T) -> Option<T> {
@@ -345,28 +270,8 @@ impl Remote {
     /// Returns the nodes to ask about a timeline's commits. For an abandoned timeline, these are the nodes that held
     /// all of its records.
     pub(super) fn nodes_with_timeline(&self, history: &History) -> NodeSet {
-        let timeline_holders = self.with_roster(|Roster { manifest, .. }| {
-            let past = manifest
-                .abandoned
-                .iter()
-                .find(|past| past.history == *history);
-            let had_all = |id: &NodeId| {
-                let known = manifest.node(*id).map(|info| (*id, info.incarnation));
-                past.zip(known)
-                    .is_some_and(|(past, it)| past.complete.contains(&it))
-            };
-            let timeline_holders: NodeSet = manifest.members().iter().filter(had_all).collect();
-            // If some group has no such node left, fall back to all nodes.
-            let available =
-                timeline_holders.difference(self.unavailable_nodes().union(manifest.tails()));
-            let is_covered = manifest
-                .pgs
-                .iter()
-                .all(|pg| available.iter().any(|id| pg.holds(id)));
-            is_covered.then_some(timeline_holders)
-        });
-        let all = || self.client.node_ids();
-        timeline_holders.flatten().unwrap_or_else(all)
+        let holders = self.with_roster(|it| it.holders_of(history, self.unavailable_nodes()));
+        holders.flatten().unwrap_or_else(|| self.client.node_ids())
     }
 
     /// Returns the id and incarnation of each node that has all records, after a short wait for slow nodes. No batch
@@ -406,19 +311,5 @@ impl Remote {
             report: report.filter(|_| !self.unavailable_nodes().contains(id)),
             scls: scls.unwrap_or_default(),
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_large_batch_is_sent_again_only_after_the_time_to_write_it() {
-        let mut watch = HeartbeatState::default();
-        assert!(watch.is_resend_due(true, 1000));
-        let mut due = |is_stalled| watch.is_resend_due(is_stalled, 2 * BYTES_PER_TICK);
-        let ticks = [true, true, false, true, true, true, true].map(&mut due);
-        assert_eq!(ticks, [false, false, false, false, false, true, false]);
     }
 }

@@ -31,6 +31,11 @@ pub trait Environment: Send + Sync {
     /// Takes a warning for the log.
     fn warn(&self, line: &str);
 
+    /// Takes the news that a sender has broken the protocol, or that two copies differ.
+    fn on_violation(&self, fault: &str) {
+        self.warn(fault);
+    }
+
     /// Notes that the server has work, so that its upkeep does not rest.
     fn note_activity(&self);
 

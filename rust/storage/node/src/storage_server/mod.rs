@@ -24,6 +24,7 @@ use aurora_proto::Manifest;
 use parking_lot::{Mutex, RwLock};
 
 use crate::directory::{Directory, Found, Marks, Seed};
+use crate::host::Host;
 use crate::message::HostError;
 pub use crate::storage_server::environment::{Environment, PeerLink};
 pub use crate::storage_server::local::{LocalNode, NodeView};
@@ -77,6 +78,14 @@ impl StorageServer {
         Ok(storage)
     }
 
+    /// The host of its node, for a caller that has the server to itself.
+    pub fn host_mut(&mut self) -> Option<&mut Host> {
+        match self.slot.get_mut() {
+            Slot::Blank => None,
+            Slot::Served(served) => Some(served.server.host_mut()),
+        }
+    }
+
     /// Looks which folders of discarded records there are. The user removes them.
     fn list_discarded(&self) {
         let folders = self.directory.discarded();
@@ -98,7 +107,7 @@ impl StorageServer {
             }
             Found::Node(identity, host, marks) => {
                 self.env.info(&format!("opened {}", name(identity)));
-                Slot::Served(Served::new(identity, *host, marks, &*self.env))
+                Slot::Served(Served::new(identity, *host, marks, self))
             }
         };
         Ok(())
@@ -123,7 +132,7 @@ impl StorageServer {
         match self.directory.create(identity, &manifest) {
             Ok(host) => {
                 self.env.info(&format!("created {}", name(identity)));
-                *slot = Slot::Served(Served::new(identity, host, Marks::default(), &*self.env));
+                *slot = Slot::Served(Served::new(identity, host, Marks::default(), self));
             }
             Err(error) => {
                 let fault = format!("cannot create the node: {error}");
@@ -142,7 +151,7 @@ impl StorageServer {
             *slot = Slot::Blank;
             let host = self.directory.adopt(identity, seed)?;
             self.env.info(&format!("restored {}", name(identity)));
-            *slot = Slot::Served(Served::new(identity, host, Marks::default(), &*self.env));
+            *slot = Slot::Served(Served::new(identity, host, Marks::default(), self));
             Ok(())
         })
     }

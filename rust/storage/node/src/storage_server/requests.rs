@@ -181,7 +181,7 @@ pub(super) fn send(
                     route.send(from, message);
                 }
             }
-            Out::Violation(fault) => storage.env.warn(&fault),
+            Out::Violation(fault) => storage.env.on_violation(&fault),
             Out::Again(_)
             | Out::Failed(_)
             | Out::Unreadable(_)

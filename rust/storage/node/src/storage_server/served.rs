@@ -15,13 +15,10 @@ use crate::node_server::NodeServer;
 use crate::policy::LoadMeter;
 use crate::refill_limit::RefillLimit;
 use crate::space::{HistoryMeter, Idleness};
-use crate::storage_server::environment::Environment;
+use crate::storage_server::StorageServer;
 use crate::storage_server::peers::Peers;
 use crate::testimony::Testimony;
 use crate::wire::{Identity, Size};
-
-/// Upkeep flushes much earlier, unless it has fallen behind.
-const FLUSH_BYTES: u64 = 128 << 20;
 
 /// A node that is open.
 pub(super) struct Served {
@@ -57,11 +54,12 @@ impl Served {
         identity: Identity,
         host: Host,
         marks: Marks,
-        env: &dyn Environment,
+        storage: &StorageServer,
     ) -> Box<Served> {
+        let env = &storage.env;
         Box::new(Served {
             identity,
-            server: NodeServer::new(host, FLUSH_BYTES),
+            server: NodeServer::new(host, storage.directory.sizes.flush_bytes),
             refill_limit: Mutex::default(),
             peers: Mutex::default(),
             repaired: AtomicU64::new(0),

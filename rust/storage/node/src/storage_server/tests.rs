@@ -196,7 +196,7 @@ fn after_a_failed_sync_a_node_answers_nothing_until_upkeep_has_opened_it_again()
     let failed = report(&server);
     assert!(failed.failure.is_some());
     assert_eq!(failed.promised, manifest().epoch);
-    Rounds::new(&server).run(false);
+    Rounds::new(&server).run(&server, false);
     assert_eq!(report(&server).failure, None);
     commit(&server, 0, 2);
     assert_eq!(world.acks(), [2]);
@@ -214,7 +214,7 @@ fn upkeep_fills_a_copy_that_is_behind_or_empty_without_a_writer() {
         let (mut rounds, mut was_compared) = (servers.each_ref().map(Rounds::new), false);
         for _ in 0..100 {
             *world.now.lock() += Rounds::PAUSE;
-            rounds.iter_mut().for_each(|it| it.run(false));
+            (rounds.iter_mut().zip(&servers)).for_each(|(it, server)| it.run(server, false));
             let requests = std::mem::take(&mut *world.requests.lock());
             for (address, request) in requests {
                 if let Request::Message { message, .. } = &request {

@@ -39,25 +39,23 @@ pub fn collected_bytes_per_s(limit: u64) -> u64 {
 }
 
 /// The rounds of a server's upkeep.
-pub struct Rounds<'s> {
-    storage: &'s StorageServer,
+pub struct Rounds {
     round: u64,
     /// When the last round began.
     started: Duration,
     next_estimate: Duration,
 }
 
-impl<'s> Rounds<'s> {
+impl Rounds {
     /// The pause before a round.
     pub const PAUSE: Duration = TICK;
     /// The pause while the server is idle. Activity ends it early.
     pub const REST: Duration = IDLE_TICK;
 
     /// Begins the upkeep of a server, which must have no other.
-    pub fn new(storage: &'s StorageServer) -> Rounds<'s> {
+    pub fn new(storage: &StorageServer) -> Rounds {
         let started = storage.env.now();
         Rounds {
-            storage,
             round: 0,
             started,
             next_estimate: started + ESTIMATE_PAUSE,
@@ -65,8 +63,8 @@ impl<'s> Rounds<'s> {
     }
 
     /// Runs a round. `has_rested` says whether the pause before it was a [`Rounds::REST`].
-    pub fn run(&mut self, has_rested: bool) {
-        let (storage, mut round) = (self.storage, self.round);
+    pub fn run(&mut self, storage: &StorageServer, has_rested: bool) {
+        let mut round = self.round;
         let now = storage.env.now();
         let mut elapsed = now - std::mem::replace(&mut self.started, now);
         if has_rested && storage.env.is_idle() {

@@ -11,7 +11,6 @@ use aurora_redo::{BlobId, History, PgId};
 use aurora_store::{NodeStore, StoreError};
 
 use crate::check::model::{Content, read};
-use crate::config::Scenario;
 use crate::database::DatabaseLayer;
 use crate::simulation::Simulation;
 use crate::simulation::messages::Event;
@@ -25,15 +24,13 @@ impl Simulation {
         if !self.ending && self.queue.now_us() >= self.config.end_us {
             self.begin_quiescing();
         }
-        if self.config.kind == Scenario::Outages {
-            self.send_required_lsns();
-        }
         self.tick_loads();
         self.tick_clones();
-        self.scrub_corrupted_nodes();
-        self.rebuild_corrupt_tails();
-        self.leave_groups();
-        self.tick_servers();
+        if !self.config.servers {
+            self.scrub_corrupted_nodes();
+            self.rebuild_corrupt_tails();
+            self.leave_groups();
+        }
         self.tick_manifest_loss();
         self.send_server_queries();
         self.check_discarded();
@@ -161,11 +158,9 @@ impl Simulation {
 
     /// Fails the run if a node is unreadable after a restart, although no injected fault deleted or corrupted its data.
     pub(crate) fn note_lost(&mut self, machine: usize) {
-        let lost: Vec<NodeId> = self.machines[machine]
-            .nodes
-            .values()
-            .filter(|node| !node.alive())
-            .map(|node| node.id)
+        let machine = &self.machines[machine];
+        let lost: NodeSet = (machine.ids.iter())
+            .filter(|id| machine.incarnation(*id).is_none())
             .collect();
         for node in lost {
             if !self.data_loss_nodes.contains(node) && self.meta.nodes().contains(node) {
@@ -372,7 +367,7 @@ impl Simulation {
             .nodes()
             .iter()
             .any(|id| self.machines[self.home[&id]].incarnation(id).is_none());
-        if idle && all_up && lost {
+        if idle && all_up && lost && !self.config.servers {
             self.start_instance();
         }
     }

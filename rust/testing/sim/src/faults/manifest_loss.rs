@@ -2,28 +2,20 @@
 //!
 //! The store remembers the lost manifest for the checkers. If the rebuild keeps failing, that manifest is restored.
 
-use std::collections::BTreeMap;
-
 use aurora_coordinator::{Doubt, Rebuilt, plan_manifest, rebuild_manifest};
 use aurora_node::Testimony;
-use aurora_node::wire::Identity;
-use aurora_page::Lsn;
-use aurora_proto::{Manifest, NodeId, VolumeState};
+use aurora_proto::{Manifest, VolumeState};
 
 use crate::simulation::Simulation;
-use crate::storage::machine::CLUSTER;
 
 /// How long the rebuild is retried.
 const REBUILD_TIMEOUT_US: u64 = 60_000;
 
-/// The nodes' copies of the manifest, and the progress of the current fault.
+/// The progress of the current fault.
 #[derive(Debug, Default)]
 pub(crate) struct ManifestLoss {
-    /// Each node's copy of the manifest, keyed by node id and incarnation. The copies model files, so they survive a
-    /// crash.
-    copies: BTreeMap<(NodeId, u64), Manifest>,
-    /// The store's version count and GC horizon when the nodes were last sent a manifest.
-    last_sent: (usize, Lsn),
+    /// The store's version count when the nodes were last handed a manifest.
+    last_sent: usize,
     stage: Stage,
     /// When the stage ends.
     until_us: u64,
@@ -67,31 +59,30 @@ impl Simulation {
         }
     }
 
-    /// Sends a new manifest to the reachable nodes. With `resend`, also resends an unchanged one.
-    pub(crate) fn hand_manifest_to_nodes(&mut self, resend: bool) {
-        let (count, loss) = (self.meta.count(), self.manifest_loss.as_ref());
-        if self.meta.is_lost() || loss.is_none_or(|it| it.last_sent.0 == count && !resend) {
+    /// Whether new manifests no longer reach the nodes.
+    pub(crate) fn withholds_manifests(&self) -> bool {
+        (self.manifest_loss.as_ref())
+            .is_some_and(|it| it.stage == Stage::AboutToFail { late: true })
+    }
+
+    /// Has the reachable nodes keep a manifest that was just written, as its author does.
+    pub(crate) fn hand_manifest_to_nodes(&mut self) {
+        let (count, latest) = (self.meta.count(), self.meta.latest());
+        let is_new = |it: &mut ManifestLoss| std::mem::replace(&mut it.last_sent, count) != count;
+        if !self.manifest_loss.as_mut().is_some_and(is_new)
+            || self.withholds_manifests()
+            || latest.state == VolumeState::Recovering
+        {
             return;
         }
-        let (latest, unreachable) = (self.meta.latest(), self.unreachable_nodes());
-        let Some(loss) = &mut self.manifest_loss else {
-            return;
-        };
-        let (_, floor) = std::mem::replace(&mut loss.last_sent, (count, latest.collection_floor));
-        // Deliver a manifest that raises the GC horizon to all nodes, even unreachable ones. Simulated nodes read the
-        // horizon directly from the metadata store, so their copies must agree with it.
-        let is_for_all = floor < latest.collection_floor;
-        let is_late = loss.stage == Stage::AboutToFail { late: true };
-        for info in (latest.nodes.iter()).filter(|_| latest.state != VolumeState::Recovering) {
-            if is_for_all || !is_late && !unreachable.contains(info.id) {
-                (loss.copies).insert((info.id, info.incarnation), (*latest).clone());
-            }
+        for node in self.meta.nodes().difference(self.unreachable_nodes()) {
+            // A node that fails to write it gets it with a heartbeat.
+            let _ = self.call_node(node, |it| it.keep(&latest));
         }
     }
 
     /// Advances the fault and the rebuild by one stage. The rest of the run continues between stages.
     pub(crate) fn tick_manifest_loss(&mut self) {
-        self.hand_manifest_to_nodes(true);
         let Some(mut loss) = self.manifest_loss.take() else {
             return;
         };
@@ -111,13 +102,13 @@ impl Simulation {
                 self.restore_manifest(next)
             }
             Stage::Lost if self.fault_rng.chance(500) => {
-                let all = self.collect_reports(&loss, None);
+                let all = self.collect_reports(None);
                 let plan = self.check_rebuild_outcome(plan_manifest(None, &all), &all);
                 plan.map_or(Stage::Lost, |it| Stage::Planned(it.epoch))
             }
             Stage::Planned(epoch) => {
                 loss.fenced = epoch.max(loss.fenced);
-                let all = self.collect_reports(&loss, Some(epoch));
+                let all = self.collect_reports(Some(epoch));
                 match self.check_rebuild_outcome(rebuild_manifest(None, &all, epoch), &all) {
                     // Sometimes skip storing the manifest, to simulate a crash of the rebuild command.
                     Some(rebuilt) if self.fault_rng.chance(850) => {
@@ -141,27 +132,12 @@ impl Simulation {
 
     /// Asks the reachable nodes for their copies of the manifest, and for the state that shows whether a copy is stale.
     /// If `promise` is given, first fences the nodes with that epoch.
-    fn collect_reports(&mut self, loss: &ManifestLoss, promise: Option<u64>) -> Vec<Testimony> {
-        let (mut all, from) = (Vec::new(), self.caller(self.newest_instance()));
-        for (node, machine) in self.home.clone() {
-            if self.unreachable_nodes().contains(node) || self.fault_rng.chance(50) {
-                continue;
+    fn collect_reports(&mut self, promise: Option<u64>) -> Vec<Testimony> {
+        let mut all = Vec::new();
+        for node in self.meta.nodes().difference(self.unreachable_nodes()) {
+            if !self.fault_rng.chance(50) {
+                all.extend(self.call_node(node, |it| it.testify(promise)));
             }
-            if let Some(epoch) = promise {
-                self.machines[machine].promise(node, from, epoch);
-                self.on_sync(machine, self.machines[machine].boot);
-            }
-            let machine = &self.machines[machine];
-            let Some(incarnation) = machine.incarnation(node) else {
-                continue;
-            };
-            let identity = Identity {
-                cluster: CLUSTER,
-                node,
-                incarnation,
-            };
-            let copy = loss.copies.get(&(node, incarnation));
-            all.extend(machine.testify(identity, copy.cloned(), copy.map_or(0, |it| it.version)));
         }
         all
     }

@@ -15,7 +15,7 @@ use crate::config::Scenario;
 use crate::managed::Occurrence;
 use crate::simulation::Simulation;
 use crate::simulation::messages::Event;
-use crate::storage::machine::{in_progress, node_dir};
+use crate::storage::machine::in_progress;
 use crate::writer::instance::{Instance, Phase};
 
 impl Simulation {
@@ -186,7 +186,7 @@ impl Simulation {
             return;
         };
         let disk = self.machines[self.home[&node]].disk.mem().clone();
-        let mut files = disk.files(&node_dir(node));
+        let mut files = disk.files(&self.machines[self.home[&node]].store_dir(node));
         // Skip unfinished files. No scrub reads them, so their corruption would surface after the node counts as
         // healed.
         files.retain(|file| !in_progress(file));

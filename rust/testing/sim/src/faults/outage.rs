@@ -2,11 +2,10 @@
 //! that still has the newest commits restarts late.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use aurora_coordinator::ends_of;
 use aurora_page::Lsn;
-use aurora_proto::{Manifest, NodeId, VolumeState};
+use aurora_proto::{Manifest, NodeId};
 use aurora_redo::PgId;
 use aurora_store::{Disk, MemDisk, OpenMode};
 
@@ -14,8 +13,7 @@ use crate::env::net::{Direction, InstanceId};
 use crate::faults::transient::End;
 use crate::simulation::Simulation;
 use crate::simulation::messages::Event;
-use crate::storage::machine::LOG_DIR;
-use crate::writer::instance::{Instance, POST_CRASH_WAIT_US, Phase};
+use crate::writer::instance::{Instance, POST_CRASH_WAIT_US};
 
 const BLOCK_BYTES: usize = 4096;
 const BLOCK_MAGIC: &[u8] = b"AUlb";
@@ -66,26 +64,13 @@ impl Simulation {
         self.data_loss_nodes.insert(id);
         let machine = &mut self.machines[self.home[&id]];
         machine.forget(id);
-        let disk = machine.disk.mem().clone();
+        let (disk, dir) = (machine.disk.mem().clone(), machine.wal_dir());
         let bytes = self.fault_rng.between(1, 2 * BLOCK_BYTES as u64) as usize;
         let filler = *self.fault_rng.pick(&[0, 0, 0xa5]);
-        overwrite_end(&disk, bytes, filler).expect("a crashed disk has no faults");
+        overwrite_end(&disk, &dir, bytes, filler).expect("a crashed disk has no faults");
         self.note(format_args!(
             "the last {bytes} bytes of {id}'s WAL read as {filler}"
         ));
-    }
-
-    /// Tells each node the LSN of the writer's newest record in each of the node's groups. A node that has crashed may
-    /// have lost WAL writes, so recovery trusts it again only once its copies have reached these LSNs.
-    pub(crate) fn send_required_lsns(&mut self) {
-        let writing = self.writer().and_then(|id| self.instances[&id].written());
-        let Some(writing) = writing else { return };
-        for (id, machine) in &self.home {
-            if let Some(node) = self.machines[*machine].alive(*id) {
-                let ends = ends_of(&writing.writer(), *id);
-                node.vouch(writing.roster.manifest.epoch, ends);
-            }
-        }
     }
 
     /// Checks a recovery that has just taken effect. The recovery may lose commits only after waiting its full timeout
@@ -93,9 +78,6 @@ impl Simulation {
     /// node may report a loss as certain. Returns whether the run continues.
     pub(crate) fn check_recovery_after_outage(&mut self, id: InstanceId) -> bool {
         let (latest, instance) = (self.meta.latest(), &self.instances[&id]);
-        if latest.state != VolumeState::Open || latest.epoch != instance.epoch {
-            return true;
-        }
         let has_waited = self.queue.now_us() - instance.began_us >= POST_CRASH_WAIT_US;
         let lost = self.lsn_lost_by_recovery(&latest, instance);
         if let Some(lsn) = lost.filter(|_| !has_waited) {
@@ -133,19 +115,13 @@ impl Simulation {
         let cut_off = cut_off.map(|mtr| mtr.last);
         cut_off.or_else(|| (0..).zip(&instance.found).find_map(skipped))
     }
-
-    /// Whether an instance is about to write the manifest that ends its recovery.
-    pub(crate) fn is_opening(&self, id: InstanceId) -> bool {
-        let phase = &self.instances[&id].phase;
-        matches!(phase, Phase::Recovering(it) if it.plan().is_some_and(|plan| plan.ready()))
-    }
 }
 
 /// Overwrites the last `bytes` written bytes of a WAL with `filler`. The WAL must belong to a single node, because a
 /// shared WAL repeats each block once per node.
-fn overwrite_end(disk: &MemDisk, mut bytes: usize, filler: u8) -> io::Result<()> {
+fn overwrite_end(disk: &MemDisk, dir: &Path, mut bytes: usize, filler: u8) -> io::Result<()> {
     let mut blocks: Vec<(u64, PathBuf, usize, usize)> = Vec::new();
-    for path in disk.files(LOG_DIR.as_ref()) {
+    for path in disk.files(dir) {
         let file = disk.open(&path, OpenMode::Read)?;
         let mut content = vec![0; file.len()? as usize];
         file.read_exact_at(&mut content, 0)?;

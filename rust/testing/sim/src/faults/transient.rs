@@ -6,7 +6,6 @@ use crate::config::NODES;
 use crate::env::net::{Direction, InstanceId};
 use crate::simulation::Simulation;
 use crate::simulation::messages::Event;
-use crate::storage::machine::{LOG_DIR, node_dir};
 
 /// The size of a WAL block, which is also the disk's write unit.
 const LOG_BLOCK_BYTES: u64 = 4096;
@@ -219,7 +218,7 @@ impl Simulation {
         self.data_loss_nodes.insert(node);
         let machine = &mut self.machines[self.home[&node]];
         machine.forget(node);
-        machine.disk.misdirect(node_dir(node), after, by);
+        machine.disk.misdirect(machine.store_dir(node), after, by);
     }
 
     /// Makes a WAL write land a few blocks from its offset. Then cuts the power to expose the damage, because the WAL
@@ -248,7 +247,7 @@ impl Simulation {
         machine.wal_is_misdirected = true;
         machine
             .disk
-            .misdirect(LOG_DIR.into(), after, blocks * LOG_BLOCK_BYTES);
+            .misdirect(machine.wal_dir(), after, blocks * LOG_BLOCK_BYTES);
         self.ends_after(soon * self.config.time_scale, End::Power(index));
     }
 
@@ -304,11 +303,13 @@ impl Simulation {
         }
         let process = match event {
             Event::ToNode { node, .. } => Process::Machine(self.home[node]),
-            Event::Sync { machine, .. } | Event::Maintenance { machine, .. } => {
-                Process::Machine(*machine)
-            }
+            Event::Sync { machine, .. }
+            | Event::Maintenance { machine, .. }
+            | Event::ToServer { machine, .. } => Process::Machine(*machine),
             Event::ToInstance(reply) => Process::Instance(reply.to.into()),
-            Event::Tick(id) | Event::Follow(id, _) => Process::Instance(*id),
+            Event::Tick(id) | Event::Follow(id, _) | Event::Report { to: id, .. } => {
+                Process::Instance(*id)
+            }
             Event::Wake { task, .. } => Process::Instance(
                 self.database
                     .as_ref()

@@ -283,7 +283,7 @@ impl Simulation {
         }
     }
 
-    fn count(&mut self, what: Occurrence) {
+    pub(crate) fn count(&mut self, what: Occurrence) {
         *self.report.occurred.entry(what).or_default() += 1;
     }
 

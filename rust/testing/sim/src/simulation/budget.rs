@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use aurora_node::wire::Request;
 use aurora_node::{ToInstance, ToNode};
 
 use crate::simulation::messages::Event;
@@ -27,10 +28,8 @@ impl WorkDone {
     pub(crate) fn spend(&mut self, event: &Event) -> Option<String> {
         self.events += 1;
         *self.kinds.entry(kind(event)).or_default() += 1;
-        if let Event::ToNode {
-            message: ToNode::Hydrate { pages, .. } | ToNode::Replicate { pages, .. },
-            ..
-        } = event
+        if let Some(ToNode::Hydrate { pages, .. } | ToNode::Replicate { pages, .. }) =
+            event.message()
         {
             let pages: usize = pages.exports.iter().map(|export| export.chains.len()).sum();
             self.pages += pages as u64;
@@ -58,7 +57,11 @@ impl WorkDone {
 
 fn kind(event: &Event) -> &'static str {
     match event {
-        Event::ToNode { message, .. } => match message {
+        Event::ToNode { message, .. }
+        | Event::ToServer {
+            request: Request::Message { message, .. },
+            ..
+        } => match message {
             ToNode::Batch(_) => "a batch",
             ToNode::Summary(_) => "a summary",
             ToNode::Ask { .. } => "an ask",
@@ -92,6 +95,8 @@ fn kind(event: &Event) -> &'static str {
             ToInstance::Promised { .. } => "a promised epoch",
             ToInstance::Settled { .. } => "a reply about a trim",
         },
+        Event::ToServer { .. } => "a request for a report",
+        Event::Report { .. } => "a report",
         Event::Sync { .. } => "a sync",
         Event::Boot { .. } => "a start",
         Event::Backup(_) => "a step of a backup",

@@ -1,5 +1,6 @@
 //! The events of a run, and how messages appear in its trace.
 
+use aurora_node::wire::{Report, Request};
 use aurora_node::{Caller, Reply, ToNode};
 use aurora_proto::NodeId;
 use aurora_redo::PgBatch;
@@ -8,7 +9,7 @@ use aurora_store::Export;
 use crate::backup::BackupEvent;
 use crate::database::TaskId;
 use crate::database::session::Response;
-use crate::env::net::InstanceId;
+use crate::env::net::{Endpoint, InstanceId};
 
 /// A scheduled event.
 #[derive(Clone, Debug)]
@@ -21,6 +22,28 @@ pub enum Event {
         from: Caller,
         /// The message.
         message: ToNode,
+    },
+    /// A request arrives at a storage server.
+    ToServer {
+        /// The server.
+        machine: usize,
+        /// Its boot count when the request was sent.
+        boot: u64,
+        /// The sender.
+        from: Endpoint,
+        /// The request.
+        request: Request,
+    },
+    /// A server's report arrives at an instance.
+    Report {
+        /// The instance.
+        to: InstanceId,
+        /// The server's node.
+        node: NodeId,
+        /// A later report has a higher number.
+        number: u64,
+        /// The report.
+        report: Box<Report>,
     },
     /// A message arrives at an instance.
     ToInstance(Reply),
@@ -71,6 +94,32 @@ pub enum Event {
     InjectFault,
     /// The periodic checkers run.
     Check,
+}
+
+impl Event {
+    /// The message for a node that it delivers.
+    pub(crate) fn message(&self) -> Option<&ToNode> {
+        match self {
+            Event::ToNode { message, .. }
+            | Event::ToServer {
+                request: Request::Message { message, .. },
+                ..
+            } => Some(message),
+            _ => None,
+        }
+    }
+}
+
+/// Describes a request for the trace.
+pub(crate) fn request_name(request: &Request) -> String {
+    match request {
+        Request::Message { message, .. } => name(message),
+        Request::Heartbeat { .. } => "heartbeat".into(),
+        Request::Configure(it) => format!("configure v{} e{}", it.version, it.epoch),
+        Request::Review(it) => format!("review v{} e{}", it.version, it.epoch),
+        Request::Assign { identity, .. } => format!("assign incarnation {}", identity.incarnation),
+        other => format!("{other:?}"),
+    }
 }
 
 /// Returns the size of the records and pages in a message.

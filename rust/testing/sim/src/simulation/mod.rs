@@ -34,12 +34,11 @@ use crate::report::Report;
 use crate::simulation::budget::WorkDone;
 use crate::simulation::messages::Event;
 use crate::simulation::trace::Trace;
-use crate::storage::machine::{CLUSTER, Machine, node_dir};
+use crate::storage::machine::{CLUSTER, Machine, address_of};
 use crate::writer::instance::{Instance, Phase, Step, Writing};
 use crate::writer::loads::Loads;
 use crate::writer::questions::ServerQueries;
 use crate::writer::rebalance::PendingMemberChange;
-use crate::writer::servers::Servers;
 
 /// The origin (volume id) of the records of a run.
 pub const ORIGIN: VolumeId = VolumeId(1);
@@ -78,7 +77,6 @@ pub struct Simulation {
     pub(crate) backup: Option<Backup>,
     pub(crate) clones: Option<Clones>,
     pub(crate) loads: Option<Loads>,
-    pub(crate) servers: Option<Servers>,
     pub(crate) manifest_loss: Option<ManifestLoss>,
     pub(crate) questions: Option<ServerQueries>,
     pub(crate) ends: BTreeMap<u64, End>,
@@ -192,7 +190,6 @@ impl Simulation {
             backup: None,
             clones: None,
             loads: None,
-            servers: None,
             manifest_loss: (config.kind == Scenario::LostManifest).then(ManifestLoss::default),
             questions: None,
             ends: BTreeMap::new(),
@@ -219,8 +216,10 @@ impl Simulation {
             sim.loads = Some(Loads::new(rng.fork()));
         }
         if sim.config.kind == Scenario::Servers {
-            sim.servers = Some(Servers::new(rng.fork()));
             sim.questions = Some(ServerQueries::new(rng.fork()));
+        }
+        if sim.config.servers {
+            sim.assign_first_nodes(&manifest);
         }
         if sim.config.kind.is_managed() {
             sim.queue.after(0, Event::ControlTick);
@@ -283,7 +282,7 @@ impl Simulation {
             return self.queue.after(until - self.queue.now_us(), event);
         }
         self.dispatch(event);
-        self.hand_manifest_to_nodes(false);
+        self.hand_manifest_to_nodes();
         self.reap_sessions();
     }
 
@@ -294,6 +293,22 @@ impl Simulation {
                 from,
                 message,
             } => self.on_node_message(node, from, message),
+            Event::ToServer {
+                machine,
+                boot,
+                from,
+                request,
+            } => {
+                if self.machines[machine].up && self.machines[machine].boot == boot {
+                    self.on_server_request(machine, from, request);
+                }
+            }
+            Event::Report {
+                to,
+                node,
+                number,
+                report,
+            } => self.on_report(to, node, number, *report),
             Event::ToInstance(reply) => {
                 self.stragglers.keep(&reply);
                 self.on_instance_message(reply);
@@ -383,6 +398,9 @@ impl Simulation {
         let mut sends = Vec::new();
         let mut step = Step::Nothing;
         match self.instances[&id].phase {
+            Phase::Start | Phase::OnServers(_) if self.config.servers => {
+                step = self.recover_on_servers(id)
+            }
             Phase::Start => step = self.take_epoch(id),
             Phase::Writing(_) => {
                 self.regroup();
@@ -391,18 +409,17 @@ impl Simulation {
             }
             _ => {
                 let (now, fate) = (self.queue.now_us(), self.draw_write_outcome());
-                let checks_recovery = self.config.kind == Scenario::Outages && self.is_opening(id);
                 if let Some(instance) = self.instances.get_mut(&id) {
                     step = instance.tick(MetaLink(&self.meta, fate), now, &mut sends);
-                }
-                if checks_recovery && !self.check_recovery_after_outage(id) {
-                    return;
                 }
             }
         }
         self.on_step(id, step);
         self.send(id, sends);
-        let recovering = matches!(self.instances[&id].phase, Phase::Recovering(_));
+        let recovering = matches!(
+            self.instances[&id].phase,
+            Phase::Recovering(_) | Phase::OnServers(_)
+        );
         let delay = if recovering {
             4_000 * self.config.time_scale.min(10)
         } else {
@@ -415,7 +432,6 @@ impl Simulation {
     pub(crate) fn start_instance(&mut self) -> InstanceId {
         let id = InstanceId(self.newest_instance().0 + 1);
         let mut instance = Instance::new(id, self.config.time_scale);
-        instance.distrusts_crashed_nodes = self.config.kind == Scenario::Outages;
         instance.awaits_quorum = self.config.kind.is_managed();
         self.instances.insert(id, instance);
         let delay = self.fault_rng.between(100, 5_000) * self.config.time_scale;
@@ -483,7 +499,7 @@ pub(crate) fn node_info(config: &Config, id: NodeId) -> NodeInfo {
     NodeInfo {
         id,
         az: format!("az{}", id.0 * 3 / config.nodes + 1),
-        path: node_dir(id).display().to_string(),
+        path: address_of(id),
         device: u64::from(id.0) % config.machines as u64,
         incarnation: 1,
     }

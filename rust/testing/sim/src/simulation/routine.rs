@@ -172,7 +172,9 @@ impl Simulation {
             return;
         }
         writing.send(sends);
-        if resend_unacknowledged {
+        if resend_unacknowledged && self.config.servers {
+            self.beat_on_servers(id);
+        } else if resend_unacknowledged {
             writing.resend_unacknowledged(sends);
             for node in writing
                 .roster
@@ -258,6 +260,22 @@ impl Simulation {
         if !self.machines[machine].up || self.machines[machine].boot != boot {
             return;
         }
+        match self.config.servers {
+            true => self.tend_server(machine),
+            false => self.tend_nodes(machine),
+        }
+        if !self.machines[machine].up {
+            return;
+        }
+        if let Some(what) = self.machines[machine].image_above(self.durable) {
+            return self.fail(what);
+        }
+        let delay = self.work.between(3_000, 9_000) * self.config.time_scale;
+        self.queue
+            .after(delay, Event::Maintenance { machine, boot });
+    }
+
+    fn tend_nodes(&mut self, machine: usize) {
         // Every simulated node message names a database instance as its sender, so use the newest one. Gossip itself
         // runs only between storage nodes, but it can trigger a blob transfer, which needs a reply address.
         let from = self.caller(self.newest_instance());
@@ -287,15 +305,8 @@ impl Simulation {
             self.note(format_args!("m{machine} tends its layers"));
             if let Err(error) = done {
                 self.on_disk_failure(machine, error);
-                return;
-            }
-            if let Some(what) = self.machines[machine].image_above(self.durable) {
-                return self.fail(what);
             }
         }
-        let delay = self.work.between(3_000, 9_000) * self.config.time_scale;
-        self.queue
-            .after(delay, Event::Maintenance { machine, boot });
     }
 
     /// Cuts a machine's power and schedules its restart. If it is the only machine, all instances die too.

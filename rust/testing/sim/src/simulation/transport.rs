@@ -3,13 +3,14 @@
 use std::fmt::Display;
 
 use aurora_coordinator::Send;
+use aurora_node::wire::Request;
 use aurora_node::{Caller, Out, Reply, ToInstance, ToNode};
 use aurora_proto::NodeId;
 
 use crate::env::net::{Endpoint, InstanceId};
 use crate::simulation::Simulation;
 use crate::simulation::messages::{Event, name};
-use crate::writer::instance::Step;
+use crate::writer::instance::{Phase, Step};
 
 /// The duration of one operation on a slow disk, per unit of its slowdown factor.
 const OPERATION_US: u64 = 20;
@@ -85,6 +86,9 @@ impl Simulation {
             return;
         }
         running.syncing = false;
+        if self.config.servers {
+            return self.sync_server(machine);
+        }
         let before = running.disk.operations();
         let outs = running.sync();
         let late_us = self.charge_disk_time(machine, before);
@@ -98,7 +102,13 @@ impl Simulation {
     }
 
     /// Routes the output of a machine's nodes. Messages are held back by `late_us`, until the disk is done.
-    fn route_late(&mut self, machine: usize, sender: Option<NodeId>, outs: Vec<Out>, late_us: u64) {
+    pub(crate) fn route_late(
+        &mut self,
+        machine: usize,
+        sender: Option<NodeId>,
+        outs: Vec<Out>,
+        late_us: u64,
+    ) {
         for out in outs {
             match out {
                 Out::Reply(reply) => {
@@ -140,8 +150,13 @@ impl Simulation {
         if self.net.is_isolated(from) {
             return;
         }
-        for send in sends {
-            self.send_late(Endpoint::Instance(from), self.caller(from), send, 0);
+        let (id, sender, from) = (from, Endpoint::Instance(from), self.caller(from));
+        for (node, message) in sends {
+            if !self.config.servers {
+                self.send_late(sender, from, (node, message), 0);
+            } else if let Some(to) = self.identity_for(id, node) {
+                self.send_to_server(sender, node, Request::Message { to, from, message }, 0);
+            }
         }
     }
 
@@ -172,6 +187,9 @@ impl Simulation {
         else {
             return;
         };
+        if let Phase::OnServers(recovery) = &mut instance.phase {
+            return recovery.on_reply(reply);
+        }
         if !instance.counts(&reply) {
             return self.note(format_args!("{to} <- {node} does not count"));
         }
@@ -183,11 +201,8 @@ impl Simulation {
             ToInstance::Inventory {
                 inventory,
                 released,
-                is_doubtful,
+                ..
             } => {
-                if is_doubtful {
-                    instance.on_crash_reported(node);
-                }
                 let what = format!(
                     "inventory {} scl {} hint {}, released to {released:?}",
                     inventory.pg, inventory.scl, inventory.vdl_hint

@@ -1,7 +1,7 @@
 //! A simulated machine: one disk, one WAL, and the storage nodes on that disk.
 //!
-//! The nodes run in the production [`NodeServer`]. The machine adds crashes and restarts, and records the LSNs, fences
-//! and blobs that the nodes acknowledge, for the checkers.
+//! The nodes run in the production [`NodeServer`], or the machine is a storage server (`server`). It adds crashes and
+//! restarts, and records the LSNs, fences and blobs that the nodes acknowledge, for the checkers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, DerefMut};
@@ -16,9 +16,10 @@ use aurora_store::{
     Disk, LayerKind, Load, LogEntry, MemDisk, NodeConfig, NodeIdentity, NodeStore, WalSet,
 };
 
-use crate::config::{Config, Scenario};
+use crate::config::Config;
 use crate::env::digest::Contents;
 use crate::env::disk::FaultyDisk;
+use crate::storage::server::Process;
 
 /// The cluster id of every run.
 pub const CLUSTER: ClusterId = ClusterId(7);
@@ -30,9 +31,11 @@ pub struct Machine {
     /// Its disk.
     pub disk: FaultyDisk,
     /// Its WAL and its nodes while it runs.
-    host: Host,
+    pub(super) host: Host,
     /// It has the host only during [`Machine::serve`].
     server: NodeServer,
+    /// What runs in place of that on a storage server that is up.
+    pub(super) process: Option<Process>,
     /// Which nodes it has, running or not.
     pub ids: NodeSet,
     /// Whether the machine is running.
@@ -91,6 +94,7 @@ impl Machine {
             disk,
             host: empty_host(config),
             server: server(config),
+            process: None,
             ids,
             up: true,
             boot: 1,
@@ -107,6 +111,9 @@ impl Machine {
             salt,
             config: config.clone(),
         };
+        if config.servers {
+            return machine.start_server().map(|_| machine);
+        }
         // A storage server has a second peer confirm the pages that it copies. Managed runs switch that off, because
         // they imitate an embedded cluster, where the repair queue drives the transfers.
         machine.host.checks_refills = config.checks_refills && !config.kind.is_managed();
@@ -128,6 +135,22 @@ impl Machine {
     /// The store of a node, unless the node is lost.
     pub(crate) fn node_store(&self, id: NodeId) -> Option<&NodeStore> {
         self.nodes.get(&id)?.store.as_deref()
+    }
+
+    /// The folder of a node's page store.
+    pub(crate) fn store_dir(&self, id: NodeId) -> PathBuf {
+        match self.config.servers {
+            true => self.directory().store_path(),
+            false => node_dir(id),
+        }
+    }
+
+    /// The folder of the WAL.
+    pub(crate) fn wal_dir(&self) -> PathBuf {
+        match self.config.servers {
+            true => self.directory().wal_path(),
+            false => LOG_DIR.into(),
+        }
     }
 
     pub(crate) fn arc(&self) -> Arc<dyn Disk> {
@@ -196,7 +219,7 @@ impl Machine {
     /// Durably removes a node's directory. After a crash, a real file system restores a removed directory entirely or
     /// not at all. The in-memory disk tracks each file separately, so every file's removal is synced.
     pub fn wipe(&mut self, id: NodeId) -> std::io::Result<()> {
-        self.try_remove(&node_dir(id))
+        self.try_remove(&self.store_dir(id))
     }
 
     /// Durably removes any directory, bypassing injected faults.
@@ -207,6 +230,20 @@ impl Machine {
         let removed = self.try_remove(dir);
         removed
             .and_then(|()| self.disk.mem().without_faults(synced))
+            .expect("no fault of the memory disk hits a removal");
+    }
+
+    /// Makes the removal of a server's earlier node durable. See [`Machine::wipe`].
+    pub(super) fn sync_removals(&self) {
+        let store = self.store_dir(self.node_id());
+        let dirs = [
+            self.wal_dir(),
+            store.join("layers"),
+            store.join("blobs"),
+            store,
+        ];
+        let synced = || dirs.iter().try_for_each(|dir| self.disk.sync_dir(dir));
+        (self.disk.mem().without_faults(synced))
             .expect("no fault of the memory disk hits a removal");
     }
 
@@ -258,7 +295,7 @@ impl Machine {
     pub fn crash(&mut self, seed: u64) {
         self.up = false;
         self.host.stop();
-        self.server = server(&self.config);
+        (self.server, self.process) = (server(&self.config), None);
         self.syncing = false;
         self.disk = self.disk.crash(seed);
         (self.log_is_flipped, self.wal_is_misdirected) = (false, false);
@@ -269,6 +306,9 @@ impl Machine {
     pub fn start(&mut self) -> Result<Vec<String>, String> {
         self.up = true;
         self.boot += 1;
+        if self.config.servers {
+            return self.start_server();
+        }
         let mut notes = Vec::new();
         for id in self.ids {
             let dir = node_dir(id);
@@ -283,11 +323,7 @@ impl Machine {
             self.nodes.values_mut().for_each(|node| node.store = None);
             return Ok(notes);
         };
-        let is_doubtful = self.config.kind == Scenario::Outages;
         for node in self.nodes.values_mut() {
-            if is_doubtful {
-                node.doubt();
-            }
             // Treat a node as lost if it cannot restore the state of its copies from its files and the WAL, because it
             // then does not know which records it has.
             if let Err(error) = node.restore(&entries) {
@@ -394,11 +430,11 @@ impl Machine {
         self.wal_is_misdirected
             || self
                 .disk
-                .has_hidden_misdirected_write(&node_dir(id), in_use)
+                .has_hidden_misdirected_write(&self.store_dir(id), in_use)
     }
 }
 
-fn empty_host(config: &Config) -> Host {
+pub(super) fn empty_host(config: &Config) -> Host {
     Host::new(HostConfig {
         segment_pages: config.segment_pages,
         nodes: config.nodes,
@@ -432,4 +468,9 @@ pub(crate) fn node_identity(node: NodeId, incarnation: u64) -> NodeIdentity {
 /// Where a node's directory is.
 pub fn node_dir(id: NodeId) -> PathBuf {
     PathBuf::from(format!("/disk/node{}", id.0))
+}
+
+/// The address of a node in the manifest.
+pub(crate) fn address_of(id: NodeId) -> String {
+    node_dir(id).display().to_string()
 }

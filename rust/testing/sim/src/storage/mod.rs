@@ -4,5 +4,6 @@ pub mod blobs;
 pub mod machine;
 mod observe;
 pub(crate) mod repair;
+pub(crate) mod server;
 pub(crate) mod tails;
 pub(crate) mod wals;

@@ -4,7 +4,9 @@
 use std::io;
 
 use aurora_node::{Caller, Driver, NodeServer, Out, Reply, ToInstance, ToNode};
+use aurora_page::Lsn;
 use aurora_proto::NodeId;
+use aurora_redo::PgId;
 
 use crate::storage::machine::Machine;
 
@@ -30,30 +32,36 @@ impl Driver for Outbox {
     }
 }
 
+/// The groups whose logs a message may truncate.
+pub(crate) fn truncated_by(message: &ToNode) -> Vec<PgId> {
+    match message {
+        ToNode::Fence { pg, .. } => vec![*pg],
+        ToNode::Install { pgs, .. } => pgs.clone(),
+        _ => Vec::new(),
+    }
+}
+
 impl Machine {
     /// Delivers a message to one of the machine's nodes and returns the node's output.
     pub fn handle(&mut self, id: NodeId, from: Caller, message: ToNode) -> Vec<Out> {
         if self.log.is_none() || self.alive(id).is_none() {
             return Vec::new();
         }
-        let truncated = match &message {
-            ToNode::Fence { pg, .. } => vec![*pg],
-            ToNode::Install { pgs, .. } => pgs.clone(),
-            _ => Vec::new(),
-        };
+        let truncated = truncated_by(&message);
         let mut outbox = Outbox::default();
         self.serve(|server| server.handle(id, from, message, &mut outbox));
-        let outs = outbox.0;
+        self.observe_truncation(id, &truncated, &outbox.0);
+        self.observe(outbox.0)
+    }
+
+    /// A fence or a new epoch may truncate the logs of copies. Lowers their recorded acknowledgements to match, so that
+    /// the checkers do not require the truncated records.
+    pub(crate) fn observe_truncation(&mut self, id: NodeId, truncated: &[PgId], outs: &[Out]) {
         let is_stale = |out: &Out| matches!(out, Out::Reply(Reply { message, .. }) if matches!(message, ToInstance::Stale { .. }));
-        for pg in truncated.into_iter().filter(|_| !outs.iter().any(is_stale)) {
-            // A fence or a new epoch may truncate the copy's log. Lower its recorded acknowledgement to match, so that
-            // the checkers do not require the truncated records.
-            let scl = self.nodes[&id].scl(pg);
-            self.acked
-                .entry((id, pg))
-                .and_modify(|it| *it = scl.min(*it));
+        for pg in truncated.iter().filter(|_| !outs.iter().any(is_stale)) {
+            let scl = self.nodes.get(&id).map_or(Lsn::MAX, |it| it.scl(*pg));
+            (self.acked.entry((id, *pg))).and_modify(|it| *it = scl.min(*it));
         }
-        self.observe(outs)
     }
 
     /// Writes all accepted entries to the WAL, syncs it and returns the resulting replies.
@@ -62,7 +70,7 @@ impl Machine {
         self.observe(outs)
     }
 
-    fn observe(&mut self, outs: Vec<Out>) -> Vec<Out> {
+    pub(crate) fn observe(&mut self, outs: Vec<Out>) -> Vec<Out> {
         for out in &outs {
             let Out::Reply(Reply { node, message, .. }) = out else {
                 continue;

@@ -41,7 +41,7 @@ impl Simulation {
         };
         let answers = |id: &NodeId| store(*id).is_some_and(|it| it.is_alive());
         let has_layers = |id: &NodeId| store(*id).is_some_and(|it| it.holds_upto(Lsn::MAX));
-        let facts = TailFacts {
+        let mut facts = TailFacts {
             responsive: all
                 .clone()
                 .filter(answers)
@@ -50,6 +50,10 @@ impl Simulation {
             with_layers: all.filter(has_layers).collect(),
             is_loading: self.is_loading(),
         };
+        let instance = &self.instances[&writer];
+        if let Some(writing) = instance.written().filter(|_| self.config.servers) {
+            facts = (instance.watch.fleet).tail_facts(&writing.roster.manifest, facts.is_loading);
+        }
         let (asks, mut trim_messages) = (self.work.chance(100), Vec::new());
         let Some(Writing {
             volume,

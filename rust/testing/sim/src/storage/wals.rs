@@ -37,14 +37,19 @@ impl Machine {
         self.disk.exists(&Path::new(HOME).join(CONVERTED))
     }
 
+    /// The sizes of each of so many WALs.
+    pub(super) fn log_config(&self, wals: u16) -> LogConfig {
+        LogConfig {
+            file_bytes: self.config.log_file_bytes / u64::from(wals),
+            spare_files_max: 2,
+        }
+    }
+
     pub(crate) fn wal_layout(&self, per_zone: bool) -> WalLayout {
         let place = |dir, blocks: NodeSet| WalLocation {
             dir,
             blocks,
-            config: LogConfig {
-                file_bytes: self.config.log_file_bytes / if per_zone { ZONES.into() } else { 1 },
-                spare_files_max: 2,
-            },
+            config: self.log_config(if per_zone { ZONES } else { 1 }),
         };
         let of_zone = |zone| {
             let blocks = self.ids.iter().filter(|id| id.0 / 2 == zone).collect();

@@ -3,13 +3,14 @@
 
 use std::sync::Arc;
 
+use aurora_coordinator::servers::ServerRecovery;
 use aurora_coordinator::{
-    Caution, ManifestWriter, Opener, Patience, Progress, Roster, Send, TailTrim, Written,
+    ManifestWriter, Opener, Patience, Progress, Roster, Send, TailTrim, Written,
 };
 use aurora_node::{Caller, Reply, ToInstance, ToNode};
 use aurora_page::Lsn;
 use aurora_proto::{
-    Ack, Inventory, Manifest, NodeId, RecoveryError, Replacement, Writer, WriterStart,
+    Ack, Inventory, Manifest, NodeId, Plan, RecoveryError, Replacement, Writer, WriterStart,
 };
 use aurora_redo::PgId;
 use parking_lot::MutexGuard;
@@ -17,12 +18,13 @@ use parking_lot::MutexGuard;
 use crate::env::meta::MetaLink;
 use crate::env::net::InstanceId;
 use crate::writer::random_mtrs::LatestPages;
+use crate::writer::servers::Watch;
 use crate::writer::volume::SimVolume;
 
 /// How long a recovery waits for the remaining copies once it has a quorum.
 pub(crate) const STRAGGLER_WAIT_US: u64 = 30_000;
 /// How long a recovery waits for the remaining copies if those that answered have crashed and so may have lost WAL
-/// writes. Applies only with `distrusts_crashed_nodes`.
+/// writes. Applies only on storage servers.
 pub(crate) const POST_CRASH_WAIT_US: u64 = 120_000;
 /// How long a recovery re-replicates before it starts over.
 const COPYING_US_MAX: u64 = 200_000;
@@ -35,6 +37,8 @@ pub enum Phase {
     Start,
     /// Recovering.
     Recovering(Box<Opener>),
+    /// Recovering, on storage servers.
+    OnServers(Box<ServerRecovery>),
     /// The writer.
     Writing(Box<Writing>),
     /// Crashed or superseded.
@@ -101,15 +105,14 @@ pub struct Instance {
     /// fewer copies, stall, and start over much later. That is safe, but would exceed the failover time limit of
     /// managed runs.
     pub(crate) awaits_quorum: bool,
-    /// Whether recovery assumes that a crashed node may have lost the last writes to its WAL.
-    pub(crate) distrusts_crashed_nodes: bool,
-    /// When it took its epoch.
+    /// When its recovery began.
     pub(crate) began_us: u64,
     /// The LSN of each group's last record, as found by this instance's recovery.
     pub(crate) found: Vec<Lsn>,
     manifests: ManifestWriter,
     /// The manifest that the instance has read, and will replace by CAS to claim the next epoch.
-    read: Option<Manifest>,
+    pub(super) read: Option<Manifest>,
+    pub(crate) watch: Watch,
     time_scale: u64,
 }
 
@@ -162,7 +165,11 @@ impl Instance {
     }
 
     /// Replaces the manifest. A superseded instance ends, and one that gets no reply starts over.
-    fn write_manifest(&mut self, meta: MetaLink<'_>, next: &Manifest) -> Result<(), Step> {
+    pub(super) fn write_manifest(
+        &mut self,
+        meta: MetaLink<'_>,
+        next: &Manifest,
+    ) -> Result<(), Step> {
         let (phase, why) = match self.manifests.write(&meta, next) {
             Ok(Written::Done) => return Ok(()),
             Ok(_) if self.epoch < next.epoch => (Phase::Start, "another was first".into()),
@@ -191,14 +198,7 @@ impl Instance {
             copying_us: COPYING_US_MAX * self.time_scale.min(20),
         };
         match Opener::new(&next, replace, patience, now_us) {
-            Ok(mut opener) => {
-                if self.distrusts_crashed_nodes {
-                    opener.beware(Caution {
-                        crashed_us: POST_CRASH_WAIT_US,
-                        damaged_us: Some(POST_CRASH_WAIT_US),
-                        ..Caution::default()
-                    });
-                }
+            Ok(opener) => {
                 (self.epoch, self.began_us) = (next.epoch, now_us);
                 self.phase = Phase::Recovering(Box::new(opener));
                 Step::Note(format!(
@@ -243,12 +243,6 @@ impl Instance {
                 self.phase = Phase::Start;
                 Step::Note(format!("{id} starts over"))
             }
-            Err(error @ (RecoveryError::Hole { .. } | RecoveryError::MissingCommit { .. }))
-                if self.distrusts_crashed_nodes =>
-            {
-                self.phase = Phase::Start;
-                Step::Note(format!("{id} starts over: {error}"))
-            }
             Err(error @ RecoveryError::Hole { pg, after, .. }) => {
                 let what = format!("[10] {id} cannot recover: {error}");
                 Step::Hole { pg, after, what }
@@ -268,7 +262,7 @@ impl Instance {
         ))
     }
 
-    fn plan(&self) -> Option<&aurora_proto::Plan> {
+    fn plan(&self) -> Option<&Plan> {
         match &self.phase {
             Phase::Recovering(opener) => opener.plan(),
             _ => None,
@@ -277,16 +271,16 @@ impl Instance {
 
     /// Commits the recovery with a CAS of the manifest [4].
     fn open(&mut self, meta: MetaLink<'_>) -> Step {
-        let Some(plan) = self.plan() else {
+        let Phase::Recovering(opener) = std::mem::take(&mut self.phase) else {
             return Step::Nothing;
         };
-        let mut opened = match plan.opened() {
-            Ok(opened) => opened,
-            Err(error) => return Step::Violation(format!("a ready plan cannot open: {error}")),
-        };
-        if let Some(cut) = plan.cut().filter(|_| self.distrusts_crashed_nodes) {
-            opened.record_cut(cut);
+        match opener.plan().map(|plan| (plan, plan.opened())) {
+            Some((plan, Ok(opened))) => self.open_with(meta, plan, opened),
+            other => Step::Violation(format!("a ready plan cannot open: {other:?}")),
         }
+    }
+
+    pub(super) fn open_with(&mut self, meta: MetaLink<'_>, plan: &Plan, opened: Manifest) -> Step {
         let groups = (0..opened.pgs.len() as u32).map(PgId);
         let found = groups.map(|pg| plan.tail(pg)).collect();
         let vdl = plan.vdl();
@@ -298,13 +292,6 @@ impl Instance {
         let writing = Writing::new(start, opened);
         self.phase = Phase::Writing(Box::new(writing));
         Step::Opened { vdl }
-    }
-
-    /// Tells the recovery that a fenced node has crashed, and so may have lost acknowledged records.
-    pub fn on_crash_reported(&mut self, node: NodeId) {
-        if let Phase::Recovering(opener) = &mut self.phase {
-            opener.on_crash_reported(node);
-        }
     }
 
     /// Handles a copy's reply to a fence: the inventory of its records.
@@ -352,7 +339,7 @@ impl Instance {
         match &mut self.phase {
             Phase::Writing(writing) => writing.writer().on_fenced(epoch),
             Phase::Recovering(_) => self.phase = Phase::Dead,
-            Phase::Start | Phase::Dead => {}
+            Phase::Start | Phase::OnServers(_) | Phase::Dead => {}
         }
     }
 }

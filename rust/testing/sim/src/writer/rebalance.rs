@@ -11,7 +11,7 @@ use aurora_redo::PgId;
 
 use crate::env::net::InstanceId;
 use crate::simulation::Simulation;
-use crate::writer::instance::{self, Instance};
+use crate::writer::instance::{self, Instance, Phase};
 
 /// A membership change in progress, and the writer that started it.
 pub(crate) type PendingMemberChange = (InstanceId, MemberChange);
@@ -82,11 +82,18 @@ impl Members for MembershipDriver<'_> {
     }
 
     fn has_servers(&self) -> bool {
-        self.sim.servers.is_some()
+        self.sim.config.servers
     }
 
     fn admit(&mut self, copies: &[(PgId, NodeId)], version: u64) -> bool {
-        self.sim.admit(self.writer, copies, version)
+        match self.sim.instances.get_mut(&self.writer) {
+            Some(Instance {
+                phase: Phase::Writing(it),
+                watch,
+                ..
+            }) => watch.fleet.admit(&mut it.roster, copies, version),
+            _ => false,
+        }
     }
 }
 
@@ -221,6 +228,10 @@ impl Simulation {
             let members = manifest.membership(pg)?;
             let (next, leaves) = match (complete(pg, to), complete(pg, from)) {
                 (true, _) => (members.complete(from, to), from),
+                // No server is rebuilt while a copy moves.
+                _ if self.config.servers && self.presence().lost.contains(to) => {
+                    (members.revert(from, to), to)
+                }
                 (false, true) if !self.ending => (members.revert(from, to), to),
                 _ => return None,
             };
@@ -262,7 +273,7 @@ impl Simulation {
     /// Drops copies from nodes that are not members of their group. Such a copy remains if its machine missed the
     /// removal, or if the writer did not finish it. Production does this cleanup when it opens a cluster.
     pub(crate) fn leave_groups(&mut self) {
-        if !self.config.regroup || self.servers.is_some() {
+        if !self.config.regroup {
             return;
         }
         let coming = (self.member_change.as_ref()).map(|(_, it)| it.change().newcomers());
