@@ -133,6 +133,8 @@ impl Simulation {
 
     /// Runs a writer's heartbeat, and then its round of maintenance.
     pub(crate) fn beat_on_servers(&mut self, id: InstanceId) {
+        // A server spends its limit by rounds, and those of a database run are far apart.
+        let refill_bytes_per_s = (4 << 20) * self.config.time_scale;
         let Instance {
             phase: Phase::Writing(writing),
             watch,
@@ -151,7 +153,7 @@ impl Simulation {
             epoch: roster.manifest.epoch,
             vdl: beat.vdl,
             background_bytes_per_s: 4 << 20,
-            refill_bytes_per_s: 4 << 20,
+            refill_bytes_per_s,
         };
         self.post(id, out);
         self.send_heartbeats(id, Some(state));
