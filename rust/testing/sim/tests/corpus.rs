@@ -273,7 +273,7 @@ const CORPUS: &[Regression] = &[
     },
     Regression {
         kind: Scenario::RepairTails,
-        seed: 2016,
+        seed: 2017,
         faults: None,
         end_us: None,
         description: "the same, where one move was reverted because its newcomer was lost, and that node was rebuilt at once",
