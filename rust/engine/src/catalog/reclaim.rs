@@ -1,6 +1,6 @@
 //! Frees the extents of dropped tables and abandoned bulk loads, a batch at a time.
 
-use aurora_page::{KeyBuf, LeafRef, Lsn, ObjectId, Value, ValueRef, inject_bug};
+use aurora_page::{KeyBuf, LeafRef, Lsn, ObjectId, Value, ValueRef, inject_bug, mark};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
@@ -93,6 +93,7 @@ impl<V: Volume> Engine<V> {
         dead.retain(|(_, run)| !committing.space.is_reserved(run.first));
         drop(committing);
         let fits_one_step = dead.len() <= SWEEP_RUNS;
+        mark!("a sweep frees the runs of a dead load" if !dead.is_empty());
         dead.truncate(SWEEP_RUNS);
         let free = |edit: &mut Edit<'_>, _: &_| {
             let mut cleared = 0;
@@ -129,6 +130,7 @@ impl<V: Volume> Engine<V> {
             let leaf = LeafRef::new(&page)?;
             let names = self.names.read();
             let is_running = |load: u32| {
+                mark!("a sweep meets a running load" if names.loads.contains(&load));
                 inject_bug!(SweepTakesLoads => return false);
                 names.loads.contains(&load)
             };

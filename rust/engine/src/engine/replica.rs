@@ -10,7 +10,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn, PageId, inject_bug, skip_if_bug};
+use aurora_page::{KeyBuf, Lsn, PageId, inject_bug, mark, skip_if_bug};
 use aurora_proto::{Next, Redo, Volume};
 use aurora_redo::{History, Op, Record};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -324,6 +324,8 @@ impl<V: Volume> Engine<V> {
         let mut committing = self.committing.lock();
         let at = self.volume.vdl();
         let last_time_us = committing.last_time_us.max(last_time_us);
+        mark!("a load outlives a forced failover" if handover.is_none() && !self.names.read().loads.is_empty());
+        mark!("a load outlives a handover" if handover.is_some() && !self.names.read().loads.is_empty());
         inject_bug!(LoadsForgotten => self.names.write().loads.retain(|_| handover.is_some()));
         *committing = match handover {
             Some(handover) => CommitState {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn, inject_bug};
+use aurora_page::{KeyBuf, Lsn, inject_bug, mark};
 use aurora_proto::Volume;
 
 use crate::engine::Engine;
@@ -454,6 +454,7 @@ impl<V: Volume> Engine<V> {
             Verdict::Unchanged => None,
             Verdict::Changed(by) => Some(by),
             Verdict::Unknown(_) => {
+                mark!("a snapshot is older than the index of changed keys");
                 inject_bug!(ConflictFloorIgnored => return Ok(()));
                 let present = self.points.open(true, || self.published());
                 self.find_difference(&mut ReadRange::of_key(table, key), &txn.point, &present)?

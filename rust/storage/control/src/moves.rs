@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use aurora_page::inject_bug;
+use aurora_page::{inject_bug, invariant, mark};
 use aurora_proto::{Manifest, Membership, NodeId, NodeSet, QuorumSlot};
 use aurora_redo::PgId;
 
@@ -99,6 +99,7 @@ impl Mover {
         // A plan assumes that every started move completes, so a revert invalidates it. Comparing the inputs is not
         // enough, because the revert's cause may be gone by the next check.
         if steps.iter().any(|step| reverts(manifest, step)) {
+            mark!("a reverted move ends a plan" if !self.planned.is_empty());
             self.inputs = None;
         }
         let free_slots = MOVING_MAX.saturating_sub(groups_being_moved(manifest).count());
@@ -196,9 +197,14 @@ fn begin(manifest: &Manifest, &Move { pg, from, to }: &Move) -> Option<Step> {
     let members = manifest
         .membership(pg)
         .filter(|members| members.settled())?;
+    let next = members.begin_replace(from, to).ok()?;
+    invariant!(
+        members.nodes().is_subset(next.nodes()),
+        "[14] a move of {pg} begins by dropping a member"
+    );
     Some(Step {
         pg,
-        next: members.begin_replace(from, to).ok()?,
+        next,
         leaves: to,
         is_begin: true,
     })
@@ -221,9 +227,14 @@ fn end(
         } else {
             return None;
         };
+        let next = next.ok()?;
+        invariant!(
+            members.nodes().without(leaves).is_subset(next.nodes()),
+            "[14] a move of {pg} ends by dropping more than {leaves}"
+        );
         Some(Step {
             pg,
-            next: next.ok()?,
+            next,
             leaves,
             is_begin: false,
         })

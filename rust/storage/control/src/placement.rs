@@ -16,7 +16,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use aurora_page::SplitMix;
+use aurora_page::{SplitMix, invariant};
 use aurora_proto::{Manifest, Membership, NodeId, NodeInfo, NodeSet, QuorumSlot};
 use aurora_redo::PgId;
 use thiserror::Error;
@@ -190,6 +190,10 @@ impl Placement {
                 members.insert(node.ok_or_else(|| zone.too_few(pg, zone.copies, got))?);
             }
         }
+        invariant!(
+            members.len() == ZONES * COPIES_PER_ZONE,
+            "[10] {pg} is placed on {members}"
+        );
         members.iter().for_each(|node| self.add_copy(node));
         Ok(Membership::new(1, members))
     }

@@ -4,7 +4,7 @@
 //! read, and the horizon never passes a root. The horizon is stored in the manifest before anything is collected, so
 //! that a reopened cluster never offers a point in time that is gone.
 
-use aurora_page::Lsn;
+use aurora_page::{Lsn, invariant};
 use aurora_proto::Manifest;
 
 /// The LSNs that must stay readable.
@@ -35,6 +35,10 @@ pub fn collection_floor(manifest: &Manifest, roots: &Roots) -> Lsn {
         .copied()
         .chain(branch_points);
     let floor = oldest.fold(roots.vdl.min(roots.window_start), Lsn::min);
+    invariant!(
+        floor <= roots.vdl && roots.open_reads.iter().all(|read| floor <= *read),
+        "[19] the GC horizon {floor} passes a read point or the VDL"
+    );
     floor.max(manifest.collection_floor)
 }
 

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 
 use aurora_node::Testimony;
 use aurora_node::wire::Identity;
-use aurora_page::inject_bug;
+use aurora_page::{inject_bug, mark};
 use aurora_proto::{Manifest, NodeId, NodeSet};
 
 use crate::clean_shutdown;
@@ -122,6 +122,7 @@ fn rebuild(
     let copies = || witnesses.iter().filter_map(|it| it.manifest.as_ref());
     // Of equal versions the last is taken. The store's may be a write that failed, and was replaced later.
     let newest = (stored.into_iter().chain(copies())).max_by_key(|it| it.version);
+    mark!("the nodes have different manifests" if copies().any(|it| Some(it.version) != newest.map(|it| it.version)));
     inject_bug!(FirstManifestTaken => let newest = copies().next());
     let copy = newest.ok_or(Doubt::NoCopy)?;
 

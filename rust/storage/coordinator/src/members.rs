@@ -10,7 +10,7 @@
 
 use aurora_control::QuorumChange;
 use aurora_control::moves::Step;
-use aurora_page::inject_bug;
+use aurora_page::{inject_bug, invariant, mark};
 use aurora_proto::{Manifest, Membership, NodeId, NodeSet};
 use aurora_redo::PgId;
 
@@ -176,9 +176,21 @@ impl MemberChange {
         let before = volume.manifest().clone();
         self.is_in_doubt = true;
         volume.advance(next)?;
+        invariant!(
+            volume.manifest().version > before.version,
+            "[4] members change before the manifest does"
+        );
         volume.set(&members);
         for step in self.change.steps().iter().filter(|step| !step.is_begin) {
+            invariant!(
+                !step.next.holds(step.leaves),
+                "[14] a member of {} drops its copy",
+                step.pg
+            );
             volume.drop_copy(step.pg, step.leaves);
+        }
+        for (_, node) in self.change.newcomers() {
+            mark!("a move begins", node);
         }
         Ok(Outcome::Made(before.into()))
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use aurora_node::{Caller, Reply, ToInstance, ToNode};
-use aurora_page::{Lsn, inject_bug};
+use aurora_page::{Lsn, inject_bug, mark};
 use aurora_proto::{Ack, Manifest, NodeId, NodeSet, Writer};
 use aurora_redo::{History, PgId};
 
@@ -116,6 +116,7 @@ impl Roster {
             ToInstance::Ack(ack) => {
                 let dropped = self.dropped.get(&(ack.pg, reply.node));
                 let is_current = dropped.is_none_or(|stamp| reply.to.stamp >= *stamp);
+                mark!("a dropped copy's acknowledgement arrives" if is_member && !is_current, reply.node);
                 inject_bug!(LateAckOfMovedCopy => let is_current = true);
                 is_member && is_current
             }
@@ -223,6 +224,7 @@ impl Roster {
     pub fn ask_if_behind(&self, writer: &Writer, node: NodeId, sends: &mut Vec<Send>) {
         let behind = self.behind(writer, node);
         if !behind.is_empty() && !self.uninstalled.contains(node) {
+            mark!("a quiet writer asks a node that is behind", node);
             sends.push((node, self.install(node, behind)));
         }
     }

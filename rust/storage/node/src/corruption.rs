@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use aurora_page::PageId;
+use aurora_page::{PageId, mark};
 use aurora_proto::{Manifest, NodeId, NodeSet};
 use aurora_redo::{BlobId, PgId};
 use aurora_store::{Damage, NodeStore, ScrubReport, StoreError};
@@ -240,7 +240,10 @@ impl CorruptionRepair {
             let is_layer = matches!(part, CorruptPart::Layer(_));
             match self.step(&part, store, manifest, &mut next_patch) {
                 None => return Ok(round),
-                Some(RepairStep::Repaired) => round.repaired.push(part.to_string()),
+                Some(RepairStep::Repaired) => {
+                    mark!("a corrupt file is repaired", id);
+                    round.repaired.push(part.to_string());
+                }
                 Some(RepairStep::Failed(error)) if is_layer && error.other_copy_may_have_it() => {
                     round.is_stuck = manifest.tails().contains(id);
                     self.postpone(part, Obstacle::Disk);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use aurora_page::{Lsn, PageId};
+use aurora_page::{Lsn, PageId, mark};
 use aurora_proto::{Answer, Copy, CopyState, Fresh, Gap, Manifest, NodeId, VolumeState};
 use aurora_redo::{BlobId, History, PgBatch, PgId};
 use aurora_store::{Damage, NodeStore, StoreError};
@@ -357,6 +357,7 @@ impl Node {
 
     /// Gives a new node empty copies of its groups, and binds it durably to the manifest's epoch.
     pub fn begin_empty(&mut self, manifest: &Manifest) -> Result<(), StoreError> {
+        mark!("a node begins empty", self.id);
         self.promise(manifest.epoch, &Arc::new(manifest.history.clone()));
         self.join_groups(manifest);
         self.freeze().map_or(Ok(0), FrozenNode::write).map(drop)
@@ -373,6 +374,7 @@ impl Node {
     /// The states of its copies, if it has a store. A node without copies keeps its promises in a blank state.
     pub fn states(&mut self) -> Option<States> {
         let promises = (self.promised > 0 && self.copies.is_empty()).then(|| self.blank(PgId(0)));
+        mark!("a node without copies stores its epoch" if promises.is_some(), self.id);
         let copies = self.copies.values().map(|copy| copy.state().clone());
         let states = copies.chain(promises).collect();
         let oldest_tracked_lsn = self

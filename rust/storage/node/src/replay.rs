@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use aurora_page::{Lsn, inject_bug};
+use aurora_page::{Lsn, inject_bug, mark};
 use aurora_proto::{Copy, CopyState, Manifest, NodeId};
 use aurora_redo::{History, PgId};
 use aurora_store::{LogEntry, NodeStore, StoreError};
@@ -53,6 +53,8 @@ impl Node {
             self.promise(newest.epoch, &newest.history);
         }
         let (id, incarnation) = (self.id, store.identity().incarnation);
+        mark!("a node is restored", id);
+        mark!("a WAL has records of a node's predecessor" if entries[..entries.len() - of_incarnation(entries, id, incarnation).len()].iter().any(|it| matches!(it, LogEntry::Batch { nodes, .. } if nodes.contains(id))), id);
         let entries = of_incarnation(entries, id, incarnation).iter();
         for entry in entries.filter(|entry| entry.nodes().contains(id)) {
             match entry {

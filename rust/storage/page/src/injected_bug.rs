@@ -491,3 +491,12 @@ pub fn is_active(bug: Bug) -> bool {
 pub const fn is_active(_: Bug) -> bool {
     false
 }
+
+/// Whether some bug is injected on this thread.
+#[inline(always)]
+pub fn is_any_active() -> bool {
+    #[cfg(feature = "planted")]
+    return ACTIVE.get().is_some();
+    #[cfg(not(feature = "planted"))]
+    false
+}

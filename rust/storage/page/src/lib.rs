@@ -46,6 +46,7 @@
 //! | `sealed`, `zone` | sealed pages, column runs and zone maps |
 //! | `bytes_at`, `crc`, `varint`, `splitmix`, `prefetch`, `wire`, `error` | low-level helpers and errors |
 //! | `injected_bug` | bugs that the simulator injects to test its checkers |
+//! | `mark`, `invariant` | situations that the simulator's scripts wait for; assertions of the numbered invariants |
 
 mod bytes_at;
 mod cell;
@@ -57,8 +58,10 @@ mod header;
 mod ids;
 pub mod injected_bug;
 mod inner;
+mod invariant;
 mod key;
 mod leaf;
+pub mod mark;
 mod overflow;
 mod page;
 

@@ -34,7 +34,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_page::{Lsn, inject_bug};
+use aurora_page::{Lsn, inject_bug, invariant, mark};
 use aurora_redo::{History, PgBatch, PgId, Record};
 
 use crate::answer::{
@@ -347,6 +347,7 @@ impl Copy {
         upto: Lsn,
     ) -> Result<FenceTicket, Refuse> {
         let fenced = self.fence(epoch, history)?;
+        mark!("a copy recalls a resumed timeline" if upto > self.state.scl, self.state.node);
         if upto > self.state.scl {
             self.state.scl = history.floor(upto);
             self.state.vdl_hint = self.state.vdl_hint.max(self.state.scl);
@@ -482,6 +483,12 @@ impl Copy {
     }
 
     fn accept_batch(&mut self, batch: &PgBatch) -> Result<Accepted, Refuse> {
+        invariant!(
+            batch.epoch == self.state.epoch,
+            "[12] a copy of epoch {} takes records of epoch {}",
+            self.state.epoch,
+            batch.epoch
+        );
         self.check(batch)?;
         let ticket = self.next_ticket();
         let accepted = Accepted {

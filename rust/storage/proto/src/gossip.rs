@@ -19,7 +19,7 @@
 //! pages, however short the gap. An interrupted hydration can leave hundreds of such gaps, so they are merged into one
 //! request.
 
-use aurora_page::Lsn;
+use aurora_page::{Lsn, mark};
 use aurora_redo::{History, PgBatch, PgId, Record};
 use serde::{Deserialize, Serialize};
 
@@ -132,7 +132,10 @@ fn merge_gaps_below(floor: Lsn, gaps: impl Iterator<Item = Gap>) -> Vec<Gap> {
     let mut out: Vec<Gap> = Vec::new();
     for gap in gaps {
         match out.last_mut() {
-            Some(last) if gap.after < floor => last.upto = gap.upto,
+            Some(last) if gap.after < floor => {
+                mark!("gaps below a peer's horizon share one request");
+                last.upto = gap.upto;
+            }
             _ => out.push(gap),
         }
     }

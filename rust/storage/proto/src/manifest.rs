@@ -7,12 +7,13 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use aurora_page::{Geometry, Lsn, VolumeId, inject_bug};
+use aurora_page::{Geometry, Lsn, VolumeId, inject_bug, invariant, mark};
 use aurora_redo::{History, PgId};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use crate::membership::{Membership, MembershipError};
+use crate::points::allocation_limit;
 use crate::quorum::{NodeId, NodeSet};
 
 /// The setting that counts the extra LSN allocation (LAL) windows that recovery must skip. A lost manifest may be
@@ -346,6 +347,7 @@ impl Manifest {
         let unknown = self.window.saturating_mul(self.unknown_windows());
         next.history = (self.history).branch(vdl, self.origin, self.window.saturating_add(unknown));
         inject_bug!(WindowNotSkipped => next.history = self.history.clip(vdl).branch(vdl, self.origin, 0));
+        self.check_lsns_are_new(&next, vdl);
         next.config.remove(UNKNOWN_WINDOWS_KEY);
         next.state = VolumeState::Open;
         next.pgs = pgs;
@@ -541,6 +543,7 @@ impl Manifest {
     #[must_use]
     pub fn with_new_copy_on(mut self, node: NodeId) -> Manifest {
         for past in &mut self.abandoned {
+            mark!("a node with an abandoned timeline gets a new copy" if past.complete.iter().any(|it| it.0 == node), node);
             past.complete
                 .retain(|(complete_node, _)| *complete_node != node);
         }
@@ -559,6 +562,7 @@ impl Manifest {
         let mut next = self.edit();
         next.epoch += 1;
         next.history = self.history.branch(vdl, self.origin, self.window);
+        self.check_lsns_are_new(&next, vdl);
         Ok(next)
     }
 
@@ -606,6 +610,7 @@ impl Manifest {
         let mut next = self.edit();
         next.epoch += 1;
         next.history = from.branch_past(at, past, self.origin, self.window);
+        self.check_lsns_are_new(&next, vdl);
         next.history_since_us = now_us;
         next.abandoned.push(Abandoned {
             history: self.history.clip(vdl),
@@ -655,6 +660,21 @@ impl Manifest {
         let mut next = self.edit();
         next.config.insert(key.to_owned(), value.to_owned());
         next
+    }
+
+    /// Asserts that the branch of `next` begins above every LSN that this one's writer may have assigned.
+    fn check_lsns_are_new(&self, next: &Manifest, vdl: Lsn) {
+        let Some(last) = (self.history.intervals().last()).filter(|it| it.origin == self.origin)
+        else {
+            return;
+        };
+        let limit = allocation_limit(self.history.floor(vdl), last.first, self.window);
+        let first = next.history.first_new_lsn();
+        // A peer's VDL hint can be any number, and the arithmetic saturates.
+        invariant!(
+            first > limit || first == Lsn::MAX,
+            "[3] a branch begins at {first}, although LSNs up to {limit} may be in use"
+        );
     }
 
     fn edit(&self) -> Manifest {

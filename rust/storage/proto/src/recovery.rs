@@ -35,7 +35,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use aurora_page::{Lsn, inject_bug};
+use aurora_page::{Lsn, inject_bug, invariant, mark};
 use aurora_redo::{History, PgId};
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -192,6 +192,7 @@ impl Recovery {
                 got: manifest.state,
             });
         }
+        mark!("a recovery begins");
         let pairs: Vec<_> = replace.iter().map(|r| (r.lost, r.with.id)).collect();
         let new_memberships = manifest
             .pgs
@@ -349,6 +350,10 @@ impl Recovery {
     pub fn plan(&self) -> Result<Plan, RecoveryError> {
         self.check_fenced()?;
         let (vcl, vdl) = self.durable_points();
+        invariant!(
+            self.known_durable_lsn() <= vdl && vdl <= vcl,
+            "[10] a recovery ends at {vdl}, below what is durable or above the VCL {vcl}"
+        );
         let missing_commit = self.missing_commit(vdl);
         let mut plan = Plan {
             missing_commit,
@@ -380,6 +385,7 @@ impl Recovery {
             if !full.is_subset(fence.counted)
                 && let Some(upto) = trimmed_without_full_copy(&holdings)
             {
+                mark!("a recovery hears only log-only and empty copies");
                 let after = Lsn::NONE;
                 return Err(RecoveryError::Hole { pg, after, upto });
             }
@@ -706,10 +712,11 @@ impl Plan {
 
     /// The manifest that opens the volume, to be written by CAS. Call it when [`Plan::ready`].
     pub fn opened(&self) -> Result<Manifest, EditError> {
-        debug_assert!(
+        invariant!(
             self.ready(),
-            "a volume opens when a write quorum of every group has everything"
+            "[10] a volume opens before a write quorum of every group is complete"
         );
+        mark!("a recovery opens the volume");
         self.manifest
             .opened(self.vdl, self.new_memberships.clone(), self.nodes.clone())
     }

@@ -23,7 +23,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_page::{Lsn, VolumeId, inject_bug};
+use aurora_page::{Lsn, VolumeId, inject_bug, invariant};
 use aurora_redo::{History, Mtr, PgBatch, PgId, Prev, Record};
 
 use crate::answer::{Ack, Link};
@@ -187,6 +187,10 @@ impl Writer {
         let bytes = self.admit(&mtr)?;
         let base = self.next;
         let last = base.offset(count - 1);
+        invariant!(
+            last <= self.lal(),
+            "[2] LSN {last} is above the allocation limit"
+        );
         let mut lsn = base;
         for record in mtr.records {
             let number = (record.page.0 / self.segment_pages) as u32;
@@ -335,6 +339,19 @@ impl Writer {
         let reached = pg.reached();
         if reached <= pg.pgcl {
             return None;
+        }
+        // This repeats the work of `reached` in another way, which would cost every commit some time.
+        if cfg!(debug_assertions) {
+            let have = pg
+                .scls
+                .iter()
+                .filter(|(_, scl)| *scl >= reached)
+                .map(|(node, _)| *node)
+                .collect();
+            invariant!(
+                pg.members.write_quorum().satisfied(have),
+                "[10] only {have} have LSN {reached}"
+            );
         }
         pg.pgcl = reached;
         while pg

@@ -1,8 +1,11 @@
 //! The scenarios, and the parameters that a run derives from its seed.
 
+use std::sync::Arc;
+
 use crate::env::net::NetConfig;
 use crate::env::rng::Rng;
 use crate::injected_bug::InjectedBug;
+use crate::script::Script;
 use crate::workloads::Workload;
 
 /// A scenario: the topology, workload and faults of a run. Page-level scenarios run no database engine.
@@ -153,6 +156,16 @@ impl Scenario {
         self.clones() || matches!(self, Scenario::Tails | Scenario::WideTails)
     }
 
+    /// The scenario with this name.
+    pub fn named(name: &str) -> Result<Scenario, String> {
+        Scenario::all()
+            .find(|kind| kind.name() == name)
+            .ok_or_else(|| {
+                let known = Vec::from_iter(Scenario::all().map(Scenario::name));
+                format!("unknown kind {name}; known: {}", known.join(" "))
+            })
+    }
+
     /// The scenario's name on the command line.
     pub fn name(self) -> String {
         match self {
@@ -184,6 +197,9 @@ pub struct Config {
     pub across_zones: bool,
     /// Whether a second peer confirms the pages that a node copies, as on a storage server. It is set for every seed.
     pub checks_refills: bool,
+    /// True for every eighth seed. The writer then reads from any copy, nodes transfer pages in small parts, and a
+    /// backup merges few ranges at a time.
+    pub is_stressed: bool,
     /// The number of machines, each with one disk and one WAL. The nodes are spread over them. A single machine models
     /// an embedded cluster.
     pub machines: usize,
@@ -225,6 +241,8 @@ pub struct Config {
     pub beyond: bool,
     /// The injected bug, if any.
     pub bug: Option<InjectedBug>,
+    /// The script that injects the faults, if any.
+    pub script: Option<Arc<Script>>,
 }
 
 /// The default number of storage nodes.
@@ -243,6 +261,7 @@ impl Config {
             regroup: false,
             across_zones: false,
             checks_refills: true,
+            is_stressed: seed % 8 == 7,
             machines: *rng.pick(&[1, 3, 6, 6]),
             servers: false,
             page_bytes: *rng.pick(&[1024, 2048]),
@@ -268,6 +287,7 @@ impl Config {
             faults_max: u64::MAX,
             beyond: false,
             bug: None,
+            script: None,
         }
     }
 
@@ -442,18 +462,44 @@ impl Config {
         }
     }
 
-    /// True for every eighth seed: the writer then reads from any copy, and nodes transfer pages in small parts.
-    pub(crate) fn stresses_reads_and_transfers(&self) -> bool {
-        self.seed % 8 == 7
-    }
-
     /// The maximum bytes in one part of a transfer between nodes. Managed runs have no limit, because their repairs
     /// expect to receive a whole group at once.
     pub(crate) fn part_bytes(&self) -> u64 {
-        match self.stresses_reads_and_transfers() && !self.kind.is_managed() {
+        match self.is_stressed && !self.kind.is_managed() {
             true => self.gossip_reply_bytes,
             false => u64::MAX,
         }
+    }
+
+    /// The command that replays this run with its trace.
+    pub fn replay_command(&self) -> String {
+        let (what, drawn) = match &self.script {
+            Some(script) => (
+                format!("--script {}", script.path),
+                script.config(self.seed),
+            ),
+            None => (
+                format!("--kind {}", self.requested.name()),
+                Config::of(self.seed, self.requested),
+            ),
+        };
+        let mut out = format!(
+            "cargo run --locked --release -p aurora-sim -- {what} --seeds {} --trace",
+            self.seed
+        );
+        if let Some(bug) = self.bug.filter(|_| self.bug != drawn.bug) {
+            out += &format!(" --planted {}", bug.name());
+        }
+        if self.faults_max != drawn.faults_max {
+            out += &format!(" --faults {}", self.faults_max);
+        }
+        if self.end_us != drawn.end_us {
+            out += &format!(" --end {}", self.end_us);
+        }
+        if self.beyond {
+            out += " --beyond";
+        }
+        out
     }
 
     /// Injects a bug.

@@ -130,6 +130,16 @@ impl InjectedBug {
         }
     }
 
+    /// The bug with this name.
+    pub fn named(name: &str) -> Result<InjectedBug, String> {
+        InjectedBug::all()
+            .find(|bug| bug.name() == name)
+            .ok_or_else(|| {
+                let known = Vec::from_iter(InjectedBug::all().map(InjectedBug::name));
+                format!("unknown injected bug {name}; known: {}", known.join(" "))
+            })
+    }
+
     /// The bug's name on the command line.
     pub fn name(self) -> String {
         match self {

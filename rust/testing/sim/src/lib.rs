@@ -51,6 +51,7 @@
 //! | `shared` | several processes on one cluster, with an event loop of their own |
 //! | `workloads` | client workloads and their invariants |
 //! | `faults` | crashes, corruption, partitions and slow disks |
+//! | `script` | runs whose faults follow a plan |
 //! | `check` | the invariant checkers and the reference model |
 //! | `report` | the result of a run |
 //! | `shrink` | reduces a failing run to fewer faults |
@@ -71,6 +72,7 @@ pub mod injected_bug;
 mod managed;
 pub mod report;
 pub mod scale;
+pub mod script;
 pub mod shared;
 pub mod shrink;
 pub mod simulation;
@@ -82,5 +84,6 @@ pub use config::{Config, Scenario};
 pub use injected_bug::InjectedBug;
 pub use managed::Occurrence;
 pub use report::Report;
+pub use script::Script;
 pub use simulation::Simulation;
 pub use workloads::Workload;

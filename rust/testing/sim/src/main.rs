@@ -1,14 +1,16 @@
 //! `aurora-sim`: runs seeds on all cores. Shrinks each failing run and prints the command that replays it.
 
+#![forbid(unsafe_code)]
+
 use std::ops::Range;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::mpsc;
+use std::sync::{Arc, mpsc};
 use std::time::Instant;
 
 use aurora_sim::scale::{GROUPS_OF_128_TIB, Scale, measure};
 use aurora_sim::shrink::shrink;
-use aurora_sim::{Config, InjectedBug, Report, Scenario, Simulation};
+use aurora_sim::{Config, InjectedBug, Report, Scenario, Script, Simulation};
 
 /// Uses mimalloc, which is faster than the system allocator. It is set here and not in the library, because the fuzzer
 /// links the library and has its own allocator.
@@ -16,9 +18,10 @@ use aurora_sim::{Config, InjectedBug, Report, Scenario, Simulation};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const USAGE: &str =
-    "usage: aurora-sim [--seeds A..B] [--kind NAME] [--planted NAME | --mutations] [options]
+    "usage: aurora-sim [--seeds A..B] [--kind NAME | --script FILE] [--planted NAME | --mutations] [options]
   --seeds A..B     the runs to run (default 0..100)
   --kind NAME      pages, ring, bank, append, ...; all (the default) takes them in turn
+  --script FILE    the faults of a script, in place of random ones
   --planted NAME   with an injected bug
   --scale          what volumes of many groups on many nodes cost, as a table
   --mutations      each injected bug in turn, until it is caught, as a table
@@ -34,6 +37,7 @@ const USAGE: &str =
 struct Arguments {
     seeds: Range<u64>,
     kind: Option<Scenario>,
+    script: Option<Arc<Script>>,
     bug: Option<InjectedBug>,
     mutations: bool,
     scale: bool,
@@ -62,7 +66,8 @@ impl Arguments {
             match argument.as_str() {
                 "--seeds" => parsed.seeds = range(&value()?)?,
                 "--kind" => parsed.kind = kind(&value()?)?,
-                "--planted" => parsed.bug = Some(bug(&value()?)?),
+                "--script" => parsed.script = Some(script(&value()?)?),
+                "--planted" => parsed.bug = Some(InjectedBug::named(&value()?)?),
                 "--scale" => parsed.scale = true,
                 "--mutations" => parsed.mutations = true,
                 "--beyond" => parsed.beyond = true,
@@ -84,8 +89,11 @@ impl Arguments {
             let kinds: Vec<Scenario> = Scenario::all().collect();
             kinds[seed as usize % kinds.len()]
         });
-        let mut config = Config::of(seed, kind);
-        config.bug = bug;
+        let mut config = match &self.script {
+            Some(script) => script.config(seed),
+            None => Config::of(seed, kind),
+        };
+        config.bug = bug.or(config.bug);
         config.beyond = self.beyond;
         config.faults_max = self.faults.unwrap_or(config.faults_max);
         config.end_us = self.end_us.unwrap_or(config.end_us);
@@ -109,39 +117,13 @@ fn kind(name: &str) -> Result<Option<Scenario>, String> {
     if name == "all" {
         return Ok(None);
     }
-    let found = Scenario::all().find(|kind| kind.name() == name);
-    let known: Vec<String> = Scenario::all().map(Scenario::name).collect();
-    found
-        .map(Some)
-        .ok_or_else(|| format!("unknown kind {name}; known: {}", known.join(" ")))
+    Scenario::named(name).map(Some)
 }
 
-fn bug(name: &str) -> Result<InjectedBug, String> {
-    let found = InjectedBug::all().find(|bug| bug.name() == name);
-    let known: Vec<String> = InjectedBug::all().map(InjectedBug::name).collect();
-    found.ok_or_else(|| format!("unknown injected bug {name}; known: {}", known.join(" ")))
-}
-
-/// The command that replays a run with its trace.
-fn command(config: &Config) -> String {
-    let mut out = format!(
-        "cargo run --locked --release -p aurora-sim -- --kind {} --seeds {} --trace",
-        config.requested.name(),
-        config.seed
-    );
-    if let Some(bug) = config.bug {
-        out += &format!(" --planted {}", bug.name());
-    }
-    if config.faults_max != u64::MAX {
-        out += &format!(" --faults {}", config.faults_max);
-    }
-    if config.end_us != Config::of(config.seed, config.requested).end_us {
-        out += &format!(" --end {}", config.end_us);
-    }
-    if config.beyond {
-        out += " --beyond";
-    }
-    out
+fn script(path: &str) -> Result<Arc<Script>, String> {
+    let text =
+        std::fs::read_to_string(path).map_err(|error| format!("cannot read {path}: {error}"))?;
+    Script::parse(path, &text)
 }
 
 fn line(config: &Config, report: &Report) -> String {
@@ -164,17 +146,28 @@ fn line(config: &Config, report: &Report) -> String {
         Some(why) => format!("; stopped: {why}"),
         None => String::new(),
     };
+    let stuck = match &report.unreached_step {
+        Some(step) => format!("; never reached: {step}"),
+        None => String::new(),
+    };
     format!(
-        "{} {}: {hash:016x} ({events} lines of {handled} events, {faults} faults, {acknowledged}/{numbered} MTRs, {commits} commits, {in_doubt} in doubt, {reads} reads, {waited} locks waited for, {lock_failures} given up, {opened} recoveries, {boots} starts, {compared} pages compared, {transferred} given){stopped}",
+        "{} {}: {hash:016x} ({events} lines of {handled} events, {faults} faults, {acknowledged}/{numbered} MTRs, {commits} commits, {in_doubt} in doubt, {reads} reads, {waited} locks waited for, {lock_failures} given up, {opened} recoveries, {boots} starts, {compared} pages compared, {transferred} given){stopped}{stuck}",
         config.requested.name(),
         config.seed
     )
 }
 
-/// Shrinks a failing run and prints its last events.
+/// Shrinks a failing run and prints its last events. A script is small already.
 fn report_failure(config: &Config, report: Report) {
     let what = report.failure.clone().unwrap_or_default();
-    println!("FAILED {}\n  {what}", line(config, &report));
+    println!(
+        "FAILED {}\n  {what}\n  {}",
+        line(config, &report),
+        config.replay_command()
+    );
+    if config.script.is_some() {
+        return;
+    }
     let (small, report, tries) = shrink(config, report);
     let traced = Simulation::run_traced(small.clone());
     let what = traced.failure.unwrap_or_default();
@@ -187,7 +180,7 @@ fn report_failure(config: &Config, report: Report) {
         "after {tries} smaller runs, with {} faults, at {} us:\n  {what}\n  {}",
         report.faults,
         report.now_us,
-        command(&small)
+        small.replay_command()
     );
 }
 
@@ -237,7 +230,8 @@ fn run(
 )]
 fn run_seeds(arguments: &Arguments, jobs: usize) -> bool {
     let began = Instant::now();
-    let (mut done, mut virtual_us, mut stopped, mut late) = (0u64, 0u64, 0u64, 0u64);
+    let (mut done, mut virtual_us, mut stopped) = (0u64, 0u64, 0u64);
+    let mut late_runs = Vec::new();
     let mut failed: Vec<(Config, Report)> = Vec::new();
     let all = arguments.seeds.end.saturating_sub(arguments.seeds.start);
     let config = |seed| arguments.config(seed, arguments.bug);
@@ -245,14 +239,12 @@ fn run_seeds(arguments: &Arguments, jobs: usize) -> bool {
         done += 1;
         virtual_us += report.now_us;
         stopped += u64::from(report.stopped.is_some());
-        late += u64::from(report.lossless_since_us.is_some());
+        late_runs.extend(report.lossless_since_us.map(|_| config.replay_command()));
         if arguments.verbose {
-            let failed = if report.failure.is_some() {
-                "FAILED "
-            } else {
-                ""
-            };
-            println!("{failed}{}", line(&config, &report));
+            match &report.failure {
+                Some(what) => println!("FAILED {}\n  {what}", line(&config, &report)),
+                None => println!("{}", line(&config, &report)),
+            }
         } else if done.is_multiple_of((all / 20).max(1)) {
             eprintln!("{done} of {all} runs, {} failed", failed.len());
         }
@@ -261,6 +253,7 @@ fn run_seeds(arguments: &Arguments, jobs: usize) -> bool {
         }
         arguments.keep_going || failed.is_empty()
     });
+    let late = late_runs.len() as u64;
     let seconds = began.elapsed().as_secs_f64();
     let of_time = virtual_us as f64 / 1e6;
     let speed = of_time / seconds / jobs as f64;
@@ -275,6 +268,7 @@ fn run_seeds(arguments: &Arguments, jobs: usize) -> bool {
         println!(
             "{late} runs needed a second deadline, and at most {late_max} may; find what delays their retries"
         );
+        late_runs.iter().for_each(|command| println!("  {command}"));
     }
     let clean = failed.is_empty() && late <= late_max;
     failed.sort_by_key(|(config, _)| config.seed);

@@ -63,6 +63,8 @@ pub struct Report {
     pub now_us: u64,
     /// The first invariant violation.
     pub failure: Option<String>,
+    /// The step at which the run's script got stuck.
+    pub unreached_step: Option<String>,
     /// The reason why the volume stopped permanently, which is allowed outside the fault model.
     pub stopped: Option<String>,
     /// The time at which message loss was turned off, because the run missed its first deadline to quiesce.

@@ -1,6 +1,8 @@
 //! The checkers catch every injected bug. The tests search for a seed, because any change of the code can alter what
 //! a seed does.
 
+mod common;
+
 use std::ops::Range;
 
 use aurora_page::injected_bug::Bug;
@@ -14,20 +16,16 @@ use aurora_sim::{Config, InjectedBug, Scenario, Simulation};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// A bug, the kind of run that exposes it, and the checker that must catch it. The checker is the start of the
-/// failure's message, with `#` for each run-specific number: the invariant's number, where the message has one.
+/// failure's message: the invariant's number, or the name of a workload or of a rule that has no number.
 type Expected = (InjectedBug, Scenario, &'static str);
 
-/// The seeds that a search tries. Most bugs are caught within ten, and the rarest within a few hundred.
-const SEEDS: Range<u64> = 0..4_000;
+/// The seeds that a search tries. A bug that needs more than about ten belongs in `scripts/bugs`.
+const SEEDS: Range<u64> = 0..1_000;
 
 const EXPECTED: &[Expected] = &[
     (In(Bug::OlderRunWins), Database(Bulk), "bulk:"),
     (In(Bug::ReplacedPageStaysCached), Database(Bulk), "[5]"),
-    (
-        In(Bug::ReplicaKeepsReplacedPage),
-        Database(Bulk),
-        "member-# of i# has Page",
-    ),
+    (In(Bug::ReplicaKeepsReplacedPage), Database(Bulk), "[5]"),
     (In(Bug::SpilledKeysNotNoted), Database(Bulk), "bulk:"),
     (In(Bug::SpilledClaimIgnored), Database(Bulk), "bulk:"),
     (
@@ -40,7 +38,6 @@ const EXPECTED: &[Expected] = &[
     (In(Bug::AdmittedBeforeNotified), Servers, "[20]"),
     (In(Bug::LateAckOfLostNode), Repair, "renewal:"),
     (In(Bug::LateAckOfMovedCopy), Managed, "renewal:"),
-    (In(Bug::IncompleteCopyServes), Database(Append), "[5]"),
     (In(Bug::UnknownSlotReused), Shared, "shared: [10]"),
     (In(Bug::ForwardedNotValidated), Shared, "shared: G2"),
     (In(Bug::IdentityNotStored), Shared, "shared: [15]"),
@@ -57,12 +54,10 @@ const EXPECTED: &[Expected] = &[
     (In(Bug::CrashedNodesTrusted), Outages, "[10]"),
     (In(Bug::DiscardedUnnoticed), Outages, "[10]"),
     (In(Bug::ShortestWalWins), ZoneWals, "[12]"),
-    (In(Bug::FirstManifestTaken), LostManifest, "[4]"),
     (In(Bug::ManifestCopyUnchecked), LostManifest, "[10]"),
     (In(Bug::AuthorNotNamed), Pages, "[4]"),
     (InjectedBug::WriterOutlivesBranch, Pages, "[12]"),
-    (In(Bug::InstallAssumed), Database(Bank), "page # at # of n#"),
-    (In(Bug::GivenUpBetweenRecords), Tails, "tails:"),
+    (In(Bug::InstallAssumed), Database(Bank), "[5]"),
     (In(Bug::FailedRepairForgotten), Managed, "[14]"),
     (In(Bug::FailedSourceKept), Managed, "repairs:"),
     (In(Bug::LostSourceAwaited), RepairTails, "[14]"),
@@ -85,15 +80,10 @@ const EXPECTED: &[Expected] = &[
     (In(Bug::RepairsUnordered), Managed, "repairs:"),
     (In(Bug::RepairsOneByOne), Managed, "repairs:"),
     (In(Bug::DebtForgotten), Managed, "repairs:"),
-    (In(Bug::LostRangeLeftOut), Backup, "[backup]"),
     (InjectedBug::PagesFoldedTwice, Database(Scans), "scans:"),
     (In(Bug::PatchesIgnored), Database(Scans), "scans:"),
     (In(Bug::LogOnlyCopyTrimsEarly), Tails, "[10]"),
-    (
-        In(Bug::LogOnlyCopyHidesTruncation),
-        Tails,
-        "n# cannot read page #",
-    ),
+    (In(Bug::LogOnlyCopyHidesTruncation), Tails, "[21]"),
     (In(Bug::MembershipChangedEarly), Wide, "[10]"),
     (In(Bug::AcknowledgeBeforeSync), Pages, "[8]"),
     (In(Bug::QuorumOfThree), Wide, "[10]"),
@@ -101,43 +91,27 @@ const EXPECTED: &[Expected] = &[
     (In(Bug::FenceIgnored), Database(Ring), "[10]"),
     (In(Bug::HistoryIgnored), Pages, "[10]"),
     (In(Bug::WindowNotSkipped), Pages, "[3]"),
-    (In(Bug::RecoveryFromTwo), Pages, "[10]"),
     (In(Bug::NoReplication), Pages, "[10]"),
     (In(Bug::LostCopyNotNoticed), Database(Bank), "[14]"),
-    (In(Bug::CopyDiverges), Pages, "page # at # of n#"),
+    (In(Bug::CopyDiverges), Pages, "[5]"),
     (In(Bug::TrimBeforeFlush), Pages, "[8]"),
     (In(Bug::CommitInTwoParts), Database(Ring), "[6]"),
     (In(Bug::ReadAnywhere), Database(Append), "append:"),
-    (
-        In(Bug::ReferenceBeforeQuorum),
-        Database(Load),
-        "record # refers to blob #b#, which",
-    ),
-    (
-        In(Bug::ReferenceWithoutBlob),
-        Database(Load),
-        "n# is complete to #, beyond the",
-    ),
-    (
-        In(Bug::GossipWithoutBlob),
-        Database(Load),
-        "n# is complete to #, beyond the reference",
-    ),
+    (In(Bug::ReferenceBeforeQuorum), Database(Load), "[10]"),
+    (In(Bug::ReferenceWithoutBlob), Database(Load), "[8]"),
+    (In(Bug::GossipWithoutBlob), Database(Load), "[8]"),
     (In(Bug::PromotedBehind), Database(Replicas), "[5]"),
     (In(Bug::RedoInParts), Database(Replicas), "bank:"),
     (In(Bug::ManifestBeforeObjects), Backup, "[backup]"),
     (In(Bug::DeletedBeforeManifest), Backup, "[backup]"),
-    (In(Bug::ManifestOverwritten), Backup, "[backup]"),
     (In(Bug::SealedWithoutFlush), Backup, "[backup]"),
     (In(Bug::TornObjectAccepted), Backup, "[backup]"),
     (In(Bug::InventoryUnfenced), Pages, "[10]"),
-    (In(Bug::ImageAboveVdl), Pages, "layer # of n# has images up"),
-    (In(Bug::SplitInTwoParts), Database(Indexes), "indexes:"),
+    (In(Bug::ImageAboveVdl), Pages, "[15]"),
     (In(Bug::PanicAtStart), Pages, "panicked:"),
     (In(Bug::ReadOnlyAboveVdl), Database(Append), "append: [15]"),
     (In(Bug::FirstCommitterIgnored), Database(Ring), "[6]"),
     (In(Bug::ConflictNotNoted), Database(Ring), "[6]"),
-    (In(Bug::ConflictFloorIgnored), Database(Bank), "bank:"),
     (In(Bug::LockReleasedEarly), Database(Ring), "[6]"),
     (In(Bug::ReadsNotChecked), Database(Append), "append: G2"),
     (
@@ -151,11 +125,7 @@ const EXPECTED: &[Expected] = &[
     (In(Bug::PageNotMarked), Database(Ring), "structure"),
     (In(Bug::PageNotReleased), Database(Register), "structure"),
     (In(Bug::SplitLosesRow), Database(Append), "append: [10]"),
-    (
-        In(Bug::ClockTrusted),
-        Database(Register),
-        "a commit at # follows one at",
-    ),
+    (In(Bug::ClockTrusted), Database(Register), "clock:"),
     (In(Bug::IndexNotMaintained), Database(Bank), "bank:"),
     (
         In(Bug::BuildingIndexNotMaintained),
@@ -163,122 +133,41 @@ const EXPECTED: &[Expected] = &[
         "indexes:",
     ),
     (In(Bug::UniqueIgnored), Database(Indexes), "indexes:"),
-    (
-        In(Bug::SweepTakesLoads),
-        Database(Load),
-        "the engine of i# reads",
-    ),
-    (In(Bug::LoadsForgotten), Database(Followed), "ddl:"),
     (In(Bug::LoadLosesConcurrentCommits), Database(Load), "[10]"),
     (In(Bug::RejoinKeepsPages), Database(Replicas), "[5]"),
     (In(Bug::RedoNotNoted), Database(Replicas), "bank:"),
-    (
-        In(Bug::RetiredWrites),
-        Database(Replicas),
-        "a failover of i#",
-    ),
+    (In(Bug::RetiredWrites), Database(Replicas), "failover:"),
     (In(Bug::RedoAboveVdl), Database(Replicas), "[15]"),
     (In(Bug::DropKeepsExtents), Database(Ddl), "structure"),
     (In(Bug::LalIgnored), Pages, "[2]"),
-    (In(Bug::SclOverGap), Pages, "page # at # of n#"),
-    (In(Bug::GcIgnoresHorizon), Pages, "n# cannot read page #"),
-    (
-        In(Bug::CrcIgnored),
-        Database(Ddl),
-        "n# cannot read page # at",
-    ),
-    (
-        In(Bug::LayerNotSynced),
-        Pages,
-        "n# was synced and cannot be read",
-    ),
-    (
-        In(Bug::TornTailAccepted),
-        Database(Indexes),
-        "n# was synced and cannot be read",
-    ),
-    (
-        In(Bug::BlobNotSynced),
-        Database(Load),
-        "n# is complete to #, beyond the reference",
-    ),
-    (
-        In(Bug::BlobCollectedEarly),
-        Database(Load),
-        "n# acknowledged that it has blob",
-    ),
+    (In(Bug::SclOverGap), Pages, "[5]"),
+    (In(Bug::GcIgnoresHorizon), Pages, "[21]"),
+    (In(Bug::LayerNotSynced), Pages, "[8]"),
+    (In(Bug::BlobNotSynced), Database(Load), "[8]"),
+    (In(Bug::BlobCollectedEarly), Database(Load), "[8]"),
     (In(Bug::RangeCutShort), Backup, "[backup]"),
     (In(Bug::RangeHoleAccepted), Backup, "[backup]"),
     (In(Bug::TimeResolvedOnWrongTimeline), Backup, "[backup]"),
     (In(Bug::UploadSkipsCollectedRecords), Backup, "[backup]"),
     (In(Bug::BranchBelowGcHorizon), Backup, "[backup]"),
-    (In(Bug::DeletedAtOnce), Backup, "[backup]"),
     (In(Bug::ResumedTimelineNotAnnounced), Branches, "[10]"),
     (In(Bug::BranchTakesNext), Branches, "[3]"),
     (In(Bug::ForkForgetsMemory), Branches, "[clone]"),
     (In(Bug::ForkWithoutBlobs), Branches, "[clone]"),
     (In(Bug::RetentionDropsNeededObjects), Backup, "[backup]"),
-    (In(Bug::BaseUsedForAnyTimeline), Backup, "[backup]"),
-    (In(Bug::PartialTimelineCountsAsComplete), Backup, "[backup]"),
-    (In(Bug::BlobOverwritten), Backup, "[backup]"),
 ];
-
-/// Seeds that have caught the rare bugs. A search tries these first, to save minutes. A stale one only costs that time.
-/// They are runs in which nodes copy pages unchecked, as in an embedded cluster.
-const HINTS: &[(InjectedBug, u64)] = &[
-    (In(Bug::EpochConfirmedByOne), 35),
-    (In(Bug::IncompleteCopyServes), 31),
-    (In(Bug::FirstManifestTaken), 29),
-    (In(Bug::LostRangeLeftOut), 303),
-    (In(Bug::ManifestOverwritten), 46),
-    (In(Bug::ConflictFloorIgnored), 319),
-    (In(Bug::SweepTakesLoads), 22),
-    (In(Bug::LoadsForgotten), 102),
-    (In(Bug::CrcIgnored), 96),
-    (In(Bug::TornTailAccepted), 21),
-    (In(Bug::DeletedAtOnce), 61),
-    (In(Bug::BaseUsedForAnyTimeline), 481),
-    (In(Bug::PartialTimelineCountsAsComplete), 481),
-    (In(Bug::BlobOverwritten), 42),
-];
-
-/// Replaces run-specific numbers with `#`. Keeps those that name an invariant or an anomaly.
-fn without_numbers(text: &str) -> String {
-    let mut out = String::new();
-    let mut chars = text.chars().peekable();
-    while let Some(c) = chars.next() {
-        if !c.is_ascii_digit() || out.ends_with('G') {
-            out.push(c);
-            continue;
-        }
-        let mut number = String::from(c);
-        while let Some(next) = chars.next_if(char::is_ascii_digit) {
-            number.push(next);
-        }
-        let names = out.ends_with('[') && chars.peek() == Some(&']');
-        out.push_str(if names { &number } else { "#" });
-    }
-    out
-}
 
 /// Asserts that each bug is caught by its checker in some run. Another checker may come first in other runs.
 fn are_caught<'a>(expected: impl IntoIterator<Item = &'a Expected>) {
     let mut missed = Vec::new();
     for &(bug, kind, checker) in expected {
-        let hints = HINTS
-            .iter()
-            .filter(|(of, _)| *of == bug)
-            .map(|(_, seed)| Config {
-                checks_refills: false,
-                ..Config::of(*seed, kind)
-            });
-        let mut failures = hints
-            .chain(SEEDS.map(|seed| Config::of(seed, kind)))
-            .filter_map(|config| Simulation::run(config.with(bug)).failure);
         let mut other = None;
-        let is_caught =
-            failures.any(|failure| without_numbers(other.insert(failure)).starts_with(checker));
-        if !is_caught {
+        let caught_by = SEEDS.into_iter().find(|seed| {
+            let failure = Simulation::run(Config::of(*seed, kind).with(bug)).failure;
+            failure.is_some_and(|failure| other.insert(failure).starts_with(checker))
+        });
+        println!("{bug:?} in {kind:?}: seed {caught_by:?}");
+        if caught_by.is_none() {
             let (name, kind) = (bug.name(), kind.name());
             missed.push(format!(
                 "{name} in {kind}: expected {checker:?}, and last got {other:?}"
@@ -290,8 +179,11 @@ fn are_caught<'a>(expected: impl IntoIterator<Item = &'a Expected>) {
 
 #[test]
 fn every_bug_has_a_checker() {
+    let scripts = common::scripts("bugs");
+    let scripted = scripts.iter().map(|it| it.catches.as_ref().unwrap().0);
+    let checked = Vec::from_iter(EXPECTED.iter().map(|(bug, ..)| *bug).chain(scripted));
     for bug in InjectedBug::all() {
-        let runs = EXPECTED.iter().filter(|(of, ..)| *of == bug).count();
+        let runs = checked.iter().filter(|of| **of == bug).count();
         assert_eq!(runs, 1, "{bug:?}");
     }
     for (bug, kind, _) in EXPECTED {
@@ -314,12 +206,8 @@ fn production_bugs_are_caught() {
 fn bugs_are_caught_in_managed_runs() {
     let runs = [
         (In(Bug::LogOnlyCopyTrimsEarly), RepairTails, "[10]"),
-        (In(Bug::GossipWithoutBlob), Loading, "n# cannot read page #"),
-        (
-            In(Bug::GossipWithoutBlob),
-            Embedded,
-            "the tail n# is complete to #, beyond the reference",
-        ),
+        (In(Bug::GossipWithoutBlob), Loading, "[21]"),
+        (In(Bug::GossipWithoutBlob), Embedded, "[8]"),
         (In(Bug::TrimBeforeFlush), Embedded, "[8]"),
     ];
     are_caught(&runs);

@@ -1,5 +1,7 @@
 //! Runs the scenarios with faults, and checks that the runs pass and reach their coverage goals.
 
+mod common;
+
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -7,6 +9,9 @@ use aurora_sim::{Config, Occurrence, Report, Scenario, Simulation, Workload};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// A search for a rare event gives up after so many seeds.
+const SEEDS_MAX: u64 = 200;
 
 fn is_quick() -> bool {
     std::env::var("AURORA_TEST_TIER").as_deref() == Ok("quick")
@@ -25,10 +30,7 @@ fn run(config: Config) -> Report {
         let what = traced.failure.unwrap_or_default();
         let lines: Vec<&str> = traced.trace.lines().collect();
         let tail = lines[lines.len().saturating_sub(60)..].join("\n");
-        let (kind, seed) = (config.requested.name(), config.seed);
-        panic!(
-            "{tail}\n{kind} {seed}: {what}\n(cargo run --locked --release -p aurora-sim -- --kind {kind} --seeds {seed} --trace shows all of it)"
-        );
+        panic!("{tail}\n{what}\n{}", config.replay_command());
     }
     report
 }
@@ -71,6 +73,13 @@ fn cover_with_spares(
 
 fn runs(kind: Scenario, seeds: Range<u64>) -> impl Iterator<Item = Config> {
     seeds.map(move |seed| Config::of(seed, kind))
+}
+
+/// The runs of a script in `scripts/cases`.
+fn scripted(name: &str, seeds: Range<u64>) -> impl Iterator<Item = Config> {
+    let mut all = common::scripts("cases").into_iter();
+    let script = all.find(|it| it.path.ends_with(name)).unwrap();
+    seeds.map(move |seed| script.config(seed))
 }
 
 #[test]
@@ -180,7 +189,7 @@ fn parts_of_a_query_count_once() {
 fn backtracks_and_clones_keep_history_up_to_the_branch_point() {
     cover_with_spares(
         runs(Scenario::Branches, 0..16),
-        runs(Scenario::Branches, 16..48),
+        runs(Scenario::Branches, 16..SEEDS_MAX),
         &[
             ("backtracks", &|report| report.backtracks, 32),
             ("forward backtracks", &|report| report.resumed, 8),
@@ -272,7 +281,11 @@ fn a_lost_manifest_loses_no_commit() {
 
 /// Asserts that each expected event occurs at least three times, or once in the quick tier. Later seeds may make up for
 /// a shortfall, because code changes shift which seeds reach a rare event.
-fn occur(kind: Scenario, seeds: Range<u64>, expected: &[Occurrence]) {
+fn occur(kind: Scenario, seeds: u64, expected: &[Occurrence]) {
+    occur_from(kind, 0..seeds, expected);
+}
+
+fn occur_from(kind: Scenario, seeds: Range<u64>, expected: &[Occurrence]) {
     let counters = expected.iter().map(|what| {
         let count = move |report: &Report| report.occurred.get(what).copied().unwrap_or(0);
         (format!("{what:?}"), count)
@@ -281,13 +294,14 @@ fn occur(kind: Scenario, seeds: Range<u64>, expected: &[Occurrence]) {
     let goals = counters
         .iter()
         .map(|(name, count)| -> Goal<'_> { (name, count, 2) });
-    let spares = runs(kind, seeds.end..seeds.end + 4 * (seeds.end - seeds.start));
+    let spares = runs(kind, seeds.end..seeds.start + SEEDS_MAX);
     cover_with_spares(runs(kind, seeds), spares, &goals.collect::<Vec<_>>());
 }
 
 #[test]
 fn large_commits_stage_their_pages_under_faults() {
-    occur(
+    // The hundreds of a seed configure its engines, and those of every fourth hundred stage each commit.
+    occur_from(
         Scenario::Database(Workload::Large),
         300..304,
         &[Occurrence::StagingAwaited, Occurrence::RecordsCombined],
@@ -300,14 +314,14 @@ fn spilled_commits_are_atomic_under_faults() {
         Occurrence::SpilledPagesStored,
         Occurrence::SpilledCommitAwaited,
     ];
-    occur(Scenario::Database(Workload::Bulk), 0..1, &expected);
+    occur(Scenario::Database(Workload::Bulk), 1, &expected);
 }
 
 #[test]
 fn members_stream_and_cancel_spilled_commits_under_faults() {
     occur(
         Scenario::SpilledShared,
-        0..4,
+        4,
         &[
             Occurrence::SpilledPagesStored,
             Occurrence::SpilledCommitCanceled,
@@ -321,7 +335,7 @@ fn members_stream_and_cancel_spilled_commits_under_faults() {
 fn a_cluster_finds_its_failures_and_heals_while_nodes_come_and_go() {
     occur(
         Scenario::Managed,
-        0..8,
+        8,
         &[
             Occurrence::WriterDead,
             Occurrence::WriterSuspected,
@@ -347,7 +361,7 @@ fn a_cluster_finds_its_failures_and_heals_while_nodes_come_and_go() {
 fn processes_share_a_cluster_while_its_owner_changes() {
     occur(
         Scenario::Shared,
-        0..20,
+        20,
         &[
             Occurrence::LocksHandedOver,
             Occurrence::LeaseExpired,
@@ -363,7 +377,7 @@ fn processes_share_a_cluster_while_its_owner_changes() {
 fn a_managed_database_promotes_by_tier_and_class() {
     occur(
         Scenario::Service,
-        0..4,
+        4,
         &[
             Occurrence::PromotedByTier,
             Occurrence::PromotedByClass,
@@ -381,7 +395,7 @@ fn a_managed_database_promotes_by_tier_and_class() {
 fn lost_nodes_are_rebuilt_and_displaced_copies_return() {
     occur(
         Scenario::Repair,
-        20..26,
+        6,
         &[
             Occurrence::CopyDisplaced,
             Occurrence::CopyReturnedToZone,
@@ -398,7 +412,7 @@ fn lost_nodes_are_rebuilt_and_displaced_copies_return() {
 fn a_managed_database_preallocates_and_balances_readers() {
     occur(
         Scenario::Elastic,
-        0..4,
+        4,
         &[
             Occurrence::Preallocated,
             Occurrence::PreallocatedAfterFailover,
@@ -413,14 +427,14 @@ fn a_managed_database_preallocates_and_balances_readers() {
     );
     // This event is rare and depends on every routing choice, so search for a seed that reaches it.
     let occurred = |seed| run(Config::of(seed, Scenario::Elastic)).occurred;
-    assert!((0..60).any(|seed| occurred(seed).contains_key(&Occurrence::CopyDisplaced)));
+    assert!((0..SEEDS_MAX).any(|seed| occurred(seed).contains_key(&Occurrence::CopyDisplaced)));
 }
 
 #[test]
 fn a_cluster_with_tails_heals_and_moves_both_kinds_of_copies() {
     occur(
         Scenario::RepairTails,
-        0..24,
+        24,
         &[
             Occurrence::TailAdded,
             Occurrence::TailMoved,
@@ -437,12 +451,11 @@ fn a_cluster_with_tails_heals_and_moves_both_kinds_of_copies() {
     );
 }
 
-/// Seed 0 has log-only copies, and seed 1 has none.
 #[test]
 fn blobs_come_before_their_references_when_copies_are_repaired_and_moved() {
     occur(
         Scenario::Loading,
-        0..4,
+        4,
         &[
             Occurrence::BlobRepaired,
             Occurrence::BlobMoved,
@@ -457,7 +470,7 @@ fn blobs_come_before_their_references_when_copies_are_repaired_and_moved() {
 fn nodes_that_share_a_wal_are_added_removed_and_rebuilt() {
     occur(
         Scenario::Embedded,
-        0..10,
+        10,
         &[
             Occurrence::SharedLogReplayed,
             Occurrence::NodeRebuilt,
@@ -476,7 +489,7 @@ fn nodes_that_share_a_wal_are_added_removed_and_rebuilt() {
 fn a_database_loads_and_fails_over_above_nodes_that_share_a_log() {
     occur(
         Scenario::EmbeddedLoading,
-        0..4,
+        4,
         &[
             Occurrence::SharedLogReplayed,
             Occurrence::NodeRebuilt,
@@ -495,7 +508,7 @@ fn a_database_loads_and_fails_over_above_nodes_that_share_a_log() {
 #[test]
 fn sessions_never_go_back() {
     let kind = Scenario::Database(Workload::Endpoints);
-    occur(kind, 0..1, &[Occurrence::SessionWaited]);
+    occur(kind, 1, &[Occurrence::SessionWaited]);
 }
 
 /// A segment is preallocated while a zone is excluded. The new group has no records, and thus no copies in the
@@ -508,7 +521,7 @@ fn an_empty_group_keeps_no_zone_out() {
     };
     cover_with_spares(
         runs(Scenario::Elastic, 0..1),
-        runs(Scenario::Elastic, 1..100),
+        runs(Scenario::Elastic, 1..SEEDS_MAX),
         &[("growth while a node is silent", &grown, 0)],
     );
 }
@@ -518,16 +531,18 @@ fn an_empty_group_keeps_no_zone_out() {
 /// object.
 #[test]
 fn what_a_backup_promised_can_be_restored() {
-    // About one seed in 25 restores from a lost object, and code changes shift which ones. The first is known to.
-    cover_with_spares(
-        runs(Scenario::Backup, 46..47).chain(runs(Scenario::Backup, 0..24)),
-        runs(Scenario::Backup, 47..240),
+    cover(
+        runs(Scenario::Backup, 0..24),
         &[
             ("restores", &|report| report.restored, 400),
             ("deleted objects", &|report| report.objects_deleted, 1_000),
             ("recoveries", &|report| report.opened, 24),
-            ("named objects", &|report| report.named, 0),
         ],
+    );
+    let mut losses = scripted("lost_objects.txt", 0..SEEDS_MAX).map(run);
+    assert!(
+        losses.any(|report| report.named > 0),
+        "no restore met a lost object"
     );
 }
 
@@ -587,34 +602,23 @@ fn one_seed_is_one_history() {
 
 #[test]
 fn copies_discard_unused_groups() {
-    // Few seeds reach this state, and code changes shift which ones. The quick tier starts at one that is known to.
-    let first = if is_quick() { 12 } else { 8 };
-    let seeds = (first..64).chain(8..first);
-    let mut runs = seeds.map(|seed| run(Config::database(seed, Workload::Load)));
+    let mut runs = scripted("unused_group.txt", 0..SEEDS_MAX).map(run);
     let is_seen = runs.any(|report| report.vacated > 0);
     assert!(is_seen, "no page was found given up");
 }
 
+/// The other tests show that runs of these kinds end well.
 #[test]
-fn seeds_that_have_failed_stay_clean() {
-    // A sync fails within the repair of a layer.
-    run(Config::database(4081, Workload::Ring));
-    // The machine stops while a lost node is created again.
-    run(Config::of(5061, Scenario::ZoneWals));
-}
-
-#[test]
-fn refills_that_a_second_peer_confirms_end_well() {
+fn a_second_peer_confirms_refills() {
     let kinds = [
         Scenario::Pages,
         Scenario::Servers,
         Scenario::Branches,
         Scenario::WideTails,
     ];
-    let configs =
-        || (500..500 + 24 / divisor()).flat_map(|seed| kinds.map(|kind| Config::of(seed, kind)));
-    for config in configs() {
-        run(config);
+    for kind in kinds {
+        let mut reports = runs(kind, 0..SEEDS_MAX).map(Simulation::run_traced);
+        let compares = |it: Report| it.failure.is_none() && it.trace.contains("compared by");
+        assert!(reports.any(compares), "{kind:?}");
     }
-    assert!(configs().any(|it| Simulation::run_traced(it).trace.contains("compared by")));
 }

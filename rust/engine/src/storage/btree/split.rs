@@ -9,7 +9,7 @@
 
 use std::ops::Range;
 
-use aurora_page::{InnerRef, KeyBuf, LeafRef, PageId, PageKind, inject_bug};
+use aurora_page::{InnerRef, KeyBuf, LeafRef, PageId, PageKind, inject_bug, mark};
 use aurora_redo::{EntriesRef, Op, RowsRef};
 
 use super::descend::path_to;
@@ -215,6 +215,7 @@ impl Edit<'_> {
         let new_row = rank < end;
         let kept = end - usize::from(new_row);
         if LeafRef::new(&*self.page(leaf)?)?.len() > kept {
+            mark!("a split truncates a leaf");
             self.change(leaf, &Op::LeafTruncate { rank: kept as u16 })?;
         }
         if !new_row {

@@ -19,7 +19,7 @@
 
 use std::collections::BTreeSet;
 
-use aurora_page::{Lsn, VolumeId, inject_bug};
+use aurora_page::{Lsn, VolumeId, inject_bug, mark};
 use aurora_redo::{History, Interval};
 
 pub mod driver;
@@ -141,6 +141,7 @@ fn base_covers(base: &BaseFacts, history: &History, first: Lsn, last: Lsn) -> bo
     }
     let wanted = history.clip(last);
     let known = base.histories.iter().any(|kept| kept.includes(&wanted));
+    mark!("a base lacks a timeline" if first >= base.floor && !known);
     inject_bug!(BaseUsedForAnyTimeline => let known = true);
     first >= base.floor && known
 }
@@ -275,12 +276,14 @@ pub fn eras(known: &[Era], abandoned: &[Era], present: &Era) -> Vec<Era> {
             break;
         };
         era.until_us.get_or_insert(next.since_us);
+        mark!("a later era resumes one that has ended" if era.history.intervals().last().is_some_and(|it| !it.is_open()) && later.iter().skip(1).any(|it| era.history.common_prefix(&it.history) > era.history.common_prefix(&next.history)));
         let Some(open) = era.history.intervals().last().filter(|i| i.is_open()) else {
             continue;
         };
         let begun = later.iter().flat_map(|next| next.history.intervals());
         let begun = begun.map(|interval| interval.first);
         if let Some(first) = begun.filter(|first| *first > open.first).min() {
+            mark!("a forgotten era ends before one that is not the next" if !next.history.intervals().iter().any(|it| it.first == first) || next.history.intervals().last().is_some_and(|it| it.first != first));
             era.history = era.history.clip(first.prev());
         }
     }
@@ -387,7 +390,9 @@ pub fn select_retained(
     // Also keep the objects for the points after the start of each retained period. The base chosen above may hold that
     // start only as a snapshot, and then cannot restore any later point.
     for (history, lsn) in window {
-        needs(parts_of(bases, ranges, history, *lsn, serves_from));
+        let later_parts = parts_of(bases, ranges, history, *lsn, serves_from);
+        mark!("the later points of an era need another base" if later_parts.is_ok() && later_parts != parts(bases, ranges, history, *lsn));
+        needs(later_parts);
     }
     retained
 }

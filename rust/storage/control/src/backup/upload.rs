@@ -1,7 +1,7 @@
 //! Upload planning: which log range comes next, which nodes can supply it, whether a base is due, and which points are
 //! restorable.
 
-use aurora_page::{Lsn, inject_bug};
+use aurora_page::{Lsn, inject_bug, mark};
 use aurora_proto::{Abandoned, Manifest, NodeId};
 use aurora_redo::History;
 
@@ -67,6 +67,7 @@ pub fn known_histories(manifest: &Manifest, nodes: &[NodeIncarnation]) -> Vec<Hi
     let known = abandoned_timelines.filter(|past| is_complete_on(past, nodes));
     let known = known.map(|past| &past.history).chain([&manifest.history]);
     let known: Vec<&History> = known.collect();
+    mark!("a base is taken from nodes that lack a timeline" if known.len() <= manifest.abandoned.len());
     let has = |history: &&History| {
         inject_bug!(PartialTimelineCountsAsComplete => return true);
         known.iter().any(|known| known.includes(history))
@@ -144,6 +145,7 @@ pub fn needs_new_base(
         let next = manifest.history.next_after(range.from.max(after));
         next.is_some_and(|lsn| lsn <= range.to)
     };
+    mark!("only abandoned log lies above the last base" if ranges.iter().any(|it| it.to > after) && !ranges.iter().any(|it| is_new(&it)));
     let since = ranges.iter().filter(is_new);
     let log_bytes = since.map(|range| range.bytes).sum();
     let end = covered(bases, ranges);

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use aurora_page::mark;
 use aurora_proto::NodeId;
 use aurora_redo::{BlobId, Op, PgId, Record};
 use aurora_store::Export;
@@ -30,6 +31,8 @@ impl Host {
     pub(super) fn put_blob(&mut self, (id, from): At, blob: Arc<Blob>, epoch: u64) -> Option<Task> {
         let node = self.nodes.get_mut(&id)?;
         let (sender, store) = (node.sender(), node.store.clone()?);
+        mark!("a blob arrives", id);
+        mark!("a blob arrives from a peer" if node.fetching.get(&blob.pg).is_some_and(|it| it.awaited.contains(&blob.id)), id);
         let next = node.on_fetched(blob.pg, blob.id);
         Some(Box::new(move || {
             match store.put_blob(blob.id, epoch, &blob.pages) {
@@ -89,6 +92,7 @@ impl Host {
         if missing.is_empty() {
             return true;
         }
+        mark!("pages wait for their blobs" if !exports.is_empty(), id);
         let nodes = self.config.nodes;
         node.asked = (node.asked + 1) % (nodes - 1);
         let to = again

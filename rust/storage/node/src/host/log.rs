@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{Lsn, VolumeId, inject_bug};
+use aurora_page::{Lsn, VolumeId, inject_bug, invariant, mark};
 use aurora_proto::{Ack, NodeId, NodeSet, Refuse};
 use aurora_redo::{History, Op, PgBatch, PgId};
 use aurora_store::{Appended, LogEntry, LogError, PersistedToken, StoreError, Ticket, WalSet};
@@ -52,6 +52,11 @@ impl Pending {
             }
             !entry.nodes().is_empty()
         });
+        let tickets = self.entries.iter().flat_map(LogEntry::tickets).count();
+        invariant!(
+            tickets == self.waits.len(),
+            "[8] an answer waits for the token of another write"
+        );
     }
 }
 
@@ -224,6 +229,12 @@ impl Host {
             outs.extend(pgs.iter().filter_map(|pg| node.acknowledge(*pg, from)));
             return outs.push(sender.reply(from, ToInstance::Installed { epoch: known }));
         }
+        invariant!(
+            pgs.iter()
+                .all(|pg| node.copies[pg].state().installed == epoch),
+            "[12] {id} installs epoch {epoch} without its copies"
+        );
+        mark!("a node installs an epoch", id);
         node.install(epoch, history);
         let entry = LogEntry::Install {
             nodes: NodeSet::one(id),
@@ -308,6 +319,11 @@ impl Host {
         if let Waiting::Records { fresh, .. } = &waiting
             && !fresh.records.is_empty()
         {
+            invariant!(
+                fresh.pg == pg,
+                "[8] {id} takes a token of {pg} for records of {}",
+                fresh.pg
+            );
             store.ingest(Arc::clone(fresh));
         }
         // The copy may have moved to another node meanwhile.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{Lsn, inject_bug};
+use aurora_page::{Lsn, inject_bug, mark};
 use aurora_proto::{CopyState, NodeId};
 use aurora_redo::{History, PgBatch, PgId};
 use aurora_store::{LogEntry, NodeStore, StoreError};
@@ -127,6 +127,7 @@ impl Host {
         if !self.tails.contains(id) || !store.holds_upto(upto) || self.has_pending_reference() {
             return None;
         }
+        mark!("a log-only node drops records", id);
         let histories: Vec<_> = histories.into_iter().map(Arc::new).collect();
         self.after_settling(id, settled, move |store| {
             let bytes = store.release(upto, &histories)?;
@@ -161,6 +162,7 @@ impl Host {
         if let Some(task) = self.release_first(id, (pg, last), again) {
             return Some(task);
         }
+        mark!("a log-only copy skips beyond the last record of its group" if last < upto, id);
         let copy = self.nodes.get_mut(&id)?.copy(pg);
         copy.raise_vdl_hint(vdl);
         let number = copy.hydrating(after, upto);

@@ -25,7 +25,7 @@ mod witness;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use aurora_page::{Lsn, PageId, inject_bug};
+use aurora_page::{Lsn, PageId, inject_bug, mark};
 use aurora_proto::{Manifest, NodeId, NodeSet};
 use aurora_redo::{History, PgId};
 use aurora_store::WalSet;
@@ -201,6 +201,7 @@ impl Host {
                 recalled,
                 pgs,
             } => {
+                mark!("a rebuilt node is told what its predecessor had" if incarnation != own && !recalled.is_none(), id);
                 // A rebuilt node has nothing of what the lost one had.
                 let recalled = if incarnation == own {
                     recalled

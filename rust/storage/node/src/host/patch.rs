@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::PageId;
+use aurora_page::{PageId, mark};
 use aurora_proto::NodeId;
 use aurora_store::{Damage, NodeStore};
 
@@ -65,6 +65,7 @@ impl Host {
         let all = self.nodes.get_mut(&id)?.patching.values_mut();
         let mut waiting = all.filter(|it| it.request == Some(request)).peekable();
         waiting.peek()?;
+        mark!("pages arrive for a corrupt layer", id);
         if pages.is_stored {
             let next_group = || request.pages.1.0.checked_add(1).map(PageId);
             let next = pages.next().or_else(next_group);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{Lsn, PageId, inject_bug};
+use aurora_page::{Lsn, PageId, inject_bug, mark};
 use aurora_proto::NodeId;
 use aurora_redo::{History, PgId};
 use aurora_store::{NodeStore, StoreError};
@@ -57,6 +57,7 @@ impl Host {
     fn serves_group(&self, id: NodeId, pg: PgId, (epoch, need): (u64, Lsn)) -> bool {
         self.nodes.get(&id).is_some_and(|node| {
             let is_complete = node.scl(pg) >= need;
+mark!("a copy that is behind is asked for a page" if !is_complete && node.installed == epoch, id);
             inject_bug!(IncompleteCopyServes => let is_complete = true);
             let is_installed = node.installed == epoch;
             inject_bug!(InstallAssumed => let is_installed = true);

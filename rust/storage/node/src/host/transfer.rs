@@ -9,7 +9,7 @@
 
 use std::sync::Arc;
 
-use aurora_page::{PageId, inject_bug};
+use aurora_page::{PageId, inject_bug, mark};
 use aurora_proto::{Answer, Ask, Gap, Job, NodeId, Summary, gossip};
 use aurora_redo::{PgBatch, PgId};
 use aurora_store::LogEntry;
@@ -244,6 +244,7 @@ impl Host {
         match (pages.map(|pages| (pages.resume, pages.next())), begun) {
             // A repeated request brings the first part again, which resumes a transfer that has stalled.
             (Some((None, Some(_))), Some(begun)) => {
+                mark!("a stalled transfer of pages is resumed", id);
                 outs.push(go_on(begun));
                 return Part::Done;
             }

@@ -208,13 +208,11 @@ impl NodeStore {
             )?,
             None => None,
         };
-        self.persist_state(|state| {
-            state.floor = roots.floor;
-            state.floor_commit = commit.or(state.floor_commit);
-        })
+        // An import may have raised the horizon further meanwhile.
+        self.adopt_floor(roots.floor, commit)
     }
 
-    /// Raises the GC horizon to that of a copy whose pages are being imported.
+    /// Raises the GC horizon, unless it is that high already.
     pub(crate) fn adopt_floor(
         &self,
         floor: Lsn,

@@ -10,7 +10,7 @@ use std::borrow::Borrow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use aurora_page::{Lsn, PageId};
+use aurora_page::{Lsn, PageId, mark};
 use aurora_redo::{History, Op, Record};
 
 use crate::compact::round::{Load, Round};
@@ -316,6 +316,7 @@ impl NodeStore {
         // them.
         let persisted_scl = self.persisted_scl(page);
         let proves_scl = |r: &Record| r.lsn > persisted_scl && roots.contain(r.origin, r.lsn);
+        mark!("collection meets records beyond a gap" if records().any(|r| proves_scl(r) && r.lsn <= roots.floor), self.identity().node);
         let mut needed: Vec<bool> = records().map(proves_scl).collect();
         for history in &roots.histories {
             let valid = |origin, lsn| history.contains(origin, lsn);

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use aurora_page::{crc32c, crc32c_append, inject_bug, u32_at};
+use aurora_page::{crc32c, crc32c_append, inject_bug, mark, u32_at};
 use bytes::Bytes;
 
 use crate::disk::DiskFile;
@@ -128,6 +128,7 @@ fn check_block(bytes: &[u8], path: &Path, offset: u64) -> Result<(u32, usize), S
         u32_at(bytes, 12),
     );
     let differs = got != expected;
+    mark!("a block of a layer fails its checksum" if differs);
     inject_bug!(CrcIgnored => let differs = false);
     if differs || stored_len != len - FRAME_BYTES {
         return Err(StoreError::corrupt(

@@ -2,6 +2,8 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use aurora_page::mark;
+
 use crate::error::StoreError;
 
 /// Set from the start of a rewrite until one succeeds. After a failed rewrite the file may read correctly without being
@@ -20,6 +22,7 @@ impl Rewrite {
         if !is_damaged && !self.0.load(Ordering::Acquire) {
             return Ok(());
         }
+        mark!("a failed rewrite of a metadata file is repeated" if !is_damaged);
         self.0.store(true, Ordering::Release);
         write()?;
         self.0.store(false, Ordering::Release);

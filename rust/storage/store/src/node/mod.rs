@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use aurora_page::{Lsn, PageId};
+use aurora_page::{Lsn, PageId, invariant};
 use aurora_proto::{ClusterId, CopyState, NodeId};
 use aurora_redo::{BlobId, PgBatch, PgId};
 use bytes::Bytes;
@@ -245,6 +245,12 @@ impl NodeStore {
         let present = self.state();
         let mut next = State::clone(&present);
         change(&mut next);
+        invariant!(
+            next.floor >= present.floor,
+            "[21] the GC horizon falls from {} to {}",
+            present.floor,
+            next.floor
+        );
         if next == *present {
             return Ok(0);
         }

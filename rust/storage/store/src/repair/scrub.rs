@@ -5,7 +5,7 @@ use std::iter::from_fn;
 use std::path::Path;
 use std::sync::Arc;
 
-use aurora_page::PageId;
+use aurora_page::{PageId, mark};
 use aurora_redo::BlobId;
 
 use crate::blob;
@@ -170,7 +170,10 @@ impl NodeStore {
                 // These errors say nothing about the blob. The next pass retries.
                 Err(StoreError::Full { .. } | StoreError::NotRestoredYet { .. }) => {}
                 Err(StoreError::Io { source, .. }) if is_host_error(&source) => {}
-                Err(_) => report.blobs.push(blob),
+                Err(_) => {
+                    mark!("a scrub finds a corrupt blob", self.identity().node);
+                    report.blobs.push(blob);
+                }
             }
             cursor.blob = Some(blob);
         }

@@ -17,7 +17,7 @@
 //! `stripe` and `group` are sequence numbers. `trim group` and `trim stripe` form the *trim mark*: the group at which
 //! replay starts, and the stripe in which to look for it.
 
-use aurora_page::{crc32c, crc32c_append, inject_bug, u16_at, u32_at, u64_at};
+use aurora_page::{crc32c, crc32c_append, inject_bug, mark, u16_at, u32_at, u64_at};
 use aurora_proto::NodeSet;
 
 use super::Position;
@@ -209,6 +209,7 @@ pub(super) fn read_fragment(block: &[u8], position: FragmentPosition) -> Option<
     let len = usize::from(u16_at(header, 8));
     let body = block.get(start..start + len)?;
     let whole = crc32c_append(seed, body) == u32_at(header, 4);
+    mark!("a WAL has a torn fragment" if !whole);
     inject_bug!(TornTailAccepted => let whole = true);
     if !whole {
         return None;

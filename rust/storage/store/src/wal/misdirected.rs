@@ -13,6 +13,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use aurora_page::mark;
+
 use super::Position;
 use super::block::{self, BLOCK_BYTES, FragmentPosition, HEADER_BYTES, Header};
 use super::device::WalGeometry;
@@ -50,6 +52,7 @@ pub(super) fn is_misdirected(
 
 impl MisdirectedBlocks {
     pub(super) fn add(&mut self, stray: MisdirectedBlock) {
+        mark!("a WAL has a misdirected block");
         self.blocks.push(stray);
     }
 

@@ -7,6 +7,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use aurora_page::invariant;
 use aurora_proto::NodeSet;
 use parking_lot::{Mutex, RwLock};
 
@@ -136,6 +137,7 @@ impl WalSet {
         let healthy = self.healthy();
         let logs: PerWal<&LogDevice> = healthy.iter().map(|(_, log)| &**log).collect();
         let outcomes = append_to_all(&logs, entries, self.layout.submit)?;
+        let is_stored = outcomes.iter().any(Result::is_ok);
         let mut failed = None;
         for ((index, _), outcome) in healthy.iter().zip(outcomes) {
             match outcome {
@@ -145,7 +147,13 @@ impl WalSet {
         }
         match failed.filter(|_| self.failure().is_some()) {
             Some(error) => Err(error),
-            None => Ok(Appended::new(entries, self.position())),
+            None => {
+                invariant!(
+                    is_stored,
+                    "[8] tokens are issued for a write that no WAL has"
+                );
+                Ok(Appended::new(entries, self.position()))
+            }
         }
     }
 

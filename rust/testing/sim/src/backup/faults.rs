@@ -35,7 +35,7 @@ impl Simulation {
         }
     }
 
-    fn kill_uploaders(&mut self) {
+    pub(crate) fn kill_uploaders(&mut self) {
         let down = self.queue.now_us() + self.fault_rng.between(1_000, 40_000);
         self.note(format_args!("the owners of the backup die"));
         if let Some(backup) = &mut self.backup {
@@ -44,7 +44,7 @@ impl Simulation {
         }
     }
 
-    fn begin_store_outage(&mut self) {
+    pub(crate) fn begin_store_outage(&mut self) {
         let until = self.queue.now_us() + self.fault_rng.between(5_000, 80_000);
         self.note(format_args!(
             "the object store is unreachable until {until}"
@@ -54,8 +54,14 @@ impl Simulation {
         }
     }
 
+    pub(crate) fn delay_put(&mut self) {
+        if let Some(backup) = &mut self.backup {
+            backup.store.delays_put = true;
+        }
+    }
+
     /// Deletes or corrupts one object.
-    fn corrupt_object(&mut self) {
+    pub(crate) fn corrupt_object(&mut self) {
         let Some(backup) = &mut self.backup else {
             return;
         };
@@ -64,7 +70,7 @@ impl Simulation {
         }
     }
 
-    fn want_base(&mut self) {
+    pub(crate) fn want_base(&mut self) {
         let Some(backup) = &self.backup else { return };
         for task in backup.tasks.values().filter(|task| task.owner.is_some()) {
             task.mailbox.base_wanted.set(true);

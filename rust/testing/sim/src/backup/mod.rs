@@ -127,10 +127,9 @@ pub struct Backup {
 }
 
 impl Backup {
-    pub(crate) fn new(mut rng: Rng) -> Backup {
+    pub(crate) fn new(mut rng: Rng, is_scripted: bool) -> Backup {
         Backup {
-            store: ObjectStore::new(rng.fork()),
-
+            store: ObjectStore::new(rng.fork(), is_scripted),
             retention_days: rng.between(2, 8) as u32,
             delete_after_us: *rng.pick(&[20_000, 50_000]),
             range_bytes: *rng.pick(&[2_000, 10_000, 1 << 20]),
@@ -207,10 +206,10 @@ impl Simulation {
     fn begin_owner(&mut self, id: InstanceId) {
         self.note(format_args!("the backup of {id} begins"));
         // `fan_in` is the number of log ranges that are merged into one. Few runs upload enough ranges to reach the
-        // production value, so every eighth seed uses a lower one.
-        let fan_in = match self.config.seed % 8 {
-            7 => 3,
-            _ => decide::FAN_IN,
+        // production value, so some use a lower one.
+        let fan_in = match self.config.is_stressed {
+            true => 3,
+            false => decide::FAN_IN,
         };
         let Some(backup) = &mut self.backup else {
             return;

@@ -102,16 +102,22 @@ pub struct ObjectStore {
     fault_per_mille: u32,
     /// Requests sent before this time are lost.
     pub outage_until_us: u64,
+    /// Whether the next put of a manifest or blob arrives just after its sender has given up.
+    pub delays_put: bool,
     /// The number of deleted objects.
     pub deleted: u64,
 }
 
 impl ObjectStore {
-    /// Creates an empty store with random fault settings.
-    pub fn new(mut rng: Rng) -> ObjectStore {
+    /// Creates an empty store with random fault settings. A script's store has only the faults that the script names.
+    pub fn new(mut rng: Rng, is_scripted: bool) -> ObjectStore {
+        let (loses_objects, fault_per_mille) = match is_scripted {
+            true => (true, 0),
+            false => (rng.chance(400), *rng.pick(&[0, 10, 40, 100])),
+        };
         ObjectStore {
-            loses_objects: rng.chance(400),
-            fault_per_mille: *rng.pick(&[0, 10, 40, 100]),
+            loses_objects,
+            fault_per_mille,
             rng,
             ..ObjectStore::default()
         }
@@ -121,12 +127,18 @@ impl ObjectStore {
     pub fn stop_faults(&mut self) {
         self.fault_per_mille = 0;
         self.outage_until_us = 0;
+        self.delays_put = false;
     }
 
     /// The delay of each delivery of a request: none if it is lost, two if it is duplicated.
     pub fn arrivals(&mut self, request: &Request, now_us: u64) -> Vec<u64> {
         if now_us < self.outage_until_us || self.rng.chance(self.fault_per_mille) {
             return Vec::new();
+        }
+        if matches!(request, Request::Put { name, .. } if !name.starts_with("base/") && !name.starts_with("log/"))
+            && std::mem::take(&mut self.delays_put)
+        {
+            return vec![self.rng.between(REQUEST_TIMEOUT_US, 2 * REQUEST_TIMEOUT_US)];
         }
         let mut delays = vec![self.rng.between(30, 600)];
         if self.rng.chance(self.fault_per_mille) {

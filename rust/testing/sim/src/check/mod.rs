@@ -164,7 +164,7 @@ impl Simulation {
             .collect();
         for node in lost {
             if !self.data_loss_nodes.contains(node) && self.meta.nodes().contains(node) {
-                self.fail(format!("{node} was synced and cannot be read any more"));
+                self.fail(format!("[8] {node} was synced and cannot be read any more"));
             }
         }
     }
@@ -241,7 +241,9 @@ impl Simulation {
                 Some(Err(error))
                     if self.data_loss_nodes.contains(node) && error.other_copy_may_have_it() => {}
                 Some(Err(error)) => {
-                    return self.fail(format!("{node} cannot read page {page} at {at}: {error}"));
+                    return self.fail(format!(
+                        "[21] {node} cannot read page {page} at {at}: {error}"
+                    ));
                 }
                 Some(Ok(got)) => {
                     self.report.compared += 1;
@@ -264,7 +266,7 @@ impl Simulation {
                                     format!("expected {:?}, got {content:?}", expected.1)
                                 }
                             };
-                            return self.fail(format!("page {page} at {at} of {node}: {what}"));
+                            return self.fail(format!("[5] page {page} at {at} of {node}: {what}"));
                         }
                     }
                     match &same {

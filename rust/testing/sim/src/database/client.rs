@@ -280,7 +280,10 @@ impl Client {
             error => match error.class() {
                 ErrorClass::Retry => Fail::Retry(error),
                 ErrorClass::Corrupt => {
-                    self.fail(format!("the engine of {} reads: {error}", self.session.id));
+                    self.fail(format!(
+                        "[5] the engine of {} reads: {error}",
+                        self.session.id
+                    ));
                     Fail::Refused(error)
                 }
                 _ => Fail::Refused(error),

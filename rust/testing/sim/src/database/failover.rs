@@ -22,7 +22,7 @@ pub(crate) async fn switch_writers(client: Client) {
             _ => restart_replica(&client),
         };
         if let Err(what) = wrong {
-            return client.fail(format!("a failover of {}: {what}", client.session.id));
+            return client.fail(format!("failover: {}: {what}", client.session.id));
         }
     }
 }

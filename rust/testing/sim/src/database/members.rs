@@ -344,7 +344,7 @@ impl Simulation {
             if !same {
                 let id = session.id;
                 return self.fail(format!(
-                    "{name} of {id} has {page:?} at {at}, and the page's newest change is {lsn}"
+                    "[5] {name} of {id} has {page:?} at {at}, and the page's newest change is {lsn}"
                 ));
             }
         }

@@ -45,7 +45,7 @@ impl Simulation {
         let pg = PgId((read.page.0 / self.config.segment_pages) as u32);
         let writer = read.session.volume.writer();
         let (point, mut candidates) = read_point(&writer, pg, read.at);
-        if self.config.stresses_reads_and_transfers() {
+        if self.config.is_stressed {
             candidates = writer.membership(pg).map_or(NodeSet::EMPTY, |m| m.nodes());
         }
         let candidates = candidates.difference(self.tails);

@@ -46,8 +46,8 @@ impl Simulation {
             }
             0..30 if self.config.kind == Scenario::Outages => self.begin_outage(),
             60..82 if self.config.kind == Scenario::ZoneWals => self.damage_wal(),
-            0..20 => self.crash_some_machine(),
-            20..30 => self.schedule_disk_stop(),
+            0..20 => self.at_some_machine(Simulation::crash_if_up),
+            20..30 => self.at_some_machine(Simulation::stop_disk_soon),
             30..45 => self.cut_off(),
             45..55 => self.kill_writer(),
             55..65 if is_managed => self.raise_floor(),
@@ -61,7 +61,7 @@ impl Simulation {
             88..93 => self.raise_floor(),
             93..96 => self.grow(),
             96..98 if !self.is_database() => self.backtrack(),
-            _ => self.fail_sync(),
+            _ => self.at_some_machine(Simulation::fail_next_sync),
         }
         let delay = self.fault_rng.between(
             self.config.fault_interval_us / 4,
@@ -70,27 +70,27 @@ impl Simulation {
         self.queue.after(delay, Event::InjectFault);
     }
 
-    fn crash_some_machine(&mut self) {
+    fn at_some_machine(&mut self, fault: fn(&mut Simulation, usize)) {
         let machine = self.fault_rng.index(self.machines.len());
+        fault(self, machine);
+    }
+
+    pub(crate) fn crash_if_up(&mut self, machine: usize) {
         if self.machines[machine].up {
             self.crash(machine);
         }
     }
 
-    /// Makes a random disk fail after a few more writes, so that its machine crashes in the middle of an operation.
-    fn schedule_disk_stop(&mut self) {
-        let (machine, changes) = (
-            self.fault_rng.index(self.machines.len()),
-            self.fault_rng.below(8),
-        );
+    /// Makes a disk fail after a few more writes, so that its machine crashes in the middle of an operation.
+    pub(crate) fn stop_disk_soon(&mut self, machine: usize) {
+        let changes = self.fault_rng.below(8);
         if self.machines[machine].up {
             self.note(format_args!("m{machine} will stop after {changes} changes"));
             self.machines[machine].disk.mem().stop_after(changes);
         }
     }
 
-    fn fail_sync(&mut self) {
-        let machine = self.fault_rng.index(self.machines.len());
+    pub(crate) fn fail_next_sync(&mut self, machine: usize) {
         if self.machines[machine].up {
             self.note(format_args!("the next sync of m{machine} will fail"));
             self.machines[machine].disk.mem().fail_syncs(1);
@@ -109,7 +109,7 @@ impl Simulation {
     }
 
     /// Starts a new instance while the old writer keeps running.
-    fn start_rival_writer(&mut self) {
+    pub(crate) fn start_rival_writer(&mut self) {
         let id = self.start_instance();
         self.note(format_args!("{id} takes over while others live"));
     }
@@ -182,25 +182,34 @@ impl Simulation {
 
     /// Flips a bit in one of a node's files, such as a layer, a blob or its state.
     fn flip_file(&mut self) {
-        let Some(node) = self.pick_node_to_corrupt() else {
-            return;
-        };
+        if let Some(node) = self.pick_node_to_corrupt() {
+            // Aim half of the flips at the first 2,000 bytes, to hit metadata more often.
+            let within = if self.fault_rng.chance(500) {
+                2_000
+            } else {
+                u64::MAX
+            };
+            self.flip_file_of(node, "", within);
+        }
+    }
+
+    /// Flips a bit `within` the first bytes of a file whose name begins with `prefix`.
+    pub(crate) fn flip_file_of(&mut self, node: NodeId, prefix: &str, within: u64) {
         let disk = self.machines[self.home[&node]].disk.mem().clone();
         let mut files = disk.files(&self.machines[self.home[&node]].store_dir(node));
         // Skip unfinished files. No scrub reads them, so their corruption would surface after the node counts as
         // healed.
         files.retain(|file| !in_progress(file));
+        files.retain(|file| {
+            file.file_name()
+                .is_some_and(|name| name.to_string_lossy().starts_with(prefix))
+        });
         if files.is_empty() {
             return;
         }
         let file = self.fault_rng.pick(&files).clone();
         let len = disk.open(&file, OpenMode::Read).and_then(|file| file.len());
-        let len = len.unwrap_or(0);
-        // Aim half of the flips at the first 2,000 bytes, to hit metadata more often.
-        let early = self.fault_rng.chance(500);
-        let offset = self
-            .fault_rng
-            .below(if early { len.min(2_000) } else { len });
+        let offset = self.fault_rng.below(len.unwrap_or(0).min(within));
         if disk
             .flip(&file, offset, 1 << self.fault_rng.below(8))
             .is_ok()

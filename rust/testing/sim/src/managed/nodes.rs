@@ -14,7 +14,7 @@ use crate::writer::instance::Instance;
 
 impl Simulation {
     /// Adds an empty node to the cluster, on a spare machine.
-    pub(super) fn add_node(&mut self) {
+    pub(crate) fn add_node(&mut self) {
         let all: NodeSet = self.home.keys().copied().collect();
         let Some(id) = self.any_of(all.difference(self.meta.nodes())) else {
             return;
@@ -44,7 +44,7 @@ impl Simulation {
     }
 
     /// Starts draining a random node, or cancels its drain.
-    pub(super) fn drain_node(&mut self) {
+    pub(crate) fn drain_node(&mut self) {
         let Some(id) = self.any_of(self.meta.nodes()) else {
             return;
         };

@@ -15,7 +15,7 @@ pub(super) struct Losses(Downtimes);
 
 impl Simulation {
     /// Deletes a node's directory without starting a recovery.
-    pub(super) fn wipe_node(&mut self, node: NodeId) {
+    pub(crate) fn wipe_node(&mut self, node: NodeId) {
         if !self.data_loss_nodes.contains(node) && self.tolerates_loss(node) {
             self.note(format_args!("{node} loses its directory"));
             self.lose(node);

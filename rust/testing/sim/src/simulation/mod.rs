@@ -31,6 +31,7 @@ use crate::faults::transient::{End, Process};
 use crate::injected_bug::InjectedBug;
 use crate::managed::Managed;
 use crate::report::Report;
+use crate::script::Progress;
 use crate::simulation::budget::WorkDone;
 use crate::simulation::messages::Event;
 use crate::simulation::trace::Trace;
@@ -86,6 +87,7 @@ pub struct Simulation {
     pub(crate) managed: Managed,
     /// The highest VDL reached so far.
     pub(crate) durable: Lsn,
+    pub(crate) progress: Progress,
     effort: WorkDone,
     failure: Option<String>,
 }
@@ -108,11 +110,13 @@ impl Simulation {
             Some(InjectedBug::In(fault)) => Some(fault),
             _ => None,
         });
+        aurora_page::mark::record(config.script.is_some());
         let report = match config.kind {
             Scenario::Shared => crate::shared::run(config, trace),
             _ => Simulation::run_volume(config, trace),
         };
         aurora_page::injected_bug::set(None);
+        aurora_page::mark::record(false);
         report
     }
 
@@ -198,6 +202,7 @@ impl Simulation {
             member_change: None,
             managed: Managed::new(&config),
             durable: Lsn::NONE,
+            progress: Progress::default(),
             effort: WorkDone::default(),
             failure: None,
             config,
@@ -206,7 +211,7 @@ impl Simulation {
             sim.database = Some(DatabaseLayer::new(ClientContext::new(rng.fork()), workload));
         }
         if sim.config.kind == Scenario::Backup {
-            sim.backup = Some(Backup::new(rng.fork()));
+            sim.backup = Some(Backup::new(rng.fork(), sim.config.script.is_some()));
             sim.queue.after(0, Event::Backup(BackupEvent::Maintenance));
         }
         if sim.config.kind.clones() {
@@ -256,6 +261,7 @@ impl Simulation {
             self.report.occurred.extend(context.occurred.take());
             self.report.locks = [context.lock_waits.get(), context.lock_fails.get()];
         }
+        self.report.unreached_step = self.unreached_step();
         self.report.failure = self.failure;
         self.report.trace = self.trace.tail(usize::MAX);
         self.report
@@ -283,6 +289,7 @@ impl Simulation {
         }
         self.dispatch(event);
         self.hand_manifest_to_nodes();
+        self.follow_script();
         self.reap_sessions();
     }
 

@@ -137,7 +137,7 @@ impl Simulation {
             {
                 let lsn = record.lsn;
                 return Some(format!(
-                    "record {lsn} refers to blob {blob}, which only {stored} have"
+                    "[10] record {lsn} refers to blob {blob}, which only {stored} have"
                 ));
             }
             if let Some(node) = stored
@@ -146,7 +146,7 @@ impl Simulation {
             {
                 let lsn = record.lsn;
                 return Some(format!(
-                    "{node} acknowledged that it has blob {blob}, and has it no more when record {lsn} refers to it"
+                    "[8] {node} acknowledged that it has blob {blob}, and has it no more when record {lsn} refers to it"
                 ));
             }
         }
@@ -205,7 +205,7 @@ impl Simulation {
                         let (id, scl) = (node.id, node.copies[&pg].scl());
                         let who = if is_tail { "the tail " } else { "" };
                         let what = format!(
-                            "{who}{id} is complete to {scl}, beyond the reference {lsn} of page {page}, and lacks blob {blob}"
+                            "[8] {who}{id} is complete to {scl}, beyond the reference {lsn} of page {page}, and lacks blob {blob}"
                         );
                         return self.fail(what);
                     }

@@ -404,7 +404,7 @@ impl Machine {
         let (id, layer) = layers
             .find(|(_, layer)| layer.kind == LayerKind::Image && *layer.lsns.end() > durable)?;
         Some(format!(
-            "layer {} of {id} has images up to {}, above the VDL {durable}",
+            "[15] layer {} of {id} has images up to {}, above the VDL {durable}",
             layer.layer,
             layer.lsns.end()
         ))

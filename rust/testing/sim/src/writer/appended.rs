@@ -48,7 +48,7 @@ impl Simulation {
                     && earlier >= mtr.time_us
                 {
                     self.fail(format!(
-                        "a commit at {} follows one at {earlier}",
+                        "clock: a commit at {} follows one at {earlier}",
                         mtr.time_us
                     ));
                 }

@@ -79,6 +79,16 @@ impl Simulation {
         self.backtrack_to(&latest, vdl, &Target::Current, at);
     }
 
+    /// Undoes the last backtrack, up to a recent commit of the timeline that it left.
+    pub(crate) fn forward(&mut self) {
+        if let Some((latest, vdl)) = self.as_open()
+            && let Some(target) = latest.abandoned.len().checked_sub(1).map(Target::Abandoned)
+            && let Some(at) = self.pick_target_lsn(&latest, &target, vdl)
+        {
+            self.backtrack_to(&latest, vdl, &target, at);
+        }
+    }
+
     /// Backtracks to a random target: on the current timeline, on an abandoned one, or a snapshot.
     pub(crate) fn backtrack_anywhere(&mut self) {
         let Some((latest, vdl)) = self.as_open() else {

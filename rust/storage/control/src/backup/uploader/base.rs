@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use aurora_page::{Lsn, inject_bug};
+use aurora_page::{Lsn, inject_bug, mark};
 use aurora_redo::BlobId;
 
 use super::Uploader;
@@ -106,6 +106,7 @@ impl<D: Driver> Uploader<D> {
         };
         let files = self.files(capture.nodes, &mut entry);
         self.driver.start_base(files)?;
+        mark!("a base begins");
         self.base = Some(entry);
         Ok(())
     }
@@ -220,6 +221,7 @@ pub(super) async fn put_blob<D: Driver>(
 ) -> Result<ObjectEntry, D::Error> {
     let (object, ours) = driver.pack_blob(name, node, file)?;
     let mode = PutMode::CreateOnly;
+    mark!("a blob is sent to the backup");
     inject_bug!(BlobOverwritten => let mode = PutMode::Replace);
     match driver.put(name, object, mode).await {
         Err(error) if error.fault() == Fault::Exists => {}

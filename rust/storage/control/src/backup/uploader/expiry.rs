@@ -2,6 +2,8 @@
 //!
 //! A failed delete costs only space, so it is reported as an event and never fails a round.
 
+use aurora_page::mark;
+
 use super::Rules;
 use crate::backup::driver::{Driver, Event, Failure, Fault, ObjectReader};
 use crate::backup::manifest::{MANIFESTS, manifest_number};
@@ -74,7 +76,10 @@ impl Expiry {
         while let Some(name) = self.pending.due(driver.elapsed_us(), rules.delete_after_us) {
             if denials < DENIALS_MAX && !is_needed(name) {
                 // Check ownership first, because a successor's base may reuse an object that no manifest lists.
-                driver.check_writable().await?;
+                mark!("an obsolete object is due");
+                let owned = driver.check_writable().await;
+                mark!("a replaced owner stops deleting" if owned.is_err());
+                owned?;
                 match driver.delete(name).await {
                     Err(error) if error.fault() == Fault::Denied => {
                         (denials, outcome) = (denials + 1, Err(error));

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use aurora_page::{Lsn, inject_bug};
+use aurora_page::{Lsn, inject_bug, mark};
 use aurora_proto::Manifest;
 use aurora_redo::{CommitPoint, History};
 
@@ -118,6 +118,7 @@ impl<D: Driver> Uploader<D> {
                 known.number, known.epoch, manifest.epoch
             )));
         }
+        mark!("a late manifest brings a base while another runs" if self.base.is_some() && known.bases.last().map(|it| it.id) > self.known.bases.last().map(|it| it.id));
         (self.known, self.whole) = (known, whole);
         let whole = self.is_whole(cluster, &self.known)?;
         self.publish_status(None, self.driver.elapsed_us(), true, whole);
@@ -357,6 +358,7 @@ impl<D: Driver> Uploader<D> {
         let object = self.driver.pack_manifest(&name, content)?;
         // An owner that has lost the cluster must not publish a manifest.
         self.driver.check_writable().await?;
+        mark!("a backup's manifest is sent");
         let mode = PutMode::CreateOnly;
         inject_bug!(ManifestOverwritten => let mode = PutMode::Replace);
         if let Err(error) = self.driver.put(&name, object, mode).await {

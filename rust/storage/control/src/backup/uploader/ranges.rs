@@ -1,6 +1,6 @@
 //! Log ranges: uploads new records, merges small ranges, and uploads lost ranges again.
 
-use aurora_page::{Lsn, inject_bug};
+use aurora_page::{Lsn, inject_bug, mark};
 use aurora_redo::{CommitPoint, History, Record};
 
 use super::base::put_blob;
@@ -144,6 +144,7 @@ impl<D: Driver> Uploader<D> {
         });
         next.log.sort_by_key(|log| (log.from, log.to));
         inject_bug!(ManifestBeforeObjects => self.write(next.clone(), 0, cluster).await?);
+        mark!("a range is sent");
         self.driver.put(&name, object, PutMode::Large).await
     }
 
@@ -163,6 +164,7 @@ impl<D: Driver> Uploader<D> {
             match self.read_back(next, &log.object).await {
                 Ok(file) => files.push(file),
                 Err(failed) if matches!(failed.fault(), Fault::Corrupt | Fault::Missing) => {
+                    mark!("a merge finds a range lost or corrupt");
                     inject_bug!(LostRangeLeftOut => continue);
                     return self.repair(cluster, next, log, failed).await;
                 }
