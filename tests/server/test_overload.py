@@ -111,6 +111,36 @@ def test_clients_that_do_not_read_hold_little(server, query):
             assert [outcome(connection) for connection in connections[::50]] == [rows] * (clients // 50)
 
 
+JOIN = "SELECT a.id, upper(b.body) FROM notes a JOIN notes b USING (id) WHERE a.id % 7 <> 0"
+
+
+def test_a_crowd_of_joins_that_do_not_read_takes_turns(server):
+    clients = size(quick=60, full=500)
+    ask(server.served.url, insert(0, 7000))
+    with server.within_budget(), crowd(server, clients) as connections:
+        for connection in connections:
+            send(connection, JOIN)
+        busy = "SELECT count(*) FROM pg_stat_activity WHERE usename = 'guest' AND coalesce(wait_event, '') !~ 'Client'"
+        assert eventually(lambda: ask(server.served.url, busy) == 0, every_s=0.5)
+        assert ask(server.served.url, "SELECT length(repeat('x', 1000000))") == 1_000_000
+        # A join whose client does not read may have yielded its memory.
+        outcomes = {outcome(connection) for connection in connections[::10]}
+        assert 6000 in outcomes
+        assert outcomes <= {6000, "53200"}
+
+
+def test_endless_statements_do_not_keep_a_later_one_out(server):
+    endless = "DO $$ DECLARE a text := repeat('x', 300000); BEGIN LOOP a := reverse(a); END LOOP; END $$"
+    with crowd(server, 36) as connections:
+        for connection in connections:
+            send(connection, endless)
+        assert eventually(lambda: count_waiting(server, "MemoryBudget") == 0, every_s=0.1)
+        assert (
+            ask(server.served.url, "SELECT count(DISTINCT repeat('x', 1000) || n) FROM generate_series(1, 500) n")
+            == 500
+        )
+
+
 def test_a_client_that_does_not_read_yields_a_large_sort(server):
     sort = "SELECT repeat('x', 10000) || n FROM generate_series(1, 10000) n ORDER BY 1"
     with server.within_budget(), crowd(server, 3) as connections:

@@ -290,6 +290,7 @@ impl<O> Host for Peer<O> {
         let waited = match awaited.is_some_and(Awaited::can_be_woken) {
             false => call(&is_interrupted),
             true => without_large_stack(|| {
+                aurora_memory::note_pause();
                 // The wake-up for a hang-up comes once, so each poll must look for that.
                 with_wakeups(|| call(&|| self.look_for_hang_up() || is_interrupted()))
             }),

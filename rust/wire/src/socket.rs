@@ -406,6 +406,7 @@ impl Socket {
             return Ok(());
         }
         // This may take hours.
+        aurora_memory::note_pause();
         aurora_memory::release_stack();
         aurora_runtime::HelperScope::dismiss_helpers();
         aurora_memory::without_large_stack(|| {

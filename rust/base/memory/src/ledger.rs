@@ -29,6 +29,17 @@ static OUTGROWN: Apart<AtomicUsize> = Apart(AtomicUsize::new(0));
 /// It is read for each row, and so must be written far less often than `USED`.
 static PRESSURE: Apart<AtomicU8> = Apart(AtomicU8::new(AMPLE));
 
+/// How far a statement has come at the gate of [`admission`](crate::admission).
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Admission {
+    /// It needs no place yet.
+    Small,
+    /// It waits for a place, or has got one.
+    Asked(u64),
+    /// It has given up its place, and needs no other.
+    Passed,
+}
+
 /// What is known of one thread. It has no destructor, so the allocator can use it at any time.
 pub(crate) struct Account {
     /// What it has allocated and not freed since its statement began.
@@ -51,6 +62,7 @@ pub(crate) struct Account {
     pub may_hold_locks: Cell<bool>,
     /// Its place in the queue, or zero.
     pub ticket: Cell<u64>,
+    pub admission: Cell<Admission>,
     /// The size that it last reported to the queue as running, and when.
     pub reported: Cell<Option<(usize, Instant)>>,
 }
@@ -83,6 +95,7 @@ thread_local! {
             may_wait: Cell::new(true),
             may_hold_locks: Cell::new(true),
             ticket: Cell::new(0),
+            admission: Cell::new(Admission::Small),
             reported: Cell::new(None),
         }
     };

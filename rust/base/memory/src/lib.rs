@@ -20,11 +20,13 @@
 //! | `stacks` | the large stacks that threads borrow |
 //! | `threads` | what a thread takes unseen by the allocator |
 //! | `queue` | who gets memory next, who waits and who fails |
+//! | `admission` | how many statements of a crowd grow at once |
 //! | `shortage` | the waits |
 //! | `statement` | the work of a thread |
 //! | `claims` | memory for work that other threads do |
 
 pub mod address_space;
+mod admission;
 mod allocator;
 mod claims;
 mod ledger;
@@ -35,6 +37,7 @@ mod stacks;
 mod statement;
 mod threads;
 
+pub use admission::note_pause;
 pub use allocator::{Counting, purge_with};
 pub use claims::{Allowance, Claim, Share, free_for_commit};
 pub use ledger::{PROCESS_BYTES, is_ample, is_crowded_by, is_short, limit, set_limit, used};
@@ -45,4 +48,4 @@ pub use statement::{
     Frames, LARGE_BYTES, Lead, Spilling, Statement, check, end_promise, held, note_locks,
     raise_limit, reserve, without_waiting,
 };
-pub use threads::{CountedThread, is_crowd, on_crowd};
+pub use threads::{CountedThread, buffer_bytes, is_crowd, on_crowd};

@@ -9,9 +9,11 @@ use std::time::{Duration, Instant};
 
 use aurora_fork::PerProcess;
 
+use crate::admission::{self, note_pause};
 use crate::allocator::purge_if_due;
 use crate::ledger::{
-    self, ACCOUNT, Account, is_short, locked, own_limit, refusal_mark, reserve_mark, small_bytes,
+    self, ACCOUNT, Account, Admission, is_short, locked, own_limit, refusal_mark, reserve_mark,
+    small_bytes,
 };
 use crate::queue::{PROGRESS_LIFETIME, Queue, Request, Ticket, Verdict};
 use crate::stacks::without_large_stack;
@@ -116,7 +118,34 @@ pub(crate) fn leave(account: &Account) {
     if account.ticket.get() != 0 {
         account.reported.set(None);
         update(|queue| queue.leave(account.ticket.take()));
+        note_pause();
+        account.admission.set(Admission::Small);
     }
+}
+
+/// Waits for a place, for a statement that has just entered the queue. An interrupt ends the wait, and the caller's own
+/// check then finds it.
+#[cold]
+pub(crate) fn await_admission(account: &Account, interrupted: &dyn Fn() -> bool) {
+    let ticket = account.ticket.get();
+    // Others may need the memory of a statement that has already become large, so it goes on.
+    if account.own_bytes() > ledger::limit() / 64 {
+        return account.admission.set(Admission::Passed);
+    }
+    if admission::ask(account, ticket) {
+        return;
+    }
+    let hooks = HOOKS.get();
+    let must_go_on = || {
+        interrupted()
+            || hooks.is_some_and(|it| (it.is_interrupted)())
+            || account.may_hold_locks.get() && hooks.is_none_or(|it| (it.may_block_others)())
+    };
+    let is_statement = account.is_statement.replace(false);
+    hooks.inspect(|it| (it.show)(true));
+    without_large_stack(|| admission::wait(ticket, must_go_on));
+    hooks.inspect(|it| (it.show)(false));
+    account.is_statement.set(is_statement);
 }
 
 /// Tells the waiters that this thread's statement is getting on, so that they go on waiting for its memory. Returns
@@ -133,6 +162,7 @@ pub fn note_progress() -> bool {
         };
         if !account.reported.get().is_some_and(is_known) {
             update(|queue| report_running(account, queue, bytes, now));
+            admission::keep_place(account, now);
         }
         true
     })
@@ -253,6 +283,7 @@ fn wait(account: &Account, request: Request, interrupted: &dyn Fn() -> bool) -> 
             _ if is_first => thread::park_timeout(FIRST_POLL_INTERVAL),
             _ => thread::park_timeout(POLL_INTERVAL),
         }
+        admission::hold_place(account, ticket);
         purge_if_due(request.bytes);
     };
     hooks.inspect(|it| (it.show)(false));

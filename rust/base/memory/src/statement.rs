@@ -5,8 +5,10 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
 use crate::allocator::purge_if_due;
-use crate::ledger::{self, ACCOUNT, Account};
-use crate::shortage::{Shortage, check_holder, leave, note_progress, take, take_in_queue};
+use crate::ledger::{self, ACCOUNT, Account, Admission};
+use crate::shortage::{
+    Shortage, await_admission, check_holder, leave, note_progress, take, take_in_queue,
+};
 use crate::stacks::ORDINARY_BYTES;
 
 /// Smaller values need no [`reserve`]: the next [`check`] comes soon enough.
@@ -154,7 +156,14 @@ pub fn raise_limit(bytes: usize) {
 /// A point at which a statement can wait or fail. It also counts as progress.
 pub fn check(interrupted: &dyn Fn() -> bool) -> Result<(), Shortage> {
     purge_if_due(0);
-    note_progress();
+    if note_progress() {
+        ACCOUNT.with(|account| {
+            let is_lead = account.lead_group.get() == 0;
+            if account.admission.get() == Admission::Small && is_lead && account.may_wait.get() {
+                await_admission(account, interrupted);
+            }
+        });
+    }
     if !ledger::is_short() {
         return Ok(());
     }

@@ -135,8 +135,9 @@ impl Job {
 
 fn start_thread() -> io::Result<Sender<Job>> {
     let (sender, jobs) = channel();
+    let counted = aurora_memory::CountedThread::for_helper().ok_or(io::ErrorKind::OutOfMemory)?;
     spawn_named("aurora-helper", move || {
-        let _counted = aurora_memory::CountedThread::begin();
+        let _counted = counted;
         jobs.into_iter().for_each(Job::run);
     })?;
     Ok(sender)

@@ -14,13 +14,11 @@ pub(super) use aurora_sql_plan::is_identical;
 /// A reservation takes at most this much more than it needs, so that threads seldom touch the shared counter.
 const SPARE_BYTES_MAX: usize = 64 << 10;
 
-/// Buffers are sized as if so many statements shared the budget of the process.
-const STATEMENTS_AT_ONCE: usize = 64;
-
 /// The memory of one statement.
 pub(super) struct Memory {
     used: AtomicUsize,
     limit: usize,
+    for_buffers: usize,
     pushed: OnceLock<Allowance>,
 }
 
@@ -29,13 +27,14 @@ impl Memory {
         Memory {
             used: AtomicUsize::new(0),
             limit,
+            for_buffers: limit.min(aurora_memory::buffer_bytes()),
             pushed: OnceLock::new(),
         }
     }
 
-    /// The size from which those of buffers and caches follow. They cannot spill, so all statements' must fit at once.
+    /// The size from which those of buffers and caches follow.
     pub fn for_buffers(&self) -> usize {
-        self.limit.min(aurora_memory::limit() / STATEMENTS_AT_ONCE)
+        self.for_buffers
     }
 
     /// The limit of the work that is pushed down to parallel query.
