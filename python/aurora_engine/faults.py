@@ -241,7 +241,10 @@ class Faults:
         return self.start(Partition(node), interval=interval)
 
     def pause(self, node: str | None = None, *, interval: dt.timedelta) -> Fault:
-        """Stalls a node, a zone or all nodes for ``interval``. They are not treated as failed, so commits wait."""
+        """Stalls a node, a zone or all nodes for ``interval``. They do not count as failed.
+
+        Commits wait while too few other nodes remain for a write quorum.
+        """
         return self.start(Pause(node), interval=interval)
 
     def disk_congestion(
@@ -325,7 +328,11 @@ class Faults:
 
     def _name_of(self, target: str) -> str:
         """Resolves a node's alias, so that a fault and its events name the node as the status does."""
-        return next((path for alias, _, path in self._raw.nodes() if alias == target), target)
+        return next((path for path, alias in self._aliases().items() if alias == target), target)
+
+    def _aliases(self) -> dict[str, str]:
+        """Each node's alias, by its path."""
+        return {path: alias for alias, _, path in self._raw.nodes()}
 
     def _check(self, spec: Spec) -> None:
         """Refuses what could never begin."""

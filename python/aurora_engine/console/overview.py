@@ -23,7 +23,7 @@ def overview(db: ClusterCore, settled_lsn: int, own_faults: list[dict[str, Any]]
     """
     status, faults = db.status(), _faults(db, own_faults)
     # A node's name is its path or its address, which only some roles may see.
-    aliases = {} if details else _node_aliases(db)
+    aliases = {} if details else db.faults._aliases()  # noqa: SLF001 - the public list has no paths
     settled_lsn, taken_down = min(settled_lsn, status.points.vdl), {fault["target"] for fault in faults}
     nodes = []
     for node in status.nodes:
@@ -120,10 +120,6 @@ def events(db: ClusterCore, seconds: float) -> list[dict[str, Any]]:
         }
         for event in recent
     ]  # fmt: skip
-
-
-def _node_aliases(db: ClusterCore) -> dict[str, str]:
-    return {path: alias for alias, _, path in db.faults._raw.nodes()}  # noqa: SLF001 - the public list has no paths
 
 
 def _faults(db: ClusterCore, own: list[dict[str, Any]]) -> list[dict[str, Any]]:
