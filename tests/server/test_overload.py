@@ -115,7 +115,7 @@ JOIN = "SELECT a.id, upper(b.body) FROM notes a JOIN notes b USING (id) WHERE a.
 
 
 def test_a_crowd_of_joins_that_do_not_read_takes_turns(server):
-    clients = size(quick=60, full=500)
+    clients = 500
     ask(server.served.url, insert(0, 7000))
     with server.within_budget(), crowd(server, clients) as connections:
         for connection in connections:
@@ -129,16 +129,33 @@ def test_a_crowd_of_joins_that_do_not_read_takes_turns(server):
         assert outcomes <= {6000, "53200"}
 
 
-def test_endless_statements_do_not_keep_a_later_one_out(server):
-    endless = "DO $$ DECLARE a text := repeat('x', 300000); BEGIN LOOP a := reverse(a); END LOOP; END $$"
-    with crowd(server, 36) as connections:
+GROWS = "DO $$ DECLARE a text := repeat('x', 300000); BEGIN LOOP a := reverse(a); END LOOP; END $$"
+"""It needs a place among the statements that grow, and never ends."""
+MODEST = "SELECT count(DISTINCT repeat('x', 1000) || n) FROM generate_series(1, 500) n"
+
+
+def test_a_crowd_of_endless_statements_takes_turns_and_keeps_no_later_one_out(server):
+    with crowd(server, 80) as sleepers, crowd(server, 100) as connections:
+        for connection in sleepers:
+            send(connection, "SELECT pg_sleep(3600)")
+        assert eventually(lambda: count_waiting(server, "PgSleep") == len(sleepers), every_s=0.1)
         for connection in connections:
-            send(connection, endless)
-        assert eventually(lambda: count_waiting(server, "MemoryBudget") == 0, every_s=0.1)
-        assert (
-            ask(server.served.url, "SELECT count(DISTINCT repeat('x', 1000) || n) FROM generate_series(1, 500) n")
-            == 500
-        )
+            send(connection, GROWS)
+        assert eventually(lambda: count_waiting(server, "MemoryBudget") > 0, every_s=0.1)
+        assert ask(server.served.url, MODEST) == 500
+        for connection in connections:
+            connection.cancel()
+        assert {outcome(connection) for connection in connections} == {"57014"}
+
+
+def test_a_crowd_that_waits_for_much_memory_keeps_no_modest_statement_out(server):
+    with crowd(server, 1) as (holder,), crowd(server, 70) as connections:
+        send(holder, HOLDER.format("PERFORM pg_sleep(3600)"))
+        assert eventually(lambda: count_waiting(server, "PgSleep") == 1, every_s=0.1)
+        for connection in connections:
+            send(connection, LARGE)
+        assert eventually(lambda: count_waiting(server, "MemoryBudget") == len(connections), every_s=0.1)
+        assert ask(server.served.url, MODEST) == 500
 
 
 def test_a_client_that_does_not_read_yields_a_large_sort(server):

@@ -11,7 +11,7 @@ use aurora_session::{Actor, Awaited, Waiting};
 use aurora_sql::{Activity, Host, Session, Signal, TransactionStatus, statement_timeout};
 
 use crate::incoming::Incoming;
-use crate::socket::{Socket, terminated};
+use crate::socket::{Socket, before_long_wait, terminated};
 use crate::workers::{self, Duty, Pause};
 
 /// How often a running statement looks whether its client is still there, and a COPY that waits whether it is canceled.
@@ -290,7 +290,7 @@ impl<O> Host for Peer<O> {
         let waited = match awaited.is_some_and(Awaited::can_be_woken) {
             false => call(&is_interrupted),
             true => without_large_stack(|| {
-                aurora_memory::note_pause();
+                before_long_wait();
                 // The wake-up for a hang-up comes once, so each poll must look for that.
                 with_wakeups(|| call(&|| self.look_for_hang_up() || is_interrupted()))
             }),

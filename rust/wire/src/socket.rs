@@ -406,9 +406,8 @@ impl Socket {
             return Ok(());
         }
         // This may take hours.
-        aurora_memory::note_pause();
+        before_long_wait();
         aurora_memory::release_stack();
-        aurora_runtime::HelperScope::dismiss_helpers();
         aurora_memory::without_large_stack(|| {
             while !self.tcp.unsent.is_empty() {
                 check(self.tcp.stalled.unwrap_or_else(Instant::now))?;
@@ -427,6 +426,12 @@ impl Socket {
             ),
         }
     }
+}
+
+/// Leaves to other statements what this one does not need while it waits for a client, a lock or a timer.
+pub(crate) fn before_long_wait() {
+    aurora_memory::note_pause();
+    aurora_runtime::HelperScope::dismiss_helpers();
 }
 
 impl Drop for Socket {

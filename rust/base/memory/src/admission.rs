@@ -5,7 +5,7 @@
 //! size needs one of a few *places*, and waits for it while it holds little.
 //!
 //! A statement loses its place when it ends, pauses, or shows no progress for a second. Long statements must not keep the
-//! others out, so each second the oldest also loses its place and runs on without one, unless memory is short.
+//! others out, so each second the oldest also loses its place, and runs on without one.
 
 use std::collections::VecDeque;
 use std::sync::Mutex;
@@ -19,6 +19,8 @@ use crate::queue::Ticket;
 
 const PLACES: usize = 32;
 const PLACE_LIFETIME: Duration = Duration::from_secs(1);
+/// While memory is short, the oldest place is taken away less often, so that running work can end first.
+const SHORT_PERIOD: Duration = Duration::from_secs(4);
 /// How often a waiter looks for lapsed places and for its interrupt.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -46,7 +48,12 @@ impl<W> Gate<W> {
     /// Gives the free places to waiters.
     fn admit(&mut self, now: Instant, is_short: bool, mut wake: impl FnMut(W)) {
         (self.places).retain(|(_, renewed)| now < *renewed + PLACE_LIFETIME);
-        let is_due = |since: &mut Instant| now >= *since + PLACE_LIFETIME && !is_short;
+        let period = if is_short {
+            SHORT_PERIOD
+        } else {
+            PLACE_LIFETIME
+        };
+        let is_due = |since: &mut Instant| now >= *since + period;
         if self.contended.take_if(is_due).is_some() && !self.places.is_empty() {
             self.places.remove(0);
         }
@@ -67,16 +74,10 @@ impl<W> Gate<W> {
         self.waiters.iter().any(|(waiter, _)| *waiter == ticket)
     }
 
-    /// Returns whether the ticket has a place.
-    fn renew(&mut self, ticket: Ticket, now: Instant) -> bool {
+    fn renew(&mut self, ticket: Ticket, now: Instant) {
         let place = self.places.iter_mut().find(|(holder, _)| *holder == ticket);
-        place.map(|(_, renewed)| *renewed = now).is_some()
-    }
-
-    /// Gives the ticket a place, even if none is free.
-    fn hold(&mut self, ticket: Ticket, now: Instant) {
-        if !self.renew(ticket, now) {
-            self.places.push((ticket, now));
+        if let Some((_, renewed)) = place {
+            *renewed = now;
         }
     }
 
@@ -118,14 +119,9 @@ pub(crate) fn wait(ticket: Ticket, must_go_on: impl Fn() -> bool) {
     }
 }
 
-/// Work that waits for memory has a place, so that no more statements grow meanwhile.
-pub(crate) fn hold_place(account: &Account, ticket: Ticket) {
-    let ticket = match account.admission.get() {
-        Admission::Asked(asked) => asked,
-        Admission::Small | Admission::Passed => ticket,
-    };
-    account.admission.set(Admission::Asked(ticket));
-    update(ticket, |gate, now| gate.hold(ticket, now));
+/// Whether some statement waits for a place.
+pub fn has_gate_waiters() -> bool {
+    !locked(&GATE).waiters.is_empty()
 }
 
 /// A statement that is getting on keeps its place.
@@ -154,7 +150,7 @@ mod tests {
     /// A gate whose places belong to the first tickets, and at which the next ten wait.
     fn full_gate(now: Instant) -> Gate<Ticket> {
         let mut gate = Gate::new();
-        (1..=ALL).for_each(|ticket| gate.hold(ticket, now));
+        (gate.places).extend((1..=ALL).map(|ticket| (ticket, now)));
         (gate.waiters).extend((ALL + 1..=ALL + 10).map(|ticket| (ticket, ticket)));
         gate
     }
@@ -179,7 +175,7 @@ mod tests {
     fn a_place_lapses_without_progress() {
         let now = Instant::now();
         let mut gate = full_gate(now);
-        (3..=ALL).for_each(|ticket| gate.hold(ticket, now + PLACE_LIFETIME / 2));
+        (3..=ALL).for_each(|ticket| gate.renew(ticket, now + PLACE_LIFETIME / 2));
         assert_eq!(
             admitted(&mut gate, now + PLACE_LIFETIME),
             [ALL + 1, ALL + 10]
@@ -187,13 +183,13 @@ mod tests {
     }
 
     #[test]
-    fn long_statements_let_one_more_in_each_second_unless_memory_is_short() {
+    fn long_statements_let_one_more_in_each_second_and_fewer_while_memory_is_short() {
         let mut now = Instant::now();
         let (mut gate, mut count) = (full_gate(now), 0);
-        for (is_short, expected) in [(false, 3), (true, 3), (false, 7)] {
+        for (is_short, expected) in [(false, 3), (true, 4), (false, 8)] {
             for _ in 0..8 {
                 now += PLACE_LIFETIME / 2;
-                (1..=ALL + 10).for_each(|ticket| _ = gate.renew(ticket, now));
+                (1..=ALL + 10).for_each(|ticket| gate.renew(ticket, now));
                 gate.admit(now, is_short, |_| count += 1);
             }
             assert_eq!(count, expected);

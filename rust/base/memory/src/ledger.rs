@@ -169,7 +169,7 @@ pub(crate) fn modest_bytes(limit: usize) -> usize {
     heap_bytes(limit) / 4
 }
 
-/// The size of work that never waits.
+/// The size of work that never waits for room.
 pub(crate) fn small_bytes(limit: usize) -> usize {
     (limit / 1024).max(SMALL_BYTES_MIN)
 }

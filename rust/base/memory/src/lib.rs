@@ -37,7 +37,7 @@ mod stacks;
 mod statement;
 mod threads;
 
-pub use admission::note_pause;
+pub use admission::{has_gate_waiters, note_pause};
 pub use allocator::{Counting, purge_with};
 pub use claims::{Allowance, Claim, Share, free_for_commit};
 pub use ledger::{PROCESS_BYTES, is_ample, is_crowded_by, is_short, limit, set_limit, used};

@@ -17,6 +17,7 @@ use crate::ledger::{
 };
 use crate::queue::{PROGRESS_LIFETIME, Queue, Request, Ticket, Verdict};
 use crate::stacks::without_large_stack;
+use crate::threads::are_many;
 
 /// Freeing memory wakes nobody, so the oldest waiter polls. It wakes another that fits.
 const FIRST_POLL_INTERVAL: Duration = Duration::from_millis(4);
@@ -129,7 +130,7 @@ pub(crate) fn leave(account: &Account) {
 pub(crate) fn await_admission(account: &Account, interrupted: &dyn Fn() -> bool) {
     let ticket = account.ticket.get();
     // Others may need the memory of a statement that has already become large, so it goes on.
-    if account.own_bytes() > ledger::limit() / 64 {
+    if account.own_bytes() > ledger::limit() / 64 || !are_many() {
         return account.admission.set(Admission::Passed);
     }
     if admission::ask(account, ticket) {
@@ -283,7 +284,10 @@ fn wait(account: &Account, request: Request, interrupted: &dyn Fn() -> bool) -> 
             _ if is_first => thread::park_timeout(FIRST_POLL_INTERVAL),
             _ => thread::park_timeout(POLL_INTERVAL),
         }
-        admission::hold_place(account, ticket);
+        // While the budget is full, further statements should not grow.
+        if is_short() {
+            admission::keep_place(account, Instant::now());
+        }
         purge_if_due(request.bytes);
     };
     hooks.inspect(|it| (it.show)(false));

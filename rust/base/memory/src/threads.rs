@@ -44,6 +44,11 @@ pub fn on_crowd(tell: fn()) {
     let _ = ON_CROWD.set(tell);
 }
 
+/// Whether there are more threads than the statements that fit in the budget without any care.
+pub(crate) fn are_many() -> bool {
+    THREADS.count.load(Relaxed) > STATEMENTS_AT_ONCE
+}
+
 /// The size from which those of a new statement's buffers follow. They cannot spill, so all statements' must fit at once.
 #[inline]
 pub fn buffer_bytes() -> usize {
@@ -64,7 +69,7 @@ impl CountedThread {
         CountedThread { is_helper: false }
     }
 
-    /// Counts a thread that is about to help a statement, unless there are too many. The cores are then busy anyway.
+    /// Counts a thread that is about to help a statement, unless there are too many. The statement then does without.
     pub fn for_helper() -> Option<CountedThread> {
         let most = (ledger::limit() / HEAP_PAGES_BYTES / 2).max(HELPERS_MIN);
         let one_more = |count| (count < most).then_some(count + 1);

@@ -78,7 +78,10 @@ impl Client for Peer {
             {
                 let mut socket = self.socket.borrow_mut();
                 if socket.is_readable(BRIEF_WAIT)
-                    || without_large_stack(|| socket.is_readable(CHECK_INTERVAL))
+                    || without_large_stack(|| {
+                        aurora_memory::note_pause();
+                        socket.is_readable(CHECK_INTERVAL)
+                    })
                 {
                     let read = self.incoming.borrow_mut().read_copy_data(&mut socket);
                     read.inspect_err(|error| self.is_out_of_step.set(!is_shortage(error)))?;
