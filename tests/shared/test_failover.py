@@ -428,9 +428,9 @@ def test_five_writers_and_a_name_in_use_are_refused(processes: Processes) -> Non
 def test_a_conflict_names_the_table_the_key_and_the_other_writer(processes: Processes) -> None:
     writers = {name: processes.open(name=name, writers=3) for name in ("east", "west", "north")}
     writers["east"].run("put(7, 0); put(8, 0)")
-    for winner, loser in [("east", "west"), ("west", "east"), ("west", "north")]:
+    for balance, (winner, loser) in enumerate([("east", "west"), ("west", "east"), ("west", "north")], 1):
         writers[loser].run("tx = begin(); tx.get(accounts, 7); None")
-        writers[winner].run("put(7, 1)")
+        writers[winner].run(f"put(7, {balance})")
         # A neighbour on the same page is no conflict.
         writers[loser].run("tx.update(accounts, 8, balance=1)")
         with pytest.raises(ex.WriteConflict, match=winner) as conflict:

@@ -230,7 +230,7 @@ def test_the_owner_has_the_cache_of_an_exclusive_open_and_other_processes_a_smal
         large = exclusive.status().cache.bytes_max
     small = min(large, 256 * MIB)
     # The available memory changes between two opens.
-    expected = pytest.approx([large, max(large / 2, small), small], rel=0.3)
+    expected = pytest.approx([large, large, small], rel=0.3)
 
     def sizes(db: au.Cluster) -> list[int]:
         status = db.status()

@@ -170,6 +170,7 @@ pub use forwarding::forwarder::{CommitChannel, CommitReply, CommitRequest, Forwa
 pub use forwarding::publisher::Publisher;
 pub use forwarding::row_stream::RowBatch;
 pub use forwarding::sequencer::{Guest, Received, Violation};
+pub use forwarding::takeover::InheritedPages;
 pub use forwarding::write_set::{CommitId, TableRef, WriteSet};
 pub use index::build::{BuildProgress, IndexBuild};
 pub use index::cursor::IndexCursor;
@@ -180,9 +181,7 @@ pub use index::search::{
 pub use index::vector::{LinkerVersion, Queued, RecordChange, VectorReader, VectorStep};
 pub use load::{Load, LoadEntry, Repack};
 pub use lock_wait::{LockName, LockWait, TxnId, WaitsFor};
-pub use locks::forwarded::{
-    DirectRequest, ForwardedLocks, HeldLocks, LockChannel, LockReply, LockRequest,
-};
+pub use locks::forwarded::{ForwardedLocks, HeldLocks, LockChannel, LockReply, LockRequest};
 pub use locks::{
     ADVISORY_PREFIX, COMMIT_GATE, LockEntry, LockMode, LockWaitPolicy, LockWaker, WRITERS_ENTRY,
     WRITERS_GATE,

@@ -4,9 +4,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use aurora_engine::{
-    Attempt, Commit, CommitId, DirectRequest, Engine, EngineConfig, EngineError, ForwardedLocks,
-    Guest, Isolation, LockChannel, LockMode, LockRequest, LockWaitPolicy, Stop, Subscriber, Table,
-    Txn, Update, WriteSet,
+    Attempt, Commit, CommitId, Engine, EngineConfig, EngineError, ForwardedLocks, Guest, Isolation,
+    LockChannel, LockRequest, Stop, Subscriber, Table, Txn, Update, WriteSet,
 };
 use aurora_page::{DataType, Geometry, Lsn, Schema, Value, VolumeId};
 use aurora_proto::{AssignedLsns, Refused, Volume};
@@ -30,20 +29,11 @@ impl<T> Queue<T> {
 
 struct Link {
     requests: Arc<Queue<LockRequest>>,
-    /// While it is set, the follower is in the sequencer's process, and has applied the feed up to that LSN.
-    direct: Mutex<Option<(Arc<Guest>, Lsn)>>,
 }
 
 impl LockChannel for Link {
     fn send(&self, request: LockRequest) {
         self.requests.0.lock().push_back(request);
-    }
-
-    fn take_directly(&self, request: &DirectRequest) -> bool {
-        let direct = self.direct.lock();
-        direct
-            .as_ref()
-            .is_some_and(|(guest, applied)| guest.take_directly(request, *applied))
     }
 }
 
@@ -94,8 +84,7 @@ impl Volume for Followed {
 
 struct Follower {
     engine: Engine<Followed>,
-    guest: Arc<Guest>,
-    link: Arc<Link>,
+    guest: Guest,
     feed: Arc<Queue<Update>>,
     requests: Arc<Queue<LockRequest>>,
     table: Arc<Table>,
@@ -124,13 +113,11 @@ fn cluster_with(config: EngineConfig) -> (Db, [Follower; 2]) {
         let (requests, volume) = (Queue::new(), Arc::new(Followed(db.volume.clone())));
         let link = Arc::new(Link {
             requests: requests.clone(),
-            direct: Mutex::default(),
         });
-        let locks = ForwardedLocks::new(number, link.clone());
+        let locks = ForwardedLocks::new(number, link);
         let mut follower = Follower {
             engine: Engine::follower(volume, db.config, locks, 0).unwrap(),
-            guest: Arc::new(db.engine.guest(number, &format!("w{number}"))),
-            link,
+            guest: db.engine.guest(number, &format!("w{number}")),
             feed: feeds[number as usize - 1].clone(),
             requests,
             table: table.clone(),
@@ -199,28 +186,6 @@ impl Follower {
         })
     }
 
-    /// Whether a new transaction gets a lock without a message. It ends afterwards.
-    fn gets_directly(&self, db: &Db, lock: impl Fn(&mut Txn) -> Attempt<()>) -> bool {
-        *self.link.direct.lock() = Some((self.guest.clone(), self.engine.published()));
-        let mut txn = self.begin(Isolation::Snapshot);
-        let is_granted = !matches!(lock(&mut txn), Err(Stop::WaitLock(_)));
-        assert_eq!(is_granted, self.requests.0.lock().is_empty());
-        drop(txn);
-        *self.link.direct.lock() = None;
-        while let Some(request) = self.requests.pop() {
-            db.engine.serve_lock(&self.guest, request).unwrap();
-        }
-        is_granted
-    }
-
-    fn gets_row_directly(&self, db: &Db, id: i64) -> bool {
-        let key = self.table.key(&[Value::Int(id)]).unwrap();
-        self.gets_directly(db, |txn| {
-            let row = (self.engine).get_for_update(txn, &self.table, &key, LockWaitPolicy::Wait);
-            row.map(drop)
-        })
-    }
-
     fn id(&self, after_us: i64) -> CommitId {
         CommitId {
             session: self.number.into(),
@@ -269,48 +234,6 @@ fn a_queued_lock_brings_the_newest_row_before_it_is_durable() {
     assert!(db.volume.vdl() < commit.lsn);
     let reader = b.engine.begin_isolated(Isolation::Snapshot, false).unwrap();
     assert_eq!(b.read(&db, &reader, 1), Value::Int(0));
-}
-
-#[test]
-fn a_lock_is_taken_directly_only_if_it_is_free_and_its_last_holder_is_known() {
-    // The test avoids row 1, whose lock shares a `Releases` slot with the table's lock.
-    let (db, [a, b]) = cluster();
-    assert!(b.gets_row_directly(&db, 2));
-    let mut holder = a.begin(Isolation::Snapshot);
-    a.set(&db, &mut holder, 2, 10).unwrap();
-    assert!(!b.gets_row_directly(&db, 2));
-    a.commit(&db, holder);
-    assert!(
-        b.gets_row_directly(&db, 3),
-        "another row's commit is no obstacle"
-    );
-    assert!(!b.gets_row_directly(&db, 2));
-    let whole = |txn: &mut Txn| {
-        b.engine
-            .lock_table(txn, "t", LockMode::Share, LockWaitPolicy::Wait)
-    };
-    assert!(!b.gets_directly(&db, whole));
-    b.follow();
-    assert!(b.gets_row_directly(&db, 2));
-    assert!(b.gets_directly(&db, whole));
-    assert_eq!(db.engine.locks_held(), 0);
-}
-
-#[test]
-fn a_lock_that_only_guarded_other_rows_is_not_taken_ahead_of_their_commit() {
-    let (db, [a, b]) = cluster();
-    let (mut holder, key) = (
-        a.begin(Isolation::Snapshot),
-        a.table.key(&[Value::Int(3)]).unwrap(),
-    );
-    a.run(&db, |engine| {
-        engine.get_for_update(&mut holder, &a.table, &key, LockWaitPolicy::Wait)
-    })
-    .unwrap();
-    a.set(&db, &mut holder, 2, 10).unwrap();
-    a.commit(&db, holder);
-    assert!(!b.gets_row_directly(&db, 3));
-    assert!(b.gets_row_directly(&db, 4));
 }
 
 #[test]

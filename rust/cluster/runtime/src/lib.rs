@@ -133,7 +133,7 @@ pub use shared::member::commit::ForwardedCommit;
 pub use shared::member::courier::Courier;
 pub use shared::owner::Owner;
 pub use shared::owner::call::{ServedCall, Service};
-pub use shared::owner::own_call::OwnCall;
+pub use shared::owner::own_member::OwnCall;
 pub use startup::key_check::check_remote_key;
 pub use storage_node::{
     Backoff, ClusterState, MetadataServer, NodeOptions, ServerState, StorageNode,

@@ -85,12 +85,22 @@ impl Backend {
         either!(self, it => it.engine())
     }
 
-    /// As [`Backend::engine`], for a caller that need not keep it. A member has the same one for life.
+    /// The instance that has this handle's name, role and connections. A member has the same one for life, whichever
+    /// engine it runs on.
     #[inline]
-    pub fn borrow_engine(&self) -> Cow<'_, Arc<Instance>> {
+    pub fn instance(&self) -> Cow<'_, Arc<Instance>> {
         match self {
             Backend::Local(cluster, _) => Cow::Owned(cluster.engine()),
             Backend::Member(member) => Cow::Borrowed(member.instance()),
+        }
+    }
+
+    /// The engine for a step that is `pinned` to an instance, or else follows the writer.
+    #[inline]
+    pub fn engine_for<'a>(&self, pinned: Option<&'a Arc<Instance>>) -> Cow<'a, Arc<Instance>> {
+        match (self, pinned) {
+            (Backend::Local(..), Some(instance)) => Cow::Borrowed(instance),
+            _ => Cow::Owned(self.engine()),
         }
     }
 
@@ -112,7 +122,8 @@ impl Backend {
 
     #[inline]
     pub fn check_writable(&self) -> Result<(), Error> {
-        either!(self, it => it.check_writable())
+        either!(self, it => it.check_writable())?;
+        self.member().map_or(Ok(()), Member::check_own_volume)
     }
 
     /// With `pinned`, the step stays at this instance. Otherwise it follows the writer.
@@ -126,7 +137,7 @@ impl Backend {
         match self {
             Backend::Local(cluster, _) if pinned => cluster.settle_on(instance, stop, interrupt),
             Backend::Local(cluster, _) => cluster.settle(instance, stop, interrupt),
-            Backend::Member(member) => member.settle(stop, interrupt),
+            Backend::Member(member) => member.settle(instance, stop, interrupt),
         }
     }
 
@@ -167,10 +178,7 @@ impl Backend {
 
     #[inline]
     pub fn can_acknowledge(&self, lsn: Lsn) -> bool {
-        match self {
-            Backend::Local(cluster, _) => cluster.can_acknowledge(lsn),
-            Backend::Member(member) => member.is_durable_in_timeline(lsn),
-        }
+        either!(self, it => it.can_acknowledge(lsn))
     }
 
     pub fn wait_durable(&self, lsn: Lsn, interrupt: Interrupt<'_>) -> Result<(), Error> {
@@ -178,10 +186,7 @@ impl Backend {
     }
 
     pub fn wait_to_acknowledge(&self, lsn: Lsn, interrupt: Interrupt<'_>) -> Result<(), Error> {
-        match self {
-            Backend::Local(cluster, _) => cluster.wait_to_acknowledge(lsn, interrupt),
-            Backend::Member(member) => member.wait_durable(lsn, interrupt),
-        }
+        either!(self, it => it.wait_to_acknowledge(lsn, interrupt))
     }
 
     pub fn wait_until_visible(

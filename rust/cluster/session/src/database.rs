@@ -1,7 +1,6 @@
 //! An open cluster as sessions share it: runs steps outside of transactions, and rejoins a shared one in a fork.
 
 use std::any::Any;
-use std::borrow::Cow;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -252,7 +251,7 @@ impl Database {
         step: impl FnOnce(&Engine) -> Result<T, H>,
     ) -> Result<Result<T, Wait>> {
         let cluster = self.cluster()?;
-        let instance = pinned.map_or_else(|| cluster.borrow_engine(), Cow::Borrowed);
+        let instance = cluster.engine_for(pinned);
         match step(&instance) {
             Ok(done) => Ok(Ok(done)),
             Err(halt) => Wait::of(

@@ -36,7 +36,7 @@
 //! | lazy restore | a restore whose cluster is already in use while the backup downloads |
 //! | feature level | the volume's format version; a release refuses a volume whose level it does not know |
 //! | owner | the process that holds the directory lock or the writer's lease, and serves the other processes |
-//! | member | a process's handle on a shared cluster, with its own engine; the owner's process has one too |
+//! | member | a process's handle on a shared cluster, with its own engine; in the owner's process, it uses the owner's |
 //! | remote | on a storage server of a distributed cluster, as opposed to a node in this process |
 //! | courier | a member that sends its loads or commits to the storage nodes on the owner's behalf |
 //!

@@ -351,17 +351,6 @@ impl OpenOptions {
         }
     }
 
-    /// Returns the buffer pool size of a member of a shared cluster. The owner's process runs both a member and the
-    /// engine that commits. Their pools share most pages in memory, so that member can have a larger pool at little
-    /// cost.
-    pub fn member_cache_bytes(&self, is_owner: bool) -> u64 {
-        let small = self.replica_cache_bytes();
-        match is_owner {
-            true => small.max(self.cache_bytes / 2),
-            false => small,
-        }
-    }
-
     /// The upper limit of a writer's buffer pool, whatever its instance class. With automatic sizing, it is half of the
     /// available memory, which leaves the rest for executing statements.
     pub fn cache_bytes_max(&self) -> u64 {

@@ -45,6 +45,17 @@ impl<V: Volume> Engine<V> {
         loop {
             let mut ranges = self.sequences.lock();
             let ticket = ranges.next_ticket();
+            let drawn = |values: std::ops::Range<i64>, reserved| Drawn {
+                table: draw.table,
+                next: values.start,
+                end: values.end,
+                reserved,
+                ticket,
+            };
+            // Taking the range back would cost the followers a call for their next value.
+            if !is_for_follower && let Some((values, reserved)) = ranges.take_lent(draw) {
+                return Ok(drawn(values, reserved));
+            }
             if let Some(range) = ranges.own(draw.table)
                 && let Some(values) = draw.within(&(range.next..range.end))
             {
@@ -57,13 +68,7 @@ impl<V: Volume> Engine<V> {
                 if is_for_follower {
                     ranges.lend(draw.table);
                 }
-                return Ok(Drawn {
-                    table: draw.table,
-                    next: values.start,
-                    end: values.end,
-                    reserved,
-                    ticket,
-                });
+                return Ok(drawn(values, reserved));
             }
             drop(ranges);
             self.reserve(draw.table, (draw.least, draw.count), now_us)?;

@@ -59,7 +59,7 @@ impl<V: Volume> Engine<V> {
             }
         }
         Ok(Some(TemporaryLease {
-            _locks: std::mem::replace(&mut txn.locks, TxnLockSet::new(&self.locks)),
+            _locks: txn.locks.take_all(),
             branch: txn.branch,
         }))
     }

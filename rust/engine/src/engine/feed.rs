@@ -4,7 +4,7 @@
 //! yet, as the writer's own do. Redo records identify only pages, so the feed adds the changed keys and tables. The
 //! sending engine is the *sequencer*, and each receiving engine is a *follower*.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use aurora_page::{Lsn, ObjectId, PageId, Schema, VolumeId, wire};
 use aurora_proto::{AssignedLsns, Volume};
@@ -13,7 +13,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::engine::Engine;
 use crate::engine::shared_ranges::{SharedRanges, SharedWords};
-use crate::pool::Offered;
 use crate::schema::counter::{CounterState, DraftCounter};
 use crate::schema::table::Table;
 use crate::sync::Mutex;
@@ -51,15 +50,11 @@ pub struct MtrUpdate {
     pub numbered: AssignedLsns,
     pub(crate) origin: VolumeId,
     pub(crate) mtr: Mtr,
-    /// The resulting page versions of the MTR. A follower in the sequencer's process installs them instead of
-    /// applying the redo.
-    #[serde(skip)]
-    pub(crate) pages: Offered,
     pub(crate) keys: ChangedKeys,
     pub(crate) catalog: Vec<CatalogChange>,
     /// The tables whose auto-increment counters it sets. Followers must discard the values that they have drawn.
     pub(crate) reset_counters: Vec<ObjectId>,
-    /// The name of the follower that ran the transaction.
+    /// The name of the member that ran the transaction.
     pub(crate) writer: Option<String>,
 }
 
@@ -135,6 +130,8 @@ impl StoredTable {
 #[derive(Default)]
 pub(crate) struct Feed {
     on: AtomicBool,
+    /// The name of the member that runs on the sequencer.
+    own_name: OnceLock<String>,
     state: Mutex<State>,
 }
 
@@ -184,27 +181,33 @@ impl Feed {
     }
 
     /// Sends an MTR to the subscriber, with the keys, catalog changes and counter values recorded since the previous
-    /// MTR.
-    pub fn publish_mtr(&self, numbered: AssignedLsns, origin: VolumeId, mtr: Mtr, pages: Offered) {
+    /// MTR. Returns the name of the follower that ran it.
+    pub fn publish_mtr(
+        &self,
+        numbered: AssignedLsns,
+        origin: VolumeId,
+        mtr: Mtr,
+    ) -> Option<String> {
         let mut state = self.state.lock();
         if !state.catalog.is_empty() {
             state.catalog_changed = numbered.last;
         }
+        let follower = state.writer.take();
         let update = MtrUpdate {
             numbered,
             origin,
             mtr,
-            pages,
             keys: std::mem::take(&mut state.keys),
             catalog: std::mem::take(&mut state.catalog),
             reset_counters: std::mem::take(&mut state.reset_counters),
-            writer: state.writer.take(),
+            writer: follower.clone().or_else(|| self.own_name.get().cloned()),
         };
         let subscriber = state.subscriber.clone();
         drop(state);
         if let Some(subscriber) = subscriber {
             subscriber.publish(Update::Mtr(Box::new(update)));
         }
+        follower
     }
 
     pub fn publish_hold(&self, until: Lsn) {
@@ -216,7 +219,9 @@ impl Feed {
 
     pub fn publish_branch(&self, update: BranchUpdate) {
         let mut state = self.state.lock();
-        state.catalog_changed = update.at;
+        if self.is_on() {
+            state.catalog_changed = update.at;
+        }
         let subscriber = state.subscriber.clone();
         drop(state);
         if let Some(subscriber) = subscriber {
@@ -226,6 +231,34 @@ impl Feed {
 }
 
 impl<V: Volume> Engine<V> {
+    /// Names the member that runs on this sequencer, for the write conflicts that its commits cause.
+    pub fn set_own_member(&self, name: &str) {
+        let _ = self.feed.own_name.set(name.to_owned());
+    }
+
+    /// Keeps MTRs out of the feed while there is no follower, which saves a copy of each.
+    pub fn pause_feed(&self) {
+        let _committing = self.committing.lock();
+        self.feed.on.store(false, Ordering::Release);
+        self.feed.state.lock().catalog_changed = Lsn::MAX;
+    }
+
+    /// Starts the feed again after [`Engine::pause_feed`]. Returns false if another engine has become the writer.
+    pub fn resume_feed(&self) -> bool {
+        let committing = self.committing.lock();
+        if !self.is_writer() && !self.is_crashed() {
+            return false;
+        }
+        let mut state = self.feed.state.lock();
+        if let Some(subscriber) = state.subscriber.clone().filter(|_| !self.feed.is_on()) {
+            state.catalog_changed = self.published();
+            drop(state);
+            subscriber.start(self.published(), committing.branch);
+            self.feed.on.store(true, Ordering::Release);
+        }
+        true
+    }
+
     /// Sets or removes the feed's subscriber. Must be called on the writer.
     pub fn subscribe(&self, subscriber: Option<Arc<dyn Subscriber>>) {
         let committing = self.committing.lock();

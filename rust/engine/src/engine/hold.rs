@@ -13,7 +13,7 @@ use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicU64, Ordering};
 
 /// The hold while the driver is at work.
-const HELD: Lsn = Lsn(u64::MAX);
+pub(crate) const HELD: Lsn = Lsn(u64::MAX);
 /// The hold after the driver has given up.
 const FAILED: Lsn = Lsn(u64::MAX - 1);
 

@@ -4,7 +4,7 @@ pub(crate) mod blocking;
 pub(crate) mod claims;
 pub(crate) mod counters;
 pub(crate) mod feed;
-mod hold;
+pub(crate) mod hold;
 pub(crate) mod log_head;
 pub(crate) mod ranges;
 pub(crate) mod replica;
@@ -44,7 +44,7 @@ use crate::storage::edit::{Edit, View};
 use crate::storage::effects::Effects;
 use crate::storage::free_space::FreeSpace;
 use crate::storage::mtr::MtrBuilder;
-use crate::sync::atomic::{AtomicU64, Ordering};
+use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use crate::sync::{Mutex, RwLock};
 use crate::txn::conflicts::Conflicts;
 use crate::txn::read_set::Reads;
@@ -110,7 +110,7 @@ impl Default for EngineConfig {
 impl EngineConfig {
     /// The limits for storing a large transaction's row locks as bitmaps. They give the locks about as much memory as
     /// the write buffer.
-    fn packing_limits(&self) -> PackingLimits {
+    pub(crate) fn packing_limits(&self) -> PackingLimits {
         const BITMAP_BYTES: u64 = 16;
         const BITMAPS_MIN: usize = 4096;
         let most = PackingLimits::default();
@@ -171,6 +171,7 @@ struct SharedState {
     locks: Arc<Locks>,
     feed: Arc<Feed>,
     hold: Arc<Hold>,
+    has_left: Arc<AtomicBool>,
 }
 
 /// Operations outside transactions share one set of page pins. An operation that commits nothing releases the set only
@@ -202,6 +203,8 @@ pub struct Engine<V: Volume> {
     pub(crate) locks: Arc<Locks>,
     pub(crate) feed: Arc<Feed>,
     hold: Arc<Hold>,
+    /// See [`Engine::leave`].
+    pub(crate) has_left: Arc<AtomicBool>,
     /// All commits up to this LSN are completely in the buffer pool.
     pub(crate) published: AtomicU64,
     /// The current branch, shared by all instances. A timeline switch updates it last.
@@ -239,15 +242,61 @@ impl<V: Volume> Engine<V> {
         locks: ForwardedLocks,
         branch: u64,
     ) -> Result<Engine<V>, EngineError> {
+        let locks = Locks::forwarded(locks, config.packing_limits());
+        Engine::of_member(volume, config, locks, branch)
+    }
+
+    /// As [`Engine::follower`], for a member that opens the cluster, and so begins on its sequencer.
+    pub fn sequencer(
+        volume: Arc<V>,
+        config: EngineConfig,
+        branch: u64,
+    ) -> Result<Engine<V>, EngineError> {
+        Engine::of_member(
+            volume,
+            config,
+            Locks::local(config.packing_limits()),
+            branch,
+        )
+    }
+
+    fn of_member(
+        volume: Arc<V>,
+        config: EngineConfig,
+        locks: Locks,
+        branch: u64,
+    ) -> Result<Engine<V>, EngineError> {
         let at = volume.last_assigned_lsn();
         let known = SharedState {
             names: Arc::new(RwLock::new(DefinitionCache::after_branches(branch, at))),
             branch: Arc::new(AtomicU64::new(branch)),
-            locks: Arc::new(Locks::forwarded(locks, config.packing_limits())),
+            locks: Arc::new(locks),
             ..SharedState::default()
         };
         let made = Engine::with(volume, config, Role::Writer, known, (at, at))?;
         made.pool.start_on(branch);
+        Ok(made)
+    }
+
+    /// Creates another engine on which this one's member can run (`forwarding::takeover`).
+    pub(crate) fn relative(
+        &self,
+        volume: Arc<V>,
+        config: EngineConfig,
+        mut locks: Locks,
+    ) -> Result<Engine<V>, EngineError> {
+        let at = volume.last_assigned_lsn();
+        locks.readers = self.locks.readers.clone();
+        let known = SharedState {
+            points: self.points.clone(),
+            names: self.names.clone(),
+            altered: self.altered.clone(),
+            branch: self.branch.clone(),
+            locks: Arc::new(locks),
+            ..SharedState::default()
+        };
+        let made = Engine::with(volume, config, Role::Writer, known, (at, at))?;
+        made.pool.join(&self.pool);
         Ok(made)
     }
 
@@ -271,6 +320,7 @@ impl<V: Volume> Engine<V> {
             locks: self.locks.clone(),
             feed: self.feed.clone(),
             hold: self.hold.clone(),
+            has_left: self.has_left.clone(),
         };
         let made = Engine::with(self.volume.clone(), config, role, known, (joined, readable))?;
         made.pool.join(&self.pool);
@@ -295,6 +345,7 @@ impl<V: Volume> Engine<V> {
             locks,
             feed,
             hold,
+            has_left,
         } = known;
         let geometry = volume.geometry();
         let began = branch.load(Ordering::Acquire);
@@ -315,6 +366,7 @@ impl<V: Volume> Engine<V> {
             locks,
             feed,
             hold,
+            has_left,
             published: AtomicU64::new(published.0),
             branch,
             role: RoleCell::new(role),
@@ -377,6 +429,7 @@ impl<V: Volume> Engine<V> {
             (_, true) => self.begin_txn(isolation, true, || self.published()),
             (_, false) => self.begin_txn(isolation, false, || self.readable()),
         };
+        self.check_not_left()?;
         if txn.point.at < self.held_until() {
             self.check_hold(txn.point.at)?;
             txn.skips_commit_gate = self.is_held();
@@ -469,6 +522,10 @@ impl<V: Volume> Engine<V> {
         switch: impl FnOnce(),
     ) {
         let mut committing = self.committing.lock();
+        if self.check_not_left().is_err() {
+            // The definitions and the branch belong to another engine now.
+            return switch();
+        }
         let branch = committing.branch + 1;
         self.names.write().forget_known();
         self.pool.rebranch(branch, history, kept, at);
@@ -657,8 +714,8 @@ impl<V: Volume> Engine<V> {
             }
             let mtr = self.feed.is_on().then(|| edit.work.mtr(time_us));
             let mtr = mtr.transpose()?;
-            let (numbered, pages) = edit.work.append(&*self.volume, time_us, mtr.is_some())?;
-            feed_update = mtr.map(|mtr| (numbered, mtr, pages));
+            let numbered = edit.work.append(&*self.volume, time_us)?;
+            feed_update = mtr.map(|mtr| (numbered, mtr));
             *last_time_us = time_us;
             counts.add(&edit.counted);
             if let Some(head) = log.as_mut() {
@@ -684,9 +741,10 @@ impl<V: Volume> Engine<V> {
         };
         if let Some(commit) = commit {
             on_commit(conflicts, commit.lsn, &made);
-            if let Some((numbered, mtr, pages)) = feed_update {
-                self.feed
-                    .publish_mtr(numbered, self.volume.origin(), mtr, pages);
+            if let Some((numbered, mtr)) = feed_update
+                && let Some(writer) = self.feed.publish_mtr(numbered, self.volume.origin(), mtr)
+            {
+                conflicts.note_writer(numbered, writer);
             }
             // From here on transactions begin after this commit: all its pages are in the pool.
             self.published.store(commit.lsn.0, Ordering::Release);

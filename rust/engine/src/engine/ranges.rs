@@ -1,10 +1,12 @@
 //! What an engine knows in memory about auto-increment counters.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use aurora_page::{Lsn, ObjectId};
 use rustc_hash::FxHashMap;
 
+use crate::draw::Draw;
 use crate::engine::shared_ranges::{OpenSlot, SharedRanges, SharedWords};
 
 /// Reserved values of one counter.
@@ -90,6 +92,15 @@ impl Ranges {
         if let Some((range, shared)) = self.reserved.get_mut(&id).zip(self.shared.as_ref()) {
             range.slot = shared.open(id, range.next..range.end);
         }
+    }
+
+    /// Takes values from a table's range while it is lent, as a follower would. Also returns the LSN of their reservation.
+    #[inline]
+    pub fn take_lent(&self, draw: Draw) -> Option<(Range<i64>, Lsn)> {
+        let shared = self.shared.as_ref()?;
+        let range = (self.reserved.get(&draw.table)).filter(|range| range.slot.is_some())?;
+        let unused = shared.update(draw.table, |unused| Some(draw.within(unused)?.end))?;
+        Some((draw.within(&unused)?, range.lsn))
     }
 
     /// The next value of a table's range, whether that is here or in shared memory.

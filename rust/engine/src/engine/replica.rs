@@ -18,7 +18,6 @@ use smallvec::SmallVec;
 
 use crate::engine::{CommitState, Engine};
 use crate::error::{Attempt, EngineError};
-use crate::pool::Offered;
 use crate::sync::RwLock;
 use crate::sync::atomic::{AtomicBool, Ordering};
 
@@ -152,6 +151,16 @@ impl<V: Volume> Engine<V> {
         }
     }
 
+    /// Fails after [`Engine::leave`].
+    #[inline]
+    pub(crate) fn check_not_left(&self) -> Attempt<()> {
+        if !self.has_left.load(Ordering::SeqCst) {
+            return Ok(());
+        }
+        let (what, writer) = ("has changed its role", None);
+        Err(EngineError::WriterMoved { what, writer }.into())
+    }
+
     /// On a replica, turns a "read-only transaction" error into one that names the writer.
     #[cold]
     pub(crate) fn with_writer(&self, error: EngineError) -> EngineError {
@@ -166,6 +175,7 @@ impl<V: Volume> Engine<V> {
 
     /// Fails unless this engine is the writer, and arms the crash guard. Called under the commit lock.
     pub(crate) fn begin_change(&self) -> Attempt<CrashGuard<'_>> {
+        self.check_not_left()?;
         if self.is_writer() {
             let role = &self.role;
             return Ok(CrashGuard { role, armed: true });
@@ -245,15 +255,10 @@ impl<V: Volume> Engine<V> {
     /// The caller passes each MTR once, in order, and only after storage can serve its pages.
     pub fn apply(&self, redo: &Redo) -> usize {
         self.pool.prepare_for(&redo.mtr().records, redo.time_us());
-        self.apply_except(redo, &Offered::default())
-    }
-
-    /// As [`Engine::apply`], for the pages that are not in `done`.
-    pub(crate) fn apply_except(&self, redo: &Redo, done: &Offered) -> usize {
         let mut by_page: SmallVec<[(PageId, SmallVec<[Record; 2]>); 4]> = SmallVec::new();
         let mut index_of_page = FxHashMap::default();
         let mut replaced = FxHashSet::default();
-        for record in redo.records().filter(|it| !done.contains_key(&it.page)) {
+        for record in redo.records() {
             // Evict a page whose new content is in a blob, because the redo does not contain it. The next read fetches
             // it from storage. A spilled commit (`write::spilled`) can have millions of such pages, so keep their
             // records out of `by_page`.

@@ -56,16 +56,8 @@ impl<V: Volume> Engine<V> {
         if let Some(writer) = update.writer {
             conflicts.note_writer(update.numbered, writer);
         }
-        self.pool
-            .prepare_for(&update.mtr.records, update.mtr.time_us);
-        let changed = self.pool.take_results(&mut update.pages, lsn);
-        if (update.mtr.records.iter()).all(|record| update.pages.contains_key(&record.page)) {
-            self.advance(lsn);
-            return Ok(changed);
-        }
         self.note_oldest_reader();
-        let redo = Redo::new(update.numbered, update.origin, update.mtr);
-        Ok(changed + self.apply_except(&redo, &update.pages))
+        Ok(self.apply(&Redo::new(update.numbered, update.origin, update.mtr)))
     }
 
     /// Moves this follower to a new timeline, for example after a backtrack. The `switch` callback must set the
@@ -78,23 +70,6 @@ impl<V: Volume> Engine<V> {
     /// Warms the cache with pages that are valid as of `at` on this engine's `branch`.
     pub fn warm_with(&self, branch: u64, pages: Vec<Arc<Page>>, at: Lsn) {
         self.pool.adopt(pages, at, self.volume.fetchable(), branch);
-    }
-
-    /// Connects this follower's pool to that of a sequencer in the same process. They then share their page versions,
-    /// and pins apply to both, so that a transaction's pages are still cached there at commit.
-    pub fn share_pages_with(&self, sequencer: &Engine<V>) {
-        self.pool.set_source(&sequencer.pool);
-    }
-
-    /// Ends [`Engine::share_pages_with`]. Call it before following another sequencer, whose timeline may lack changes
-    /// that the previous one has cached.
-    pub fn stop_sharing_pages(&self) {
-        self.pool.clear_source();
-    }
-
-    /// Changes the budget of the buffer pool.
-    pub fn resize_cache(&self, cache_bytes: u64) {
-        self.pool.resize(cache_bytes, self.volume.fetchable());
     }
 
     /// Takes the sequencer's reply to a lock request, and wakes its transaction.
@@ -187,22 +162,11 @@ impl<V: Volume> Engine<V> {
     /// Closes a transaction that the sequencer has committed. `is_released` says whether the sequencer has released its
     /// locks. It is false if a later sequencer reported the outcome.
     pub fn close_forwarded(&self, txn: &mut Txn, commit: Commit, is_released: bool) -> Commit {
-        // Skip the message that releases the locks if the sequencer has already released them. Always send it after a
-        // large commit, which can bypass the request queue: an earlier, cancelled lock request may then reach the
-        // sequencer after the commit, and acquire a lock that nothing else would release.
-        if let Some(forwarded) = self
-            .forwarded_locks()
-            .filter(|_| is_released && !self.is_large(txn))
-        {
+        if let Some(forwarded) = self.forwarded_locks().filter(|_| is_released) {
             forwarded.committed(txn.id());
         }
         let after = txn.newest_read();
         txn.close();
         Commit { after, ..commit }
-    }
-
-    /// Names the other instance in a write conflict that the sequencer has reported.
-    pub(crate) fn with_other_writer(&self, error: EngineError) -> EngineError {
-        self.committing.lock().conflicts.with_writer(error)
     }
 }

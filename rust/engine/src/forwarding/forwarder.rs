@@ -80,6 +80,12 @@ pub trait CommitChannel {
 
     /// The follower's engine.
     fn engine(&self) -> &Engine<Self::Volume>;
+    /// Calls [`Engine::write_set`] on the engine that the member uses now.
+    fn write_set(&self, txn: &Txn) -> Result<WriteSet, EngineError> {
+        self.engine().write_set(txn)
+    }
+    /// Takes the rows of a large commit that has happened. Freeing them takes long, so a driver may leave it to the caller.
+    fn discard(&self, _: &Self::Caller, _rows: Box<dyn Send>) {}
     /// Sends a request, in order with the lock requests.
     fn send(&self, request: CommitRequest);
     /// Gives a caller the outcome of its commit.
@@ -131,21 +137,8 @@ impl<C: CommitChannel> Forwarder<C> {
     }
 
     /// Sends a transaction that has changes or a token, now or on the next link.
-    pub fn forward(&mut self, channel: &C, txn: Txn, token: Option<String>, caller: C::Caller) {
-        if let Some(request) = self.prepare(channel, txn, token, caller) {
-            channel.send(request);
-        }
-    }
-
-    /// As [`Forwarder::forward`], but the caller must deliver the request, and only to the sequencer of the present
-    /// link.
-    pub fn prepare(
-        &mut self,
-        channel: &C,
-        txn: Txn,
-        token: Option<String>,
-        caller: C::Caller,
-    ) -> Option<CommitRequest> {
+    pub fn forward(&mut self, channel: &C, mut txn: Txn, token: Option<String>, caller: C::Caller) {
+        txn.forget_commit_attempts();
         let (slot, after_us) = self.free.pop().unwrap_or_else(|| {
             self.slots += 1;
             (self.slots, 0)
@@ -166,12 +159,7 @@ impl<C: CommitChannel> Forwarder<C> {
             cancellation: None,
             caller,
         };
-        self.request(channel, Box::new(commit))
-    }
-
-    /// The number of commits whose outcome is pending.
-    pub fn in_flight(&self) -> usize {
-        self.in_flight.len()
+        self.send(channel, Box::new(commit));
     }
 
     /// Handles the sequencer's reply for the commit in `slot`: completes the commit or sends it again.
@@ -183,6 +171,10 @@ impl<C: CommitChannel> Forwarder<C> {
         let engine = channel.engine();
         let outcome = match reply {
             CommitReply::Committed(done) => {
+                if commit.txn.is_spilled() || engine.is_large(&commit.txn) {
+                    let rows = std::mem::take(&mut commit.txn.writes);
+                    channel.discard(&commit.caller, Box::new(rows));
+                }
                 Ok(engine.close_forwarded(&mut commit.txn, done, commit.is_at_sequencer))
             }
             CommitReply::NotCommitted => return self.send(channel, commit),
@@ -332,41 +324,28 @@ impl<C: CommitChannel> Forwarder<C> {
         (self.in_flight.values()).any(|commit| commit.token.as_deref() == Some(token))
     }
 
-    fn send(&mut self, channel: &C, commit: Box<InFlight<C>>) {
-        if let Some(request) = self.request(channel, commit) {
-            channel.send(request);
-        }
-    }
-
-    /// Validates a commit, marks it as sent and returns its request. Returns `None` if validation fails or there is no
-    /// connection.
-    fn request(&mut self, channel: &C, mut commit: Box<InFlight<C>>) -> Option<CommitRequest> {
+    /// Validates a commit and sends it, unless there is no connection.
+    fn send(&mut self, channel: &C, mut commit: Box<InFlight<C>>) {
         if let Some(error) = commit.cancellation.take() {
-            self.finish(channel, commit, Err(error));
-            return None;
+            return self.finish(channel, commit, Err(error));
         }
-        let mut request = None;
         if let Some(branch) = self.branch {
-            let set = match channel.engine().write_set(&commit.txn) {
+            let set = match channel.write_set(&commit.txn) {
                 Ok(set) => set,
-                Err(error) => {
-                    self.finish(channel, commit, Err(error.into()));
-                    return None;
-                }
+                Err(error) => return self.finish(channel, commit, Err(error.into())),
             };
             let (id, token) = (commit.id, commit.token.clone());
-            request = Some(CommitRequest::Commit {
+            skip_if_bug!(RowStreamNotRestarted, commit.rows = RowStream::default());
+            commit.sends += 1;
+            (commit.is_in_doubt, commit.is_at_sequencer) = (true, true);
+            channel.send(CommitRequest::Commit {
                 id,
                 branch,
                 token,
                 set,
             });
-            skip_if_bug!(RowStreamNotRestarted, commit.rows = RowStream::default());
-            commit.sends += 1;
-            (commit.is_in_doubt, commit.is_at_sequencer) = (true, true);
         }
         self.in_flight.insert(commit.id.slot, commit);
-        request
     }
 
     #[expect(clippy::boxed_local, reason = "the callers have it in a box")]

@@ -11,7 +11,7 @@
 //!   validates up to its LSN  ── write set ─>   validates against the later commits, then commits
 //! ```
 //! Both sides keep a conflict index from the same feed. So a transaction needs no state in the sequencer but its locks,
-//! and it survives a handover.
+//! and it survives a handover. The member in the owner's process runs on the sequencer itself (`takeover`).
 
 pub(crate) mod admission;
 pub(crate) mod follower;
@@ -19,4 +19,5 @@ pub(crate) mod forwarder;
 pub(crate) mod publisher;
 pub(crate) mod row_stream;
 pub(crate) mod sequencer;
+pub(crate) mod takeover;
 pub(crate) mod write_set;

@@ -81,8 +81,18 @@ impl<F: Clone> Publisher<F> {
     /// Ends the grace period once `elapsed`, the time for which this owner has accepted members, exceeds `lease`.
     pub fn expire_grace(&mut self, elapsed: Duration, lease: Duration) {
         if elapsed > lease {
-            (self.grace, self.backlog) = (None, None);
+            self.end_grace();
         }
+    }
+
+    /// Ends the grace period now.
+    pub fn end_grace(&mut self) {
+        (self.grace, self.backlog) = (None, None);
+    }
+
+    /// Buffers no updates during the grace period, because no member of a previous owner is left to replay them.
+    pub fn drop_backlog(&mut self) {
+        self.backlog = None;
     }
 
     /// Whether the backlog is being kept, so that [`Publisher::publish`] needs each update's frame.

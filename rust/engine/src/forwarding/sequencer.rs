@@ -16,13 +16,11 @@ use crate::error::{Attempt, EngineError, Stop};
 use crate::forwarding::follower::OldestReadPoints;
 use crate::forwarding::row_stream::RowBatch;
 use crate::forwarding::write_set::{
-    CommitId, ListedTable, RowChange, RowWrite, SetRows, TableRef, WriteSet,
+    CommitId, ListedTable, RowChange, RowWrite, TableRef, WriteSet,
 };
 use crate::lock_wait::{LockWait, TxnId};
 use crate::locks::COMMIT_GATE_LOCK;
-use crate::locks::forwarded::{
-    DirectRequest, HeldLocks, LockAction, LockReply, LockRequest, Outcome, Take,
-};
+use crate::locks::forwarded::{HeldLocks, LockAction, LockReply, LockRequest, Outcome, Take};
 use crate::locks::{
     Acquisition, LockMode, LockSpec, LockWaitPolicy, LockWaker, Locks, ReaderAction, TxnLockSet,
     key_hash, scratch_lock, table_lock,
@@ -34,7 +32,7 @@ use crate::storage::overflow::Spill;
 use crate::sync::Mutex;
 use crate::sync::atomic::{AtomicBool, Ordering};
 use crate::txn::conflicts::Watch;
-use crate::txn::{Commit, Forwarded, Isolation, Row, SharedRows, Txn, Write, check_limits};
+use crate::txn::{Commit, Forwarded, Isolation, Row, Txn, Write, check_limits};
 use crate::write::{buffered_row, check_outside_key, check_values_of, check_whole_row};
 
 /// A protocol violation by a follower.
@@ -74,12 +72,17 @@ impl Guest {
         *self.oldest.lock() = vec![reader, writer];
     }
 
+    /// Holds no read points, for the member that runs on the sequencer itself.
+    pub fn hold_no_points(&self) {
+        self.oldest.lock().clear();
+    }
+
     /// Reacquires the locks that the follower held under the previous sequencer. If any is unavailable, acquires none
     /// and returns false.
     pub(super) fn claim(&self, held: &HeldLocks) -> bool {
         let claims = held.0.iter().map(|(txn, grants)| {
             let txn = Some(*txn).filter(|txn| txn.follower() == self.follower)?;
-            Some((txn, TxnLockSet::restore(&self.locks, txn, grants)?))
+            Some((txn, TxnLockSet::claim(&self.locks, txn, grants)?))
         });
         let claimed: Option<_> = claims.collect();
         claimed.map(|claimed| *self.txns.lock() = claimed).is_some()
@@ -155,23 +158,6 @@ impl Guest {
                 outcome,
             }
         })
-    }
-
-    /// Acquires locks without a message, for a follower in this process that has applied the feed up to `applied`.
-    /// Returns false if a lock is unavailable, or if the follower may not have applied its previous holder's commit.
-    /// The follower must then send an ordinary request, whose reply arrives after that commit in the feed.
-    pub fn take_directly(&self, request: &DirectRequest, applied: Lsn) -> bool {
-        let (txn, specs) = (request.txn, &request.specs);
-        let mut txns = self.txns.lock();
-        let held = txns
-            .entry(txn)
-            .or_insert_with(|| TxnLockSet::of(&self.locks, txn));
-        held.set_context(request.context);
-        held.offered.clone_from(&request.ranges);
-        let has_all = held.try_acquire(specs.iter().copied()).0 == specs.len();
-        // Check after acquiring: once the locks are held, no conflicting holder can still release them.
-        let table = self.locks.table.lock();
-        has_all && specs.iter().all(|spec| table.released_at(spec) <= applied)
     }
 
     fn take(&self, txn: TxnId, take: Take) -> Option<LockReply> {
@@ -353,13 +339,8 @@ impl<V: Volume> Engine<V> {
             }
             txn.writes.drafts.push(draft);
         }
-        match &set.rows {
-            SetRows::Shared(tables, rows) => self.adopt_rows(&mut txn, tables, rows)?,
-            SetRows::Listed(tables) => {
-                if let Err(violation) = self.buffer_rows(&mut txn, tables)? {
-                    return Ok(Err(violation));
-                }
-            }
+        if let Err(violation) = self.buffer_rows(&mut txn, &set.rows)? {
+            return Ok(Err(violation));
         }
         let listed = if set.is_spilled { 0 } else { txn.changes() };
         let mut keys = Vec::with_capacity(listed);
@@ -394,7 +375,7 @@ impl<V: Volume> Engine<V> {
         Ok(Ok(Received {
             txn,
             follower_txn: set.txn,
-            lacks_rows: set.is_spilled && matches!(set.rows, SetRows::Listed(_)),
+            lacks_rows: set.is_spilled,
         }))
     }
 
@@ -423,21 +404,6 @@ impl<V: Volume> Engine<V> {
             Some(tree) => Ok(tree.clone()),
             None => self.resolve(table),
         }
-    }
-
-    /// Gives `txn` the write buffer of a follower in this process, without a copy.
-    fn adopt_rows(&self, txn: &mut Txn, tables: &[TableRef], rows: &SharedRows) -> Attempt<()> {
-        let mut changed = Vec::with_capacity(tables.len());
-        for table in tables {
-            let table = self.resolve_written(txn, table)?;
-            let has_rows = match rows.is_spilled() {
-                true => rows.cursor(table.id, &[])?.peek().is_some(),
-                false => rows.of(table.id).next().is_some(),
-            };
-            changed.extend(has_rows.then_some(table));
-        }
-        txn.writes.adopt(rows, &changed);
-        Ok(())
     }
 
     /// Checks rows from another process, and puts them into the write buffer of `txn`.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use aurora_page::{KeyBuf, Lsn, ObjectId, Value, wire};
 use aurora_proto::Volume;
-use serde::{Deserialize, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
 use crate::engine::Engine;
 use crate::engine::feed::StoredTable;
@@ -15,7 +15,7 @@ use crate::lock_wait::TxnId;
 use crate::schema::table::{Table, schema_changed};
 use crate::txn::conflicts::KeyMove;
 use crate::txn::drafts::Draft;
-use crate::txn::{Applied, Isolation, Row, SharedRows, Txn, Write, value_weight};
+use crate::txn::{Applied, Isolation, Row, Txn, Write, value_weight};
 
 /// Identifies one commit of a follower, so that its outcome can be queried after a disconnect [17].
 ///
@@ -82,9 +82,8 @@ pub struct WriteSet {
     pub(crate) snapshot: Lsn,
     /// The follower has validated the transaction against every commit up to this LSN.
     pub(crate) validated: Lsn,
-    pub(crate) rows: SetRows,
-    /// Whether the rows are in temporary files. If so, `rows` holds no copies of them: a sequencer in the same process
-    /// shares the files, and any other receives the rows in later messages.
+    pub(super) rows: Vec<ListedTable>,
+    /// Whether the rows are in temporary files. If so, `rows` is empty, and they follow in later messages.
     pub(crate) is_spilled: bool,
     pub(crate) drafts: Vec<Draft<StoredTable>>,
     pub(crate) scratch: Vec<String>,
@@ -99,62 +98,16 @@ pub struct WriteSet {
 
 pub(super) type ListedTable = (TableRef, Vec<RowWrite>);
 
-/// The rows of a write set. Both variants serialize identically, and deserialize as `Listed`.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(from = "Vec<ListedTable>")]
-pub(crate) enum SetRows {
-    /// Copies of the rows, by table. The sequencer validates each, because they may come from another process.
-    Listed(Vec<ListedTable>),
-    /// For a sequencer in the same process: the tables to commit, and a shared reference to the follower's write
-    /// buffer.
-    Shared(Vec<TableRef>, SharedRows),
-}
-
-impl From<Vec<ListedTable>> for SetRows {
-    fn from(tables: Vec<ListedTable>) -> SetRows {
-        SetRows::Listed(tables)
-    }
-}
-
-impl Serialize for SetRows {
-    fn serialize<S: Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
-        match self {
-            SetRows::Listed(tables) => tables.serialize(to),
-            SetRows::Shared(_, rows) if rows.is_spilled() => {
-                Vec::<ListedTable>::new().serialize(to)
-            }
-            SetRows::Shared(tables, rows) => to.collect_seq(
-                tables
-                    .iter()
-                    .map(|table| list(rows.of(table.id), table.clone())),
-            ),
-        }
-    }
-}
-
-impl SetRows {
-    /// Collects the transaction's row changes. Entries of existing indexes are omitted, because the sequencer derives
-    /// them from the rows.
-    fn of(txn: &Txn) -> SetRows {
-        let tables = txn.writes.applied_tables().map(|table| TableRef::of(table));
-        match txn.writes.shared() {
-            Some(rows) => SetRows::Shared(tables.collect(), rows),
-            None if txn.is_spilled() => SetRows::Listed(Vec::new()),
-            None => SetRows::Listed(
-                tables
-                    .map(|table| list(txn.writes.of(table.id), table))
-                    .collect(),
-            ),
-        }
-    }
-}
-
-fn list<'w>(rows: impl Iterator<Item = (&'w KeyBuf, &'w Write)>, table: TableRef) -> ListedTable {
+/// Collects the transaction's row changes. Entries of existing indexes are omitted, because the sequencer derives them
+/// from the rows.
+fn list_rows(txn: &Txn) -> Vec<ListedTable> {
     let row = |(key, write): (&KeyBuf, &Write)| RowWrite {
         key: KeyBuf::from_slice(key),
         change: RowChange::of(write.clone()),
     };
-    (table, rows.map(row).collect())
+    let tables = txn.writes.applied_tables().filter(|_| !txn.is_spilled());
+    let rows_of = |id| txn.writes.of(id).map(row).collect();
+    Vec::from_iter(tables.map(|table| (TableRef::of(table), rows_of(table.id))))
 }
 
 /// A range that was read: (table or index, inclusive lower bound, exclusive upper bound).
@@ -204,16 +157,12 @@ impl WriteSet {
 
     /// Whether the write set is spilled, or has at least `size` rows or at least `size` KiB.
     pub fn reaches(&self, size: usize) -> bool {
-        let tables = match &self.rows {
-            _ if self.is_spilled => return true,
-            SetRows::Listed(tables) => tables,
-            SetRows::Shared(_, rows) => return rows.size() >= size,
-        };
         let (mut rows, mut bytes) = (0, 0);
-        tables.iter().flat_map(|(_, of)| of).any(|row| {
-            (rows, bytes) = (rows + 1, bytes + row.change.bytes());
-            rows.max(bytes >> 10) >= size
-        })
+        self.is_spilled
+            || self.rows.iter().flat_map(|(_, of)| of).any(|row| {
+                (rows, bytes) = (rows + 1, bytes + row.change.bytes());
+                rows.max(bytes >> 10) >= size
+            })
     }
 
     pub(crate) fn of(txn: &Txn, validated: Lsn) -> WriteSet {
@@ -233,7 +182,7 @@ impl WriteSet {
             isolation: txn.isolation,
             snapshot: txn.snapshot(),
             validated,
-            rows: SetRows::of(txn),
+            rows: list_rows(txn),
             is_spilled: txn.is_spilled(),
             drafts: txn.writes.drafts.iter().map(stored).collect(),
             scratch: txn.writes.scratch.clone(),

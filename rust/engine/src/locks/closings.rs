@@ -42,6 +42,8 @@ pub(super) struct Closings {
     listeners: BTreeMap<u32, u64>,
     /// The reported reads, with their scopes.
     reads: FxHashMap<TxnId, Vec<(LockSpec, u64)>>,
+    /// Set once the readers of this process go by another table.
+    has_lost_readers: bool,
 }
 
 /// The request that closes a table.
@@ -66,7 +68,7 @@ impl LockTable {
     pub(super) fn update_closings(
         &mut self,
         grants: &[Grant],
-        (readers, newest): (&Readers, Lsn),
+        readers: (&Readers, Lsn),
         woken: &mut Vec<TxnId>,
     ) {
         let version = self.closings.version;
@@ -74,10 +76,26 @@ impl LockTable {
             self.update_closing(grant.lock_id);
         }
         if self.closings.version != version {
-            let (version, closed) = self.closed_tables();
-            self.hold_reads(readers.report(version, &closed, newest), woken);
+            self.inform_readers(readers, woken);
             woken.extend(self.closings.listeners.keys().map(|of| TxnId::base_of(*of)));
         }
+    }
+
+    /// Tells the readers of this process which tables are closed, and turns their reads of those into locks.
+    pub(super) fn inform_readers(
+        &mut self,
+        (readers, newest): (&Readers, Lsn),
+        woken: &mut Vec<TxnId>,
+    ) {
+        if !self.closings.has_lost_readers {
+            let (version, closed) = self.closed_tables();
+            self.hold_reads(readers.report(version, &closed, newest), woken);
+        }
+    }
+
+    /// Ends [`LockTable::inform_readers`], because this process is about to follow another sequencer.
+    pub(super) fn forget_readers(&mut self) {
+        self.closings.has_lost_readers = true;
     }
 
     fn update_closing(&mut self, lock_id: LockId) {
@@ -111,7 +129,7 @@ impl LockTable {
     }
 
     /// Turns reads into locks.
-    fn hold_reads(&mut self, reports: Vec<ReadReport>, woken: &mut Vec<TxnId>) {
+    pub(super) fn hold_reads(&mut self, reports: Vec<ReadReport>, woken: &mut Vec<TxnId>) {
         for report in reports {
             let txn = report.txn;
             self.groups.extend(report.group.map(|group| (txn, group)));
@@ -152,7 +170,7 @@ impl LockTable {
         if scope == 0 {
             self.groups.remove(&txn);
         }
-        self.release(txn, &ended.0, Lsn::NONE, woken);
+        self.release(txn, &ended.0, woken);
     }
 
     /// Serves a follower's message. A listener is woken, under its base id, when it should be sent the list.

@@ -4,7 +4,7 @@
 //! retried step consumes it. Replies are ordered after earlier commits in the feed, so a follower that is granted a
 //! lock has already applied the previous holder's changes.
 //!
-//! A follower in the sequencer's own process first tries to take the lock by a call, which saves three thread switches.
+//! While the sequencer is in the member's own process, the calls go to `own_table` instead.
 //!
 //! A lock's *scope* is the number of the latest lock-releasing savepoint when the lock was taken. A rollback to
 //! savepoint `n` releases the locks whose scope is at least `n`.
@@ -13,11 +13,11 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
-use smallvec::SmallVec;
 
 use crate::error::{EngineError, Stop};
 use crate::lock_wait::{LockName, LockWait, TxnId};
 use crate::locks::grant_cache::{GrantCache, TxnGrants};
+use crate::locks::own_table::{OwnTable, StepAt};
 use crate::locks::packed::PackingLimits;
 use crate::locks::spec::{Grant, LockId, RequestContext, Target};
 use crate::locks::{Acquisition, LockSpec, LockWaitPolicy, RangeLock, ReaderAction};
@@ -30,21 +30,14 @@ const ADVANCE_LOCKS_MAX: usize = 16 << 10;
 pub trait LockChannel: Send + Sync {
     /// Sends one request.
     fn send(&self, request: LockRequest);
-
-    /// Calls [`crate::Guest::take_directly`] if the sequencer is in this process. If this returns false, the caller
-    /// sends an ordinary request.
-    fn take_directly(&self, _: &DirectRequest) -> bool {
-        false
-    }
 }
 
-/// A lock request made by a function call, to a sequencer in the same process.
-pub struct DirectRequest {
-    pub(crate) txn: TxnId,
-    pub(crate) context: RequestContext,
-    pub(crate) specs: SmallVec<[LockSpec; 3]>,
-    /// The keys of the range lock among `specs`.
-    pub(crate) ranges: Option<RangeLock>,
+/// The transaction that asks for a lock.
+#[derive(Clone, Copy)]
+pub(super) struct Requester {
+    pub txn: TxnId,
+    pub context: RequestContext,
+    pub step_at: StepAt,
 }
 
 /// A request from a follower's transaction to the lock table.
@@ -127,36 +120,81 @@ impl HeldLocks {
 }
 
 #[derive(Default)]
-struct TxnLocks {
-    granted: GrantCache,
+pub(super) struct TxnLocks {
+    pub granted: GrantCache,
     /// Locks that the statement will need soon. The next row lock request carries them as [`Take::ahead`].
     expected: Vec<LockSpec>,
     /// Whether a lock was granted and the snapshot has not been refreshed since.
-    has_new_grant: bool,
+    pub has_new_grant: bool,
     requests: u64,
     /// An upper bound on the scopes of the locks that the sequencer may hold for the transaction.
     scope_max: u64,
-    /// Whether a message that releases locks may still be in flight. A [`DirectRequest`] could overtake it, and the
-    /// message would then release the new lock. So no direct request is made until the next reply.
+    /// Whether a message that releases locks may still be in flight. Until the next reply, every request then
+    /// waits for a reply of its own.
     is_releasing: bool,
     /// The earliest scope of any [`LockAction::ReleaseSince`] that may still be in flight. That release is sent again
     /// after a reconnect.
     unconfirmed_release: Option<u64>,
-    open: Option<OpenRequest>,
+    pub open: Option<OpenRequest>,
 }
 
 impl TxnLocks {
+    /// The state of a transaction that has got its locks without this client.
+    pub fn holding(granted: GrantCache, has_new_grant: bool) -> TxnLocks {
+        TxnLocks {
+            scope_max: granted.held.context.scope,
+            granted,
+            has_new_grant,
+            requests: 1,
+            ..TxnLocks::default()
+        }
+    }
+
+    /// See [`ForwardedLocks::try_acquire`].
+    fn expect(&mut self, specs: &mut dyn Iterator<Item = LockSpec>) -> usize {
+        // Do not count the lock of the open request as held, even if it was granted: the retried step must still
+        // consume that reply.
+        let open = self.open.as_ref().map(|open| open.take.spec.lock_id);
+        let has = |spec: &LockSpec| Some(spec.lock_id) != open && self.has(*spec);
+        let (mut specs, mut held) = (specs.peekable(), 0);
+        while specs.next_if(has).is_some() {
+            held += 1;
+        }
+        self.expected = specs
+            .filter(|spec| !has(spec))
+            .take(ADVANCE_LOCKS_MAX)
+            .collect();
+        held
+    }
+
     #[inline]
     fn has(&self, spec: LockSpec) -> bool {
         self.granted.modes(spec.lock_id).includes(spec.mode)
     }
 }
 
-struct OpenRequest {
-    take: Take,
+pub(super) struct OpenRequest {
+    pub take: Take,
     /// Set once the wait has timed out: the milliseconds waited.
     timed_out_after_ms: Option<u64>,
-    outcome: Option<Outcome>,
+    pub outcome: Option<Outcome>,
+}
+
+/// Where the locks of a member's transactions are. `txns` is empty while there is an `own` table.
+#[derive(Default)]
+pub(super) struct State {
+    pub txns: FxHashMap<TxnId, TxnLocks>,
+    pub own: Option<OwnTable>,
+}
+
+impl State {
+    /// Whether the step runs on the engine that the member uses now.
+    #[inline]
+    fn serves(&self, step_at: StepAt) -> bool {
+        let own = self.own.as_ref();
+        let current = own.map_or(StepAt::Follower, |own| StepAt::engine_with(&own.locks));
+        step_at == current || step_at == StepAt::Anywhere
+    }
 }
 
 /// The locks of a follower's transactions. Requests are sent under its mutex, which keeps them in order.
@@ -164,7 +202,7 @@ pub struct ForwardedLocks {
     pub(crate) follower: u32,
     pub(super) limits: PackingLimits,
     channel: Arc<dyn LockChannel>,
-    txns: Mutex<FxHashMap<TxnId, TxnLocks>>,
+    pub(super) state: Mutex<State>,
 }
 
 impl ForwardedLocks {
@@ -175,7 +213,7 @@ impl ForwardedLocks {
             follower,
             limits: PackingLimits::default(),
             channel,
-            txns: Mutex::default(),
+            state: Mutex::default(),
         }
     }
 
@@ -185,13 +223,15 @@ impl ForwardedLocks {
 
     /// Builds and sends a message under the mutex, so that the end of a read cannot overtake its report.
     pub(super) fn tell_of_readers(&self, action: impl FnOnce() -> ReaderAction) {
-        let _in_order = self.txns.lock();
-        self.send(TxnId::base_of(self.follower), LockAction::Readers(action()));
+        match &self.state.lock().own {
+            Some(own) => own.serve_readers(action()),
+            None => self.send(TxnId::base_of(self.follower), LockAction::Readers(action())),
+        }
     }
 
-    pub(crate) fn take(
+    pub(super) fn take(
         &self,
-        requester: (TxnId, RequestContext),
+        requester: Requester,
         wanted: (LockSpec, LockWaitPolicy),
         name: &dyn Fn() -> LockName,
     ) -> Result<Acquisition, Stop> {
@@ -203,14 +243,17 @@ impl ForwardedLocks {
     }
 
     /// Takes a row's lock together with its table's. Returns `None` if the table's lock needs a request of its own.
-    pub(crate) fn take_with_table(
+    pub(super) fn take_with_table(
         &self,
-        (txn, context): (TxnId, RequestContext),
+        requester: Requester,
         table: LockSpec,
         wanted: (LockSpec, LockWaitPolicy),
         name: &dyn Fn() -> LockName,
     ) -> Result<Option<Acquisition>, Stop> {
-        let needs_own_request = self.txns.lock().get(&txn).is_some_and(|locks| {
+        if matches!(requester.step_at, StepAt::Sequencer(_)) {
+            return Ok(None);
+        }
+        let needs_own_request = (self.state.lock().txns.get(&requester.txn)).is_some_and(|locks| {
             let is_open = locks
                 .open
                 .as_ref()
@@ -220,19 +263,32 @@ impl ForwardedLocks {
         if needs_own_request {
             return Ok(None);
         }
-        self.request((txn, context), Some(table), wanted, name)
+        self.request(requester, Some(table), wanted, name)
     }
 
     /// Sends a request, or consumes its reply. Returns `None` if the table was busy.
     fn request(
         &self,
-        (txn, context): (TxnId, RequestContext),
+        Requester {
+            txn,
+            context,
+            step_at,
+        }: Requester,
         table: Option<LockSpec>,
         (spec, waiting): (LockSpec, LockWaitPolicy),
         name: &dyn Fn() -> LockName,
     ) -> Result<Option<Acquisition>, Stop> {
-        let mut txns = self.txns.lock();
-        let locks = txns.entry(txn).or_default();
+        let mut state = self.state.lock();
+        if !state.serves(step_at) {
+            let (what, writer) = ("has changed its role", None);
+            return Err(EngineError::WriterMoved { what, writer }.into());
+        }
+        match &mut state.own {
+            Some(_) if table.is_some() => return Ok(None),
+            Some(own) => return own.take((txn, context), (spec, waiting), name).map(Some),
+            None => {}
+        }
+        let locks = state.txns.entry(txn).or_default();
         let is_same = |open: &OpenRequest| (open.take.spec, open.take.waiting) == (spec, waiting);
         if let Some(open) = locks.open.as_mut().filter(|open| is_same(open)) {
             let outcome = open
@@ -259,28 +315,15 @@ impl ForwardedLocks {
             _ => Vec::new(),
         };
         ahead.retain(|other| *other != spec);
-        if locks.open.is_none() && !locks.is_releasing {
-            let specs = table
-                .into_iter()
-                .chain([spec])
-                .chain(ahead.iter().copied())
-                .collect();
-            let direct = DirectRequest {
-                txn,
-                context,
-                specs,
-                ranges: locks.granted.offered_for(spec),
-            };
-            if self.channel.take_directly(&direct) {
-                locks.granted.record(&direct.specs, context, self.limits);
-                locks.has_new_grant = true;
-                return Ok(Some(Acquisition::Acquired));
-            }
-            if held.reserves(spec.mode) && table.is_none() && ahead.is_empty() {
-                self.send(txn, LockAction::MarkWritten(context, spec));
-                locks.granted.record(&[spec], context, self.limits);
-                return Ok(Some(Acquisition::AlreadyHeld));
-            }
+        if locks.open.is_none()
+            && !locks.is_releasing
+            && held.reserves(spec.mode)
+            && table.is_none()
+            && ahead.is_empty()
+        {
+            self.send(txn, LockAction::MarkWritten(context, spec));
+            locks.granted.record(&[spec], context, self.limits);
+            return Ok(Some(Acquisition::AlreadyHeld));
         }
         let name = name();
         let take = Take {
@@ -302,24 +345,37 @@ impl ForwardedLocks {
         Err(Stop::WaitLock(LockWait { txn }))
     }
 
-    /// Returns the length of the prefix of `specs` that the transaction holds. Its next request asks for the rest in
-    /// advance.
-    pub(crate) fn expect(&self, txn: TxnId, specs: &mut dyn Iterator<Item = LockSpec>) -> usize {
-        let mut txns = self.txns.lock();
-        let locks = txns.entry(txn).or_default();
-        // Do not count the lock of the open request as held, even if it was granted: the retried step must still
-        // consume that reply.
-        let open = locks.open.as_ref().map(|open| open.take.spec.lock_id);
-        let has = |spec: &LockSpec| Some(spec.lock_id) != open && locks.has(*spec);
-        let (mut specs, mut held) = (specs.peekable(), 0);
-        while specs.next_if(has).is_some() {
-            held += 1;
+    /// Returns the length of the prefix of `specs` that the transaction holds, and whether it has a new lock. Its next
+    /// request asks for the rest in advance.
+    pub(super) fn try_acquire(
+        &self,
+        Requester {
+            txn,
+            context,
+            step_at,
+        }: Requester,
+        specs: &mut dyn Iterator<Item = LockSpec>,
+    ) -> (usize, bool) {
+        let mut state = self.state.lock();
+        if !state.serves(step_at) {
+            return (0, false);
         }
-        locks.expected = specs
-            .filter(|spec| !has(spec))
-            .take(ADVANCE_LOCKS_MAX)
-            .collect();
-        held
+        if let Some(own) = &mut state.own {
+            return own.try_acquire((txn, context), specs);
+        }
+        let locks = state.txns.entry(txn).or_default();
+        (
+            locks.expect(specs),
+            std::mem::take(&mut locks.has_new_grant),
+        )
+    }
+
+    /// Has the transaction's next request also ask for these locks.
+    pub(super) fn expect(&self, txn: TxnId, specs: &mut dyn Iterator<Item = LockSpec>) {
+        let mut state = self.state.lock();
+        if state.own.is_none() {
+            state.txns.entry(txn).or_default().expect(specs);
+        }
     }
 
     /// Supplies the keys for the next request, which is for this range lock. It then also asks for the locks `ahead`.
@@ -329,8 +385,11 @@ impl ForwardedLocks {
         lock: &RangeLock,
         ahead: &mut dyn Iterator<Item = LockSpec>,
     ) {
-        let mut txns = self.txns.lock();
-        let locks = txns.entry(txn).or_default();
+        let mut state = self.state.lock();
+        if let Some(own) = &mut state.own {
+            return own.entry(txn).set.offer(lock, ahead);
+        }
+        let locks = state.txns.entry(txn).or_default();
         locks.granted.offered = Some(lock.clone());
         if let Some(first) = ahead.next() {
             locks.expected =
@@ -340,7 +399,7 @@ impl ForwardedLocks {
 
     /// Records a reply from the sequencer. Returns true if a transaction is waiting for it and must be woken.
     pub(crate) fn receive(&self, reply: LockReply) -> bool {
-        let mut txns = self.txns.lock();
+        let txns = &mut self.state.lock().txns;
         let Some(TxnLocks {
             granted,
             open,
@@ -373,14 +432,21 @@ impl ForwardedLocks {
     }
 
     /// Returns and clears the flag that a lock was granted since the transaction last refreshed its snapshot.
-    pub(crate) fn take_new_grant(&self, txn: TxnId) -> bool {
-        let mut txns = self.txns.lock();
-        txns.get_mut(&txn)
-            .is_some_and(|locks| std::mem::take(&mut locks.has_new_grant))
+    pub(super) fn take_new_grant(&self, Requester { txn, step_at, .. }: Requester) -> bool {
+        let state = &mut *self.state.lock();
+        state.serves(step_at)
+            && match &mut state.own {
+                Some(own) => own.set_of(txn).is_some_and(|set| set.take_new_grant()),
+                None => (state.txns.get_mut(&txn))
+                    .is_some_and(|locks| std::mem::take(&mut locks.has_new_grant)),
+            }
     }
 
     pub(crate) fn is_waiting(&self, txn: TxnId) -> bool {
-        let txns = self.txns.lock();
+        let State { txns, own } = &*self.state.lock();
+        if let Some(own) = own {
+            return own.is_waiting(txn);
+        }
         let open = txns.get(&txn).and_then(|locks| locks.open.as_ref());
         open.is_some_and(|open| open.outcome.is_none())
     }
@@ -388,7 +454,10 @@ impl ForwardedLocks {
     /// Asks the sequencer to time out a wait. The wait lasts until the reply, because the sequencer may have granted
     /// the lock already.
     pub fn time_out(&self, wait: &LockWait, waited_ms: u64) {
-        let mut txns = self.txns.lock();
+        let State { txns, own } = &mut *self.state.lock();
+        if let Some(own) = own {
+            return own.cancel_wait(wait.txn, Some(waited_ms));
+        }
         let open = txns
             .get_mut(&wait.txn)
             .and_then(|locks| locks.open.as_mut());
@@ -402,7 +471,10 @@ impl ForwardedLocks {
 
     /// Cancels a request whose step will not be retried.
     pub fn forget(&self, wait: &LockWait) {
-        let mut txns = self.txns.lock();
+        let State { txns, own } = &mut *self.state.lock();
+        if let Some(own) = own {
+            return own.cancel_wait(wait.txn, None);
+        }
         let Some(locks) = txns.get_mut(&wait.txn) else {
             return;
         };
@@ -414,20 +486,29 @@ impl ForwardedLocks {
     /// Tells the sequencer that the transaction has joined a lock group (the transactions of one session). If the
     /// transaction has made no request yet, its first request carries the group instead.
     pub(super) fn join_group(&self, txn: TxnId, group: TxnId) {
-        if let Some(locks) = self.txns.lock().get_mut(&txn) {
+        let State { txns, own } = &mut *self.state.lock();
+        if let Some(set) = own.as_mut().and_then(|own| own.set_of(txn)) {
+            set.join_group(group);
+        } else if let Some(locks) = txns.get_mut(&txn) {
             locks.granted.held.context.group = Some(group);
             self.send(txn, LockAction::JoinGroup(group));
         }
     }
 
     pub(super) fn grant_count(&self, txn: TxnId) -> usize {
-        let txns = self.txns.lock();
+        let State { txns, own } = &mut *self.state.lock();
+        if let Some(set) = own.as_mut().and_then(|own| own.set_of(txn)) {
+            return set.grant_count();
+        }
         txns.get(&txn)
             .map_or(0, |locks| locks.granted.held.grants.0.len())
     }
 
     pub(super) fn unlock_keys(&self, txn: TxnId, from: usize, only: Option<LockId>) {
-        let mut txns = self.txns.lock();
+        let State { txns, own } = &mut *self.state.lock();
+        if let Some(set) = own.as_mut().and_then(|own| own.set_of(txn)) {
+            return set.unlock_keys(from, only);
+        }
         let Some(locks) = txns.get_mut(&txn) else {
             return;
         };
@@ -441,7 +522,10 @@ impl ForwardedLocks {
 
     /// Releases the locks that were taken since the savepoint `scope`. Sends nothing if there was no request since.
     pub(super) fn release_since(&self, txn: TxnId, scope: u64) {
-        let mut txns = self.txns.lock();
+        let State { txns, own } = &mut *self.state.lock();
+        if let Some(set) = own.as_mut().and_then(|own| own.set_of(txn)) {
+            return set.release_since(scope);
+        }
         let Some(locks) = txns.get_mut(&txn) else {
             return;
         };
@@ -456,20 +540,24 @@ impl ForwardedLocks {
     }
 
     pub(crate) fn release(&self, txn: TxnId) {
-        let mut txns = self.txns.lock();
-        if txns.remove(&txn).is_some_and(|locks| locks.requests > 0) {
+        let mut state = self.state.lock();
+        if (state.txns.remove(&txn)).is_some_and(|locks| locks.requests > 0) {
             self.send(txn, LockAction::Release);
         }
+        let own = state.own.as_mut().and_then(|own| own.txns.remove(&txn));
+        // A large transaction takes long to release its locks.
+        drop(state);
+        drop(own);
     }
 
-    /// Forgets a committed transaction, whose locks the sequencer has already released.
+    /// Forgets a committed transaction, whose locks a sequencer in another process has already released.
     pub(crate) fn committed(&self, txn: TxnId) {
-        self.txns.lock().remove(&txn);
+        self.state.lock().txns.remove(&txn);
     }
 
     /// The locks to claim from the next sequencer.
     pub fn held(&self) -> HeldLocks {
-        let txns = self.txns.lock();
+        let txns = &self.state.lock().txns;
         let all = txns
             .iter()
             .map(|(txn, locks)| (*txn, locks.granted.held.clone()));
@@ -479,11 +567,11 @@ impl ForwardedLocks {
     /// After a reconnect, repeats the messages that may have been lost: releases for the transactions in `claimed` that
     /// have ended since, and all unanswered requests.
     pub fn resend(&self, claimed: &HeldLocks) {
-        let txns = self.txns.lock();
+        let txns = &self.state.lock().txns;
         for (txn, _) in claimed.0.iter().filter(|(txn, _)| !txns.contains_key(txn)) {
             self.send(*txn, LockAction::Release);
         }
-        for (txn, locks) in txns.iter() {
+        for (txn, locks) in txns {
             if let Some(scope) = locks.unconfirmed_release {
                 self.send(*txn, LockAction::ReleaseSince(scope));
             }
@@ -499,7 +587,7 @@ impl ForwardedLocks {
     /// Ends every wait with an error. Returns the transactions to wake.
     pub(crate) fn fail_waits(&self, error: &EngineError) -> Vec<TxnId> {
         let mut failed = Vec::new();
-        for (txn, locks) in self.txns.lock().iter_mut() {
+        for (txn, locks) in &mut self.state.lock().txns {
             if let Some(open) = locks.open.as_mut().filter(|open| open.outcome.is_none()) {
                 open.outcome = Some(Outcome::Failed(Box::new(error.clone())));
                 self.send(*txn, LockAction::CancelWait(0));
@@ -511,7 +599,7 @@ impl ForwardedLocks {
 
     /// Forgets all granted locks, because the sequencer no longer holds them for this follower.
     pub(crate) fn lose_all(&self) {
-        let mut txns = self.txns.lock();
+        let txns = &mut self.state.lock().txns;
         txns.values_mut()
             .for_each(|locks| locks.granted = GrantCache::default());
     }

@@ -39,6 +39,21 @@ pub(super) struct GrantCache {
 }
 
 impl GrantCache {
+    /// The cache of a transaction that holds these locks.
+    pub fn of(held: TxnGrants, offered: Option<RangeLock>) -> GrantCache {
+        let mut listed = FxHashMap::<LockId, ModeSet>::default();
+        for grant in &held.grants.0 {
+            let modes = listed.entry(grant.lock_id).or_default();
+            *modes = *modes | grant.mode.into();
+        }
+        GrantCache {
+            held,
+            offered,
+            listed,
+            recent: Default::default(),
+        }
+    }
+
     /// The modes in which the lock is certainly held.
     #[inline]
     pub fn modes(&self, lock_id: LockId) -> ModeSet {

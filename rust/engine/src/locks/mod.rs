@@ -14,11 +14,11 @@ pub(crate) mod forwarded;
 mod gates;
 mod grant_cache;
 mod mode;
+mod own_table;
 mod packed;
 mod ranges;
 mod readers;
 mod reading;
-mod releases;
 mod set;
 mod spans;
 mod spec;
@@ -28,17 +28,20 @@ mod tests;
 
 use std::sync::{Arc, OnceLock};
 
+use aurora_page::Lsn;
 use serde::{Deserialize, Serialize};
 
-use crate::lock_wait::TxnId;
+use crate::error::EngineError;
+use crate::lock_wait::{LockName, TxnId};
 use crate::locks::forwarded::ForwardedLocks;
 use crate::sync::Mutex;
-use crate::sync::atomic::AtomicU64;
+use crate::sync::atomic::{AtomicU64, Ordering};
 
 pub(crate) use closings::ReaderAction;
 pub(crate) use gates::COMMIT_GATE_LOCK;
 pub use gates::{COMMIT_GATE, WRITERS_ENTRY, WRITERS_GATE};
 pub use mode::LockMode;
+pub(crate) use own_table::StepAt;
 pub(crate) use packed::PackingLimits;
 pub(crate) use ranges::{KeyRange, RangeLock};
 pub(crate) use set::TxnLockSet;
@@ -80,9 +83,11 @@ pub(crate) struct Locks {
     pub waker: OnceLock<Arc<dyn LockWaker>>,
     /// In the sequencer: notified of the locks granted to followers.
     pub guest_waker: OnceLock<Arc<dyn LockWaker>>,
+    /// In the sequencer: the id of the member in its process, and the waker for that member's transactions.
+    own_waker: OnceLock<(u32, Arc<dyn LockWaker>)>,
     /// In a follower: the client for the sequencer's lock table, used instead of `table`.
     pub forwarded: Option<ForwardedLocks>,
-    pub readers: readers::Readers,
+    pub readers: Arc<readers::Readers>,
     /// The LSN of the newest commit.
     pub newest: AtomicU64,
     last_txn_id: AtomicU64,
@@ -121,10 +126,43 @@ impl Locks {
     }
 
     pub fn wake(&self, granted: &[TxnId]) {
-        if !granted.is_empty() {
-            let wakers = self.waker.get().into_iter().chain(self.guest_waker.get());
-            wakers.for_each(|waker| waker.wake(granted));
+        if granted.is_empty() {
+            return;
         }
+        if let Some((member, waker)) = self.own_waker.get() {
+            waker.wake(granted);
+            if granted.iter().all(|txn| txn.follower() == *member) {
+                return;
+            }
+        }
+        let wakers = self.waker.get().into_iter().chain(self.guest_waker.get());
+        wakers.for_each(|waker| waker.wake(granted));
+    }
+
+    /// Changes the table, and wakes the transactions that `change` lists. It also gets the LSN of the newest commit.
+    #[inline]
+    fn change_table(&self, change: impl FnOnce(&mut LockTable, Lsn, &mut Vec<TxnId>)) {
+        let (mut table, mut woken) = (self.table.lock(), Vec::new());
+        change(
+            &mut table,
+            Lsn(self.newest.load(Ordering::Acquire)),
+            &mut woken,
+        );
+        drop(table);
+        self.wake(&woken);
+    }
+
+    /// Cancels a wait, and returns the timeout error. Returns `None` if the lock was granted after all.
+    pub fn cancel_wait(&self, txn: TxnId, waited_ms: u64) -> Option<EngineError> {
+        let mut left = None;
+        self.change_table(|table, _, woken| left = table.cancel_wait(txn, woken));
+        let (LockName { table, key }, holder) = left?;
+        Some(EngineError::LockTimeout {
+            table,
+            key,
+            holder,
+            waited_ms,
+        })
     }
 }
 

@@ -18,7 +18,7 @@ use std::hash::BuildHasher;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use aurora_page::{KeyBuf, Lsn, ObjectId};
+use aurora_page::{KeyBuf, ObjectId};
 use rustc_hash::{FxBuildHasher, FxHashMap};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use smallvec::SmallVec;
@@ -263,8 +263,6 @@ pub(super) struct RangeLocks {
     requests: u64,
     /// The number of locks in `inserts` and `gaps`.
     pub count: usize,
-    /// The LSN of the latest commit when an insert lock was last released.
-    pub inserts_released: Lsn,
 }
 
 impl RangeLocks {
@@ -327,11 +325,18 @@ impl RangeLocks {
         }
     }
 
-    /// Removes a held lock. `newest` is the LSN of the latest commit.
-    pub fn release(&mut self, txn: TxnId, (lock_id, mode): (LockId, LockMode), newest: Lsn) {
-        if mode == LockMode::Insert {
-            self.inserts_released = self.inserts_released.max(newest);
-        }
+    /// The locks that a transaction holds.
+    pub fn held_by(&self, txn: TxnId) -> impl Iterator<Item = &RangeLock> {
+        let both = self
+            .inserts
+            .get(&txn)
+            .into_iter()
+            .chain(self.gaps.get(&txn));
+        both.flat_map(|held| &held.locks).map(|(_, lock)| lock)
+    }
+
+    /// Removes a held lock.
+    pub fn release(&mut self, txn: TxnId, (lock_id, mode): (LockId, LockMode)) {
         if let Some(holders) = self.holders_of(mode)
             && let Some(held) = holders.get_mut(&txn)
             && let Some(at) = (held.locks.iter()).rposition(|(_, of)| of.spec.lock_id == lock_id)

@@ -58,9 +58,9 @@ impl TxnLockSet {
         if self.locks.readers.end(self.txn, scope) {
             match &self.locks.forwarded {
                 Some(forwarded) => forwarded.tell_of_readers(|| ReaderAction::End(self.txn, scope)),
-                None => {
-                    self.release_with(|table, _, woken| table.end_reads(self.txn, scope, woken))
-                }
+                None => self
+                    .locks
+                    .change_table(|table, _, woken| table.end_reads(self.txn, scope, woken)),
             }
         }
     }
@@ -90,7 +90,7 @@ impl TxnLockSet {
         }
         self.grants.push(spec, self.context.scope);
         let granted = &self.grants.0[self.grants.0.len() - 1..];
-        self.release_with(|table, newest, woken| {
+        self.locks.change_table(|table, newest, woken| {
             table.grant(txn, spec);
             table.update_closings(granted, (&self.locks.readers, newest), woken);
         });

@@ -5,9 +5,11 @@ use std::sync::Arc;
 use aurora_page::{Lsn, ObjectId, inject_bug};
 use smallvec::SmallVec;
 
+use super::forwarded::Requester;
 use super::gates::{COMMIT_GATE_ID, READS_GATE_ID, WRITERS_GATE_ID, is_behind_commit_gate};
 use super::grant_cache::TxnGrants;
 use super::mode::{LockMode, ModeSet};
+use super::own_table::StepAt;
 use super::ranges::RangeLock;
 use super::spec::{Grant, Grants, LockId, LockSpec, RequestContext};
 use super::table::{LockTable, RequestOutcome};
@@ -61,9 +63,10 @@ pub(crate) struct TxnLockSet {
     /// The request that the transaction has queued, with its scope. It may have been granted since the last attempt.
     awaited: Option<(LockSpec, u64)>,
     /// Whether an awaited lock was granted and the snapshot has not been refreshed since.
-    has_new_grant: bool,
+    pub(super) has_new_grant: bool,
     /// Whether the transaction has state in [`Locks::forwarded`], which must be released too.
-    is_forwarded: bool,
+    has_requests: bool,
+    pub step_at: StepAt,
     /// The keys for a request for a range lock.
     pub offered: Option<RangeLock>,
     pub inserts: InsertLocks,
@@ -92,7 +95,8 @@ impl TxnLockSet {
             intentions: SmallVec::new(),
             awaited: None,
             has_new_grant: false,
-            is_forwarded: false,
+            has_requests: false,
+            step_at: StepAt::Anywhere,
             offered: None,
             inserts: InsertLocks::default(),
             gaps: 0,
@@ -101,30 +105,84 @@ impl TxnLockSet {
 
     /// Restores the locks that a follower's transaction held under the previous sequencer. Returns `None` if one
     /// conflicts with another transaction's lock.
-    pub fn restore(locks: &Arc<Locks>, txn: TxnId, held: &TxnGrants) -> Option<TxnLockSet> {
+    pub fn claim(locks: &Arc<Locks>, txn: TxnId, held: &TxnGrants) -> Option<TxnLockSet> {
+        TxnLockSet::restore_if(locks, txn, held, |table| {
+            table.can_restore(txn, &held.grants.0, &held.packed)
+        })
+    }
+
+    /// As [`TxnLockSet::claim`], if `is_free` says so.
+    pub(super) fn restore_if(
+        locks: &Arc<Locks>,
+        txn: TxnId,
+        held: &TxnGrants,
+        is_free: impl FnOnce(&LockTable) -> bool,
+    ) -> Option<TxnLockSet> {
         let mut set = TxnLockSet::of(locks, txn);
         set.set_context(held.context);
-        let is_restored = locks
-            .table
-            .lock()
-            .restore(txn, &held.grants.0, &held.packed);
-        is_restored.then(|| {
-            let mut table = locks.table.lock();
-            for lock in &held.ranges {
-                table.ranges.offer(txn, lock);
-                table.ranges.grant(lock.spec.lock_id);
-            }
+        let mut table = locks.table.lock();
+        if !is_free(&table) {
             drop(table);
-            (set.grants, set.has_packed) = (held.grants.clone(), !held.packed.is_empty());
-            set.release_with(|table, newest, woken| {
-                table.update_closings(&held.grants.0, (&locks.readers, newest), woken)
-            });
-            set
-        })
+            return None;
+        }
+        table.restore(txn, &held.grants.0, &held.packed);
+        for lock in &held.ranges {
+            table.ranges.offer(txn, lock);
+            table.ranges.grant(lock.spec.lock_id);
+        }
+        drop(table);
+        (set.grants, set.has_packed) = (held.grants.clone(), !held.packed.is_empty());
+        locks.change_table(|table, newest, woken| {
+            table.update_closings(&held.grants.0, (&locks.readers, newest), woken)
+        });
+        Some(set)
+    }
+
+    /// Returns the locks in the form of [`TxnLockSet::claim`], and forgets them without a release. A lock that was granted
+    /// since the last attempt is left out: the retried step asks for it again.
+    pub(super) fn abandon(&mut self) -> TxnGrants {
+        let table = self.locks.table.lock();
+        let grants = std::mem::take(&mut self.grants);
+        let awaited = self.awaited.take().map(|(spec, _)| spec.lock_id);
+        let ranges = table.ranges.held_by(self.txn);
+        let ranges = ranges.filter(|lock| Some(lock.spec.lock_id) != awaited);
+        self.has_packed = false;
+        TxnGrants {
+            context: std::mem::take(&mut self.context),
+            grants,
+            packed: table.packed_of(self.txn).cloned().unwrap_or_default(),
+            ranges: ranges.cloned().collect(),
+        }
+    }
+
+    /// Returns the locks, and continues as a new transaction that has none.
+    pub fn take_all(&mut self) -> TxnLockSet {
+        let empty = TxnLockSet::new(&self.locks);
+        std::mem::replace(self, empty)
     }
 
     pub fn txn(&self) -> TxnId {
         self.txn
+    }
+
+    /// Whether the transaction is a member's.
+    #[inline]
+    pub fn is_forwarded(&self) -> bool {
+        self.locks.forwarded.is_some()
+    }
+
+    /// The lock for which the transaction has last queued.
+    pub(super) fn awaited(&self) -> Option<LockSpec> {
+        self.awaited.map(|(spec, _)| spec)
+    }
+
+    #[inline]
+    fn requester(&self) -> Requester {
+        Requester {
+            txn: self.txn,
+            context: self.context,
+            step_at: self.step_at,
+        }
     }
 
     /// Makes [`TxnLockSet::release_since`] with this savepoint number release the locks that are taken from now on.
@@ -155,7 +213,7 @@ impl TxnLockSet {
     /// Returns and clears the flag that an awaited lock was granted and the snapshot has not been refreshed since.
     pub fn take_new_grant(&mut self) -> bool {
         match &self.locks.forwarded {
-            Some(forwarded) => forwarded.take_new_grant(self.txn),
+            Some(forwarded) => forwarded.take_new_grant(self.requester()),
             None => std::mem::take(&mut self.has_new_grant),
         }
     }
@@ -186,9 +244,9 @@ impl TxnLockSet {
             scope: self.context.scope,
         };
         if let Some(forwarded) = &self.locks.forwarded {
-            self.is_forwarded = true;
+            self.has_requests = true;
             if let Some(taken) =
-                forwarded.take_with_table((self.txn, self.context), table, (row, policy), name)?
+                forwarded.take_with_table(self.requester(), table, (row, policy), name)?
             {
                 self.intentions.push(intention);
                 return Ok(taken);
@@ -213,7 +271,7 @@ impl TxnLockSet {
     pub fn offer(&mut self, lock: &RangeLock, mut ahead: impl Iterator<Item = LockSpec>) {
         match &self.locks.forwarded {
             Some(forwarded) => {
-                self.is_forwarded = true;
+                self.has_requests = true;
                 forwarded.offer(self.txn, lock, &mut ahead);
             }
             None => self.offered = Some(lock.clone()),
@@ -257,8 +315,8 @@ impl TxnLockSet {
         name: &dyn Fn() -> LockName,
     ) -> Result<Acquisition, Stop> {
         if let Some(forwarded) = &self.locks.forwarded {
-            self.is_forwarded = true;
-            return forwarded.take((self.txn, self.context), (spec, policy), name);
+            self.has_requests = true;
+            return forwarded.take(self.requester(), (spec, policy), name);
         }
         inject_bug!(LockReleasedEarly => {
             let grants = std::mem::take(&mut self.grants.0);
@@ -361,8 +419,9 @@ impl TxnLockSet {
         specs: &mut dyn Iterator<Item = LockSpec>,
         is_closed: fn(&LockTable) -> bool,
     ) -> (usize, bool) {
-        if self.locks.forwarded.is_some() {
-            return (self.expect(specs), self.take_new_grant());
+        if let Some(forwarded) = &self.locks.forwarded {
+            self.has_requests = true;
+            return forwarded.try_acquire(self.requester(), specs);
         }
         inject_bug!(LockReleasedEarly => return (0, false));
         let (txn, scope, limits) = (self.txn, self.context.scope, self.locks.limits);
@@ -406,14 +465,12 @@ impl TxnLockSet {
         }
     }
 
-    /// In a follower, adds these row locks to the next request, which saves a round trip for each. Returns the length
-    /// of the prefix of `specs` that is already held.
-    pub fn expect(&mut self, mut specs: impl Iterator<Item = LockSpec>) -> usize {
-        let Some(forwarded) = &self.locks.forwarded else {
-            return 0;
-        };
-        self.is_forwarded = true;
-        forwarded.expect(self.txn, &mut specs)
+    /// In a follower, adds these row locks to the next request, which saves a round trip for each.
+    pub fn expect(&mut self, mut specs: impl Iterator<Item = LockSpec>) {
+        if let Some(forwarded) = &self.locks.forwarded {
+            self.has_requests = true;
+            forwarded.expect(self.txn, &mut specs);
+        }
     }
 
     /// Releases the locks that were taken since [`TxnLockSet::begin_scope`] was called with `scope`. A lock that was
@@ -465,7 +522,7 @@ impl TxnLockSet {
         self.end_reads(0);
         self.inserts.forget();
         if let Some(forwarded) = &self.locks.forwarded {
-            if std::mem::take(&mut self.is_forwarded) {
+            if std::mem::take(&mut self.has_requests) {
                 forwarded.release(self.txn);
             }
             return;
@@ -482,30 +539,18 @@ impl TxnLockSet {
 
     fn release_packed(&self, scope: u64) {
         if self.has_packed {
-            self.release_with(|table, newest, woken| {
-                table.release_packed(self.txn, scope, newest, woken)
-            });
+            self.locks
+                .change_table(|table, _, woken| table.release_packed(self.txn, scope, woken));
         }
     }
 
     fn release_grants(&self, grants: &[Grant]) {
         for batch in grants.rchunks(LOCK_BATCH_MAX) {
-            self.release_with(|table, newest, woken| {
-                table.release(self.txn, batch, newest, woken);
+            self.locks.change_table(|table, newest, woken| {
+                table.release(self.txn, batch, woken);
                 table.update_closings(batch, (&self.locks.readers, newest), woken);
             });
         }
-    }
-
-    pub(super) fn release_with(&self, release: impl FnOnce(&mut LockTable, Lsn, &mut Vec<TxnId>)) {
-        let (mut table, mut woken) = (self.locks.table.lock(), Vec::new());
-        release(
-            &mut table,
-            Lsn(self.locks.newest.load(Ordering::Acquire)),
-            &mut woken,
-        );
-        drop(table);
-        self.locks.wake(&woken);
     }
 }
 

@@ -11,7 +11,6 @@
 
 use std::collections::hash_map::Entry;
 
-use aurora_page::Lsn;
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
@@ -21,7 +20,6 @@ use super::gates::READS_GATE_ID;
 use super::mode::{LockMode, ModeSet};
 use super::packed::PackedLocks;
 use super::ranges::RangeLocks;
-use super::releases::ReleaseLsns;
 use super::spans::SpanLocks;
 use super::spec::{Grant, LockId, LockSpec, Target};
 use crate::lock_wait::{LockName, TxnId, WaitsFor};
@@ -111,7 +109,6 @@ pub(crate) struct LockTable {
     pub(super) closings: Closings,
     spans: SpanLocks,
     pub(super) ranges: RangeLocks,
-    releases: ReleaseLsns,
 }
 
 impl LockTable {
@@ -222,9 +219,8 @@ impl LockTable {
         Some(true)
     }
 
-    /// Restores the locks that a transaction held in the previous sequencer's table. Returns false, and restores none,
-    /// if another transaction holds one of them.
-    pub(super) fn restore(&mut self, txn: TxnId, grants: &[Grant], packed: &PackedLocks) -> bool {
+    /// Whether no other transaction holds one of the locks that a transaction held in the previous sequencer's table.
+    pub(super) fn can_restore(&self, txn: TxnId, grants: &[Grant], packed: &PackedLocks) -> bool {
         let has_conflicting_holder = |lock_id: LockId, own: ModeSet| {
             let packed = self
                 .packed
@@ -249,9 +245,11 @@ impl LockTable {
                 .packed
                 .iter()
                 .any(|(holder, other)| *holder != txn && other.excludes(packed));
-        if is_lost {
-            return false;
-        }
+        !is_lost
+    }
+
+    /// Gives a transaction the locks that it held in the previous sequencer's table.
+    pub(super) fn restore(&mut self, txn: TxnId, grants: &[Grant], packed: &PackedLocks) {
         for grant in grants {
             self.locks
                 .entry(grant.lock_id)
@@ -261,7 +259,6 @@ impl LockTable {
         self.packed.retain(|(holder, _)| *holder != txn);
         self.packed
             .extend((!packed.is_empty()).then(|| (txn, packed.clone())));
-        true
     }
 
     #[inline]
@@ -457,7 +454,7 @@ impl LockTable {
     }
 
     #[inline]
-    fn packed_of(&self, txn: TxnId) -> Option<&PackedLocks> {
+    pub(super) fn packed_of(&self, txn: TxnId) -> Option<&PackedLocks> {
         self.packed
             .iter()
             .find(|(holder, _)| *holder == txn)
@@ -496,14 +493,13 @@ impl LockTable {
         self.locks.contains_key(&lock_id)
     }
 
-    /// Releases grants of the transaction. `newest` is the LSN of the latest commit.
-    pub fn release(&mut self, txn: TxnId, grants: &[Grant], newest: Lsn, woken: &mut Vec<TxnId>) {
+    /// Releases grants of the transaction.
+    pub fn release(&mut self, txn: TxnId, grants: &[Grant], woken: &mut Vec<TxnId>) {
         // Release in reverse order of acquisition, so that a row is released before its table.
         for &Grant { lock_id, mode, .. } in grants.iter().rev() {
             let Entry::Occupied(mut entry) = self.locks.entry(lock_id) else {
                 continue;
             };
-            self.releases.record(lock_id, mode, newest);
             let lock = entry.get_mut();
             if let Some(at) = lock.holders.iter().position(|holder| holder.txn == txn) {
                 lock.holders[at].modes = lock.holders[at].modes.without(mode.into());
@@ -529,8 +525,7 @@ impl LockTable {
         }
         let mut has_ranges = false;
         for grant in grants.iter().rev().filter(|grant| grant.is_range) {
-            self.ranges
-                .release(txn, (grant.lock_id, grant.mode), newest);
+            self.ranges.release(txn, (grant.lock_id, grant.mode));
             has_ranges = true;
         }
         if has_ranges {
@@ -542,20 +537,13 @@ impl LockTable {
     }
 
     /// Releases the packed locks that the transaction has taken since the savepoint `scope`.
-    pub(super) fn release_packed(
-        &mut self,
-        txn: TxnId,
-        scope: u64,
-        newest: Lsn,
-        woken: &mut Vec<TxnId>,
-    ) {
+    pub(super) fn release_packed(&mut self, txn: TxnId, scope: u64, woken: &mut Vec<TxnId>) {
         self.packed.retain_mut(|(holder, locks)| {
             if *holder == txn {
                 locks.release_since(scope);
             }
             !locks.is_empty()
         });
-        self.releases.record_packed(newest);
         self.serve_all_queues(woken);
     }
 
@@ -565,16 +553,6 @@ impl LockTable {
         awaited.dedup();
         for lock_id in awaited {
             self.serve_queue(lock_id, woken);
-        }
-    }
-
-    /// Returns an upper bound on the commit LSNs of the lock's earlier holders that would have blocked the request.
-    #[inline]
-    pub fn released_at(&self, spec: &LockSpec) -> Lsn {
-        match (spec.target, spec.mode) {
-            (Target::Ranges, LockMode::Insert) => Lsn::NONE,
-            (Target::Ranges, _) => self.ranges.inserts_released,
-            _ => self.releases.of(spec),
         }
     }
 

@@ -31,16 +31,9 @@ impl Pool {
         let _ = self.excerpts.set(source);
     }
 
-    /// Returns an excerpt of a page that has just missed. A follower asks its source pool, unless that has the page.
+    /// Returns an excerpt of a page that has just missed.
     pub fn excerpt(&self, leaf: PageId, at: Lsn, key: &[u8]) -> Option<Excerpt> {
-        let excerpt = match self.excerpts.get() {
-            Some(own) => own.excerpt(leaf, at, key),
-            None => {
-                let source = self.source.read().upgrade();
-                let source = source.filter(|source| !source.has(leaf, at))?;
-                source.excerpts.get()?.excerpt(leaf, at, key)
-            }
-        };
+        let excerpt = self.excerpts.get()?.excerpt(leaf, at, key);
         excerpt.inspect(|_| PageReads::note(false))
     }
 }

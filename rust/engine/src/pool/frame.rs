@@ -238,12 +238,6 @@ impl Frame {
         self.put_head(new);
     }
 
-    /// Makes `new` the head, without keeping the means to rebuild the versions before it.
-    pub fn replace_head(&mut self, new: Arc<Page>) {
-        self.older = OlderVersions::default();
-        self.put_head(new);
-    }
-
     /// Removes an older version whose memory can hold the next draft, as [`OlderVersions::take`] does.
     pub fn take_older(&mut self, horizon: Horizon) -> Option<Base> {
         self.older.take(self.head_lsn, horizon)

@@ -10,11 +10,9 @@
 //!
 //! Time is the commit time of the MTRs, because the engine has no clock.
 
-use std::cmp::Reverse;
-use std::sync::Arc;
-
 use aurora_page::PageId;
 use aurora_redo::{MtrRecord, Op};
+use std::cmp::Reverse;
 
 use super::frame::Frame;
 
@@ -56,15 +54,6 @@ pub(super) struct Idleness {
     pub after_us: i64,
     /// Whether the new page comes at least [`GRADUAL_MTRS`] after the last one.
     pub is_gradual: bool,
-    /// Whether a follower shares this pool's pages. Its reads leave no mark here, so a page counts as in use while the
-    /// follower holds it. Evicting such a page would free no memory either.
-    pub is_shared: bool,
-}
-
-impl Idleness {
-    fn is_followed(self, frame: &Frame) -> bool {
-        self.is_shared && frame.head().is_some_and(|head| Arc::strong_count(head) > 1)
-    }
 }
 
 /// A page that a search has chosen for eviction.
@@ -104,7 +93,7 @@ impl IdlePages {
             let frame = &mut frames[self.hand];
             let last_use_us = frame.note_use(idleness.now_us);
             let unused_us = idleness.now_us.saturating_sub(last_use_us);
-            if unused_us >= unused_us_min && !idleness.is_followed(frame) {
+            if unused_us >= unused_us_min {
                 let page = frame.page();
                 self.candidates.push(Candidate { last_use_us, page });
                 if unused_us >= idleness.after_us {
@@ -145,6 +134,6 @@ impl IdlePages {
 
     /// Whether nobody has used the candidate's frame since it was found.
     pub fn is_still_unused(&self, candidate: Candidate, frame: &Frame) -> bool {
-        frame.is_unused_since(candidate.last_use_us) && !self.idleness.is_followed(frame)
+        frame.is_unused_since(candidate.last_use_us)
     }
 }

@@ -34,7 +34,7 @@ mod tail;
 mod tests;
 
 use std::cell::Cell;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 
 use aurora_page::{Lsn, Page, PageId, prefetch};
 use aurora_redo::{History, MtrRecord, Record, RedoError, apply_in_place};
@@ -43,12 +43,11 @@ use frame::{Frame, Lookup};
 use idle::Idleness;
 use older::{Base, Horizon};
 pub(crate) use pins::Pins;
-use rustc_hash::FxHashMap;
 use shard::{RedoTarget, Shard};
 
 use crate::error::{Attempt, EngineError, Stop};
 use crate::sync::RwLock;
-use crate::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use crate::sync::atomic::{AtomicU64, Ordering};
 
 /// The minimum capacity in pages, whatever the budget. It fits the tree paths and extent maps of several threads.
 const PAGES_MIN: usize = 64;
@@ -103,18 +102,9 @@ impl PageReads {
     }
 }
 
-/// The heads that an MTR has made, for a follower in the same process. The references are weak, so that a follower that
-/// lags neither keeps old versions in memory nor prevents their reuse as drafts.
-pub(crate) type Offered = FxHashMap<PageId, Weak<Page>>;
-
 /// Page versions, by page and read point.
 pub(crate) struct Pool {
     shards: Box<[Slot]>,
-    /// The pool of a sequencer in the same process, if any. This *source* pool keeps the older versions of the pages
-    /// that both pools share. Pages that are pinned here are pinned there too.
-    source: RwLock<Weak<Pool>>,
-    /// Whether this pool has been the source of another.
-    is_source: AtomicBool,
     /// The oldest read point that was in use lately. It only decides which older versions are worth keeping.
     oldest_reader: AtomicU64,
     excerpts: OnceLock<Arc<dyn ExcerptSource>>,
@@ -150,8 +140,6 @@ impl Pool {
         };
         Pool {
             shards: (0..count).map(|_| slot()).collect(),
-            source: RwLock::new(Weak::new()),
-            is_source: AtomicBool::new(false),
             oldest_reader: AtomicU64::new(Lsn::MAX.0),
             excerpts: OnceLock::new(),
             page_bytes,
@@ -180,31 +168,14 @@ impl Pool {
                 now_us: time_us,
                 after_us,
                 is_gradual: mtrs >= idle::GRADUAL_MTRS,
-                is_shared: self.is_source.load(Ordering::Relaxed),
             };
             (self.slot(page).shard.write()).search_idle(page, idleness);
         }
     }
 
-    /// Sets the upstream pool that this one gets its pages from. [`Pins`] pin their pages there too.
-    pub fn set_source(&self, source: &Arc<Pool>) {
-        *self.source.write() = Arc::downgrade(source);
-        source.is_source.store(true, Ordering::Relaxed);
-    }
-
-    /// Disconnects this pool from its source.
-    pub fn clear_source(&self) {
-        *self.source.write() = Weak::new();
-    }
-
-    /// Asks this pool and its source to keep the versions that read points from `at` on need, where that is cheap.
+    /// Asks the pool to keep the versions that read points from `at` on need, where that is cheap.
     pub fn note_oldest_reader(&self, at: Lsn) {
-        if self.oldest_reader.swap(at.0, Ordering::Relaxed) != at.0 {
-            let source = self.source.read().upgrade();
-            if let Some(source) = source {
-                source.oldest_reader.store(at.0, Ordering::Relaxed);
-            }
-        }
+        self.oldest_reader.store(at.0, Ordering::Relaxed);
     }
 
     fn horizon(&self, vdl: Lsn) -> Horizon {
@@ -215,14 +186,6 @@ impl Pool {
     /// Whether the pool has about reached its budget, so that even pages in use are being evicted.
     pub fn is_full(&self) -> bool {
         self.shards[0].shard.read().is_full()
-    }
-
-    /// Changes the budget, and drops what exceeds it.
-    pub fn resize(&self, cache_bytes: u64, vdl: Lsn) {
-        let pages = pages_within(cache_bytes, self.page_bytes) / self.shards.len();
-        for slot in &self.shards {
-            slot.shard.write().resize(pages * self.page_bytes, vdl);
-        }
     }
 
     #[inline]
@@ -240,12 +203,6 @@ impl Pool {
             shard.check(at)?;
             shard.lookup(page, at)
         };
-        if matches!(found, Lookup::Miss)
-            && let Some(version) = self.older_in_source(page, at)
-        {
-            slot.hits.fetch_add(1, Ordering::Relaxed);
-            return Ok(version);
-        }
         let version = self.version_of(page, at, found);
         version.unwrap_or_else(|| {
             PageReads::note(true);
@@ -272,16 +229,6 @@ impl Pool {
         PageReads::note(false);
         slot.hits.fetch_add(1, Ordering::Relaxed);
         Some(version)
-    }
-
-    /// Returns the page as of `at` from the source pool, if that has a later version too. The later version proves that
-    /// the source has seen every change up to `at`. That holds only within one timeline, so the source must be cleared
-    /// before this pool follows another sequencer.
-    #[cold]
-    fn older_in_source(&self, page: PageId, at: Lsn) -> Option<Arc<Page>> {
-        let source = self.source.read().upgrade()?;
-        let found = source.slot(page).shard.read().lookup_older(page, at);
-        source.version_of(page, at, found)?.ok()
     }
 
     /// Builds the [`Stop`] for a page that is not cached as of `at`: a fetch, or a wait until storage can serve it.
@@ -426,7 +373,7 @@ impl Pool {
         Ok(())
     }
 
-    /// As [`Pool::install`], for pages of another pool that are valid as of `at`. The two pools share their memory.
+    /// As [`Pool::install`], for pages of another pool that are valid as of `at`.
     pub fn adopt(&self, pages: Vec<Arc<Page>>, at: Lsn, vdl: Lsn, branch: u64) {
         for page in pages.into_iter().filter(|page| page.lsn() <= at) {
             let id = page.id();
@@ -484,25 +431,6 @@ impl Pool {
         }
     }
 
-    /// Takes the heads that the source pool has built for an MTR that ends at `last`, and returns how many cached pages
-    /// have changed. The pages that remain in `results` need no [`Pool::apply`].
-    ///
-    /// The previous versions are dropped, because the source can reuse a version's memory for a draft only if no other
-    /// pool holds that version.
-    pub fn take_results(&self, results: &mut Offered, last: Lsn) -> usize {
-        if results.is_empty() || self.source.read().strong_count() == 0 {
-            results.clear();
-            return 0;
-        }
-        let mut changed = 0;
-        results.retain(|page, result| {
-            let followed = (self.slot(*page).shard.write()).follow_result(*page, result, last);
-            changed += usize::from(followed == Some(true));
-            followed.is_some()
-        });
-        changed
-    }
-
     /// Drops a page that was changed by record `lsn`, with all its versions.
     pub fn forget(&self, page: PageId, lsn: Lsn) {
         self.slot(page).shard.write().drop_page(page, lsn);
@@ -528,6 +456,12 @@ impl Pool {
         self.shards
             .iter()
             .for_each(|slot| slot.shard.write().restart(floor));
+    }
+
+    /// Empties the pool, and has it discard fetched pages until it is put on a branch again.
+    pub fn close(&self) {
+        self.start_on(u64::MAX);
+        self.restart(Lsn::MAX);
     }
 
     /// Caps each shard's floor at `floor`, because the log has no later record.

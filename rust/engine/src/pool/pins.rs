@@ -1,6 +1,6 @@
 //! The pages that one transaction or operation has pinned.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use aurora_page::PageId;
 use rustc_hash::FxHashSet;
@@ -10,8 +10,6 @@ use super::Pool;
 /// A set of pinned pages, which stay cached until a retried step completes.
 pub(crate) struct Pins {
     pool: Arc<Pool>,
-    /// The upstream pool, in which the pages are pinned too. Fixed when the first page is pinned.
-    source: Weak<Pool>,
     pages: FxHashSet<PageId>,
 }
 
@@ -20,7 +18,6 @@ impl Pins {
     pub fn new(pool: Arc<Pool>) -> Pins {
         Pins {
             pool,
-            source: Weak::new(),
             pages: FxHashSet::default(),
         }
     }
@@ -36,14 +33,8 @@ impl Pins {
 
     /// Pins a page.
     pub fn add(&mut self, page: PageId) {
-        if self.pages.is_empty() {
-            self.source = Weak::clone(&self.pool.source.read());
-        }
         if self.pages.insert(page) {
             self.pool.pin(page);
-            if let Some(source) = self.source.upgrade() {
-                source.pin(page);
-            }
         }
     }
 
@@ -63,9 +54,6 @@ impl Pins {
     pub fn release(&mut self) {
         if self.pages.is_empty() {
             return;
-        }
-        if let Some(source) = self.source.upgrade() {
-            self.pages.iter().for_each(|page| source.unpin(*page));
         }
         self.pages.drain().for_each(|page| self.pool.unpin(page));
     }

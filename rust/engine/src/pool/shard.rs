@@ -1,7 +1,7 @@
 //! One shard of the buffer pool: the frames under one lock, with clock (second-chance) eviction. A *frame* holds the
 //! cached versions of one page, and its *head* is the latest version.
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use aurora_page::{Lsn, Page, PageId, inject_bug, skip_if_bug};
 use aurora_redo::{History, Record};
@@ -69,11 +69,6 @@ impl Shard {
         }
     }
 
-    pub fn resize(&mut self, bytes_max: usize, vdl: Lsn) {
-        (self.bytes_max, self.swept) = (bytes_max, None);
-        self.sweep(vdl);
-    }
-
     /// Rejects a read point on an abandoned timeline.
     #[inline]
     pub fn check(&self, at: Lsn) -> Result<(), EngineError> {
@@ -121,15 +116,6 @@ impl Shard {
     pub fn lookup(&self, page: PageId, at: Lsn) -> Lookup {
         self.frame(page)
             .map_or(Lookup::Miss, |frame| frame.lookup(at))
-    }
-
-    /// As [`Shard::lookup`], but a miss unless the read point is valid and the head is above it.
-    pub fn lookup_older(&self, page: PageId, at: Lsn) -> Lookup {
-        let is_later = |frame: &&Frame| frame.head_lsn() > at;
-        match self.frame(page).filter(is_later) {
-            Some(frame) if self.check(at).is_ok() => frame.lookup(at),
-            _ => Lookup::Miss,
-        }
     }
 
     #[inline]
@@ -256,24 +242,6 @@ impl Shard {
             }
         }
         self.trimmed = (at, self.bytes);
-    }
-
-    /// Follows an MTR that ends at `last`, and has made `result` the page's head in the source pool. Returns whether
-    /// the cached page has changed, or `None` if the MTR's records are needed.
-    pub fn follow_result(&mut self, page: PageId, result: &Weak<Page>, last: Lsn) -> Option<bool> {
-        let Some(&at) = self.index.get(&page) else {
-            self.floor = self.floor.max(last);
-            return Some(false);
-        };
-        let frame = &mut self.frames[at];
-        let (cached, new) = (frame.head()?.lsn(), result.upgrade()?);
-        if cached >= new.lsn() {
-            return Some(false);
-        }
-        frame.replace_head(new);
-        frame.mark();
-        self.bytes = self.bytes + frame.weight() - frame.recharge();
-        Some(true)
     }
 
     pub fn supersede(&mut self, page: PageId, lsn: Lsn, vdl: Lsn) {

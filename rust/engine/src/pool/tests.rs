@@ -7,7 +7,7 @@ use aurora_redo::{Mtr, Op, Prev, Record, apply};
 
 use super::idle::{CANDIDATES_PER_PAGE, GRADUAL_MTRS, HOLDING_DIVISOR};
 use super::older::{COLD_LSNS, SETTLED_LSNS, TAIL_BYTES_MAX, TAIL_TRIM_RECORDS};
-use super::{Offered, PAGES_MIN, Pool};
+use super::{PAGES_MIN, Pool};
 use crate::error::Stop;
 
 const BYTES: usize = 1024;
@@ -283,33 +283,6 @@ fn a_fetch_that_redo_overtakes_is_brought_up_to_date() {
     }
 }
 
-#[test]
-fn a_follower_shares_the_versions_of_its_source() {
-    let (source, follower) = (Arc::new(pool()), pool());
-    let read = |pool: &Pool, at: u64| pool.at(ID, Lsn(at), Lsn::MAX).unwrap();
-    follower.set_source(&source);
-    (source.install(ID, version(ID, 20), Lsn(20), Lsn(20), 0)).unwrap();
-    follower.adopt(vec![read(&source, 20)], Lsn(20), Lsn::MAX, 0);
-    commit(&source, ID, 30, 20);
-    let mut offered = Offered::from_iter([(ID, Arc::downgrade(&read(&source, 30)))]);
-    assert_eq!(follower.take_results(&mut offered, Lsn(30)), 1);
-    assert!(offered.contains_key(&ID));
-    for at in [25, 30] {
-        assert!(Arc::ptr_eq(&read(&follower, at), &read(&source, at)));
-    }
-    // Only the source holds the older version, so it can become the next draft.
-    assert_eq!(Arc::strong_count(&read(&source, 25)), 2);
-
-    // Another sequencer takes over, and the source's head becomes stale.
-    assert!(follower.apply(ID, history(ID)[3..4].to_vec()));
-    follower.evict_all(Lsn::MAX);
-    assert!(is_missing(&follower, 40, 40));
-
-    assert!(!is_missing(&follower, 25, 40));
-    follower.clear_source();
-    assert!(is_missing(&follower, 25, 40));
-}
-
 /// A page that gets one record for each LSN, and all of its versions.
 struct HotPage {
     pool: Pool,
@@ -455,38 +428,19 @@ fn fetch(pool: &Pool, page: u64, vdl: u64) {
 
 #[test]
 fn an_idle_page_is_replaced_unless_it_is_needed() {
-    let is_replaced = |idle_for, meanwhile: &dyn Fn(&Arc<Pool>) -> Option<Pool>| {
-        let pool = Arc::new(pool().with_idle_limit(Some(IDLE_US)));
+    let is_replaced = |idle_for, meanwhile: &dyn Fn(&Pool)| {
+        let pool = pool().with_idle_limit(Some(IDLE_US));
         fetch(&pool, ID.0, 10);
-        let _follower = meanwhile(&pool);
+        meanwhile(&pool);
         search_idle(&pool, 1);
         search_idle(&pool, 1 + idle_for);
         fetch(&pool, 1, 10);
         !pool.has_head(ID)
     };
-    assert!(is_replaced(IDLE_US, &|_| None));
-    assert!(!is_replaced(IDLE_US - 1, &|_| None));
-    let pinned = |pool: &Arc<Pool>| {
-        pool.pin(ID);
-        None
-    };
-    assert!(!is_replaced(IDLE_US, &pinned));
-    let not_durable = |pool: &Arc<Pool>| {
-        commit(pool, ID, 20, 10);
-        None
-    };
-    assert!(!is_replaced(IDLE_US, &not_durable));
-    for is_held in [false, true] {
-        let followed = |source: &Arc<Pool>| {
-            let follower = pool();
-            follower.set_source(source);
-            if is_held {
-                follower.adopt(source.heads(), Lsn(10), Lsn::MAX, 0);
-            }
-            Some(follower)
-        };
-        assert_eq!(is_replaced(IDLE_US, &followed), !is_held);
-    }
+    assert!(is_replaced(IDLE_US, &|_| {}));
+    assert!(!is_replaced(IDLE_US - 1, &|_| {}));
+    assert!(!is_replaced(IDLE_US, &|pool| pool.pin(ID)));
+    assert!(!is_replaced(IDLE_US, &|pool| commit(pool, ID, 20, 10)));
 }
 
 /// A pool of pages 1 to 8, of which only page 1 is idle. The others were last used at time `IDLE_US`.

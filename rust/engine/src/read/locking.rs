@@ -286,7 +286,7 @@ impl<V: Volume> Engine<V> {
     /// The engine's branch counter then differs from the transaction's.
     #[inline]
     fn check_keeps_locks(&self, txn: &Txn) -> Result<(), EngineError> {
-        match self.locks.forwarded.is_some() && txn.branch != self.branch() {
+        match txn.locks.is_forwarded() && txn.branch != self.branch() {
             true => Err(EngineError::Branched { at: txn.snapshot() }),
             false => Ok(()),
         }
@@ -511,16 +511,7 @@ impl<V: Volume> Engine<V> {
 
     /// Cancels a lock wait, and returns the timeout error. Returns `None` if the lock was granted after all.
     pub fn cancel_lock_wait(&self, wait: &LockWait, waited_ms: u64) -> Option<EngineError> {
-        let mut granted = Vec::new();
-        let left = self.locks.table.lock().cancel_wait(wait.txn, &mut granted);
-        self.locks.wake(&granted);
-        let (LockName { table, key }, holder) = left?;
-        Some(EngineError::LockTimeout {
-            table,
-            key,
-            holder,
-            waited_ms,
-        })
+        self.locks.cancel_wait(wait.txn, waited_ms)
     }
 
     /// The holders of the locks of these tables, and all transactions that wait for any lock.

@@ -126,6 +126,14 @@ impl DefinitionCache {
         self.last_list = None;
     }
 
+    /// Forgets the loads and builds of an earlier sequencer of this process, so that the next one sweeps them.
+    pub fn forget_work_in_progress(&mut self) {
+        self.loads.clear();
+        self.spools.clear();
+        self.builds.clear();
+        (self.attachments_checked, self.builds_swept) = (0, false);
+    }
+
     /// Resets the cache after a timeline switch at `at`. Tables that were dropped on the abandoned timeline exist
     /// again. Definition changes up to `valid_upto` stay cached, and everything else is read from the catalog again.
     pub fn rebranch(&mut self, common: Lsn, valid_upto: Lsn, at: Lsn) {

@@ -15,7 +15,7 @@ use aurora_redo::{Mtr, MtrRecord, Op, Prev, Record, RowsRef, apply_op, apply_op_
 use rustc_hash::FxHashMap;
 
 use crate::error::{Attempt, EngineError, Stop};
-use crate::pool::{Offered, Pool};
+use crate::pool::Pool;
 use crate::storage::btree::Path;
 use crate::storage::combine::Combination;
 use crate::storage::deferred::Claimant;
@@ -464,14 +464,12 @@ impl<'p> MtrBuilder<'p> {
     }
 
     /// Appends the records to the volume, which assigns their LSNs, and publishes the drafts as heads. If the volume
-    /// rejects the MTR, nothing changes. If `offers` is set, also returns weak references to the new heads, for a
-    /// follower in the same process.
+    /// rejects the MTR, nothing changes.
     pub fn append<V: Volume + ?Sized>(
         &mut self,
         volume: &V,
         time_us: i64,
-        offers: bool,
-    ) -> Attempt<(AssignedLsns, Offered)> {
+    ) -> Attempt<AssignedLsns> {
         let append: fn(&V, Mtr) -> _ = V::append;
         inject_bug!(CommitInTwoParts => let append = |volume: &V, mtr: Mtr| append_in_two(volume, mtr.len() / 2, mtr));
         inject_bug!(SplitInTwoParts => let append = |volume: &V, mtr: Mtr| {
@@ -480,13 +478,11 @@ impl<'p> MtrBuilder<'p> {
         });
         let numbered = append(volume, self.mtr(time_us)?)
             .map_err(|refused| rejection_error(refused, volume, self.records.len() as u64))?;
-        Ok((
-            numbered,
-            self.publish(numbered, volume.vdl(), time_us, offers),
-        ))
+        self.publish(numbered, volume.vdl(), time_us);
+        Ok(numbered)
     }
 
-    fn publish(&mut self, numbered: AssignedLsns, vdl: Lsn, time_us: i64, offers: bool) -> Offered {
+    fn publish(&mut self, numbered: AssignedLsns, vdl: Lsn, time_us: i64) {
         self.pool.prepare_for(&self.records, time_us);
         for (index, record) in std::mem::take(&mut self.records).into_iter().enumerate() {
             // A page that now points to a blob, or was freed unread, has no new version in memory. Invalidate its
@@ -520,9 +516,7 @@ impl<'p> MtrBuilder<'p> {
             }
             draft.published.push(record);
         }
-        let mut offered = Offered::default();
-        offered.reserve(if offers { self.drafts.len() } else { 0 });
-        for (id, mut draft) in self.drafts.drain() {
+        for (_, mut draft) in self.drafts.drain() {
             if draft.published.is_empty() {
                 continue;
             }
@@ -530,10 +524,8 @@ impl<'p> MtrBuilder<'p> {
                 numbered.base.offset(index)
             });
             let head = Arc::new(draft.page);
-            offered.extend(offers.then(|| (id, Arc::downgrade(&head))));
             self.pool.publish(draft.before, head, draft.published, vdl);
         }
-        offered
     }
 }
 

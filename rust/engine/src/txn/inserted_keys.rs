@@ -63,8 +63,6 @@ pub(crate) struct InsertedKeys {
     indexes: Vec<Arc<InsertedLists>>,
     bytes: usize,
     pub(super) commit_bytes: u64,
-    /// The [`Writes::final_lists`] of the follower whose changes this transaction has adopted.
-    pub(super) adopted: Vec<Arc<InsertedLists>>,
 }
 
 impl InsertedKeys {
@@ -138,7 +136,7 @@ impl Writes {
             .indexes
             .iter()
             .filter(|index| self.is_final(index));
-        own.chain(&self.inserted.adopted).cloned().collect()
+        own.cloned().collect()
     }
 
     fn is_final(&self, index: &InsertedLists) -> bool {

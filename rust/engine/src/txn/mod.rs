@@ -14,7 +14,6 @@ pub(crate) mod prepared;
 pub(crate) mod read_set;
 mod runs;
 pub(crate) mod savepoint;
-mod shareable;
 mod spill;
 pub(crate) mod suspended;
 mod undo;
@@ -35,7 +34,7 @@ use smallvec::SmallVec;
 
 use crate::error::EngineError;
 use crate::lock_wait::TxnId;
-use crate::locks::TxnLockSet;
+use crate::locks::{StepAt, TxnLockSet};
 use crate::pool::Pins;
 use crate::pool::read_points::ReadPoint;
 use crate::schema::table::Table;
@@ -54,7 +53,7 @@ pub(crate) use lookup::TableChanges;
 pub(crate) use runs::WriteCursor;
 pub use writes::OwnChange;
 pub(crate) use writes::{
-    EntryWrites, Row, SharedRows, Write, Writes, WrittenTable, check_limits, value_weight, weight,
+    EntryWrites, Row, Write, Writes, WrittenTable, check_limits, value_weight, weight,
 };
 
 /// A transaction's access mode and read point.
@@ -392,16 +391,13 @@ impl Txn {
                 && !self.writes.drafts.iter().any(Draft::is_changed))
     }
 
-    /// Makes the write buffer shareable, so that a sequencer in this process can commit it without copying it or
-    /// validating each row again.
-    pub fn share_writes(&mut self) {
-        self.writes.share();
-    }
-
-    /// Returns a handle that keeps the write buffer allocated, so that the caller decides when it is freed.
-    pub fn keep_writes(&mut self) -> Box<dyn Send> {
-        self.share_writes();
-        Box::new(self.writes.shared())
+    /// Discards what attempts to commit on a sequencer have left, before the commit is forwarded to another.
+    pub(crate) fn forget_commit_attempts(&mut self) {
+        (self.commit_fetch, self.calls, self.spools) = (None, None, None);
+        (self.prepared, self.spilled_commit) = (None, None);
+        self.has_oversized_commit = false;
+        self.pins.release();
+        self.locks.step_at = StepAt::Anywhere;
     }
 
     /// The size of the write buffer, in memory and in temporary files.

@@ -17,11 +17,9 @@ use crate::spill::Merges;
 use crate::storage::overflow::Spill;
 use crate::txn::drafts::Draft;
 use crate::txn::frozen::Views;
-use crate::txn::inserted_keys::{InsertedKeys, InsertedLists, RowKeys};
-use crate::txn::lookup::cursor_from;
-use crate::txn::runs::{Runs, WriteCursor};
+use crate::txn::inserted_keys::{InsertedKeys, RowKeys};
+use crate::txn::runs::Runs;
 use crate::txn::savepoint::SavepointState;
-use crate::txn::shareable::Shareable;
 use crate::txn::undo::Undo;
 use crate::txn::unreconciled::Unreconciled;
 use crate::txn::unsorted::Unsorted;
@@ -122,50 +120,11 @@ fn rows_of(rows: &Rows, object: ObjectId) -> impl Iterator<Item = (&KeyBuf, &Wri
     slots_of(rows, object).filter_map(|(key, slot)| Some((key, slot.as_ref()?)))
 }
 
-/// The changes in a follower's buffer, for a sequencer in the same process.
-#[derive(Clone)]
-pub(crate) struct SharedRows {
-    rows: Arc<Rows>,
-    runs: Option<Arc<Runs>>,
-    bytes: u64,
-    unbuffered: usize,
-    final_lists: Vec<Arc<InsertedLists>>,
-}
-
-impl std::fmt::Debug for SharedRows {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(out, "SharedRows of size {}", self.size())
-    }
-}
-
-impl SharedRows {
-    /// The larger of the number of changes and their size in KiB.
-    pub fn size(&self) -> usize {
-        let (records, bytes) = (self.runs.as_ref()).map_or((0, 0), |it| (it.records, it.bytes()));
-        (self.rows.len() + records).max(((self.bytes + bytes) >> 10) as usize)
-    }
-
-    pub fn is_spilled(&self) -> bool {
-        self.runs.is_some()
-    }
-
-    /// As [`Writes::of`].
-    pub fn of(&self, object: ObjectId) -> impl Iterator<Item = (&KeyBuf, &Write)> {
-        debug_assert!(!self.is_spilled());
-        rows_of(&self.rows, object)
-    }
-
-    /// As [`Writes::cursor`].
-    pub fn cursor(&self, tree: ObjectId, from: &[u8]) -> Result<WriteCursor, EngineError> {
-        cursor_from((&self.rows, self.runs.as_ref()), tree, from)
-    }
-}
-
 /// The changes of a transaction by table and key.
 #[derive(Default)]
 pub(crate) struct Writes {
     /// The changes in memory.
-    pub(super) rows: Shareable<Rows>,
+    pub(super) rows: Rows,
     /// The indexes whose changes in memory are not in `rows`.
     pub(super) unsorted: BTreeMap<ObjectId, Unsorted>,
     pub(super) runs: Option<Arc<Runs>>,
@@ -312,39 +271,6 @@ impl Writes {
         self.bytes + self.runs.as_ref().map_or(0, |runs| runs.bytes())
     }
 
-    /// Moves the changes into an `Arc`, so that [`Writes::shared`] need not copy them.
-    pub fn share(&mut self) {
-        self.end_unsorted();
-        self.rows.share();
-    }
-
-    /// Returns a shared reference to the changes. `None` unless [`Writes::share`] was called.
-    pub fn shared(&self) -> Option<SharedRows> {
-        let Shareable::Shared(rows) = &self.rows else {
-            return None;
-        };
-        Some(SharedRows {
-            rows: rows.clone(),
-            runs: self.runs.clone(),
-            bytes: self.bytes,
-            unbuffered: self.unbuffered,
-            final_lists: self.final_lists(),
-        })
-    }
-
-    /// Replaces this buffer's changes with a follower's. The commit applies only those of `tables`.
-    pub fn adopt(&mut self, shared: &SharedRows, tables: &[Arc<Table>]) {
-        self.rows = Shareable::Shared(shared.rows.clone());
-        self.unsorted.clear();
-        self.runs.clone_from(&shared.runs);
-        self.inserted.adopted.clone_from(&shared.final_lists);
-        (self.bytes, self.unbuffered) = (shared.bytes, shared.unbuffered);
-        self.tables = tables
-            .iter()
-            .map(|table| (table.id, WrittenTable::new(table)))
-            .collect();
-    }
-
     /// How many rows and entries of indexes are changed. After a spill, this is an upper bound.
     pub fn len(&self) -> usize {
         (self.views.current()).map_or_else(|| self.latest_len(), |view| view.changes)
@@ -414,7 +340,7 @@ impl Writes {
         self.bytes = (rows.iter())
             .map(|((_, key), slot)| slot_weight(key, slot.as_ref()))
             .sum();
-        self.rows = Shareable::Own(rows);
+        self.rows = rows;
         self.unsorted.clear();
     }
 

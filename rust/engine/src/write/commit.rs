@@ -116,6 +116,9 @@ impl<V: Volume> Engine<V> {
                 txn.pins.release();
                 Err(Stop::Yield)
             }
+            Err(Stop::Failed(error)) if matches!(*error, EngineError::WriteConflict { .. }) => {
+                Err(self.with_other_writer(*error).into())
+            }
             Err(stop) => {
                 self.pin_missing_page(txn, &stop);
                 Err(stop)
@@ -127,6 +130,11 @@ impl<V: Volume> Engine<V> {
                 Ok(Commit { after, ..commit })
             }
         }
+    }
+
+    /// Names the other instance in a write conflict that the sequencer has reported.
+    pub(crate) fn with_other_writer(&self, error: EngineError) -> EngineError {
+        self.committing.lock().conflicts.with_writer(error)
     }
 
     fn commit_in_memory(
@@ -223,7 +231,7 @@ impl<V: Volume> Engine<V> {
         // safe.
         let oldest = self.points.oldest_writer(self.published());
         let forwarded = txn.forwarded.as_deref();
-        // A follower's reports of its read points are too rare for this. One in this process tells the pool itself.
+        // A follower's reports of its read points are too rare for this.
         if forwarded.is_none() {
             self.note_oldest_reader();
         }

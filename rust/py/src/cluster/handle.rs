@@ -290,7 +290,7 @@ impl Cluster {
         let is_owner = cluster
             .member()
             .is_none_or(|member| member.own_cluster().is_some());
-        let name = cluster.engine().name().to_owned();
+        let name = cluster.instance().name().to_owned();
         Ok((name, !aurora_sql::is_standby(cluster), is_owner))
     }
 
@@ -743,16 +743,17 @@ impl Cluster {
 
     fn _instances(&self, py: Python<'_>) -> PyResult<Vec<Instance>> {
         let cluster = self.db.cluster(py)?;
-        let all = cluster
-            .local()
-            .map_or_else(|_| vec![cluster.engine()], |local| local.instances());
+        let all = cluster.local().map_or_else(
+            |_| vec![cluster.instance().into_owned()],
+            |local| local.instances(),
+        );
         Ok(all.into_iter().map(|found| self.handle(found)).collect())
     }
 
     fn _instance(&self, py: Python<'_>, name: &str) -> PyResult<Instance> {
         let cluster = self.db.cluster(py)?;
         let found = match cluster.member() {
-            Some(member) if member.engine().name() == name => Ok(member.engine()),
+            Some(member) if member.instance().name() == name => Ok(member.instance().clone()),
             _ => cluster.local().and_then(|local| local.instance(name)),
         };
         Ok(self.handle(found.or_raise(py)?))
@@ -762,7 +763,7 @@ impl Cluster {
     fn _reader(&self, py: Python<'_>, names: Option<Vec<String>>) -> PyResult<Instance> {
         let cluster = self.db.cluster(py)?;
         let chosen = match (cluster, names) {
-            (Backend::Member(member), _) => member.engine(),
+            (Backend::Member(member), _) => member.instance().clone(),
             (Backend::Local(cluster, _), Some(names)) => {
                 cluster.reader_among(&names).or_raise(py)?
             }

@@ -1,5 +1,6 @@
 //! One instance of a cluster, as an endpoint sees it: views and transactions that run there.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use aurora_runtime::{Connection, WriterChooser};
@@ -38,6 +39,11 @@ impl Instance {
         let (core, _) = Core::view(py, self.db.clone(), self.connect(), None)?;
         core.run(py, op)
     }
+
+    /// The engine that serves the instance's reads. In a shared cluster, it changes with the owner.
+    fn engine(&self, py: Python<'_>) -> PyResult<Cow<'_, Arc<aurora_runtime::Instance>>> {
+        Ok(self.db.cluster_any(py)?.engine_for(Some(&self.instance)))
+    }
 }
 
 #[pymethods]
@@ -68,8 +74,8 @@ impl Instance {
 
     /// Readers on this instance see every commit up to this LSN.
     #[getter]
-    fn lsn(&self) -> u64 {
-        self.instance.readable().0
+    fn lsn(&self, py: Python<'_>) -> PyResult<u64> {
+        Ok(self.engine(py)?.readable().0)
     }
 
     /// The number of views and transactions that are open on this instance.
@@ -94,7 +100,7 @@ impl Instance {
     ) -> PyResult<View> {
         let lsn = read_point(&self.db, at, after, |after| {
             let limit = duration_if_any(py, "timeout", timeout_s)?;
-            if self.instance.readable() < after {
+            if self.engine(py)?.readable() < after {
                 let cluster = self.db.cluster(py)?;
                 interruptible(py, |interrupt| {
                     cluster.wait_until_visible(&self.instance, after, limit, interrupt)
@@ -130,10 +136,11 @@ impl Instance {
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.db.current(py)?;
+        let engine = self.engine(py)?;
         let get = Get::new(table, key, columns, |table| {
-            readable_on(&self.db, &self.instance, table)
+            readable_on(&self.db, &engine, table)
         })?;
-        match get.quick(py, &self.instance)? {
+        match get.quick(py, &engine)? {
             Some(row) => Ok(row),
             None => self.read(py, get),
         }
@@ -149,7 +156,8 @@ impl Instance {
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
         self.db.current(py)?;
-        let table = readable_on(&self.db, &self.instance, table)?;
+        let engine = self.engine(py)?;
+        let table = readable_on(&self.db, &engine, table)?;
         self.read(py, GetMany::new(&table, keys, columns)?)
     }
 

@@ -432,7 +432,7 @@ impl Query {
 
     /// Calls `request` with the storage servers, to read at the durable LSN `at` of the timeline `history`. Returns
     /// `None` in an embedded cluster.
-    pub(super) fn on_servers<T, E: From<Error>>(
+    pub fn on_servers<T, E: From<Error>>(
         &self,
         (at, history): (Lsn, &History),
         request: impl FnOnce(&Servers<'_>) -> Result<Option<T>, E>,

@@ -291,7 +291,7 @@ fn restore(
             plan = Some(made);
             Ok(opened)
         };
-        let cluster = Cluster::start_remote((at, options), open, |_, _| ())?;
+        let cluster = Cluster::start_remote((at, options), open, ())?;
         return Ok((cluster, plan.ok_or(Error::Closed)?));
     }
     let (opened, plan) = aurora_backup::restore(from, to, wall_us(), watch, |restore| {

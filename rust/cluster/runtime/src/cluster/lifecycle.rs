@@ -44,16 +44,34 @@ use crate::startup::clone_links::{self, CloneLinks};
 use crate::startup::{self, open};
 use crate::timeline::{Timeline, kept};
 
+/// Lets the owner of a shared cluster take part in the start of the writer's engine.
+pub(crate) trait WriterSetup {
+    fn create(
+        &mut self,
+        (volume, config): (Arc<InstanceVolume>, EngineConfig),
+        _: &History,
+        _: Option<&Remote>,
+    ) -> Result<Engine<InstanceVolume>> {
+        Ok(Engine::new(volume, config)?)
+    }
+
+    /// Gets the engine before anything can commit.
+    fn prepare(&mut self, _: &Engine<InstanceVolume>, _: &History) {}
+}
+
+/// The setup of an exclusive open.
+impl WriterSetup for () {}
+
 impl Cluster {
     pub(crate) fn start(options: OpenOptions, opened: open::Opened) -> Result<Cluster> {
-        Cluster::start_with(options, opened, None, |_, _| ())
+        Cluster::start_with(options, opened, None, ())
     }
 
     /// Takes the lease of a distributed cluster, and starts the volume that `open` returns.
     pub(crate) fn start_remote(
         (at, mut options): (RemoteOptions, OpenOptions),
         open: impl FnOnce(&Remote, &OpenOptions) -> Result<open::Opened>,
-        prepare: impl FnOnce(&Engine<InstanceVolume>, &History),
+        setup: impl WriterSetup,
     ) -> Result<Cluster> {
         options.check()?;
         if options.read_only {
@@ -66,37 +84,36 @@ impl Cluster {
         let started = open(&remote, &options).and_then(|mut opened| {
             // The writer's temporary directory gets the event log.
             opened.site.unlock(&options, &opened.manifest)?;
-            Cluster::start_with(options, opened, Some(remote.clone()), prepare)
+            Cluster::start_with(options, opened, Some(remote.clone()), setup)
         });
         started.inspect_err(|_| remote.close())
     }
 
-    /// Opens an embedded or a distributed cluster. `prepare` is called with the writer's engine before anything can
-    /// commit.
+    /// Opens an embedded or a distributed cluster.
     pub(crate) fn open_with(
         options: OpenOptions,
         interrupt: &dyn Fn() -> bool,
-        prepare: impl FnOnce(&Engine<InstanceVolume>, &History),
+        setup: impl WriterSetup,
     ) -> Result<Cluster> {
         match options.remote.clone() {
             Some(at) => Cluster::start_remote(
                 (at, options),
                 |remote, options| startup::remote::open(remote, options, interrupt),
-                prepare,
+                setup,
             ),
             None => {
                 let opened = open::open(&options, interrupt)?;
-                Cluster::start_with(options, opened, None, prepare)
+                Cluster::start_with(options, opened, None, setup)
             }
         }
     }
 
-    /// Starts an opened cluster. `prepare` gets the writer's engine before anything can commit.
+    /// Starts an opened cluster.
     pub(crate) fn start_with(
         options: OpenOptions,
         opened: open::Opened,
         remote: Option<Arc<Remote>>,
-        prepare: impl FnOnce(&Engine<InstanceVolume>, &History),
+        mut setup: impl WriterSetup,
     ) -> Result<Cluster> {
         let manifest = opened.manifest;
         let read_only = opened.read_only.is_some();
@@ -148,7 +165,8 @@ impl Cluster {
             free_memory: aurora_memory::free_for_commit,
             ..EngineConfig::default()
         };
-        let engine = Engine::new(Arc::new(InstanceVolume::Owned(volume.clone())), config)?;
+        let owned = Arc::new(InstanceVolume::Owned(volume.clone()));
+        let engine = setup.create((owned, config), &history, remote.as_deref())?;
         let ends_backtrack = kept::is_pending(&manifest) && !read_only;
         // The members of a shared cluster could not tell that its roles are those of the past.
         if let Some(reason) = &opened.read_only
@@ -162,7 +180,7 @@ impl Cluster {
         if ends_backtrack {
             kept::begin_hold(&engine);
         }
-        prepare(&engine, &history);
+        setup.prepare(&engine, &history);
 
         let writer = Instance::new(0, first, engine, volume.last_assigned_lsn());
         let replicas = options.replicas;
@@ -300,6 +318,10 @@ impl Handle {
             lazy_restore.stop();
         }
         parts.end_all_faults();
+        if storage.options.shared.is_some() {
+            // A commit after the last flush would be lost, and with it the open transactions of all members.
+            instances.writer().leave();
+        }
         volume.flush_pending();
         let healthy = volume.failure().is_none();
         volume.fail(Failure::Closed);

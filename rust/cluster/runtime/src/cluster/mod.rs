@@ -92,7 +92,7 @@ impl Cluster {
     /// # Errors
     /// As [`Cluster::open`], and [`Error::Interrupted`].
     pub fn open_unless(options: OpenOptions, interrupt: &dyn Fn() -> bool) -> Result<Cluster> {
-        Cluster::open_with(options, interrupt, |_, _| ())
+        Cluster::open_with(options, interrupt, ())
     }
 
     /// Opens a cluster on the given disk, so that tests and simulators can inject faults below it. No lock is taken:

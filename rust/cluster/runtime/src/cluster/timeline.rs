@@ -240,7 +240,7 @@ impl Cluster {
                     check_url_is_new(&to)?;
                     let open =
                         |remote: &Remote, options: &OpenOptions| upload(remote, options, &image);
-                    Cluster::start_remote((to, options), open, |_, _| ())
+                    Cluster::start_remote((to, options), open, ())
                 }
                 None => {
                     parts.timeline.check_outside(&options)?;

@@ -56,6 +56,8 @@ pub(super) struct RejoinState {
 pub(super) struct Welcome {
     /// False if the owner opened the cluster exclusively, and so serves only readers.
     pub is_shared: bool,
+    /// Whether the member is the one in the owner's process, which gets no feed.
+    pub is_own: bool,
     pub owner: String,
     pub settings: Settings,
     /// The id and the name that the owner has assigned to the member.
@@ -149,8 +151,6 @@ pub(super) enum ToMember {
     },
     /// To a replica: cancel the query fragment with this ticket.
     CancelFragment(u64),
-    /// Tells the member in the owner's process to check its in-memory queue, through which all further messages arrive.
-    CheckLocalQueue,
     /// Asks for the next rows of the spilled commit in `slot`.
     SendRows {
         slot: u32,

@@ -2,13 +2,13 @@
 //!
 //! ```text
 //!   process A                          process B
-//!   Member ──┐                         Member: its own engine and buffer pool
-//!            │ owner.sock                 │  one link:  the feed <──, locks and commits ──>
-//!   Owner <──┴────────────────────────────┘  calls:     pages, DDL, loads, status
-//!     └─ Cluster: storage nodes and sequencer
+//!   Member                             Member: its own engine and buffer pool
+//!     │        owner.sock                 │  one link:  the feed <──, locks and commits ──>
+//!     │    Owner <────────────────────────┘  calls:     pages, DDL, loads, status
+//!     └──────┴─ Cluster: storage nodes and sequencer
 //! ```
 //! Every handle is a [`member::Member`], even in the process that holds the directory lock, which additionally runs an
-//! [`owner::Owner`]. Handles therefore stay valid when the owner changes: they just reconnect.
+//! [`owner::Owner`]. That member works on the sequencer itself. Handles stay valid when the owner changes.
 //!
 //! In a distributed cluster the owner is the holder of the writer's lease, and each connection is a tunnel over TLS.
 //!

@@ -17,7 +17,6 @@ pub(super) enum Presence {
         /// The counter for member ids. It starts at a random value to avoid collisions, because members keep the ids
         /// that earlier owners gave them.
         members: AtomicU64,
-        range_words: Box<[AtomicU64]>,
     },
 }
 
@@ -25,7 +24,7 @@ impl SharedWords for Presence {
     fn range_words(&self) -> &[AtomicU64] {
         match self {
             Presence::File(file) => file.range_words(),
-            Presence::Local { range_words, .. } => range_words,
+            Presence::Local { .. } => &[],
         }
     }
 }

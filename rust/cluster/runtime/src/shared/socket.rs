@@ -3,7 +3,6 @@
 //! Each direction starts with a magic number and the protocol version. Frames follow: a 32-bit length, then a message
 //! in postcard's encoding.
 
-use std::cell::Cell;
 use std::collections::VecDeque;
 use std::fs::{File, Permissions};
 use std::io::{self, BufWriter, ErrorKind, IoSlice, Read, Write};
@@ -15,7 +14,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use aurora_engine::Update;
 use aurora_fork::ClosedInFork;
 use aurora_net::{Inlet, version_mismatch};
 use aurora_os::util::helpers::spawn_named;
@@ -34,7 +32,7 @@ use serde::de::DeserializeOwned;
 const SOCKET_FILE: &str = "owner.sock";
 /// `AURS`, and the protocol version. Raise the version with every change of a message, or of the rules that index
 /// keys depend on.
-const GREETING: [u8; 8] = *b"AURS\x12\0\0\0";
+const GREETING: [u8; 8] = *b"AURS\x13\0\0\0";
 /// The frame size limit. It exceeds the largest MTR, and the largest write set that is sent in one message.
 const FRAME_BYTES_MAX: usize = 1 << 30;
 const READ_BYTES: usize = 16 << 10;
@@ -64,11 +62,6 @@ pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
         (message, []) => Ok(message),
         _ => Err(malformed("bytes after its end")),
     }
-}
-
-/// Decodes a frame that [`frame_of`] built.
-pub(super) fn message_of<T: DeserializeOwned>(frame: &Frame) -> io::Result<T> {
-    decode(&frame[4..])
 }
 
 pub(super) fn malformed(fault: impl std::fmt::Display) -> io::Error {
@@ -416,92 +409,9 @@ struct Queue {
     largest: usize,
     has_helper: bool,
     is_broken: bool,
-    local_queue: Option<LocalQueue>,
-}
-
-/// An in-memory queue that replaces the socket for a receiver in this process.
-struct LocalQueue {
-    /// The frame that a flush sends through the socket to wake the receiver.
-    wakeup: Frame,
-    messages: Vec<LocalMessage>,
-    bytes: usize,
-    largest: usize,
-}
-
-/// A message in the in-memory queue.
-pub(super) enum LocalMessage {
-    Encoded(Frame),
-    /// A feed update, not encoded.
-    Feed(Update),
-}
-
-impl LocalQueue {
-    /// Queues a message. Returns the queued bytes, not counting the largest message.
-    fn enqueue(&mut self, message: LocalMessage, bytes: usize) -> usize {
-        self.bytes += bytes;
-        self.largest = self.largest.max(bytes);
-        self.messages.push(message);
-        self.bytes - self.largest
-    }
-}
-
-thread_local! {
-    /// Whether this thread is about to drain the in-memory queue itself.
-    static SUPPRESS_WAKEUP: Cell<bool> = const { Cell::new(false) };
-}
-
-/// Runs `work` without waking the receiver of an in-memory queue. The caller must drain that queue afterwards. `work`
-/// must not panic.
-pub(super) fn without_wakeup<T>(work: impl FnOnce() -> T) -> T {
-    let before = SUPPRESS_WAKEUP.replace(true);
-    let done = work();
-    SUPPRESS_WAKEUP.set(before);
-    done
 }
 
 impl Outbox {
-    /// Diverts all further frames to an in-memory queue, which [`Outbox::drain_local_queue`] drains. To wake the
-    /// receiver, `wakeup` is sent through the socket now and at each flush.
-    pub fn use_local_queue(self: &Arc<Self>, wakeup: Frame) {
-        let mut queue = self.queue.lock();
-        queue.local_queue = (!queue.is_broken).then_some(LocalQueue {
-            wakeup,
-            messages: Vec::new(),
-            bytes: 0,
-            largest: 0,
-        });
-        drop(queue);
-        self.flush();
-    }
-
-    /// Whether frames go to the in-memory queue. Once true, this stays true until the connection closes.
-    pub fn has_local_queue(&self) -> bool {
-        self.queue.lock().local_queue.is_some()
-    }
-
-    /// Like [`Outbox::push`], but queues an update without encoding it. The outbox must be using its in-memory queue.
-    /// `size` is the update's encoded size, if known.
-    pub fn push_local(&self, update: Update, size: Option<usize>) -> usize {
-        let size = size.or_else(|| postcard::serialize_with_flavor(&update, Size::default()).ok());
-        let mut queue = self.queue.lock();
-        let enqueue = |local_queue: &mut LocalQueue| {
-            local_queue.enqueue(LocalMessage::Feed(update), size.unwrap_or(0))
-        };
-        queue.local_queue.as_mut().map_or(0, enqueue)
-    }
-
-    /// Removes and returns the messages in the in-memory queue.
-    pub fn drain_local_queue(&self) -> Vec<LocalMessage> {
-        let mut queue = self.queue.lock();
-        queue
-            .local_queue
-            .as_mut()
-            .map_or(Vec::new(), |local_queue| {
-                (local_queue.bytes, local_queue.largest) = (0, 0);
-                std::mem::take(&mut local_queue.messages)
-            })
-    }
-
     pub fn new(socket: Arc<Socket>) -> Arc<Outbox> {
         let queue = Mutex::default();
         Arc::new(Outbox { socket, queue })
@@ -510,10 +420,6 @@ impl Outbox {
     /// Queues a frame. Returns the queued bytes, not counting the largest frame.
     pub fn push(&self, frame: Frame) -> usize {
         let mut queue = self.queue.lock();
-        if let Some(local_queue) = &mut queue.local_queue {
-            let bytes = frame.len();
-            return local_queue.enqueue(LocalMessage::Encoded(frame), bytes);
-        }
         if !queue.is_broken {
             queue.bytes += frame.len();
             queue.largest = queue.largest.max(frame.len());
@@ -532,20 +438,12 @@ impl Outbox {
 
     /// Returns the number of queued bytes.
     pub fn bytes(&self) -> usize {
-        let queue = self.queue.lock();
-        queue.bytes + queue.local_queue.as_ref().map_or(0, |it| it.bytes)
+        self.queue.lock().bytes
     }
 
     /// Starts sending what is queued.
     pub fn flush(self: &Arc<Self>) {
         let mut queue = self.queue.lock();
-        if let Some(wakeup) = queue.local_queue.as_ref().map(|it| it.wakeup.clone()) {
-            if SUPPRESS_WAKEUP.get() {
-                return;
-            }
-            queue.bytes += wakeup.len();
-            queue.frames.push_back(wakeup);
-        }
         if queue.has_helper || queue.send(&self.socket) {
             return;
         }
@@ -607,7 +505,6 @@ impl Queue {
 
     fn discard(&mut self) {
         self.frames.clear();
-        self.local_queue = None;
         (self.sent, self.bytes, self.is_broken) = (0, 0, true);
     }
 }

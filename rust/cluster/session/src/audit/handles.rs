@@ -27,7 +27,8 @@ fn runs(db: &Database, instance: &Instance) -> bool {
     let is_it = |other: Arc<Instance>| std::ptr::eq(Arc::as_ptr(&other), instance);
     let has_it = |backend: &Backend| {
         let owned = backend.member().and_then(|member| member.own_cluster());
-        is_it(backend.engine()) || owned.is_some_and(|cluster| is_it(cluster.engine()))
+        is_it(backend.instance().into_owned())
+            || owned.is_some_and(|cluster| is_it(cluster.engine()))
     };
     !db.is_foreign() && db.cluster_even_if_closed().is_ok_and(has_it)
 }

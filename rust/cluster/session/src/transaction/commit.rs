@@ -3,9 +3,9 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use aurora_engine::{Isolation, Txn};
+use aurora_engine::{EngineError, Isolation, Txn};
 use aurora_page::Lsn;
-use aurora_runtime::ForwardedCommit;
+use aurora_runtime::{ForwardedCommit, Member};
 use parking_lot::Mutex;
 
 use crate::backend::Backend;
@@ -98,7 +98,21 @@ impl Transaction {
             self.run_stages(&waiter)
                 .inspect_err(|_| self.rollback(waiter))?;
         }
-        self.check_deferred(waiter)?;
+        loop {
+            if let Some(submitted) = self.submit_once(waiter)? {
+                return Ok(submitted);
+            }
+        }
+    }
+
+    /// Returns `None`, with the transaction open, if this process has ceased to be the owner before the commit got its
+    /// LSN.
+    #[inline]
+    fn submit_once(&self, waiter: impl Waiter) -> Result<Option<Submitted>> {
+        let forwarder = self.forwarder();
+        if forwarder.is_some() {
+            self.check_deferred(waiter)?;
+        }
         // The commit may wait for the commit gate.
         let limit = self.lock_timeout(waiter);
         let mut ended = {
@@ -112,25 +126,43 @@ impl Transaction {
             if has_large_commit(&state) {
                 self.claim_commit_memory(waiter, &mut state)?;
             }
-            if matches!(&*state, State::Open(txn) if txn.is_spilled()) && self.db.is_member() {
+            if matches!(&*state, State::Open(txn) if txn.is_spilled()) && forwarder.is_some() {
                 // Otherwise the changes that are still in memory would be copied for the owner.
                 let (engine, txn) = (self.db.cluster()?.engine(), state.open(&self.db)?);
                 let spilled = waiter.block(|_| Ok(engine.spill_writes(txn)?));
                 spilled.inspect_err(|_| *state = State::Ended)?;
             }
-            if let Some(forwarded) = self.forward(&mut state, limit) {
-                return Ok(Submitted(Stage::Forwarded(Arc::new(forwarded))));
+            if let Some(forwarded) = forwarder.and_then(|it| self.forward(it, &mut state, limit)) {
+                return Ok(Some(Submitted(Stage::Forwarded(Arc::new(forwarded)))));
             }
             std::mem::replace(&mut *state, State::Ended)
         };
         let txn = ended.open(&self.db)?;
-        self.db
-            .step_within(waiter, None, limit, |engine| match engine.is_large(txn) {
+        // A hand-over waits for a spilled commit, which would otherwise start again under the next owner.
+        let _call = match self.db.cluster()?.member().filter(|_| txn.is_spilled()) {
+            Some(member) => waiter.block(|_| Ok(member.own_call()))?,
+            None => None,
+        };
+        let submitted = self.db.step_within(waiter, None, limit, |engine| {
+            match engine.is_large(txn) {
                 // The caller's other threads run meanwhile.
                 true => waiter.block(|_| Ok(self.submit_at(engine, txn)))?,
                 false => self.submit_at(engine, txn),
-            })
-            .inspect_err(|_| *self.commit_memory.lock() = None)
+            }
+        });
+        if !matches!(submitted, Ok(Some(_))) {
+            *self.commit_memory.lock() = None;
+        }
+        if matches!(submitted, Ok(None)) {
+            *waiter.lock(&self.state) = ended;
+        }
+        submitted
+    }
+
+    /// The member, if it has to send its commits to the owner.
+    #[inline]
+    fn forwarder(&self) -> Option<&Member> {
+        self.db.cluster().ok()?.member().filter(|it| it.forwards())
     }
 
     /// As [`Transaction::submit`], without blocking. It never returns `Lock`.
@@ -148,8 +180,10 @@ impl Transaction {
         {
             return Ok(Progress::Blocked);
         }
-        if let Some(forwarded) = self.forward(&mut state, self.options.lock_timeout) {
-            forwarded.send();
+        let limit = self.options.lock_timeout;
+        if let Some(forwarded) =
+            (self.forwarder()).and_then(|it| self.forward(it, &mut state, limit))
+        {
             return Ok(Progress::Done(Submitted(Stage::Forwarded(Arc::new(
                 forwarded,
             )))));
@@ -159,9 +193,11 @@ impl Transaction {
             return Ok(Progress::Blocked);
         }
         let outcome = match self.db.attempt(None, |engine| self.submit_at(engine, txn)) {
-            Ok(Ok(submitted)) => Ok(Progress::Done(submitted)),
+            Ok(Ok(Some(submitted))) => Ok(Progress::Done(submitted)),
             Ok(Err(Wait::Failure(held))) => Ok(Progress::Durable(held)),
-            Ok(Err(Wait::Lock(_) | Wait::Storage { .. })) => return Ok(Progress::Blocked),
+            Ok(Ok(None) | Err(Wait::Lock(_) | Wait::Storage { .. })) => {
+                return Ok(Progress::Blocked);
+            }
             Err(error) => Err(error),
         };
         *state = State::Ended;
@@ -185,9 +221,7 @@ impl Transaction {
     /// A member must run those checks before it sends its commit. A failure ends the transaction.
     #[inline]
     fn check_deferred(&self, waiter: impl Waiter) -> Result<()> {
-        if !self.db.is_member()
-            || !matches!(&*waiter.lock(&self.state), State::Open(txn) if self.needs_checks(txn))
-        {
+        if !matches!(&*waiter.lock(&self.state), State::Open(txn) if self.needs_checks(txn)) {
             return Ok(());
         }
         let checked = self.step(waiter, |engine, txn| {
@@ -204,10 +238,10 @@ impl Transaction {
     #[inline]
     fn forward(
         &self,
+        member: &Member,
         state: &mut State,
         lock_timeout: Option<Duration>,
     ) -> Option<ForwardedCommit> {
-        let member = self.db.cluster().ok()?.member()?;
         if state
             .open(&self.db)
             .ok()?
@@ -221,15 +255,20 @@ impl Transaction {
         Some(member.forward(txn.into_inner(), self.token.clone(), lock_timeout))
     }
 
-    fn submit_at(&self, engine: &Engine, txn: &mut Txn) -> Tried<Submitted> {
+    /// Returns `None` if the engine is a follower, and the commit must be forwarded instead.
+    fn submit_at(&self, engine: &Engine, txn: &mut Txn) -> Tried<Option<Submitted>> {
+        if engine.forwarded_locks().is_some() && !txn.commits_nothing(self.token.as_deref()) {
+            return Ok(None);
+        }
+        engine.enter(txn);
         let cluster = self.db.cluster()?;
         let (now_us, snapshot) = (cluster.now_us(), txn.snapshot());
-        let mut commit = |engine: &Engine| engine.commit(txn, now_us, self.token.as_deref());
+        let commit = |engine: &Engine| engine.commit(txn, now_us, self.token.as_deref());
         let commit = match cluster {
             Backend::Local(cluster, _) => cluster.committing(engine, commit)?,
-            Backend::Member(_) => commit(engine)?,
+            Backend::Member(member) => member.committing(engine, commit)?,
         };
-        Ok(Submitted(Stage::Numbered { commit, snapshot }))
+        Ok(Some(Submitted(Stage::Numbered { commit, snapshot })))
     }
 
     /// Waits until a submitted commit is durable, and acknowledges it.
@@ -270,7 +309,7 @@ impl Transaction {
                 Stage::Numbered { .. } => {
                     (self.db.cluster()).is_ok_and(|cluster| !submitted.is_durable(cluster))
                 }
-                Stage::Forwarded(commit) => commit.has_lsn(),
+                Stage::Forwarded(_) => false,
             }
     }
 
@@ -304,12 +343,21 @@ impl Transaction {
             token: self.token.clone(),
             source,
         };
+        let member = (self.db.cluster_even_if_closed().ok()).and_then(Backend::member);
         let (commit, snapshot) = match (submitted.0, outcome) {
-            (Stage::Numbered { commit, snapshot }, Ok(())) => (commit, snapshot),
-            // It wrote nothing, so it can simply run again.
-            (Stage::Numbered { .. }, Err(error)) if self.db.is_member() => return Err(error.into()),
-            (Stage::Numbered { commit, .. }, Err(source)) => {
-                return Err(unknown(commit.lsn, Box::new(source)));
+            (Stage::Numbered { commit, snapshot }, Ok(())) => {
+                member.into_iter().for_each(Member::publish_durable);
+                (commit, snapshot)
+            }
+            (Stage::Numbered { commit, snapshot }, Err(source)) => {
+                return Err(match member {
+                    // It wrote nothing, so it can simply run again.
+                    Some(_) if commit.lsn == commit.after => source.into(),
+                    Some(member) if member.was_discarded(commit.lsn) => {
+                        EngineError::Branched { at: snapshot }.into()
+                    }
+                    _ => unknown(commit.lsn, Box::new(source)),
+                });
             }
             (Stage::Forwarded(commit), _) => match commit.take_outcome() {
                 Some(Ok(commit)) => (commit, commit.lsn),

@@ -176,7 +176,11 @@ impl Transaction {
         mut step: impl FnMut(&Engine, &mut Txn) -> Result<T, H>,
     ) -> Result<T> {
         loop {
-            match self.db.attempt(self.pinned(), |engine| step(engine, txn))? {
+            let step = |engine: &Engine| {
+                engine.enter(txn);
+                step(engine, txn)
+            };
+            match self.db.attempt(self.pinned(), step)? {
                 Ok(done) => return Ok(done),
                 Err(wait) => self.db.wait(waiter, wait, self.lock_timeout(waiter))?,
             }
@@ -207,7 +211,10 @@ impl Transaction {
         let State::Open(txn) = &mut *waiter.lock(&self.state) else {
             return Err(EngineError::TransactionClosed { operation: "scan" }.into());
         };
-        self.scan_step(interrupt, |engine| step(engine, txn.get_mut()))
+        self.scan_step(interrupt, |engine| {
+            engine.enter(txn.get_mut());
+            step(engine, txn.get_mut())
+        })
     }
 
     /// The limit of a lock wait: the caller's own, or else the transaction's.
@@ -237,6 +244,7 @@ impl Transaction {
         engine: &Engine,
         txn: &mut Txn,
     ) -> Tried<S::Output> {
+        engine.enter(txn);
         if !call.begun {
             engine.begin_statement(txn);
             call.begun = true;

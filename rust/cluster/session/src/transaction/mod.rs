@@ -219,7 +219,10 @@ impl Transaction {
         engine.begin_isolated(self.options.isolation, !self.options.read_only)
     }
 
-    fn opened(&self, txn: Txn) -> State {
+    fn opened(&self, mut txn: Txn) -> State {
+        if let Ok(Backend::Member(member)) = self.db.cluster_even_if_closed() {
+            member.adopt(&mut txn);
+        }
         self.stays.store(!txn.is_writable(), Ordering::Release);
         let _ = self.id.set(txn.id().0);
         let _ = self.first_snapshot.set(txn.snapshot());
@@ -321,7 +324,8 @@ impl Transaction {
 
     /// The instance at which its statements run.
     pub fn instance(&self, cluster: &Backend) -> Arc<Instance> {
-        self.pinned().map_or_else(|| cluster.engine(), Arc::clone)
+        self.pinned()
+            .map_or_else(|| cluster.instance().into_owned(), Arc::clone)
     }
 
     fn via(&self) -> Option<&Arc<Instance>> {

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::os::fd::{AsRawFd, OwnedFd, RawFd};
+use std::sync::{Arc, OnceLock};
 
 use aurora_os::error::{Error, Result};
 use aurora_os::sync::{Mutex, planted};
@@ -24,6 +25,13 @@ struct Inner {
 pub struct CompletionQueue {
     inner: Mutex<Inner>,
     event: OwnedFd,
+    redirect: OnceLock<Redirect>,
+}
+
+/// See [`CompletionQueue::redirect`].
+struct Redirect {
+    to: Arc<CompletionQueue>,
+    keeps_waiting: Box<dyn Fn() -> bool + Send + Sync>,
 }
 
 impl CompletionQueue {
@@ -36,6 +44,7 @@ impl CompletionQueue {
         Ok(CompletionQueue {
             inner: Mutex::new(Inner::default()),
             event,
+            redirect: OnceLock::new(),
         })
     }
 
@@ -57,6 +66,21 @@ impl CompletionQueue {
         // Reset the eventfd. Ignore EAGAIN, which means that nothing was signalled since the last drain.
         let _ = rustix::io::read(&self.event, &mut counter);
         std::mem::take(&mut inner.ready)
+    }
+
+    /// Posts the outcomes of commits to a queue that outlives this volume. A failure of the volume leaves them waiting
+    /// if `keeps_waiting` then returns true, for [`CompletionQueue::take_waiting`].
+    pub fn redirect(
+        &self,
+        to: Arc<CompletionQueue>,
+        keeps_waiting: Box<dyn Fn() -> bool + Send + Sync>,
+    ) {
+        let _ = self.redirect.set(Redirect { to, keeps_waiting });
+    }
+
+    /// Removes the commits that have no outcome yet, and returns the LSN and the id of each.
+    pub fn take_waiting(&self) -> Vec<(Lsn, u64)> {
+        std::mem::take(&mut self.inner.lock().waiting)
     }
 
     /// Whether any commit is still waiting to become durable.
@@ -99,7 +123,9 @@ impl CompletionQueue {
     /// Fails every commit above `vdl`: their outcome is unknown until the cluster is opened again.
     pub(crate) fn fail(&self, vdl: Lsn, outcomes: &CommitOutcomes, error: impl Fn() -> Error) {
         self.advance(vdl, outcomes);
-        self.complete(|_| Some(Err(error())));
+        if !self.redirect.get().is_some_and(|it| (it.keeps_waiting)()) {
+            self.complete(|_| Some(Err(error())));
+        }
     }
 
     fn complete(&self, outcome: impl Fn(Lsn) -> Option<Result<()>>) {
@@ -114,7 +140,11 @@ impl CompletionQueue {
             }
             None => true,
         });
-        if inner.ready.len() > had {
+        if let Some(redirect) = self.redirect.get() {
+            let done = inner.ready.split_off(had);
+            drop(guard);
+            redirect.to.push(done);
+        } else if inner.ready.len() > had {
             // Ignore EAGAIN: an eventfd whose counter is full is already readable.
             let _ = rustix::io::write(&self.event, &1_u64.to_ne_bytes());
         }

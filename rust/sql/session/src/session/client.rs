@@ -51,7 +51,7 @@ impl Session {
             progress.claimant = Some(self.state.advisory_locks.lock().claimant());
             progress.database.clone_from(&self.settings.path.database);
         }
-        let instance = self.database.db.cluster().or_sql()?.engine();
+        let instance = self.database.db.cluster().or_sql()?.instance();
         self.counted = Some(Connection::open(&instance));
 
         self.settings

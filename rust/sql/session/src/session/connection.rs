@@ -360,7 +360,7 @@ impl Session {
         let db = &self.database.db;
         let cluster = db.cluster().or_sql()?;
         let is_standby = is_standby(cluster) || {
-            let engine = cluster.borrow_engine();
+            let engine = cluster.engine();
             let at = engine.published();
             // The statement itself reports a failure to read, and a rollback must work in spite of one.
             if self.follows.0 != at

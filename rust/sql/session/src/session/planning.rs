@@ -273,7 +273,7 @@ impl SqlDatabase {
                 // Plans are made at the writer, and `engine` may be a replica.
                 Data::Planned(prepared) => {
                     prepared.host_version == self.host_functions.version()
-                        && prepared.is_valid_in(engine, cluster.borrow_engine().branch(), txn)?
+                        && prepared.is_valid_in(engine, cluster.instance().branch(), txn)?
                 }
                 Data::Parsed(_) => false,
             };

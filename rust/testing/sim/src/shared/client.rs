@@ -171,11 +171,6 @@ impl Client<'_> {
         // Mark the transaction as in doubt first, because its outcome stays unknown if the process is killed during the
         // commit.
         self.record(|entry| entry.committed = None);
-        // For about half of the commits, pass the write buffer to the sequencer directly, as a member in the owner's
-        // own process does.
-        if txn.changes().is_multiple_of(2) != (txn.is_spilled() && cluster.chance(500)) {
-            txn.share_writes();
-        }
         member
             .forward(txn)
             .await

@@ -9,9 +9,8 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
 
 use aurora_engine::{
-    Admission, Attempt, Commit, CommitChannel, CommitRequest, DirectRequest, Engine, EngineError,
-    FeedStart, ForwardedLocks, Forwarder, Guest, HeldLocks, LockChannel, LockRequest, LockWait,
-    Stop, Txn, Update,
+    Admission, Attempt, Commit, CommitChannel, CommitRequest, Engine, EngineError, FeedStart,
+    ForwardedLocks, Forwarder, HeldLocks, LockChannel, LockRequest, LockWait, Stop, Txn, Update,
 };
 use aurora_page::{Lsn, PageId};
 use aurora_proto::Volume;
@@ -27,16 +26,10 @@ use crate::shared::{Cluster, client};
 const CLIENTS: usize = 2;
 const LOCK_TIMEOUT_US: u64 = 40_000;
 
-/// One in this many members takes uncontended locks by direct call, like the member in the owner's process.
-const DIRECT_EVERY: u32 = 3;
-
 #[derive(Default)]
 struct Sender {
     /// The outgoing messages of this step. `None` while there is no link, which drops them.
     messages: Mutex<Option<Vec<ToOwner>>>,
-    /// The owner's lock state for this member, and the last LSN that the member has applied. Set only while the
-    /// member's clients may take locks by direct call instead of by message.
-    direct: Mutex<Option<(Arc<Guest>, Lsn)>>,
 }
 
 impl Sender {
@@ -50,13 +43,6 @@ impl Sender {
 impl LockChannel for Sender {
     fn send(&self, request: LockRequest) {
         self.put(ToOwner::Lock(request));
-    }
-
-    fn take_directly(&self, request: &DirectRequest) -> bool {
-        let direct = self.direct.lock();
-        direct
-            .as_ref()
-            .is_some_and(|(guest, applied)| guest.take_directly(request, *applied))
     }
 }
 
@@ -127,7 +113,7 @@ impl Process {
         }
         self.follow(cluster)
             .map_err(|error| format!("a member cannot follow: {error}"))?;
-        self.run_clients(cluster);
+        self.run_clients();
         let Some((member, link)) = self.member.as_ref().zip(self.link.as_ref()) else {
             return Ok(());
         };
@@ -149,16 +135,13 @@ impl Process {
         Ok(())
     }
 
-    fn run_clients(&mut self, cluster: &Cluster) {
-        let Some(member) = &self.member else { return };
-        let is_direct = self.number.is_multiple_of(DIRECT_EVERY) && member.is_up();
-        let link = self.link.as_ref().filter(|_| is_direct);
-        let guest = link.and_then(|link| cluster.owner.borrow().as_ref()?.guest_of(link));
-        *member.sender.direct.lock() = guest.map(|guest| (guest, member.engine.published()));
+    fn run_clients(&mut self) {
+        if self.member.is_none() {
+            return;
+        }
         let mut context = Context::from_waker(Waker::noop());
         self.clients
             .retain_mut(|client| client.as_mut().poll(&mut context).is_pending());
-        *member.sender.direct.lock() = None;
     }
 
     fn follow(&mut self, cluster: &Rc<Cluster>) -> Result<(), EngineError> {

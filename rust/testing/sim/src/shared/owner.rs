@@ -154,16 +154,6 @@ impl Owner {
         self.peers.iter().any(|peer| peer.guest.has_locks())
     }
 
-    /// Returns the owner's lock state for the member on `link`. Returns `None` if that member has not been admitted, or
-    /// while the owner is waiting for members to reacquire the locks that they held under the previous owner.
-    pub fn guest_of(&self, link: &Rc<Link>) -> Option<Arc<Guest>> {
-        let peer = self
-            .peers
-            .iter()
-            .find(|peer| Rc::ptr_eq(&peer.link, link))?;
-        self.claims.is_over().then(|| peer.guest.clone())
-    }
-
     pub fn run<T>(
         &self,
         step: impl FnMut(&Engine<ModelVolume>) -> Attempt<T>,

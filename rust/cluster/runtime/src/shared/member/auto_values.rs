@@ -6,23 +6,25 @@ use aurora_os::util::clock::wall_us;
 use aurora_page::ObjectId;
 
 use crate::cluster::sequences::sequence_call_deadline;
-use crate::shared::member::Member;
+use crate::shared::member::{Core, Member};
 use crate::shared::message::Call;
 
-impl Member {
+impl Core {
     pub(super) fn call_for_auto_values(
         &self,
         call: &AutoValueCall,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<()> {
         self.check_writable()?;
-        let drawn: Option<Drawn> = self.core.ask(&Call::AutoValues(call.request), interrupt)?;
+        let drawn: Option<Drawn> = self.ask(&Call::AutoValues(call.request), interrupt)?;
         if let Some(drawn) = drawn {
             call.answer(drawn);
         }
         Ok(())
     }
+}
 
+impl Member {
     /// See [`crate::Cluster::end_numbering`].
     ///
     /// # Errors
@@ -45,6 +47,9 @@ impl Member {
         interrupt: &dyn Fn() -> bool,
     ) -> Result<(i64, bool)> {
         let (core, call) = (&self.core, Call::PeekAutoValue(table));
+        if !self.forwards() {
+            return self.run(interrupt, |engine| engine.peek_counter(table));
+        }
         if let Some(next) = core.instance.peek_range(table) {
             return Ok((next, true));
         }

@@ -19,8 +19,8 @@ use serde::de::DeserializeOwned;
 use crate::failover::Failover;
 use crate::shared::member::{Core, Member};
 use crate::shared::message::{Bytes, Call, Opening, Reply};
-use crate::shared::owner::call::{PAGES_MAX, read_pages};
-use crate::shared::owner::own_call::OwnCall;
+use crate::shared::owner::call::PAGES_MAX;
+use crate::shared::owner::own_member::OwnCall;
 use crate::shared::socket::{Inbox, Socket, decode, frame_of};
 
 /// The maximum number of idle connections kept for later calls.
@@ -71,13 +71,6 @@ impl Prefetch for Hints {
             }
         }
     }
-}
-
-/// Pages fetched for the member's buffer pool.
-enum Fetched {
-    /// Pages that share their memory with the buffer pool of the owner's engine, in this process.
-    Shared(Vec<Arc<Page>>),
-    Copied(Vec<Page>),
 }
 
 /// A call that the owner has accepted, and to which the caller may send more. Dropping it cancels the call.
@@ -261,47 +254,14 @@ impl Core {
         // Read the timeline's id (`branch`) first: if the timeline changes during the fetch, the pages are discarded
         // and fetched again.
         let branch = self.instance.branch();
-        let found = match self.read_own(&pages, at, interrupt)? {
-            Some(found) => found,
-            None => self.read_remote(&pages, at, interrupt)?,
-        };
-        let ahead = match &found {
-            Fetched::Shared(found) => found.len().saturating_sub(1),
-            Fetched::Copied(found) => found.len().saturating_sub(1),
-        };
-        self.hints
-            .fetched
-            .fetch_add(ahead as u64, Ordering::Relaxed);
+        let found = self.read_remote(&pages, at, interrupt)?;
+        let ahead = found.len().saturating_sub(1) as u64;
+        self.hints.fetched.fetch_add(ahead, Ordering::Relaxed);
         // Insert the requested page last, so that the prefetched pages cannot evict it.
-        match found {
-            Fetched::Shared(mut found) => {
-                found.reverse();
-                self.instance.warm_with(branch, found, at);
-            }
-            Fetched::Copied(found) => {
-                for (id, page) in pages.into_iter().zip(found).rev() {
-                    self.instance.install_of(branch, id, page, at)?;
-                }
-            }
+        for (id, page) in pages.into_iter().zip(found).rev() {
+            self.instance.install_of(branch, id, page, at)?;
         }
         Ok(())
-    }
-
-    /// Reads pages through the buffer pool of the owner's engine, if this process is the owner. A failure returns
-    /// `None`, so that the caller falls back on a call over the socket, which survives a hand-over.
-    fn read_own(
-        &self,
-        pages: &[PageId],
-        at: Lsn,
-        interrupt: &dyn Fn() -> bool,
-    ) -> Result<Option<Fetched>> {
-        let Some(cluster) = self.own_cluster() else {
-            return Ok(None);
-        };
-        match read_pages(&cluster, (pages, at), interrupt) {
-            Err(Error::Interrupted) => Err(Error::Interrupted),
-            read => Ok(read.ok().map(Fetched::Shared)),
-        }
     }
 
     fn read_remote(
@@ -309,10 +269,10 @@ impl Core {
         pages: &[PageId],
         at: Lsn,
         interrupt: &dyn Fn() -> bool,
-    ) -> Result<Fetched> {
+    ) -> Result<Vec<Page>> {
         let found = self.read_directly(pages, at, interrupt)?;
         if !found.is_empty() {
-            return Ok(Fetched::Copied(found));
+            return Ok(found);
         }
         let call = Call::Pages {
             pages: pages.to_vec(),
@@ -321,7 +281,7 @@ impl Core {
         let open = |(id, bytes): (&PageId, Bytes)| Page::from_disk(bytes.0.into(), *id);
         let sent: Vec<Bytes> = self.ask(&call, interrupt)?;
         let opened: Result<_, _> = pages.iter().zip(sent).map(open).collect();
-        opened.map(Fetched::Copied).map_err(Error::corrupt)
+        opened.map_err(Error::corrupt)
     }
 
     /// Makes a call that is safe to retry, and returns its result.
@@ -407,7 +367,7 @@ impl Core {
         !is_current
             || sender
                 .as_ref()
-                .is_none_or(|route| route.outbox.socket.is_refusing())
+                .is_none_or(|outbox| outbox.socket.is_refusing())
     }
 
     pub(super) fn recycle_channel(&self, channel: Channel) {

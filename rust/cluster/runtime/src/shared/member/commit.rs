@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use aurora_engine::{Commit, CommitChannel, CommitReply, CommitRequest, Engine, Txn};
+use aurora_engine::{
+    Commit, CommitChannel, CommitReply, CommitRequest, Engine, EngineError, Txn, WriteSet,
+};
 use aurora_instance::instance::lock_wait::Waiter;
 use aurora_instance::instance::volume::InstanceVolume;
 use aurora_os::error::{Error, Result};
@@ -15,24 +17,13 @@ use parking_lot::Mutex;
 
 use crate::shared::member::call::CANCEL_MAX;
 use crate::shared::member::join::RETRY;
-use crate::shared::member::sender::Route;
 use crate::shared::member::{Core, Member};
 use crate::shared::message::ToOwner;
-use crate::shared::owner::replies::Batch;
 use crate::shared::socket::POLL;
-
-/// With more than this many commits in flight, a new commit does not run on the thread that submits it. That thread is
-/// then probably a busy event loop, which is faster if the owner's threads run the commit on another core.
-const IMMEDIATE_IN_FLIGHT_MAX: usize = 64;
 
 /// A commit that was forwarded to the owner, whose outcome may still be pending.
 pub struct ForwardedCommit {
     progress: Arc<Mutex<Progress>>,
-    /// If this process is the owner: the rest of the commit's work, which the thread that waits for the commit will do.
-    held: Mutex<Option<Box<HeldCommit>>>,
-    /// The rows of a large commit. Freeing them takes long, so the waiting thread does it, outside of the forwarder's
-    /// lock.
-    rows: Mutex<Option<Box<dyn Send>>>,
     is_spilled: bool,
 }
 
@@ -45,57 +36,8 @@ pub(super) struct Progress {
     /// How long the commit may wait for the commit gate. `at_gate_since` is when that wait began.
     lock_timeout: Option<Duration>,
     at_gate_since: Option<Instant>,
-}
-
-/// A commit that the waiting thread will complete itself. If it is dropped instead, the owner's threads complete it.
-struct HeldCommit {
-    route: Arc<Route>,
-    /// The request, until the owner's engine has run the commit.
-    request: Option<CommitRequest>,
-    /// The reply to a commit that has run. It is withheld until the commit is durable.
-    reply: Option<Batch>,
-}
-
-impl HeldCommit {
-    /// Runs the commit at once if it can. A Python thread then releases its row locks before it releases the GIL, so the
-    /// next thread finds them free.
-    fn start(
-        route: Arc<Route>,
-        mut request: Option<CommitRequest>,
-        in_flight: usize,
-    ) -> Box<HeldCommit> {
-        let link = (route.own.as_ref()).filter(|_| in_flight <= IMMEDIATE_IN_FLIGHT_MAX);
-        let reply = link.and_then(|link| link.try_commit(&mut request));
-        Box::new(HeldCommit {
-            route,
-            request,
-            reply,
-        })
-    }
-
-    /// Completes the commit on the calling thread, bypassing the owner's and the member's threads. This saves four
-    /// context switches.
-    fn serve(mut self, interrupt: &dyn Fn() -> bool) -> Result<()> {
-        let Some(link) = &self.route.own else {
-            return Ok(());
-        };
-        let reply = match self.request.take() {
-            Some(request) => link.commit(request),
-            None => self.reply.take(),
-        };
-        reply.map_or(Ok(()), |reply| link.answer(reply, interrupt))
-    }
-}
-
-impl Drop for HeldCommit {
-    fn drop(&mut self) {
-        if let Some(request) = self.request.take() {
-            self.route.send(&ToOwner::Commit(request));
-        }
-        if let Some((link, reply)) = self.route.own.as_ref().zip(self.reply.take()) {
-            link.answer_later(reply);
-        }
-    }
+    /// The rows of a large commit. Freeing them takes long, so its caller does it, and not the member's thread.
+    rows: Option<Box<dyn Send>>,
 }
 
 impl std::fmt::Debug for ForwardedCommit {
@@ -115,19 +57,6 @@ impl ForwardedCommit {
         matches!(self.progress.lock().outcome, Some(Err(Error::Interrupted)))
     }
 
-    /// Whether the commit is known to have run, so that [`Member::wait_forwarded`] only waits for durability. A commit
-    /// that went through the socket may still wait for pages or locks.
-    pub fn has_lsn(&self) -> bool {
-        (self.held.lock().as_ref()).is_some_and(|held| held.reply.is_some())
-    }
-
-    /// Leaves the commit to the owner's threads, for a caller that will not block.
-    pub fn send(&self) {
-        *self.rows.lock() = None;
-        let held = self.held.lock().take();
-        drop(held);
-    }
-
     /// Registers the waiter, or returns true if the outcome is known.
     fn wake_later(&self, waiter: Waiter) -> bool {
         let mut progress = self.progress.lock();
@@ -137,15 +66,11 @@ impl ForwardedCommit {
 }
 
 impl Member {
-    /// Sends a transaction that has changes or an idempotency token to the owner. It does not wait for the outcome, but
-    /// may wait briefly for another thread that is applying the feed. `lock_timeout` limits the commit's wait for the
-    /// commit gate.
-    ///
-    /// If this process is the owner, the caller must then call [`Member::wait_forwarded`] or [`ForwardedCommit::send`],
-    /// or drop the result, for the commit to complete.
+    /// Sends a transaction that has changes or an idempotency token to the owner. It does not wait for the outcome.
+    /// `lock_timeout` limits the commit's wait for the commit gate.
     pub fn forward(
         &self,
-        mut txn: Txn,
+        txn: Txn,
         token: Option<String>,
         lock_timeout: Option<Duration>,
     ) -> ForwardedCommit {
@@ -155,29 +80,16 @@ impl Member {
         };
         self.note_write();
         let (core, progress) = (&*self.core, Arc::new(Mutex::new(progress)));
-        let (mut commits, mut held) = (core.commits.lock(), None);
+        let mut commits = core.commits.lock();
         let checked = self.check_writable();
         let checked = checked.and_then(|()| core.check_owner(&core.link.lock()));
         let is_spilled = txn.is_spilled();
-        let is_large = is_spilled || core.instance.is_large(&txn) && !txn.has_drafts();
-        let rows = Mutex::new(is_large.then(|| txn.keep_writes()));
-        match (checked, core.sender.direct_route(is_large)) {
-            (Ok(()), Some(route)) => {
-                txn.share_writes();
-                let request = commits.prepare(core, txn, token, progress.clone());
-                held = Some((route, request));
-            }
-            (Ok(()), None) => commits.forward(core, txn, token, progress.clone()),
-            (Err(error), _) => core.finish(progress.clone(), Err(error)),
+        match checked {
+            Ok(()) => commits.forward(core, txn, token, progress.clone()),
+            Err(error) => core.finish(progress.clone(), Err(error)),
         }
-        let in_flight = commits.in_flight();
-        drop(commits);
-        let held =
-            Mutex::new(held.map(|(route, request)| HeldCommit::start(route, request, in_flight)));
         ForwardedCommit {
             progress,
-            held,
-            rows,
             is_spilled,
         }
     }
@@ -191,9 +103,6 @@ impl Member {
         commit: &ForwardedCommit,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<()> {
-        let _rows = commit.rows.lock().take();
-        let held = commit.held.lock().take();
-        held.map_or(Ok(()), |held| held.serve(interrupt))?;
         let parker = Parker::current();
         while !commit.wake_later(Waiter::Thread(parker.clone())) {
             if !parker.park(POLL) && interrupt() {
@@ -237,7 +146,6 @@ impl Member {
 
     /// Arranges for `id` to be posted to [`Member::completions`] when the commit's outcome is known.
     pub fn notify_forwarded(&self, commit: &ForwardedCommit, id: u64) {
-        commit.send();
         if commit.wake_later(Waiter::Event(id)) {
             let cause = self.core.cause_of_failure(&commit.progress.lock());
             self.core.post_outcome(cause, id);
@@ -252,6 +160,14 @@ impl CommitChannel for Core {
 
     fn engine(&self) -> &Engine<InstanceVolume> {
         &self.instance
+    }
+
+    fn write_set(&self, txn: &Txn) -> Result<WriteSet, EngineError> {
+        Core::engine(self).write_set(txn)
+    }
+
+    fn discard(&self, caller: &Self::Caller, rows: Box<dyn Send>) {
+        caller.lock().rows = Some(rows);
     }
 
     fn send(&self, request: CommitRequest) {
@@ -277,7 +193,7 @@ impl Core {
     fn cause_of_failure(&self, progress: &Progress) -> Lsn {
         match &progress.outcome {
             Some(Err(Error::Engine(error))) => {
-                error.depends_on_lsn().min(self.instance.published())
+                error.depends_on_lsn().min(Core::engine(self).published())
             }
             _ => Lsn::NONE,
         }
@@ -315,7 +231,12 @@ impl Core {
         if !self.waits_at_gate.load(Ordering::Acquire) {
             return;
         }
-        let (commits, now) = (self.commits.lock(), Instant::now());
+        let (mut commits, now) = (self.commits.lock(), Instant::now());
+        if self.sequencer.read().is_some() {
+            // No reply about a lock comes from a sequencer in this process.
+            commits.continue_at_gate(self);
+            (self.waits_at_gate).store(commits.waits_at_gate(), Ordering::Release);
+        }
         for (caller, wait) in commits.gate_waits() {
             let mut progress = caller.lock();
             let waited = now - *progress.at_gate_since.get_or_insert(now);
@@ -350,49 +271,5 @@ impl Core {
         while !self.commits.lock().is_idle() && Instant::now() < deadline {
             std::thread::sleep(RETRY);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use aurora_engine::Mode;
-    use aurora_volume::options::{OpenOptions, SharedOptions};
-
-    use super::*;
-
-    #[test]
-    fn a_commit_runs_at_once_unless_many_are_in_flight() {
-        let dir = std::env::temp_dir().join(format!("aurora-in-flight-{}", std::process::id()));
-        let options = OpenOptions {
-            shared: Some(SharedOptions::default()),
-            segment_bytes: Some(4 << 20),
-            ..OpenOptions::at(&dir)
-        };
-        let timeout = Duration::from_secs(60);
-        let member = Member::open(options, |_, _| Ok(Vec::new()), timeout, &|| false).unwrap();
-        let forward = |token: usize| {
-            let txn = member.run(&|| false, |engine| engine.begin(Mode::ReadWrite));
-            member.forward(txn.unwrap(), Some(token.to_string()), None)
-        };
-        let finish = |commit: ForwardedCommit| {
-            member.wait_forwarded(&commit, &|| false).unwrap();
-            commit.take_outcome().unwrap().unwrap();
-        };
-        let has_run = |commit: &ForwardedCommit| {
-            commit
-                .held
-                .lock()
-                .as_ref()
-                .is_some_and(|it| it.reply.is_some())
-        };
-        // The first commit brings the pages into the cache. The others stay in flight until they are waited for.
-        finish(forward(0));
-        let commits = Vec::from_iter((1..=IMMEDIATE_IN_FLIGHT_MAX + 8).map(forward));
-        let (early, late) = commits.split_at(IMMEDIATE_IN_FLIGHT_MAX);
-        assert!(early.iter().any(has_run));
-        assert!(!late.iter().any(has_run));
-        commits.into_iter().for_each(finish);
-        drop(member);
-        std::fs::remove_dir_all(dir).unwrap();
     }
 }

@@ -39,6 +39,10 @@ impl HandOvers {
         last_write.map(|it| it.elapsed())
     }
 
+    pub fn is_running(&self) -> bool {
+        (self.running.lock().as_ref()).is_some_and(|it| !it.is_finished())
+    }
+
     /// Waits for a hand-over that is under way. If the process exited now, the others would see their owner crash.
     pub fn finish(&self, interrupt: Interrupt<'_>) -> Result<()> {
         let running = self.running.lock().take();
@@ -63,11 +67,14 @@ impl Member {
 }
 
 impl Core {
-    /// Hands over if this process is the owner, and another one should be.
-    pub(super) fn yield_if_outranked(&self) {
+    /// The periodic work of the owner's own member: it hands over if another process should be the owner.
+    pub(super) fn review_ownership(&self) {
         let Some(owner) = self.owner.lock().clone() else {
             return;
         };
+        if self.commits.lock().is_idle() {
+            owner.pause_unused_feed();
+        }
         let last_offer = *self.hand_overs.last_offer.lock();
         let recent = last_offer.filter(|(_, made)| made.elapsed() < OFFER_PAUSE);
         if let Some(successor) = owner.begin_yielding(recent.map(|(session, _)| session)) {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_backup::BackupAccess;
-use aurora_engine::EngineError;
+use aurora_engine::{Engine, EngineError};
 use aurora_os::error::{AtPath, Error, Result};
 use aurora_os::io::dir_lock::{already_open, is_free, kill_owner};
 use aurora_os::io::members_file::{has_members, lease_of_members};
@@ -18,8 +18,8 @@ use aurora_volume::options::{MemberRole, OpenOptions, SharedOptions};
 use crate::backup::home_of;
 use crate::shared::member::locator::Locator;
 use crate::shared::message::{Hello, Opening, RejoinState, Succession, Welcome};
-use crate::shared::owner::Owner;
 use crate::shared::owner::call::Service;
+use crate::shared::owner::{CreateSequencer, NewSequencer, Owner};
 use crate::shared::settings::Settings;
 use crate::shared::socket::{Inbox, POLL, Socket, frame_of};
 
@@ -156,9 +156,10 @@ impl OwnerFinder {
         }
     }
 
-    /// Opens the first link. Also returns the owner, if this process has become it.
+    /// Opens the first link. Also returns the owner, if this process has become it. Its sequencer then begins on `branch`.
     pub fn join_first(
         &self,
+        branch: u64,
         settings: Option<Settings>,
         timeout: Duration,
         interrupt: &dyn Fn() -> bool,
@@ -196,8 +197,11 @@ impl OwnerFinder {
                         false => is_free || !std::mem::replace(&mut has_tried, true),
                     };
                     if self.can_own() && owner.is_none() && is_due {
-                        owner =
-                            self.try_own(self.options.clone(), Succession::default(), interrupt)?;
+                        let create = &mut |new: NewSequencer<'_>| {
+                            Ok(Engine::sequencer(new.volume, new.config, branch)?)
+                        };
+                        let options = self.options.clone();
+                        owner = self.try_own(options, Succession::default(), create, interrupt)?;
                         if owner.is_some() {
                             continue;
                         }
@@ -224,13 +228,20 @@ impl OwnerFinder {
         &self,
         mut options: OpenOptions,
         succession: Succession,
+        create: CreateSequencer<'_>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Option<Owner>> {
         if let Some((remote, locator)) = options.remote.as_mut().zip(self.locator.as_ref()) {
             remote.replaces = locator.dead();
             locator.free_own_port();
         }
-        match Owner::shared(options, self.service, self.session, succession, interrupt) {
+        match Owner::shared(
+            options,
+            self.service,
+            self.session,
+            (succession, create),
+            interrupt,
+        ) {
             Ok(owner) => {
                 let remote = owner.cluster().parts().storage.remote.as_deref();
                 self.locator

@@ -9,16 +9,14 @@ use std::time::{Duration, Instant};
 
 use aurora_backup::BackupAccess;
 use aurora_engine::{HeldLocks, Update};
-use aurora_instance::instance::Instance;
 use aurora_instance::instance::promotions;
 use aurora_net::Backoff;
-use aurora_os::error::{AtPath, Result};
+use aurora_os::error::{AtPath, Error, Result};
 use aurora_os::io::dir_lock::{is_free, kill_owner, last_owner};
 use aurora_os::io::members_file::{MembersFile, has_members};
 use aurora_os::util::clock::wall_us;
 use aurora_os::util::deadline::Deadline;
 use aurora_page::Lsn;
-use aurora_proto::Volume;
 use aurora_redo::History;
 use aurora_volume::telemetry::events::PLANNED;
 
@@ -26,12 +24,11 @@ use crate::cluster::status::CacheStatus;
 use crate::shared::member::Core;
 use crate::shared::member::hand_over::close_in_background;
 use crate::shared::member::join::{Joined, NotJoined, RETRY, unresponsive_message};
-use crate::shared::member::sender::Route;
 use crate::shared::message::{RejoinState, Report, Succession, ToMember, ToOwner};
 use crate::shared::owner::{Owner, Successor};
 use crate::shared::presence::Presence;
 use crate::shared::ranking::Cause;
-use crate::shared::socket::{POLL, malformed};
+use crate::shared::socket::{Outbox, POLL, malformed};
 
 const REPORT_EVERY: Duration = Duration::from_millis(100);
 /// Before it takes over, a member waits for `rank * delay`, where `rank` is its place in the failover order. The delay
@@ -64,11 +61,10 @@ impl Core {
     pub(super) fn run(self: &Arc<Self>, mut joined: Joined) {
         loop {
             let followed = catch_unwind(AssertUnwindSafe(|| self.follow(&mut joined)));
-            let has_applied_all = self.end_own_feed();
             self.link_down();
             // After a panic or a malformed message, an update may be half applied, so the feed must not be resumed.
-            let can_resume = has_applied_all
-                && matches!(followed, Ok(Err(error)) if error.kind() != io::ErrorKind::InvalidData);
+            let can_resume =
+                matches!(followed, Ok(Err(error)) if error.kind() != io::ErrorKind::InvalidData);
             match self.find_owner(self.rank.load(Ordering::Acquire), can_resume) {
                 Some(next) => joined = next,
                 None => return,
@@ -87,14 +83,11 @@ impl Core {
         let backup_access = backup_url.and_then(|url| self.owner_finder.backup_access(url));
         loop {
             while let Some(message) = joined.inbox.next()? {
-                match message {
-                    ToMember::CheckLocalQueue => self.follow_own_feed(),
-                    message => self.apply(message)?,
-                }
+                self.apply(message)?;
             }
             if reported.is_none_or(|reported| reported.elapsed() >= REPORT_EVERY) {
                 self.report(is_replica, backup_access.as_ref());
-                self.yield_if_outranked();
+                self.review_ownership();
                 reported = Some(Instant::now());
             }
             self.watch_gate();
@@ -210,13 +203,14 @@ impl Core {
         link.fault = Some(fault);
         let error = link.unavailable();
         drop(link);
-        if let Some(error) = error {
+        // On the sequencer, locks do not depend on the link, and a commit that is on it still needs its own.
+        if let Some(error) = error.filter(|_| self.sequencer.read().is_none()) {
             self.instance.fail_lock_waits(&error);
             self.fail_waits(&|| error.clone().into());
         }
     }
 
-    pub(super) fn apply(self: &Arc<Self>, message: ToMember) -> io::Result<()> {
+    fn apply(self: &Arc<Self>, message: ToMember) -> io::Result<()> {
         match message {
             ToMember::Feed(Update::Mtr(update)) => {
                 let (lsn, time_us) = (update.numbered.last, update.time_us());
@@ -257,7 +251,6 @@ impl Core {
             ToMember::Committed { slot, outcome } => self.note_outcome(slot, outcome),
             ToMember::SendRows { slot } => self.commits.lock().send_rows(self, slot),
             ToMember::Rank(rank) => self.rank.store(rank, Ordering::Release),
-            ToMember::CheckLocalQueue => return Err(malformed("a notice among diverted messages")),
             ToMember::RunFragment { ticket, request } => self
                 .begin_fragment(ticket, request)
                 .map_err(io::Error::other)?,
@@ -272,7 +265,7 @@ impl Core {
     }
 
     /// Switches the member's view of the volume to the timeline `history`, on which the feed continues after `at`.
-    fn switch(&self, history: &History, at: Lsn, durable: Lsn) {
+    pub(super) fn switch(&self, history: &History, at: Lsn, durable: Lsn) {
         self.direct.iter().for_each(|it| it.restart(at));
         let mut link = self.link.lock();
         let open = history
@@ -286,11 +279,11 @@ impl Core {
     }
 
     fn report(&self, is_replica: bool, backup_access: Option<&BackupAccess>) {
-        let instance = &self.instance;
+        let (instance, engine) = (&self.instance, self.engine());
         self.sender.send(&ToOwner::Report(Report {
-            points: instance.oldest_points(),
-            readable: instance.readable(),
-            cache: CacheStatus::of(instance, self.hints.fetched()),
+            points: engine.oldest_points(),
+            readable: engine.readable(),
+            cache: CacheStatus::of(&engine, self.hints.fetched()),
             lag_p50_p99_us: if is_replica {
                 (instance.lag_us(50), instance.lag_us(99))
             } else {
@@ -307,7 +300,7 @@ impl Core {
 
     /// Joins the next owner, or takes over once the delay for `rank` has passed. Returns the new link, or `None` once
     /// the member is closed.
-    fn find_owner(self: &Arc<Self>, rank: u32, can_resume: bool) -> Option<Joined> {
+    fn find_owner(self: &Arc<Self>, rank: u32, mut can_resume: bool) -> Option<Joined> {
         let (begun, owner_finder) = (Instant::now(), &self.owner_finder);
         let settings = self.link.lock().settings.clone();
         let is_closed = || self.check_open().is_err();
@@ -316,9 +309,6 @@ impl Core {
             Deadline::HeadStart.or(rank_delay.clamp(RANK_DELAY.0, RANK_DELAY.1)) * rank;
         // The rank delay starts when the directory lock is released, because a large process takes long to exit.
         let mut free_since = None;
-        // If this process becomes the owner: its new engine and that engine's timeline id. The member's cached pages
-        // are used to warm the engine's buffer pool [19].
-        let mut cold_sequencer: Option<(Arc<Instance>, u64)> = None;
         let mut is_turn = || {
             let is_free =
                 free_since.is_some() && owner_finder.locator.is_none() || owner_finder.is_free();
@@ -327,6 +317,10 @@ impl Core {
         };
         while !is_closed() {
             self.note_activity();
+            can_resume = self.leave_sequencer().unwrap_or(can_resume);
+            if is_closed() {
+                break;
+            }
             let held = self.instance.forwarded_locks()?.held();
             let returning = RejoinState {
                 origin: self.volume.origin(),
@@ -343,17 +337,7 @@ impl Core {
             self.close_if_replaced();
             let fault = match joined {
                 Ok(joined) => match self.link_up(&joined, Some((applied, &held))) {
-                    Ok(()) => {
-                        let is_owner = self.owner.lock().is_some();
-                        if let Some((sequencer, branch)) = cold_sequencer.filter(|_| is_owner) {
-                            let (pages, at) = (
-                                self.instance.cached_heads(),
-                                joined.welcome.admission.start.at,
-                            );
-                            sequencer.warm_with(branch, pages, at);
-                        }
-                        return Some(joined);
-                    }
+                    Ok(()) => return Some(joined),
                     Err(error) => Some(format!("cannot be joined: {error}")),
                 },
                 Err(NotJoined::Refused(error)) => Some(format!(
@@ -371,11 +355,10 @@ impl Core {
                     Some("has gone, and no other process has the cluster open for writing".into())
                 }
                 Err(NotJoined::NoOwner)
-                    if owner_finder.can_own() && self.owner.lock().is_none() && is_turn() =>
+                    if owner_finder.can_own() && self.sequencer().is_none() && is_turn() =>
                 {
                     let options = settings.inherited(&owner_finder.options);
-                    let succession = self.link.lock().succession.clone();
-                    match owner_finder.try_own(options, succession, &|| false) {
+                    match self.take_over(options, applied, &mut can_resume) {
                         Ok(Some(owner)) => {
                             let detail = self.describe_takeover(&owner);
                             promotions::announce(&self.instance, &detail);
@@ -388,8 +371,6 @@ impl Core {
                             );
                             // An owner that dies before its first round of maintenance would leave no trace.
                             events.write();
-                            let sequencer = owner.cluster().engine();
-                            cold_sequencer = Some((sequencer.clone(), sequencer.branch()));
                             *self.owner.lock() = Some(Arc::new(owner));
                             continue;
                         }
@@ -454,58 +435,46 @@ impl Core {
         let start = &welcome.admission.start;
         // A reader does not register in the members file: it would block an exclusive open, yet never take over.
         let is_member = welcome.is_shared && self.owner_finder.can_own();
-        let members = match &self.owner_finder.locator {
-            Some(_) => self
-                .owner
-                .lock()
-                .as_ref()
-                .and_then(|owner| owner.presence()),
-            None if is_member => {
-                let file = MembersFile::open(dir, false).at_path(dir)?;
-                Some(Arc::new(Presence::File(file)))
-            }
-            None => None,
+        let is_own = self.sequencer().is_some();
+        if is_own != welcome.is_own {
+            let fault = "this process has been replaced as the owner";
+            return Err(Error::io(dir, io::Error::other(fault)));
+        }
+        let members = match is_member && self.owner_finder.locator.is_none() {
+            true => Some(MembersFile::open(dir, false).at_path(dir)?),
+            false => None,
         };
         self.position.store(0, Ordering::Release);
-        self.set_presence(members);
+        self.set_presence(members.map(|file| Arc::new(Presence::File(file))));
         let mut commits = self.commits.lock();
         let switch = || self.switch(&start.history, start.at, start.durable);
         let (old, applied) = (
             self.link.lock().history.clone(),
             reported_state.map(|it| it.0),
         );
-        if (self.instance).join_feed(&welcome.admission, (&old, applied), switch) {
-            self.instance.rejoined();
-        }
-        match self.owner_finder.is_replica() && self.owner.lock().is_none() {
-            true => self.instance.set_writer(&welcome.owner),
-            false => self.instance.accept_writes(),
-        }
-        if let Some(owner) = &*self.owner.lock() {
-            self.instance.share_pages_with(&owner.cluster().engine());
-        }
-        let own_link = self
-            .owner
-            .lock()
-            .as_ref()
-            .and_then(|it| it.own_link(self.own_feed_follower()));
-        let cache_bytes = self
-            .owner_finder
-            .options
-            .member_cache_bytes(own_link.is_some());
-        self.instance.resize_cache(cache_bytes);
-        let route = Arc::new(Route::new(joined.socket.clone(), own_link, &self.instance));
-        *self.sender.0.write() = Some(route.clone());
-        // This comes first, because a lock request that is sent again must wait for this member's readers too.
-        if is_member {
-            self.instance.restart_readers(self.instance.is_writer());
-        }
-        if let Some((locks, (_, held))) = self.instance.forwarded_locks().zip(reported_state) {
-            locks.resend(held);
+        let send_on_link = || *self.sender.0.write() = Some(Outbox::new(joined.socket.clone()));
+        if is_own {
+            switch();
+            send_on_link();
+        } else {
+            if (self.instance).join_feed(&welcome.admission, (&old, applied), switch) {
+                self.instance.rejoined();
+            }
+            match self.owner_finder.is_replica() {
+                true => self.instance.set_writer(&welcome.owner),
+                false => self.instance.accept_writes(),
+            }
+            send_on_link();
+            // This comes first, because a lock request that is sent again must wait for this member's readers too.
+            if is_member {
+                self.instance.restart_readers(self.instance.is_writer());
+            }
+            if let Some((locks, (_, held))) = self.instance.forwarded_locks().zip(reported_state) {
+                locks.resend(held);
+            }
         }
         commits.link_up(self, start.branch);
         drop(commits);
-        self.begin_own_feed(&route);
         let mut link = self.link.lock();
         (link.generation, link.is_up, link.fault) = (link.generation + 1, true, None);
         (link.owner_name, link.owner_process) = (welcome.owner.clone(), joined.process.clone());
@@ -528,15 +497,9 @@ impl Core {
 
     pub(super) fn link_down(&self) {
         self.commits.lock().link_down();
-        self.instance.stop_sharing_pages();
-        let route = self.sender.0.write().take();
-        if let Some(route) = route {
-            route.outbox.close();
-        }
-        if self.owner_finder.locator.is_some() {
-            // Drop the counter with which the owner publishes the feed's progress. It is in this process's memory, so
-            // the next owner would not advance it.
-            self.set_presence(None);
+        let outbox = self.sender.0.write().take();
+        if let Some(outbox) = outbox {
+            outbox.close();
         }
         self.link.lock().is_up = false;
         self.channels.lock().clear();
@@ -545,6 +508,7 @@ impl Core {
     }
 
     pub(super) fn vdl(&self) -> Lsn {
-        self.instance.volume().vdl()
+        (self.sequencer.read().as_ref())
+            .map_or_else(|| self.volume.durable(), |own| own.cluster.vdl())
     }
 }

@@ -1,5 +1,6 @@
 //! A member: a process's own engine, which applies the change stream (the *feed*) from the cluster's owner and forwards
-//! writes to the owner. Its long-lived connection to the owner is the *link*.
+//! writes to the owner. In the owner's process, it uses the owner's engine instead. Its long-lived connection to the
+//! owner is the *link*.
 //!
 //! | module | job |
 //! |---|---|
@@ -7,8 +8,8 @@
 //! | `join` | finds or becomes the owner, and opens a link |
 //! | `link` | the member's thread: applies the feed, and replaces an owner that is gone |
 //! | `hand_over` | gives up ownership when another process should have it |
-//! | `sender` | sends on the link, or serves a request at once in the owner's process |
-//! | `own_feed` | in the owner's process, lets any thread apply the feed |
+//! | `owning` | runs the member on the sequencer while its process is the owner |
+//! | `sender` | sends on the link |
 //! | `wait` | waits for the feed, for durability and for locks |
 //! | `commit` | forwards commits, and wakes their callers |
 //! | `call` | calls to the owner, page fetches among them |
@@ -28,9 +29,9 @@ mod join;
 mod link;
 mod locator;
 mod ordered;
-mod own_feed;
 mod owner_rows;
 mod owner_scan;
+mod owning;
 mod sender;
 mod shares;
 mod storage;
@@ -55,7 +56,6 @@ use aurora_os::sync::Condvar;
 use aurora_os::util::helpers::spawn_named;
 use aurora_os::util::interrupt::check_interrupt;
 use aurora_page::Lsn;
-use aurora_proto::Volume;
 use aurora_redo::History;
 use aurora_volume::options::{MemberRole, OpenOptions, RemoteOptions, SharedOptions};
 use aurora_volume::volume::completions::CompletionQueue;
@@ -65,12 +65,12 @@ use crate::cluster::Cluster;
 use crate::shared::member::call::{Channel, Hints};
 use crate::shared::member::hand_over::HandOvers;
 use crate::shared::member::join::{Joined, OwnerFinder};
-use crate::shared::member::own_feed::OwnFeed;
 use crate::shared::member::sender::Sender;
 use crate::shared::member::storage::DirectReads;
 use crate::shared::message::Succession;
 use crate::shared::owner::Owner;
 use crate::shared::owner::call::Service;
+use crate::shared::owner::own_member::Sequencer;
 use crate::shared::presence::Presence;
 use crate::shared::settings::{Settings, for_reopening};
 use crate::startup::key_check::check_key;
@@ -81,15 +81,17 @@ pub struct Member {
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
-/// The state shared by a member's threads. Lock order: `own_feed`, `commits`, the engine's locks, then one of the rest.
+/// The state shared by a member's threads. Lock order: `commits`, the engine's locks, then one of the rest.
 struct Core {
     /// The configuration for finding an owner. It is immutable, so a forked child can read it without a lock.
     owner_finder: OwnerFinder,
     member_id: u32,
+    /// The member's follower, which also stands for the member in names and roles.
     instance: Arc<Instance>,
     volume: Arc<FollowedVolume>,
     sender: Arc<Sender>,
-    own_feed: Mutex<OwnFeed>,
+    /// Set from a takeover until the owner has closed its cluster or been replaced.
+    sequencer: RwLock<Option<Arc<Sequencer>>>,
     /// This member's position in the failover order, from [`crate::shared::message::ToMember::Rank`].
     rank: AtomicU32,
     link: Mutex<Link>,
@@ -168,7 +170,7 @@ impl Member {
         check_key(&options)?;
         let owner_finder = OwnerFinder::new(options, service)?;
         let settings = Settings::of(&owner_finder.options);
-        let (joined, owner) = owner_finder.join_first(Some(settings), timeout, interrupt)?;
+        let (joined, owner) = owner_finder.join_first(0, Some(settings), timeout, interrupt)?;
         Member::start(owner_finder, joined, owner, 0)
     }
 
@@ -196,8 +198,9 @@ impl Member {
             remote.listen = remote.listen.as_ref().and_then(host);
         }
         let owner_finder = OwnerFinder::new(options, parent.service)?;
-        let (joined, owner) = owner_finder.join_first(None, timeout, &|| false)?;
-        Member::start(owner_finder, joined, owner, self.core.instance.branch() + 1)
+        let branch = self.core.instance.branch() + 1;
+        let (joined, owner) = owner_finder.join_first(branch, None, timeout, &|| false)?;
+        Member::start(owner_finder, joined, owner, branch)
     }
 
     fn start(
@@ -221,7 +224,7 @@ impl Member {
             start.durable,
         ));
         let config = EngineConfig {
-            cache_bytes: owner_finder.options.member_cache_bytes(false),
+            cache_bytes: owner_finder.options.replica_cache_bytes(),
             idle_page_us: owner_finder.options.idle_page_us(),
             conflict_bytes: owner_finder.options.conflict_bytes,
             tx_spill_bytes: owner_finder.options.transaction_spill_bytes,
@@ -230,17 +233,18 @@ impl Member {
             ..EngineConfig::default()
         };
         let followed = Arc::new(InstanceVolume::Followed(volume.clone()));
-        let engine = Engine::follower(
-            followed,
-            config,
-            ForwardedLocks::new(welcome.member_id, sender.clone()),
-            branch,
-        )?;
+        let locks = ForwardedLocks::new(welcome.member_id, sender.clone());
+        let sequencer = owner.as_ref().map(|owner| owner.cluster().engine());
+        let engine = match &sequencer {
+            Some(sequencer) => sequencer.idle_follower(followed, config, locks)?,
+            None => Engine::follower(followed, config, locks, branch)?,
+        };
         let completions = Arc::new(CompletionQueue::new().map_err(io)?);
         let lock_waiters = Arc::new(LockWaiters::new(completions.clone()));
         let hints = Arc::<Hints>::default();
         engine.set_lock_waker(lock_waiters.clone());
         engine.set_prefetch(hints.clone());
+        sequencer.iter().for_each(|it| engine.run_on(it));
         let spec = InstanceSpec {
             name: welcome.name.clone(),
             tier: owner_finder.member().tier.unwrap_or(TIER_DEFAULT),
@@ -251,7 +255,7 @@ impl Member {
             instance: Arc::new(Instance::new(0, spec, engine, at)),
             volume,
             sender,
-            own_feed: Mutex::default(),
+            sequencer: RwLock::default(),
             rank: AtomicU32::new(0),
             link: Mutex::new(Link {
                 generation: 0,
@@ -287,6 +291,7 @@ impl Member {
             closed: AtomicBool::new(false),
             owner_finder,
         });
+        core.owner.lock().iter().for_each(|it| core.run_on(it));
         core.link_up(&joined, None)?;
         let follower = core.clone();
         let thread = spawn_named("aurora-member", move || follower.run(joined)).map_err(io)?;
@@ -324,23 +329,17 @@ impl Member {
         core.fail_waits(&|| Error::Closed);
         core.lock_waiters.close();
         let owner = core.owner.lock().take();
-        let closed = match owner {
+        let closed = core.close_sequencer(|| match owner {
             Some(owner) => owner.close_unless(interrupt),
             None => core.hand_overs.finish(interrupt),
-        };
+        });
         core.set_presence(None);
         core.direct.iter().for_each(|it| it.client.disconnect());
         core.owner_finder.locator.iter().for_each(|it| it.stop());
         closed
     }
 
-    /// Returns the member's engine.
-    #[inline]
-    pub fn engine(&self) -> Arc<Instance> {
-        self.core.instance.clone()
-    }
-
-    /// The same without a write to the reference count, which all threads share.
+    /// Returns the instance that has the member's name, role and connections. Steps run on [`Member::engine`].
     #[inline]
     pub fn instance(&self) -> &Arc<Instance> {
         &self.core.instance
@@ -373,7 +372,7 @@ impl Member {
 
     /// Returns the newest LSN that the member knows to be durable.
     pub fn vdl(&self) -> Lsn {
-        self.core.instance.volume().vdl()
+        self.core.vdl()
     }
 
     /// Returns the queue on which event loops receive the results of asynchronous waits.
@@ -389,53 +388,21 @@ impl Member {
 
     /// Fails if this member is closed, read-only or a replica.
     pub fn check_writable(&self) -> Result<()> {
-        self.check_open()?;
-        if self.core.instance.is_writer() && self.core.member_id != 0 {
-            return Ok(());
-        }
-        Err(match self.core.member_id {
-            0 => Error::ReadOnly {
-                reason: "it was opened with read_only=True".into(),
-            },
-            _ => {
-                let writer = self.core.link.lock().owner_name.clone();
-                EngineError::ReadOnlyInstance { writer }.into()
-            }
-        })
+        self.core.check_writable()
     }
 
-    /// Performs the page fetch, reservation or wait for which an engine operation stopped, so that the caller can retry
-    /// the operation. This is the member's version of [`Cluster::settle`].
+    /// Performs the page fetch, reservation or wait for which a step on `engine` stopped, so that the caller can retry
+    /// the step. This is the member's version of [`Cluster::settle`].
     ///
     /// # Errors
-    /// The operation's own error, or an error from the owner.
-    pub fn settle(&self, stop: Stop, interrupt: &dyn Fn() -> bool) -> Result<()> {
-        self.check_open()?;
-        match stop {
-            Stop::NeedPage { page, at } => self.core.fetch(page, at, interrupt),
-            Stop::NeedAutoValues(call) => self.call_for_auto_values(&call, interrupt),
-            Stop::WaitLsn(lsn) => self.wait_durable(lsn, interrupt),
-            Stop::WaitLock(wait) => self.wait_lock(&wait, Some(LOCK_TIMEOUT_DEFAULT), interrupt),
-            Stop::Yield => {
-                // Only an owner ends a hold.
-                if self.core.instance.is_held()
-                    && let Some(error) = self.core.link.lock().unavailable()
-                {
-                    return Err(error.into());
-                }
-                aurora_instance::instance::steps::yield_step(&self.core.instance, interrupt)
-            }
-            Stop::NeedSegment
-            | Stop::NeedFeatureLevel
-            | Stop::NeedResults(_)
-            | Stop::WaitCommit
-            | Stop::WaitSpilledCommit(_)
-            | Stop::StoreBlobs(_) => Err(Error::corrupt("a member's engine acted as the owner")),
-            Stop::Failed(error) => {
-                self.wait_durable(error.depends_on_lsn(), interrupt)?;
-                Err((*error).into())
-            }
-        }
+    /// The step's own error, or an error from the owner.
+    pub fn settle(
+        &self,
+        engine: &Instance,
+        stop: Stop,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<()> {
+        self.core.settle(engine, stop, interrupt)
     }
 
     /// Retries an engine operation until it completes, servicing each page fetch or wait that it stops for.
@@ -445,16 +412,9 @@ impl Member {
     pub fn run<T>(
         &self,
         interrupt: &dyn Fn() -> bool,
-        mut step: impl FnMut(&Engine<InstanceVolume>) -> Attempt<T>,
+        step: impl FnMut(&Engine<InstanceVolume>) -> Attempt<T>,
     ) -> Result<T> {
-        self.check_open()?;
-        loop {
-            match step(&self.core.instance) {
-                Ok(done) => return Ok(done),
-                Err(stop) => self.settle(stop, interrupt)?,
-            }
-            check_interrupt(interrupt)?;
-        }
+        self.core.run_step(interrupt, step)
     }
 }
 
@@ -473,6 +433,84 @@ impl Drop for Member {
 }
 
 impl Core {
+    fn check_writable(&self) -> Result<()> {
+        self.check_open()?;
+        if self.instance.is_writer() && self.member_id != 0 {
+            return Ok(());
+        }
+        Err(match self.member_id {
+            0 => Error::ReadOnly {
+                reason: "it was opened with read_only=True".into(),
+            },
+            _ => {
+                let writer = self.link.lock().owner_name.clone();
+                EngineError::ReadOnlyInstance { writer }.into()
+            }
+        })
+    }
+
+    fn run_step<T>(
+        &self,
+        interrupt: &dyn Fn() -> bool,
+        mut step: impl FnMut(&Engine<InstanceVolume>) -> Attempt<T>,
+    ) -> Result<T> {
+        self.check_open()?;
+        loop {
+            let engine = self.engine();
+            match step(&engine) {
+                Ok(done) => return Ok(done),
+                Err(stop) => self.settle(&engine, stop, interrupt)?,
+            }
+            check_interrupt(interrupt)?;
+        }
+    }
+
+    fn settle(&self, engine: &Instance, stop: Stop, interrupt: &dyn Fn() -> bool) -> Result<()> {
+        self.check_open()?;
+        if let Stop::WaitLock(wait) = &stop {
+            return self.wait_lock(wait, Some(LOCK_TIMEOUT_DEFAULT), interrupt);
+        }
+        match self.sequencer() {
+            Some(own) if own.runs_on(engine) => {
+                let settle = |cluster: &Cluster, interrupt: &dyn Fn() -> bool| {
+                    cluster.settle(engine, stop, interrupt)
+                };
+                self.at_sequencer(&own, interrupt, settle).map(drop)
+            }
+            None if std::ptr::eq(engine, &*self.instance) => self.settle_following(stop, interrupt),
+            // The member has changed its engine since, and the step is retried there.
+            _ => Ok(()),
+        }
+    }
+
+    fn settle_following(&self, stop: Stop, interrupt: &dyn Fn() -> bool) -> Result<()> {
+        match stop {
+            Stop::NeedPage { page, at } => self.fetch(page, at, interrupt),
+            Stop::NeedAutoValues(call) => self.call_for_auto_values(&call, interrupt),
+            Stop::WaitLsn(lsn) => self.wait_durable(lsn, interrupt),
+            Stop::Yield => {
+                // Only an owner ends a hold.
+                if self.instance.is_held()
+                    && let Some(error) = self.link.lock().unavailable()
+                {
+                    return Err(error.into());
+                }
+                aurora_instance::instance::steps::yield_step(&self.instance, interrupt)
+            }
+            // This process is taking over.
+            Stop::Failed(error) if matches!(*error, EngineError::WriterMoved { .. }) => {
+                self.wait_link(interrupt, |link| link.is_up.then_some(Ok(())))
+            }
+            Stop::Failed(error) => {
+                self.wait_durable(error.depends_on_lsn(), interrupt)?;
+                Err((*error).into())
+            }
+            stop => Err(Error::corrupt(format!(
+                "a member's follower stopped for {stop:?}"
+            ))),
+        }
+    }
+
     fn own_cluster(&self) -> Option<Cluster> {
         let owner = self.owner.lock();
         owner.as_ref().map(|owner| owner.cluster().clone())

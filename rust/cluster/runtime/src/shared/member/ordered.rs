@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use aurora_engine::{Attempt, LeafInRange, LeafWalk, OverflowReader, Prefetch, Stop};
+use aurora_engine::{LeafInRange, LeafWalk, OverflowReader, Prefetch};
 use aurora_instance::query::leaf_batches::{
     BatchMaker, Leaves, LoadedLeaf, OrderedError, Part, PartOutput, RunLeaves,
 };
@@ -12,15 +12,17 @@ use aurora_instance::query::ordered::{OrderedScan, ScanHead};
 use aurora_instance::query::ordered_pages::{LastExtent, LeafPages};
 use aurora_instance::query::rows_on_servers::{Answer, ReachesServers};
 use aurora_instance::query::stats::{PqRequest, ScanReport};
-use aurora_os::error::{Error, Result};
+use aurora_os::error::Result;
 use aurora_os::util::interrupt::Interrupt;
 use aurora_page::{Lsn, OverflowRef, PageId};
 use aurora_scan::Job;
 use aurora_volume::volume::group_of;
 
+use crate::cluster::Cluster;
 use crate::shared::member::owner_rows::OwnerRows;
 use crate::shared::member::{Core, Member};
 use crate::shared::owner::call::check_read_point;
+use crate::shared::owner::own_member::Sequencer;
 
 /// The number of following leaves that are prefetched on a cache miss.
 const READ_AHEAD: usize = 16;
@@ -33,8 +35,8 @@ struct MemberHead {
 
 /// Where the storage nodes are.
 enum Nodes {
-    /// The nodes run in this process, for as long as it is the owner.
-    Own(Box<LeafPages>),
+    /// This process is the owner, and reads from the nodes for as long as it is.
+    Own(Box<LeafPages>, Arc<Sequencer>),
     /// The nodes run in another process, which is the owner.
     Owner(OwnerRows),
     /// The nodes are storage servers, or the owner cannot run this scan.
@@ -44,27 +46,10 @@ enum Nodes {
 impl MemberHead {
     /// Reads from the nodes in this process. `None` if this process is not the owner, or has handed over.
     fn read_own<T>(&self, read: impl FnOnce(&LeafPages) -> Result<T>) -> Option<Result<T>> {
-        let Nodes::Own(pages) = &self.nodes else {
+        let Nodes::Own(pages, own) = &self.nodes else {
             return None;
         };
-        Some(read(pages)).filter(|read| read.is_ok() || !pages.is_closed())
-    }
-
-    /// Runs a read at the scan's read point, fetching pages as needed. Such a read stops only for missing pages.
-    fn read<T>(
-        &self,
-        is_cancelled: Interrupt<'_>,
-        mut step: impl FnMut() -> Attempt<T>,
-    ) -> Result<T> {
-        loop {
-            self.core.check_open()?;
-            match step() {
-                Ok(done) => return Ok(done),
-                Err(Stop::NeedPage { page, at }) => self.core.fetch(page, at, is_cancelled)?,
-                Err(Stop::Failed(error)) => return Err((*error).into()),
-                Err(other) => return Err(Error::corrupt(format!("a read stopped for {other:?}"))),
-            }
-        }
+        Some(read(pages)).filter(|read| read.is_ok() || !own.has_left())
     }
 }
 
@@ -97,7 +82,9 @@ impl Leaves for MemberHead {
                 .collect();
             self.core.hints.prefetch(&ahead, at);
         }
-        let page = self.read(is_cancelled, || instance.page_at(place.page, at));
+        let page = self
+            .core
+            .run_step(is_cancelled, |engine| engine.page_at(place.page, at));
         page.map(LoadedLeaf::Pooled)
     }
 
@@ -110,8 +97,8 @@ impl Leaves for MemberHead {
             return read;
         }
         let mut reader = OverflowReader::new(reference, self.at);
-        self.read(is_cancelled, || {
-            self.core.instance.resume_overflow_read(&mut reader)
+        self.core.run_step(is_cancelled, |engine| {
+            engine.resume_overflow_read(&mut reader)
         })
     }
 }
@@ -137,7 +124,7 @@ impl ReachesServers for MemberHead {
 impl ScanHead for MemberHead {
     fn report(&self, report: &mut ScanReport) {
         match &self.nodes {
-            Nodes::Own(pages) => pages.report(report),
+            Nodes::Own(pages, _) => pages.report(report),
             Nodes::Owner(rows) => rows.finish(&self.core, report),
             Nodes::Elsewhere => {}
         }
@@ -155,7 +142,7 @@ impl ScanHead for MemberHead {
     ) -> Result<Option<PartOutput>, OrderedError> {
         match &self.nodes {
             Nodes::Owner(rows) => rows.make(&self.core, maker, part, is_cancelled),
-            Nodes::Own(_) | Nodes::Elsewhere => Ok(None),
+            Nodes::Own(..) | Nodes::Elsewhere => Ok(None),
         }
     }
 }
@@ -184,14 +171,18 @@ impl Member {
         job: Option<&Job>,
         interrupt: Interrupt<'_>,
     ) -> Result<(Nodes, Option<PqRequest>)> {
+        if let Some(own) = self.core.sequencer() {
+            let open = |cluster: &Cluster, interrupt: Interrupt<'_>| {
+                let (query, at) = (&cluster.parts().query, walk.at());
+                let opened = query.open_leaves((walk.table().id, at), true, interrupt)?;
+                check_read_point(cluster, at).map(|()| opened)
+            };
+            if let Some((pages, request)) = self.core.at_sequencer(&own, interrupt, open)? {
+                return Ok((Nodes::Own(Box::new(pages), own), request));
+            }
+        }
         if self.is_distributed() {
             return Ok((Nodes::Elsewhere, None));
-        }
-        if let Some(cluster) = self.own_cluster() {
-            let (query, at) = (&cluster.parts().query, walk.at());
-            let (pages, request) = query.open_leaves((walk.table().id, at), true, interrupt)?;
-            check_read_point(&cluster, at)?;
-            return Ok((Nodes::Own(Box::new(pages)), request));
         }
         let rows = OwnerRows::open(&self.core, walk, job, interrupt)?;
         Ok((rows.map_or(Nodes::Elsewhere, Nodes::Owner), None))

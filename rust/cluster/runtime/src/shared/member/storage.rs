@@ -34,8 +34,10 @@ use aurora_volume::volume::group_of;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
+use crate::cluster::Cluster;
 use crate::shared::member::{Core, Member};
 use crate::shared::message::Call;
+use crate::shared::owner::call::check_read_point;
 
 /// The map is fetched again after this long, because nodes come and go.
 const MAP_TTL: Duration = Duration::from_secs(2);
@@ -108,7 +110,7 @@ impl Core {
         (at, newest): (Lsn, PgId),
         interrupt: Interrupt<'_>,
     ) -> Result<Option<(&DirectReads, Arc<VolumeMap>)>> {
-        if at > self.vdl() {
+        if at > self.vdl() || self.sequencer().is_some() {
             return Ok(None);
         }
         // The nodes read on the map's timeline, so it must match the member's timeline and contain `at`.
@@ -175,8 +177,22 @@ impl Core {
         &self,
         (at, newest): (Lsn, PgId),
         interrupt: Interrupt<'_>,
-        request: impl FnOnce(&Servers<'_>) -> Result<Option<T>, E>,
+        request: impl Fn(&Servers<'_>) -> Result<Option<T>, E>,
     ) -> Result<Option<T>, E> {
+        // On the sequencer no feed keeps the map current, and the owner's own view serves instead.
+        while let Some(own) = self.sequencer() {
+            let ask = |cluster: &Cluster, _: Interrupt<'_>| {
+                check_read_point(cluster, at)?;
+                let parts = cluster.parts();
+                match (parts.query).on_servers((at, &parts.volume.history()), &request) {
+                    Ok(None) | Err(_) if own.has_left() => Err(Error::Closed),
+                    done => Ok(done),
+                }
+            };
+            if let Some(done) = self.at_sequencer(&own, interrupt, ask)? {
+                return done;
+            }
+        }
         let Some((direct, map)) = self.map_for((at, newest), interrupt)? else {
             return Ok(None);
         };
@@ -208,11 +224,8 @@ impl Core {
         interrupt: Interrupt<'_>,
     ) -> Result<Vec<Page>> {
         let group = |page: &PageId| group_of(self.volume.geometry(), *page);
-        // In the owner's process, read through the owner's buffer pool instead, which will need the pages for the
-        // commit.
-        let is_owner = self.owner.lock().is_some();
         let of_first = pages.chunk_by(|a, b| group(a) == group(b)).next();
-        let Some(pages @ [first, ..]) = of_first.filter(|_| !is_owner) else {
+        let Some(pages @ [first, ..]) = of_first else {
             return Ok(Vec::new());
         };
         let Some((direct, map)) = self.map_for((at, group(first)), interrupt)? else {
@@ -260,7 +273,7 @@ impl Member {
         returns: ResultKind,
         interrupt: Interrupt<'_>,
     ) -> Result<Estimate> {
-        Estimate::of(self, &self.core.instance, walk, returns, interrupt)
+        Estimate::of(self, &self.engine(), walk, returns, interrupt)
     }
 
     /// Runs a parallel query on the storage nodes, like [`crate::Cluster::scan`]. Returns `None` if they cannot run it.

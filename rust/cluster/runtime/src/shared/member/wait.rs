@@ -12,8 +12,10 @@ use aurora_os::util::waiters::Parker;
 use aurora_page::Lsn;
 use aurora_volume::remote::EPOCH_CHECK_TTL;
 
+use crate::cluster::Cluster;
 use crate::shared::member::{Core, Link, Member};
 use crate::shared::message::{Bytes, ToOwner};
+use crate::shared::owner::own_member::Sequencer;
 use crate::shared::socket::{POLL, decode};
 
 impl Member {
@@ -22,9 +24,15 @@ impl Member {
     #[inline]
     pub fn is_current(&self) -> bool {
         let core = &self.core;
-        let members = core.members.read();
-        let published = members.as_ref().map(|members| members.position());
-        let has_all = published == Some(core.position.load(Ordering::Acquire));
+        let has_all = match &*core.sequencer.read() {
+            Some(own) => {
+                // What this member reads next must not be news to a transaction that begins later elsewhere.
+                own.publish_durable();
+                !own.cluster.is_closed()
+            }
+            None => (core.members.read().as_ref())
+                .is_some_and(|it| it.position() == core.position.load(Ordering::Acquire)),
+        };
         has_all && (!self.is_distributed() || self.is_confirmed()) || !core.instance.is_writer()
     }
 
@@ -37,7 +45,7 @@ impl Member {
     /// # Errors
     /// `OwnerUnavailable`, [`Error::Closed`], [`Error::Interrupted`].
     pub fn sync(&self, interrupt: &dyn Fn() -> bool) -> Result<()> {
-        let is_trusted = || self.core.members.read().is_some() && self.is_confirmed();
+        let is_trusted = || !self.forwards() && self.is_confirmed();
         let checks_epoch = self.is_distributed() && self.core.instance.is_writer() && !is_trusted();
         self.sync_confirming(checks_epoch, interrupt)
     }
@@ -52,7 +60,7 @@ impl Member {
     }
 
     fn sync_confirming(&self, checks_epoch: bool, interrupt: &dyn Fn() -> bool) -> Result<()> {
-        if !checks_epoch && self.core.sync_own_feed(Lsn::NONE, interrupt)? {
+        if !checks_epoch && (self.core.sequencer()).is_some_and(|own| !own.cluster.is_closed()) {
             return Ok(());
         }
         let asked = checks_epoch.then(Instant::now);
@@ -80,10 +88,26 @@ impl Member {
     /// [`Error::WriterCrashed`] if the LSN was lost; the error that stopped the volume; otherwise as for
     /// [`Member::sync`].
     pub fn wait_durable(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<()> {
-        if !self.is_durable_in_timeline(lsn) {
-            self.core.sync_own_feed(lsn, interrupt)?;
-        }
         self.core.wait_durable(lsn, interrupt)
+    }
+
+    /// As [`Cluster::can_acknowledge`].
+    #[inline]
+    pub fn can_acknowledge(&self, lsn: Lsn) -> bool {
+        self.core.has_reached(lsn, Cluster::can_acknowledge)
+    }
+
+    /// As [`Member::wait_durable`], for the caller that has made the commit. See [`Cluster::wait_to_acknowledge`].
+    ///
+    /// # Errors
+    /// As [`Member::wait_durable`].
+    pub fn wait_to_acknowledge(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<()> {
+        (self.core).wait_for(lsn, interrupt, Cluster::wait_to_acknowledge)
+    }
+
+    /// Whether a later owner's recovery has discarded the commit at `lsn`, which therefore has not happened [17].
+    pub fn was_discarded(&self, lsn: Lsn) -> bool {
+        !self.core.link.lock().has(lsn)
     }
 
     /// Posts `id` to the completion queue once `lsn` is durable or the wait has failed. Does not block.
@@ -114,36 +138,7 @@ impl Member {
         limit: Option<Duration>,
         interrupt: &dyn Fn() -> bool,
     ) -> Result<()> {
-        let (core, begun, parker) = (&self.core, Instant::now(), Parker::current());
-        // Apply the queued messages first. In the owner's process, the grant is already queued if the lock was free.
-        core.apply_own_feed();
-        let mut has_polled = false;
-        loop {
-            core.lock_waiters
-                .register(wait.txn, Waiter::Thread(parker.clone()));
-            let left = limit.map(|limit| limit.saturating_sub(begun.elapsed()));
-            if left == Some(Duration::ZERO) {
-                self.cancel_lock_wait(wait, begun.elapsed());
-            }
-            // A timeout is asked for again until the owner answers, and a close wakes only those that had registered.
-            has_polled &= left != Some(Duration::ZERO) && core.check_open().is_ok();
-            let poll = core.lock_waiters.poll_interval(has_polled);
-            let pause = left
-                .filter(|left| !left.is_zero())
-                .unwrap_or(poll)
-                .min(poll);
-            let woken = !core.instance.is_lock_awaited(wait) || parker.park(pause);
-            core.lock_waiters.unregister(wait.txn);
-            if !core.instance.is_lock_awaited(wait) {
-                return Ok(());
-            }
-            has_polled = !woken;
-            let abort_check = match !woken && interrupt() {
-                true => Err(Error::Interrupted),
-                false => core.check_open(),
-            };
-            abort_check.inspect_err(|_| self.abandon_lock_wait(wait))?;
-        }
+        self.core.wait_lock(wait, limit, interrupt)
     }
 
     /// Returns the number of this member's transactions that are waiting for a lock.
@@ -169,10 +164,7 @@ impl Member {
 
     /// Abandons a lock wait without waiting for the owner's reply.
     pub fn abandon_lock_wait(&self, wait: &LockWait) {
-        if let Some(locks) = self.core.instance.forwarded_locks() {
-            locks.forget(wait);
-        }
-        self.core.lock_waiters.unregister(wait.txn);
+        self.core.abandon_lock_wait(wait);
     }
 }
 
@@ -202,27 +194,116 @@ fn error_of(encoded: &[u8]) -> Error {
 }
 
 impl Core {
+    /// Whether `lsn` follows the last change of the timeline that the member knows of.
+    #[inline]
+    fn is_recent(&self, lsn: Lsn) -> bool {
+        lsn.is_none() || lsn.0 >= self.last_interval_start.load(Ordering::Acquire)
+    }
+
+    /// Whether `lsn` is an earlier owner's, and not on the sequencer's timeline. Its cluster knows only its own losses.
+    #[inline]
+    fn was_lost_before(&self, own: &Sequencer, lsn: Lsn) -> bool {
+        !self.is_recent(lsn) && (own.cluster.parts().volume.history().origin_of(lsn)).is_none()
+    }
+
+    /// Whether `lsn` is durable and on the current timeline. At the sequencer, `check` decides.
+    #[inline]
+    fn has_reached(&self, lsn: Lsn, check: impl FnOnce(&Cluster, Lsn) -> bool) -> bool {
+        if let Some(own) = &*self.sequencer.read() {
+            return check(&own.cluster, lsn) && !self.was_lost_before(own, lsn);
+        }
+        lsn <= self.volume.durable() && (self.is_recent(lsn) || self.link.lock().has(lsn))
+    }
+
     #[inline]
     fn is_durable_in_timeline(&self, lsn: Lsn) -> bool {
-        let is_recent =
-            || lsn.is_none() || lsn.0 >= self.last_interval_start.load(Ordering::Acquire);
-        lsn <= self.vdl() && (is_recent() || self.link.lock().has(lsn))
+        self.has_reached(lsn, Cluster::is_durable_in_timeline)
     }
 
     pub(super) fn wait_durable(&self, lsn: Lsn, interrupt: &dyn Fn() -> bool) -> Result<()> {
+        self.wait_for(lsn, interrupt, Cluster::wait_durable)
+    }
+
+    /// Waits until `lsn` is durable. At the sequencer, `wait` does that.
+    fn wait_for(
+        &self,
+        lsn: Lsn,
+        interrupt: &dyn Fn() -> bool,
+        wait: fn(&Cluster, Lsn, &dyn Fn() -> bool) -> Result<()>,
+    ) -> Result<()> {
+        while let Some(own) = self.sequencer() {
+            if self.was_lost_before(&own, lsn) {
+                return Err(Error::WriterCrashed);
+            }
+            let wait =
+                |cluster: &Cluster, interrupt: &dyn Fn() -> bool| wait(cluster, lsn, interrupt);
+            if self.at_sequencer(&own, interrupt, wait)?.is_some() {
+                return Ok(());
+            }
+        }
         if self.is_durable_in_timeline(lsn) {
             return Ok(());
         }
         self.wait_synced((lsn, false), interrupt, |link, ticket| {
             let failed = || failure_for(&link.not_durable, ticket);
-            link.outcome(lsn, self.vdl()).or_else(failed)
+            link.outcome(lsn, self.volume.durable()).or_else(failed)
         })
     }
 
+    pub(super) fn wait_lock(
+        &self,
+        wait: &LockWait,
+        limit: Option<Duration>,
+        interrupt: &dyn Fn() -> bool,
+    ) -> Result<()> {
+        let (begun, parker) = (Instant::now(), Parker::current());
+        let mut has_polled = false;
+        loop {
+            self.lock_waiters
+                .register(wait.txn, Waiter::Thread(parker.clone()));
+            let left = limit.map(|limit| limit.saturating_sub(begun.elapsed()));
+            if left == Some(Duration::ZERO) {
+                self.cancel_lock_wait(wait, begun.elapsed());
+            }
+            // A timeout is asked for again until the owner answers, and a close wakes only those that had registered.
+            has_polled &= left != Some(Duration::ZERO) && self.check_open().is_ok();
+            let poll = self.lock_waiters.poll_interval(has_polled);
+            let pause = left
+                .filter(|left| !left.is_zero())
+                .unwrap_or(poll)
+                .min(poll);
+            let woken = !self.instance.is_lock_awaited(wait) || parker.park(pause);
+            self.lock_waiters.unregister(wait.txn);
+            if !self.instance.is_lock_awaited(wait) {
+                return Ok(());
+            }
+            has_polled = !woken;
+            let abort_check = match !woken && interrupt() {
+                true => Err(Error::Interrupted),
+                false => self.check_open(),
+            };
+            abort_check.inspect_err(|_| self.abandon_lock_wait(wait))?;
+        }
+    }
+
+    fn abandon_lock_wait(&self, wait: &LockWait) {
+        if let Some(locks) = self.instance.forwarded_locks() {
+            locks.forget(wait);
+        }
+        self.lock_waiters.unregister(wait.txn);
+    }
+
     pub(super) fn notify_durable(&self, lsn: Lsn, id: u64) {
+        // The guard keeps the member from leaving the sequencer before the wait is registered there.
+        if let Some(own) = &*self.sequencer.read() {
+            return match self.was_lost_before(own, lsn) {
+                true => self.completions.push(vec![(id, Err(Error::WriterCrashed))]),
+                false => own.cluster.notify_durable(lsn, id),
+            };
+        }
         let mut link = self.link.lock();
         let failed = || self.check_owner(&link).err().map(Err);
-        match link.outcome(lsn, self.vdl()).or_else(failed) {
+        match link.outcome(lsn, self.volume.durable()).or_else(failed) {
             Some(outcome) => self.completions.push(vec![(id, outcome)]),
             None => {
                 link.awaited.push((lsn, id));
@@ -309,7 +390,7 @@ impl Core {
         link.tickets.1 = link.tickets.1.max(ticket);
         let mut done = Vec::new();
         for (lsn, id) in std::mem::take(&mut link.awaited) {
-            match link.outcome(lsn, self.vdl()) {
+            match link.outcome(lsn, self.volume.durable()) {
                 Some(outcome) => done.push((id, outcome)),
                 None => link.awaited.push((lsn, id)),
             }

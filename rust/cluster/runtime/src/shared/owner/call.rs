@@ -159,7 +159,7 @@ pub(in crate::shared) fn check_read_point(cluster: &Cluster, at: Lsn) -> Result<
 
 /// Reads pages for a member. The first page is required. The rest are prefetches: if one fails, the pages before it are
 /// returned.
-pub(in crate::shared) fn read_pages(
+fn read_pages(
     cluster: &Cluster,
     (pages, at): (&[PageId], Lsn),
     interrupt: Interrupt<'_>,
@@ -288,9 +288,11 @@ impl Server {
         is_serving
     }
 
-    /// Makes a call's commits visible to all members, before they are acknowledged to the caller [18].
-    pub(super) fn publish_durable(&self) {
-        self.hub.lock().publisher.note_durable(self.cluster.vdl());
+    /// Makes the durable commits visible to all members, before they are acknowledged [18]. Returns their last LSN.
+    pub(super) fn publish_durable(&self) -> Lsn {
+        let publisher = &mut self.hub.lock().publisher;
+        publisher.note_durable(self.cluster.vdl());
+        publisher.durable()
     }
 
     /// Runs a request in the [`Service`]. A result of `Interrupted` closes the connection. During a hand-over, returns

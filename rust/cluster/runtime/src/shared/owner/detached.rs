@@ -1,9 +1,9 @@
 //! Runs a commit of unbounded duration on a thread of its own, so that it delays no other commit of its member.
 //!
-//! A commit is *detached* in this way if it is spilled, waits for a spilled commit, or computes SQL calls. A thread of
-//! the owner's process also detaches a commit that would block, so that the thread can still be interrupted.
+//! A commit is *detached* in this way if it is spilled, waits for a spilled commit, or computes SQL calls.
 
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -15,7 +15,6 @@ use parking_lot::{Condvar, Mutex};
 use crate::shared::message::ToMember;
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
-use crate::shared::owner::own_link::serve_apart;
 use crate::shared::owner::replies::Batch;
 use crate::shared::owner::slow::{Forwarded, NEVER};
 use crate::shared::socket::{POLL, malformed};
@@ -120,18 +119,26 @@ impl Server {
             postponed: Vec::new(),
         });
         let finish = move |server: &Arc<Server>| {
-            let serve = |batch: &mut Batch| {
+            let mut serve = |batch: &mut Batch| {
                 server.commit(&member, &mut commit, NEVER, batch)?;
                 let mut running = member.detached.running.lock();
                 let ended = running.extract_if(.., |it| Arc::ptr_eq(&it.mailbox, &mailbox));
                 let mut postponed = ended.flat_map(|it| it.postponed);
                 postponed.try_for_each(|request| server.serve_lock(&member, request))
             };
-            let batch = serve_apart(&member, serve);
+            let mut batch = Batch::default();
+            // Hold this guard, so that a hand-over or a reconnection of the member waits until the commit is done. If
+            // the link is closing, the member repeats the request on its next one.
+            let Some(serving) = member.may_take_locks.try_read().filter(|takes| **takes) else {
+                return;
+            };
+            let served = catch_unwind(AssertUnwindSafe(|| serve(&mut batch)));
+            drop(serving);
             // Release the transaction's temporary files before its caller learns the outcome.
             drop(commit);
-            if let Some(batch) = batch {
-                server.reply_apart(&member, batch);
+            let reply = AssertUnwindSafe(|| server.reply(&member, batch));
+            if !matches!(served, Ok(Ok(()))) || catch_unwind(reply).is_err() {
+                member.outbox.close();
             }
         };
         if self.spawn("aurora-commit", finish).is_err() {

@@ -37,6 +37,10 @@ impl Gate {
         has_locks
     }
 
+    pub fn is_open(&self) -> bool {
+        self.claims.lock().is_over()
+    }
+
     /// Waits until locks may be granted.
     pub fn pass(&self) {
         let mut claims = self.claims.lock();

@@ -31,6 +31,8 @@ const COMMIT_TIMES_MAX: usize = 4096;
 /// A member, as the owner knows it.
 pub(super) struct Peer {
     pub session: u64,
+    /// Whether it runs on the sequencer, and so needs no feed and has its locks and read points there already.
+    pub is_own: bool,
     pub member_id: u32,
     pub name: String,
     pub profile: Profile,
@@ -45,8 +47,6 @@ pub(super) struct Peer {
     /// Whether the member may take locks. True while its connection is being served. After a hand-over, it stays false
     /// until members have reacquired the locks that they held under the previous owner, or have run out of time.
     pub may_take_locks: RwLock<bool>,
-    /// The number of lock requests and commits from the socket that have been served.
-    pub requests_served: AtomicU64,
     pub detached: DetachedCommits,
     /// The feed position last sent to the member. The owner advances a shared position counter before it acknowledges
     /// commits, and a member compares that counter with its own position to detect that it is behind.
@@ -132,12 +132,9 @@ impl Hub {
 }
 
 impl Feed {
-    /// Returns the member in the owner's process, if it is the only member and receives its messages in memory.
-    pub fn sole_local_member(&self) -> Option<Arc<Peer>> {
-        match &self.peers[..] {
-            [only] if only.outbox.has_local_queue() => Some(only.clone()),
-            _ => None,
-        }
+    /// Whether a member follows the feed, or may yet come for it.
+    pub fn needs_frames(&self) -> bool {
+        self.publisher.keeps_frames() || self.peers.iter().any(|peer| !peer.is_own)
     }
 
     fn record_update(&mut self, update: &Update, frame: Option<&Frame>) {
@@ -198,7 +195,8 @@ impl Feed {
 
 impl Subscriber for Hub {
     fn shared_words(&self) -> Option<Arc<dyn aurora_engine::SharedWords>> {
-        Some(self.presence.clone()?)
+        let is_mapped = |it: &Arc<Presence>| matches!(**it, Presence::File(_));
+        Some(self.presence.clone().filter(is_mapped)?)
     }
 
     fn start(&self, at: Lsn, branch: u64) {
@@ -212,7 +210,7 @@ impl Subscriber for Hub {
     fn publish(&self, update: Update) {
         self.backoff.note_activity();
         let mut feed = self.lock();
-        let needs_frame = feed.sole_local_member().is_none() || feed.publisher.keeps_frames();
+        let needs_frame = feed.needs_frames();
         let message = ToMember::Feed(update);
         // Release the feed lock while encoding, because a large update takes long and replies need the lock.
         let encode = || MutexGuard::unlocked(&mut feed, || frame_of(&message).ok());
@@ -221,16 +219,8 @@ impl Subscriber for Hub {
             return;
         };
         feed.record_update(&update, frame.as_ref());
-        // The member in this process receives the update itself, unencoded, including any pages attached to it.
-        let mut update = Some(update);
-        for peer in &feed.peers {
-            let waiting = match update.take_if(|_| peer.outbox.has_local_queue()) {
-                Some(update) => Some(
-                    peer.outbox
-                        .push_local(update, frame.as_deref().map(Vec::len)),
-                ),
-                None => frame.clone().map(|frame| peer.queue(frame)),
-            };
+        for peer in feed.peers.iter().filter(|peer| !peer.is_own) {
+            let waiting = frame.clone().map(|frame| peer.queue(frame));
             // A member must not skip an update, so disconnect it if encoding failed or its queue is full.
             if waiting.is_none_or(|bytes| bytes > QUEUE_BYTES_MAX) {
                 peer.outbox.close();

@@ -5,7 +5,6 @@
 
 use std::cell::Cell;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use std::{io, thread};
 
@@ -38,6 +37,7 @@ impl Server {
         inbox: &mut Inbox,
     ) -> io::Result<()> {
         self.gate.pass();
+        self.open_own_locks();
         *peer.may_take_locks.write() = true;
         thread::scope(|scope| {
             let helpers = Helpers {
@@ -57,7 +57,7 @@ impl Server {
         // Each read counts only up to its limit, so that a pause of the owner does not expire the members' leases.
         let (mut silence, limit) = (Duration::ZERO, self.settings.lease() / 4);
         peer.outbox.socket.set_read_limit(limit)?;
-        while silence < self.settings.lease() {
+        while silence < self.settings.lease() || peer.is_own {
             let mut batch = Batch::default();
             while let Some(message) = inbox.next()? {
                 self.dispatch(peer, message, &mut batch, &mut helpers)?;
@@ -80,8 +80,7 @@ impl Server {
         Ok(())
     }
 
-    /// Serves a message on the link's thread, or queues it as a slow commit. A slow commit counts as served only when
-    /// it has finished.
+    /// Serves a message on the link's thread, or queues it as a slow commit.
     fn dispatch(
         self: &Arc<Self>,
         peer: &Arc<Peer>,
@@ -96,7 +95,6 @@ impl Server {
             ToOwner::Commit(CommitRequest::Resolve(_)) => slow.finish(),
             _ => {}
         }
-        let is_ordered = matches!(message, ToOwner::Lock(_) | ToOwner::Commit(_));
         match message {
             ToOwner::Commit(CommitRequest::Commit {
                 id,
@@ -121,23 +119,18 @@ impl Server {
             }
             message => self.serve_message(peer, message, batch)?,
         }
-        peer.requests_served
-            .fetch_add(is_ordered.into(), Ordering::AcqRel);
         Ok(())
     }
 
-    pub(super) fn serve_message(
-        &self,
-        peer: &Peer,
-        message: ToOwner,
-        batch: &mut Batch,
-    ) -> io::Result<()> {
+    fn serve_message(&self, peer: &Peer, message: ToOwner, batch: &mut Batch) -> io::Result<()> {
         if matches!(message, ToOwner::Lock(_) | ToOwner::Commit(_)) {
             self.hub.backoff.note_activity();
         }
         match message {
             ToOwner::Report(report) => {
-                peer.guest.report(report.points);
+                if !peer.is_own {
+                    peer.guest.report(report.points);
+                }
                 *peer.report.lock() = Some(report);
                 *peer.reported.lock() = Instant::now();
             }
@@ -184,7 +177,7 @@ impl Server {
         Ok(())
     }
 
-    pub(super) fn forwarded(
+    fn forwarded(
         &self,
         (id, branch): (CommitId, u64),
         token: Option<String>,

@@ -6,9 +6,8 @@ mod detached;
 mod gate;
 mod hub;
 mod link;
-pub(crate) mod own_call;
-pub(super) mod own_link;
-pub(super) mod replies;
+pub(crate) mod own_member;
+mod replies;
 mod roster;
 mod scans;
 mod shares;
@@ -23,7 +22,8 @@ use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use aurora_engine::{Engine, SHARED_RANGE_WORDS};
+use aurora_engine::{Engine, EngineConfig};
+use aurora_instance::instance::Instance;
 use aurora_instance::instance::volume::InstanceVolume;
 use aurora_os::error::{AtPath, Result};
 use aurora_os::io::members_file::{MembersFile, has_members};
@@ -32,15 +32,17 @@ use aurora_os::util::random::random_u64;
 use aurora_proto::Volume;
 use aurora_redo::History;
 use aurora_volume::options::{MemberRole, OpenOptions};
+use aurora_volume::remote::Remote;
 use aurora_volume::volume::Failure;
 use parking_lot::Mutex;
 
 use crate::cluster::Cluster;
+use crate::cluster::lifecycle::WriterSetup;
 use crate::shared::message::{Opening, Succession, ToMember, Welcome, sendable};
 use crate::shared::owner::call::Service;
 use crate::shared::owner::gate::Gate;
 use crate::shared::owner::hub::{GrantSender, Hub};
-use crate::shared::owner::own_link::{Follow, OwnLink};
+use crate::shared::owner::own_member::OwnFlags;
 use crate::shared::presence::Presence;
 use crate::shared::ranking::Cause;
 use crate::shared::settings::Settings;
@@ -77,6 +79,62 @@ pub(super) struct Successor {
     pub cause: Cause,
 }
 
+/// What a member needs to create the sequencer of its process.
+pub(super) struct NewSequencer<'a> {
+    pub volume: Arc<InstanceVolume>,
+    pub config: EngineConfig,
+    pub history: &'a History,
+    /// The members that have held locks until the previous owner handed over.
+    pub holders: &'a [u32],
+}
+
+pub(super) type CreateSequencer<'a> =
+    &'a mut dyn FnMut(NewSequencer<'_>) -> Result<Engine<InstanceVolume>>;
+
+/// Starts the sequencer of a shared cluster.
+struct SequencerSetup<'a> {
+    hub: Arc<Hub>,
+    create: CreateSequencer<'a>,
+    /// `None` unless the cluster had members.
+    succession: Option<Succession>,
+    holders: Vec<u32>,
+}
+
+impl WriterSetup for &mut SequencerSetup<'_> {
+    fn create(
+        &mut self,
+        (volume, config): (Arc<InstanceVolume>, EngineConfig),
+        history: &History,
+        remote: Option<&Remote>,
+    ) -> Result<Engine<InstanceVolume>> {
+        self.holders = match remote {
+            Some(remote) => (self.succession.as_ref())
+                .filter(|it| it.epoch == remote.previous_epoch.load(Ordering::Relaxed))
+                .map(|it| it.holders.clone()),
+            None => (self.hub.presence.as_ref()).map(|members| members.swap_holders(&[])),
+        }
+        .unwrap_or_default();
+        let holders = &self.holders;
+        (self.create)(NewSequencer {
+            volume,
+            config,
+            history,
+            holders,
+        })
+    }
+
+    fn prepare(&mut self, engine: &Engine<InstanceVolume>, history: &History) {
+        engine.subscribe(Some(self.hub.clone()));
+        engine.set_guest_waker(Arc::new(GrantSender(Arc::downgrade(&self.hub))));
+        let publisher = &mut self.hub.lock().publisher;
+        publisher.set_history(history);
+        publisher.begin_grace(engine);
+        if self.succession.is_none() {
+            publisher.drop_backlog();
+        }
+    }
+}
+
 /// A cluster that is open in this process, with the server for other processes.
 pub struct Owner {
     server: Arc<Server>,
@@ -90,6 +148,9 @@ struct Server {
     settings: Settings,
     /// The session id of the member in this process. A session id identifies a member across reconnections.
     own_session: u64,
+    /// That member's follower, once it runs on the sequencer.
+    own_follower: OnceLock<Arc<Instance>>,
+    own_flags: Arc<OwnFlags>,
     listener: Listener,
     /// Held while a member is being added or removed.
     admitting: Mutex<()>,
@@ -117,7 +178,14 @@ impl Owner {
             return None;
         }
         let (hub, listener) = (Arc::new(Hub::new(0, None)), listener_of(cluster).ok()?);
-        Owner::start(cluster.clone(), hub, listener, (service, 0), None).ok()
+        Owner::start(
+            cluster.clone(),
+            hub,
+            listener,
+            (service, 0),
+            (None, Vec::new()),
+        )
+        .ok()
     }
 
     /// Opens a cluster for members, or fails with [`Error::AlreadyOpen`](crate::Error::AlreadyOpen) or
@@ -126,43 +194,42 @@ impl Owner {
         options: OpenOptions,
         service: Service,
         own_session: u64,
-        succession: Succession,
+        (succession, create): (Succession, CreateSequencer<'_>),
         interrupt: &dyn Fn() -> bool,
     ) -> Result<Owner> {
         let salt = random_u64()?;
-        let subscribe = |hub: &Arc<Hub>, engine: &Engine<InstanceVolume>, history: &History| {
-            engine.subscribe(Some(hub.clone()));
-            engine.set_guest_waker(Arc::new(GrantSender(Arc::downgrade(hub))));
-            let publisher = &mut hub.lock().publisher;
-            publisher.set_history(history);
-            publisher.begin_grace(engine);
+        let setup_of = |presence, is_successor: bool| SequencerSetup {
+            hub: Arc::new(Hub::new(salt, Some(Arc::new(presence)))),
+            create,
+            succession: is_successor.then_some(succession),
+            holders: Vec::new(),
         };
-        let hub_of = |presence| Arc::new(Hub::new(salt, Some(Arc::new(presence))));
-        let (cluster, hub, is_successor) = if options.remote.is_some() {
-            let hub = hub_of(Presence::Local {
+        let mut setup;
+        let cluster = if options.remote.is_some() {
+            let presence = Presence::Local {
                 position: AtomicU64::new(0),
                 members: AtomicU64::new(salt >> 32),
-                range_words: (0..SHARED_RANGE_WORDS).map(|_| AtomicU64::new(0)).collect(),
-            });
+            };
             // Infer a takeover from `create`, which is always off for a member that takes over.
-            let is_successor = !options.create;
-            let prepare = |engine: &_, history: &_| subscribe(&hub, engine, history);
-            let cluster = Cluster::open_with(options, interrupt, prepare)?;
-            (cluster, hub, is_successor)
+            setup = setup_of(presence, !options.create);
+            Cluster::open_with(options, interrupt, &mut setup)?
         } else {
             let opened = open::open(&options, interrupt)?;
             let (dir, lease) = (&opened.site.dir, options.lease());
             let is_successor = has_members(dir);
             let members = MembersFile::open(dir, true).at_path(dir)?;
             members.set_lease(lease);
-            let hub = hub_of(Presence::File(members));
-            let prepare = |engine: &_, history: &_| subscribe(&hub, engine, history);
-            let cluster = Cluster::start_with(options, opened, None, prepare)?;
-            (cluster, hub, is_successor)
+            setup = setup_of(Presence::File(members), is_successor);
+            Cluster::start_with(options, opened, None, &mut setup)?
         };
-        let listener = listener_of(&cluster)?;
-        let succession = is_successor.then_some(succession);
-        Owner::start(cluster, hub, listener, (service, own_session), succession)
+        let (listener, predecessor) = (listener_of(&cluster)?, (setup.succession, setup.holders));
+        Owner::start(
+            cluster,
+            setup.hub,
+            listener,
+            (service, own_session),
+            predecessor,
+        )
     }
 
     fn start(
@@ -170,21 +237,19 @@ impl Owner {
         hub: Arc<Hub>,
         listener: Listener,
         (service, own_session): (Service, u64),
-        succession: Option<Succession>,
+        (succession, holders): (Option<Succession>, Vec<u32>),
     ) -> Result<Owner> {
-        let holders = match &cluster.parts().storage.remote {
-            Some(remote) => (succession.as_ref())
-                .filter(|it| it.epoch == remote.previous_epoch.load(Ordering::Relaxed))
-                .map(|it| it.holders.clone()),
-            None => (hub.presence.as_ref()).map(|members| members.swap_holders(&[])),
-        };
+        let own_flags = Arc::<OwnFlags>::default();
+        own_flags.has_followers.store(true, Ordering::Relaxed);
         let server = Arc::new(Server {
             settings: Settings::of(&cluster.parts().storage.options),
             cluster,
             hub,
-            gate: Gate::new(holders.unwrap_or_default()),
+            gate: Gate::new(holders),
             service,
             own_session,
+            own_follower: OnceLock::new(),
+            own_flags,
             listener,
             admitting: Mutex::default(),
             took_over: succession.is_some().then(Instant::now),
@@ -214,23 +279,9 @@ impl Owner {
         &self.server.cluster
     }
 
-    /// Returns the state that the owner publishes to its members, if the cluster is shared.
-    pub(super) fn presence(&self) -> Option<Arc<Presence>> {
-        self.server.hub.presence.clone()
-    }
-
     /// Whether this owner of a distributed cluster can never commit again; see [`Server::is_replaced`].
     pub(super) fn is_replaced(&self) -> bool {
         self.server.is_replaced()
-    }
-
-    /// Returns an in-process shortcut to this owner for the member in the same process, if that member is connected.
-    pub(super) fn own_link(&self, follow: Follow) -> Option<OwnLink> {
-        let peers = self.server.hub.peers();
-        let own = peers
-            .iter()
-            .find(|peer| peer.session == self.server.own_session)?;
-        Some(OwnLink::new(&self.server, own, follow))
     }
 
     /// Hands over to the members, if there are any, and closes the cluster.
@@ -257,8 +308,12 @@ impl Owner {
         server.stop_serving();
         let peers = server.hub.peers();
         if let Some(members) = &server.hub.presence {
-            let holders = peers.iter().filter(|peer| peer.guest.has_claims());
-            let holders: Vec<_> = holders.map(|peer| peer.member_id).collect();
+            if let Some(follower) = server.own_follower.get() {
+                follower.withdraw_locks(&server.cluster.engine());
+            }
+            let holders = (peers.iter()).filter(|peer| !peer.is_own && peer.guest.has_claims());
+            let mut holders: Vec<_> = holders.map(|peer| peer.member_id).collect();
+            holders.extend(server.own_claimant());
             members.swap_holders(&holders);
             for peer in &peers {
                 let chosen = successor.filter(|it| it.session == peer.session);
@@ -284,7 +339,11 @@ impl Owner {
         });
         // Close all connections before releasing any lock, because the next owner would not know of a lock granted now.
         peers.iter().for_each(|peer| peer.outbox.close());
-        server.hub.lock().peers.clear();
+        let mut feed = server.hub.lock();
+        feed.peers.clear();
+        // The own member shares its read points with this sequencer, and would report those of the grace period.
+        feed.publisher.end_grace();
+        drop(feed);
         server.cluster.engine().subscribe(None);
         closed
     }
@@ -339,6 +398,11 @@ impl Server {
         let is_final =
             |failure| self.hub.presence.is_some() || !matches!(failure, Failure::LogFailed { .. });
         parts.storage.remote.is_some() && parts.volume.failure().is_some_and(is_final)
+            || self.own_flags.is_abandoned.load(Ordering::SeqCst)
+    }
+
+    fn admits_members(&self) -> bool {
+        self.stage() != Stage::Stopped && !self.own_flags.is_abandoned.load(Ordering::SeqCst)
     }
 
     /// Whether the owner stopped more than `DRAIN_MAX` ago. Commits that are still running are then aborted.
@@ -388,7 +452,7 @@ impl Server {
             }
             // Ignore a join request if the member has already closed this connection. Admitting it would close the
             // member's newer link.
-            Ok(Opening::Join(hello)) if self.stage() != Stage::Stopped && !socket.is_hung_up() => {
+            Ok(Opening::Join(hello)) if self.admits_members() && !socket.is_hung_up() => {
                 let outbox = Outbox::new(socket.clone());
                 match self.admit(&hello, &outbox) {
                     Ok(peer) => {
@@ -489,12 +553,7 @@ impl Server {
 
     fn tick(&self, is_heartbeat: bool) {
         let mut feed = self.hub.lock();
-        // If the only member is in this process, publish the durable LSN only on heartbeats. A tick can fall between
-        // one of that member's commits becoming durable and the reply. Publishing then would make the member appear out
-        // of date, and force it to catch up with the feed.
-        if is_heartbeat || feed.sole_local_member().is_none() {
-            feed.publisher.note_durable(self.cluster.vdl());
-        }
+        feed.publisher.note_durable(self.cluster.vdl());
         let mut due = feed.peers.clone();
         due.retain(|peer| {
             let is_replica = peer.profile.role == MemberRole::Replica;

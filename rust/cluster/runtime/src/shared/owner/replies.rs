@@ -11,7 +11,6 @@ use std::thread::{self, Scope};
 
 use aurora_engine::Commit;
 use aurora_os::error::{Error, Result};
-use aurora_os::util::helpers::spawn_named;
 use aurora_page::Lsn;
 use parking_lot::Mutex;
 
@@ -21,7 +20,7 @@ use crate::shared::owner::hub::Peer;
 
 /// The replies that wait for durability.
 #[derive(Default)]
-pub(in crate::shared) struct Batch {
+pub(super) struct Batch {
     pub commits: Vec<(u32, Result<Option<Commit>>)>,
     /// A *sync* is a member's request to catch up with the feed, and its *ticket* is its sequence number. Pending syncs
     /// are merged into one: the newest ticket, and the highest LSN that must be durable.
@@ -76,14 +75,6 @@ pub(super) struct Replier {
 }
 
 impl Replier {
-    /// Starts a reply thread that passes the batches to `answer`. It exits when the handle is dropped.
-    pub fn start(answer: impl Fn(Batch) + Send + 'static) -> Option<Replier> {
-        let ((wake, woken), waiting) = (sync_channel(1), Arc::<Waiting>::default());
-        let backlog = waiting.clone();
-        spawn_named("aurora-reply", move || backlog.answer_all(&woken, answer)).ok()?;
-        Some(Replier { wake, waiting })
-    }
-
     pub fn send(&self, batch: Batch) {
         self.waiting.add(batch);
         // The send fails only if a wake-up is already pending, or the thread has closed the link.

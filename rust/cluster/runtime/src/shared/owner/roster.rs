@@ -16,7 +16,7 @@ use aurora_volume::options::{MemberRole, REPLICAS_MAX};
 use aurora_volume::remote::registry::own_process;
 use parking_lot::{Mutex, RwLock};
 
-use crate::cluster::status::InstanceStatus;
+use crate::cluster::status::{CacheStatus, InstanceStatus};
 use crate::shared::message::{Hello, ToMember, Welcome};
 use crate::shared::owner::detached::DetachedCommits;
 use crate::shared::owner::hub::Peer;
@@ -70,11 +70,15 @@ impl Server {
             let history = volume.history();
             self.hub.lock().publisher.set_history(&history);
         }
+        match peer.is_own {
+            true => peer.guest.hold_no_points(),
+            false => self.resume_feed(),
+        }
         self.start_ticker();
         self.hub.backoff.note_activity();
         let returning = hello.returning.as_ref();
-        let applied = returning.map(|returning| returning.applied);
-        if returning.is_some()
+        let applied = returning.filter(|_| !peer.is_own).map(|it| it.applied);
+        if applied.is_some()
             && peer.profile.role != MemberRole::Reader
             && self.hub.presence.is_some()
         {
@@ -86,13 +90,10 @@ impl Server {
         let (admission, frames) =
             (feed.publisher).admit(volume.vdl(), (applied, has_locks), missed);
         let is_resumed = admission.is_resumed;
-        let own = feed
-            .peers
-            .iter()
-            .chain([&peer])
-            .find(|peer| peer.session == self.own_session);
+        let own = feed.peers.iter().chain([&peer]).find(|peer| peer.is_own);
         outbox.put(&Ok::<_, Error>(Welcome {
             is_shared: self.hub.presence.is_some(),
+            is_own: peer.is_own,
             owner: own.map_or(engine.name(), |own| &own.name).to_owned(),
             settings: self.settings.clone(),
             member_id: peer.member_id,
@@ -116,7 +117,7 @@ impl Server {
 
     /// Returns the pages changed by the previous owner's last commits, which a returning member missed, and the LSN at
     /// which those commits end. `None` if the member is too far behind or storage cannot list the pages.
-    fn missed_after(&self, applied: Lsn) -> Option<(Lsn, Vec<PageId>)> {
+    pub(super) fn missed_after(&self, applied: Lsn) -> Option<(Lsn, Vec<PageId>)> {
         let storage = &self.cluster.parts().storage;
         let upto = self.hub.lock().publisher.short_gap_after(applied);
         let upto = upto.filter(|_| !storage.is_restoring())?;
@@ -126,7 +127,7 @@ impl Server {
     /// Waits for the member in this process to join. It must be first, because the owner takes its name from that
     /// member, and hand-overs go through it.
     fn wait_for_own_member(&self) {
-        let is_own = |peer: &Arc<Peer>| peer.session == self.own_session;
+        let is_own = |peer: &Arc<Peer>| peer.is_own;
         wait_until(self.settings.lease() / 2, || {
             self.stage() != Stage::Serving || self.hub.peers().iter().any(is_own)
         });
@@ -172,6 +173,7 @@ impl Server {
         let name = self.name_for(hello, &peers, pid)?;
         Ok(Arc::new(Peer {
             session: hello.session,
+            is_own: hello.session == self.own_session,
             member_id,
             guest: self.cluster.engine().guest(member_id, &name),
             name,
@@ -189,7 +191,6 @@ impl Server {
             serving: Mutex::default(),
             may_take_locks: RwLock::new(false),
             detached: DetachedCommits::default(),
-            requests_served: AtomicU64::new(0),
             sent_position: AtomicU64::new(0),
             withheld: Mutex::default(),
         }))
@@ -206,9 +207,7 @@ impl Server {
             MemberRole::Worker | MemberRole::Reader => return Ok(format!("{kind}-{pid}")),
         };
         // A replica that has become the owner is now the writer, so it does not count towards the replica limit.
-        let is_promoted = |peer: &Peer| {
-            peer.profile.role == MemberRole::Replica && peer.session == self.own_session
-        };
+        let is_promoted = |peer: &Peer| peer.profile.role == MemberRole::Replica && peer.is_own;
         let alike = peers.iter().filter(|peer| peer.profile.role == member.role);
         let count = alike.filter(|peer| !is_promoted(peer)).count();
         if is_new && count >= limit {
@@ -258,9 +257,7 @@ impl Server {
     /// Returns the members that can take over, in the order of promotion.
     pub(super) fn candidates(&self) -> Vec<Arc<Peer>> {
         let mut peers = self.hub.peers();
-        peers.retain(|peer| {
-            peer.session != self.own_session && peer.profile.role != MemberRole::Reader
-        });
+        peers.retain(|peer| !peer.is_own && peer.profile.role != MemberRole::Reader);
         peers.sort_by_key(|peer| peer.profile.precedence());
         peers
     }
@@ -274,7 +271,7 @@ impl Server {
             .collect();
         kinds.dedup();
         for peer in self.hub.peers() {
-            let rank = match peer.session == self.own_session {
+            let rank = match peer.is_own {
                 true => kinds.len(),
                 false => kinds.partition_point(|kind| *kind < peer.profile.precedence()),
             };
@@ -288,14 +285,24 @@ impl Server {
 
     /// Returns the status of each member, the owner's own first.
     pub(super) fn members(&self) -> Vec<InstanceStatus> {
+        let (sequencer, prefetcher) = (
+            self.cluster.engine(),
+            &self.cluster.parts().instances.prefetcher,
+        );
+        let own_cache = CacheStatus::of(&sequencer, prefetcher.fetched());
         let feed = self.hub.lock();
         let mut peers: Vec<_> = feed.peers.iter().collect();
-        peers.sort_by_key(|peer| (peer.session != self.own_session, peer.profile.role));
+        peers.sort_by_key(|peer| (!peer.is_own, peer.profile.role));
         let status = |peer: &Arc<Peer>| {
-            let report = peer.report.lock().clone();
+            let mut report = peer.report.lock().clone();
+            if let Some(report) = report.as_mut().filter(|_| peer.is_own) {
+                // The own member reports seldom while the feed is paused.
+                (report.readable, report.cache) = (sequencer.readable(), own_cache);
+                report.connections = self.own_follower.get().map_or(0, |it| it.connections());
+            }
             let report = report.as_ref();
             let readable = report.map(|report| report.readable).unwrap_or_default();
-            let is_owner = peer.session == self.own_session;
+            let is_owner = peer.is_own;
             // Only replicas lag. Other members catch up before they read.
             let lags = peer.profile.role == MemberRole::Replica && !is_owner && report.is_some();
             let (lag_lsns, since_us) = if lags {

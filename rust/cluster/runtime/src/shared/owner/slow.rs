@@ -5,7 +5,6 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{self, Scope, ScopedJoinHandle};
 
@@ -150,7 +149,6 @@ impl Server {
                 false => self.detach(peer, commit),
             }
             open.lock().remove(&txn);
-            peer.requests_served.fetch_add(1, Ordering::AcqRel);
             std::io::Result::Ok(finished)
         };
         for commit in queued {

@@ -74,10 +74,11 @@ impl Server {
     /// Whether a successor could open the cluster, and every transaction would continue under it.
     fn can_hand_over_unnoticed(&self) -> bool {
         let would_fail = |peer: &Peer| {
-            let is_demoted =
-                peer.session == self.own_session && peer.profile.role == MemberRole::Replica;
-            let keeps_locks = !is_demoted && self.standing_of(peer).is_some();
-            peer.detached.is_running() || !keeps_locks && peer.guest.has_claims()
+            let would_lose_locks = match peer.is_own {
+                true => peer.profile.role == MemberRole::Replica && self.own_claimant().is_some(),
+                false => self.standing_of(peer).is_none() && peer.guest.has_claims(),
+            };
+            peer.detached.is_running() || would_lose_locks
         };
         let cluster = &self.cluster;
         !self.hub.peers().iter().any(|peer| would_fail(peer))
