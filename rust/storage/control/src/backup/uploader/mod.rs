@@ -119,6 +119,7 @@ impl<D: Driver> Uploader<D> {
             )));
         }
         mark!("a late manifest brings a base while another runs" if self.base.is_some() && known.bases.last().map(|it| it.id) > self.known.bases.last().map(|it| it.id));
+        mark!("a late manifest drops a layer that a running base reuses" if objects_of(&self.base).any(|it| self.known.objects.contains_key(it) && !known.objects.contains_key(it)));
         (self.known, self.whole) = (known, whole);
         let whole = self.is_whole(cluster, &self.known)?;
         self.publish_status(None, self.driver.elapsed_us(), true, whole);
@@ -167,6 +168,7 @@ impl<D: Driver> Uploader<D> {
         // Skip GC during a base upload, because the manifest does not yet list the objects that the base needs.
         if self.is_due(self.collected_us, self.rules.gc_every_us) && self.base.is_none() {
             gc::collect(&mut next, self.driver.retention_now_us())?;
+            mark!("a base expires" if self.known.bases.iter().any(|old| next.bases.iter().all(|it| it.id != old.id)));
             self.collected_us = Some(begun_us);
         }
         let whole = self.update_restorable(&cluster, &mut next).await?;
