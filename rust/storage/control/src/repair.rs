@@ -181,10 +181,10 @@ impl Budget {
     }
 }
 
-/// The wait after a repair's first failure. It doubles with each failure, up to [`BACK_OFF_MAX`].
-pub const BACK_OFF: Duration = Duration::from_millis(200);
+/// The wait after a repair's first failure. It doubles with each failure, up to `BACK_OFF_MAX`.
+const BACK_OFF: Duration = Duration::from_millis(200);
 /// The longest wait before a failed repair is retried.
-pub const BACK_OFF_MAX: Duration = Duration::from_secs(30);
+const BACK_OFF_MAX: Duration = Duration::from_secs(30);
 
 /// Exponential back-off for one repair. Times are measured from any fixed starting point.
 #[derive(Clone, Copy, Debug, Default)]
@@ -199,30 +199,12 @@ impl BackOff {
         self.until <= now
     }
 
-    /// The number of failures so far.
-    pub fn failures(&self) -> u32 {
-        self.failures
-    }
-
-    /// Resets the failure count. The current wait still applies.
-    pub fn forget_failures(&mut self) {
-        self.failures = 0;
-    }
-
-    /// Records a failure with the source `from`, and starts the wait. Returns the [`next_source`] to try.
-    #[must_use]
-    pub fn failed(&mut self, from: NodeId, sources: &[NodeId], now: Duration) -> NodeId {
+    /// Records a failure, and starts the wait.
+    pub fn on_failure(&mut self, now: Duration) {
         let wait = BACK_OFF.saturating_mul(1 << self.failures.min(16));
         self.failures += 1;
         self.until = now + wait.min(BACK_OFF_MAX);
-        next_source(from, sources)
     }
-}
-
-/// The source that follows `from` in the ascending list `sources`, wrapping around. `from` itself if there is no other.
-pub fn next_source(from: NodeId, sources: &[NodeId]) -> NodeId {
-    let next = sources.iter().find(|id| **id > from).or(sources.first());
-    next.copied().unwrap_or(from)
 }
 
 #[cfg(test)]
@@ -371,18 +353,16 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_repair_backs_off_and_tries_another_source() {
-        let (mut back_off, mut from) = (BackOff::default(), NodeId(5));
+    fn a_failed_repair_waits_twice_as_long_each_time() {
+        let (mut back_off, now) = (BackOff::default(), Duration::from_secs(7));
         assert!(back_off.is_ready(Duration::ZERO));
-        let (sources, now) = ([2, 4, 5].map(NodeId), Duration::from_secs(7));
-        for (times, next) in [(1, 2), (2, 4), (4, 5), (8, 2)] {
-            from = back_off.failed(from, &sources, now);
-            assert_eq!(from, NodeId(next));
+        for times in [1, 2, 4, 8] {
+            back_off.on_failure(now);
             let due = now + BACK_OFF * times;
             assert!(!back_off.is_ready(due - Duration::from_nanos(1)) && back_off.is_ready(due));
         }
         for _ in 0..40 {
-            assert_eq!(back_off.failed(from, &[], now), from, "there is no other");
+            back_off.on_failure(now);
         }
         assert!(!back_off.is_ready(now + BACK_OFF_MAX / 2));
         assert!(back_off.is_ready(now + BACK_OFF_MAX));

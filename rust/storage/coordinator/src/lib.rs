@@ -10,7 +10,6 @@
 //! | `clean_shutdown` | the VDL at which the last writer closed the volume |
 //! | `manifest_writer` | compare-and-swap of the manifest when answers are lost [4] |
 //! | `manifest_recovery` | rebuilding a lost manifest from the nodes' copies |
-//! | `group` | what a copy that is far behind needs, and who can give it |
 //! | `opener` | recovery: fence, plan, and copy until a write quorum has everything [11][12] |
 //! | `roster` | after that: whose answers count, and what must be sent again [20] |
 //! | `reads` | which copy a read goes to next, and what that copy must have [21] |
@@ -18,14 +17,12 @@
 //! | `questions` | whether the writer's epoch is the newest [18], and which commit belongs to a time or an LSN |
 //! | `members` | a change of the members of groups: moves, and a zone that leaves or rejoins the quorum |
 //! | `rebuild` | putting empty nodes in the place of lost ones |
-//! | `repairs` | the queue of such repairs |
 //! | `tails` | what log-only copies may drop or skip |
 //! | `servers` | nodes on storage servers: their reports, heartbeats, spares and recovery |
 
 #![forbid(unsafe_code)]
 
 pub mod clean_shutdown;
-mod group;
 mod manifest_recovery;
 mod manifest_writer;
 mod members;
@@ -33,7 +30,6 @@ mod opener;
 mod questions;
 mod reads;
 mod rebuild;
-mod repairs;
 mod roster;
 pub mod servers;
 mod tails;
@@ -41,7 +37,6 @@ mod tails;
 mod testing;
 mod upload;
 
-pub use group::{CopyStatus, FULL_COPIES_MIN, Group, by_pages, first_request};
 pub use manifest_recovery::{Doubt, Rebuilt, plan_manifest, rebuild_manifest};
 pub use manifest_writer::{ManifestWriter, Register, Written};
 pub use members::{Change, MemberChange, Members, Outcome};
@@ -49,7 +44,6 @@ pub use opener::{Caution, Opener, Patience, Progress};
 pub use questions::{CommitSearch, EpochCheck};
 pub use reads::{Next, Read, read_point};
 pub use rebuild::{Rebuilder, rebuild};
-pub use repairs::{Chunk, RepairQueue, RepairTask, Stepped, Verdict};
 pub use roster::{Roster, ends_of};
 pub use tails::{TailFacts, TailTrim, release_point};
 pub use upload::Upload;

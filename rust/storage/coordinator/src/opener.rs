@@ -15,8 +15,9 @@ use aurora_proto::{
 use aurora_redo::{PgBatch, PgId};
 
 use crate::Send;
-use crate::group::{FULL_COPIES_MIN, by_pages};
 
+/// A log-only copy may skip only what so many full copies have. It would otherwise stand in a quorum for too few.
+pub(crate) const FULL_COPIES_MIN: usize = 2;
 /// A job is requested at least so often before its attempt has stalled.
 const REQUESTS_MIN: u64 = 8;
 
@@ -315,9 +316,14 @@ impl Opener {
             .filter(|_| !job.pages)
             .unwrap_or_default()
             .max(job.after);
-        let rest = Job { after, ..*job };
-        let pages = job.pages || by_pages(&rest, self.tails) && !self.tails.contains(job.from);
-        Some(Job { pages, ..rest })
+        // An empty full copy gets pages, unless its source has none.
+        let has_tail = self.tails.contains(job.to) || self.tails.contains(job.from);
+        let pages = job.pages || after.is_none() && !has_tail;
+        Some(Job {
+            after,
+            pages,
+            ..*job
+        })
     }
 
     /// A log-only copy takes no pages. It skips the range instead.

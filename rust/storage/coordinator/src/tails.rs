@@ -15,7 +15,7 @@ use aurora_proto::{Manifest, NodeId, NodeSet, Writer};
 use aurora_redo::PgId;
 
 use crate::Send;
-use crate::group::FULL_COPIES_MIN;
+use crate::opener::FULL_COPIES_MIN;
 use crate::roster::Roster;
 
 /// In ticks: the pause between two rounds, the longest wait for a node to settle, and that for one to catch up.

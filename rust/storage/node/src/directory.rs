@@ -429,7 +429,6 @@ impl Directory {
     fn host(&self, manifest: &Manifest, wal: WalSet, node: Node) -> Host {
         let mut host = Host::new(HostConfig::of(manifest, self.sizes.part_bytes));
         (host.log, host.tails) = (Some(Arc::new(wal)), manifest.tails());
-        host.checks_refills = true;
         host.insert(node);
         host
     }

@@ -263,16 +263,6 @@ pub enum Bug {
     MembershipChangedEarly,
     /// Coordinator: a node is rebuilt before a write quorum of the others has everything.
     RebuiltBeforeQuorum,
-    /// Coordinator: repairs run in the order in which they were found.
-    RepairsUnordered,
-    /// Coordinator: one copy is repaired at a time.
-    RepairsOneByOne,
-    /// Coordinator: a repair that has failed is never tried again.
-    FailedRepairForgotten,
-    /// Coordinator: a repair that has failed asks the same source again.
-    FailedSourceKept,
-    /// Coordinator: the repair of a full copy waits for a source, although only log-only copies have what it lacks.
-    LostSourceAwaited,
     /// Coordinator: a log-only copy trims durable records that a full copy still lacks.
     LogOnlyCopyTrimsEarly,
     /// Engine: a commit is appended as two MTRs, so that it is no longer atomic.
@@ -334,7 +324,7 @@ pub enum Bug {
 
 impl Bug {
     /// Every bug.
-    pub const ALL: [Bug; 129] = [
+    pub const ALL: [Bug; 124] = [
         Bug::ReadOnlyAboveVdl,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -431,11 +421,6 @@ impl Bug {
         Bug::InstallAssumed,
         Bug::MembershipChangedEarly,
         Bug::RebuiltBeforeQuorum,
-        Bug::RepairsUnordered,
-        Bug::RepairsOneByOne,
-        Bug::FailedRepairForgotten,
-        Bug::FailedSourceKept,
-        Bug::LostSourceAwaited,
         Bug::LogOnlyCopyTrimsEarly,
         Bug::CommitInTwoParts,
         Bug::SplitInTwoParts,

@@ -195,8 +195,6 @@ pub struct Config {
     pub regroup: bool,
     /// Whether a copy may move to another zone when its own zone has no spare node.
     pub across_zones: bool,
-    /// Whether a second peer confirms the pages that a node copies, as on a storage server. It is set for every seed.
-    pub checks_refills: bool,
     /// True for every eighth seed. The writer then reads from any copy, nodes transfer pages in small parts, and a
     /// backup merges few ranges at a time.
     pub is_stressed: bool,
@@ -219,7 +217,7 @@ pub struct Config {
     pub flush_bytes: u64,
     /// The maximum bytes of records that a node sends to a peer in one reply.
     pub gossip_reply_bytes: u64,
-    /// The number of bytes that repairs may transfer per control tick, in managed runs.
+    /// The bytes of pages that repairs may transfer per control tick, in managed runs.
     pub repair_bytes: u64,
     /// The size of an engine's buffer pool.
     pub cache_bytes: u64,
@@ -260,7 +258,6 @@ impl Config {
             tails: false,
             regroup: false,
             across_zones: false,
-            checks_refills: true,
             is_stressed: seed % 8 == 7,
             machines: *rng.pick(&[1, 3, 6, 6]),
             servers: false,
@@ -389,9 +386,6 @@ impl Config {
             },
             Scenario::Loading => Config {
                 tails: Rng::new(seed ^ 0x7a11).chance(400),
-                // Use a larger repair budget: a node has megabytes of blobs, and the copies of several nodes may have
-                // to move before the run's deadline.
-                repair_bytes: 512 << 10,
                 ..Config::database(seed, Workload::Followed).managed(kind, 2)
             },
             Scenario::Embedded => {
@@ -462,10 +456,9 @@ impl Config {
         }
     }
 
-    /// The maximum bytes in one part of a transfer between nodes. Managed runs have no limit, because their repairs
-    /// expect to receive a whole group at once.
+    /// The maximum bytes in one part of a transfer between nodes.
     pub(crate) fn part_bytes(&self) -> u64 {
-        match self.is_stressed && !self.kind.is_managed() {
+        match self.is_stressed {
             true => self.gossip_reply_bytes,
             false => u64::MAX,
         }
@@ -511,6 +504,17 @@ impl Config {
     /// Whether this bug is injected.
     pub fn has(&self, bug: InjectedBug) -> bool {
         self.bug == Some(bug)
+    }
+
+    /// Whether every commit that allocates an extent is staged: it writes the new extent's pages first and commits
+    /// afterwards. Normally only very large commits do that.
+    pub(crate) fn stages_commits(&self) -> bool {
+        Rng::new(self.seed ^ 0x57a6).chance(250)
+    }
+
+    /// Whether each large commit combines its changes to a leaf into one log record.
+    pub(crate) fn combines_records(&self) -> bool {
+        self.stages_commits() || Rng::new(self.seed ^ 0xc0b1).chance(333)
     }
 
     /// With every third seed, new pages replace those that have been idle for a millisecond.

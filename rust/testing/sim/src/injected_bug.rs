@@ -85,11 +85,7 @@ impl InjectedBug {
                 | Bug::HangUnnoticed
                 | Bug::ReplacedAtOnce
                 | Bug::DrainIgnored
-                | Bug::DebtForgotten
-                | Bug::RepairsUnordered
-                | Bug::RepairsOneByOne
-                | Bug::FailedRepairForgotten
-                | Bug::FailedSourceKept,
+                | Bug::DebtForgotten,
             ) => Some(Scenario::Managed),
             InjectedBug::In(
                 Bug::ZoneNeverLeft
@@ -98,7 +94,6 @@ impl InjectedBug {
                 | Bug::LostStillCounts
                 | Bug::RebuiltBeforeQuorum,
             ) => Some(Scenario::Repair),
-            InjectedBug::In(Bug::LostSourceAwaited) => Some(Scenario::RepairTails),
             InjectedBug::SessionForgets
             | InjectedBug::In(
                 Bug::GrowsOnDemandOnly

@@ -379,14 +379,14 @@ fn scale() -> bool {
         }
     }
     println!(
-        "\n| nodes | groups | a rebuild: copies | CAS | copies with data | sources | most from one | messages | bytes | the writer's time |"
+        "\n| nodes | groups | a rebuild: copies | CAS | copies with data | sources | most from one | messages | bytes | rounds of gossip |"
     );
     println!("|---|---|---|---|---|---|---|---|---|---|");
     for (nodes, groups, costs) in &all {
         let Ok(costs) = costs else { continue };
         let r = costs.rebuild;
         println!(
-            "| {nodes} | {groups} | {} | {} | {} | {} | {} | {} | {} | {:.1} ms |",
+            "| {nodes} | {groups} | {} | {} | {} | {} | {} | {} | {} | {} |",
             r.copies,
             r.swaps,
             r.jobs,
@@ -394,7 +394,7 @@ fn scale() -> bool {
             r.busiest,
             r.traffic.sent,
             r.traffic.bytes,
-            r.writer_s * 1e3
+            r.rounds
         );
     }
     println!("\n| nodes | groups | a status: SCLs read | time |\n|---|---|---|---|");

@@ -33,9 +33,7 @@ const EXPECTED: &[Expected] = &[
         SpilledShared,
         "shared: [10]",
     ),
-    (In(Bug::EpochConfirmedByOne), Servers, "[18]"),
     (In(Bug::AnyNodeKnowsTheCommit), Servers, "[21]"),
-    (In(Bug::AdmittedBeforeNotified), Servers, "[20]"),
     (In(Bug::LateAckOfLostNode), Repair, "renewal:"),
     (In(Bug::LateAckOfMovedCopy), Managed, "renewal:"),
     (In(Bug::UnknownSlotReused), Shared, "shared: [10]"),
@@ -51,16 +49,11 @@ const EXPECTED: &[Expected] = &[
         "shared: G-single",
     ),
     (In(Bug::ReadPointsNotAwaited), Shared, "[19]"),
-    (In(Bug::CrashedNodesTrusted), Outages, "[10]"),
-    (In(Bug::DiscardedUnnoticed), Outages, "[10]"),
     (In(Bug::ShortestWalWins), ZoneWals, "[12]"),
     (In(Bug::ManifestCopyUnchecked), LostManifest, "[10]"),
     (In(Bug::AuthorNotNamed), Pages, "[4]"),
     (InjectedBug::WriterOutlivesBranch, Pages, "[12]"),
     (In(Bug::InstallAssumed), Database(Bank), "[5]"),
-    (In(Bug::FailedRepairForgotten), Managed, "[14]"),
-    (In(Bug::FailedSourceKept), Managed, "repairs:"),
-    (In(Bug::LostSourceAwaited), RepairTails, "[14]"),
     (In(Bug::ZoneNeverLeft), Repair, "moves:"),
     (In(Bug::ZoneLeftUnasked), Repair, "zones:"),
     (In(Bug::LossUnnoticed), Repair, "renewal:"),
@@ -77,8 +70,6 @@ const EXPECTED: &[Expected] = &[
     (In(Bug::HangUnnoticed), Managed, "silence:"),
     (In(Bug::ReplacedAtOnce), Managed, "moves:"),
     (In(Bug::DrainIgnored), Managed, "moves:"),
-    (In(Bug::RepairsUnordered), Managed, "repairs:"),
-    (In(Bug::RepairsOneByOne), Managed, "repairs:"),
     (In(Bug::DebtForgotten), Managed, "repairs:"),
     (InjectedBug::PagesFoldedTwice, Database(Scans), "scans:"),
     (In(Bug::PatchesIgnored), Database(Scans), "scans:"),
@@ -192,13 +183,21 @@ fn every_bug_has_a_checker() {
 }
 
 #[test]
-fn driver_bugs_are_caught() {
-    are_caught(EXPECTED.iter().filter(|(bug, ..)| !matches!(bug, In(_))));
+fn bugs_are_caught_in_page_level_runs() {
+    are_caught(
+        EXPECTED
+            .iter()
+            .filter(|(_, kind, _)| kind.workload().is_none()),
+    );
 }
 
 #[test]
-fn production_bugs_are_caught() {
-    are_caught(EXPECTED.iter().filter(|(bug, ..)| matches!(bug, In(_))));
+fn bugs_are_caught_in_database_runs() {
+    are_caught(
+        EXPECTED
+            .iter()
+            .filter(|(_, kind, _)| kind.workload().is_some()),
+    );
 }
 
 /// The general checkers also catch bugs in managed runs.

@@ -282,10 +282,6 @@ fn a_lost_manifest_loses_no_commit() {
 /// Asserts that each expected event occurs at least three times, or once in the quick tier. Later seeds may make up for
 /// a shortfall, because code changes shift which seeds reach a rare event.
 fn occur(kind: Scenario, seeds: u64, expected: &[Occurrence]) {
-    occur_from(kind, 0..seeds, expected);
-}
-
-fn occur_from(kind: Scenario, seeds: Range<u64>, expected: &[Occurrence]) {
     let counters = expected.iter().map(|what| {
         let count = move |report: &Report| report.occurred.get(what).copied().unwrap_or(0);
         (format!("{what:?}"), count)
@@ -294,16 +290,15 @@ fn occur_from(kind: Scenario, seeds: Range<u64>, expected: &[Occurrence]) {
     let goals = counters
         .iter()
         .map(|(name, count)| -> Goal<'_> { (name, count, 2) });
-    let spares = runs(kind, seeds.end..seeds.start + SEEDS_MAX);
-    cover_with_spares(runs(kind, seeds), spares, &goals.collect::<Vec<_>>());
+    let spares = runs(kind, seeds..SEEDS_MAX);
+    cover_with_spares(runs(kind, 0..seeds), spares, &goals.collect::<Vec<_>>());
 }
 
 #[test]
 fn large_commits_stage_their_pages_under_faults() {
-    // The hundreds of a seed configure its engines, and those of every fourth hundred stage each commit.
-    occur_from(
+    occur(
         Scenario::Database(Workload::Large),
-        300..304,
+        4,
         &[Occurrence::StagingAwaited, Occurrence::RecordsCombined],
     );
 }
@@ -345,9 +340,6 @@ fn a_cluster_finds_its_failures_and_heals_while_nodes_come_and_go() {
             Occurrence::DiskHung,
             Occurrence::DiskBackInTime,
             Occurrence::HungCopyReplaced,
-            Occurrence::RepairsAtConcurrencyLimit,
-            Occurrence::RepairPreferred,
-            Occurrence::RepairSwitchedSource,
             Occurrence::RepairsThrottled,
             Occurrence::NodeAdded,
             Occurrence::NodeRemoved,
@@ -441,7 +433,6 @@ fn a_cluster_with_tails_heals_and_moves_both_kinds_of_copies() {
             Occurrence::TailRebuilt,
             Occurrence::TailSkippedRange,
             Occurrence::RepairLeftToTails,
-            Occurrence::RepairBackedOff,
             Occurrence::SecondFailureInStep,
             Occurrence::RebuiltNodeHydrated,
             Occurrence::CopyDisplaced,
@@ -579,6 +570,18 @@ fn results_stay_correct_outside_the_fault_model() {
     );
 }
 
+/// Nodes whose disks drop synced writes cannot report a commit that all of them have lost.
+#[test]
+fn outages_beyond_the_fault_model_can_erase_a_commit() {
+    let beyond = |config| Config {
+        beyond: true,
+        ..config
+    };
+    let reports = runs(Scenario::Outages, 0..SEEDS_MAX).map(beyond).map(run);
+    let mut stops = reports.filter_map(|report| report.stopped);
+    assert!(stops.any(|why| why.starts_with("a write quorum has lost")));
+}
+
 /// Byte for byte: the hash covers every message and everything that is written, and not only the names of events.
 #[test]
 fn one_seed_is_one_history() {
@@ -615,6 +618,7 @@ fn a_second_peer_confirms_refills() {
         Scenario::Servers,
         Scenario::Branches,
         Scenario::WideTails,
+        Scenario::Managed,
     ];
     for kind in kinds {
         let mut reports = runs(kind, 0..SEEDS_MAX).map(Simulation::run_traced);

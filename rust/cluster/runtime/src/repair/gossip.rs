@@ -285,7 +285,7 @@ impl Repair {
             it.conversation.end();
         }
         if moves_pages && outcome.is_err() {
-            _ = it.back_off.failed(id, &[], self.catch_ups.began.elapsed());
+            it.back_off.on_failure(self.catch_ups.began.elapsed());
         }
         // A new request for pages does not show yet that the last failure is over.
         if let Some(node) = node.filter(|_| moves_pages || !it.awaits_pages()) {

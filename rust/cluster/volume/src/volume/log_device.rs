@@ -76,7 +76,6 @@ impl Device {
             checks_files: false,
             ..HostConfig::of(manifest, PART_BYTES.load(Ordering::Relaxed))
         });
-        host.checks_refills = true;
         host.log = Some(log.clone());
         Device {
             log: RwLock::new(log),

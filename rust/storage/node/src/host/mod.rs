@@ -95,8 +95,6 @@ pub struct Host {
     pub tails: NodeSet,
     /// The timelines that are kept, the present one first. Transfers of pages leave out what none of them needs.
     pub kept: Vec<Arc<History>>,
-    /// Whether gossip refills an empty copy with pages, and has a second peer confirm all pages that arrive.
-    pub checks_refills: bool,
     /// Builds the pages that are compared. By default it takes them one by one.
     pub for_each: ForEach,
     config: HostConfig,
@@ -112,7 +110,6 @@ impl Host {
             tails: NodeSet::EMPTY,
             config,
             kept: Vec::new(),
-            checks_refills: false,
             for_each: |count, work| (0..count).for_each(work),
             pending: Pending::default(),
         }
@@ -122,7 +119,6 @@ impl Host {
     pub fn stop(&mut self) {
         *self = Host {
             tails: self.tails,
-            checks_refills: self.checks_refills,
             for_each: self.for_each,
             ..Host::new(self.config)
         };

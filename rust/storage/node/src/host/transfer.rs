@@ -69,7 +69,7 @@ impl Host {
             let (after, to, asker) = (ask.gap.after, peer.node, id);
             // An empty copy takes pages even if the records still exist, because only pages are compared.
             let needs_pages = (after.is_none() || after < peer.floor) && after < peer.scl;
-            let resume = (self.checks_refills && needs_pages && !has_tail).then(|| {
+            let resume = (needs_pages && !has_tail).then(|| {
                 ask.gap.upto = ask.gap.upto.min(peer.scl);
                 self.config.pages_of(peer.pg).0
             });
@@ -119,7 +119,7 @@ impl Host {
                 };
                 let import = self.importing(id, pages?, again)?;
                 // A copy with a gap below the range cannot build its pages yet.
-                return match self.checks_refills && scl >= gap.after {
+                return match scl >= gap.after {
                     true => self.with_digest(
                         id,
                         PartId {
@@ -258,10 +258,10 @@ impl Host {
         let needs_blobs = !is_stored;
         inject_bug!(GossipWithoutBlob => let needs_blobs = false);
         // A request that names no page may be answered with records, which are neither compared nor rate limited.
-        let first = self.checks_refills.then(|| self.config.pages_of(pg).0);
+        let first = self.config.pages_of(pg).0;
         let again = (
             source,
-            request(gap, pages.and_then(|it| it.resume.or(first))),
+            request(gap, pages.map(|it| it.resume.unwrap_or(first))),
         );
         let data = (pg, &batch.records[..], exports);
         if needs_blobs && !self.has_blobs((id, from), Some(again), data, outs) {

@@ -241,11 +241,8 @@ mod tests {
         let mut hosts = hosts(&[1, 2, 1]);
         let warnings = gossip(&mut hosts, &[1, 2]);
         assert!(warnings[0].contains("differs between"), "{warnings:?}");
-        for checks_refills in [false, true] {
-            hosts[0].checks_refills = checks_refills;
-            gossip(&mut hosts, &[1; 50]);
-            assert!(!is_refilled(&hosts));
-        }
+        gossip(&mut hosts, &[1; 50]);
+        assert!(!is_refilled(&hosts));
         gossip(&mut hosts, &[3, 3]);
         assert!(is_refilled(&hosts));
     }

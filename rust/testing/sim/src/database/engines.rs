@@ -32,12 +32,7 @@ impl Simulation {
         let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) else {
             return;
         };
-        // With seeds 300 to 399, 700 to 799 and so on, every commit that allocates an extent is staged: it writes the
-        // new extent's pages first and commits afterwards. Normally only very large commits do that.
-        let stages = self.config.seed / 100 % 4 == 3;
-        // With seeds 100 to 199, 300 to 399 and so on, each large commit combines its changes to a leaf into one log
-        // record.
-        let combines = self.config.seed / 100 % 2 == 1;
+        let (stages, combines) = (self.config.stages_commits(), self.config.combines_records());
         let config = EngineConfig {
             cache_bytes,
             idle_page_us: self.config.idle_page_us(),

@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use aurora_page::Lsn;
-use aurora_proto::{Manifest, NodeId};
+use aurora_proto::{Manifest, Membership, NodeId};
 use aurora_redo::PgId;
 use aurora_store::{Disk, MemDisk, OpenMode};
 
@@ -50,17 +50,19 @@ impl Simulation {
             }
         }
         for id in self.nodes_of_zone(damaged) {
-            if self.fault_rng.chance(900)
-                && !self.data_loss_nodes.contains(id)
-                && self.tolerates_loss(id)
-            {
+            if self.fault_rng.chance(900) {
                 self.lose_wal_end(id);
             }
         }
         self.kill_writer();
     }
 
-    fn lose_wal_end(&mut self, id: NodeId) {
+    /// Overwrites the last writes to the WAL of a storage server that is down, if the fault model allows it.
+    pub(crate) fn lose_wal_end(&mut self, id: NodeId) {
+        let is_down = self.config.servers && !self.machines[self.home[&id]].up;
+        if !is_down || self.data_loss_nodes.contains(id) || !self.tolerates_loss(id) {
+            return;
+        }
         self.data_loss_nodes.insert(id);
         let machine = &mut self.machines[self.home[&id]];
         machine.forget(id);
@@ -80,6 +82,12 @@ impl Simulation {
         let (latest, instance) = (self.meta.latest(), &self.instances[&id]);
         let has_waited = self.queue.now_us() - instance.began_us >= POST_CRASH_WAIT_US;
         let lost = self.lsn_lost_by_recovery(&latest, instance);
+        // Beyond the fault model, every node that acknowledged a commit may have lost it. No trace of it is left then.
+        let is_lost = |of: &Membership| of.write_quorum().satisfied(self.data_loss_nodes);
+        if let Some(lsn) = lost.filter(|_| self.config.beyond && latest.pgs.iter().any(is_lost)) {
+            self.report.stopped = Some(format!("a write quorum has lost LSN {lsn}"));
+            return false;
+        }
         if let Some(lsn) = lost.filter(|_| !has_waited) {
             self.fail(format!(
                 "[10] {id} has lost LSN {lsn}, and did not wait for the absent nodes"

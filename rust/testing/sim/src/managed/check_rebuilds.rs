@@ -126,12 +126,6 @@ impl Simulation {
         }
     }
 
-    /// Whether a node was rebuilt online and is still hydrating.
-    pub(super) fn is_hydrating(&self, id: NodeId) -> bool {
-        self.data_loss_nodes.contains(id)
-            && self.managed.rebuild_checker.hydrating.contains_key(&id)
-    }
-
     /// Checks that the writer does not believe a node to have records beyond those that the node's current incarnation
     /// has acknowledged.
     pub(crate) fn check_not_overcounted(

@@ -9,13 +9,11 @@
 //! | `promotions` | `Detector` and `choose`: a replica replaces an unresponsive engine | itself |
 //! | `disks` | `PendingCalls` and `Downtimes`: detection of hung disks and long absences | `check_moves` |
 //! | `nodes` | `Mover`, `next_quorum_change`, and adding and draining nodes | `check_moves`, `check_zones` |
-//! | `repairs` | `RepairQueue`, `Group` and `Budget`: the scheduling of repairs | `check_repairs` |
+//! | `repairs` | `Budget`: the rate at which copies get pages | `check_repairs` |
 //! | `rebuilds` | `rebuild`: a lost node is rebuilt in place | `check_rebuilds` |
-//! | `tails` | the repair of a log-only copy, which skips records | `check_repairs`, `check_discarded` |
-//! | `blobs` | the transfer of blobs ahead of a repair chunk | `check_references` |
+//! | `tails` | faults that leave records only on log-only copies | `check_discarded` |
 //! | `growth` | `growth_trigger_page`: preallocation of the next segment | itself |
 
-mod blobs;
 mod check_moves;
 mod check_rebuilds;
 mod check_repairs;
@@ -31,11 +29,8 @@ mod repairs;
 mod streaks;
 mod tails;
 
-use std::collections::BTreeMap;
-
 use aurora_control::moves::Mover;
-use aurora_proto::{NodeId, NodeSet};
-use aurora_redo::PgId;
+use aurora_proto::NodeSet;
 
 use crate::config::Config;
 use crate::env::net::{Direction, InstanceId};
@@ -80,16 +75,8 @@ pub enum Occurrence {
     HungCopyReplaced,
     /// A copy moved to another node.
     CopyMoved,
-    /// The maximum number of repairs ran concurrently.
-    RepairsAtConcurrencyLimit,
-    /// A repair took priority over the repair of a group with more healthy copies.
-    RepairPreferred,
     /// Repairs waited for their budget.
     RepairsThrottled,
-    /// A repair that had failed was left out of a round.
-    RepairBackedOff,
-    /// A failed repair made progress with another source.
-    RepairSwitchedSource,
     /// A node was added.
     NodeAdded,
     /// A node was drained and removed.
@@ -132,13 +119,13 @@ pub enum Occurrence {
     TailMoved,
     /// A lost log-only node was rebuilt online.
     TailRebuilt,
-    /// The repair of a log-only copy skipped records that the full copies have.
+    /// A log-only copy was told to skip records that the full copies have.
     TailSkippedRange,
-    /// The repair of a full copy was dropped because it no longer had a source.
+    /// A log-only copy sent a full copy records that no full copy had.
     RepairLeftToTails,
-    /// A repair copied a blob to a member of its group.
+    /// A peer sent a blob to a member of its group.
     BlobRepaired,
-    /// A repair copied a blob to the target of a move.
+    /// A peer sent a blob to the target of a move.
     BlobMoved,
     /// A bulk load's blob reached its write quorum while copies were moving.
     LoadWhileMoving,
@@ -185,7 +172,6 @@ pub(crate) struct Managed {
     seen: check_moves::MoveChecker,
     repairs: repairs::Repairs,
     meter: check_repairs::LeakyBucket,
-    failures: BTreeMap<(PgId, NodeId), check_repairs::Failure>,
     losses: rebuilds::Losses,
     rebuild_checker: check_rebuilds::RebuildChecker,
 }
@@ -200,7 +186,6 @@ impl Managed {
             seen: check_moves::MoveChecker::default(),
             repairs: repairs::Repairs::default(),
             meter: check_repairs::LeakyBucket::default(),
-            failures: BTreeMap::new(),
             losses: rebuilds::Losses::default(),
             rebuild_checker: check_rebuilds::RebuildChecker::default(),
         }

@@ -1,4 +1,4 @@
-//! Drives [`rebuild`] for lost nodes. `repairs` then fills them like any empty copy.
+//! Drives [`rebuild`] for lost nodes. Gossip then fills them like any empty copy.
 
 use aurora_control::liveness::Downtimes;
 use aurora_control::{ProbeResult, rebuildable_nodes};
@@ -133,7 +133,6 @@ impl Rebuilder for RebuildDriver<'_> {
             writing.roster.uninstalled.insert(info.id);
         }
         sim.note(format_args!("{writer} rebuilds {}", info.id));
-        sim.forget_repairs(|job| job.to == info.id);
         sim.repeat_old_acks(info.id, None);
         sim.watch_rebuilt(writer, &info);
     }

@@ -7,7 +7,7 @@
 mod rebuild;
 
 use std::cell::Cell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use aurora_control::Placement;
 use aurora_control::health::{groups_by_health, groups_by_node, lowest_behind};
@@ -188,7 +188,7 @@ pub fn manifest(scale: Scale) -> Result<Manifest, String> {
         segment_pages: SEGMENT_PAGES,
         window: 1_000_000,
         nodes,
-        config: std::collections::BTreeMap::new(),
+        config: BTreeMap::new(),
         created_us: 0,
     });
     manifest.pgs = pgs.map_err(|error| error.to_string())?;
@@ -205,6 +205,8 @@ struct Volume<'a> {
     latest_pages: LatestPages,
     time_us: i64,
     traffic: Traffic,
+    /// The peer that was last asked for each group's data.
+    sources: BTreeMap<PgId, NodeId>,
     /// Nodes whose messages are dropped.
     down: NodeSet,
     /// The recovering instance's virtual clock.
@@ -221,8 +223,6 @@ impl<'a> Volume<'a> {
         config.log_file_bytes = (copies * 128).next_power_of_two().max(64 << 10);
         config.flush_bytes = u64::MAX;
         config.gossip_reply_bytes = 1 << 20;
-        // The repair queue drives the rebuild, as in an embedded cluster. No gossip runs, so no witness would be found.
-        config.checks_refills = false;
         let meta = SimMeta::default();
         let first = manifest(scale)?;
         meta.cas(0, &first).map_err(|error| error.to_string())?;
@@ -239,6 +239,7 @@ impl<'a> Volume<'a> {
             latest_pages: LatestPages::new(),
             time_us: 1_000_000,
             traffic: Traffic::default(),
+            sources: BTreeMap::new(),
             down: NodeSet::EMPTY,
             now_us: 0,
             clock,
@@ -256,6 +257,9 @@ impl<'a> Volume<'a> {
                 self.traffic.bytes += payload_bytes(&message);
                 if self.down.contains(node) {
                     continue;
+                }
+                if let ToNode::Ask { ask, .. } = &message {
+                    self.sources.insert(ask.pg, node);
                 }
                 let machine = usize::from(node.0);
                 touched.insert(machine);

@@ -1,13 +1,10 @@
-//! Measures the cost of rebuilding a lost node. Runs the production [`rebuild`] and [`RepairQueue`], and counts every
-//! message.
+//! Measures the cost of rebuilding a lost node. Runs the production [`rebuild`] and the nodes' gossip, and counts the
+//! messages from and to the new node.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use aurora_coordinator::{
-    CopyStatus, Group, Rebuilder, RepairQueue, Stepped, Verdict, first_request, rebuild,
-};
-use aurora_node::ToInstance;
+use aurora_coordinator::{Rebuilder, rebuild};
+use aurora_node::{ToInstance, ToNode};
 use aurora_page::{Lsn, ObjectId, PageId};
 use aurora_proto::{MetaStore, NodeId, NodeInfo, NodeSet};
 use aurora_redo::{Mtr, Op, PgId, Prev};
@@ -18,9 +15,11 @@ use crate::writer::instance::Writing;
 /// Before the node is lost, one page is written to each of its empty groups, up to this many groups. In a cluster of
 /// 1,000 nodes, a node has fewer groups than this.
 const FILLED_MAX: usize = 100;
+/// The rounds of gossip after which a rebuild counts as stuck.
+const ROUNDS_MAX: u64 = 5_000;
 
 /// What a rebuild costs.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RebuildCosts {
     /// The number of copies on the rebuilt node.
     pub copies: usize,
@@ -34,8 +33,8 @@ pub struct RebuildCosts {
     pub busiest: usize,
     /// The messages that the repairs sent.
     pub traffic: Traffic,
-    /// Processor time of the writer, in seconds.
-    pub writer_s: f64,
+    /// The rounds of gossip until every copy was complete.
+    pub rounds: u64,
 }
 
 impl Volume<'_> {
@@ -58,22 +57,21 @@ impl Volume<'_> {
         rebuild(self, &[successor])?;
         let install = self.writing()?.roster.install(lost.id, own.clone());
         self.deliver(vec![(lost.id, install)])?;
-        let mut costs = RebuildCosts {
+        self.traffic = Traffic::default();
+        let rounds = self.gossip_until_filled(lost.id, own.clone())?;
+        let mut served = BTreeMap::new();
+        for source in self.sources.values() {
+            *served.entry(source).or_insert(0) += 1;
+        }
+        Ok(RebuildCosts {
             copies: own.len(),
             swaps: self.meta.count() - versions,
-            ..RebuildCosts::default()
-        };
-        self.traffic = Traffic::default();
-        self.repair(lost.id, &own, &mut costs)?;
-        costs.traffic = self.traffic;
-        let lacks = |pg: &&PgId| {
-            let group = self.group(**pg);
-            group.copy(lost.id).is_none_or(|it| it.scl < group.durable)
-        };
-        match own.iter().find(lacks) {
-            Some(pg) => Err(format!("the rebuilt node lacks records of {pg}")),
-            None => Ok(costs),
-        }
+            jobs: self.sources.len(),
+            sources: served.len(),
+            busiest: served.into_values().max().unwrap_or(0),
+            traffic: self.traffic,
+            rounds,
+        })
     }
 
     fn writing(&mut self) -> Result<&mut Writing, String> {
@@ -119,69 +117,29 @@ impl Volume<'_> {
         Ok(())
     }
 
-    fn group(&self, pg: PgId) -> Group {
-        let writer = self.instance.written().map(|it| it.writer());
-        let (members, vdl, pgcl) = writer.map_or_else(Default::default, |it| {
-            (it.recipients(pg), it.vdl(), it.pgcl(pg))
-        });
-        let status = |node: NodeId| CopyStatus {
-            node,
-            scl: self.machines[usize::from(node.0)].nodes[&node].scl(pg),
-            released: Lsn::NONE,
-            answers: true,
-            has_log: true,
-            acknowledges: true,
-        };
-        Group {
-            pg,
-            copies: members.iter().map(status).collect(),
-            tails: NodeSet::EMPTY,
-            awaited: members,
-            vdl,
-            durable: pgcl.min(vdl),
-        }
+    fn is_complete(&self, pg: PgId, node: NodeId) -> bool {
+        let scl = self.machines[usize::from(node.0)].nodes[&node].scl(pg);
+        (self.instance.written()).is_some_and(|it| scl >= it.writer().pgcl(pg))
     }
 
-    /// Hydrates a rebuilt node's empty copies from their peers.
-    fn repair(
-        &mut self,
-        node: NodeId,
-        groups: &[PgId],
-        costs: &mut RebuildCosts,
-    ) -> Result<(), String> {
-        let (began, mut delivering_s) = ((self.clock)(), 0.0);
-        let (mut queue, mut served) = (RepairQueue::<()>::new(Vec::new()), BTreeMap::new());
-        let jobs = groups
-            .iter()
-            .filter_map(|pg| self.group(*pg).first_fill(node));
-        queue.add(jobs.collect(), |pg| self.group(pg));
-        costs.jobs = queue.tasks().len();
-        while queue.tasks().len() > 0 {
-            let mut results = Vec::new();
-            for (position, mut task) in queue.next(Duration::ZERO, |_| true) {
-                let verdict = task.revise(&self.group(task.job.pg), Lsn::NONE, Duration::ZERO);
-                if verdict != Verdict::Go {
-                    return Err(format!("{:?}: {verdict:?}", task.job));
-                }
-                *served.entry(task.job.from).or_insert(0) += 1;
-                let request = first_request(
-                    &task.job,
-                    self.instance.epoch,
-                    NodeSet::EMPTY,
-                    SEGMENT_PAGES,
-                );
-                let sent = (self.clock)();
-                // One request completes the repair, because the target requests each further part when it receives the
-                // previous one.
-                self.deliver(vec![(task.job.from, request)])?;
-                delivering_s += (self.clock)() - sent;
-                results.push((position, Stepped::Over));
+    /// Lets the peers of a rebuilt node's empty copies gossip until those are complete. Returns the number of rounds.
+    fn gossip_until_filled(&mut self, node: NodeId, mut groups: Vec<PgId>) -> Result<u64, String> {
+        let manifest = self.meta.latest();
+        for round in 0..ROUNDS_MAX {
+            groups.retain(|pg| !self.is_complete(*pg, node));
+            if groups.is_empty() {
+                return Ok(round);
             }
-            queue.put_back(results);
+            let members = groups.iter().map(|pg| manifest.pgs[pg.0 as usize].nodes());
+            for peer in members.fold(NodeSet::EMPTY, NodeSet::union).without(node) {
+                let turn = self.machines[usize::from(peer.0)].gossip(peer, &manifest);
+                if let Some((_, summaries)) = turn.filter(|(to, _)| *to == node) {
+                    let sends = summaries.into_iter().map(|it| (node, ToNode::Summary(it)));
+                    self.deliver(sends.collect())?;
+                }
+            }
         }
-        (costs.sources, costs.busiest) = (served.len(), served.into_values().max().unwrap_or(0));
-        costs.writer_s = (self.clock)() - began - delivering_s;
-        Ok(())
+        Err(format!("the rebuilt node lacks records of {groups:?}"))
     }
 }
 

@@ -45,6 +45,7 @@ pub(super) const NODE_FAULTS: &[(&str, NodeFault)] = &[
     ("stop-disk", |sim, node| sim.stop_disk_soon(sim.home[&node])),
     ("fail-sync", |sim, node| sim.fail_next_sync(sim.home[&node])),
     ("lose", Simulation::wipe_node),
+    ("lose-wal-end", Simulation::lose_wal_end),
     ("flip-layer", |sim, node| {
         flip(sim, node, "layer-", u64::MAX)
     }),

@@ -41,7 +41,8 @@ impl Script {
                 (script.add(line)).map_err(|error| format!("{path}:{number}: {error}"))?;
             }
         }
-        if !(script.steps.iter()).any(|step| matches!(step.trigger, Trigger::On(..))) {
+        let has_mark = (script.steps.iter()).any(|step| matches!(step.trigger, Trigger::On(..)));
+        if !has_mark && script.catches.is_none() {
             return Err(format!(
                 "{path}: nothing shows that the script reaches its case; wait for a mark"
             ));

@@ -22,10 +22,21 @@ impl Simulation {
     }
 
     pub(crate) fn on_node_message(&mut self, node: NodeId, from: Caller, message: ToNode) {
+        if !self.defers_to_repairs(node, from, &message) {
+            self.deliver_to_node(node, from, message, |_| {});
+        }
+    }
+
+    /// Lets a node handle a message now. `observe` sees what it puts out.
+    pub(crate) fn deliver_to_node(
+        &mut self,
+        node: NodeId,
+        from: Caller,
+        message: ToNode,
+        observe: impl FnMut(&Out),
+    ) {
         let machine = self.home[&node];
-        let is_left_to_repairs =
-            matches!(&message, ToNode::Summary(of) if self.has_queued_repair(of.pg, node));
-        if !self.machines[machine].up || is_left_to_repairs {
+        if !self.machines[machine].up {
             return;
         }
         self.note(format_args!(
@@ -48,6 +59,7 @@ impl Simulation {
             .then(|| used(self))
             .flatten();
         let outs = self.machines[machine].handle(node, from, message);
+        outs.iter().for_each(observe);
         self.report.released +=
             releases.map_or(0, |had| had.saturating_sub(used(self).unwrap_or(had)));
         let late_us = self.charge_disk_time(machine, before);
@@ -126,6 +138,7 @@ impl Simulation {
                     if sender.is_some_and(|node| self.net.is_cut(node)) {
                         continue;
                     }
+                    self.count_transfer(to, &message);
                     self.send_late(Endpoint::Machine(machine), from, (to, message), late_us);
                 }
                 Out::Violation(what) => self.fail(what),

@@ -114,9 +114,6 @@ impl Machine {
         if config.servers {
             return machine.start_server().map(|_| machine);
         }
-        // A storage server has a second peer confirm the pages that it copies. Managed runs switch that off, because
-        // they imitate an embedded cluster, where the repair queue drives the transfers.
-        machine.host.checks_refills = config.checks_refills && !config.kind.is_managed();
         machine.create_log()?;
         for id in ids {
             machine.create_node(id, 1, None)?;

@@ -2,7 +2,6 @@
 
 use aurora_node::{Caller, Out};
 use aurora_proto::{MetaStore, NodeId};
-use aurora_store::NodeStore;
 
 use crate::simulation::Simulation;
 use crate::writer::instance::Instance;
@@ -44,12 +43,6 @@ impl Simulation {
             .send
             .map(|(to, message)| Out::Peer { to, from, message });
         self.route(home, Some(id), Vec::from_iter(send));
-    }
-
-    pub(crate) fn store_of(&self, id: NodeId) -> Option<&NodeStore> {
-        let machine = self.machines.get(*self.home.get(&id)?)?;
-        let node = machine.nodes.get(&id).filter(|_| machine.up)?;
-        node.store.as_deref().filter(|store| store.is_alive())
     }
 
     /// Records in the manifest that a node no longer has all of the abandoned timelines. The node may then be repaired

@@ -4,12 +4,13 @@
 //! *full* copies, which also keep pages, have received. A copy's *SCL* is the LSN up to which it has every record.
 
 use aurora_coordinator::{Send, TailFacts, release_point};
-use aurora_node::{Node, Out, ToNode};
+use aurora_node::{Node, ToNode};
 use aurora_page::Lsn;
-use aurora_proto::{Manifest, Membership, NodeId, NodeSet, Writer};
+use aurora_proto::{Manifest, Membership, NodeId, NodeSet};
 use aurora_redo::PgId;
 
 use crate::env::net::InstanceId;
+use crate::managed::Occurrence;
 use crate::simulation::Simulation;
 use crate::writer::instance::{Instance, Writing};
 use crate::writer::loads::Loads;
@@ -70,49 +71,15 @@ impl Simulation {
             roster.ask_if_behind(&volume, node, sends);
         }
         drop(volume);
-        // A `Skip` message advances a log-only copy past records that it lacks. Drop these messages in managed runs,
-        // where the repair queue sends them instead, as in an embedded cluster.
-        trim_messages.retain(|(_, it)| {
-            !(self.config.kind.is_managed() && matches!(it, ToNode::Skip { .. }))
-        });
         for (_, message) in &trim_messages {
             if let ToNode::Skip { pg, upto, last, .. } = message
                 && self.writer() == Some(writer)
             {
                 self.check_skip(*pg, *last, *upto);
+                self.count(Occurrence::TailSkippedRange);
             }
         }
         sends.append(&mut trim_messages);
-    }
-
-    /// Makes the full copies persist a VDL now. Returns whether all running ones did.
-    pub(crate) fn persist_vdl_on_full_copies(
-        &mut self,
-        writer: InstanceId,
-        (epoch, vdl): (u64, Lsn),
-    ) -> bool {
-        let (latest, from) = (self.meta.latest(), self.caller(writer));
-        latest.full().iter().all(|id| {
-            if self.present(id, &latest).is_none() {
-                return true;
-            }
-            let (home, round, ends) = (self.home[&id], 0, Vec::new());
-            let outs = self.machines[home].handle(
-                id,
-                from,
-                ToNode::Settle {
-                    epoch,
-                    round,
-                    vdl,
-                    ends,
-                },
-            );
-            let has_settled = matches!(outs[..], [Out::Reply(_)]);
-            if !has_settled {
-                self.route(home, None, outs);
-            }
-            has_settled
-        })
     }
 
     /// Whether a bulk load may be running. Its blobs must be kept, because more references may follow.
@@ -137,23 +104,11 @@ impl Simulation {
             .then_some(upto)
     }
 
-    /// The LSN of a group's last record at or below `upto`, from the writer or from the next record's back link.
-    pub(crate) fn last_record(&self, writer: &Writer, pg: PgId, upto: Lsn) -> Lsn {
-        let latest = self.meta.latest();
-        let named = |id| {
-            let store = self.present(id, &latest)?.store.as_ref()?;
-            store.last_upto(pg, upto, &latest.history).ok()?
-        };
-        let known = writer.last_upto(pg, upto);
-        let known = known.or_else(|| writer.recipients(pg).iter().find_map(named));
-        known.unwrap_or(upto)
-    }
-
     /// Checks a `Skip` message, which advances a log-only copy to `upto`. The copy records `last` as its last discarded
     /// record, so `last` must be the LSN of the group's last record at or below `upto`. A higher value is valid in two
     /// cases. One is that `last` is below the current writer's first LSN, because the group's next record then links
     /// back to `last`. The other is that `last` is at or below the GC horizon, where the log is never truncated.
-    pub(crate) fn check_skip(&mut self, pg: PgId, last: Lsn, upto: Lsn) {
+    fn check_skip(&mut self, pg: PgId, last: Lsn, upto: Lsn) {
         let (latest, pages) = (self.meta.latest(), self.config.segment_pages);
         let first = u64::from(pg.0) * pages;
         let record = self.model.tail(first..first + pages, upto, &latest.history);

@@ -292,7 +292,6 @@ impl Simulation {
     fn drop_copy(&mut self, pg: PgId, node: NodeId) {
         let machine = &mut self.machines[self.home[&node]];
         if machine.up && machine.leave(node, pg) {
-            self.forget_repairs(|job| (job.pg, job.to) == (pg, node));
             if let Some(writing) = self.writer().and_then(|id| self.writing_of(id)) {
                 writing.roster.drop_copy(pg, node);
             }
