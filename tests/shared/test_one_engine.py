@@ -36,8 +36,6 @@ def pair(cluster_dir: Path) -> Iterator[tuple[au.Cluster, au.Cluster]]:
 
 def move(db: au.Cluster, route: str) -> None:
     for owner in route:
-        # The previous owner joins its successor in the background.
-        assert eventually(lambda: len(db.status().instances) == 2)
         db.failover(owner)
 
 

@@ -18,7 +18,7 @@ fn open(config: EngineConfig) -> (Db, Arc<Table>) {
     open_with(Geometry::new(1024, 64), config)
 }
 
-fn open_with(geometry: Geometry, config: EngineConfig) -> (Db, Arc<Table>) {
+pub fn open_with(geometry: Geometry, config: EngineConfig) -> (Db, Arc<Table>) {
     let config = EngineConfig {
         replication: true,
         ..config
@@ -28,7 +28,7 @@ fn open_with(geometry: Geometry, config: EngineConfig) -> (Db, Arc<Table>) {
     (db, create.unwrap().0)
 }
 
-fn switch_on(db: &Db) {
+pub fn switch_on(db: &Db) {
     let mut txn = db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
     let spec = TableSpec::new(chunk_schema().unwrap());
     for name in [LOG_ENTRIES, LOG_ATTACHMENTS] {
@@ -46,7 +46,7 @@ fn switch_on(db: &Db) {
 }
 
 /// Fetches all chunks from `from` on, and reassembles the values by id.
-fn fetch(
+pub fn fetch(
     db: &Db,
     request: fn(i64, i64) -> LogRequest,
     mut from: (i64, i64),
@@ -102,13 +102,13 @@ fn replay(db: &Db, mut position: u64, rows: &mut Model) -> u64 {
     position
 }
 
-fn purge(db: &Db, before: u64) {
+pub fn purge(db: &Db, before: u64) {
     let step = || db.run(|engine| engine.purge_changes(PurgeBefore::Position(before), db.now()));
     while step().unwrap().is_some() {}
 }
 
 /// The number of distinct ids in one of the log's tables.
-fn stored_ids(db: &Db, name: &str) -> usize {
+pub fn stored_ids(db: &Db, name: &str) -> usize {
     let txn = db.run(|engine| engine.begin(Mode::ReadWrite)).unwrap();
     let table = db
         .run(|engine| engine.table_in(&txn, name))

@@ -26,6 +26,7 @@ mod rules;
 mod space;
 mod spilled_commits;
 mod staging;
+mod takeover;
 mod threads;
 mod transactions;
 mod write_many;

@@ -149,7 +149,8 @@ impl Aio {
             return later(py, again());
         }
         let get = Get::new(table, key, columns, |table| readable(&self.db, table))?;
-        match get.quick(py, &self.db.cluster(py)?.engine())? {
+        let cluster = self.db.cluster(py)?;
+        match get.quick(py, cluster, &cluster.engine())? {
             Some(row) => Ready::with(py, row),
             None => self.read(py, get, again()),
         }

@@ -73,6 +73,22 @@ impl Backend {
         self.member().is_none_or(Member::is_current)
     }
 
+    /// See [`Member::publish`].
+    #[inline]
+    pub fn publish(&self, durable: Lsn) {
+        if let Backend::Member(member) = self {
+            member.publish(durable);
+        }
+    }
+
+    /// [`Backend::publish`] for all that a read on `engine` can have seen so far.
+    #[inline]
+    pub fn publish_read(&self, engine: &Engine) {
+        if let Backend::Member(member) = self {
+            member.publish(engine.readable());
+        }
+    }
+
     pub fn close_unless(&self, interrupt: Interrupt<'_>) -> Result<(), Error> {
         match self {
             Backend::Local(_, Some(owner)) => owner.close_unless(interrupt),

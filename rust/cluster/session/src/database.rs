@@ -252,7 +252,9 @@ impl Database {
     ) -> Result<Result<T, Wait>> {
         let cluster = self.cluster()?;
         let instance = cluster.engine_for(pinned);
-        match step(&instance) {
+        let stepped = step(&instance);
+        cluster.publish_read(&instance);
+        match stepped {
             Ok(done) => Ok(Ok(done)),
             Err(halt) => Wait::of(
                 halt.into(),
@@ -357,6 +359,7 @@ impl Database {
     pub fn wait_durable(&self, waiter: impl Waiter, lsn: Lsn) -> Result<()> {
         let cluster = self.cluster()?;
         if cluster.can_acknowledge(lsn) {
+            cluster.publish(lsn);
             return Ok(());
         }
         waiter.block(|interrupt| cluster.wait_durable(lsn, interrupt))

@@ -74,7 +74,10 @@ impl HeldError {
             // The outcome is the committer's, who also gets an error if the writer crashed after the commit became
             // durable.
             Err(failure) if !cluster.is_durable_in_timeline(self.lsn) => failure.into(),
-            _ => (*self.error).into(),
+            _ => {
+                cluster.publish(self.lsn);
+                (*self.error).into()
+            }
         }
     }
 }
@@ -193,7 +196,10 @@ impl Wait {
                 // The runtime knows whether these pass.
                 EngineError::Volume(_) | EngineError::WriterMoved { .. } => Stop::Failed(error),
                 EngineError::ReadOnlyInstance { .. } if !pinned => Stop::Failed(error),
-                _ => return Err((*error).into()),
+                _ => {
+                    cluster.publish(error.depends_on_lsn());
+                    return Err((*error).into());
+                }
             },
             Halt::Stop(stop) => stop,
         };

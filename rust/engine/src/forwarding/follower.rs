@@ -86,7 +86,7 @@ impl<V: Volume> Engine<V> {
         }
     }
 
-    /// Ends every lock wait of a follower with an error.
+    /// Ends a member's lock waits with an error, apart from those in the table of its own sequencer.
     pub fn fail_lock_waits(&self, error: &EngineError) {
         if let Some(forwarded) = self.forwarded_locks() {
             self.locks.wake(&forwarded.fail_waits(error));

@@ -314,6 +314,15 @@ impl<C: CommitChannel> Forwarder<C> {
         }
     }
 
+    /// Lets the commits in flight keep their locks through [`Engine::release_locks`], because the sequencer of this
+    /// process may be running them [16].
+    pub fn keep_locks(&self) {
+        for commit in self.in_flight.values().filter(|it| it.is_at_sequencer) {
+            // It fails only for a step on an engine, and a forwarded commit is none.
+            let _ = commit.txn.locks.begin_commit();
+        }
+    }
+
     /// Whether no commit is in flight.
     pub fn is_idle(&self) -> bool {
         self.in_flight.is_empty()

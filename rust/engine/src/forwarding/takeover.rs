@@ -61,7 +61,8 @@ impl<V: Volume> Engine<V> {
             missed: None,
         };
         self.join_feed(&admission, (old, Some(applied)), switch);
-        let sequencer = self.relative(volume, config, Locks::local(config.packing_limits()))?;
+        let locks = self.locks.of_next_term(config.packing_limits());
+        let sequencer = self.relative(volume, config, locks)?;
         self.leave();
         self.pool.close();
         self.names.write().forget_work_in_progress();
@@ -191,6 +192,12 @@ impl<V: Volume> Engine<V> {
     /// Notes that the transaction's next step runs on this engine. A member must call it before each step.
     #[inline]
     pub fn enter(&self, txn: &mut Txn) {
-        txn.locks.step_at = StepAt::engine_with(&self.locks);
+        let here = StepAt::engine_with(&self.locks);
+        if txn.locks.step_at != here {
+            if matches!(txn.locks.step_at, StepAt::Sequencer(_)) {
+                txn.forget_commit_attempts();
+            }
+            txn.locks.step_at = here;
+        }
     }
 }

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use crate::error::{EngineError, Stop};
 use crate::lock_wait::{LockName, LockWait, TxnId};
 use crate::locks::grant_cache::{GrantCache, TxnGrants};
-use crate::locks::own_table::{OwnTable, StepAt};
+use crate::locks::own_table::{OwnLocks, OwnTable, StepAt};
 use crate::locks::packed::PackingLimits;
 use crate::locks::spec::{Grant, LockId, RequestContext, Target};
 use crate::locks::{Acquisition, LockSpec, LockWaitPolicy, RangeLock, ReaderAction};
@@ -185,6 +185,8 @@ pub(super) struct OpenRequest {
 pub(super) struct State {
     pub txns: FxHashMap<TxnId, TxnLocks>,
     pub own: Option<OwnTable>,
+    /// The locks of the commits that were running in the `own` table when the member closed.
+    pub closing: FxHashMap<TxnId, OwnLocks>,
 }
 
 impl State {
@@ -194,6 +196,15 @@ impl State {
         let own = self.own.as_ref();
         let current = own.map_or(StepAt::Follower, |own| StepAt::engine_with(&own.locks));
         step_at == current || step_at == StepAt::Anywhere
+    }
+
+    #[inline]
+    fn check_serves(&self, step_at: StepAt) -> Result<(), Stop> {
+        if self.serves(step_at) {
+            return Ok(());
+        }
+        let (what, writer) = ("has changed its role", None);
+        Err(EngineError::WriterMoved { what, writer }.into())
     }
 }
 
@@ -279,10 +290,7 @@ impl ForwardedLocks {
         name: &dyn Fn() -> LockName,
     ) -> Result<Option<Acquisition>, Stop> {
         let mut state = self.state.lock();
-        if !state.serves(step_at) {
-            let (what, writer) = ("has changed its role", None);
-            return Err(EngineError::WriterMoved { what, writer }.into());
-        }
+        state.check_serves(step_at)?;
         match &mut state.own {
             Some(_) if table.is_some() => return Ok(None),
             Some(own) => return own.take((txn, context), (spec, waiting), name).map(Some),
@@ -443,7 +451,7 @@ impl ForwardedLocks {
     }
 
     pub(crate) fn is_waiting(&self, txn: TxnId) -> bool {
-        let State { txns, own } = &*self.state.lock();
+        let State { txns, own, .. } = &*self.state.lock();
         if let Some(own) = own {
             return own.is_waiting(txn);
         }
@@ -454,7 +462,7 @@ impl ForwardedLocks {
     /// Asks the sequencer to time out a wait. The wait lasts until the reply, because the sequencer may have granted
     /// the lock already.
     pub fn time_out(&self, wait: &LockWait, waited_ms: u64) {
-        let State { txns, own } = &mut *self.state.lock();
+        let State { txns, own, .. } = &mut *self.state.lock();
         if let Some(own) = own {
             return own.cancel_wait(wait.txn, Some(waited_ms));
         }
@@ -471,7 +479,7 @@ impl ForwardedLocks {
 
     /// Cancels a request whose step will not be retried.
     pub fn forget(&self, wait: &LockWait) {
-        let State { txns, own } = &mut *self.state.lock();
+        let State { txns, own, .. } = &mut *self.state.lock();
         if let Some(own) = own {
             return own.cancel_wait(wait.txn, None);
         }
@@ -486,7 +494,7 @@ impl ForwardedLocks {
     /// Tells the sequencer that the transaction has joined a lock group (the transactions of one session). If the
     /// transaction has made no request yet, its first request carries the group instead.
     pub(super) fn join_group(&self, txn: TxnId, group: TxnId) {
-        let State { txns, own } = &mut *self.state.lock();
+        let State { txns, own, .. } = &mut *self.state.lock();
         if let Some(set) = own.as_mut().and_then(|own| own.set_of(txn)) {
             set.join_group(group);
         } else if let Some(locks) = txns.get_mut(&txn) {
@@ -496,7 +504,7 @@ impl ForwardedLocks {
     }
 
     pub(super) fn grant_count(&self, txn: TxnId) -> usize {
-        let State { txns, own } = &mut *self.state.lock();
+        let State { txns, own, .. } = &mut *self.state.lock();
         if let Some(set) = own.as_mut().and_then(|own| own.set_of(txn)) {
             return set.grant_count();
         }
@@ -505,7 +513,7 @@ impl ForwardedLocks {
     }
 
     pub(super) fn unlock_keys(&self, txn: TxnId, from: usize, only: Option<LockId>) {
-        let State { txns, own } = &mut *self.state.lock();
+        let State { txns, own, .. } = &mut *self.state.lock();
         if let Some(set) = own.as_mut().and_then(|own| own.set_of(txn)) {
             return set.unlock_keys(from, only);
         }
@@ -522,7 +530,7 @@ impl ForwardedLocks {
 
     /// Releases the locks that were taken since the savepoint `scope`. Sends nothing if there was no request since.
     pub(super) fn release_since(&self, txn: TxnId, scope: u64) {
-        let State { txns, own } = &mut *self.state.lock();
+        let State { txns, own, .. } = &mut *self.state.lock();
         if let Some(set) = own.as_mut().and_then(|own| own.set_of(txn)) {
             return set.release_since(scope);
         }
@@ -539,12 +547,26 @@ impl ForwardedLocks {
         }
     }
 
+    /// Lets the transaction keep its locks if the member closes. Fails if it has lost them already.
+    pub(super) fn begin_commit(
+        &self,
+        Requester { txn, step_at, .. }: Requester,
+    ) -> Result<(), Stop> {
+        let mut state = self.state.lock();
+        state.check_serves(step_at)?;
+        if let Some(own) = state.own.as_mut().and_then(|own| own.txns.get_mut(&txn)) {
+            own.is_committing = true;
+        }
+        Ok(())
+    }
+
     pub(crate) fn release(&self, txn: TxnId) {
         let mut state = self.state.lock();
         if (state.txns.remove(&txn)).is_some_and(|locks| locks.requests > 0) {
             self.send(txn, LockAction::Release);
         }
         let own = state.own.as_mut().and_then(|own| own.txns.remove(&txn));
+        let own = own.or_else(|| state.closing.remove(&txn));
         // A large transaction takes long to release its locks.
         drop(state);
         drop(own);
@@ -584,10 +606,14 @@ impl ForwardedLocks {
         }
     }
 
-    /// Ends every wait with an error. Returns the transactions to wake.
+    /// Ends every wait that needs the link with an error. Returns the transactions to wake.
     pub(crate) fn fail_waits(&self, error: &EngineError) -> Vec<TxnId> {
+        let State { txns, own, .. } = &mut *self.state.lock();
+        if let Some(own) = own {
+            return own.fail_early_waits(error);
+        }
         let mut failed = Vec::new();
-        for (txn, locks) in &mut self.state.lock().txns {
+        for (txn, locks) in txns {
             if let Some(open) = locks.open.as_mut().filter(|open| open.outcome.is_none()) {
                 open.outcome = Some(Outcome::Failed(Box::new(error.clone())));
                 self.send(*txn, LockAction::CancelWait(0));

@@ -85,6 +85,10 @@ pub(crate) struct Locks {
     pub guest_waker: OnceLock<Arc<dyn LockWaker>>,
     /// In the sequencer: the id of the member in its process, and the waker for that member's transactions.
     own_waker: OnceLock<(u32, Arc<dyn LockWaker>)>,
+    /// In the sequencer: tells it from the other sequencers that its process has had.
+    term: u64,
+    /// In a follower: the last `term` that it has given to a sequencer.
+    last_term: AtomicU64,
     /// In a follower: the client for the sequencer's lock table, used instead of `table`.
     pub forwarded: Option<ForwardedLocks>,
     pub readers: Arc<readers::Readers>,
@@ -99,6 +103,14 @@ impl Locks {
         Locks {
             limits,
             ..Locks::default()
+        }
+    }
+
+    /// In a follower: the locks of the sequencer with which its process takes over.
+    pub fn of_next_term(&self, limits: PackingLimits) -> Locks {
+        Locks {
+            term: 1 + self.last_term.fetch_add(1, Ordering::Relaxed),
+            ..Locks::local(limits)
         }
     }
 

@@ -13,7 +13,7 @@ use super::forwarded::{ForwardedLocks, Outcome, TxnLocks};
 use super::grant_cache::GrantCache;
 use super::spec::RequestContext;
 use super::{Acquisition, COMMIT_GATE_LOCK, LockSpec, LockWaitPolicy, Locks, TxnLockSet};
-use crate::error::Stop;
+use crate::error::{EngineError, Stop};
 use crate::lock_wait::{LockName, LockWait, TxnId};
 
 /// The engine on which a step of a member's transaction runs.
@@ -26,24 +26,26 @@ pub(crate) enum StepAt {
     #[default]
     Anywhere,
     Follower,
-    /// The address of the sequencer's [`Locks`].
-    Sequencer(usize),
+    /// Holds the sequencer's [`Locks::term`].
+    Sequencer(u64),
 }
 
 impl StepAt {
     #[inline]
-    pub fn engine_with(locks: &Arc<Locks>) -> StepAt {
+    pub fn engine_with(locks: &Locks) -> StepAt {
         match locks.forwarded {
             Some(_) => StepAt::Follower,
-            None => StepAt::Sequencer(Arc::as_ptr(locks).addr()),
+            None => StepAt::Sequencer(locks.term),
         }
     }
 }
 
 pub(super) struct OwnLocks {
     pub set: TxnLockSet,
-    /// Whether it waits for [`OwnTable::is_open`].
-    is_early: bool,
+    /// The lock for which it waits until [`OwnTable::is_open`].
+    early: Option<LockSpec>,
+    /// Whether its commit has begun without the commit gate's lock, which shows that for all others.
+    pub is_committing: bool,
     /// The outcome of a wait that did not end in the table, for the retried step.
     outcome: Option<(LockSpec, Outcome)>,
 }
@@ -59,7 +61,8 @@ impl OwnLocks {
     fn new(set: TxnLockSet) -> OwnLocks {
         OwnLocks {
             set,
-            is_early: false,
+            early: None,
+            is_committing: false,
             outcome: None,
         }
     }
@@ -86,14 +89,17 @@ impl OwnTable {
     ) -> Result<Acquisition, Stop> {
         let is_open = self.is_open;
         let own = self.entry(txn);
-        own.is_early = !is_open;
-        if own.is_early {
-            return Err(Stop::WaitLock(LockWait { txn }));
-        }
-        let was_granted = match own.outcome.take_if(|(awaited, _)| *awaited == spec) {
+        let is_due = |(awaited, outcome): &mut (LockSpec, Outcome)| {
+            *awaited == spec && (is_open || matches!(outcome, Outcome::Failed(_)))
+        };
+        let was_granted = match own.outcome.take_if(is_due) {
             Some((_, Outcome::Failed(error))) => return Err(Stop::Failed(error)),
             outcome => matches!(outcome, Some((_, Outcome::Granted(_)))),
         };
+        if !is_open {
+            own.early = Some(spec);
+            return Err(Stop::WaitLock(LockWait { txn }));
+        }
         own.set.set_context(context);
         let taken = own.set.take(spec, policy, name);
         match taken {
@@ -123,21 +129,36 @@ impl OwnTable {
     pub fn is_waiting(&self, txn: TxnId) -> bool {
         match self.is_open {
             true => self.locks.table.lock().is_waiting(txn),
-            false => self.txns.get(&txn).is_some_and(|own| own.is_early),
+            false => self.txns.get(&txn).is_some_and(|own| own.early.is_some()),
         }
     }
 
-    /// Ends a wait in the table. With `waited_ms`, the retried step fails with a timeout.
+    /// Ends a wait. With `waited_ms`, the retried step fails with a timeout. As in any member, that applies only once the
+    /// table is open, so that a change of owner times out no request for a free lock.
     pub fn cancel_wait(&mut self, txn: TxnId, waited_ms: Option<u64>) {
-        let Some(own) = self.txns.get_mut(&txn) else {
+        let applies = self.is_open || waited_ms.is_none();
+        let Some(own) = self.txns.get_mut(&txn).filter(|_| applies) else {
             return;
         };
+        own.early = None;
         let error = self.locks.cancel_wait(txn, waited_ms.unwrap_or(0));
         let timeout = own.set.awaited().zip(waited_ms.and(error));
         own.outcome = timeout.map(|(spec, error)| (spec, Outcome::Failed(Box::new(error))));
         if own.outcome.is_some() {
             self.locks.wake(&[txn]);
         }
+    }
+
+    /// Ends the waits for the table to open with an error. Returns the transactions to wake.
+    pub fn fail_early_waits(&mut self, error: &EngineError) -> Vec<TxnId> {
+        let mut failed = Vec::new();
+        for (txn, own) in self.txns.iter_mut().filter(|_| !self.is_open) {
+            if let Some(spec) = own.early.take() {
+                own.outcome = Some((spec, Outcome::Failed(Box::new(error.clone()))));
+                failed.push(*txn);
+            }
+        }
+        failed
     }
 
     /// Does what a message about the member's readers would ask for. The table knows these readers, so it needs no
@@ -226,19 +247,22 @@ impl Locks {
         self.wake(&waiting);
     }
 
-    /// As [`Locks::leave_own_table`] for a member that closes: it releases its locks, apart from those of running commits.
+    /// As [`Locks::leave_own_table`] for a member that closes: it releases its locks. A running commit keeps its own
+    /// until it ends [16].
     pub fn release_own_table(&self) {
         let Some(forwarded) = &self.forwarded else {
             return;
         };
-        let Some(own) = forwarded.state.lock().own.take() else {
+        let mut state = forwarded.state.lock();
+        let Some(mut own) = state.own.take() else {
             return;
         };
-        for (txn, OwnLocks { mut set, .. }) in own.txns {
-            if own.locks.table.lock().holds(txn, COMMIT_GATE_LOCK) {
-                set.abandon();
-            }
-        }
+        let is_committing = |txn: &TxnId, locks: &mut OwnLocks| {
+            locks.is_committing || own.locks.table.lock().holds(*txn, COMMIT_GATE_LOCK)
+        };
+        state.closing.extend(own.txns.extract_if(is_committing));
+        drop(state);
+        drop(own.txns);
         own.locks.change_table(|table, _, woken| {
             table.serve_readers(forwarded.follower, ReaderAction::Leave, woken)
         });

@@ -218,6 +218,12 @@ impl TxnLockSet {
         }
     }
 
+    /// Notes the start of a commit that does not take the commit gate's lock. See [`Locks::release_own_table`].
+    #[inline]
+    pub fn begin_commit(&self) -> Result<(), Stop> {
+        (self.locks.forwarded.as_ref()).map_or(Ok(()), |it| it.begin_commit(self.requester()))
+    }
+
     /// Whether the transaction holds the intention lock that lets it change rows of this table.
     #[inline]
     pub fn has_table(&self, table: TableVersion) -> bool {

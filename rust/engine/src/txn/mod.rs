@@ -391,7 +391,8 @@ impl Txn {
                 && !self.writes.drafts.iter().any(Draft::is_changed))
     }
 
-    /// Discards what attempts to commit on a sequencer have left, before the commit is forwarded to another.
+    /// Discards what attempts to commit on a sequencer have left. The next one takes those pages and attachments for
+    /// abandoned, and may delete them.
     pub(crate) fn forget_commit_attempts(&mut self) {
         (self.commit_fetch, self.calls, self.spools) = (None, None, None);
         (self.prepared, self.spilled_commit) = (None, None);

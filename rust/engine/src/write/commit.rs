@@ -445,7 +445,7 @@ impl Txn {
             || !(self.writes.tables().chain(drafted))
                 .any(|table| table.index_of.is_none() && is_replicated(&table.name))
         {
-            return Ok(());
+            return self.locks.begin_commit();
         }
         let name = || LockName {
             table: COMMIT_GATE.to_owned(),

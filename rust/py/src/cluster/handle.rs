@@ -375,7 +375,8 @@ impl Cluster {
         if table.is_instance_of::<PyIndex>() {
             return self.read(py, get);
         }
-        match get()?.quick(py, &self.db.cluster(py)?.engine())? {
+        let (lookup, cluster) = (get()?, self.db.cluster(py)?);
+        match lookup.quick(py, cluster, &cluster.engine())? {
             Some(row) => Ok(row),
             None => self.read(py, get),
         }

@@ -135,12 +135,12 @@ impl Instance {
         key: &Bound<'py, PyAny>,
         columns: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
-        self.db.current(py)?;
+        let cluster = self.db.current(py)?;
         let engine = self.engine(py)?;
         let get = Get::new(table, key, columns, |table| {
             readable_on(&self.db, &engine, table)
         })?;
-        match get.quick(py, &engine)? {
+        match get.quick(py, cluster, &engine)? {
             Some(row) => Ok(row),
             None => self.read(py, get),
         }

@@ -2,7 +2,7 @@
 
 use aurora_engine::{LockMode, LockWaitPolicy, Txn};
 use aurora_page::KeyBuf;
-use aurora_session::{Engine, IndexLookup, LongValues};
+use aurora_session::{Backend, Engine, IndexLookup, LongValues};
 use pyo3::prelude::*;
 
 use crate::session::{Halt, Tried};
@@ -58,13 +58,16 @@ impl Get {
     pub fn quick<'py>(
         &self,
         py: Python<'py>,
+        cluster: &Backend,
         engine: &Engine,
     ) -> PyResult<Option<Bound<'py, PyAny>>> {
         let By::Key(key) = &self.by else {
             return Ok(None);
         };
         let table = self.table.get();
-        let row = match engine.get_readable(&table.table, key) {
+        let found = engine.get_readable(&table.table, key);
+        cluster.publish_read(engine);
+        let row = match found {
             Ok(Some(row)) => row,
             Ok(None) => return Ok(Some(py.None().into_bound(py))),
             Err(_) => return Ok(None),

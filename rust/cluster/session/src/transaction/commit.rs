@@ -234,7 +234,7 @@ impl Transaction {
         checked.inspect_err(|_| self.rollback(waiter))
     }
 
-    /// In a member, ends a transaction that has something to commit, and sends it to the owner.
+    /// In a member, ends a transaction that has something to commit, and sends it to the owner in another process.
     #[inline]
     fn forward(
         &self,
@@ -249,10 +249,11 @@ impl Transaction {
         {
             return None;
         }
-        let State::Open(txn) = std::mem::replace(state, State::Ended) else {
-            return None;
+        let take_txn = || match std::mem::replace(state, State::Ended) {
+            State::Open(txn) => Some(txn.into_inner()),
+            State::New | State::Ended => None,
         };
-        Some(member.forward(txn.into_inner(), self.token.clone(), lock_timeout))
+        member.forward(take_txn, self.token.clone(), lock_timeout)
     }
 
     /// Returns `None` if the engine is a follower, and the commit must be forwarded instead.
@@ -346,7 +347,7 @@ impl Transaction {
         let member = (self.db.cluster_even_if_closed().ok()).and_then(Backend::member);
         let (commit, snapshot) = match (submitted.0, outcome) {
             (Stage::Numbered { commit, snapshot }, Ok(())) => {
-                member.into_iter().for_each(Member::publish_durable);
+                member.inspect(|it| it.publish(durable_at(&commit)));
                 (commit, snapshot)
             }
             (Stage::Numbered { commit, snapshot }, Err(source)) => {

@@ -68,12 +68,14 @@ impl ForwardedCommit {
 impl Member {
     /// Sends a transaction that has changes or an idempotency token to the owner. It does not wait for the outcome.
     /// `lock_timeout` limits the commit's wait for the commit gate.
+    ///
+    /// If this process has become the owner, it returns `None` without calling `take_txn`.
     pub fn forward(
         &self,
-        txn: Txn,
+        take_txn: impl FnOnce() -> Option<Txn>,
         token: Option<String>,
         lock_timeout: Option<Duration>,
-    ) -> ForwardedCommit {
+    ) -> Option<ForwardedCommit> {
         let progress = Progress {
             lock_timeout,
             ..Progress::default()
@@ -81,6 +83,8 @@ impl Member {
         self.note_write();
         let (core, progress) = (&*self.core, Arc::new(Mutex::new(progress)));
         let mut commits = core.commits.lock();
+        // Decide under this lock. A new owner that finds no commit in flight pauses its feed, and can then validate none.
+        let txn = self.forwards().then(take_txn)??;
         let checked = self.check_writable();
         let checked = checked.and_then(|()| core.check_owner(&core.link.lock()));
         let is_spilled = txn.is_spilled();
@@ -88,10 +92,10 @@ impl Member {
             Ok(()) => commits.forward(core, txn, token, progress.clone()),
             Err(error) => core.finish(progress.clone(), Err(error)),
         }
-        ForwardedCommit {
+        Some(ForwardedCommit {
             progress,
             is_spilled,
-        }
+        })
     }
 
     /// Waits until a commit's outcome is known.

@@ -203,9 +203,12 @@ impl Core {
         link.fault = Some(fault);
         let error = link.unavailable();
         drop(link);
-        // On the sequencer, locks do not depend on the link, and a commit that is on it still needs its own.
-        if let Some(error) = error.filter(|_| self.sequencer.read().is_none()) {
-            self.instance.fail_lock_waits(&error);
+        let Some(error) = error else {
+            return;
+        };
+        self.instance.fail_lock_waits(&error);
+        // A commit on the link to this process's own sequencer may be running, and still needs its locks [16].
+        if self.sequencer.read().is_none() {
             self.fail_waits(&|| error.clone().into());
         }
     }

@@ -106,6 +106,8 @@ struct Core {
     direct: Option<DirectReads>,
     /// The feed position that this member has applied. The member is up to date if it equals [`Presence::position`].
     position: AtomicU64,
+    /// A durable LSN that every transaction sees, in whichever process it begins now [18].
+    published: AtomicU64,
     /// The start time of the last successful check that the owner has not been fenced by a newer epoch.
     confirmed: Mutex<Option<Instant>>,
     /// The LSN at which the feed started. The member has not seen the schema changes up to this LSN, so it cannot read
@@ -276,6 +278,7 @@ impl Member {
             members: RwLock::default(),
             direct: owner_finder.locator.as_ref().map(|_| DirectReads::new()),
             position: AtomicU64::new(0),
+            published: AtomicU64::new(0),
             confirmed: Mutex::default(),
             feed_start: AtomicU64::new(0),
             last_interval_start: AtomicU64::new(0),
@@ -326,13 +329,14 @@ impl Member {
         thread.thread().unpark();
         // Ignore a panic of the thread, which has already been printed to standard error.
         let _ = thread.join();
-        core.fail_waits(&|| Error::Closed);
         core.lock_waiters.close();
         let owner = core.owner.lock().take();
         let closed = core.close_sequencer(|| match owner {
             Some(owner) => owner.close_unless(interrupt),
             None => core.hand_overs.finish(interrupt),
         });
+        // This releases the locks of the commits in flight, so it must follow the end of the owner's threads [16].
+        core.fail_waits(&|| Error::Closed);
         core.set_presence(None);
         core.direct.iter().for_each(|it| it.client.disconnect());
         core.owner_finder.locator.iter().for_each(|it| it.stop());
@@ -372,7 +376,9 @@ impl Member {
 
     /// Returns the newest LSN that the member knows to be durable.
     pub fn vdl(&self) -> Lsn {
-        self.core.vdl()
+        let vdl = self.core.vdl();
+        self.publish(vdl);
+        vdl
     }
 
     /// Returns the queue on which event loops receive the results of asynchronous waits.
@@ -457,7 +463,9 @@ impl Core {
         self.check_open()?;
         loop {
             let engine = self.engine();
-            match step(&engine) {
+            let stepped = step(&engine);
+            self.publish(engine.readable());
+            match stepped {
                 Ok(done) => return Ok(done),
                 Err(stop) => self.settle(&engine, stop, interrupt)?,
             }

@@ -67,16 +67,32 @@ impl Member {
         commit
     }
 
-    /// Makes the member's durable commits visible in all processes. Call it before one is acknowledged [18].
+    /// Makes the commits up to a durable LSN visible in all processes. Call it before a caller learns of one, by its
+    /// acknowledgement or by a read [18].
     #[inline]
-    pub fn publish_durable(&self) {
-        if let Some(own) = &*self.core.sequencer.read() {
-            own.publish_durable();
-        }
+    pub fn publish(&self, durable: Lsn) {
+        self.core.publish(durable);
     }
 }
 
 impl Core {
+    #[inline]
+    pub(super) fn publish(&self, durable: Lsn) {
+        if durable.0 > self.published.load(Ordering::Acquire) {
+            self.publish_durable();
+        }
+    }
+
+    #[inline(never)]
+    fn publish_durable(&self) {
+        let published = match &*self.sequencer.read() {
+            Some(own) => own.publish_durable(),
+            // The owner has published it before it told the follower.
+            None => self.volume.durable(),
+        };
+        self.published.fetch_max(published.0, Ordering::AcqRel);
+    }
+
     #[inline]
     pub(super) fn sequencer(&self) -> Option<Arc<Sequencer>> {
         self.sequencer.read().clone()
@@ -104,7 +120,9 @@ impl Core {
             is_interrupted.set(is_interrupted.get() || interrupt());
             is_interrupted.get() || own.is_abandoned()
         };
-        match work(&own.cluster, &should_stop) {
+        let done = work(&own.cluster, &should_stop);
+        self.publish(own.cluster.vdl());
+        match done {
             Err(_) if !is_interrupted.get() && own.has_left() => {
                 let is_over = || self.sequencer().is_none_or(|it| !Arc::ptr_eq(&it, own));
                 self.wait_link(interrupt, |_| is_over().then_some(Ok(None)))
@@ -163,6 +181,7 @@ impl Core {
             move || is_distributed && volume.upgrade().is_some_and(|it| it.failure().is_some());
         (parts.volume.completions).redirect(self.completions.clone(), Box::new(is_replaced));
         self.instance.accept_writes();
+        self.published.store(0, Ordering::Release);
         *self.sequencer.write() = Some(own);
     }
 
@@ -193,6 +212,7 @@ impl Core {
 
     /// Releases what a closing member has at its sequencer, around the owner's close.
     pub(super) fn close_sequencer(&self, close: impl FnOnce() -> Result<()>) -> Result<()> {
+        self.commits.lock().keep_locks();
         self.instance.release_locks();
         let closed = close();
         if let Some(own) = self.sequencer() {

@@ -25,11 +25,7 @@ impl Member {
     pub fn is_current(&self) -> bool {
         let core = &self.core;
         let has_all = match &*core.sequencer.read() {
-            Some(own) => {
-                // What this member reads next must not be news to a transaction that begins later elsewhere.
-                own.publish_durable();
-                !own.cluster.is_closed()
-            }
+            Some(own) => !own.cluster.is_closed(),
             None => (core.members.read().as_ref())
                 .is_some_and(|it| it.position() == core.position.load(Ordering::Acquire)),
         };

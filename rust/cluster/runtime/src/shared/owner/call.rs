@@ -18,7 +18,7 @@ use serde::de::DeserializeOwned;
 use crate::cluster::Cluster;
 use crate::cluster::status::InstanceStatus;
 use crate::shared::message::{Bytes, Call, Reply, ToMember, sendable};
-use crate::shared::owner::{Server, Stage};
+use crate::shared::owner::{Server, Stage, TICK};
 use crate::shared::socket::{Inbox, POLL, Socket, decode, frame_of, malformed};
 
 /// The maximum number of pages that one call may request.
@@ -111,6 +111,7 @@ impl ServedCall<'_> {
     /// # Errors
     /// [`Error::UnknownInstance`]; [`Error::Unavailable`] if no other process can take over.
     pub fn hand_over(&self, to: Option<&str>) -> Result<()> {
+        self.wait_for_return(to);
         let (candidates, peers) = (self.server.candidates(), self.server.hub.peers());
         let own = peers
             .iter()
@@ -143,6 +144,23 @@ impl ServedCall<'_> {
                 "a writer, replica or worker other than the owner",
                 "none that is attached",
             )),
+        }
+    }
+
+    /// Just after a takeover, waits for the member named `name`, or else for any that can take over.
+    fn wait_for_return(&self, name: Option<&str>) {
+        let server = self.server;
+        let has_returned = || match name {
+            Some(name) => server.hub.peers().iter().any(|peer| peer.name == name),
+            None => !server.candidates().is_empty(),
+        };
+        while server.took_over.is_some()
+            && server.gate.expects_returns()
+            && server.stage() == Stage::Serving
+            && !has_returned()
+            && !self.is_interrupted()
+        {
+            std::thread::sleep(TICK);
         }
     }
 }

@@ -41,6 +41,11 @@ impl Gate {
         self.claims.lock().is_over()
     }
 
+    /// Whether the members of the previous owner still have time to return.
+    pub fn expects_returns(&self) -> bool {
+        self.begun.elapsed() < Deadline::LockClaim.or(CLAIM_WITHIN)
+    }
+
     /// Waits until locks may be granted.
     pub fn pass(&self) {
         let mut claims = self.claims.lock();

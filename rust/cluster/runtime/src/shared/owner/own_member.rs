@@ -2,7 +2,7 @@
 //! exclusive open does. Its link carries no feed and no locks: only reports, the failover order, and the commits that
 //! were in flight at the takeover.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering, fence};
+use std::sync::atomic::{AtomicBool, Ordering, fence};
 use std::sync::{Arc, Weak};
 
 use aurora_instance::instance::Instance;
@@ -19,8 +19,6 @@ pub(super) struct OwnFlags {
     pub has_followers: AtomicBool,
     /// Set once the member has gone back to its follower. The sequencer then commits nothing more.
     pub is_abandoned: AtomicBool,
-    /// A durable LSN of which the other members know.
-    published: AtomicU64,
 }
 
 /// The sequencer, as the member in its process uses it.
@@ -38,18 +36,14 @@ impl Sequencer {
         matches!(&**instance.volume(), InstanceVolume::Owned(its) if Arc::ptr_eq(its, volume))
     }
 
-    /// Makes the durable commits visible to the other members. Call it before one is acknowledged [18].
-    #[inline]
-    pub fn publish_durable(&self) {
+    /// Makes the durable commits visible to the other members. Returns an LSN that all of them will see.
+    pub fn publish_durable(&self) -> Lsn {
         let vdl = self.cluster.vdl();
         // A joining member is counted before its admission reads the VDL.
         fence(Ordering::SeqCst);
-        if self.flags.has_followers.load(Ordering::Relaxed)
-            && self.flags.published.load(Ordering::Acquire) < vdl.0
-            && let Some(server) = self.server.upgrade()
-        {
-            let published = server.publish_durable();
-            (self.flags.published).fetch_max(published.0, Ordering::AcqRel);
+        match self.flags.has_followers.load(Ordering::Relaxed) {
+            true => (self.server.upgrade()).map_or(vdl, |server| server.publish_durable()),
+            false => vdl,
         }
     }
 
