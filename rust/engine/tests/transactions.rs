@@ -330,6 +330,35 @@ fn the_transaction_that_closes_a_cycle_gets_the_deadlock_error() {
 }
 
 #[test]
+fn an_upsert_of_the_values_that_a_row_has_is_a_write() {
+    let fixture = Fixture::new();
+    let upsert_alone = || {
+        let mut txn = fixture.begin(Isolation::Snapshot);
+        fixture.upsert(&mut txn, 1, 7).unwrap();
+        fixture.upsert(&mut txn, 2, 7).unwrap();
+        fixture.commit(&mut txn).unwrap();
+    };
+    upsert_alone();
+    let mut slow = fixture.begin(Isolation::Snapshot);
+    assert_eq!(fixture.get(&mut slow, 1).unwrap(), Some(7));
+    let records = fixture.db.volume.record_count();
+    upsert_alone();
+    assert_eq!(
+        fixture.db.volume.record_count(),
+        records + 1,
+        "one for the leaf"
+    );
+    for id in [1, 2] {
+        let error = fixture.set(&mut slow, id, 8).unwrap_err();
+        assert!(
+            matches!(error, EngineError::WriteConflict { .. }),
+            "{error}"
+        );
+    }
+    assert!(fixture.set(&mut slow, 3, 8).unwrap());
+}
+
+#[test]
 fn the_first_committer_wins() {
     let fixture = Fixture::new();
     for isolation in [Isolation::Snapshot, Isolation::Serializable] {

@@ -17,6 +17,7 @@ use crate::index::maintain::{IndexChanges, RowEntries};
 use crate::schema::table::Table;
 use crate::storage::btree::{Found, Pages};
 use crate::storage::edit::Edit;
+use crate::storage::mtr::PageRef;
 use crate::storage::overflow::{Chains, var_bytes};
 use crate::txn::changed_keys::ChangedKeys;
 use crate::txn::{Isolation, Row, Txn, Write, Writes};
@@ -183,13 +184,7 @@ impl Change<'_, '_> {
         let old = log_bytes_max.map(|_| self.edit.image(table, &found, Some(&mut *self.chains)));
         let note_miss = |_: &_| txn.has_before_image_miss.store(true, Ordering::Relaxed);
         let old = old.transpose().inspect_err(note_miss)?;
-        let leaf = found.leaf;
         self.apply(found, write, since)?;
-        // A row that was deleted and inserted again is another row, even with the same values. Those who wait for it
-        // learn that only from a commit that has a record.
-        if !txn.rekeyed.is_empty() && self.edit.work.is_empty() {
-            self.edit.work.touch_leaf(leaf)?;
-        }
         let edit = &mut *self.edit;
         if let Some((old, log_bytes_max)) = old.zip(log_bytes_max) {
             let new = match (write, new_row(write)) {
@@ -300,11 +295,12 @@ impl Change<'_, '_> {
 
     fn update(&mut self, found: &Found, rank: usize, changes: &[(u16, Value)]) -> Attempt<()> {
         if changes.is_empty() {
-            // If the table records each row's last writer (`write::row_writers`), that writer still changes. Raise the
-            // leaf's LSN, because a transaction checks for a conflict only if the leaf is newer than its snapshot.
-            return match self.edit.writers_of(self.table.id) {
-                Some(_) => self.edit.work.touch_leaf(found.leaf),
-                None => Ok(()),
+            // A write of the same values still conflicts with others. Raise the leaf's LSN, because a transaction checks
+            // for a conflict only if the leaf is newer than its snapshot.
+            let is_changed = matches!(self.edit.work.page(found.leaf)?, PageRef::Draft(_));
+            return match is_changed {
+                true => Ok(()),
+                false => self.edit.work.touch_leaf(found.leaf),
             };
         }
         let columns = changes.iter().map(|(column, _)| usize::from(*column));
