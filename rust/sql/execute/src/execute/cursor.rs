@@ -26,39 +26,45 @@ impl Execution {
 
     /// Makes the later fetches see what the transaction sees now, whatever it does meanwhile.
     pub fn keep_view(&mut self, host: &dyn Host) -> Result<()> {
-        self.state.view = Some(self.state.enter(host, |env, _| env.keep_view())?);
-        Ok(())
+        self.with_state(|state| {
+            state.view = Some(state.enter(host, |env, _| env.keep_view())?);
+            Ok(())
+        })
     }
 
     /// Prepares for a fetch by another statement. Its functions then find the present objects and settings.
     pub fn resume(&mut self, settings: &Arc<Settings>) {
-        let caches = &mut self.state.caches;
-        caches.catalog = CatalogCaches {
-            relations: std::mem::take(&mut caches.catalog.relations),
-            ..CatalogCaches::default()
-        };
-        caches.fetch_settings = Some(settings.clone());
-        self.state.time_left = settings.statement_timeout;
+        self.with_state(|state| {
+            let caches = &mut state.caches;
+            caches.catalog = CatalogCaches {
+                relations: std::mem::take(&mut caches.catalog.relations),
+                ..CatalogCaches::default()
+            };
+            caches.fetch_settings = Some(settings.clone());
+            state.time_left = settings.statement_timeout;
+        });
     }
 
     /// Makes its expressions use these settings from now on.
     pub fn follow_settings(&mut self, settings: &Arc<Settings>) {
-        let run = self.state.run;
+        let run = self.run();
         if !Arc::ptr_eq(&run.settings, settings) {
             run.reassigned.push(run, settings.clone());
-            self.state.caches.constants.clear();
-            self.state.caches.memos.clear();
+            self.with_state(|state| {
+                state.caches.constants.clear();
+                state.caches.memos.clear();
+            });
         }
     }
 
     /// Keeps this thread from altering the query's tables, for as long as the result lives.
     pub fn using_tables(&self) -> Running {
-        Running::new(&self.state.run.statement)
+        Running::new(&self.run().statement)
     }
 
     /// The row that each table of [`Statement::final_locks`] has in the last fetched row.
     pub fn locked_rows(&mut self, host: &dyn Host) -> Result<Vec<Option<FetchedRow>>> {
-        self.state.enter(host, |env, _| {
+        let locked_rows = |env: &mut Env<'_, '_>| -> Result<Vec<_>> {
             let moves = env.step(|_, txn| Ok(txn.move_count()))?;
             let row_in = |RowLock { table, slots, .. }: &RowLock| {
                 let values = table
@@ -69,44 +75,57 @@ impl Execution {
                 Ok(key_in_slots(env, table, slots)?.map(|key| FetchedRow { id, key, moves }))
             };
             env.run.statement.final_locks().iter().map(row_in).collect()
-        })
+        };
+        self.with_state(|state| state.enter(host, |env, _| locked_rows(env)))
     }
 
     /// Computes the remaining rows, which spill to disk, and lets go of the transaction.
     pub fn store_rest(&mut self, host: &dyn Host) -> Result<()> {
-        self.state.read(host, |env, output| {
-            output.open(env)?;
-            if let Output::Streamed(root, slots) = output {
-                *output = Output::Stored(RowQueue::rest_of(env, root, slots)?, 0);
-            }
-            Ok(())
+        self.with_state(|state| {
+            state.read(host, |env, output| {
+                output.open(env)?;
+                if let Output::Streamed(root, slots) = output {
+                    *output = Output::Stored(RowQueue::rest_of(env, root, slots)?, 0);
+                }
+                Ok(())
+            })
         })?;
         self.detach()
     }
 
     /// Lets go of its transaction, if its rows are all computed and wait in a temporary file. Returns whether they do.
     pub fn detach_spilled(&mut self) -> Result<bool> {
-        match &self.state.output {
-            Output::Stored(rows, _) if rows.is_spilled() => self.detach().map(|()| true),
-            _ => Ok(false),
+        let is_spilled = self.with_state(|state| match &state.output {
+            Output::Stored(rows, _) => rows.is_spilled(),
+            _ => false,
+        });
+        if is_spilled {
+            self.detach()?;
         }
+        Ok(is_spilled)
     }
 
     fn detach(&mut self) -> Result<()> {
         let mut detached = Execution::new(Inputs {
             txn: None,
-            ..Inputs::clone(self.state.run)
+            ..Inputs::clone(self.run())
         });
-        if let Output::Stored(rows, fetched) = &mut self.state.output {
-            detached.state.output = Output::Stored(rows.move_to(detached.state.run)?, *fetched);
-        }
-        detached.state.changed_rows = self.state.changed_rows;
+        self.with_state(|from| detached.with_state(|to| to.take_result(from)))?;
         *self = detached;
         Ok(())
     }
 }
 
 impl<'p> State<'p> {
+    /// Takes over the stored rows of another execution.
+    fn take_result(&mut self, from: &mut State<'_>) -> Result<()> {
+        if let Output::Stored(rows, fetched) = &mut from.output {
+            self.output = Output::Stored(rows.move_to(self.run)?, *fetched);
+        }
+        self.changed_rows = from.changed_rows;
+        Ok(())
+    }
+
     /// As [`State::enter`], within the kept view if there is one.
     #[inline]
     pub(super) fn read<T>(

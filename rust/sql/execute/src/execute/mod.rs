@@ -73,6 +73,7 @@ use aurora_sql_plan::executor::Evaluate;
 use aurora_sql_plan::{Action, Expr, ExprKind, Plan, Query, Slot, Statement};
 use aurora_sql_syntax::recurse;
 use aurora_sql_system::settings::Settings;
+use self_cell::self_cell;
 
 pub use change::supplied::{InsertRow, insert_rows};
 pub use change::triggers::{
@@ -126,19 +127,25 @@ pub struct Inputs {
 }
 
 /// A running statement.
-pub struct Execution {
-    /// It borrows from `_run`, so it is declared, and therefore dropped, first.
-    state: State<'static>,
-    _run: Arc<Run>,
-}
+pub struct Execution(RunWithState);
+
+self_cell!(
+    struct RunWithState {
+        owner: Run,
+        #[not_covariant]
+        dependent: State,
+    }
+);
 
 impl Drop for Execution {
     fn drop(&mut self) {
-        if self._run.statement.needs.large_stack {
+        if self.run().statement.needs.large_stack {
             // The tree of operators is as deep as the plan.
             aurora_sql_syntax::with_large_stack(|| {
-                self.state.output = Output::Ended;
-                self.state.caches = Caches::default();
+                self.with_state(|state| {
+                    state.output = Output::Ended;
+                    state.caches = Caches::default();
+                })
             });
         }
     }
@@ -179,14 +186,17 @@ impl Execution {
     }
 
     fn new(inputs: Inputs) -> Execution {
-        let run = Arc::new(Run::new(inputs));
-        // SAFETY: the `Run` never moves or changes owner while `_run` holds it, which is longer than `state` lives.
-        // No method of `Execution` returns anything that borrows from it.
-        let borrowed: &'static Run = unsafe { &*Arc::as_ptr(&run) };
-        Execution {
-            state: State::new(borrowed),
-            _run: run,
-        }
+        Execution(RunWithState::new(Run::new(inputs), |run| State::new(run)))
+    }
+
+    #[inline]
+    fn run(&self) -> &Run {
+        self.0.borrow_owner()
+    }
+
+    #[inline]
+    fn with_state<T>(&mut self, work: impl FnOnce(&mut State<'_>) -> T) -> T {
+        self.0.with_dependent_mut(|_, state| work(state))
     }
 
     fn begin(
@@ -196,9 +206,10 @@ impl Execution {
         host: &dyn Host,
     ) -> Result<Execution> {
         let mut execution = Execution::new(inputs);
-        let run = execution.state.run;
-        writing_in(&run.context, &run.settings, || {
-            execution.state.start(is_deferred, rows_max, host)
+        execution.0.with_dependent_mut(|run, state| {
+            writing_in(&run.context, &run.settings, || {
+                state.start(is_deferred, rows_max, host)
+            })
         })?;
         Ok(execution)
     }
@@ -210,15 +221,15 @@ impl Execution {
         rows_max: usize,
         out: &mut Vec<Datum>,
     ) -> Result<usize> {
-        let fetched = self
-            .state
-            .read(host, |env, output| output.fetch(env, rows_max, out));
-        if fetched.is_err() || self.has_ended() {
-            self.state.output = Output::Ended;
-            self.state.caches.release();
-            self.state.view = None;
-        }
-        fetched
+        self.with_state(|state| {
+            let fetched = state.read(host, |env, output| output.fetch(env, rows_max, out));
+            if fetched.is_err() || matches!(state.output, Output::Ended) {
+                state.output = Output::Ended;
+                state.caches.release();
+                state.view = None;
+            }
+            fetched
+        })
     }
 
     /// Reads the remaining rows, and returns their number.
@@ -241,13 +252,13 @@ impl Execution {
 
     /// Whether a fetch has found the end of the rows, or has failed.
     pub fn has_ended(&self) -> bool {
-        matches!(self.state.output, Output::Ended)
+        (self.0).with_dependent(|_, state| matches!(state.output, Output::Ended))
     }
 
     /// Gives a context the changes of settings that the statement has made so far.
     #[inline]
     pub fn update_context(&self, context: &mut Context) {
-        if let Some(inputs) = self.state.run.reassigned.latest() {
+        if let Some(inputs) = self.run().reassigned.latest() {
             context.clone_from(&inputs.context);
         }
     }
@@ -255,13 +266,13 @@ impl Execution {
     /// The bytes that its operators have written to temporary files.
     #[inline]
     pub fn spilled_bytes(&self) -> u64 {
-        let spilled = &self.state.run.usage.spilled_bytes;
+        let spilled = &self.run().usage.spilled_bytes;
         spilled.load(std::sync::atomic::Ordering::Relaxed)
     }
 
     /// The rows that it inserted, updated or deleted.
     pub fn changed_rows(&self) -> u64 {
-        self.state.changed_rows
+        self.0.with_dependent(|_, state| state.changed_rows)
     }
 }
 
@@ -308,8 +319,8 @@ pub fn explain(
     let mut execution = Execution::start(inputs, host)?;
     execution.each_row(host, take)?;
     let ran = Some((meter.stop(), execution.changed_rows()));
-    let state = &mut execution.state;
-    state.enter(host, |env, _| explain::statement(env, explained, ran))
+    execution
+        .with_state(|state| state.enter(host, |env, _| explain::statement(env, explained, ran)))
 }
 
 /// Lets `work` compute many expressions without tables, parameters or subqueries. Sequences need `within`.
