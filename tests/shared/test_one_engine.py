@@ -248,6 +248,8 @@ def test_the_view_and_the_handles_of_a_successor_outlast_a_killed_owner(processe
     heir.run("view = db.view(); tx = begin(); tx.update(accounts, 1, balance=5)")
     owner.run("put(2, 2)")
     owner.kill()
+    # A transaction that begins before the heir has noticed may fail with the dead owner.
+    heir.run("db.status(); None")
     assert heir.run("put(1, 3); balances()") == {1: 3, 2: 2}
     assert heir.run("[row.balance for row in view.range(accounts)]") == [1]
     with pytest.raises(ex.Retryable):
