@@ -299,6 +299,11 @@ impl Node {
         self.checks.get(&pg)?.held.as_ref()
     }
 
+    /// Whether a witness has objected to the part of a group that the node holds.
+    pub fn has_dispute(&self, pg: PgId) -> bool {
+        self.held(pg).is_some_and(|held| held.dispute.is_some())
+    }
+
     /// For a driver that knows that no message of a copy is on its way. The copy acts on the next summary without a
     /// pause, and looks for a second peer again if it has had to do without one.
     pub fn ask_again(&mut self, pg: PgId) {

@@ -284,7 +284,9 @@ impl Repair {
         if it.is_done || outcome.is_err() {
             it.conversation.end();
         }
-        if moves_pages && outcome.is_err() {
+        // Each attempt to settle a dispute has a witness build all pages of the part again.
+        let has_dispute = |node: &Arc<Node>| node.with_state(|state| state.has_dispute(pg));
+        if outcome.is_err() && (moves_pages || node.as_ref().is_some_and(has_dispute)) {
             it.back_off.on_failure(self.catch_ups.began.elapsed());
         }
         // A new request for pages does not show yet that the last failure is over.

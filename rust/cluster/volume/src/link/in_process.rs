@@ -248,7 +248,7 @@ impl Transport for InProcess {
         is_done
     }
 
-    fn trim_tails(&self, meta: &Mutex<Meta>, is_loading: bool) -> Result<()> {
+    fn trim_tails(&self, meta: &Mutex<Meta>, is_loading: &dyn Fn() -> bool) -> Result<()> {
         self.trim.lock().run(&self.volume, meta, is_loading)
     }
 

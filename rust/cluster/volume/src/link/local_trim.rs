@@ -29,7 +29,7 @@ impl LocalTrim {
         &mut self,
         volume: &ClusterVolume,
         meta: &Mutex<Meta>,
-        is_loading: bool,
+        is_loading: &dyn Fn() -> bool,
     ) -> Result<()> {
         let mut nodes = volume.live_nodes();
         nodes.retain(|node| node.acknowledges());
@@ -42,7 +42,7 @@ impl LocalTrim {
             .any(|(pg, scl)| scl < floor.max(Lsn(1)) && Some(&scl) < durable.get(pg.0 as usize));
         let is_urgent =
             std::mem::replace(&mut self.epoch, volume.epoch()) != self.epoch || must_skip;
-        if !is_urgent && (is_loading || holding(Lsn::MAX).is_empty()) {
+        if !is_urgent && (is_loading() || holding(Lsn::MAX).is_empty()) {
             self.rounds = TailTrim::default();
             return Ok(());
         }
@@ -53,7 +53,7 @@ impl LocalTrim {
         let facts = TailFacts {
             responsive: ids(nodes.iter()),
             with_layers: holding(release_point(&roster.manifest, vdl, pgcl, scl)),
-            is_loading,
+            is_loading: is_loading(),
         };
         let can_release =
             !facts.with_layers.is_empty() && roster.manifest.full().is_subset(facts.responsive);
@@ -61,7 +61,7 @@ impl LocalTrim {
             self.rounds = TailTrim::default();
         }
         match is_urgent || can_release {
-            true => self.deliver(volume, (roster, &nodes), facts),
+            true => self.deliver(volume, (roster, &nodes), facts, is_loading),
             false => Ok(()),
         }
     }
@@ -73,6 +73,7 @@ impl LocalTrim {
         volume: &ClusterVolume,
         (mut roster, nodes): (Roster, &[Arc<Node>]),
         mut facts: TailFacts,
+        is_loading: &dyn Fn() -> bool,
     ) -> Result<()> {
         let (network, mut outcome) = (LocalNetwork::of(volume, &roster.manifest), Ok(()));
         self.rounds.skip_pause();
@@ -98,6 +99,8 @@ impl LocalTrim {
                 outcome = done.and(outcome);
             }
             read_acks(&mut roster, nodes);
+            // A release must know of a load that has begun since the round did.
+            facts.is_loading |= is_loading();
         }
         outcome
     }

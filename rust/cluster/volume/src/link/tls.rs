@@ -103,8 +103,8 @@ impl Transport for OverTls {
         self.remote.discard_blobs(blobs)
     }
 
-    fn trim_tails(&self, _: &Mutex<Meta>, is_loading: bool) -> Result<()> {
-        self.remote.trim_tails(&self.volume, is_loading);
+    fn trim_tails(&self, _: &Mutex<Meta>, is_loading: &dyn Fn() -> bool) -> Result<()> {
+        self.remote.trim_tails(&self.volume, is_loading());
         Ok(())
     }
 

@@ -87,7 +87,7 @@ pub trait Transport: Send + Sync {
 
     /// Lets log-only copies drop, or skip, what all full copies have. They drop nothing while a bulk load may be under
     /// way. The caller holds the maintenance lock, so the timeline cannot change.
-    fn trim_tails(&self, meta: &Mutex<Meta>, is_loading: bool) -> Result<()>;
+    fn trim_tails(&self, meta: &Mutex<Meta>, is_loading: &dyn Fn() -> bool) -> Result<()>;
 
     /// Whether a node's copy has the current timeline up to `lsn`, and no known corruption that awaits a repair.
     fn takes_backfill(&self, node: NodeId, pg: PgId, lsn: Lsn) -> bool;

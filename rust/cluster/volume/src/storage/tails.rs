@@ -19,9 +19,9 @@ impl Storage {
     }
 
     /// Lets any log-only copies drop, or skip, what all full copies have. The caller holds the maintenance lock.
-    pub fn trim_tails(&self, is_loading: impl FnOnce() -> bool) {
+    pub fn trim_tails(&self, is_loading: impl Fn() -> bool) {
         if self.has_tails() {
-            self.note_failure(self.link.trim_tails(&self.meta, is_loading()));
+            self.note_failure(self.link.trim_tails(&self.meta, &is_loading));
         }
     }
 

@@ -72,6 +72,22 @@ fn a_wrong_page_of_the_source_does_not_spread() {
 }
 
 #[test]
+fn a_lasting_dispute_is_compared_less_and_less_often() {
+    let cluster = with_tables();
+    let parts = cluster.parts();
+    let (_work, nodes) = (
+        parts.storage.lock_maintenance().unwrap(),
+        parts.volume.nodes(),
+    );
+    falsify(&nodes[0], parts.volume.vdl());
+    empty_copy(parts, &nodes[5], GROUP);
+    assert_disputed(parts, &nodes[5]);
+    // Each failure doubles the wait, so even a slow machine reaches a round that skips the copy.
+    assert!((0..20).any(|_| parts.repair.gossip().1.is_ok()));
+    assert!(parts.repair.catch_ups.has(nodes[5].id()));
+}
+
+#[test]
 fn a_page_that_has_changed_since_the_transfer_began_is_compared_too() {
     let cluster = with_tables();
     let parts = cluster.parts();
