@@ -118,7 +118,13 @@ BANNED_PATHS = (
     "std::collections::hash_map::RandomState",
 )
 # What a program's main.rs takes from its caller and gives back, and how it uses the cores; nothing below it may.
-ENTRY_PATHS = {"std::env::args", "std::process::ExitCode", "std::thread", "std::time::Instant"}
+ENTRY_PATHS = {
+    "std::env::args",
+    "std::fs::read_to_string",
+    "std::process::ExitCode",
+    "std::thread",
+    "std::time::Instant",
+}
 # A module imported whole hides what is taken from it.
 WHOLE_MODULES = {"chrono", "std", "std::time"}
 
