@@ -37,7 +37,10 @@ impl Holdings<'_> {
         if self.manifest.abandoned.is_empty() {
             return Vec::new();
         }
-        let full = self.manifest.members().difference(self.manifest.tails());
+        let full = self
+            .manifest
+            .nodes_in_groups()
+            .difference(self.manifest.tails());
         let lacking = (self.readable()).fold(NodeSet::EMPTY, |lacking, (_, holders)| {
             lacking.union(full.difference(holders))
         });

@@ -16,21 +16,21 @@ use crate::displaced::displaced_groups;
 /// A change to the set of zones that count towards the quorum.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum QuorumChange {
-    /// Exclude all of a zone's members.
+    /// Exclude all of a zone's nodes.
     ExcludeZone {
         /// The zone.
         zone: String,
         /// Its nodes.
         nodes: NodeSet,
     },
-    /// Readmit the excluded members.
+    /// Readmit the excluded nodes.
     ReadmitZone {
         /// The excluded nodes.
         nodes: NodeSet,
     },
 }
 
-/// Excludes a zone whose members have all been unreachable for long, or readmits one that is back and caught up.
+/// Excludes a zone whose nodes have all been unreachable for long, or readmits one that is back and caught up.
 /// `complete(group, node)` says whether a copy has every durable record. Returns `None` while any copy is moving.
 pub fn next_quorum_change(
     manifest: &Manifest,
@@ -43,8 +43,8 @@ pub fn next_quorum_change(
     let out = manifest.excluded_nodes();
     if !out.is_empty() {
         let groups = (0..manifest.pgs.len() as u32).map(PgId);
-        let is_caught_up = groups.zip(&manifest.pgs).all(|(pg, members)| {
-            members
+        let is_caught_up = groups.zip(&manifest.pgs).all(|(pg, membership)| {
+            membership
                 .excluded_nodes()
                 .iter()
                 .all(|node| complete(pg, node))
@@ -52,14 +52,14 @@ pub fn next_quorum_change(
         let can_readmit = long_unreachable.intersection(out).is_empty() && is_caught_up;
         return can_readmit.then_some(QuorumChange::ReadmitZone { nodes: out });
     }
-    let members = manifest.members();
+    let membership = manifest.nodes_in_groups();
     let zones = manifest.nodes.iter().map(|node| &node.az);
     let of_zone = |az: &String| -> NodeSet {
         let nodes = manifest.nodes.iter().filter(|node| node.az == *az);
         nodes
             .map(|node| node.id)
             .collect::<NodeSet>()
-            .intersection(members)
+            .intersection(membership)
     };
     let mut down_zones = zones.filter(|az| {
         let nodes = of_zone(az);
@@ -97,7 +97,7 @@ mod tests {
             incarnation: 1,
         };
         let mut manifest = manifest_of((0..6).map(node).collect());
-        manifest.pgs.push(manifest.next_members());
+        manifest.pgs.push(manifest.next_membership());
         manifest
     }
 

@@ -27,10 +27,10 @@ fn zones(manifest: &Manifest) -> Vec<NodeSet> {
 /// The number of groups with a displaced copy, including copies that are still moving out or back.
 pub fn displaced_groups(manifest: &Manifest) -> usize {
     let zones = zones(manifest);
-    let is_crowded = |members: &NodeSet| {
+    let is_crowded = |membership: &NodeSet| {
         zones
             .iter()
-            .any(|zone| zone.intersection(*members).len() > COPIES_PER_ZONE)
+            .any(|zone| zone.intersection(*membership).len() > COPIES_PER_ZONE)
     };
     manifest
         .pgs
@@ -56,28 +56,28 @@ pub(crate) fn moves(
         loads: placement.loads().collect(),
     };
     let mut moves = Vec::new();
-    for (pg, members) in (0..)
+    for (pg, membership) in (0..)
         .map(PgId)
         .zip(&manifest.pgs)
         .filter(|(_, pg)| may_move(pg))
     {
-        let members = members.nodes();
-        let departing = members.intersection(leaving);
+        let membership = membership.nodes();
+        let departing = membership.intersection(leaving);
         // Prefer a move within the zone. A balanced group moves a copy to another zone only from an unresponsive node,
         // because a draining node that still responds holds a valid copy.
-        let found = search.within_zone(members, departing).or_else(|| {
-            match search.unbalanced_zones(members) {
-                Some((crowded, short)) => {
-                    search.move_back_home(members, crowded, short).or_else(|| {
+        let found = search.within_zone(membership, departing).or_else(|| {
+            match search.unbalanced_zones(membership) {
+                Some((crowded, short)) => search
+                    .move_back_home(membership, crowded, short)
+                    .or_else(|| {
                         search.move_across_zones(
-                            members,
+                            membership,
                             departing.intersection(crowded),
                             across_zones,
                         )
-                    })
-                }
+                    }),
                 None => search.move_across_zones(
-                    members,
+                    membership,
                     departing.intersection(unresponsive),
                     across_zones,
                 ),
@@ -101,26 +101,26 @@ struct Search {
 impl Search {
     /// Returns the nodes of the zone in which the group has one copy too many, and of the zone in which it has one too
     /// few. `None` if the group is balanced.
-    fn unbalanced_zones(&self, members: NodeSet) -> Option<(NodeSet, NodeSet)> {
+    fn unbalanced_zones(&self, membership: NodeSet) -> Option<(NodeSet, NodeSet)> {
         let with = |copies| {
             self.zones
                 .iter()
                 .copied()
-                .find(|zone| zone.intersection(members).len() == copies)
+                .find(|zone| zone.intersection(membership).len() == copies)
         };
         with(COPIES_PER_ZONE + 1).zip(with(COPIES_PER_ZONE - 1))
     }
 
-    /// Picks the least loaded node of the same kind (full or log-only) to replace the member `of`. Returns (from, to).
+    /// Picks the least loaded node of the same kind (full or log-only) to replace the node `of`. Returns (from, to).
     fn pick_target(
         &self,
-        members: NodeSet,
+        membership: NodeSet,
         of: NodeId,
         is_allowed: impl Fn(NodeId) -> bool,
     ) -> Option<(NodeId, NodeId)> {
         let is_same_kind = |node| self.tails.contains(node) == self.tails.contains(of);
         let free = self.loads.iter().filter(|(node, _)| {
-            !members.contains(**node) && is_same_kind(**node) && is_allowed(**node)
+            !membership.contains(**node) && is_same_kind(**node) && is_allowed(**node)
         });
         free.min_by_key(|(_, load)| **load)
             .map(|(node, _)| (of, *node))
@@ -131,15 +131,15 @@ impl Search {
         zone.copied().unwrap_or_default()
     }
 
-    fn within_zone(&self, members: NodeSet, departing: NodeSet) -> Option<(NodeId, NodeId)> {
+    fn within_zone(&self, membership: NodeSet, departing: NodeSet) -> Option<(NodeId, NodeId)> {
         departing.iter().find_map(|from| {
-            self.pick_target(members, from, |node| self.zone_of(from).contains(node))
+            self.pick_target(membership, from, |node| self.zone_of(from).contains(node))
         })
     }
 
     fn move_across_zones(
         &self,
-        members: NodeSet,
+        membership: NodeSet,
         departing: NodeSet,
         across_zones: bool,
     ) -> Option<(NodeId, NodeId)> {
@@ -147,7 +147,7 @@ impl Search {
         // If a zone has three of the group's copies, move one out only if another copy of the same kind (full or
         // log-only) stays there. A single move can then still restore two copies per zone.
         let can_leave_zone = |from: &NodeId| {
-            let neighbours = members.intersection(self.zone_of(*from)).without(*from);
+            let neighbours = membership.intersection(self.zone_of(*from)).without(*from);
             let has_same_kind_neighbour = neighbours
                 .iter()
                 .any(|node| kind_of(node) == kind_of(*from));
@@ -157,26 +157,26 @@ impl Search {
         departing
             .iter()
             .filter(can_leave_zone)
-            .find_map(|from| self.pick_target(members, from, |_| across_zones))
+            .find_map(|from| self.pick_target(membership, from, |_| across_zones))
     }
 
     fn move_back_home(
         &self,
-        members: NodeSet,
+        membership: NodeSet,
         crowded: NodeSet,
         short: NodeSet,
     ) -> Option<(NodeId, NodeId)> {
         let lacks_tail = !self.tails.is_empty()
-            && members
+            && membership
                 .intersection(short)
                 .intersection(self.tails)
                 .is_empty();
-        let spare = members
+        let spare = membership
             .intersection(crowded)
             .iter()
             .filter(|node| self.tails.contains(*node) == lacks_tail);
         // Prefer a source that is unresponsive or leaving. Such nodes have no entry in `loads`.
         let from = spare.max_by_key(|node| self.loads.get(node).copied().unwrap_or(usize::MAX))?;
-        self.pick_target(members, from, |node| short.contains(node))
+        self.pick_target(membership, from, |node| short.contains(node))
     }
 }

@@ -9,7 +9,7 @@ use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeId};
 use aurora_redo::PgId;
 
-/// The number of groups of which each node is a current or incoming member. Nodes with none are omitted.
+/// The number of groups of which each node has or is getting a copy. Nodes with none are omitted.
 pub fn groups_by_node(manifest: &Manifest) -> BTreeMap<NodeId, usize> {
     let mut groups = BTreeMap::new();
     let held = manifest.pgs.iter().flat_map(|pg| pg.nodes().iter());

@@ -1,6 +1,6 @@
 //! Schedules the moves of copies between nodes: which start next, and which are completed or reverted.
 //!
-//! [`crate::placement`] decides where copies belong, and `aurora_coordinator::MemberChange` executes the steps.
+//! [`crate::placement`] decides where copies belong, and `aurora_coordinator::MembershipChange` executes the steps.
 
 use std::collections::BTreeSet;
 
@@ -28,12 +28,12 @@ pub struct Availability {
     pub across_zones: bool,
 }
 
-/// A change of the members of a group.
+/// A change of the nodes of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
     /// The group.
     pub pg: PgId,
-    /// Its members afterwards.
+    /// Its nodes afterwards.
     pub next: Membership,
     /// The node whose copy is dropped after this step. If the step begins a move, this is the target, whose copy is
     /// dropped if the step is aborted.
@@ -94,7 +94,7 @@ impl Mover {
         has_all: impl Fn(PgId, NodeId) -> bool,
     ) -> Vec<Step> {
         let ends = groups_being_moved(manifest)
-            .filter_map(|(pg, members)| end(pg, members, nodes, &has_all));
+            .filter_map(|(pg, membership)| end(pg, membership, nodes, &has_all));
         let mut steps: Vec<Step> = ends.collect();
         // A plan assumes that every started move completes, so a revert invalidates it. Comparing the inputs is not
         // enough, because the revert's cause may be gone by the next check.
@@ -115,8 +115,8 @@ impl Mover {
         self.plan(manifest, nodes);
         // Sort on every call: a group with two copies to move becomes less urgent after the first move.
         sort_by_urgency(&mut self.planned, |next| {
-            let members = manifest.pgs[next.pg.0 as usize].nodes();
-            members.difference(nodes.unresponsive).len()
+            let membership = manifest.pgs[next.pg.0 as usize].nodes();
+            membership.difference(nodes.unresponsive).len()
         });
         for next in &self.planned {
             if steps.len() < free_slots && steps.iter().all(|step| step.pg != next.pg) {
@@ -178,29 +178,30 @@ impl Mover {
 
 fn groups_being_moved(manifest: &Manifest) -> impl Iterator<Item = (PgId, &Membership)> {
     let groups = (0..).map(PgId).zip(&manifest.pgs);
-    groups.filter(|(_, members)| !members.settled())
+    groups.filter(|(_, membership)| !membership.settled())
 }
 
 /// Whether a planned move has yet to begin.
 fn is_not_started(manifest: &Manifest, next: &Move) -> bool {
-    let members = manifest.membership(next.pg);
-    members.is_some_and(|pg| pg.slots.contains(&QuorumSlot::Held(next.from)) && !pg.holds(next.to))
+    let membership = manifest.membership(next.pg);
+    membership
+        .is_some_and(|pg| pg.slots.contains(&QuorumSlot::Held(next.from)) && !pg.holds(next.to))
 }
 
 /// Whether a step cancels a move by dropping its target.
 fn reverts(manifest: &Manifest, step: &Step) -> bool {
-    let members = manifest.membership(step.pg);
-    members.is_some_and(|pg| pg.moves().any(|(_, to)| to == step.leaves))
+    let membership = manifest.membership(step.pg);
+    membership.is_some_and(|pg| pg.moves().any(|(_, to)| to == step.leaves))
 }
 
 fn begin(manifest: &Manifest, &Move { pg, from, to }: &Move) -> Option<Step> {
-    let members = manifest
+    let membership = manifest
         .membership(pg)
-        .filter(|members| members.settled())?;
-    let next = members.begin_replace(from, to).ok()?;
+        .filter(|membership| membership.settled())?;
+    let next = membership.begin_replace(from, to).ok()?;
     invariant!(
-        members.nodes().is_subset(next.nodes()),
-        "[14] a move of {pg} begins by dropping a member"
+        membership.nodes().is_subset(next.nodes()),
+        "[14] a move of {pg} begins by dropping a node"
     );
     Some(Step {
         pg,
@@ -213,23 +214,23 @@ fn begin(manifest: &Manifest, &Move { pg, from, to }: &Move) -> Option<Step> {
 /// The step that completes or reverts a running move, if either is possible yet.
 fn end(
     pg: PgId,
-    members: &Membership,
+    membership: &Membership,
     nodes: &Availability,
     has_all: impl Fn(PgId, NodeId) -> bool,
 ) -> Option<Step> {
-    members.moves().find_map(|(from, to)| {
+    membership.moves().find_map(|(from, to)| {
         let (next, leaves) = if has_all(pg, to) {
-            (members.complete(from, to), from)
+            (membership.complete(from, to), from)
         } else if nodes.lost.union(nodes.long_unresponsive).contains(to) {
             // Revert the move even if its source node is lost too, because no node can be rebuilt while a move is in
             // progress.
-            (members.revert(from, to), to)
+            (membership.revert(from, to), to)
         } else {
             return None;
         };
         let next = next.ok()?;
         invariant!(
-            members.nodes().without(leaves).is_subset(next.nodes()),
+            membership.nodes().without(leaves).is_subset(next.nodes()),
             "[14] a move of {pg} ends by dropping more than {leaves}"
         );
         Some(Step {

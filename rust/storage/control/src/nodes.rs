@@ -1,4 +1,4 @@
-//! Manifest edits that add or remove a node, and the choice of members for a new group.
+//! Manifest edits that add or remove a node, and the choice of nodes for a new group.
 
 use aurora_proto::{Manifest, Membership, NodeId, NodeInfo, NodeSet};
 
@@ -31,28 +31,28 @@ pub fn without_node(manifest: &Manifest, id: NodeId) -> Manifest {
     next
 }
 
-/// Chooses the members of a new protection group, avoiding the `unavailable` nodes if possible. A zone that is excluded
+/// Chooses the nodes of a new protection group, avoiding the `unavailable` nodes if possible. A zone that is excluded
 /// from the quorum is excluded in the new group too.
-pub fn next_members(
+pub fn next_membership(
     manifest: &Manifest,
     unavailable: NodeSet,
 ) -> Result<Membership, PlacementError> {
     if !manifest.is_spread() {
-        return Ok(manifest.next_members());
+        return Ok(manifest.next_membership());
     }
-    let members = place_next(manifest, unavailable)?;
-    // Find the members to exclude by their zone. A node without copies is in no group yet, so the manifest does not
+    let membership = place_next(manifest, unavailable)?;
+    // Find the nodes to exclude by their zone. A node without copies is in no group yet, so the manifest does not
     // list it as excluded.
     let zone = |id| manifest.node(id).map(|info| &info.az);
     let excluded = manifest.excluded_nodes().first().and_then(zone);
-    let out: NodeSet = members
+    let out: NodeSet = membership
         .nodes()
         .iter()
         .filter(|id| zone(*id) == excluded)
         .collect();
     if out.is_empty() {
-        return Ok(members);
+        return Ok(membership);
     }
     // If the zone cannot be excluded, keep the four-of-six quorum, which is always safe.
-    Ok(members.without_zone(out).unwrap_or(members))
+    Ok(membership.without_zone(out).unwrap_or(membership))
 }

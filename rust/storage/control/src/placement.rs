@@ -169,7 +169,7 @@ impl Placement {
             zones: zones.collect(),
         };
         for pg in pgs {
-            final_members(pg).for_each(|node| placement.add_copy(node));
+            final_nodes(pg).for_each(|node| placement.add_copy(node));
         }
         Ok(placement)
     }
@@ -181,21 +181,21 @@ impl Placement {
         }
     }
 
-    /// Chooses the members of a new group, and adds its copies to their loads.
+    /// Chooses the nodes of a new group, and adds its copies to their loads.
     pub fn place(&mut self, pg: PgId) -> Result<Membership, PlacementError> {
-        let mut members = NodeSet::EMPTY;
+        let mut membership = NodeSet::EMPTY;
         for zone in &self.zones {
             for got in 0..zone.copies {
-                let node = zone.least_loaded(pg, members);
-                members.insert(node.ok_or_else(|| zone.too_few(pg, zone.copies, got))?);
+                let node = zone.least_loaded(pg, membership);
+                membership.insert(node.ok_or_else(|| zone.too_few(pg, zone.copies, got))?);
             }
         }
         invariant!(
-            members.len() == ZONES * COPIES_PER_ZONE,
-            "[10] {pg} is placed on {members}"
+            membership.len() == ZONES * COPIES_PER_ZONE,
+            "[10] {pg} is placed on {membership}"
         );
-        members.iter().for_each(|node| self.add_copy(node));
-        Ok(Membership::new(1, members))
+        membership.iter().for_each(|node| self.add_copy(node));
+        Ok(Membership::new(1, membership))
     }
 
     /// The number of copies on each node that is not draining.
@@ -205,7 +205,7 @@ impl Placement {
     }
 }
 
-/// Chooses the members of a volume's next group, avoiding draining and `unavailable` nodes if possible.
+/// Chooses the nodes of a volume's next group, avoiding draining and `unavailable` nodes if possible.
 ///
 /// # Errors
 /// The volume does not have two nodes in each of three zones.
@@ -213,8 +213,8 @@ pub fn place_next(manifest: &Manifest, unavailable: NodeSet) -> Result<Membershi
     let pg = PgId(manifest.pgs.len() as u32);
     let place = |without| Placement::of_volume(manifest, without)?.place(pg);
     let leaving = manifest.draining();
-    let members = place(leaving.union(unavailable)).or_else(|_| place(leaving));
-    members.or_else(|_| place(NodeSet::EMPTY))
+    let membership = place(leaving.union(unavailable)).or_else(|_| place(leaving));
+    membership.or_else(|_| place(NodeSet::EMPTY))
 }
 
 /// Whether the zone of node `id` has enough nodes for its share of a group without the `leaving` nodes. It needs two
@@ -239,8 +239,8 @@ pub fn without_spare(manifest: &Manifest, unreachable: NodeSet) -> NodeSet {
         .collect()
 }
 
-/// The members that a group will have once its running replacements complete.
-fn final_members(pg: &Membership) -> impl Iterator<Item = NodeId> + '_ {
+/// The nodes that a group will have once its running replacements complete.
+fn final_nodes(pg: &Membership) -> impl Iterator<Item = NodeId> + '_ {
     pg.slots.iter().map(|slot| match *slot {
         QuorumSlot::Held(node)
         | QuorumSlot::Excluded(node)
@@ -298,8 +298,8 @@ pub(crate) fn may_move(pg: &Membership) -> bool {
 
 /// The working state of [`rebalance`].
 struct Rebalance {
-    /// Each movable group's members after the moves planned so far.
-    members: BTreeMap<PgId, NodeSet>,
+    /// Each movable group's nodes after the moves planned so far.
+    membership: BTreeMap<PgId, NodeSet>,
     /// Each node's movable groups.
     groups: BTreeMap<NodeId, BTreeSet<PgId>>,
     /// Maps (group, planned target) to the copy's original node, so that successive moves collapse into one.
@@ -309,14 +309,14 @@ struct Rebalance {
 impl Rebalance {
     fn new(pgs: &[Membership]) -> Rebalance {
         let mut plan = Rebalance {
-            members: BTreeMap::new(),
+            membership: BTreeMap::new(),
             groups: BTreeMap::new(),
             original_nodes: BTreeMap::new(),
         };
-        for (number, members) in pgs.iter().enumerate().filter(|(_, pg)| may_move(pg)) {
+        for (number, membership) in pgs.iter().enumerate().filter(|(_, pg)| may_move(pg)) {
             let pg = PgId(number as u32);
-            plan.members.insert(pg, members.nodes());
-            for node in members.nodes() {
+            plan.membership.insert(pg, membership.nodes());
+            for node in membership.nodes() {
                 plan.groups.entry(node).or_default().insert(pg);
             }
         }
@@ -326,12 +326,12 @@ impl Rebalance {
     /// Moves all of a node's copies to other nodes in its zone.
     fn drain(&mut self, node: NodeId, zone: &mut Zone) -> Result<(), PlacementError> {
         for pg in self.groups.get(&node).cloned().unwrap_or_default() {
-            let members = self.members[&pg];
-            match zone.least_loaded(pg, members) {
+            let membership = self.membership[&pg];
+            match zone.least_loaded(pg, membership) {
                 Some(to) => self.plan_move(pg, node, to, zone),
                 // This is an extra copy, placed here because its own zone had too few nodes. Leave it until it can move
                 // back there.
-                None if members.intersection(zone.nodes).len() > zone.copies => {}
+                None if membership.intersection(zone.nodes).len() > zone.copies => {}
                 None => return Err(zone.too_few(pg, 1, 0)),
             }
         }
@@ -354,7 +354,7 @@ impl Rebalance {
     /// move.
     fn pick_group_to_move(&self, from: NodeId, to: NodeId) -> Option<PgId> {
         let groups = self.groups.get(&from)?.iter().copied();
-        let free = groups.filter(|pg| !self.members[pg].contains(to));
+        let free = groups.filter(|pg| !self.membership[pg].contains(to));
         free.max_by_key(|pg| {
             (
                 self.original_nodes.contains_key(&(*pg, from)),
@@ -364,8 +364,8 @@ impl Rebalance {
     }
 
     fn plan_move(&mut self, pg: PgId, from: NodeId, to: NodeId, zone: &mut Zone) {
-        if let Some(members) = self.members.get_mut(&pg) {
-            *members = members.without(from).with(to);
+        if let Some(membership) = self.membership.get_mut(&pg) {
+            *membership = membership.without(from).with(to);
         }
         if let Some(groups) = self.groups.get_mut(&from) {
             groups.remove(&pg);

@@ -1,6 +1,6 @@
 //! Decides when lost nodes are rebuilt, and sets the order, bandwidth and back-off of repairs.
 //!
-//! At startup there are no writes, so lost members are replaced in one step under the recovery's fence. In a running
+//! At startup there are no writes, so lost nodes are replaced in one step under the recovery's fence. In a running
 //! cluster they are rebuilt in place without blocking writes [14]. [`crate::placement`] decides which copies move to
 //! other nodes instead.
 
@@ -72,7 +72,7 @@ pub fn opening(
         .map(|n| n.id)
         .filter(|id| found(*id) == ProbeResult::Intact)
         .collect();
-    let missing = manifest.members().difference(surviving);
+    let missing = manifest.nodes_in_groups().difference(surviving);
     let all_groups = |holds: &dyn Fn(&Membership) -> bool| manifest.pgs.iter().all(holds);
     // Log-only copies count towards the read quorum, but each group also needs a copy with pages.
     let full = surviving.difference(manifest.tails());
@@ -103,7 +103,7 @@ pub fn opening(
     }
     OpenDecision::RecreateAndHydrate {
         replace,
-        absent: manifest.members().difference(rebuilt),
+        absent: manifest.nodes_in_groups().difference(rebuilt),
     }
 }
 
@@ -128,7 +128,7 @@ fn rebuilt_in_place(info: &NodeInfo) -> Replacement {
 pub fn rebuildable_nodes(manifest: &Manifest, lost: &[(NodeId, ProbeResult)]) -> Vec<Replacement> {
     inject_bug!(LossUnnoticed => return Vec::new());
     let gone: NodeSet = lost.iter().map(|(id, _)| *id).collect();
-    let surviving = manifest.members().difference(gone);
+    let surviving = manifest.nodes_in_groups().difference(gone);
     let write = |pg: &Membership| pg.settled() && pg.write_quorum().satisfied(surviving);
     if !manifest.pgs.iter().all(write) {
         return Vec::new();

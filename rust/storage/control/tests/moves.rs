@@ -38,11 +38,11 @@ impl Cluster {
 
     fn step(&mut self, are_hydrated: bool) -> Vec<Step> {
         let steps = self.plan_steps(are_hydrated);
-        let members: Vec<_> = steps
+        let membership: Vec<_> = steps
             .iter()
             .map(|step| (step.pg, step.next.clone()))
             .collect();
-        self.manifest = self.manifest.with_members(&members).unwrap();
+        self.manifest = self.manifest.with_memberships(&membership).unwrap();
         steps
     }
 
@@ -56,7 +56,7 @@ impl Cluster {
         assert_eq!(self.mover.pending(&self.manifest), 0);
         assert_eq!(
             self.manifest
-                .members()
+                .nodes_in_groups()
                 .intersection(self.manifest.draining()),
             NodeSet::EMPTY
         );
@@ -69,8 +69,8 @@ impl Cluster {
 #[test]
 fn a_group_that_was_moving_is_looked_at_again() {
     let mut cluster = Cluster::new(1);
-    let members = cluster.manifest.members();
-    members.iter().take(2).for_each(|id| cluster.drain(id));
+    let membership = cluster.manifest.nodes_in_groups();
+    membership.iter().take(2).for_each(|id| cluster.drain(id));
     assert_eq!(cluster.step(false).len(), 1);
     for _ in 0..3 {
         assert_eq!(cluster.step(false), []);
@@ -111,11 +111,11 @@ fn the_groups_with_the_fewest_copies_move_first() {
 }
 
 /// A step that waits for its quorums is not in the manifest yet, so its target can be removed meanwhile. The removed
-/// node must not become a member.
+/// node must not join a group.
 #[test]
 fn a_step_to_a_node_that_was_removed_does_not_apply() {
     let mut cluster = Cluster::new(1);
-    cluster.drain(cluster.manifest.members().first().unwrap());
+    cluster.drain(cluster.manifest.nodes_in_groups().first().unwrap());
     let step = cluster.plan_steps(false).remove(0);
     assert!(step.applies(&cluster.manifest));
     cluster.manifest.nodes.retain(|info| info.id != step.leaves);
@@ -129,7 +129,7 @@ fn a_step_to_a_node_that_was_removed_does_not_apply() {
 fn a_move_ends_when_both_of_its_nodes_are_gone() {
     for is_newcomer_lost in [true, false] {
         let mut cluster = Cluster::new(1);
-        let from = cluster.manifest.members().first().unwrap();
+        let from = cluster.manifest.nodes_in_groups().first().unwrap();
         cluster.drain(from);
         let both = NodeSet::one(from).with(cluster.step(false)[0].leaves);
         let lost = if is_newcomer_lost {
@@ -197,9 +197,9 @@ fn copies_leave_their_zone_only_where_that_is_asked_for_and_come_back() {
             0,
             "{long_unresponsive}"
         );
-        for members in steps.iter().flat_map(|step| step.next.quorum_sets()) {
+        for membership in steps.iter().flat_map(|step| step.next.quorum_sets()) {
             assert!(
-                (0..3).all(|number| (1..=3).contains(&members.intersection(zone(number)).len()))
+                (0..3).all(|number| (1..=3).contains(&membership.intersection(zone(number)).len()))
             );
         }
     }

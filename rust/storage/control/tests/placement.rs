@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use aurora_control::nodes::next_members;
+use aurora_control::nodes::next_membership;
 use aurora_control::placement::{Move, Placement, PlacementError, rebalance};
 use aurora_proto::{Membership, NodeId, NodeInfo, NodeSet};
 use aurora_redo::PgId;
@@ -66,9 +66,9 @@ fn two_in_each_zone(nodes: &[NodeInfo], pg: &Membership) -> bool {
 fn moved(pgs: &[Membership], moves: &[Move]) -> Vec<Membership> {
     let mut pgs = pgs.to_vec();
     for Move { pg, from, to } in moves {
-        let members = &mut pgs[pg.0 as usize];
-        let joint = members.begin_replace(*from, *to).unwrap();
-        *members = joint.complete(*from, *to).unwrap();
+        let membership = &mut pgs[pg.0 as usize];
+        let joint = membership.begin_replace(*from, *to).unwrap();
+        *membership = joint.complete(*from, *to).unwrap();
     }
     pgs
 }
@@ -144,8 +144,8 @@ proptest! {
 #[test]
 fn six_nodes_hold_every_group_in_the_order_of_their_ids() {
     let six = nodes([2, 2, 2]);
-    let members = Membership::new(1, (0..6).map(NodeId));
-    assert!(volume(&six, 9).iter().all(|pg| *pg == members));
+    let membership = Membership::new(1, (0..6).map(NodeId));
+    assert!(volume(&six, 9).iter().all(|pg| *pg == membership));
 }
 
 /// A node shares groups with many peers, so that many can help to rebuild it.
@@ -204,7 +204,7 @@ fn a_zone_that_is_out_is_out_for_a_new_group_on_its_other_nodes() {
     let ids = |ids: [u16; 2]| ids.map(NodeId).into_iter().collect::<NodeSet>();
     let narrow = manifest.spread().without_zone(ids([0, 1])).unwrap();
     assert_eq!(
-        next_members(&narrow, NodeSet::EMPTY)
+        next_membership(&narrow, NodeSet::EMPTY)
             .unwrap()
             .excluded_nodes(),
         ids([2, 3])

@@ -15,7 +15,7 @@
 //! | `reads` | which copy a read goes to next, and what that copy must have [21] |
 //! | `upload` | a blob on its way to a write quorum |
 //! | `questions` | whether the writer's epoch is the newest [18], and which commit belongs to a time or an LSN |
-//! | `members` | a change of the members of groups: moves, and a zone that leaves or rejoins the quorum |
+//! | `membership` | a change of the nodes of groups: moves, and a zone that leaves or rejoins the quorum |
 //! | `rebuild` | putting empty nodes in the place of lost ones |
 //! | `tails` | what log-only copies may drop or skip |
 //! | `servers` | nodes on storage servers: their reports, heartbeats, spares and recovery |
@@ -25,7 +25,7 @@
 pub mod clean_shutdown;
 mod manifest_recovery;
 mod manifest_writer;
-mod members;
+mod membership;
 mod opener;
 mod questions;
 mod reads;
@@ -39,7 +39,7 @@ mod upload;
 
 pub use manifest_recovery::{Doubt, Rebuilt, plan_manifest, rebuild_manifest};
 pub use manifest_writer::{ManifestWriter, Register, Written};
-pub use members::{Change, MemberChange, Members, Outcome};
+pub use membership::{Change, Groups, MembershipChange, Outcome};
 pub use opener::{Caution, Opener, Patience, Progress};
 pub use questions::{CommitSearch, EpochCheck};
 pub use reads::{Next, Read, read_point};

@@ -127,9 +127,9 @@ fn rebuild(
     let copy = newest.ok_or(Doubt::NoCopy)?;
 
     // A node that was rebuilt since the copy may still be empty [20].
-    let is_member = |it: &Testimony| Identity::of(copy, it.identity.node) == Some(it.identity);
-    let members = witnesses.iter().filter(|it| is_member(it) && counts(it));
-    let present: NodeSet = members.map(|it| it.identity.node).collect();
+    let is_in_group = |it: &Testimony| Identity::of(copy, it.identity.node) == Some(it.identity);
+    let membership = witnesses.iter().filter(|it| is_in_group(it) && counts(it));
+    let present: NodeSet = membership.map(|it| it.identity.node).collect();
     let absent = copy.nodes.iter().filter(|info| !present.contains(info.id));
     let absent: Vec<String> = absent.map(|info| info.path.clone()).collect();
     let has_quorums = (copy.pgs.iter()).all(|pg| pg.write_quorum().satisfied(present));
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_write_quorum_of_fenced_members_will_do() {
+    fn only_a_write_quorum_of_fenced_nodes_will_do() {
         let mut all = following(&first());
         assert_eq!(plan_manifest(None, &all[2..]).unwrap().absent, ["n0", "n1"]);
         assert!(matches!(doubt(None, &all[3..]), Doubt::Absent(_)));

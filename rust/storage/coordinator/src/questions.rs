@@ -80,8 +80,8 @@ impl CommitSearch {
     pub fn on_found(&mut self, writer: &Writer, node: NodeId, found: &FoundCommit) {
         self.best = self.query.best(self.best.into_iter().chain(found.commit));
         // Every node is complete for a group that has no record on the present timeline. It may have some on another.
-        let is_member = |pg: &&PgId| writer.membership(**pg).is_some_and(|it| it.holds(node));
-        for pg in found.complete.iter().filter(is_member) {
+        let is_in_group = |pg: &&PgId| writer.membership(**pg).is_some_and(|it| it.holds(node));
+        for pg in found.complete.iter().filter(is_in_group) {
             self.open.remove(pg);
         }
         inject_bug!(AnyNodeKnowsTheCommit => self.open.clear());
@@ -136,7 +136,7 @@ mod tests {
 
     /// The manifest that excludes a zone may have been written. A successor then needs only three of the other four.
     #[test]
-    fn an_epoch_check_allows_for_a_change_of_members_in_doubt() {
+    fn an_epoch_check_allows_for_a_change_of_membership_in_doubt() {
         let (mut writer, mut check) = (writer(), EpochCheck::default());
         let zone = [4, 5].map(NodeId).into_iter().collect();
         let narrow = writer
@@ -153,7 +153,7 @@ mod tests {
     /// Every node is complete for a group without a record on the present timeline. A node that has no copy of the group
     /// ended the search, and a commit on an abandoned timeline was missed.
     #[test]
-    fn only_a_member_answers_for_a_group() {
+    fn only_its_own_node_answers_for_a_group() {
         let writer = writer();
         let mut search = CommitSearch::new(CommitQuery::Oldest, Arc::default(), &writer);
         let found = FoundCommit {

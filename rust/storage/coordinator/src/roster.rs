@@ -38,7 +38,7 @@ impl Roster {
         Roster {
             history: Arc::new(manifest.history.clone()),
             scls: BTreeMap::new(),
-            uninstalled: manifest.members(),
+            uninstalled: manifest.nodes_in_groups(),
             retired: BTreeMap::new(),
             dropped: BTreeMap::new(),
             stamp: 0,
@@ -84,7 +84,7 @@ impl Roster {
         let had_all = |id: &NodeId| {
             (manifest.node(*id)).is_some_and(|it| past.complete.contains(&(*id, it.incarnation)))
         };
-        let holders: NodeSet = manifest.members().iter().filter(had_all).collect();
+        let holders: NodeSet = manifest.nodes_in_groups().iter().filter(had_all).collect();
         let available = holders.difference(unavailable.union(manifest.tails()));
         let is_covered = (manifest.pgs.iter()).all(|pg| available.iter().any(|id| pg.holds(id)));
         is_covered.then_some(holders)
@@ -103,26 +103,26 @@ impl Roster {
     }
 
     /// Whether this incarnation of a node is the one that the volume counts on.
-    pub fn is_member(&self, node: NodeId, incarnation: u64) -> bool {
+    pub fn is_in_group(&self, node: NodeId, incarnation: u64) -> bool {
         let own = self.manifest.node(node).map(|info| info.incarnation);
         own == Some(incarnation) && !self.is_retired(node)
     }
 
     /// Whether an answer may be used. What is not a promise about stored data always may.
     pub fn counts(&self, reply: &Reply) -> bool {
-        let is_member = self.is_member(reply.node, reply.incarnation);
-        inject_bug!(LateAckOfLostNode => let is_member = true);
+        let is_in_group = self.is_in_group(reply.node, reply.incarnation);
+        inject_bug!(LateAckOfLostNode => let is_in_group = true);
         match &reply.message {
             ToInstance::Ack(ack) => {
                 let dropped = self.dropped.get(&(ack.pg, reply.node));
                 let is_current = dropped.is_none_or(|stamp| reply.to.stamp >= *stamp);
-                mark!("a dropped copy's acknowledgement arrives" if is_member && !is_current, reply.node);
+                mark!("a dropped copy's acknowledgement arrives" if is_in_group && !is_current, reply.node);
                 inject_bug!(LateAckOfMovedCopy => let is_current = true);
-                is_member && is_current
+                is_in_group && is_current
             }
             ToInstance::BlobStored { .. }
             | ToInstance::Commit { .. }
-            | ToInstance::Settled { .. } => is_member,
+            | ToInstance::Settled { .. } => is_in_group,
             _ => true,
         }
     }

@@ -25,7 +25,7 @@ const CATCH_UP_MAX: u32 = 10;
 /// A round skips ranges of so many groups, because a node syncs once for each.
 const SKIPS_MAX: usize = 256;
 
-/// Up to where all full members have everything that counts on any timeline. Read the `vdl` before the others.
+/// Up to where all full copies have everything that counts on any timeline. Read the `vdl` before the others.
 pub fn release_point(
     manifest: &Manifest,
     vdl: Lsn,
@@ -37,8 +37,8 @@ pub fn release_point(
         manifest.full(),
         vdl.min(manifest.trim_limit_for_backtrack()),
     );
-    for (pg, members) in (0..).map(PgId).zip(&manifest.pgs) {
-        let (complete, nodes) = (pgcl(pg), members.nodes().intersection(full));
+    for (pg, membership) in (0..).map(PgId).zip(&manifest.pgs) {
+        let (complete, nodes) = (pgcl(pg), membership.nodes().intersection(full));
         // An idle group ends far below the others, and must not hold them back.
         let behind = nodes
             .iter()
@@ -192,9 +192,9 @@ impl Round {
         let (manifest, vdl) = (&roster.manifest, writer.vdl());
         let present = facts.responsive.difference(roster.uninstalled);
         let (full, tails) = (manifest.full(), manifest.tails().intersection(present));
-        let skip = |(pg, members): (PgId, NodeSet)| {
+        let skip = |(pg, membership): (PgId, NodeSet)| {
             let horizon = manifest.collection_floor.max(Lsn(1)).min(writer.pgcl(pg));
-            let copies = members.intersection(tails).iter();
+            let copies = membership.intersection(tails).iter();
             let nodes: NodeSet = copies.filter(|it| roster.scl(pg, *it) < horizon).collect();
             let scl = |node| {
                 if present.contains(node) {
@@ -203,7 +203,7 @@ impl Round {
                     Lsn::NONE
                 }
             };
-            let upto = members
+            let upto = membership
                 .intersection(full)
                 .iter()
                 .map(scl)
@@ -223,7 +223,7 @@ impl Round {
             .map(PgId)
             .zip(manifest.pgs.iter().map(|it| it.nodes()));
         let skips: BTreeMap<_, _> = groups.filter_map(skip).take(SKIPS_MAX).collect();
-        let witnesses = tails.intersection(manifest.members());
+        let witnesses = tails.intersection(manifest.nodes_in_groups());
         let witnesses = if skips.is_empty() {
             NodeSet::EMPTY
         } else {
@@ -254,8 +254,8 @@ impl Round {
     fn skip(&mut self, roster: &Roster, sends: &mut Vec<Send>) {
         let (manifest, vdl) = (&roster.manifest, self.vdl);
         for (pg, skip) in std::mem::take(&mut self.skips) {
-            let members = manifest.membership(pg).map(|it| it.nodes());
-            let full = manifest.full().intersection(members.unwrap_or_default());
+            let membership = manifest.membership(pg).map(|it| it.nodes());
+            let full = manifest.full().intersection(membership.unwrap_or_default());
             let (upto, last) = match full.is_subset(self.settled) && skip.upto >= skip.released {
                 true => (skip.upto, skip.last),
                 false => (skip.released, skip.released),

@@ -37,16 +37,18 @@ impl Upload {
         *known = incarnation.max(*known);
     }
 
-    /// The members that may lack the blob, or `None` once a write quorum has it. A node that was rebuilt since its
+    /// The nodes that may lack the blob, or `None` once a write quorum has it. A node that was rebuilt since its
     /// answer has lost it [20].
     pub fn lacking(&self, roster: &Roster, writer: &Writer) -> Option<NodeSet> {
         let stored = self.stored.iter();
-        let stored = stored.filter(|(node, incarnation)| roster.is_member(**node, **incarnation));
+        let stored = stored.filter(|(node, incarnation)| roster.is_in_group(**node, **incarnation));
         let stored: NodeSet = stored.map(|(node, _)| *node).collect();
         inject_bug!(ReferenceBeforeQuorum => if !stored.is_empty() { return None });
         match writer.membership(self.blob.pg) {
-            Some(members) if members.write_quorum().satisfied(stored) => None,
-            members => Some(members.map_or(NodeSet::EMPTY, |it| it.nodes().difference(stored))),
+            Some(membership) if membership.write_quorum().satisfied(stored) => None,
+            membership => {
+                Some(membership.map_or(NodeSet::EMPTY, |it| it.nodes().difference(stored)))
+            }
         }
     }
 }

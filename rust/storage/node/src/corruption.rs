@@ -305,10 +305,10 @@ fn outside_layers(page: PageId) -> Damage {
 /// The peers that may supply the data for a part.
 fn sources(manifest: &Manifest, asker: NodeId, part: &CorruptPart, wanted: Wanted) -> NodeSet {
     let Wanted::Pages(request) = wanted else {
-        return manifest.members().without(asker);
+        return manifest.nodes_in_groups().without(asker);
     };
-    let members = manifest.membership(request.pg).map(|it| it.nodes());
-    let full = members.unwrap_or_default().difference(manifest.tails());
+    let membership = manifest.membership(request.pg).map(|it| it.nodes());
+    let full = membership.unwrap_or_default().difference(manifest.tails());
     let known_as = |id| Some((id, manifest.node(id)?.incarnation));
     // The repair of a layer discards a block, so the peer must hold every abandoned timeline that this node holds.
     let may_supply = |peer: &NodeId| {

@@ -278,7 +278,7 @@ impl Node {
             return false;
         }
         let groups = (0..).map(PgId).zip(&manifest.pgs);
-        let elsewhere = groups.filter(|(_, members)| !members.holds(self.id));
+        let elsewhere = groups.filter(|(_, membership)| !membership.holds(self.id));
         let (held, absent): (Vec<PgId>, Vec<PgId>) = elsewhere
             .map(|(pg, _)| pg)
             .partition(|pg| self.copies.contains_key(pg));
@@ -369,8 +369,8 @@ impl Node {
     }
 
     fn join_groups(&mut self, manifest: &Manifest) {
-        for (pg, members) in (0..).map(PgId).zip(&manifest.pgs) {
-            if members.holds(self.id) {
+        for (pg, membership) in (0..).map(PgId).zip(&manifest.pgs) {
+            if membership.holds(self.id) {
                 self.copy(pg);
             }
         }

@@ -24,7 +24,7 @@ impl Node {
     }
 
     /// Restores the copies that a manifest puts on the node, and no others.
-    pub fn restore_members(
+    pub fn restore_memberships(
         &mut self,
         manifest: &Manifest,
         entries: &[LogEntry],
@@ -35,7 +35,7 @@ impl Node {
         self.install(0, &Arc::new(History::new(manifest.origin)));
         let mut states = self.replay(&store, entries);
         let groups = (0..).map(PgId).zip(&manifest.pgs);
-        let own = groups.filter(|(_, members)| members.holds(self.id));
+        let own = groups.filter(|(_, membership)| membership.holds(self.id));
         // A group that has had no record began under what the node had promised and installed for the others.
         let own = own.map(|(pg, _)| states.remove(&pg).unwrap_or_else(|| self.blank(pg)));
         self.copies = with_links(&store, own.collect())?;

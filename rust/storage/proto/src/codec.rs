@@ -303,7 +303,7 @@ fn from_body(body: Body) -> Result<Manifest, ManifestError> {
         pgs: body
             .pgs
             .into_iter()
-            .flat_map(|(n, members)| std::iter::repeat_n(members, n as usize))
+            .flat_map(|(n, membership)| std::iter::repeat_n(membership, n as usize))
             .collect(),
         collection_floor: Lsn(body.collection_floor),
         config: body.config,
@@ -332,20 +332,20 @@ fn check_fields(body: &Body) -> Result<(), ManifestError> {
         }
     }
     let mut count = 0u64;
-    for (run, members) in &body.pgs {
+    for (run, membership) in &body.pgs {
         count = count.saturating_add(*run);
-        let ids = members.slots.iter().flat_map(|slot| slot.node_ids());
+        let ids = membership.slots.iter().flat_map(|slot| slot.node_ids());
         if let Some(bad) = ids
             .into_iter()
             .find(|id| id.0 >= NodeId::LIMIT || !known.contains(*id))
         {
-            return field("members", "listed nodes", bad.to_string());
+            return field("membership", "listed nodes", bad.to_string());
         }
-        if members.counted() == 0 || members.moves().count() > Membership::MOVES_MAX {
+        if membership.counted() == 0 || membership.moves().count() > Membership::MOVES_MAX {
             return field(
-                "members",
-                "at least one member and a limited number of replacements",
-                format!("{members:?}"),
+                "membership",
+                "at least one node and a limited number of replacements",
+                format!("{membership:?}"),
             );
         }
     }

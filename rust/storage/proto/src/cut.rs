@@ -73,7 +73,7 @@ impl Cut {
 }
 
 impl Manifest {
-    /// Returns the members of any group that have not `answered` a recovery, and may hold acknowledged records that it
+    /// Returns the nodes of any group that have not `answered` a recovery, and may hold acknowledged records that it
     /// did not find. `doubtful` nodes may have lost the ends of their logs, so their replies prove nothing.
     pub fn possibly_ahead(&self, answered: NodeSet, doubtful: NodeSet) -> NodeSet {
         let groups = self

@@ -1,4 +1,4 @@
-//! The writer's state for one protection group: each member's SCL, and the LSN that a write quorum has reached (PGCL).
+//! The writer's state for one protection group: each node's SCL, and the LSN that a write quorum has reached (PGCL).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,11 +12,11 @@ use crate::quorum::{NodeId, NodeSet, Quorum};
 
 #[derive(Debug)]
 pub(crate) struct Pg {
-    pub(crate) members: Membership,
+    pub(crate) membership: Membership,
     /// The target of a membership change in progress. Until the change ends, a record needs a write quorum of both this
     /// membership and the current one.
     next: Option<Membership>,
-    /// The write quorum. `None` in the usual case, where any `k` of the members in `scls` suffice.
+    /// The write quorum. `None` in the usual case, where any `k` of the nodes in `scls` suffice.
     pub(crate) joint: Option<Quorum>,
     pub(crate) k: usize,
     pub(crate) scls: SmallVec<[(NodeId, Lsn); 8]>,
@@ -29,9 +29,9 @@ pub(crate) struct Pg {
 }
 
 impl Pg {
-    pub(crate) fn new(members: Membership, tail: Lsn) -> Pg {
+    pub(crate) fn new(membership: Membership, tail: Lsn) -> Pg {
         let mut pg = Pg {
-            members: Membership::new(0, []),
+            membership: Membership::new(0, []),
             next: None,
             joint: None,
             k: 0,
@@ -42,14 +42,14 @@ impl Pg {
             sent: VecDeque::new(),
             blocked: false,
         };
-        pg.set_members(members);
+        pg.set_memberships(membership);
         inject_bug!(InstallAssumed => pg.scls.iter_mut().for_each(|(_, scl)| *scl = tail));
         pg
     }
 
-    pub(crate) fn set_members(&mut self, members: Membership) {
+    pub(crate) fn set_memberships(&mut self, membership: Membership) {
         self.next = None;
-        self.members = members;
+        self.membership = membership;
         self.recompute_quorum();
     }
 
@@ -69,16 +69,16 @@ impl Pg {
         };
         let nodes = self.nodes().iter();
         self.scls = nodes.map(|node| (node, scl(node))).collect();
-        let is_plain = self.next.is_none() && self.members.is_plain();
+        let is_plain = self.next.is_none() && self.membership.is_plain();
         self.joint = (!is_plain).then(|| self.write_quorum());
-        self.k = usize::from(self.members.write_k());
+        self.k = usize::from(self.membership.write_k());
         inject_bug!(QuorumOfThree => self.k = 3);
     }
 
     /// The recipients of batches: the nodes of the current and the prepared membership.
     pub(crate) fn nodes(&self) -> NodeSet {
         let next = self.next.as_ref().map(Membership::nodes);
-        self.members.nodes().union(next.unwrap_or_default())
+        self.membership.nodes().union(next.unwrap_or_default())
     }
 
     /// The prepared next membership.
@@ -89,8 +89,8 @@ impl Pg {
     /// The quorum that must have a record before it is durable.
     pub(crate) fn write_quorum(&self) -> Quorum {
         match &self.next {
-            None => self.members.write_quorum(),
-            Some(next) => Quorum::All(vec![self.members.write_quorum(), next.write_quorum()]),
+            None => self.membership.write_quorum(),
+            Some(next) => Quorum::All(vec![self.membership.write_quorum(), next.write_quorum()]),
         }
     }
 
@@ -110,7 +110,7 @@ impl Pg {
             };
             return quorum.reached(&at);
         }
-        // Find the k-th highest SCL. There are few members, so a quadratic search is fine.
+        // Find the k-th highest SCL. There are few nodes, so a quadratic search is fine.
         let reached_by = |lsn| counted().filter(|(_, scl)| *scl >= lsn).count();
         let candidates = counted().map(|(_, scl)| *scl);
         candidates

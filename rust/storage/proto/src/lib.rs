@@ -43,7 +43,7 @@
 //! | Module | Subject |
 //! |---|---|
 //! | [`quorum`] | node sets and quorum arithmetic |
-//! | [`membership`] | a group's members, and their online replacement [14] |
+//! | [`membership`] | a group's nodes, and their online replacement [14] |
 //! | [`points`] | the order of VDL, VCL, allocated LSN and LAL [2] |
 //! | [`writer`], `group` | LSN assignment, batching, and tracking of PGCL, VCL and VDL [9][10] |
 //! | [`answer`] | a copy's replies and persistent state |

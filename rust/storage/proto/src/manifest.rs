@@ -115,7 +115,7 @@ pub struct Manifest {
     pub window: u64,
     /// The storage nodes.
     pub nodes: Vec<NodeInfo>,
-    /// The members of each protection group, indexed by group id.
+    /// The nodes of each protection group, indexed by group id.
     pub pgs: Vec<Membership>,
     /// The GC horizon: older page versions may have been discarded. It never decreases.
     pub collection_floor: Lsn,
@@ -142,7 +142,7 @@ pub struct NewCluster {
     pub segment_pages: u64,
     /// The LAL window: how many LSNs the writer may assign above the VDL.
     pub window: u64,
-    /// The storage nodes; all of them are members of the first protection group.
+    /// The storage nodes; all of them are in the first protection group.
     pub nodes: Vec<NodeInfo>,
     /// Settings.
     pub config: BTreeMap<String, String>,
@@ -217,7 +217,7 @@ impl Manifest {
 
     /// The first manifest of a new cluster: version 1, epoch 1, open, one segment.
     pub fn create(new: NewCluster) -> Manifest {
-        let members = Membership::new(1, new.nodes.iter().map(|node| node.id));
+        let membership = Membership::new(1, new.nodes.iter().map(|node| node.id));
         Manifest {
             cluster: new.cluster,
             version: 1,
@@ -233,7 +233,7 @@ impl Manifest {
             segment_pages: new.segment_pages,
             window: new.window,
             nodes: new.nodes,
-            pgs: vec![members],
+            pgs: vec![membership],
             collection_floor: Lsn::NONE,
             config: new.config,
             created_us: new.created_us,
@@ -250,13 +250,13 @@ impl Manifest {
         self.nodes.iter().find(|node| node.id == id)
     }
 
-    /// Returns the members of a protection group.
+    /// Returns the nodes of a protection group.
     pub fn membership(&self, pg: PgId) -> Option<&Membership> {
         self.pgs.get(pg.0 as usize)
     }
 
-    /// Every node that is a member of some group.
-    pub fn members(&self) -> NodeSet {
+    /// Every node that is in some group.
+    pub fn nodes_in_groups(&self) -> NodeSet {
         self.pgs
             .iter()
             .fold(NodeSet::EMPTY, |set, pg| set.union(pg.nodes()))
@@ -364,15 +364,15 @@ impl Manifest {
     }
 
     /// Grows the volume by one segment.
-    pub fn add_segment(&self, members: Membership) -> Result<Manifest, EditError> {
+    pub fn add_segment(&self, membership: Membership) -> Result<Manifest, EditError> {
         self.expect(VolumeState::Open)?;
         let mut next = self.edit();
-        next.pgs.push(members);
+        next.pgs.push(membership);
         Ok(next)
     }
 
-    /// The members for a new segment: those of the last segment, or all nodes if that segment is replacing a member.
-    pub fn next_members(&self) -> Membership {
+    /// The nodes for a new segment: those of the last segment, or all nodes if that segment is replacing a node.
+    pub fn next_membership(&self) -> Membership {
         match self.pgs.last() {
             Some(last) if last.settled() => Membership {
                 epoch: 1,
@@ -383,26 +383,26 @@ impl Manifest {
     }
 
     /// Applies one membership change to one protection group.
-    pub fn step_membership(&self, pg: PgId, members: Membership) -> Result<Manifest, EditError> {
-        self.with_members(&[(pg, members)])
+    pub fn step_membership(&self, pg: PgId, membership: Membership) -> Result<Manifest, EditError> {
+        self.with_memberships(&[(pg, membership)])
     }
 
     /// Applies one membership change to each of several groups, atomically.
-    pub fn with_members(&self, steps: &[(PgId, Membership)]) -> Result<Manifest, EditError> {
+    pub fn with_memberships(&self, steps: &[(PgId, Membership)]) -> Result<Manifest, EditError> {
         let count = self.pgs.len();
         let mut next = self.edit();
-        for (pg, members) in steps {
+        for (pg, membership) in steps {
             let current = next.pgs.get_mut(pg.0 as usize);
             let current = current.ok_or(EditError::NoSuchPg { pg: *pg, count })?;
             let expected = current.epoch + 1;
-            if members.epoch != expected {
+            if membership.epoch != expected {
                 return Err(EditError::MembershipEpoch {
                     pg: *pg,
                     expected,
-                    got: members.epoch,
+                    got: membership.epoch,
                 });
             }
-            *current = members.clone();
+            *current = membership.clone();
         }
         Ok(next)
     }
@@ -421,7 +421,7 @@ impl Manifest {
         })
     }
 
-    /// Readmits all excluded members, which restores the four-of-six quorum.
+    /// Readmits all excluded nodes, which restores the four-of-six quorum.
     pub fn with_all_zones(&self) -> Result<Manifest, MembershipError> {
         self.with_pgs(|pg| match pg.excluded_nodes().is_empty() {
             true => Ok(pg.clone()),

@@ -1,4 +1,4 @@
-//! The members of a protection group, and how one is replaced without stopping I/O [14].
+//! The nodes of a protection group, and how one is replaced without stopping I/O [14].
 //!
 //! A membership is a list of quorum slots ([`QuorumSlot`]). A slot holds one node, or two while one replaces the other.
 //! Each way of choosing one node per slot is a *quorum set* ([`Membership::quorum_sets`]). A write needs a quorum in
@@ -35,9 +35,9 @@ pub enum QuorumSlot {
     Held(NodeId),
     /// `from` is being replaced by `to`, which hydrates.
     Moving {
-        /// The outgoing member.
+        /// The outgoing node.
         from: NodeId,
-        /// The incoming member.
+        /// The incoming node.
         to: NodeId,
     },
     /// Excluded during a long zone outage. The node is sent every record, but counts towards no quorum.
@@ -61,32 +61,32 @@ impl QuorumSlot {
 /// Why a membership change was rejected.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum MembershipError {
-    /// The node is not a member, is part of a replacement, or is excluded.
-    #[error("{node} is not a stable member; the members are {members}")]
-    NotMember {
+    /// The node is not in the group, is part of a replacement, or is excluded.
+    #[error("{node} has no stable place in the group; its nodes are {membership}")]
+    NotInGroup {
         /// The node named.
         node: NodeId,
-        /// The members.
-        members: NodeSet,
+        /// The nodes.
+        membership: NodeSet,
     },
-    /// The new node is a member already.
-    #[error("{node} is already a member; the members are {members}")]
-    AlreadyMember {
+    /// The new node is in the group already.
+    #[error("{node} is already in the group; its nodes are {membership}")]
+    AlreadyInGroup {
         /// The node named.
         node: NodeId,
-        /// The members.
-        members: NodeSet,
+        /// The nodes.
+        membership: NodeSet,
     },
     /// No such replacement is under way.
     #[error("no replacement of {from} by {to} is in progress")]
     NotMoving {
-        /// The outgoing member.
+        /// The outgoing node.
         from: NodeId,
-        /// The incoming member.
+        /// The incoming node.
         to: NodeId,
     },
     /// Too few slots would remain for a write quorum to survive the loss of one node.
-    #[error("too few members would remain in the quorum: expected at least {least}, got {counted}")]
+    #[error("too few nodes would remain in the quorum: expected at least {least}, got {counted}")]
     TooFewSlots {
         /// The number of slots that would remain.
         counted: usize,
@@ -94,11 +94,11 @@ pub enum MembershipError {
         least: usize,
     },
     /// The node is not excluded.
-    #[error("{node} is not excluded from the quorum; the excluded members are {out}")]
+    #[error("{node} is not excluded from the quorum; the excluded nodes are {out}")]
     NotExcluded {
         /// The node named.
         node: NodeId,
-        /// The excluded members.
+        /// The excluded nodes.
         out: NodeSet,
     },
     /// Concurrent replacements are limited, because each doubles the number of quorum sets.
@@ -117,7 +117,7 @@ pub enum MembershipError {
     },
 }
 
-/// The members of one protection group at one membership epoch.
+/// The nodes of one protection group at one membership epoch.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Membership {
     /// The membership epoch, which each change increments.
@@ -141,7 +141,7 @@ impl Membership {
     /// The minimum number of slots that count towards the quorum: those of two zones.
     pub const COUNTED_MIN: usize = 4;
 
-    /// The members that have not `answered` a recovery, and may hold acknowledged records that the recovery does not
+    /// The nodes that have not `answered` a recovery, and may hold acknowledged records that the recovery does not
     /// find. There are none once a read quorum has answered. The `doubtful` nodes do not count towards that quorum,
     /// because they may have lost the ends of their logs.
     pub fn possibly_ahead(&self, answered: NodeSet, doubtful: NodeSet) -> NodeSet {
@@ -170,7 +170,7 @@ impl Membership {
         (self.counted() + 1) as u8 - self.write_k()
     }
 
-    /// All members, including incoming and excluded ones. The writer sends to all of them.
+    /// All nodes, including incoming and excluded ones. The writer sends to all of them.
     pub fn nodes(&self) -> NodeSet {
         self.slots
             .iter()
@@ -235,7 +235,7 @@ impl Membership {
         })
     }
 
-    /// The members that are excluded from the quorum.
+    /// The nodes that are excluded from the quorum.
     pub fn excluded_nodes(&self) -> NodeSet {
         let out = self.slots.iter().filter_map(|slot| match *slot {
             QuorumSlot::Excluded(node) => Some(node),
@@ -244,7 +244,7 @@ impl Membership {
         out.collect()
     }
 
-    /// Whether no member is excluded or being replaced.
+    /// Whether no node is excluded or being replaced.
     pub(crate) fn is_plain(&self) -> bool {
         self.slots
             .iter()
@@ -306,7 +306,7 @@ impl Membership {
         Ok(self.with_slot(self.slot_of_move(from, to)?, QuorumSlot::Held(from)))
     }
 
-    /// Replaces lost members in one step. Only recovery may do this, because its fence has stopped all writes. A pair
+    /// Replaces lost nodes in one step. Only recovery may do this, because its fence has stopped all writes. A pair
     /// of equal ids means a node rebuilt in place, and changes nothing here.
     pub fn replace_fenced(
         &self,
@@ -346,9 +346,9 @@ impl Membership {
             });
         }
         if self.nodes().contains(node) {
-            return Err(MembershipError::AlreadyMember {
+            return Err(MembershipError::AlreadyInGroup {
                 node,
-                members: self.nodes(),
+                membership: self.nodes(),
             });
         }
         Ok(())
@@ -358,9 +358,9 @@ impl Membership {
         self.slots
             .iter()
             .position(|slot| *slot == QuorumSlot::Held(node))
-            .ok_or(MembershipError::NotMember {
+            .ok_or(MembershipError::NotInGroup {
                 node,
-                members: self.nodes(),
+                membership: self.nodes(),
             })
     }
 

@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_counts_its_own_members_only() {
+    fn a_group_counts_its_own_nodes_only() {
         let quorum = four_of_six();
         assert!(quorum.satisfied(set(&[0, 1, 2, 3])));
         assert!(!quorum.satisfied(set(&[0, 1, 2, 9])));

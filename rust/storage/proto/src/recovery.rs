@@ -94,9 +94,9 @@ pub enum RecoveryError {
     NotEnough {
         /// The group.
         pg: PgId,
-        /// The members that replied.
+        /// The nodes that replied.
         fenced: NodeSet,
-        /// The members that did not reply.
+        /// The nodes that did not reply.
         missing: NodeSet,
     },
     /// A durable record is on none of the copies that replied. The losses exceed what the quorum tolerates.
@@ -116,7 +116,7 @@ pub enum RecoveryError {
     MissingCommit {
         /// The LSN of the commit that is known to be durable but was not found.
         lsn: Lsn,
-        /// Members that did not answer.
+        /// Nodes that did not answer.
         missing: NodeSet,
     },
     /// A replacement is invalid.
@@ -156,7 +156,7 @@ pub struct Job {
 
 #[derive(Debug)]
 struct PgFence {
-    /// The members of the old epoch that replied, except rebuilt ones.
+    /// The nodes of the old epoch that replied, except rebuilt ones.
     counted: NodeSet,
     /// All replies.
     inventories: Vec<Inventory>,
@@ -262,10 +262,10 @@ impl Recovery {
         })
     }
 
-    /// Returns the copies that have yet to reply to the fence, among the old members and the replacements of lost ones.
+    /// Returns the copies that have yet to reply to the fence, among the old nodes and the replacements of lost ones.
     pub fn fences(&self) -> impl Iterator<Item = (PgId, NodeId)> + '_ {
         (0..self.pgs.len()).flat_map(move |index| {
-            let members = self.manifest.pgs[index]
+            let membership = self.manifest.pgs[index]
                 .nodes()
                 .union(self.new_memberships[index].nodes());
             let answered: NodeSet = self.pgs[index]
@@ -273,7 +273,7 @@ impl Recovery {
                 .iter()
                 .map(|inv| inv.node)
                 .collect();
-            members
+            membership
                 .difference(answered)
                 .into_iter()
                 .map(move |node| (PgId(index as u32), node))
@@ -320,13 +320,13 @@ impl Recovery {
         let tails = self.manifest.tails();
         // Log-only copies do not count here: even with a high SCL they have no pages.
         let complete_nodes = self.complete_nodes(resumed).difference(tails);
-        for (index, (members, fence)) in self.manifest.pgs.iter().zip(&self.pgs).enumerate() {
+        for (index, (membership, fence)) in self.manifest.pgs.iter().zip(&self.pgs).enumerate() {
             let has_resumed_timeline =
                 resumed.is_none() || !fence.counted.intersection(complete_nodes).is_empty();
             let has_pages = !fence.counted.difference(tails).is_empty();
-            let is_quorum = self.accepts_loss || members.write_quorum().blocked(fence.counted);
+            let is_quorum = self.accepts_loss || membership.write_quorum().blocked(fence.counted);
             if !is_quorum || !has_resumed_timeline || !has_pages {
-                let missing = members.nodes().difference(fence.counted);
+                let missing = membership.nodes().difference(fence.counted);
                 return Err(RecoveryError::NotEnough {
                     pg: PgId(index as u32),
                     fenced: fence.counted,
@@ -358,8 +358,8 @@ impl Recovery {
         let mut plan = Plan {
             missing_commit,
             possibly_ahead: self.possibly_ahead(missing_commit.is_some()),
-            all_members_counted: self
-                .members_and_counted()
+            all_nodes_counted: self
+                .groups_and_counted()
                 .all(|(pg, counted)| pg.nodes() == counted),
             manifest: self.manifest.clone(),
             new_memberships: self.new_memberships.clone(),
@@ -390,10 +390,10 @@ impl Recovery {
                 return Err(RecoveryError::Hole { pg, after, upto });
             }
             let tail = end_of(&holdings);
-            let members = self.new_memberships[index].nodes();
+            let membership = self.new_memberships[index].nodes();
             let targets = holdings
                 .iter()
-                .filter(|holding| members.contains(holding.node));
+                .filter(|holding| membership.contains(holding.node));
             let complete = targets
                 .clone()
                 .filter(|target| target.scl >= tail)
@@ -439,7 +439,7 @@ impl Recovery {
         Ok(plan)
     }
 
-    fn members_and_counted(&self) -> impl Iterator<Item = (&Membership, NodeSet)> {
+    fn groups_and_counted(&self) -> impl Iterator<Item = (&Membership, NodeSet)> {
         let counted = self.pgs.iter().map(|fence| fence.counted);
         self.manifest.pgs.iter().zip(counted)
     }
@@ -458,7 +458,7 @@ impl Recovery {
         (!is_found).then_some(durable)
     }
 
-    /// Returns the absent or rebuilt members that may hold acknowledged commits above the VDL. `is_commit_missing`
+    /// Returns the absent or rebuilt nodes that may hold acknowledged commits above the VDL. `is_commit_missing`
     /// means that a durable commit was not found, so that no reply can be trusted to be complete.
     fn possibly_ahead(&self, is_commit_missing: bool) -> NodeSet {
         if self.closed_at.is_some() && !is_commit_missing {
@@ -469,7 +469,7 @@ impl Recovery {
         } else {
             self.possibly_truncated
         };
-        let groups = self.members_and_counted();
+        let groups = self.groups_and_counted();
         let possibly_ahead =
             groups.map(|(pg, counted)| pg.possibly_ahead(counted, possibly_truncated));
         possibly_ahead.fold(NodeSet::EMPTY, NodeSet::union)
@@ -485,13 +485,13 @@ impl Recovery {
     /// The LSN up to which all full copies of a group are complete, once those that replied are hydrated. A full copy
     /// that did not reply has at least the records that log-only copies have trimmed.
     fn full_copies_complete_lsn(&self, full: NodeSet, holdings: &[CopyRecords], tail: Lsn) -> Lsn {
-        let members = full.difference(self.rebuilt);
+        let membership = full.difference(self.rebuilt);
         let final_scl = |id: NodeId| holdings.iter().any(|h| h.node == id).then_some(tail);
         let tails = holdings
             .iter()
             .filter(|h| h.is_tail() && !self.rebuilt.contains(h.node));
         full_copies_complete_lsn(
-            members.iter().map(final_scl),
+            membership.iter().map(final_scl),
             tails.map(CopyRecords::trimmed_upto),
         )
     }
@@ -580,8 +580,8 @@ pub struct Plan {
     rebuilt: NodeSet,
     missing_commit: Option<Lsn>,
     possibly_ahead: NodeSet,
-    /// Whether every member of every group replied, and none of them was rebuilt empty.
-    all_members_counted: bool,
+    /// Whether every node of every group replied, and none of them was rebuilt empty.
+    all_nodes_counted: bool,
 }
 
 impl Plan {
@@ -603,16 +603,16 @@ impl Plan {
         self.missing_commit
     }
 
-    /// Returns the members that did not reply or were rebuilt, if they may have acknowledged commits above the VDL.
-    /// That is possible when the members that did reply may have lost the ends of their logs.
+    /// Returns the nodes that did not reply or were rebuilt, if they may have acknowledged commits above the VDL.
+    /// That is possible when the nodes that did reply may have lost the ends of their logs.
     pub fn possibly_ahead(&self) -> NodeSet {
         self.possibly_ahead
     }
 
-    /// The truncation point that absent members must learn when they return. `None` if every member took part. The
+    /// The truncation point that absent nodes must learn when they return. `None` if every node took part. The
     /// driver stores it with [`Manifest::record_cut`].
     pub fn cut(&self) -> Option<Cut> {
-        if self.all_members_counted {
+        if self.all_nodes_counted {
             return None;
         }
         let ends = (0..).map(PgId).zip(self.tails.iter().copied());
@@ -671,11 +671,11 @@ impl Plan {
     /// Records a copy's progress.
     pub fn on_ack(&mut self, ack: &Ack) {
         let index = ack.pg.0 as usize;
-        let member = self
+        let is_in_group = self
             .new_memberships
             .get(index)
-            .is_some_and(|members| members.nodes().contains(ack.node));
-        if member && ack.epoch == self.manifest.epoch && ack.scl >= self.tails[index] {
+            .is_some_and(|membership| membership.nodes().contains(ack.node));
+        if is_in_group && ack.epoch == self.manifest.epoch && ack.scl >= self.tails[index] {
             self.complete[index].insert(ack.node);
         }
     }
@@ -686,14 +686,14 @@ impl Plan {
         self.unready().is_none()
     }
 
-    /// The first group that is not ready, with its incomplete members. If no job remains, the volume cannot open until
-    /// enough of these members return.
+    /// The first group that is not ready, with its incomplete nodes. If no job remains, the volume cannot open until
+    /// enough of these nodes return.
     pub fn unready(&self) -> Option<(PgId, NodeSet)> {
         let groups = self.new_memberships.iter().zip(&self.complete).enumerate();
         groups
-            .filter(|(_, (members, complete))| !members.write_quorum().satisfied(**complete))
-            .map(|(index, (members, complete))| {
-                (PgId(index as u32), members.nodes().difference(*complete))
+            .filter(|(_, (membership, complete))| !membership.write_quorum().satisfied(**complete))
+            .map(|(index, (membership, complete))| {
+                (PgId(index as u32), membership.nodes().difference(*complete))
             })
             .next()
     }
@@ -707,7 +707,7 @@ impl Plan {
         self.new_memberships
             .iter()
             .zip(&complete_after_jobs)
-            .all(|(members, nodes)| members.write_quorum().satisfied(*nodes))
+            .all(|(membership, nodes)| membership.write_quorum().satisfied(*nodes))
     }
 
     /// The manifest that opens the volume, to be written by CAS. Call it when [`Plan::ready`].

@@ -1,6 +1,6 @@
 //! Released protection groups: those that no longer hold live data.
 //!
-//! A released group keeps its id and members, because a page's id determines its group. The list only serves to report
+//! A released group keeps its id and nodes, because a page's id determines its group. The list only serves to report
 //! the volume's size and to find free space. It never causes a deletion: each copy decides that from its own extent
 //! maps, the pages that record which page ranges (extents) are allocated.
 

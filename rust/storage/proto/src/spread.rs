@@ -1,6 +1,6 @@
 //! Manifest settings for a *spread* volume: one that has, or once had, more than six nodes.
 //!
-//! With six nodes, every node is a member of every group. Older releases assume this, and would conclude that a node
+//! With six nodes, every node is in every group. Older releases assume this, and would conclude that a node
 //! without a copy of some group had lost it. A spread volume is therefore marked, which raises its feature level so
 //! that those releases reject it.
 
@@ -20,7 +20,7 @@ const DRAINING_KEY: &str = "draining";
 const RECEIVING_KEY: &str = "receiving";
 
 impl Manifest {
-    /// Whether a node may be a member of some groups and not of others.
+    /// Whether a node may be in some groups and not in others.
     pub fn is_spread(&self) -> bool {
         self.config.contains_key(SPREAD_KEY)
     }

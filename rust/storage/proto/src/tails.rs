@@ -1,7 +1,7 @@
 //! Log-only copies ("tails"): a layout with three full copies, and three that keep only recent records.
 //!
 //! A log-only copy takes part in every write and recovery. It never builds pages, and it trims a record once all *full*
-//! copies have it. Any four of the six members include a full copy, and so do the three that survive the loss of a zone
+//! copies have it. Any four of the six nodes include a full copy, and so do the three that survive the loss of a zone
 //! and one more node. So every acknowledged record is on a full copy, or on log-only copies that have not trimmed
 //! it [10].
 //!
@@ -42,10 +42,10 @@ impl Manifest {
         self.listed(TAILS_KEY)
     }
 
-    /// The members that keep pages and are not excluded from the quorum. A record is trimmed only once all of them have
+    /// The nodes that keep pages and are not excluded from the quorum. A record is trimmed only once all of them have
     /// it.
     pub fn full(&self) -> NodeSet {
-        let pages = self.members().difference(self.tails());
+        let pages = self.nodes_in_groups().difference(self.tails());
         pages.difference(self.excluded_nodes())
     }
 

@@ -16,7 +16,7 @@
 //!   If MTRs end at 102 and 106, the VDL is 102.
 //! ```
 //!
-//! The writer never waits for a particular member, so a slow or dead one causes no delay while a quorum remains [9].
+//! The writer never waits for a particular node, so a slow or dead one causes no delay while a quorum remains [9].
 //! Idle groups cost nothing. The cost per record is constant: the queue above the VCL has one entry for each run of
 //! consecutive records with the same group and MTR.
 
@@ -37,8 +37,8 @@ use crate::volume::{AssignedLsns, Refused};
 /// The state of a protection group when a writer starts.
 #[derive(Clone, Debug)]
 pub struct PgStart {
-    /// Its members.
-    pub members: Membership,
+    /// Its nodes.
+    pub membership: Membership,
     /// Its last record at or below the VDL.
     pub tail: Lsn,
 }
@@ -105,8 +105,8 @@ impl WriterStart {
             window: m.window,
             segment_pages: m.segment_pages,
             pgs: pgs
-                .map(|(members, &tail)| PgStart {
-                    members: members.clone(),
+                .map(|(membership, &tail)| PgStart {
+                    membership: membership.clone(),
                     tail,
                 })
                 .collect(),
@@ -164,7 +164,7 @@ impl Writer {
             pgs: start
                 .pgs
                 .into_iter()
-                .map(|pg| Pg::new(pg.members, pg.tail))
+                .map(|pg| Pg::new(pg.membership, pg.tail))
                 .collect(),
             dirty: VecDeque::new(),
             fenced_by: None,
@@ -289,7 +289,7 @@ impl Writer {
         Some(batch)
     }
 
-    /// The sent batches above the PGCL that a member with this SCL may have missed. It gets older records by gossip.
+    /// The sent batches above the PGCL that a node with this SCL may have missed. It gets older records by gossip.
     pub fn resend(&self, pg: PgId, scl: Lsn) -> Vec<Arc<PgBatch>> {
         let sent = self.pgs.get(pg.0 as usize).map(|pg| &pg.sent);
         sent.into_iter()
@@ -349,7 +349,7 @@ impl Writer {
                 .map(|(node, _)| *node)
                 .collect();
             invariant!(
-                pg.members.write_quorum().satisfied(have),
+                pg.membership.write_quorum().satisfied(have),
                 "[10] only {have} have LSN {reached}"
             );
         }
@@ -405,7 +405,7 @@ impl Writer {
 
     /// Discards the acknowledgements of `nodes`, whose lost copies will be replaced by empty ones.
     ///
-    /// Returns false and changes nothing until a write quorum of the other members has every durable record. Otherwise
+    /// Returns false and changes nothing until a write quorum of the other nodes has every durable record. Otherwise
     /// a recovery that counted the empty copies could miss a record.
     pub fn forget(&mut self, nodes: NodeSet) -> bool {
         let has_all = |pg: &Pg| pg.reached_without(nodes) >= pg.pgcl;
@@ -430,14 +430,14 @@ impl Writer {
     }
 
     /// Adds a protection group when the volume grows.
-    pub fn add_pg(&mut self, members: Membership) -> PgId {
-        let mut pg = Pg::new(members, Lsn::NONE);
-        pg.blocked = pg.members.write_quorum().blocked(self.lost);
+    pub fn add_pg(&mut self, membership: Membership) -> PgId {
+        let mut pg = Pg::new(membership, Lsn::NONE);
+        pg.blocked = pg.membership.write_quorum().blocked(self.lost);
         self.pgs.push(pg);
         PgId((self.pgs.len() - 1) as u32)
     }
 
-    /// Starts a membership change. Records go to both the current and the `next` members, and need both quorums, until
+    /// Starts a membership change. Records go to both the current and the `next` nodes, and need both quorums, until
     /// [`Writer::set_membership`] selects one.
     pub fn prepare(&mut self, pg: PgId, next: Membership) {
         let lost = self.lost;
@@ -449,8 +449,8 @@ impl Writer {
 
     /// Calls [`Writer::prepare`] for several groups. Returns whether all of them are [`Writer::settled`].
     pub fn prepare_all(&mut self, next: &[(PgId, Membership)]) -> bool {
-        for (pg, members) in next {
-            self.prepare(*pg, members.clone());
+        for (pg, membership) in next {
+            self.prepare(*pg, membership.clone());
         }
         next.iter().all(|(pg, _)| self.settled(*pg))
     }
@@ -465,11 +465,11 @@ impl Writer {
 
     /// Switches a group's membership, and returns the new VDL if it advanced. Durable records stay durable.
     /// `membership.rs` explains the order relative to the manifest's CAS.
-    pub fn set_membership(&mut self, pg: PgId, members: Membership) -> Option<Lsn> {
+    pub fn set_membership(&mut self, pg: PgId, membership: Membership) -> Option<Lsn> {
         let lost = self.lost;
         let group = self.pgs.get_mut(pg.0 as usize)?;
-        group.set_members(members);
-        group.blocked = group.members.write_quorum().blocked(lost);
+        group.set_memberships(membership);
+        group.blocked = group.membership.write_quorum().blocked(lost);
         self.raise_pgcl(pg.0)
     }
 
@@ -481,7 +481,7 @@ impl Writer {
             .is_some_and(|pg| pg.reached() >= pg.pgcl)
     }
 
-    /// The members whose acknowledged SCL lets them serve a read at `at`. The group has no record between its PGCL and
+    /// The nodes whose acknowledged SCL lets them serve a read at `at`. The group has no record between its PGCL and
     /// the VDL, so an idle group stays readable.
     pub fn readable(&self, pg: PgId, at: Lsn) -> NodeSet {
         let Some(pg) = self.pgs.get(pg.0 as usize) else {
@@ -545,22 +545,22 @@ impl Writer {
         self.pgs.get(pg.0 as usize).map_or(Lsn::NONE, |pg| pg.tail)
     }
 
-    /// The members of a group.
+    /// The nodes of a group.
     pub fn membership(&self, pg: PgId) -> Option<&Membership> {
-        self.pgs.get(pg.0 as usize).map(|pg| &pg.members)
+        self.pgs.get(pg.0 as usize).map(|pg| &pg.membership)
     }
 
     /// Whether some group has no write quorum without these nodes.
     pub fn is_blocked_without(&self, nodes: NodeSet) -> bool {
         let mut groups = (0..self.pgs() as u32).filter_map(|pg| self.membership(PgId(pg)));
-        groups.any(|members| members.write_quorum().blocked(nodes))
+        groups.any(|membership| membership.write_quorum().blocked(nodes))
     }
 
     /// Whether some group has no write quorum without `nodes`, under both its current membership and the prepared one,
     /// if any. A later writer would then need one of these nodes, whichever membership the manifest holds.
     pub fn blocks_successors(&self, nodes: NodeSet) -> bool {
-        let blocks = |members: &Membership| members.write_quorum().blocked(nodes);
-        (self.pgs.iter()).any(|pg| blocks(&pg.members) && pg.next().is_none_or(blocks))
+        let blocks = |membership: &Membership| membership.write_quorum().blocked(nodes);
+        (self.pgs.iter()).any(|pg| blocks(&pg.membership) && pg.next().is_none_or(blocks))
     }
 
     /// How many groups there are.

@@ -113,13 +113,13 @@ fn invalid_bytes_are_rejected() {
 }
 
 #[test]
-fn members_must_be_listed_nodes() {
+fn a_group_has_only_listed_nodes() {
     let mut m = manifest(1, 100);
     m.pgs[0] = Membership::new(1, [NodeId(0), NodeId(9)]);
     assert!(matches!(
         Manifest::decode(&m.encode()),
         Err(ManifestError::Field {
-            field: "members",
+            field: "membership",
             ..
         })
     ));
@@ -156,15 +156,15 @@ fn every_edit_is_a_new_version_and_wants_its_state() {
         (2, 2, VolumeState::Recovering)
     );
     assert!(matches!(
-        r.add_segment(r.next_members()),
+        r.add_segment(r.next_membership()),
         Err(EditError::State { .. })
     ));
     assert!(matches!(r.closed(), Err(EditError::State { .. })));
     assert!(matches!(
-        r.step_membership(PgId(1), r.next_members()),
+        r.step_membership(PgId(1), r.next_membership()),
         Err(EditError::NoSuchPg { count: 1, .. })
     ));
-    let wrong = r.step_membership(PgId(0), r.next_members());
+    let wrong = r.step_membership(PgId(0), r.next_membership());
     assert!(matches!(
         wrong,
         Err(EditError::MembershipEpoch {
@@ -253,8 +253,8 @@ fn a_zone_that_is_out_raises_the_format_and_comes_back() {
     assert_eq!((format(&m), format(&narrow)), (1, 2));
     assert_eq!(Manifest::decode(&narrow.encode()).unwrap(), narrow);
     assert_eq!(
-        (narrow.excluded_nodes(), narrow.members()),
-        (zone, m.members())
+        (narrow.excluded_nodes(), narrow.nodes_in_groups()),
+        (zone, m.nodes_in_groups())
     );
     let pg = narrow.membership(PgId(1)).unwrap();
     assert_eq!((pg.write_k(), pg.read_k(), pg.epoch), (3, 2, 2));
@@ -266,7 +266,7 @@ fn a_zone_that_is_out_raises_the_format_and_comes_back() {
         "two zones must count"
     );
     assert!(
-        narrow.next_members().excluded_nodes() == zone,
+        narrow.next_membership().excluded_nodes() == zone,
         "new groups are without it, too"
     );
     let wide = narrow.with_all_zones().unwrap();

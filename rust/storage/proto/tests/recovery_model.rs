@@ -216,8 +216,8 @@ impl Model {
             self.manifest = next;
         }
         for pg in pgs() {
-            let members = self.manifest.membership(pg).unwrap().clone();
-            self.writer.set_membership(pg, members);
+            let membership = self.manifest.membership(pg).unwrap().clone();
+            self.writer.set_membership(pg, membership);
         }
     }
 
@@ -404,7 +404,7 @@ impl Model {
 
     /// Everything up to the VDL is on a write quorum of every group.
     fn check_durable(&self, plan: &Plan) {
-        for (pg, members) in self
+        for (pg, membership) in self
             .manifest
             .pgs
             .iter()
@@ -428,13 +428,13 @@ impl Model {
                     .keys()
                     .all(|lsn| self.replicas[&(pg, node)].disk.contains_key(lsn))
             };
-            let holders = members
+            let holders = membership
                 .nodes()
                 .iter()
                 .filter(|&node| has_all(node))
                 .collect();
             assert!(
-                members.write_quorum().satisfied(holders),
+                membership.write_quorum().satisfied(holders),
                 "{pg}: only {holders} have everything"
             );
         }

@@ -69,19 +69,19 @@ fn the_second_node_of_each_zone_is_log_only() {
 #[test]
 fn every_write_and_whatever_a_zone_and_one_more_leave_has_a_full_copy() {
     let manifest = tailed();
-    let members = manifest.membership(PG).unwrap();
+    let membership = manifest.membership(PG).unwrap();
     for bits in 0..64 {
         let some = NodeSet::of_low_bits(bits);
         let has_full = !some.intersection(manifest.full()).is_empty();
         assert!(
-            !members.write_quorum().satisfied(some) || has_full,
+            !membership.write_quorum().satisfied(some) || has_full,
             "{some}"
         );
     }
     for (zone, more) in (0..3).flat_map(|zone| (0..6).map(move |more| (zone, more))) {
         let left = nodes((0..6).filter(|node| node / 2 != zone && *node != more));
         assert!(!left.intersection(manifest.full()).is_empty(), "{left}");
-        assert!(members.read_quorum().satisfied(left));
+        assert!(membership.read_quorum().satisfied(left));
     }
     // The quorum is three of four while a zone is excluded.
     let narrow = manifest.without_zone(nodes([4, 5])).unwrap();

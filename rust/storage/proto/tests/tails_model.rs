@@ -243,7 +243,7 @@ impl Model {
     /// Raises the GC horizon, below which full copies keep pages but no records. The model assumes that reachable nodes
     /// catch up well within the backtrack window.
     fn collect(&mut self) {
-        let floor = self.complete_lsn_of(self.manifest.members().difference(self.away));
+        let floor = self.complete_lsn_of(self.manifest.nodes_in_groups().difference(self.away));
         let Some(manifest) = self.manifest.with_floor(floor) else {
             return;
         };

@@ -17,7 +17,7 @@ const PG3: PgId = PgId(2);
 /// LSNs 100..=106 alternate: even to PG2, odd to PG1. PG3 is idle since LSN 7.
 fn alternating(cpls: &[u64]) -> Writer {
     let pg = |tail| PgStart {
-        members: Membership::new(1, (0..6).map(NodeId)),
+        membership: Membership::new(1, (0..6).map(NodeId)),
         tail: Lsn(tail),
     };
     let mut writer = Writer::new(WriterStart {
@@ -192,7 +192,7 @@ fn crash_and_recovery() {
         (opened.epoch, opened.state, opened.pgs[0].nodes()),
         (5, VolumeState::Open, nodes(3..9))
     );
-    assert_eq!(opened.members(), nodes(3..9));
+    assert_eq!(opened.nodes_in_groups(), nodes(3..9));
     let installed = Arc::new(opened.history.clone());
     for ((_, node), replica) in &mut replicas {
         if node.0 >= 3 {
@@ -334,12 +334,12 @@ fn membership() {
             "(3/6 {n0 n1 n2 n3 n4 n5} OR 3/6 {n0 n1 n2 n3 n4 n6} OR 3/6 {n0 n1 n2 n3 n5 n7} OR 3/6 {n0 n1 n2 n3 n6 n7})",
         ),
     ];
-    for (members, epoch, write, read) in rows {
-        assert_eq!(members.epoch, epoch);
-        assert_eq!(members.write_quorum().to_string(), write);
-        assert_eq!(members.read_quorum().to_string(), read);
+    for (membership, epoch, write, read) in rows {
+        assert_eq!(membership.epoch, epoch);
+        assert_eq!(membership.write_quorum().to_string(), write);
+        assert_eq!(membership.read_quorum().to_string(), read);
         assert!(
-            members.write_quorum().satisfied(nodes([0, 1, 2, 3])),
+            membership.write_quorum().satisfied(nodes([0, 1, 2, 3])),
             "a b c d satisfy every row"
         );
     }
@@ -356,11 +356,11 @@ fn invalid_membership_changes_are_rejected() {
     let m = Membership::new(1, (0..6).map(NodeId));
     assert!(matches!(
         m.begin_replace(NodeId(9), NodeId(6)),
-        Err(MembershipError::NotMember { .. })
+        Err(MembershipError::NotInGroup { .. })
     ));
     assert!(matches!(
         m.begin_replace(NodeId(5), NodeId(4)),
-        Err(MembershipError::AlreadyMember { .. })
+        Err(MembershipError::AlreadyInGroup { .. })
     ));
     assert!(matches!(
         m.begin_replace(NodeId(5), NodeId(NodeId::LIMIT)),
@@ -392,13 +392,13 @@ fn read_quorums_are_what_blocks_every_write_quorum() {
     let moving = healthy.begin_replace(NodeId(5), NodeId(6)).unwrap();
     let both = moving.begin_replace(NodeId(4), NodeId(7)).unwrap();
     let small = Membership::new(1, (0..3).map(NodeId));
-    for members in [healthy, moving, both, small] {
+    for membership in [healthy, moving, both, small] {
         for bits in 0..256 {
             let fenced = NodeSet::of_low_bits(bits);
             assert_eq!(
-                members.read_quorum().satisfied(fenced),
-                members.write_quorum().blocked(fenced),
-                "{members:?} {fenced}"
+                membership.read_quorum().satisfied(fenced),
+                membership.write_quorum().blocked(fenced),
+                "{membership:?} {fenced}"
             );
         }
     }
@@ -442,7 +442,7 @@ fn the_empty_copy_of_a_rebuilt_node_does_not_count() {
         plan.on_ack(&ack);
     }
     let opened = plan.opened().unwrap();
-    assert_eq!(opened.members(), nodes(0..6));
+    assert_eq!(opened.nodes_in_groups(), nodes(0..6));
     assert_eq!(opened.node(NodeId(0)).unwrap().incarnation, 2);
 }
 

@@ -45,11 +45,11 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// What the oracle knows: every record, every SCL, the members.
+/// What the oracle knows: every record, every SCL, the nodes.
 struct Oracle {
     records: Vec<(u64, u32, bool)>,
     scls: BTreeMap<(u32, u16), u64>,
-    members: Vec<Membership>,
+    membership: Vec<Membership>,
     durable: BTreeSet<u64>,
     vcl: u64,
     vdl: u64,
@@ -60,7 +60,7 @@ impl Oracle {
     fn advance(&mut self) {
         for (lsn, pg, _) in &self.records {
             let has = |node: u16| self.scls.get(&(*pg, node)).is_some_and(|scl| scl >= lsn);
-            if self.members[*pg as usize]
+            if self.membership[*pg as usize]
                 .write_quorum()
                 .satisfied(nodes((0..7).filter(|&n| has(n))))
             {
@@ -85,10 +85,10 @@ impl Oracle {
 }
 
 fn start() -> (Writer, Oracle) {
-    let members = Membership::new(1, (0..6).map(NodeId));
+    let membership = Membership::new(1, (0..6).map(NodeId));
     let pgs = (0..GROUPS)
         .map(|_| PgStart {
-            members: members.clone(),
+            membership: membership.clone(),
             tail: Lsn(103),
         })
         .collect();
@@ -102,13 +102,13 @@ fn start() -> (Writer, Oracle) {
         pgs,
         bytes_in_flight_max: u64::MAX,
     });
-    let members = vec![members; GROUPS as usize];
+    let membership = vec![membership; GROUPS as usize];
     (
         writer,
         Oracle {
             records: vec![],
             scls: BTreeMap::new(),
-            members,
+            membership,
             durable: BTreeSet::new(),
             vcl: 104,
             vdl: 104,
@@ -174,13 +174,13 @@ proptest! {
                     let scl = if percent < 10 { had / 2 } else { had.min(tail) + (tail - had.min(tail)) * percent / 100 };
                     let vdl = writer.vdl();
                     let moved = writer.on_ack(NodeId(node), &Ack { pg: PgId(group), node: NodeId(node), epoch, scl: Lsn(scl) });
-                    if epoch == EPOCH && oracle.members[group as usize].nodes().contains(NodeId(node)) {
+                    if epoch == EPOCH && oracle.membership[group as usize].nodes().contains(NodeId(node)) {
                         oracle.scls.insert((group, node), had.max(scl));
                     }
                     prop_assert_eq!(moved, (writer.vdl() > vdl).then_some(writer.vdl()));
                 }
                 Step::Begin(group) | Step::Complete(group) | Step::Revert(group) => {
-                    let now = &oracle.members[group as usize];
+                    let now = &oracle.membership[group as usize];
                     let next = match step {
                         Step::Begin(_) => now.begin_replace(NodeId(5), NodeId(6)),
                         Step::Complete(_) => now.complete(NodeId(5), NodeId(6)),
@@ -190,7 +190,7 @@ proptest! {
                         writer.set_membership(PgId(group), next.clone());
                         // A removed node's SCL is forgotten. If it rejoins, it starts from zero.
                         oracle.scls.retain(|(pg, node), _| *pg != group || next.nodes().contains(NodeId(*node)));
-                        oracle.members[group as usize] = next;
+                        oracle.membership[group as usize] = next;
                     }
                 }
             }
@@ -221,7 +221,7 @@ fn ack(writer: &mut Writer, group: u32, node: u16, scl: u64) -> Option<Lsn> {
 }
 
 #[test]
-fn a_dead_member_delays_nothing_and_a_lost_quorum_is_named() {
+fn a_dead_node_delays_nothing_and_a_lost_quorum_is_named() {
     let mut writer = idle_writer();
     writer.set_lost(nodes([4, 5]));
     writer.append(mtr(&[0])).unwrap();
@@ -290,7 +290,7 @@ fn bytes_in_flight_press_back_but_one_large_mtr_passes() {
         window: 1000,
         segment_pages: SEGMENT_PAGES,
         pgs: vec![PgStart {
-            members: Membership::new(1, (0..6).map(NodeId)),
+            membership: Membership::new(1, (0..6).map(NodeId)),
             tail: Lsn::NONE,
         }],
         bytes_in_flight_max: 100,
@@ -330,7 +330,7 @@ fn what_was_missed_is_sent_again_until_it_is_at_the_pgcl() {
 }
 
 /// A joint membership may be stored only once its write quorum has every durable record. Before that, a read quorum of
-/// the new members could miss one.
+/// the new nodes could miss one.
 #[test]
 fn a_joint_membership_settles() {
     let mut writer = idle_writer();

@@ -360,7 +360,7 @@ impl Cluster {
                 .and_then(|node| manifest.node(node))
                 .map(|info| info.az.clone()),
             without_spare: without_spare(manifest, long_unavailable)
-                .intersection(manifest.members())
+                .intersection(manifest.nodes_in_groups())
                 .iter()
                 .collect(),
             displaced_groups: displaced_groups(manifest),

@@ -99,7 +99,7 @@ fn save_missed_records(
         let wals = devices.find(|it| !it.is_home && it.all_nodes().contains(info.id))?;
         let entries = site.wal_layout(manifest, &wals).readable_entries();
         let mut node = aurora_node::Node::new(info.id, Some(store.into()));
-        node.restore_members(manifest, &entries).ok()?;
+        node.restore_memberships(manifest, &entries).ok()?;
         Some(node)
     };
     let review = |node| discarded::review((&site.disk, dir), &node, manifest);

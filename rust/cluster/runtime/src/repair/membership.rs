@@ -1,7 +1,7 @@
-//! Changes the membership of protection groups, by running [`MemberChange`] against the cluster's writer, manifest and
+//! Changes the membership of protection groups, by running [`MembershipChange`] against the cluster's writer, manifest and
 //! nodes.
 
-use aurora_coordinator::{Change, MemberChange, Members, Outcome};
+use aurora_coordinator::{Change, Groups, MembershipChange, Outcome};
 use aurora_os::error::{Error, Result};
 use aurora_proto::{Manifest, Membership, NodeId};
 use aurora_redo::PgId;
@@ -10,7 +10,7 @@ use aurora_volume::volume::excluded_nodes_of;
 
 use crate::repair::Repair;
 
-/// Gives [`MemberChange`] access to the cluster while the manifest is locked.
+/// Gives [`MembershipChange`] access to the cluster while the manifest is locked.
 struct LockedCluster<'a> {
     repair: &'a Repair,
     meta: &'a mut Meta,
@@ -31,7 +31,7 @@ impl Repair {
         );
         if slot.is_none() {
             let planned = plan(&cluster.meta.manifest);
-            let begin = |change| MemberChange::begin(change, &mut cluster);
+            let begin = |change| MembershipChange::begin(change, &mut cluster);
             *slot = planned.map(begin).transpose()?;
         }
         let Some(running) = slot.as_mut().filter(|it| handles_change(it.change())) else {
@@ -62,7 +62,7 @@ impl Repair {
     }
 }
 
-impl Members for LockedCluster<'_> {
+impl Groups for LockedCluster<'_> {
     type Error = Error;
 
     fn manifest(&self) -> &Manifest {

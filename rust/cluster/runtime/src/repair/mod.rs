@@ -20,7 +20,7 @@ mod wal;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
-use aurora_coordinator::MemberChange;
+use aurora_coordinator::MembershipChange;
 use aurora_os::error::Result;
 use aurora_proto::Job;
 use aurora_volume::storage::Storage;
@@ -41,7 +41,7 @@ pub(crate) struct Repair {
     volume: Arc<ClusterVolume>,
     faults: Arc<Faults>,
     /// The running membership change, if any. Lock the manifest before this.
-    membership_change: Mutex<Option<MemberChange>>,
+    membership_change: Mutex<Option<MembershipChange>>,
     pub(crate) catch_ups: CatchUps,
     pub(crate) rebuilds: Rebuilds,
     pub(crate) backfills: Backfills,

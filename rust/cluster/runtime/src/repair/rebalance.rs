@@ -1,7 +1,7 @@
 //! Moves copies between nodes while the cluster is open. A new node gets its share, a draining node is
 //! emptied, and the copies of a lost or hung node that cannot be rebuilt in place go to others in its zone.
 //!
-//! `control::moves` plans the moves, and `MemberChange` begins and ends each move. In between, the new copy is filled
+//! `control::moves` plans the moves, and `MembershipChange` begins and ends each move. In between, the new copy is filled
 //! like a rebuilt node. Commits go on, because four of the five other copies are a quorum of both the old and the new
 //! membership [14].
 
@@ -49,7 +49,7 @@ impl Repair {
             let events = &self.storage.events;
             events.note_rate_limited("copy moved", from, format!("{pg} moved to {to}"));
         }
-        let drained = before.members().difference(after.members());
+        let drained = before.nodes_in_groups().difference(after.nodes_in_groups());
         (drained.intersection(before.draining()).iter()).for_each(|id| self.report_drained(id));
         self.report_displaced([before, after].map(|it| displaced_groups(it) > 0));
     }
@@ -162,7 +162,7 @@ mod tests {
 
         let manifest = parts.storage.manifest();
         let mut restored = aurora_node::Node::new(node.id(), Some(node.store.clone()));
-        restored.restore_members(&manifest, &[]).unwrap();
+        restored.restore_memberships(&manifest, &[]).unwrap();
         let copy = &restored.copies[&GROUP];
         assert!(copy.scl().is_none(), "{:?}", copy.state());
     }

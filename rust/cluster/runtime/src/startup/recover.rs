@@ -74,7 +74,7 @@ pub(crate) fn recover(
     let doubtful = absent::possibly_truncated_nodes(
         &site,
         &manifest,
-        manifest.members().difference(ids(&found)),
+        manifest.nodes_in_groups().difference(ids(&found)),
     );
     // Rebuild lost nodes as soon as a read quorum is present. Waiting would not bring local directories back.
     let policy = Policy {

@@ -1,6 +1,6 @@
 //! Chooses the nodes of a protection group: all six nodes, or those that `control::placement` picks.
 
-use aurora_control::nodes::next_members;
+use aurora_control::nodes::next_membership;
 use aurora_control::{Placement, PlacementError};
 use aurora_os::error::Error;
 use aurora_proto::{Manifest, Membership, NodeId, NodeSet};
@@ -25,7 +25,7 @@ pub fn placed(mut manifest: Manifest, groups: usize) -> Result<Manifest, Error> 
 
 /// Chooses the nodes of the volume's next protection group, avoiding the `unavailable` nodes where possible.
 pub(crate) fn of_next(manifest: &Manifest, unavailable: NodeSet) -> Result<Membership, Error> {
-    next_members(manifest, unavailable).map_err(placement_error)
+    next_membership(manifest, unavailable).map_err(placement_error)
 }
 
 /// The groups of which a node holds a copy.

@@ -9,7 +9,7 @@ impl Node {
     /// Restores the copies of the node's groups, and replays the unflushed WAL entries into its store.
     pub fn restore(&self, manifest: &Manifest, entries: &[LogEntry]) -> Result<(), StoreError> {
         let entries = since_creation(&self.store, entries);
-        self.with_state(|state| state.restore_members(manifest, entries))
+        self.with_state(|state| state.restore_memberships(manifest, entries))
     }
 }
 

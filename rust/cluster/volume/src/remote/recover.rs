@@ -124,8 +124,11 @@ impl Remote {
                 if !missing.is_empty() =>
             {
                 let hint = format!("{error}; {START_OR_ACCEPT_HINT}");
-                let mut refusal =
-                    self.quorum_error(manifest, manifest.members().difference(missing), &hint);
+                let mut refusal = self.quorum_error(
+                    manifest,
+                    manifest.nodes_in_groups().difference(missing),
+                    &hint,
+                );
                 if let Error::QuorumLost { have, need, .. } = &mut refusal {
                     *need = (*need).max(*have + 1);
                 }

@@ -272,7 +272,7 @@ impl ServerRecovery {
         wall_us: u64,
     ) -> Result<Step, Refusal> {
         if self.may_salvage {
-            given_up = given_up.union(stored.members().difference(fleet.serving(stored)));
+            given_up = given_up.union(stored.nodes_in_groups().difference(fleet.serving(stored)));
         }
         let (choice, loss) = choose_spares(stored, fleet, self.may_salvage, wall_us)?;
         let (mut manifest, closed_at) = (
@@ -390,7 +390,7 @@ impl ServerRecovery {
             Progress::Waiting if opener.plan().is_none() && now - self.since >= limit => {
                 let silent: NodeSet = opener.unfenced().iter().map(|(_, node)| *node).collect();
                 Err(Refusal::NoQuorum(
-                    peers.members().difference(silent),
+                    peers.nodes_in_groups().difference(silent),
                     Remedy::Spares,
                 ))
             }
@@ -542,7 +542,7 @@ fn choose_spares(
     let loss = Refusal::NoQuorum(alive, remedy);
     // A salvage must replace every missing node. If one rejoined, it could hold different records at the LSNs that the
     // new writer assigns.
-    choice.accepts_loss = is_salvage && manifest.members().is_subset(usable);
+    choice.accepts_loss = is_salvage && manifest.nodes_in_groups().is_subset(usable);
     match choice.accepts_loss {
         true => Ok((choice, Some(loss))),
         false => Err(loss),

@@ -68,10 +68,10 @@ impl Host {
     pub fn gossip(&mut self, id: NodeId, manifest: &Manifest) -> Option<(NodeId, Vec<Summary>)> {
         let node = self.nodes.get(&id)?;
         let (first, passes) = node.gossip;
-        let members = |pg: PgId| manifest.membership(pg).map(|it| it.nodes());
+        let membership = |pg: PgId| manifest.membership(pg).map(|it| it.nodes());
         // A group may be newer than the manifest.
         let peers = match manifest.is_spread() {
-            true => (node.copies.keys().filter_map(|pg| members(*pg)))
+            true => (node.copies.keys().filter_map(|pg| membership(*pg)))
                 .fold(NodeSet::EMPTY, NodeSet::union),
             false => manifest.nodes.iter().map(|info| info.id).collect(),
         };
@@ -80,7 +80,7 @@ impl Host {
         let peers = [later, earlier].concat();
         let peer = *peers.get(passes % peers.len().max(1))?;
         let is_shared = |pg: &PgId| {
-            members(*pg).map_or(!manifest.is_spread(), |it| {
+            membership(*pg).map_or(!manifest.is_spread(), |it| {
                 it.contains(id) && it.contains(peer)
             })
         };

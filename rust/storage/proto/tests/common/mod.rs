@@ -92,7 +92,7 @@ pub fn manifest(groups: usize, window: u64) -> Manifest {
         created_us: 1,
     });
     for _ in 1..groups {
-        manifest = manifest.add_segment(manifest.next_members()).unwrap();
+        manifest = manifest.add_segment(manifest.next_membership()).unwrap();
     }
     manifest
 }

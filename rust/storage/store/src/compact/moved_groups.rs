@@ -62,7 +62,7 @@ impl NodeStore {
     /// Rejects a read of a page whose group has moved away: without its records, the page would look as if it had never
     /// been written. Call this after taking the layer set: if the group has not moved by then, that set still has all
     /// of the group's data. Every read of a page passes here, so this also counts them.
-    pub(crate) fn check_member(&self, page: PageId) -> Result<(), StoreError> {
+    pub(crate) fn check_holds(&self, page: PageId) -> Result<(), StoreError> {
         self.reads.note();
         match self.is_moved_away(page) {
             true => Err(StoreError::MovedAway { page }),

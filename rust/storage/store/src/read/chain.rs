@@ -98,7 +98,7 @@ impl NodeStore {
         // missed.
         let memory = self.memory();
         let set = self.map.set();
-        (chains.iter()).try_for_each(|chain| self.check_member(chain.page))?;
+        (chains.iter()).try_for_each(|chain| self.check_holds(chain.page))?;
         let found = self.find_chains_in(&memory, &set, chains, at, history);
         found.inspect_err(|e| self.record_corruption(e))
     }

@@ -18,7 +18,7 @@ use aurora_page::inject_bug;
 use super::device::LogDevice;
 use super::heal::PendingRepairs;
 use super::replay::Replay;
-use super::set::{Member, WalLayout, WalSet, check_end};
+use super::set::{Mirror, WalLayout, WalSet, check_end};
 use super::{LogEntry, Position};
 use crate::error::LogError;
 
@@ -133,15 +133,15 @@ impl WalSet {
         let sound: Vec<_> = opened.into_iter().map(classify).collect();
         let is_sound: Vec<bool> = sound.iter().map(Result::is_ok).collect();
         let count = sound.iter().flatten().count();
-        let member = |sound: Result<Arc<LogDevice>, LogError>| match (sound, &longest) {
-            (Err(error), _) => Member::Failed(error.to_string()),
+        let mirror = |sound: Result<Arc<LogDevice>, LogError>| match (sound, &longest) {
+            (Err(error), _) => Mirror::Failed(error.to_string()),
             (Ok(log), Some(longest)) if !Arc::ptr_eq(&log, longest) => compare(log, longest),
-            (Ok(log), _) => Member::Healthy(log),
+            (Ok(log), _) => Mirror::Healthy(log),
         };
-        let members = sound.into_iter().map(member).collect();
+        let mirrors = sound.into_iter().map(mirror).collect();
         Ok(FoundWals {
             is_complete: count * 2 > is_sound.len() || count > 0 && known.is_final,
-            set: WalSet::new(layout, members, end),
+            set: WalSet::new(layout, mirrors, end),
             entries: entries.unwrap_or_default(),
             is_sound,
             repaired_blocks,
@@ -150,13 +150,13 @@ impl WalSet {
     }
 }
 
-fn compare(log: Arc<LogDevice>, longest: &LogDevice) -> Member {
+fn compare(log: Arc<LogDevice>, longest: &LogDevice) -> Mirror {
     if !log.is_prefix_of(longest) {
         let dir = log.dir().display();
-        Member::Failed(format!("{dir}: the WAL ends with an abandoned write"))
+        Mirror::Failed(format!("{dir}: the WAL ends with an abandoned write"))
     } else if log.position() == longest.position() && log.last_bytes() == longest.last_bytes() {
-        Member::Healthy(log)
+        Mirror::Healthy(log)
     } else {
-        Member::Behind(log)
+        Mirror::Behind(log)
     }
 }

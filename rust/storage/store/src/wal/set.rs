@@ -68,7 +68,7 @@ impl WalLayout {
 
 /// One WAL of a set.
 #[derive(Clone, Debug)]
-pub(super) enum Member {
+pub(super) enum Mirror {
     /// The WAL has every group, and accepts appends.
     Healthy(Arc<LogDevice>),
     /// The WAL lacks at most the last group, as can happen in a crash.
@@ -83,7 +83,7 @@ pub(super) enum Member {
 #[derive(Debug)]
 pub struct WalSet {
     layout: WalLayout,
-    members: RwLock<Vec<Member>>,
+    mirrors: RwLock<Vec<Mirror>>,
     end: Mutex<Position>,
     /// Held for a whole append or repair.
     writing: Mutex<()>,
@@ -93,34 +93,34 @@ impl WalSet {
     /// Creates an empty WAL at each location of the layout.
     pub fn create(layout: WalLayout) -> Result<WalSet, LogError> {
         let create = |index| {
-            Ok(Member::Healthy(
+            Ok(Mirror::Healthy(
                 layout.create(index, Position::START)?.into(),
             ))
         };
-        let members: Result<_, LogError> = (0..layout.places.len()).map(create).collect();
-        Ok(WalSet::new(layout, members?, Position::START))
+        let mirrors: Result<_, LogError> = (0..layout.places.len()).map(create).collect();
+        Ok(WalSet::new(layout, mirrors?, Position::START))
     }
 
-    pub(super) fn new(layout: WalLayout, members: Vec<Member>, end: Position) -> WalSet {
+    pub(super) fn new(layout: WalLayout, mirrors: Vec<Mirror>, end: Position) -> WalSet {
         WalSet {
             layout,
-            members: RwLock::new(members),
+            mirrors: RwLock::new(mirrors),
             end: Mutex::new(end),
             writing: Mutex::new(()),
         }
     }
 
     pub(super) fn healthy(&self) -> PerWal<(usize, Arc<LogDevice>)> {
-        let members = self.members.read();
-        let healthy = |(index, member): (usize, &Member)| match member {
-            Member::Healthy(log) => Some((index, log.clone())),
-            Member::Behind(_) | Member::Failed(_) => None,
+        let mirrors = self.mirrors.read();
+        let healthy = |(index, mirror): (usize, &Mirror)| match mirror {
+            Mirror::Healthy(log) => Some((index, log.clone())),
+            Mirror::Behind(_) | Mirror::Failed(_) => None,
         };
-        members.iter().enumerate().filter_map(healthy).collect()
+        mirrors.iter().enumerate().filter_map(healthy).collect()
     }
 
     pub(super) fn fail(&self, index: usize, error: &LogError) {
-        self.members.write()[index] = Member::Failed(error.to_string());
+        self.mirrors.write()[index] = Mirror::Failed(error.to_string());
     }
 
     /// Durably writes the entries to every healthy WAL [8]. A WAL that fails is excluded until it is repaired, and the
@@ -167,16 +167,16 @@ impl WalSet {
 
     /// Returns the index of each WAL that needs repair, with the reason.
     pub fn faults(&self) -> Vec<(usize, String)> {
-        let fault = |(index, member): (usize, &Member)| match member {
-            Member::Healthy(_) => None,
-            Member::Behind(log) => {
+        let fault = |(index, mirror): (usize, &Mirror)| match mirror {
+            Mirror::Healthy(_) => None,
+            Mirror::Behind(log) => {
                 let dir = log.dir().display();
                 Some((index, format!("{dir}: the WAL lacks the last write")))
             }
-            Member::Failed(reason) => Some((index, reason.clone())),
+            Mirror::Failed(reason) => Some((index, reason.clone())),
         };
-        let members = self.members.read();
-        members.iter().enumerate().filter_map(fault).collect()
+        let mirrors = self.mirrors.read();
+        mirrors.iter().enumerate().filter_map(fault).collect()
     }
 
     /// Marks a WAL as failed if one of its files was removed or truncated, which an append does not always notice.
@@ -191,14 +191,14 @@ impl WalSet {
     /// Makes a faulty WAL a copy of a healthy one. Appends wait meanwhile.
     pub fn repair(&self, index: usize) -> Result<(), LogError> {
         let _writing = self.writing.lock();
-        let member = self.members.read()[index].clone();
-        let behind = match member {
-            Member::Healthy(_) => return Ok(()),
-            Member::Behind(log) => Some(log),
-            Member::Failed(_) => None,
+        let mirror = self.mirrors.read()[index].clone();
+        let behind = match mirror {
+            Mirror::Healthy(_) => return Ok(()),
+            Mirror::Behind(log) => Some(log),
+            Mirror::Failed(_) => None,
         };
         let log = self.copy_to(&self.layout, index, behind)?;
-        self.members.write()[index] = Member::Healthy(log);
+        self.mirrors.write()[index] = Mirror::Healthy(log);
         Ok(())
     }
 
@@ -206,9 +206,9 @@ impl WalSet {
     /// After a crash before that, the old WALs remain in use, and the next attempt replaces the partial copies.
     pub fn convert(&self, layout: WalLayout) -> Result<WalSet, LogError> {
         let _writing = self.writing.lock();
-        let copy = |index| self.copy_to(&layout, index, None).map(Member::Healthy);
-        let members: Result<_, LogError> = (0..layout.places.len()).map(copy).collect();
-        Ok(WalSet::new(layout, members?, self.position()))
+        let copy = |index| self.copy_to(&layout, index, None).map(Mirror::Healthy);
+        let mirrors: Result<_, LogError> = (0..layout.places.len()).map(copy).collect();
+        Ok(WalSet::new(layout, mirrors?, self.position()))
     }
 
     /// Catches up the WAL `behind`, or creates a new one, from the first healthy WAL that can be copied completely.

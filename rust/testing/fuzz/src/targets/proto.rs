@@ -34,7 +34,7 @@ pub fn targets() -> Vec<Target> {
     let samples = vec![GOLDEN.to_vec(), new.encode(), new.recovering().encode()];
     let read = |bytes: &[u8]| {
         if let Ok(manifest) = Manifest::decode(bytes) {
-            let _ = (manifest.members(), manifest.histories().count());
+            let _ = (manifest.nodes_in_groups(), manifest.histories().count());
             let _ = manifest.recovering();
             assert_eq!(Manifest::decode(&manifest.encode()).ok(), Some(manifest));
         }

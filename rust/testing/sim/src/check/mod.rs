@@ -50,7 +50,7 @@ impl Simulation {
                 return;
             }
             self.replace_lost_at_end();
-            self.begin_member_change();
+            self.begin_membership_change();
             if self.queue.now_us() > self.quiesce_deadline() {
                 if self.config.beyond
                     && let Some(why) = self.refusal()
@@ -131,14 +131,14 @@ impl Simulation {
                 let acked = machine.acked.get(&(id, pg)).copied();
                 acked.unwrap_or_default() >= tail
             };
-            let members = &latest.pgs[pg.0 as usize];
-            let nodes: NodeSet = members.nodes().iter().filter(|id| has(*id)).collect();
+            let membership = &latest.pgs[pg.0 as usize];
+            let nodes: NodeSet = membership.nodes().iter().filter(|id| has(*id)).collect();
             // Also count nodes with injected data loss, because the fault may have destroyed records that
             // they did receive.
             let nodes = nodes.union(self.data_loss_nodes);
-            if !tail.is_none() && !members.write_quorum().satisfied(nodes) {
+            if !tail.is_none() && !membership.write_quorum().satisfied(nodes) {
                 return self.fail(format!(
-                    "[10] {pg} is to be complete to {tail} on a write quorum of {:?} at {vdl}, and only {nodes} have it", members.slots
+                    "[10] {pg} is to be complete to {tail} on a write quorum of {:?} at {vdl}, and only {nodes} have it", membership.slots
                 ));
             }
         }
@@ -216,7 +216,7 @@ impl Simulation {
         let epoch = writing.writer().epoch();
         let expected = self.model.content(page, at, history);
         let mut same: Option<(NodeId, Page)> = None;
-        // Skip a new member of an empty group if it has no copy yet. It creates the copy when the group's first message
+        // Skip a new node of an empty group if it has no copy yet. It creates the copy when the group's first message
         // arrives.
         let has_copy = |id: &NodeId| {
             self.machines[self.home[id]]
@@ -339,14 +339,15 @@ impl Simulation {
                 .node(id)
                 .is_some_and(|info| info.incarnation == store.identity().incarnation);
             let held = latest.pgs.iter().enumerate();
-            let held = held.filter(|(_, members)| members.nodes().contains(id));
+            let held = held.filter(|(_, membership)| membership.nodes().contains(id));
             let whole = held.map(|(pg, _)| PgId(pg as u32)).all(|pg| {
                 let scl = node.copies.get(&pg).map_or(Lsn::NONE, |copy| copy.scl());
                 scl >= self.model.tail(self.pages_of(pg), vdl, &history)
             });
             // The node must have the current epoch, unless it belongs to no group, in which case it is never sent the
             // epoch. It must also pass a full scrub, which finds corruption that no read has hit yet.
-            let has_epoch = node.installed == latest.epoch || !latest.members().contains(id);
+            let has_epoch =
+                node.installed == latest.epoch || !latest.nodes_in_groups().contains(id);
             if known && whole && has_epoch && passes_scrub(store) {
                 healed.insert(id);
             }
@@ -428,15 +429,15 @@ impl Simulation {
         }
         let latest = self.meta.latest();
         if !latest.excluded_nodes().is_empty() || !latest.pgs.iter().all(|pg| pg.settled()) {
-            return format!("members change: {:?}", latest.pgs);
+            return format!("nodes change: {:?}", latest.pgs);
         }
         for pg in (0..writer.pgs() as u32).map(PgId) {
-            let members = latest.membership(pg).map(|members| members.nodes());
-            let members = members.unwrap_or_default();
+            let membership = latest.membership(pg).map(|membership| membership.nodes());
+            let membership = membership.unwrap_or_default();
             let tail = self
                 .model
                 .tail(self.pages_of(pg), writer.vdl(), &writing.roster.history);
-            for (id, home) in self.home.iter().filter(|(id, _)| members.contains(**id)) {
+            for (id, home) in self.home.iter().filter(|(id, _)| membership.contains(**id)) {
                 let copy = self.machines[*home]
                     .nodes
                     .get(id)

@@ -37,7 +37,7 @@ impl Simulation {
             _ if self.manifest_loss.is_some() && self.fault_rng.chance(300) => {
                 self.schedule_manifest_loss()
             }
-            _ if regroups && self.fault_rng.chance(400) => self.begin_member_change(),
+            _ if regroups && self.fault_rng.chance(400) => self.begin_membership_change(),
             _ if regroups && self.fault_rng.chance(100) => self.cut_zone(),
             _ if self.is_database() && self.fault_rng.chance(450) => self.transient_fault(),
             _ if self.backup.is_some() && self.fault_rng.chance(400) => self.backup_fault(),
@@ -265,8 +265,8 @@ impl Simulation {
     pub(crate) fn grow(&mut self) {
         let Some(id) = self.writer() else { return };
         let latest = self.meta.latest();
-        let members = self.members_of_next(&latest);
-        let Ok(next) = latest.add_segment(members.clone()) else {
+        let membership = self.membership_of_next(&latest);
+        let Ok(next) = latest.add_segment(membership.clone()) else {
             return;
         };
         if self.meta.cas(latest.version, &next).is_err() {
@@ -276,7 +276,7 @@ impl Simulation {
             return;
         };
         writing.roster.manifest = next;
-        let pg = writing.writer().add_pg(members);
+        let pg = writing.writer().add_pg(membership);
         writing.volume.grown();
         self.note(format_args!("{id} grows the volume by {pg}"));
         self.count_if_moving(Occurrence::GrowthWhileMoving);

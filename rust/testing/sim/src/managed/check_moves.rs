@@ -51,13 +51,13 @@ impl Simulation {
         }
     }
 
-    /// Counts groups in which a second member has just failed while the first is being replaced.
+    /// Counts groups in which a second node has just failed while the first is being replaced.
     pub(super) fn count_second_failures(&mut self) {
         let earlier = self.managed.seen.unresponsive.above(1);
         let now = self.managed.seen.unresponsive.above(0).difference(earlier);
-        for members in &self.meta.latest().pgs {
-            let replaces = members.moves().any(|(from, _)| earlier.contains(from));
-            if replaces && !members.nodes().intersection(now).is_empty() {
+        for membership in &self.meta.latest().pgs {
+            let replaces = membership.moves().any(|(from, _)| earlier.contains(from));
+            if replaces && !membership.nodes().intersection(now).is_empty() {
                 self.count(Occurrence::SecondFailureInStep);
             }
         }
@@ -105,12 +105,12 @@ impl Simulation {
             self.managed.seen.was_displaced = false;
             self.check_idle(&manifest, long_unresponsive, leaving)?;
         }
-        let can_move = |id: NodeId, members: NodeSet| {
+        let can_move = |id: NodeId, membership: NodeSet| {
             let others = self.zone_peers(id).difference(leaving);
-            // The move needs a target node that is not yet a member of the group. A zone that holds a third copy of the
+            // The move needs a target node that is not yet in the group. A zone that holds a third copy of the
             // group therefore needs one more node than usual.
             let has_room =
-                others.len() >= self.copies_per_zone_and_kind() && !others.is_subset(members);
+                others.len() >= self.copies_per_zone_and_kind() && !others.is_subset(membership);
             has_room && others.intersection(nodes.unresponsive).is_empty()
         };
         let copies = |pg: PgId| {
@@ -119,10 +119,10 @@ impl Simulation {
                 .difference(nodes.unresponsive)
                 .len()
         };
-        for (pg, members) in (0..).map(PgId).zip(&manifest.pgs) {
-            let waits = members.settled() && steps.iter().all(|step| step.pg != pg);
-            let mut going = members.nodes().intersection(leaving).iter();
-            let is_due = going.any(|id| can_move(id, members.nodes()));
+        for (pg, membership) in (0..).map(PgId).zip(&manifest.pgs) {
+            let waits = membership.settled() && steps.iter().all(|step| step.pg != pg);
+            let mut going = membership.nodes().intersection(leaving).iter();
+            let is_due = going.any(|id| can_move(id, membership.nodes()));
             let is_passed = steps.iter().any(|step| copies(step.pg) > copies(pg));
             if waits && is_due && (moving < MOVING_MAX || is_passed) {
                 return Err(format!(

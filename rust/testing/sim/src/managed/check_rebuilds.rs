@@ -59,17 +59,17 @@ impl Simulation {
     fn rebuildable(&self, writer: InstanceId, lost: NodeSet) -> NodeSet {
         let writing = self.instances[&writer].written();
         let Some(writing) =
-            writing.filter(|_| !lost.is_empty() && !self.is_changing_members(writer))
+            writing.filter(|_| !lost.is_empty() && !self.is_changing_membership(writer))
         else {
             return NodeSet::EMPTY;
         };
         let mut groups = (0..).map(PgId).zip(self.meta.latest().pgs.clone());
-        let is_safe = groups.all(|(pg, members)| {
+        let is_safe = groups.all(|(pg, membership)| {
             let pgcl = writing.writer().pgcl(pg);
             let has_all =
                 |id: &NodeId| pgcl.is_none() || writing.roster.scls.get(&(pg, *id)) >= Some(&pgcl);
-            let others = members.nodes().difference(lost).iter().filter(has_all);
-            members.settled() && members.write_quorum().satisfied(others.collect())
+            let others = membership.nodes().difference(lost).iter().filter(has_all);
+            membership.settled() && membership.write_quorum().satisfied(others.collect())
         });
         let is_due = |id: &NodeId| is_safe && self.is_disk_writable(*id);
         lost.iter().filter(is_due).collect()
@@ -86,7 +86,7 @@ impl Simulation {
             return;
         };
         let vdl = writing.writer().vdl();
-        for (pg, members) in (0..).map(PgId).zip(self.meta.latest().pgs.clone()) {
+        for (pg, membership) in (0..).map(PgId).zip(self.meta.latest().pgs.clone()) {
             let tail = self
                 .model
                 .tail(self.pages_of(pg), vdl, &writing.roster.history);
@@ -98,9 +98,9 @@ impl Simulation {
                     && !self.managed.rebuild_checker.hydrating.contains_key(id)
             };
             let has_all = |id: &NodeId| is_excused(id) || self.acked(*id, pg) >= tail;
-            let others = members.nodes().difference(ids);
+            let others = membership.nodes().difference(ids);
             let complete: NodeSet = others.iter().filter(has_all).collect();
-            if !members.write_quorum().satisfied(complete) {
+            if !membership.write_quorum().satisfied(complete) {
                 return self.fail(format!(
                     "[10] renewal: no quorum of the others, only {complete} have {pg} to {tail} without {ids}"
                 ));

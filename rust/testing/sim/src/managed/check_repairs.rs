@@ -37,8 +37,8 @@ impl Simulation {
         match message {
             ToNode::PutBlob { blob, .. } => {
                 let latest = self.meta.latest();
-                let members = latest.membership(blob.pg);
-                let is_moved = members.is_some_and(|it| it.moves().any(|(_, new)| new == to));
+                let membership = latest.membership(blob.pg);
+                let is_moved = membership.is_some_and(|it| it.moves().any(|(_, new)| new == to));
                 self.count(match is_moved {
                     true => Occurrence::BlobMoved,
                     false => Occurrence::BlobRepaired,

@@ -12,20 +12,21 @@ impl Simulation {
     pub(super) fn check_zones(&mut self) {
         let manifest = self.meta.latest();
         let may_be_uneven = self.config.across_zones && manifest.excluded_nodes().is_empty();
-        for (pg, members) in (0..).map(PgId).zip(&manifest.pgs) {
-            for group in members.quorum_sets() {
-                let mut copies = self.copies_by_zone(group.union(members.excluded_nodes()));
+        for (pg, membership) in (0..).map(PgId).zip(&manifest.pgs) {
+            for group in membership.quorum_sets() {
+                let mut copies = self.copies_by_zone(group.union(membership.excluded_nodes()));
                 copies.sort_unstable();
                 self.managed.seen.was_displaced |= copies != [2, 2, 2];
                 if copies != [2, 2, 2] && !(may_be_uneven && copies == [1, 2, 3]) {
                     self.fail(format!(
-                        "zones: a group lies as {copies:?}, {pg} {members:?}"
+                        "zones: a group lies as {copies:?}, {pg} {membership:?}"
                     ));
                 }
-                if self.config.tails && !self.has_both_kinds(group.union(members.excluded_nodes()))
+                if self.config.tails
+                    && !self.has_both_kinds(group.union(membership.excluded_nodes()))
                 {
                     self.fail(format!(
-                        "zones: tails are misplaced, {} in {pg} {members:?}",
+                        "zones: tails are misplaced, {} in {pg} {membership:?}",
                         self.tails
                     ));
                 }
@@ -33,10 +34,10 @@ impl Simulation {
         }
     }
 
-    /// Whether three members are log-only, and each zone with several copies has both a full and a log-only one.
-    fn has_both_kinds(&self, members: NodeSet) -> bool {
-        let tails = members.intersection(self.tails);
-        let zones = self.copies_by_zone(members).into_iter();
+    /// Whether three nodes are log-only, and each zone with several copies has both a full and a log-only one.
+    fn has_both_kinds(&self, membership: NodeSet) -> bool {
+        let tails = membership.intersection(self.tails);
+        let zones = self.copies_by_zone(membership).into_iter();
         let mut zones = zones.zip(self.copies_by_zone(tails));
         tails.len() == 3 && zones.all(|(all, tails)| all == 1 || (1..all).contains(&tails))
     }
@@ -44,17 +45,17 @@ impl Simulation {
     /// Checks that a move to another zone is necessary and has a valid target.
     pub(super) fn check_cross_zone_move(
         &self,
-        members: NodeSet,
+        membership: NodeSet,
         (from, to): (NodeId, NodeId),
         leaving: NodeSet,
     ) -> Result<(), String> {
         let free = self
-            .eligible_targets(members, leaving)
+            .eligible_targets(membership, leaving)
             .intersection(self.nodes_of_same_kind(from));
         if !free.contains(to) {
             return Err(format!("a wrong receiver, {to} is none of {free}"));
         }
-        let copies = self.copies_by_zone(members);
+        let copies = self.copies_by_zone(membership);
         let [source, target] = [from, to].map(|id| copies[usize::from(self.zone_of(id))]);
         if (source, target) == (3, 1) {
             return Ok(());
@@ -76,15 +77,15 @@ impl Simulation {
         long_unresponsive: NodeSet,
         leaving: NodeSet,
     ) -> Result<(), String> {
-        for (pg, members) in (0..).map(PgId).zip(&manifest.pgs) {
-            let members = members.nodes();
-            let free = self.eligible_targets(members, leaving);
+        for (pg, membership) in (0..).map(PgId).zip(&manifest.pgs) {
+            let membership = membership.nodes();
+            let free = self.eligible_targets(membership, leaving);
             let neighbours = |id| {
-                members
+                membership
                     .intersection(self.nodes_in_same_zone(id))
                     .without(id)
             };
-            if let Some(alone) = members.iter().find(|id| neighbours(*id).is_empty()) {
+            if let Some(alone) = membership.iter().find(|id| neighbours(*id).is_empty()) {
                 let mut home = free.intersection(self.nodes_in_same_zone(alone));
                 if self.config.tails {
                     home = home.difference(self.nodes_of_same_kind(alone));
@@ -99,7 +100,7 @@ impl Simulation {
             let is_due = |id: &NodeId| !neighbours(*id).is_subset(leaving);
             let has_replacement =
                 |id: &NodeId| !free.intersection(self.nodes_of_same_kind(*id)).is_empty();
-            let due = members
+            let due = membership
                 .intersection(long_unresponsive)
                 .iter()
                 .filter(is_due)
@@ -111,19 +112,25 @@ impl Simulation {
         Ok(())
     }
 
-    /// Counts a completed move between zones. `members` is the group after the move.
-    pub(super) fn count_cross_zone_move(&mut self, members: NodeSet, (from, to): (NodeId, NodeId)) {
+    /// Counts a completed move between zones. `membership` is the group after the move.
+    pub(super) fn count_cross_zone_move(
+        &mut self,
+        membership: NodeSet,
+        (from, to): (NodeId, NodeId),
+    ) {
         if self.zone_of(from) != self.zone_of(to) {
-            self.count(match self.copies_by_zone(members) {
+            self.count(match self.copies_by_zone(membership) {
                 [2, 2, 2] => Occurrence::CopyReturnedToZone,
                 _ => Occurrence::CopyDisplaced,
             });
         }
     }
 
-    /// The nodes that could take a copy of a group with these members.
-    fn eligible_targets(&self, members: NodeSet, leaving: NodeSet) -> NodeSet {
-        let taken = members.union(leaving).union(self.presence().unresponsive);
+    /// The nodes that could take a copy of a group with these nodes.
+    fn eligible_targets(&self, membership: NodeSet, leaving: NodeSet) -> NodeSet {
+        let taken = membership
+            .union(leaving)
+            .union(self.presence().unresponsive);
         self.meta.nodes().difference(taken)
     }
 
@@ -131,7 +138,7 @@ impl Simulation {
         self.nodes_of_zone(self.zone_of(node))
     }
 
-    fn copies_by_zone(&self, members: NodeSet) -> [usize; 3] {
-        [0, 1, 2].map(|zone| self.nodes_of_zone(zone).intersection(members).len())
+    fn copies_by_zone(&self, membership: NodeSet) -> [usize; 3] {
+        [0, 1, 2].map(|zone| self.nodes_of_zone(zone).intersection(membership).len())
     }
 }

@@ -123,7 +123,7 @@ pub enum Occurrence {
     TailSkippedRange,
     /// A log-only copy sent a full copy records that no full copy had.
     RepairLeftToTails,
-    /// A peer sent a blob to a member of its group.
+    /// A peer sent a blob to a node of its group.
     BlobRepaired,
     /// A peer sent a blob to the target of a move.
     BlobMoved,
@@ -131,7 +131,7 @@ pub enum Occurrence {
     LoadWhileMoving,
     /// A machine replayed a WAL shared with an added or rebuilt node.
     SharedLogReplayed,
-    /// A second member of a protection group failed while the first was being replaced.
+    /// A second node of a protection group failed while the first was being replaced.
     SecondFailureInStep,
     /// A failover began in the middle of a repair during which the volume had grown.
     FailoverInRepairInGrowth,

@@ -64,7 +64,7 @@ impl Simulation {
     /// Removes a fully drained node from the cluster and deletes its directory.
     pub(super) fn remove_drained(&mut self) {
         let latest = self.meta.latest();
-        let drained = latest.draining().difference(latest.members());
+        let drained = latest.draining().difference(latest.nodes_in_groups());
         let Some(id) = drained.difference(self.hanging()).first() else {
             return;
         };
@@ -97,8 +97,8 @@ impl Simulation {
 
     /// Prepares the next membership change, unless the previous one is still waiting for its quorums.
     pub(super) fn advance_membership(&mut self, writer: InstanceId) {
-        if self.is_changing_members(writer) {
-            return self.ask_all_members(writer);
+        if self.is_changing_membership(writer) {
+            return self.ask_all_copies(writer);
         }
         if let Some(change) = self.next_change(writer) {
             self.prepare_change(writer, change);

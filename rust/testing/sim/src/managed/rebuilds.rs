@@ -91,9 +91,9 @@ impl Rebuilder for RebuildDriver<'_> {
         };
         if !writing.writer().forget(nodes) {
             self.sim.count(Occurrence::RebuildWaited);
-            // Poll the members for their SCLs. In an idle group, the writer would otherwise not learn that gossip has
+            // Poll the nodes for their SCLs. In an idle group, the writer would otherwise not learn that gossip has
             // caught them up.
-            self.sim.ask_all_members(self.writer);
+            self.sim.ask_all_copies(self.writer);
             return false;
         }
         writing.roster.retire(nodes);

@@ -92,8 +92,8 @@ impl Simulation {
     /// The SCLs of all copies, except those on the nodes in `without`.
     pub(super) fn scls(&self, without: NodeSet) -> BTreeMap<(PgId, NodeId), Lsn> {
         let groups = (0..).map(PgId).zip(self.meta.latest().pgs.clone());
-        let copies = groups.flat_map(|(pg, members)| {
-            members
+        let copies = groups.flat_map(|(pg, membership)| {
+            membership
                 .nodes()
                 .difference(without)
                 .iter()

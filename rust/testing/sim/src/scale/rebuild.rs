@@ -130,8 +130,11 @@ impl Volume<'_> {
             if groups.is_empty() {
                 return Ok(round);
             }
-            let members = groups.iter().map(|pg| manifest.pgs[pg.0 as usize].nodes());
-            for peer in members.fold(NodeSet::EMPTY, NodeSet::union).without(node) {
+            let membership = groups.iter().map(|pg| manifest.pgs[pg.0 as usize].nodes());
+            for peer in membership
+                .fold(NodeSet::EMPTY, NodeSet::union)
+                .without(node)
+            {
                 let turn = self.machines[usize::from(peer.0)].gossip(peer, &manifest);
                 if let Some((_, summaries)) = turn.filter(|(to, _)| *to == node) {
                     let sends = summaries.into_iter().map(|it| (node, ToNode::Summary(it)));

@@ -25,7 +25,7 @@ pub(super) const CLUSTER_FAULTS: &[(&str, ClusterFault)] = &[
     ("forward", Simulation::forward),
     ("snapshot", Simulation::snapshot),
     ("grow", Simulation::grow),
-    ("move", Simulation::begin_member_change),
+    ("move", Simulation::begin_membership_change),
     ("add-node", Simulation::add_node),
     ("drain-node", Simulation::drain_node),
     ("kill-uploader", Simulation::kill_uploaders),

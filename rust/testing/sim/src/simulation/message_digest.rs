@@ -17,7 +17,7 @@ pub struct MessageHasher {
     crc: u32,
     scratch: Vec<u8>,
     text: String,
-    /// The last batch and its checksum, cached because each batch goes to all members of a group in turn.
+    /// The last batch and its checksum, cached because each batch goes to all nodes of a group in turn.
     batch: Option<(Arc<PgBatch>, u32)>,
 }
 

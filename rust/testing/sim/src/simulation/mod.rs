@@ -39,7 +39,7 @@ use crate::storage::machine::{CLUSTER, Machine, address_of};
 use crate::writer::instance::{Instance, Phase, Step, Writing};
 use crate::writer::loads::Loads;
 use crate::writer::questions::ServerQueries;
-use crate::writer::rebalance::PendingMemberChange;
+use crate::writer::rebalance::PendingMembershipChange;
 
 /// The origin (volume id) of the records of a run.
 pub const ORIGIN: VolumeId = VolumeId(1);
@@ -83,7 +83,7 @@ pub struct Simulation {
     pub(crate) ends: BTreeMap<u64, End>,
     pub(crate) ends_begun: u64,
     pub(crate) paused: BTreeMap<Process, u64>,
-    pub(crate) member_change: Option<PendingMemberChange>,
+    pub(crate) membership_change: Option<PendingMembershipChange>,
     pub(crate) managed: Managed,
     /// The highest VDL reached so far.
     pub(crate) durable: Lsn,
@@ -199,7 +199,7 @@ impl Simulation {
             ends: BTreeMap::new(),
             ends_begun: 0,
             paused: BTreeMap::new(),
-            member_change: None,
+            membership_change: None,
             managed: Managed::new(&config),
             durable: Lsn::NONE,
             progress: Progress::default(),
@@ -537,8 +537,8 @@ fn first_manifest(config: &Config) -> Manifest {
     }
     let placed = Placement::of_volume(&manifest, NodeSet::EMPTY);
     let mut placement = placed.expect("a run has three zones");
-    let members = |pg| placement.place(PgId(pg));
-    let placed: Result<_, _> = (0..config.segments as u32).map(members).collect();
+    let membership = |pg| placement.place(PgId(pg));
+    let placed: Result<_, _> = (0..config.segments as u32).map(membership).collect();
     manifest.pgs = placed.expect("each zone has two nodes at the least");
     match config.regroup || usize::from(config.nodes) > manifest.pgs[0].slots.len() {
         true => manifest.spread(),

@@ -45,7 +45,7 @@ impl Simulation {
     /// acceptable end for a run that injects more failures than the quorums are designed to tolerate.
     pub(crate) fn refusal(&self) -> Option<String> {
         let manifest = self.meta.latest();
-        let of = manifest.members().len();
+        let of = manifest.nodes_in_groups().len();
         match opening(&manifest, &self.probe_nodes(&manifest), POLICY) {
             OpenDecision::RecreateAndHydrate { .. } => None,
             OpenDecision::ReadOnly { missing } => Some(format!(
@@ -179,7 +179,7 @@ impl Simulation {
             for node in writing
                 .roster
                 .manifest
-                .members()
+                .nodes_in_groups()
                 .iter()
                 .filter(|_| is_quiet)
             {

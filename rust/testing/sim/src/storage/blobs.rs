@@ -130,8 +130,8 @@ impl Simulation {
                 .filter(|(_, acked)| *acked == blob)
                 .map(|(node, _)| *node)
                 .collect();
-            let members = latest.membership(pg)?;
-            if !members
+            let membership = latest.membership(pg)?;
+            if !membership
                 .write_quorum()
                 .satisfied(stored.union(self.data_loss_nodes))
             {

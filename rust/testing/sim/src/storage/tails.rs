@@ -67,7 +67,7 @@ impl Simulation {
         };
         let volume = volume.writer();
         tail_trim.tick(roster, &volume, facts, &mut trim_messages);
-        for node in roster.manifest.members().iter().filter(|_| asks) {
+        for node in roster.manifest.nodes_in_groups().iter().filter(|_| asks) {
             roster.ask_if_behind(&volume, node, sends);
         }
         drop(volume);
@@ -178,8 +178,8 @@ impl Simulation {
             .machines
             .iter()
             .flat_map(|machine| machine.nodes.values());
-        let members = self.meta.latest().pgs[pg.0 as usize].nodes();
-        let mut full = nodes.filter(|node| members.difference(self.tails).contains(node.id));
+        let membership = self.meta.latest().pgs[pg.0 as usize].nodes();
+        let mut full = nodes.filter(|node| membership.difference(self.tails).contains(node.id));
         let is_lost = !full.any(|node| node.alive() && node.scl(pg) > after);
         if !(self.config.beyond && self.config.tails && is_lost) {
             return self.fail(what);

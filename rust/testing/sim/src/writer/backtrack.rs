@@ -240,6 +240,7 @@ impl Simulation {
         // Losing a zone plus one node can destroy any two full copies, so all three must have the timeline.
         let has_full_copies = self.tails.is_empty() || next.full().is_subset(holders);
         resumed.is_none()
-            || has_full_copies && groups.all(|members| members.write_quorum().satisfied(holders))
+            || has_full_copies
+                && groups.all(|membership| membership.write_quorum().satisfied(holders))
     }
 }

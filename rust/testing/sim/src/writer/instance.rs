@@ -374,9 +374,9 @@ impl Writing {
     /// Sends all pending batches to their groups.
     pub fn send(&mut self, sends: &mut Vec<Send>) {
         while let Some(batch) = self.volume.poll_send() {
-            let members = self.volume.writer().recipients(batch.pg);
+            let membership = self.volume.writer().recipients(batch.pg);
             sends.extend(
-                members
+                membership
                     .iter()
                     .map(|node| (node, ToNode::Batch(Arc::clone(&batch)))),
             );

@@ -1,11 +1,10 @@
-//! Drives [`MemberChange`] under load: zones leave and rejoin the quorum, and copies move between nodes.
+//! Drives [`MembershipChange`] under load: zones leave and rejoin the quorum, and copies move between nodes.
 //!
-//! In this file, the *members* of a protection group are the storage nodes that hold its copies.
 
 use aurora_control::moves::Step;
-use aurora_control::nodes::next_members;
+use aurora_control::nodes::next_membership;
 use aurora_control::{QuorumChange, next_quorum_change};
-use aurora_coordinator::{Change, MemberChange, Members, Outcome};
+use aurora_coordinator::{Change, Groups, MembershipChange, Outcome};
 use aurora_proto::{Manifest, Membership, MetaStore, NodeId, NodeSet};
 use aurora_redo::PgId;
 
@@ -14,16 +13,16 @@ use crate::simulation::Simulation;
 use crate::writer::instance::{self, Instance, Phase};
 
 /// A membership change in progress, and the writer that started it.
-pub(crate) type PendingMemberChange = (InstanceId, MemberChange);
+pub(crate) type PendingMembershipChange = (InstanceId, MembershipChange);
 
-/// The simulator's implementation of [`Members`], for the current writer.
+/// The simulator's implementation of [`Groups`], for the current writer.
 struct MembershipDriver<'w> {
     sim: &'w mut Simulation,
     writer: InstanceId,
     manifest: Manifest,
 }
 
-impl Members for MembershipDriver<'_> {
+impl Groups for MembershipDriver<'_> {
     type Error = ();
 
     fn manifest(&self) -> &Manifest {
@@ -49,14 +48,17 @@ impl Members for MembershipDriver<'_> {
         (self.sim.writing_of(self.writer)).is_some_and(|it| it.writer().prepare_all(next))
     }
 
-    fn set(&mut self, members: &[(PgId, Membership)]) {
+    fn set(&mut self, membership: &[(PgId, Membership)]) {
         let Some(writing) = self.sim.writing_of(self.writer) else {
             return;
         };
         let (from, mut to) = (writing.writer().vdl(), None);
-        for (pg, members) in members {
-            writing.roster.uninstalled = writing.roster.uninstalled.union(members.nodes());
-            to = writing.writer().set_membership(*pg, members.clone()).or(to);
+        for (pg, membership) in membership {
+            writing.roster.uninstalled = writing.roster.uninstalled.union(membership.nodes());
+            to = writing
+                .writer()
+                .set_membership(*pg, membership.clone())
+                .or(to);
         }
         self.sim.check_quorum_of_opening(from);
         if let Some(to) = to {
@@ -134,31 +136,33 @@ impl Simulation {
         self.tails.is_empty() || (0..3).any(one_more) && !may_be_all
     }
 
-    /// Chooses the members of a new group.
-    pub(crate) fn members_of_next(&self, manifest: &Manifest) -> Membership {
+    /// Chooses the nodes of a new group.
+    pub(crate) fn membership_of_next(&self, manifest: &Manifest) -> Membership {
         let gone = match self.config.kind.is_managed() {
             true => self.presence().lost,
             false => NodeSet::EMPTY,
         };
-        next_members(manifest, gone).unwrap_or_else(|_| manifest.next_members())
+        next_membership(manifest, gone).unwrap_or_else(|_| manifest.next_membership())
     }
 
     /// Chooses a membership change and prepares it.
-    pub(crate) fn begin_member_change(&mut self) {
+    pub(crate) fn begin_membership_change(&mut self) {
         let Some(writer) = self.writer() else { return };
-        if !self.config.regroup || self.config.kind.is_managed() || self.is_changing_members(writer)
+        if !self.config.regroup
+            || self.config.kind.is_managed()
+            || self.is_changing_membership(writer)
         {
             return;
         }
-        self.ask_members(writer);
+        self.ask_copies(writer);
         if let Some(change) = self.choose_change() {
             self.prepare_change(writer, change);
         }
     }
 
     /// Whether this writer has a membership change that is still waiting for its quorums.
-    pub(crate) fn is_changing_members(&self, writer: InstanceId) -> bool {
-        self.member_change
+    pub(crate) fn is_changing_membership(&self, writer: InstanceId) -> bool {
+        self.membership_change
             .as_ref()
             .is_some_and(|(by, _)| *by == writer)
     }
@@ -176,38 +180,38 @@ impl Simulation {
 
     pub(crate) fn prepare_change(&mut self, writer: InstanceId, change: Change) {
         self.note(format_args!("{writer} prepares {change:?}"));
-        let begin = |mut it: MembershipDriver<'_>| MemberChange::begin(change, &mut it).ok();
+        let begin = |mut it: MembershipDriver<'_>| MembershipChange::begin(change, &mut it).ok();
         let Some(begun) = self.membership_driver(writer).and_then(begin) else {
             return;
         };
         let newcomers = begun.is_admitted().then(|| begun.change().newcomers());
-        self.member_change = Some((writer, begun));
+        self.membership_change = Some((writer, begun));
         self.regroup();
-        self.check_new_members(writer, &newcomers.unwrap_or_default());
+        self.check_newcomers(writer, &newcomers.unwrap_or_default());
     }
 
-    fn check_new_members(&mut self, writer: InstanceId, newcomers: &[(PgId, NodeId)]) {
+    fn check_newcomers(&mut self, writer: InstanceId, newcomers: &[(PgId, NodeId)]) {
         for &(pg, to) in newcomers {
             self.repeat_old_acks(to, Some(pg));
             self.check_not_overcounted(writer, to, Some(pg));
         }
     }
 
-    /// During a change, resends the epoch so that each member reports the LSN up to which it is complete. In an idle
+    /// During a change, resends the epoch so that each node reports the LSN up to which it is complete. In an idle
     /// group, the writer would otherwise never learn that a new copy has caught up, nor recover a lost acknowledgement.
-    fn ask_members(&mut self, writer: InstanceId) {
+    fn ask_copies(&mut self, writer: InstanceId) {
         let manifest = self.meta.latest();
         if !manifest.excluded_nodes().is_empty() || !manifest.pgs.iter().all(Membership::settled) {
-            self.ask_all_members(writer);
+            self.ask_all_copies(writer);
         }
     }
 
-    pub(crate) fn ask_all_members(&mut self, writer: InstanceId) {
+    pub(crate) fn ask_all_copies(&mut self, writer: InstanceId) {
         if let Some(writing) = self.instances.get_mut(&writer).and_then(Instance::writing) {
             writing.roster.uninstalled = writing
                 .roster
                 .uninstalled
-                .union(self.meta.latest().members());
+                .union(self.meta.latest().nodes_in_groups());
         }
     }
 
@@ -220,19 +224,23 @@ impl Simulation {
             let pgcl = writing.writer().pgcl(pg);
             pgcl.is_none() || acked(pg, node) >= Some(pgcl)
         };
-        let moving = manifest.pgs.iter().enumerate().find_map(|(pg, members)| {
-            let (from, to) = members.moves().next()?;
-            Some((PgId(pg as u32), from, to))
-        });
+        let moving = manifest
+            .pgs
+            .iter()
+            .enumerate()
+            .find_map(|(pg, membership)| {
+                let (from, to) = membership.moves().next()?;
+                Some((PgId(pg as u32), from, to))
+            });
         if let Some((pg, from, to)) = moving {
-            let members = manifest.membership(pg)?;
+            let membership = manifest.membership(pg)?;
             let (next, leaves) = match (complete(pg, to), complete(pg, from)) {
-                (true, _) => (members.complete(from, to), from),
+                (true, _) => (membership.complete(from, to), from),
                 // No server is rebuilt while a copy moves.
                 _ if self.config.servers && self.presence().lost.contains(to) => {
-                    (members.revert(from, to), to)
+                    (membership.revert(from, to), to)
                 }
-                (false, true) if !self.ending => (members.revert(from, to), to),
+                (false, true) if !self.ending => (membership.revert(from, to), to),
                 _ => return None,
             };
             return Some(one_step(pg, next.ok()?, leaves, false));
@@ -252,37 +260,39 @@ impl Simulation {
         // Sometimes exclude a healthy zone. A false suspicion must not affect correctness.
         if self.work.chance(300) {
             let zone = self.work.below(3) as u16;
-            let nodes = self.nodes_of_zone(zone).intersection(manifest.members());
+            let nodes = self
+                .nodes_of_zone(zone)
+                .intersection(manifest.nodes_in_groups());
             let zone = zone.to_string();
             return self
                 .may_exclude_zone(nodes)
                 .then_some(Change::Zones(QuorumChange::ExcludeZone { zone, nodes }));
         }
         let pg = PgId(self.work.index(manifest.pgs.len()) as u32);
-        let members: Vec<NodeId> = manifest.membership(pg)?.nodes().iter().collect();
-        let from = *self.work.pick(&members);
+        let membership: Vec<NodeId> = manifest.membership(pg)?.nodes().iter().collect();
+        let from = *self.work.pick(&membership);
         let mates = self.nodes_of_zone(self.zone_of(from)).iter();
         let is_like = |mate: &NodeId| self.tails.contains(*mate) == self.tails.contains(from);
-        let free = mates.filter(|mate| !members.contains(mate) && is_like(mate));
+        let free = mates.filter(|mate| !membership.contains(mate) && is_like(mate));
         let free: Vec<NodeId> = free.collect();
         let to = (!free.is_empty()).then(|| *self.work.pick(&free))?;
         let next = manifest.membership(pg)?.begin_replace(from, to).ok()?;
         Some(one_step(pg, next, to, true))
     }
 
-    /// Drops copies from nodes that are not members of their group. Such a copy remains if its machine missed the
+    /// Drops copies from nodes that are not in their group. Such a copy remains if its machine missed the
     /// removal, or if the writer did not finish it. Production does this cleanup when it opens a cluster.
     pub(crate) fn leave_groups(&mut self) {
         if !self.config.regroup {
             return;
         }
-        let coming = (self.member_change.as_ref()).map(|(_, it)| it.change().newcomers());
+        let coming = (self.membership_change.as_ref()).map(|(_, it)| it.change().newcomers());
         let (coming, all): (_, NodeSet) = (
             coming.unwrap_or_default(),
             self.home.keys().copied().collect(),
         );
-        for (pg, members) in (0..).map(PgId).zip(self.meta.latest().pgs.clone()) {
-            let elsewhere = all.difference(members.nodes()).iter();
+        for (pg, membership) in (0..).map(PgId).zip(self.meta.latest().pgs.clone()) {
+            let elsewhere = all.difference(membership.nodes()).iter();
             for node in elsewhere.filter(|id| !coming.contains(&(pg, *id))) {
                 self.drop_copy(pg, node);
             }
@@ -316,7 +326,7 @@ impl Simulation {
 
     /// Advances the pending membership change. Runs at each writer tick.
     pub(crate) fn regroup(&mut self) {
-        let Some((writer, mut change)) = self.member_change.take() else {
+        let Some((writer, mut change)) = self.membership_change.take() else {
             return;
         };
         let was_admitted = change.is_admitted();
@@ -327,10 +337,10 @@ impl Simulation {
             return;
         };
         if !was_admitted && change.is_admitted() {
-            self.check_new_members(writer, &change.change().newcomers());
+            self.check_newcomers(writer, &change.change().newcomers());
         }
         match outcome {
-            Ok(Outcome::Waiting) | Err(()) => self.member_change = Some((writer, change)),
+            Ok(Outcome::Waiting) | Err(()) => self.membership_change = Some((writer, change)),
             Ok(Outcome::GivenUp) => self.note(format_args!("{writer} gives up {change:?}")),
             Ok(Outcome::Made(before)) => {
                 self.note(format_args!("{writer} makes {change:?}"));

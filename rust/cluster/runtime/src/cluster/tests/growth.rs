@@ -65,7 +65,7 @@ fn a_volume_of_128_tib_opens_and_commits_and_grows_no_more() {
     let groups = segments_max(VOLUME_BYTES_MAX, SEGMENT_BYTES_DEFAULT);
     {
         let mut meta = parts.storage.meta.lock();
-        let membership = meta.manifest.next_members();
+        let membership = meta.manifest.next_membership();
         let mut next = meta.manifest.add_segment(membership.clone()).unwrap();
         next.pgs.resize(groups as usize, membership.clone());
         meta.advance(next).unwrap();

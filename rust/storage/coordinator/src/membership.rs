@@ -1,10 +1,10 @@
-//! Changes the members of protection groups while the writer commits [14].
+//! Changes the nodes of protection groups while the writer commits [14].
 //!
 //! ```text
 //!   begin     each newcomer gets an empty copy, which counts for nothing
 //!   admit     storage servers hear that they must keep those copies [20]
 //!   prepare   a record needs the quorums of both memberships, until everything durable has met both
-//!   CAS       the manifest names the next members [4]
+//!   CAS       the manifest names the next nodes [4]
 //!   finish    only their quorum is needed, and the copies that have left are dropped
 //! ```
 
@@ -14,8 +14,8 @@ use aurora_page::{inject_bug, invariant, mark};
 use aurora_proto::{Manifest, Membership, NodeId, NodeSet};
 use aurora_redo::PgId;
 
-/// The writer, its manifest and its nodes. Nobody else changes the manifest during a call of [`MemberChange`].
-pub trait Members {
+/// The writer, its manifest and its nodes. Nobody else changes the manifest during a call of [`MembershipChange`].
+pub trait Groups {
     /// A failure of the manifest's store or of a node.
     type Error;
 
@@ -26,7 +26,7 @@ pub trait Members {
     /// See `Writer::prepare_all`.
     fn prepare(&mut self, next: &[(PgId, Membership)]) -> bool;
     /// Calls `Writer::set_membership` for each group.
-    fn set(&mut self, members: &[(PgId, Membership)]);
+    fn set(&mut self, membership: &[(PgId, Membership)]);
     /// Gives a node an empty copy.
     fn create_copy(&mut self, pg: PgId, node: NodeId) -> Result<(), Self::Error>;
     /// Drops a copy. Its acknowledgements must not count for a later copy on that node [20].
@@ -76,8 +76,8 @@ impl Change {
         let next = match self {
             Change::Moves(steps) if !steps.iter().all(|step| step.applies(now)) => return None,
             Change::Moves(steps) => {
-                let members = steps.iter().map(|step| (step.pg, step.next.clone()));
-                now.with_members(&members.collect::<Vec<_>>()).ok()
+                let membership = steps.iter().map(|step| (step.pg, step.next.clone()));
+                now.with_memberships(&membership.collect::<Vec<_>>()).ok()
             }
             Change::Zones(QuorumChange::ExcludeZone { nodes, .. }) => now.without_zone(*nodes).ok(),
             Change::Zones(QuorumChange::ReadmitZone { .. }) => now.with_all_zones().ok(),
@@ -89,8 +89,8 @@ impl Change {
         ))
     }
 
-    /// The members of its groups in a manifest.
-    fn members_in(&self, manifest: &Manifest) -> Vec<(PgId, Membership)> {
+    /// The memberships of its groups in a manifest.
+    fn memberships_in(&self, manifest: &Manifest) -> Vec<(PgId, Membership)> {
         let of = |step: &Step| Some((step.pg, manifest.membership(step.pg)?.clone()));
         match self {
             Change::Moves(steps) => steps.iter().filter_map(of).collect(),
@@ -106,13 +106,13 @@ pub enum Outcome {
     Waiting,
     /// It is in the manifest. This is the manifest before it.
     Made(Box<Manifest>),
-    /// The members are as they were.
+    /// The nodes are as they were.
     GivenUp,
 }
 
 /// One change under way. A writer makes one at a time.
 #[derive(Clone, Debug)]
-pub struct MemberChange {
+pub struct MembershipChange {
     change: Change,
     steps_taken: u32,
     /// A CAS has failed, and may have been applied. Both quorums are then needed until one succeeds.
@@ -128,9 +128,9 @@ enum Admission {
     Done,
 }
 
-impl MemberChange {
+impl MembershipChange {
     /// Creates the copies of the newcomers.
-    pub fn begin<V: Members>(change: Change, volume: &mut V) -> Result<MemberChange, V::Error> {
+    pub fn begin<V: Groups>(change: Change, volume: &mut V) -> Result<MembershipChange, V::Error> {
         let newcomers = change.newcomers();
         let admission = if volume.has_servers() && !newcomers.is_empty() {
             Admission::Unannounced
@@ -138,7 +138,7 @@ impl MemberChange {
             (newcomers.iter()).try_for_each(|(pg, node)| volume.create_copy(*pg, *node))?;
             Admission::Done
         };
-        Ok(MemberChange {
+        Ok(MembershipChange {
             change,
             steps_taken: 0,
             is_in_doubt: false,
@@ -157,13 +157,13 @@ impl MemberChange {
     }
 
     /// Goes on as far as it can. After an error it needs another step too.
-    pub fn step<V: Members>(&mut self, volume: &mut V) -> Result<Outcome, V::Error> {
+    pub fn step<V: Groups>(&mut self, volume: &mut V) -> Result<Outcome, V::Error> {
         self.admit(volume)?;
         let Some(next) = self.change.next(volume.manifest()) else {
             return Ok(self.give_up(volume));
         };
-        let members = self.change.members_in(&next);
-        let is_settled = self.is_admitted() && volume.prepare(&members);
+        let membership = self.change.memberships_in(&next);
+        let is_settled = self.is_admitted() && volume.prepare(&membership);
         inject_bug!(MembershipChangedEarly => let is_settled = self.is_admitted());
         if !is_settled {
             self.steps_taken += 1;
@@ -178,13 +178,13 @@ impl MemberChange {
         volume.advance(next)?;
         invariant!(
             volume.manifest().version > before.version,
-            "[4] members change before the manifest does"
+            "[4] nodes change before the manifest does"
         );
-        volume.set(&members);
+        volume.set(&membership);
         for step in self.change.steps().iter().filter(|step| !step.is_begin) {
             invariant!(
                 !step.next.holds(step.leaves),
-                "[14] a member of {} drops its copy",
+                "[14] a node of {} drops its copy",
                 step.pg
             );
             volume.drop_copy(step.pg, step.leaves);
@@ -195,7 +195,7 @@ impl MemberChange {
         Ok(Outcome::Made(before.into()))
     }
 
-    fn admit<V: Members>(&mut self, volume: &mut V) -> Result<(), V::Error> {
+    fn admit<V: Groups>(&mut self, volume: &mut V) -> Result<(), V::Error> {
         let newcomers = self.change.newcomers();
         if self.admission == Admission::Unannounced {
             let now = volume.manifest();
@@ -211,8 +211,8 @@ impl MemberChange {
         Ok(())
     }
 
-    fn give_up(&self, volume: &mut impl Members) -> Outcome {
-        volume.set(&self.change.members_in(volume.manifest()));
+    fn give_up(&self, volume: &mut impl Groups) -> Outcome {
+        volume.set(&self.change.memberships_in(volume.manifest()));
         for (pg, node) in self.change.newcomers() {
             volume.drop_copy(pg, node);
         }
