@@ -1,5 +1,4 @@
 //! Drives [`MembershipChange`] under load: zones leave and rejoin the quorum, and copies move between nodes.
-//!
 
 use aurora_control::moves::Step;
 use aurora_control::nodes::next_membership;
