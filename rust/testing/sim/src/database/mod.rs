@@ -332,8 +332,8 @@ impl Simulation {
         if latest.epoch != session.epoch {
             return false;
         }
-        let members = self.members_of_next(&latest);
-        let Ok(next) = latest.add_segment(members.clone()) else {
+        let membership = self.membership_of_next(&latest);
+        let Ok(next) = latest.add_segment(membership.clone()) else {
             return false;
         };
         if self.meta.cas(latest.version, &next).is_err() {
@@ -341,7 +341,7 @@ impl Simulation {
         }
         if let Some(writing) = self.writing_of(session.id) {
             writing.roster.manifest = next;
-            let pg = writing.writer().add_pg(members);
+            let pg = writing.writer().add_pg(membership);
             writing.volume.grown();
             let id = session.id;
             self.note(format_args!("{id} grows the volume by {pg}"));
