@@ -112,18 +112,20 @@ def test_clients_that_do_not_read_hold_little(server, query):
 
 
 JOIN = "SELECT a.id, upper(b.body) FROM notes a JOIN notes b USING (id) WHERE a.id % 7 <> 0"
+GROUPS = "SELECT body, count(*) FROM notes WHERE id % 7 <> 0 GROUP BY body"
 
 
-def test_a_crowd_of_joins_that_do_not_read_takes_turns(server):
+@pytest.mark.parametrize("query", [JOIN, GROUPS], ids=["join", "groups"])
+def test_a_crowd_of_reports_that_do_not_read_takes_turns(server, query):
     clients = 500
     ask(server.served.url, insert(0, 7000))
     with server.within_budget(), crowd(server, clients) as connections:
         for connection in connections:
-            send(connection, JOIN)
+            send(connection, query)
         busy = "SELECT count(*) FROM pg_stat_activity WHERE usename = 'guest' AND coalesce(wait_event, '') !~ 'Client'"
         assert eventually(lambda: ask(server.served.url, busy) == 0, every_s=0.5)
         assert ask(server.served.url, "SELECT length(repeat('x', 1000000))") == 1_000_000
-        # A join whose client does not read may have yielded its memory.
+        # A report whose client does not read may have yielded its memory.
         outcomes = {outcome(connection) for connection in connections[::10]}
         assert 6000 in outcomes
         assert outcomes <= {6000, "53200"}

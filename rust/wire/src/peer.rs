@@ -256,6 +256,7 @@ impl<O> Peer<O> {
         if elapsed >= CHECK_INTERVAL {
             self.checked.set(Instant::now());
             self.look_for_hang_up();
+            aurora_memory::keep_admission();
         }
         self.activity.signal().is_some() || self.has_hung_up.get()
     }

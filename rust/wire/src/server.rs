@@ -160,10 +160,12 @@ fn watch_memory_waits(database: &SqlDatabase, stopped: &OwnedFd) {
         poll(&mut [PollFd::new(stopped, PollFlags::IN)], Some(&limit)).is_ok_and(|ready| ready > 0)
     };
     while !stops_within(DEADLOCK_CHECK_SECONDS) {
+        aurora_memory::charge_unseen();
         if aurora_memory::is_awaited() || aurora_memory::has_gate_waiters() {
             database.check_memory_waits(&|| stops_within(0));
         }
     }
+    aurora_memory::end_unseen_charge();
 }
 
 fn accept(

@@ -30,6 +30,8 @@ struct Tcp {
     /// How long the client may take no bytes, and since when it has taken none.
     stall_limit: Option<Duration>,
     stalled: Option<Instant>,
+    /// The size of the statement when its thread last returned its free pages during this stall.
+    shed_at: Option<usize>,
     /// Set while a write keeps what the system does not take at once, instead of waiting.
     keeps_unsent: bool,
     /// It goes before the bytes of any later write.
@@ -103,9 +105,14 @@ impl Tcp {
         match send(&*self.stream, bytes, flags) {
             Err(Errno::AGAIN | Errno::INTR) => workers::leave_seat(),
             sent => {
-                self.stalled = None;
+                (self.stalled, self.shed_at) = (None, None);
                 return Ok(sent?);
             }
+        }
+        // A statement that ends during the stall frees more.
+        let held = aurora_memory::held();
+        if may_wait && self.shed_at.replace(held) != Some(held) {
+            aurora_memory::shed_free_pages();
         }
         self.time_left()?;
         if self.is_terminated() {
@@ -196,6 +203,7 @@ impl Socket {
                 deadline: None,
                 stall_limit: None,
                 stalled: None,
+                shed_at: None,
                 keeps_unsent: false,
                 unsent: Vec::new(),
                 is_probing: false,

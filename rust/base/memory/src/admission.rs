@@ -131,6 +131,16 @@ pub(crate) fn keep_place(account: &Account, now: Instant) {
     }
 }
 
+/// Call it now and then during a statement's work that passes no checks.
+pub fn keep_admission() {
+    ACCOUNT.with(|account| {
+        // A wait for memory is no such work.
+        if account.is_statement.get() {
+            keep_place(account, Instant::now());
+        }
+    });
+}
+
 /// Call it before a wait for a lock, a client or a timer. Another statement may grow meanwhile.
 pub fn note_pause() {
     ACCOUNT.with(|account| {

@@ -120,6 +120,11 @@ pub fn purge_with(purge: fn()) {
     let _ = PURGE.set(purge);
 }
 
+/// Returns this thread's free memory to the system. No other thread can do that for it.
+pub(crate) fn purge_own() {
+    PURGE.get().inspect(|purge| purge());
+}
+
 /// Returns free memory to the system, if much was freed, and the budget is near or so many bytes are a good part of it.
 #[inline]
 pub(crate) fn purge_if_due(wanted: usize) {

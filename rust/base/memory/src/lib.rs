@@ -19,6 +19,7 @@
 //! | `address_space` | limits on mappings |
 //! | `stacks` | the large stacks that threads borrow |
 //! | `threads` | what a thread takes unseen by the allocator |
+//! | `unseen` | what a crowd of threads takes beyond that |
 //! | `queue` | who gets memory next, who waits and who fails |
 //! | `admission` | how many statements of a crowd grow at once |
 //! | `shortage` | the waits |
@@ -36,8 +37,9 @@ mod shortage;
 mod stacks;
 mod statement;
 mod threads;
+mod unseen;
 
-pub use admission::{has_gate_waiters, note_pause};
+pub use admission::{has_gate_waiters, keep_admission, note_pause};
 pub use allocator::{Counting, purge_with};
 pub use claims::{Allowance, Claim, Share, free_for_commit};
 pub use ledger::{PROCESS_BYTES, is_ample, is_crowded_by, is_short, limit, set_limit, used};
@@ -45,7 +47,8 @@ pub use recycling::{Recycling, with_recycling};
 pub use shortage::{Shortage, WaitHooks, check_holder, is_awaited, note_progress, note_stall};
 pub use stacks::{release_stack, with_large_stack, without_large_stack};
 pub use statement::{
-    Frames, LARGE_BYTES, Lead, Spilling, Statement, check, end_promise, held, note_locks,
+    Frames, LARGE_BYTES, Lead, Spilling, Statement, admit, check, end_promise, held, note_locks,
     raise_limit, reserve, without_waiting,
 };
 pub use threads::{CountedThread, buffer_bytes, is_crowd, on_crowd};
+pub use unseen::{charge_unseen, end_unseen_charge, shed_free_pages};

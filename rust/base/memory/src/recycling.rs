@@ -84,6 +84,18 @@ unsafe fn keep(block: *mut u8, layout: Layout) -> bool {
     })
 }
 
+/// Hands this thread's kept blocks to the underlying allocator.
+pub(crate) fn free_kept_blocks() {
+    let capacity = FREE.with(|free| free.capacity.replace(0));
+    for layout in (0..CLASSES).map(layout_of) {
+        while let Some(block) = take(layout) {
+            // SAFETY: only the global allocator keeps blocks, and it allocated this one with this layout.
+            unsafe { std::alloc::dealloc(block, layout) };
+        }
+    }
+    FREE.with(|free| free.capacity.set(capacity));
+}
+
 /// Runs `work`, during which this thread reuses its freed blocks if the global allocator is [`Recycling`].
 pub fn with_recycling<T>(work: impl FnOnce() -> T) -> T {
     struct Release;
@@ -91,12 +103,7 @@ pub fn with_recycling<T>(work: impl FnOnce() -> T) -> T {
     impl Drop for Release {
         fn drop(&mut self) {
             FREE.with(|free| free.capacity.set(0));
-            for layout in (0..CLASSES).map(layout_of) {
-                while let Some(block) = take(layout) {
-                    // SAFETY: only the global allocator keeps blocks, and it allocated this one with this layout.
-                    unsafe { std::alloc::dealloc(block, layout) };
-                }
-            }
+            free_kept_blocks();
         }
     }
 

@@ -18,6 +18,7 @@ use crate::ledger::{
 use crate::queue::{PROGRESS_LIFETIME, Queue, Request, Ticket, Verdict};
 use crate::stacks::without_large_stack;
 use crate::threads::are_many;
+use crate::unseen::uncharged_bytes;
 
 /// Freeing memory wakes nobody, so the oldest waiter polls. It wakes another that fits.
 const FIRST_POLL_INTERVAL: Duration = Duration::from_millis(4);
@@ -124,15 +125,14 @@ pub(crate) fn leave(account: &Account) {
     }
 }
 
-/// Waits for a place, for a statement that has just entered the queue. An interrupt ends the wait, and the caller's own
-/// check then finds it.
+/// Waits for a place. An interrupt ends the wait, and the caller's own check then finds it.
 #[cold]
 pub(crate) fn await_admission(account: &Account, interrupted: &dyn Fn() -> bool) {
-    let ticket = account.ticket.get();
     // Others may need the memory of a statement that has already become large, so it goes on.
     if account.own_bytes() > ledger::limit() / 64 || !are_many() {
         return account.admission.set(Admission::Passed);
     }
+    let ticket = ticket_of(account, &mut locked(&SHARED.queue));
     if admission::ask(account, ticket) {
         return;
     }
@@ -173,7 +173,7 @@ pub fn note_progress() -> bool {
 /// must end, because other work needs its memory.
 pub fn note_stall(since: Instant) -> bool {
     ACCOUNT.with(|account| {
-        let is_exhausted = ledger::used() > reserve_mark(ledger::limit());
+        let is_exhausted = ledger::used() + uncharged_bytes() > reserve_mark(ledger::limit());
         let mut queue = locked(&SHARED.queue);
         let ticket = ticket_of(account, &mut queue);
         queue.stall(ticket, account.group(), account.own_bytes(), since);

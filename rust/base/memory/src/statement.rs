@@ -10,6 +10,7 @@ use crate::shortage::{
     Shortage, await_admission, check_holder, leave, note_progress, take, take_in_queue,
 };
 use crate::stacks::ORDINARY_BYTES;
+use crate::threads::are_many;
 
 /// Smaller values need no [`reserve`]: the next [`check`] comes soon enough.
 pub const LARGE_BYTES: usize = 64 << 10;
@@ -157,12 +158,7 @@ pub fn raise_limit(bytes: usize) {
 pub fn check(interrupted: &dyn Fn() -> bool) -> Result<(), Shortage> {
     purge_if_due(0);
     if note_progress() {
-        ACCOUNT.with(|account| {
-            let is_lead = account.lead_group.get() == 0;
-            if account.admission.get() == Admission::Small && is_lead && account.may_wait.get() {
-                await_admission(account, interrupted);
-            }
-        });
+        take_place(interrupted);
     }
     if !ledger::is_short() {
         return Ok(());
@@ -174,6 +170,22 @@ pub fn check(interrupted: &dyn Fn() -> bool) -> Result<(), Shortage> {
             false => Ok(()),
         }
     })
+}
+
+/// Waits for the statement's turn in a crowd. Call it before work that grows without passing a [`check`].
+pub fn admit() {
+    if are_many() {
+        take_place(&|| false);
+    }
+}
+
+fn take_place(interrupted: &dyn Fn() -> bool) {
+    ACCOUNT.with(|account| {
+        let is_lead = account.is_statement.get() && account.lead_group.get() == 0;
+        if account.admission.get() == Admission::Small && is_lead && account.may_wait.get() {
+            await_admission(account, interrupted);
+        }
+    });
 }
 
 /// Gives up what [`reserve`] has promised and the statement has not allocated.

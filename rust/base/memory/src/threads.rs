@@ -44,9 +44,13 @@ pub fn on_crowd(tell: fn()) {
     let _ = ON_CROWD.set(tell);
 }
 
+pub(crate) fn count() -> usize {
+    THREADS.count.load(Relaxed)
+}
+
 /// Whether there are more threads than the statements that fit in the budget without any care.
 pub(crate) fn are_many() -> bool {
-    THREADS.count.load(Relaxed) > STATEMENTS_AT_ONCE
+    count() > STATEMENTS_AT_ONCE
 }
 
 /// The size from which those of a new statement's buffers follow. They cannot spill, so all statements' must fit at once.

@@ -117,6 +117,7 @@ impl<'e, 'a, 'p> Lowering<'e, 'a, 'p> {
             range,
         )
         .of_stored_texts();
+        aurora_memory::admit();
         let limited = whole.memory_bytes(Some(run.memory.for_pushed().max(MEMORY_BYTES_MIN)));
         let (mut pushed, mut remaining) = (
             self.env
