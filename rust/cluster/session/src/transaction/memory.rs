@@ -76,6 +76,13 @@ impl Transaction {
 
     /// A commit cannot stop half-way, so it gets its memory first. Without that, the transaction ends.
     pub(super) fn claim_commit_memory(&self, waiter: impl Waiter, state: &mut State) -> Result<()> {
+        // This commit would wait too, and a crowd of them would keep the budget full with their buffers.
+        if aurora_memory::is_awaited() || aurora_memory::is_short() {
+            waiter.block(|_| {
+                self.spill_if_large(state);
+                Ok(())
+            })?;
+        }
         let (engine, txn) = (self.db.cluster()?.engine(), state.open(&self.db)?);
         let claim = waiter.block(|interrupt| {
             let mut needed = COMMIT_FACTOR * txn.bytes() as usize;
