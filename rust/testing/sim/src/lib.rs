@@ -14,8 +14,8 @@
 //! - The *fault model* allows data loss in one zone plus one more node. `data_loss_nodes` lists the nodes whose data
 //!   the simulator has deleted or corrupted, and which have not been repaired yet.
 //! - After the faults end, a run must *quiesce*: a writer is open, every MTR is durable and every copy is complete.
-//! - An *instance* is a database process. Its *members* are its engines: a writer and its replicas.
-//! - In *shared mode*, one process (the *owner*) runs the *sequencer*, the engine that orders all commits. There, a
+//! - An *instance* is a database process. It has several engines: a writer and its replicas.
+//! - In *shared mode*, one process (the *owner*) runs the *sequencer*, the engine that orders all commits. A
 //!   *member* is a process whose engine (a *follower*) applies the owner's redo and forwards commits to the owner.
 //! - An *embedded* cluster runs its storage nodes inside the database process, instead of on storage servers.
 //! - A *group* (protection group) replicates one *segment*, a fixed range of pages. A *copy* is one node's replica of

@@ -28,23 +28,23 @@ pub(crate) struct Choices {
 impl Choices {
     /// Checks the endpoint's choice of the engine at index `chosen`.
     pub(crate) fn check(&mut self, client: &Client, chosen: usize) -> Result<(), String> {
-        let (members, last_tie) = (&client.session.members, self.tie.take());
-        let mut replicas: Vec<usize> = (0..members.count()).collect();
+        let (engines, last_tie) = (&client.session.engines, self.tie.take());
+        let mut replicas: Vec<usize> = (0..engines.count()).collect();
         replicas.retain(|engine_index| {
-            *engine_index != members.writer() && !members.at(*engine_index).is_crashed()
+            *engine_index != engines.writer() && !engines.at(*engine_index).is_crashed()
         });
-        if replicas.is_empty() && chosen == members.writer() {
+        if replicas.is_empty() && chosen == engines.writer() {
             client.count(Occurrence::ReadAtWriter);
             return Ok(());
         }
         if !replicas.contains(&chosen) {
-            return Err(format!("no living replica, {:?}", members.at(chosen)));
+            return Err(format!("no living replica, {:?}", engines.at(chosen)));
         }
         // Skip the check while a replica that fell behind is skipping ahead in the redo stream. The endpoint then
         // briefly treats the skipped redo as applied, so its lag figure differs from the checker's.
         if replicas
             .iter()
-            .any(|engine_index| members.at(*engine_index).is_rejoining())
+            .any(|engine_index| engines.at(*engine_index).is_rejoining())
         {
             return Ok(());
         }
@@ -59,7 +59,7 @@ impl Choices {
         {
             self.tie = Some((client.session.id, replicas, chosen));
             if self.tie == last_tie {
-                return Err(format!("equals take no turns, {:?}", members.at(chosen)));
+                return Err(format!("equals take no turns, {:?}", engines.at(chosen)));
             }
             client.count(Occurrence::ReaderByRoundRobin);
         }
@@ -68,18 +68,18 @@ impl Choices {
 }
 
 fn replica_load(client: &Client, engine_index: usize) -> ReplicaLoad {
-    let member = client.session.members.at(engine_index);
-    let first_invisible = client.session.volume.commit_after(member.readable());
+    let engine = client.session.engines.at(engine_index);
+    let first_invisible = client.session.volume.commit_after(engine.readable());
     let durable = first_invisible.filter(|(last, _)| *last <= client.session.volume.vdl());
     let lag_us = durable.map(|(_, time_us)| client.now_us() - time_us);
-    let lag_us = if member.has_missed() {
+    let lag_us = if engine.has_missed() {
         Some(i64::MAX)
     } else {
         lag_us
     };
     ReplicaLoad {
         behind_us: lag_us.filter(|lag_us| *lag_us > LAG_US_MAX),
-        connections: member.connections.get(),
+        connections: engine.connections.get(),
     }
 }
 

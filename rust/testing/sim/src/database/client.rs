@@ -167,7 +167,7 @@ impl Client {
 
     /// The same actor, connected to a random engine of the same instance.
     pub fn on_random_engine(&self) -> Client {
-        self.on_engine(self.below(self.session.members.count() as u64) as usize)
+        self.on_engine(self.below(self.session.engines.count() as u64) as usize)
     }
 
     /// The clock of the session's machine.
@@ -185,20 +185,20 @@ impl Client {
                 return Err(Fail::Gone);
             }
             let seen = aurora_proto::Volume::segments(&*self.session.volume);
-            let member = self.session.engine();
-            let stop = match step(&member) {
+            let engine = self.session.engine();
+            let stop = match step(&engine) {
                 Ok(done) => return Ok(done),
                 Err(stop) => stop,
             };
             let request = match stop {
                 Stop::NeedPage { page, at } => {
-                    Request::Page(self.session.clone(), member, page, at)
+                    Request::Page(self.session.clone(), engine, page, at)
                 }
                 Stop::NeedSegment => Request::Grow(self.session.clone(), seen),
                 Stop::NeedFeatureLevel => {
                     self.count(Occurrence::RecordsCombined);
                     self.pause(1_000, 5_000).await;
-                    member.allow_combined_records(!self.chance(100));
+                    engine.allow_combined_records(!self.chance(100));
                     continue;
                 }
                 Stop::NeedResults(results) => {
@@ -207,10 +207,10 @@ impl Client {
                 }
                 Stop::WaitCommit => {
                     self.count(Occurrence::StagingAwaited);
-                    let staged_to = member.wait_for_large_commit();
+                    let staged_to = engine.wait_for_large_commit();
                     self.pause(1_000, 20_000).await;
                     if let Some(staged_to) = staged_to.filter(|_| self.chance(100)) {
-                        member.restart_large_commit(staged_to);
+                        engine.restart_large_commit(staged_to);
                     }
                     continue;
                 }
@@ -220,7 +220,7 @@ impl Client {
                     Request::Sleep(self.between(1_000, 20_000))
                 }
                 Stop::StoreBlobs(id) => {
-                    let Some(upload) = member.upload_of(id) else {
+                    let Some(upload) = engine.upload_of(id) else {
                         continue;
                     };
                     upload.begin(self.context.rng.borrow_mut().bits(), Box::new(drop));

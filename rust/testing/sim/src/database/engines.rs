@@ -7,8 +7,8 @@ use std::sync::Arc;
 use aurora_engine::{Engine, EngineConfig, MemorySpillStore};
 
 use crate::database::client::{Actor, Client};
+use crate::database::engine_set::EngineSet;
 use crate::database::failover::switch_writers;
-use crate::database::members::Members;
 use crate::database::session::{Granted, Response, Session, Task};
 use crate::database::{TaskId, Wait};
 use crate::env::net::InstanceId;
@@ -61,7 +61,7 @@ impl Simulation {
             epoch,
             history: Arc::clone(&writing.roster.history),
             volume: writing.volume.clone(),
-            members: Rc::new(Members::new(engine, config, self.config.bug)),
+            engines: Rc::new(EngineSet::new(engine, config, self.config.bug)),
             engine_index: None,
             granted,
             skew_us: Rc::new(Cell::new(skew_us)),

@@ -29,24 +29,24 @@ pub(crate) async fn switch_writers(client: Client) {
 
 /// Chooses the replica to promote, by the production rule.
 fn target(client: &Client) -> Option<usize> {
-    let members = &client.session.members;
+    let engines = &client.session.engines;
     let candidate = |engine_index: usize| Candidate {
-        name: members.at(engine_index).name.clone(),
+        name: engines.at(engine_index).name.clone(),
         tier: client.below(2) as u8,
         class: 0,
-        applied: members.at(engine_index).readable(),
+        applied: engines.at(engine_index).readable(),
     };
     let replica_indexes =
-        (0..members.count()).filter(|engine_index| *engine_index != members.writer());
+        (0..engines.count()).filter(|engine_index| *engine_index != engines.writer());
     let candidates: Vec<Candidate> = replica_indexes.map(candidate).collect();
-    members.index_of(&choose(&candidates)?.name)
+    engines.index_of(&choose(&candidates)?.name)
 }
 
 /// Runs one random failover, planned or forced. Sometimes the writer crashes first, and sometimes it is restarted
 /// instead of replaced by a replica.
 async fn switch_writer(client: &Client) -> Result<(), String> {
-    let (members, is_forced) = (&client.session.members, client.chance(375));
-    let old = members.at(members.writer());
+    let (engines, is_forced) = (&client.session.engines, client.chance(375));
+    let old = engines.at(engines.writer());
     if client.chance(if is_forced { 500 } else { 150 }) {
         client.note(format_args!("{old:?} crashes"));
         old.crash();
@@ -55,7 +55,7 @@ async fn switch_writer(client: &Client) -> Result<(), String> {
     let engine_index = target(client).filter(|_| !client.chance(100));
     if let Some(engine_index) = engine_index.filter(|_| !is_forced) {
         let (target_lsn, begun) = (client.session.volume.vdl(), client.context.now_us.get());
-        while members.at(engine_index).readable() < target_lsn && !old.is_crashed() {
+        while engines.at(engine_index).readable() < target_lsn && !old.is_crashed() {
             client.sleep(2_000).await;
             if !client.session.alive.get() || client.context.now_us.get() - begun > CATCH_UP_US {
                 return Ok(());
@@ -74,10 +74,10 @@ pub(crate) async fn fail_over(
     engine_index: Option<usize>,
     is_forced: bool,
 ) -> Result<(), String> {
-    let (members, old_seat) = (&*client.session.members, client.session.members.writer());
+    let (engines, old_seat) = (&*client.session.engines, client.session.engines.writer());
     let (old, target) = (
-        members.at(old_seat),
-        engine_index.map(|engine_index| members.at(engine_index)),
+        engines.at(old_seat),
+        engine_index.map(|engine_index| engines.at(engine_index)),
     );
     // If storage does not answer, the failover can be cancelled only while the old writer is healthy.
     let must_complete = is_forced || old.is_crashed();
@@ -88,13 +88,13 @@ pub(crate) async fn fail_over(
             break durable.or(Err(None));
         }
     };
-    let finished = succession.finish(members, durable, |target, fate| {
+    let finished = succession.finish(engines, durable, |target, fate| {
         client.note(format_args!("{target:?} replaces {old:?}: {fate:?}"));
-        members.set_writer(members.engine_index(&target));
+        engines.set_writer(engines.engine_index(&target));
     });
     match finished {
         Ok(((), OldWriter::Dropped)) if engine_index.is_some() => {
-            members.add_follower(Some(old_seat)).map(drop)
+            engines.add_follower(Some(old_seat)).map(drop)
         }
         Ok(_) | Err(None) => Ok(()),
         Err(Some(wrong)) => Err(wrong),
@@ -103,12 +103,12 @@ pub(crate) async fn fail_over(
 
 /// Crashes a random replica and restarts it.
 fn restart_replica(client: &Client) -> Result<(), String> {
-    let members = &client.session.members;
-    let engine_index = client.below(members.count() as u64) as usize;
-    if engine_index == members.writer() {
+    let engines = &client.session.engines;
+    let engine_index = client.below(engines.count() as u64) as usize;
+    if engine_index == engines.writer() {
         return Ok(());
     }
-    client.note(format_args!("{:?} is restarted", members.at(engine_index)));
-    members.at(engine_index).crash();
-    members.add_follower(Some(engine_index)).map(drop)
+    client.note(format_args!("{:?} is restarted", engines.at(engine_index)));
+    engines.at(engine_index).crash();
+    engines.add_follower(Some(engine_index)).map(drop)
 }

@@ -5,9 +5,9 @@
 //! and stops engines with their instances (`engines`).
 
 pub mod client;
+pub mod engine_set;
 pub(crate) mod engines;
 pub(crate) mod failover;
-pub mod members;
 pub(crate) mod reader_endpoint;
 pub mod reads;
 pub mod scans;
@@ -265,9 +265,9 @@ impl Simulation {
                 };
                 (Wait::Timer, Some((500, response)))
             }
-            Request::Page(session, member, page, at) => {
+            Request::Page(session, engine, page, at) => {
                 let read = Read {
-                    member,
+                    engine,
                     task,
                     ticket,
                     session: session.clone(),

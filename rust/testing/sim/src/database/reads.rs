@@ -11,7 +11,7 @@ use aurora_proto::{NodeId, NodeSet};
 use aurora_redo::PgId;
 
 use crate::database::TaskId;
-use crate::database::members::Member;
+use crate::database::engine_set::SimEngine;
 use crate::database::session::{Response, Session};
 use crate::env::net::InstanceId;
 use crate::simulation::Simulation;
@@ -26,7 +26,7 @@ pub(crate) struct Read {
     pub(crate) task: TaskId,
     pub(crate) ticket: u64,
     pub(crate) session: Rc<Session>,
-    pub(crate) member: Rc<Member>,
+    pub(crate) engine: Rc<SimEngine>,
     pub(crate) page: PageId,
     pub(crate) at: Lsn,
     pub(crate) copies: aurora_coordinator::Read,
@@ -116,7 +116,7 @@ impl Simulation {
         match page {
             Ok(page) => {
                 read.copies.on_found(&mut database.router, node, true, now);
-                let installed = read.member.install(read.page, (*page).clone(), read.at);
+                let installed = read.engine.install(read.page, (*page).clone(), read.at);
                 if let Err(error) = installed {
                     return self.fail(format!("{node} sends a page that cannot be: {error}"));
                 }

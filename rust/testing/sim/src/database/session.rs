@@ -15,7 +15,7 @@ use aurora_store::ScanPage;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use crate::database::members::{Member, Members};
+use crate::database::engine_set::{EngineSet, SimEngine};
 use crate::env::net::InstanceId;
 use crate::env::rng::Rng;
 use crate::managed::Occurrence;
@@ -34,7 +34,7 @@ pub struct Session {
     /// Its volume.
     pub volume: Arc<SimVolume>,
     /// The production engines: a writer, and replicas.
-    pub members: Rc<Members>,
+    pub engines: Rc<EngineSet>,
     /// The index of the engine to use. `None` means the current writer.
     pub engine_index: Option<usize>,
     /// Transactions that were granted a lock and have not been woken yet.
@@ -47,9 +47,9 @@ pub struct Session {
 
 impl Session {
     /// The engine that this session is connected to.
-    pub fn engine(&self) -> Rc<Member> {
-        let engine_index = self.engine_index.unwrap_or_else(|| self.members.writer());
-        self.members.at(engine_index)
+    pub fn engine(&self) -> Rc<SimEngine> {
+        let engine_index = self.engine_index.unwrap_or_else(|| self.engines.writer());
+        self.engines.at(engine_index)
     }
 }
 
@@ -84,7 +84,7 @@ pub enum Request {
     /// A live writer to connect to.
     Session,
     /// A page as of an LSN, installed in the engine that needs it.
-    Page(Rc<Session>, Rc<Member>, PageId, Lsn),
+    Page(Rc<Session>, Rc<SimEngine>, PageId, Lsn),
     /// Pages of one extent as of an LSN, as storage nodes scan them.
     Scan(Rc<Session>, Vec<PageId>, Lsn),
     /// A new segment. The number is the segment count that the client saw.

@@ -226,7 +226,7 @@ impl Simulation {
     /// Raises the GC horizon.
     pub(crate) fn raise_floor(&mut self) {
         let session = self.session();
-        let open_reads = session.map(|session| vec![session.members.oldest_read_point()]);
+        let open_reads = session.map(|session| vec![session.engines.oldest_read_point()]);
         if self.is_database() && open_reads.is_none() {
             return;
         }

@@ -38,7 +38,7 @@ pub(crate) async fn watch_engines(client: Client, config: Config) {
         class: client.below(4) as u8,
     };
     let mut watch = Monitor {
-        ranks: (0..client.session.members.count()).map(rank).collect(),
+        ranks: (0..client.session.engines.count()).map(rank).collect(),
         detector: Detector::new((DETECTION_TICKS * POLL_US) as i64),
         missed: BTreeMap::new(),
         client: client.clone(),
@@ -64,44 +64,44 @@ pub(crate) async fn watch_engines(client: Client, config: Config) {
 impl Monitor {
     /// Stops an engine's heartbeats. The engine either crashes or keeps working.
     fn stop_one_heartbeat(&mut self) {
-        let members = &self.client.session.members;
+        let engines = &self.client.session.engines;
         let engine_index = match self.client.chance(500) {
-            true => members.writer(),
-            false => self.client.below(members.count() as u64) as usize,
+            true => engines.writer(),
+            false => self.client.below(engines.count() as u64) as usize,
         };
         // Leave at least one engine to promote.
-        if self.missed.len() + 1 < members.count() {
+        if self.missed.len() + 1 < engines.count() {
             self.client.note(format_args!(
                 "{:?} stops its heartbeats",
-                members.at(engine_index)
+                engines.at(engine_index)
             ));
             self.missed.entry(engine_index).or_default();
             if self.client.chance(500) {
-                members.at(engine_index).crash();
+                engines.at(engine_index).crash();
             }
         }
     }
 
     /// Crashes all replicas, so that readers have only the writer.
     fn crash_replicas(&mut self) {
-        let members = &self.client.session.members;
+        let engines = &self.client.session.engines;
         if !self.missed.is_empty() {
             return;
         }
         self.client.note(format_args!("all replicas crash"));
         for engine_index in
-            (0..members.count()).filter(|engine_index| *engine_index != members.writer())
+            (0..engines.count()).filter(|engine_index| *engine_index != engines.writer())
         {
             self.missed.insert(engine_index, 0);
-            members.at(engine_index).crash();
+            engines.at(engine_index).crash();
         }
     }
 
     async fn poll_heartbeats(&mut self, now_us: i64) -> Result<(), String> {
-        let members = Rc::clone(&self.client.session.members);
+        let engines = Rc::clone(&self.client.session.engines);
         let mut dead = Vec::new();
-        for engine_index in 0..members.count() {
-            let name = &members.at(engine_index).name;
+        for engine_index in 0..engines.count() {
+            let name = &engines.at(engine_index).name;
             self.missed
                 .entry(engine_index)
                 .and_modify(|ticks| *ticks += 1);
@@ -117,32 +117,32 @@ impl Monitor {
             }
         }
         for engine_index in dead {
-            if engine_index == members.writer() {
+            if engine_index == engines.writer() {
                 fail_over(&self.client, Some(self.successor()?), true).await?;
             } else {
-                members.at(engine_index).crash();
-                members.add_follower(Some(engine_index))?;
+                engines.at(engine_index).crash();
+                engines.add_follower(Some(engine_index))?;
                 self.client.count(Occurrence::ReplicaRestarted);
             }
             self.missed.remove(&engine_index);
-            self.detector.watch(&members.at(engine_index).name, now_us);
+            self.detector.watch(&engines.at(engine_index).name, now_us);
         }
         Ok(())
     }
 
     /// Chooses the replica to promote, and checks its rank.
     fn successor(&self) -> Result<usize, String> {
-        let members = &self.client.session.members;
+        let engines = &self.client.session.engines;
         let responsive =
-            || (0..members.count()).filter(|engine_index| !self.missed.contains_key(engine_index));
+            || (0..engines.count()).filter(|engine_index| !self.missed.contains_key(engine_index));
         let candidate = |engine_index: usize| Candidate {
-            name: members.at(engine_index).name.clone(),
+            name: engines.at(engine_index).name.clone(),
             tier: self.ranks[engine_index].tier,
             class: self.ranks[engine_index].class,
-            applied: members.at(engine_index).readable(),
+            applied: engines.at(engine_index).readable(),
         };
         let candidates: Vec<Candidate> = responsive().map(candidate).collect();
-        let chosen = choose(&candidates).and_then(|chosen| members.index_of(&chosen.name));
+        let chosen = choose(&candidates).and_then(|chosen| engines.index_of(&chosen.name));
         let chosen = chosen.ok_or("no replica is chosen")?;
         responsive()
             .try_for_each(|other| self.check_rank(self.ranks[chosen], self.ranks[other]))?;

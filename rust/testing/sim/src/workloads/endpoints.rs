@@ -77,17 +77,17 @@ async fn append(client: &Client) -> Result<(), Fail> {
 /// Waits until the engine reaches the session's LSN, as Python's `Endpoint` does. Returns false if the engine or the
 /// run ends first.
 async fn catch_up(client: &Client, last_read: &LastRead) -> bool {
-    let member = client.session.engine();
-    let seen = match client.session.members.has(InjectedBug::SessionForgets) {
+    let engine = client.session.engine();
+    let seen = match client.session.engines.has(InjectedBug::SessionForgets) {
         true => Lsn::NONE,
         false => last_read.lsn.get(),
     };
-    if member.readable() < seen {
+    if engine.readable() < seen {
         client.count(Occurrence::SessionWaited);
     }
-    while member.readable() < seen.max(client.context.ready_at.get()) {
+    while engine.readable() < seen.max(client.context.ready_at.get()) {
         client.sleep(20_000).await;
-        let is_gone = member.is_crashed() || !Rc::ptr_eq(&member, &client.session.engine());
+        let is_gone = engine.is_crashed() || !Rc::ptr_eq(&engine, &client.session.engine());
         if is_gone || !client.session.alive.get() || client.ending() {
             return false;
         }
@@ -107,9 +107,9 @@ async fn view(client: &Client, last_read: &LastRead) -> Result<(), Fail> {
     let length = head.map_or(0, |row| int(&row, 1));
     let before = last_read.length.replace(length);
     if length < before {
-        let member = client.session.engine();
+        let engine = client.session.engine();
         client.fail(format!(
-            "endpoints: a session goes back, from {before} entries to {length} of {member:?}"
+            "endpoints: a session goes back, from {before} entries to {length} of {engine:?}"
         ));
     }
     // Keep the transaction open for a while, so that readers overlap and the replicas' connection counts differ.

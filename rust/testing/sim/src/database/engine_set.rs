@@ -27,7 +27,7 @@ pub(crate) const REPLICAS: usize = 2;
 const SAMPLE: usize = 6;
 
 /// An engine of an instance: its writer, or a replica.
-pub struct Member {
+pub struct SimEngine {
     /// A name that is never reused within the instance.
     pub name: String,
     engine: Engine<SimVolume>,
@@ -39,7 +39,7 @@ pub struct Member {
     pub(crate) connections: Cell<usize>,
 }
 
-impl Deref for Member {
+impl Deref for SimEngine {
     type Target = Engine<SimVolume>;
 
     fn deref(&self) -> &Engine<SimVolume> {
@@ -47,7 +47,7 @@ impl Deref for Member {
     }
 }
 
-impl std::fmt::Debug for Member {
+impl std::fmt::Debug for SimEngine {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} at {}", self.name, self.consumed_lsn.get())
     }
@@ -55,8 +55,8 @@ impl std::fmt::Debug for Member {
 
 /// The engines of an instance. An engine keeps its index in this list when it restarts.
 #[derive(Debug)]
-pub struct Members {
-    engines: RefCell<Vec<Rc<Member>>>,
+pub struct EngineSet {
+    engines: RefCell<Vec<Rc<SimEngine>>>,
     writer: Cell<usize>,
     made: Cell<u32>,
     config: EngineConfig,
@@ -71,15 +71,15 @@ pub(crate) struct Followed {
     pub wrong: Option<String>,
 }
 
-impl Members {
+impl EngineSet {
     pub(crate) fn new(
         engine: Engine<SimVolume>,
         config: EngineConfig,
         bug: Option<InjectedBug>,
-    ) -> Members {
+    ) -> EngineSet {
         let joined = engine.volume().last_assigned_lsn();
-        Members {
-            engines: RefCell::new(vec![Member::new(0, engine, joined)]),
+        EngineSet {
+            engines: RefCell::new(vec![SimEngine::new(0, engine, joined)]),
             writer: Cell::new(0),
             made: Cell::new(1),
             config,
@@ -103,7 +103,7 @@ impl Members {
     }
 
     /// The engine at an index.
-    pub fn at(&self, engine_index: usize) -> Rc<Member> {
+    pub fn at(&self, engine_index: usize) -> Rc<SimEngine> {
         self.engines.borrow()[engine_index].clone()
     }
 
@@ -112,7 +112,7 @@ impl Members {
         self.engines
             .borrow()
             .iter()
-            .position(|member| member.name == name)
+            .position(|engine| engine.name == name)
     }
 
     /// The oldest read point of any engine.
@@ -120,7 +120,7 @@ impl Members {
         let engines = self.engines.borrow();
         let oldest = engines
             .iter()
-            .map(|member| member.oldest_read_point())
+            .map(|engine| engine.oldest_read_point())
             .min();
         oldest.unwrap_or(Lsn::NONE)
     }
@@ -133,15 +133,15 @@ impl Members {
         let engine = writer
             .replica(self.config, &writer.name, joined)
             .map_err(|error| error.to_string())?;
-        let member = Member::new(made, engine, joined);
+        let engine = SimEngine::new(made, engine, joined);
         let mut engines = self.engines.borrow_mut();
         match engine_index {
             Some(engine_index) => {
-                engines[engine_index] = member;
+                engines[engine_index] = engine;
                 Ok(engine_index)
             }
             None => {
-                engines.push(member);
+                engines.push(engine);
                 Ok(engines.len() - 1)
             }
         }
@@ -149,23 +149,23 @@ impl Members {
 
     /// Applies up to `count_max` durable MTRs at a replica.
     pub(crate) fn follow(&self, engine_index: usize, count_max: usize) -> Followed {
-        let member = self.at(engine_index);
+        let engine = self.at(engine_index);
         let (mut worked, mut wrong) = (false, None);
-        if matches!(member.role(), Role::Replica { .. }) {
-            let vdl = member.volume().vdl();
-            let next = (member.volume()).next_redo(member.consumed_lsn.get(), vdl, count_max);
-            worked = member.follow_redo(next, vdl, |lsn, applied| {
+        if matches!(engine.role(), Role::Replica { .. }) {
+            let vdl = engine.volume().vdl();
+            let next = (engine.volume()).next_redo(engine.consumed_lsn.get(), vdl, count_max);
+            worked = engine.follow_redo(next, vdl, |lsn, applied| {
                 if applied.is_some() && lsn > vdl {
-                    let name = &member.name;
+                    let name = &engine.name;
                     wrong = Some(format!("[15] {name} is given {lsn}, above the VDL {vdl}"));
                 }
-                member.consumed_lsn.set(lsn);
+                engine.consumed_lsn.set(lsn);
             });
             self.trim();
         }
         Followed {
             worked,
-            wrong: wrong.or_else(|| member.check_read_point()),
+            wrong: wrong.or_else(|| engine.check_read_point()),
         }
     }
 
@@ -182,50 +182,51 @@ impl Members {
     }
 
     /// Returns the index of an engine. Panics if the engine has been replaced.
-    pub(crate) fn engine_index(&self, member: &Member) -> usize {
-        self.index_of(&member.name).expect("the member has a seat")
+    pub(crate) fn engine_index(&self, engine: &SimEngine) -> usize {
+        self.index_of(&engine.name)
+            .expect("the engine is in the set")
     }
 }
 
-impl InstanceSet for Members {
+impl InstanceSet for EngineSet {
     type Volume = SimVolume;
-    type Instance = Rc<Member>;
+    type Instance = Rc<SimEngine>;
     /// An invariant violation, or `None` for a cancelled failover.
     type Error = Option<String>;
 
-    fn name(member: &Rc<Member>) -> &str {
-        &member.name
+    fn name(engine: &Rc<SimEngine>) -> &str {
+        &engine.name
     }
 
-    fn replicas(&self) -> Vec<Rc<Member>> {
-        let mut members = self.engines.borrow().clone();
-        members.remove(self.writer());
-        members
+    fn replicas(&self) -> Vec<Rc<SimEngine>> {
+        let mut engines = self.engines.borrow().clone();
+        engines.remove(self.writer());
+        engines
     }
 
-    fn restart(&self, _: &Rc<Member>) -> Result<Rc<Member>, Option<String>> {
+    fn restart(&self, _: &Rc<SimEngine>) -> Result<Rc<SimEngine>, Option<String>> {
         Ok(self.at(self.add_follower(Some(self.writer()))?))
     }
 
-    fn follow(&self, replica: &Rc<Member>) -> Result<bool, Option<String>> {
+    fn follow(&self, replica: &Rc<SimEngine>) -> Result<bool, Option<String>> {
         let Followed { worked, wrong } = self.follow(self.engine_index(replica), usize::MAX);
         wrong.map_or(Ok(worked), |wrong| Err(Some(wrong)))
     }
 
-    fn lag_error(replica: &Rc<Member>, expected: Lsn) -> Option<String> {
+    fn lag_error(replica: &Rc<SimEngine>, expected: Lsn) -> Option<String> {
         Some(format!("{replica:?} does not come to {expected}"))
     }
 
-    fn join_stream(&self, old: &Rc<Member>) -> Lsn {
+    fn join_stream(&self, old: &Rc<SimEngine>) -> Lsn {
         old.consumed_lsn.set(old.volume().join_stream());
         old.consumed_lsn.get()
     }
 }
 
-impl Member {
-    fn new(number: u32, engine: Engine<SimVolume>, joined: Lsn) -> Rc<Member> {
-        Rc::new(Member {
-            name: format!("member-{number}"),
+impl SimEngine {
+    fn new(number: u32, engine: Engine<SimVolume>, joined: Lsn) -> Rc<SimEngine> {
+        Rc::new(SimEngine {
+            name: format!("engine-{number}"),
             engine,
             consumed_lsn: Cell::new(joined),
             last_readable: Cell::default(),
@@ -284,7 +285,7 @@ impl Simulation {
             false => self.work.between(200, 25_000),
         };
         let count = self.work.between(1, 8) as usize;
-        let followed = session.members.follow(engine_index, count);
+        let followed = session.engines.follow(engine_index, count);
         if let Some(what) = followed.wrong {
             return self.fail(what);
         }
@@ -296,7 +297,7 @@ impl Simulation {
         // Schedule redo polls for the writer too, because a failover turns that engine into a replica.
         self.queue.after(1_000, Event::Follow(session.id, 0));
         for _ in 0..REPLICAS {
-            match session.members.add_follower(None) {
+            match session.engines.add_follower(None) {
                 Ok(engine_index) => self
                     .queue
                     .after(1_000, Event::Follow(session.id, engine_index)),
@@ -318,18 +319,18 @@ impl Simulation {
         };
         let mut samples: Vec<(String, Lsn, Arc<Page>, Rc<Session>)> = Vec::new();
         for session in &database.sessions {
-            for engine_index in 0..session.members.count() {
-                if engine_index == session.members.writer() {
+            for engine_index in 0..session.engines.count() {
+                if engine_index == session.engines.writer() {
                     continue;
                 }
-                let member = session.members.at(engine_index);
-                let mut latest_pages = member.cached_heads();
+                let engine = session.engines.at(engine_index);
+                let mut latest_pages = engine.cached_heads();
                 latest_pages.sort_by_key(|page| page.id());
                 while latest_pages.len() > SAMPLE {
                     latest_pages.swap_remove(self.fault_rng.index(latest_pages.len()));
                 }
-                let at = member.published();
-                let of = |page| (member.name.clone(), at, page, session.clone());
+                let at = engine.published();
+                let of = |page| (engine.name.clone(), at, page, session.clone());
                 samples.extend(latest_pages.into_iter().map(of));
             }
         }
