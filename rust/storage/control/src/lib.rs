@@ -38,7 +38,7 @@
 //! | `placement` | which nodes hold a protection group, and what moves when nodes join or leave |
 //! | `displaced` | where a copy goes while its zone has too few nodes, and when it returns |
 //! | `degraded_quorum` | whether writes need four of six copies, or three of four |
-//! | `repair` | how lost nodes are rebuilt: order, budget and back-off |
+//! | `repair` | the order, budget and back-off of repairs |
 //! | `moves` | which copies start to move next, and how moves end |
 //! | `backfill` | which nodes need a copy of the abandoned timelines, and which moves wait for that |
 //! | `directory_id` | whether a directory is a copy of another |
@@ -70,5 +70,5 @@ pub use covering_sets::covers;
 pub use degraded_quorum::{QuorumChange, next_quorum_change};
 pub use placement::{Move, Placement, PlacementError, rebalance};
 pub use promotion::{CLASSES, Candidate, Detector, TIER_MAX, choose, class_rank};
-pub use repair::{OpenDecision, Policy, ProbeResult, opening, rebuildable_nodes, sort_by_urgency};
+pub use repair::sort_by_urgency;
 pub use retention::{Roots, collection_floor, timeline_expiry_cutoff_us};

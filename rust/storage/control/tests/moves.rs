@@ -2,8 +2,7 @@
 
 use aurora_control::displaced::displaced_groups;
 use aurora_control::moves::{Availability, MOVING_MAX, Mover, Step};
-use aurora_control::{ProbeResult, rebuildable_nodes};
-use aurora_proto::{Manifest, NodeId, NodeSet};
+use aurora_proto::{Manifest, Membership, NodeId, NodeSet};
 
 use crate::placement::{nodes, volume};
 use crate::testing::manifest_of;
@@ -144,11 +143,10 @@ fn a_move_ends_when_both_of_its_nodes_are_gone() {
             across_zones: false,
         };
         cluster.step(false);
-        let device = cluster.manifest.node(from).unwrap().device;
-        assert_eq!(
-            rebuildable_nodes(&cluster.manifest, &[(from, ProbeResult::Lost { device })]).len(),
-            1
-        );
+        // That is when a lost node may be rebuilt.
+        let others = cluster.manifest.nodes_in_groups().without(from);
+        let allows_rebuild = |pg: &Membership| pg.settled() && pg.write_quorum().satisfied(others);
+        assert!(cluster.manifest.pgs.iter().all(allows_rebuild));
     }
 }
 

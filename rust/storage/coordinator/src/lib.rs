@@ -18,7 +18,7 @@
 //! | `membership` | a change of the nodes of groups: moves, and a zone that leaves or rejoins the quorum |
 //! | `rebuild` | putting empty nodes in the place of lost ones |
 //! | `tails` | what log-only copies may drop or skip |
-//! | `servers` | nodes on storage servers: their reports, heartbeats, spares and recovery |
+//! | `servers` | where the nodes are, on servers or in this process: their reports, heartbeats, spares and recovery |
 
 #![forbid(unsafe_code)]
 
@@ -40,7 +40,7 @@ mod upload;
 pub use manifest_recovery::{Doubt, Rebuilt, plan_manifest, rebuild_manifest};
 pub use manifest_writer::{ManifestWriter, Register, Written};
 pub use membership::{Change, Groups, MembershipChange, Outcome};
-pub use opener::{Caution, Opener, Patience, Progress};
+pub use opener::Opener;
 pub use questions::{CommitSearch, EpochCheck};
 pub use reads::{Next, Read, read_point};
 pub use rebuild::{Rebuilder, rebuild};

@@ -22,19 +22,17 @@ pub(crate) const FULL_COPIES_MIN: usize = 2;
 const REQUESTS_MIN: u64 = 8;
 
 /// How long a recovery waits, in microseconds.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Patience {
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Patience {
     /// For more copies, once a read quorum has answered the fence.
-    pub stragglers_us: u64,
-    /// For more copies, while those that have answered cannot become a write quorum.
-    pub write_quorum_us: u64,
+    pub(crate) stragglers_us: u64,
     /// For the jobs of its plan.
-    pub copying_us: u64,
+    pub(crate) copying_us: u64,
 }
 
 /// How a recovery treats nodes that may have lost the ends of their logs. Times are in microseconds.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Caution {
+pub(crate) struct Caution {
     /// How long it waits for [`Plan::possibly_ahead`]. Then it goes on without those nodes.
     pub crashed_us: u64,
     /// The nodes that it does not wait for in that way, because the driver has done so, or knows that they are empty.
@@ -48,7 +46,7 @@ pub struct Caution {
 
 /// What a tick led to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Progress {
+pub(crate) enum Progress {
     /// Answers are outstanding.
     Waiting,
     /// [`Opener::plan`] has just been made.
@@ -121,7 +119,7 @@ impl Request {
 
 impl Opener {
     /// Begins under the epoch of a manifest in the state `Recovering`. `replace` names the nodes that were rebuilt.
-    pub fn new(
+    pub(crate) fn new(
         recovering: &Manifest,
         replace: &[Replacement],
         patience: Patience,
@@ -152,7 +150,7 @@ impl Opener {
     }
 
     /// Sets its caution. By default it has none.
-    pub fn beware(&mut self, caution: Caution) {
+    pub(crate) fn beware(&mut self, caution: Caution) {
         self.caution = caution;
         if let (Phase::Fencing(recovery), Some(vdl)) = (&mut self.phase, caution.closed_at) {
             recovery.closed_at(vdl);
@@ -196,7 +194,11 @@ impl Opener {
     ///
     /// # Errors
     /// [`RecoveryError::Hole`] or [`RecoveryError::MissingCommit`] if more is lost than the quorum tolerates.
-    pub fn tick(&mut self, now_us: u64, sends: &mut Vec<Send>) -> Result<Progress, RecoveryError> {
+    pub(crate) fn tick(
+        &mut self,
+        now_us: u64,
+        sends: &mut Vec<Send>,
+    ) -> Result<Progress, RecoveryError> {
         let waited_us = now_us - self.since_us;
         match &self.phase {
             Phase::Fencing(recovery) => {
@@ -235,20 +237,6 @@ impl Opener {
                     true => Progress::Stalled,
                     false => Progress::Waiting,
                 })
-            }
-        }
-    }
-
-    /// Makes the plan now, for a driver that knows that no further copy will answer.
-    ///
-    /// # Errors
-    /// Why the answers are not enough.
-    pub fn stop_waiting(&mut self) -> Result<&Plan, RecoveryError> {
-        match self.phase {
-            Phase::Copying(ref plan) => Ok(plan),
-            Phase::Fencing(ref recovery) => {
-                self.phase = Phase::Copying(recovery.plan()?);
-                self.stop_waiting()
             }
         }
     }
@@ -292,7 +280,7 @@ impl Opener {
             });
         match planned {
             Ok(plan) if waited_us < crashed_us && is_unsure(&plan) => Ok(None),
-            Ok(plan) if waited_us < self.patience.write_quorum_us && !plan.can_open() => Ok(None),
+            Ok(plan) if !plan.can_open() => Ok(None),
             Ok(plan) => Ok(Some(plan)),
             Err(RecoveryError::NotEnough { .. }) => Ok(None),
             // Log-only copies and a full copy that is being filled are a read quorum without pages.

@@ -1,13 +1,14 @@
 //! Repairs the corrupt parts of a node's store from its peers.
 //!
-//! [`CorruptionRepair::step`] decides what is repaired next and which peers may supply it. A *pass* tries each corrupt
-//! part once. A part that cannot be repaired is postponed to the next pass, so that it does not block the others.
+//! A *round* takes steps until one needs a peer, and names the peer to ask. A *pass* tries each corrupt part once. A part
+//! that cannot be repaired is postponed to the next pass, so that it does not block the others.
 //!
-//! A driver whose peers answer at once calls `step` in a loop. A driver with a network calls
-//! [`CorruptionRepair::round`], which adds timeouts.
+//! Over a network, a request is given up after some rounds. In one process its outcome is known at once, and
+//! [`CorruptionRepair::on_delivered`] ends the wait.
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::io::ErrorKind;
 
 use aurora_page::{PageId, mark};
 use aurora_proto::{Manifest, NodeId, NodeSet};
@@ -16,6 +17,7 @@ use aurora_store::{Damage, NodeStore, ScrubReport, StoreError};
 
 use crate::host::patch::NextPatch;
 use crate::message::{PageRequest, ToNode};
+use crate::node_server::NodeServer;
 use crate::policy::SCRUB_SHARE;
 
 /// In rounds: the pause before an unanswered request goes to the next peer, and how long a repair may make no progress.
@@ -38,13 +40,20 @@ pub struct CorruptionRepair {
     /// The last request of a round, and the rounds since it was first sent.
     wanted: Option<Wanted>,
     rounds: u64,
+    /// Whether that request has had all its effect, and the worst obstacle that the requests for its data have met.
+    is_delivered: bool,
+    obstacle: Obstacle,
+    /// The peers that are asked first, in their order.
+    preferred: Vec<NodeId>,
     /// Chooses the peer. It moves on only when one does not answer.
     turn: usize,
+    /// The part that was last reported as found.
+    found: Option<String>,
 }
 
 /// The unit of repair.
 #[derive(Debug)]
-pub enum CorruptPart {
+enum CorruptPart {
     /// A whole blob.
     Blob(BlobId),
     /// A page that cannot be read although no layer is known to be corrupt, for example because a record is missing.
@@ -65,7 +74,7 @@ impl fmt::Display for CorruptPart {
 
 /// The data that a repair needs from a peer.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Wanted {
+enum Wanted {
     /// A blob.
     Blob(BlobId),
     /// All versions of some pages.
@@ -74,7 +83,7 @@ pub enum Wanted {
 
 impl Wanted {
     /// The message with which a node asks a peer for it.
-    pub fn request(self, asker: NodeId) -> ToNode {
+    fn request(self, asker: NodeId) -> ToNode {
         let pg = PgId::default();
         match self {
             Wanted::Blob(blob) => ToNode::WantBlob { asker, pg, blob },
@@ -85,8 +94,8 @@ impl Wanted {
 
 /// The state of a part after a step.
 #[derive(Debug)]
-pub enum RepairStep {
-    /// The driver must fetch this from one of these peers.
+enum RepairStep {
+    /// One of these peers must supply this.
     Fetch(Wanted, NodeSet),
     /// The part is sound again.
     Repaired,
@@ -95,9 +104,10 @@ pub enum RepairStep {
 }
 
 /// Why a part is postponed.
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Obstacle {
     /// No peer supplied the data.
+    #[default]
     Peers,
     /// The node's own disk failed.
     Disk,
@@ -108,12 +118,20 @@ pub enum Obstacle {
 /// The result of a round.
 #[derive(Debug, Default)]
 pub struct RepairRound {
+    /// The files whose repair has begun.
+    pub found: Vec<String>,
     /// The files that are sound again.
     pub repaired: Vec<String>,
     /// A message, and the peer that it is for.
     pub send: Option<(NodeId, ToNode)>,
     /// Whether the repair gets nowhere for now, so that the node should be rebuilt.
     pub is_stuck: bool,
+    /// Whether a part was postponed because every peer was asked in vain.
+    pub has_asked_all: bool,
+    /// Why the node could not replace a part.
+    pub failure: Option<StoreError>,
+    /// Whether that failure leaves it open what the disk has.
+    pub needs_restart: bool,
 }
 
 impl CorruptionRepair {
@@ -131,8 +149,36 @@ impl CorruptionRepair {
         }
     }
 
+    /// Whether a round would find work. If not, the pass ends.
+    pub fn has_work(&mut self, store: &NodeStore) -> bool {
+        let has_work = self.next_part(store).is_some();
+        if !has_work {
+            self.wanted = None;
+            self.end_pass();
+        }
+        has_work
+    }
+
+    /// Names the peers to ask first. It has no effect in the middle of a part.
+    pub fn prefer(&mut self, peers: impl FnOnce() -> Vec<NodeId>) {
+        if !self.is_waiting() {
+            (self.preferred, self.turn) = (peers(), 0);
+        }
+    }
+
+    /// Whether the last round has stopped for data from a peer. Otherwise the pass has ended.
+    pub fn is_waiting(&self) -> bool {
+        self.wanted.is_some()
+    }
+
+    /// Nothing more will come of the last request. If the data is still missing, the next round asks another peer, and
+    /// `obstacle` is the reason.
+    pub fn on_delivered(&mut self, obstacle: Obstacle) {
+        (self.is_delivered, self.obstacle) = (true, self.obstacle.max(obstacle));
+    }
+
     /// The first part that this pass has neither repaired nor postponed.
-    pub fn next_part(&mut self, store: &NodeStore) -> Option<CorruptPart> {
+    fn next_part(&mut self, store: &NodeStore) -> Option<CorruptPart> {
         self.blobs.extend(store.take_damaged_blobs());
         self.blobs.retain(|blob| store.has_blob(*blob));
         let is_due = |damage: &Damage| self.postponed.iter().all(|(it, _)| it != damage);
@@ -143,10 +189,7 @@ impl CorruptionRepair {
     }
 
     /// Advances the repair of a part. `None` if the node has stopped.
-    ///
-    /// The node must follow `manifest`, which says who holds the abandoned timelines. `next_patch` is
-    /// [`Host::next_patch`](crate::Host::next_patch).
-    pub fn step(
+    fn step(
         &mut self,
         part: &CorruptPart,
         store: &NodeStore,
@@ -192,7 +235,7 @@ impl CorruptionRepair {
     }
 
     /// Leaves a layer's part to the next pass. A blob or a page waits until a read or the scrub finds it again.
-    pub fn postpone(&mut self, part: CorruptPart, obstacle: Obstacle) {
+    fn postpone(&mut self, part: CorruptPart, obstacle: Obstacle) {
         match part {
             CorruptPart::Blob(blob) => _ = self.blobs.remove(&blob),
             CorruptPart::Page(page) => _ = self.pages.remove(&page),
@@ -201,7 +244,7 @@ impl CorruptionRepair {
     }
 
     /// Counts the obstacles of this pass, and starts the next one.
-    pub fn end_pass(&mut self) {
+    fn end_pass(&mut self) {
         let count = |passes: u32, obstacle| match self.postponed.iter().any(|it| it.1 == obstacle) {
             true => passes.saturating_add(1),
             false => 0,
@@ -227,39 +270,52 @@ impl CorruptionRepair {
         self.failed_passes >= PASSES_MAX
     }
 
-    /// Takes steps until one needs a peer. The arguments are those of [`CorruptionRepair::step`].
+    /// Takes steps until one needs a peer. The node must follow `manifest`, which says who holds the abandoned timelines.
     pub fn round(
         &mut self,
+        server: &impl NodeServer,
         store: &NodeStore,
         manifest: &Manifest,
-        mut next_patch: impl FnMut(&Damage) -> NextPatch,
-    ) -> Result<RepairRound, StoreError> {
+    ) -> RepairRound {
         let (id, mut round) = (store.identity().node, RepairRound::default());
-        let previous = self.wanted.take();
+        let mut previous = self.wanted.take();
+        let is_delivered = std::mem::take(&mut self.is_delivered);
         while let Some(part) = self.next_part(store) {
-            let is_layer = matches!(part, CorruptPart::Layer(_));
-            match self.step(&part, store, manifest, &mut next_patch) {
-                None => return Ok(round),
+            let (name, is_layer) = (part.to_string(), matches!(part, CorruptPart::Layer(_)));
+            if self.found.replace(name.clone()).as_ref() != Some(&name) {
+                round.found.push(name.clone());
+            }
+            let next_patch = |damage: &Damage| server.lock_host().next_patch(id, damage);
+            let previous = previous.take();
+            match self.step(&part, store, manifest, next_patch) {
+                None => return round,
                 Some(RepairStep::Repaired) => {
                     mark!("a corrupt file is repaired", id);
-                    round.repaired.push(part.to_string());
+                    round.repaired.push(name);
+                    self.found = None;
                 }
-                Some(RepairStep::Failed(error)) if is_layer && error.other_copy_may_have_it() => {
-                    round.is_stuck = manifest.tails().contains(id);
-                    self.postpone(part, Obstacle::Disk);
-                    break;
+                Some(RepairStep::Failed(error)) => {
+                    round.is_stuck |= manifest.tails().contains(id);
+                    round.needs_restart |= !is_layer || !error.other_copy_may_have_it();
+                    self.postpone(part, obstacle_of(&error));
+                    round.failure = Some(error);
                 }
-                Some(RepairStep::Failed(error)) => return Err(error),
                 Some(RepairStep::Fetch(wanted, peers)) => {
-                    self.wanted = Some(wanted);
-                    self.rounds = if previous == self.wanted {
-                        self.rounds + 1
-                    } else {
-                        0
+                    (self.rounds, self.obstacle) = match previous == Some(wanted) {
+                        true if is_delivered => (self.rounds + ASK_AGAIN, self.obstacle),
+                        true => (self.rounds + 1, self.obstacle),
+                        false => (0, Obstacle::Peers),
                     };
+                    let each_once = ASK_AGAIN * peers.len().max(1) as u64;
+                    if is_delivered && self.rounds >= each_once {
+                        round.has_asked_all = true;
+                        self.postpone(part, self.obstacle);
+                        continue;
+                    }
+                    self.wanted = Some(wanted);
                     // Any node of a large cluster may have a blob, and each is asked twice.
-                    let patience = STUCK_MAX.max(2 * ASK_AGAIN * peers.len() as u64);
-                    round.is_stuck = self.rounds >= patience;
+                    let patience = STUCK_MAX.max(2 * each_once);
+                    round.is_stuck |= self.rounds >= patience;
                     round.send = self.request(id, wanted, peers);
                     if is_layer && self.rounds >= 2 * patience {
                         self.postpone(part, Obstacle::Peers);
@@ -271,9 +327,11 @@ impl CorruptionRepair {
         if self.wanted.is_none() {
             self.end_pass();
         }
-        round.is_stuck |=
-            self.has_failing_disk() || self.unserved_passes > 0 || !self.postponed.is_empty();
-        Ok(round)
+        let is_unserved = |(_, obstacle): &(Damage, Obstacle)| *obstacle == Obstacle::Peers;
+        round.is_stuck |= self.has_failing_disk()
+            || self.unserved_passes > 0
+            || self.postponed.iter().any(is_unserved);
+        round
     }
 
     /// The request of this round and its peer, unless the previous peer still has time to answer.
@@ -287,12 +345,25 @@ impl CorruptionRepair {
             return None;
         }
         self.turn += usize::from(self.rounds > 0);
-        let peer = peers.iter().nth(self.turn % peers.len().max(1))?;
+        let mut peers = Vec::from_iter(peers);
+        let rank = |peer: &NodeId| self.preferred.iter().position(|it| it == peer);
+        peers.sort_by_key(|peer| rank(peer).unwrap_or(usize::MAX));
+        let peer = *peers.get(self.turn % peers.len().max(1))?;
         Some((peer, wanted.request(asker)))
     }
 }
 
-/// Describes a single page in the form that [`Host::next_patch`](crate::Host::next_patch) takes.
+fn obstacle_of(error: &StoreError) -> Obstacle {
+    match error {
+        StoreError::Full { .. } => Obstacle::Transient,
+        StoreError::Io { source, .. } if source.kind() == ErrorKind::ResourceBusy => {
+            Obstacle::Transient
+        }
+        _ => Obstacle::Disk,
+    }
+}
+
+/// Describes a single page in the form that `Host::next_patch` takes.
 fn outside_layers(page: PageId) -> Damage {
     Damage {
         layer: u64::MAX,
@@ -321,6 +392,7 @@ fn sources(manifest: &Manifest, asker: NodeId, part: &CorruptPart, wanted: Wante
 
 #[cfg(test)]
 mod tests {
+    use std::cell::RefCell;
     use std::path::Path;
     use std::sync::Arc;
 
@@ -360,8 +432,7 @@ mod tests {
         let mut is_stuck_after = |rounds: u64, peer: &mut Host| {
             let mut is_stuck = false;
             for _ in 0..rounds {
-                let round = repairs.round(&store, &manifest(), |it| own.next_patch(OWN, it));
-                let round = round.unwrap();
+                let round = repairs.round(&RefCell::new(&mut own), &store, &manifest());
                 if let Some((PEER, want)) = round.send
                     && let Some(patch) =
                         Out::take_for_peer(&mut peer.handle(PEER, Caller::default(), want))
@@ -383,6 +454,19 @@ mod tests {
                 .len(),
             2
         );
+    }
+
+    #[test]
+    fn in_one_process_each_peer_is_asked_once_and_the_preferred_ones_first() {
+        let (mut own, store, mut repairs) = corrupted();
+        repairs.prefer(|| vec![NodeId(4), NodeId(2)]);
+        let (own, mut asked) = (RefCell::new(&mut own), Vec::new());
+        while let Some((peer, _)) = repairs.round(&own, &store, &manifest()).send {
+            asked.push(peer.0);
+            repairs.on_delivered(Obstacle::Peers);
+        }
+        assert_eq!(asked, [4, 2, 1, 3, 5]);
+        assert!(!repairs.is_waiting() && repairs.unserved_passes == 1);
     }
 
     #[test]
@@ -409,7 +493,7 @@ mod tests {
     fn a_node_that_has_stopped_keeps_its_corrupt_part() {
         let (mut own, store, mut repairs) = corrupted();
         own.stop();
-        let round = repairs.round(&store, &manifest(), |it| own.next_patch(OWN, it));
-        assert!(round.unwrap().repaired.is_empty() && store.damage().len() == 1);
+        let round = repairs.round(&RefCell::new(&mut own), &store, &manifest());
+        assert!(round.repaired.is_empty() && store.damage().len() == 1);
     }
 }

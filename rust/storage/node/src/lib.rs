@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   StorageServer   the node of one directory: assignment, reports, reviews, peers, the rounds of upkeep
-//!     NodeServer    a host that threads share: its locks, syncs, failures and the steps of upkeep
+//!     NodeServer    a host that threads share: the order of its locks, syncs and checkpoints
 //!       Host        one WAL and its nodes
 //!
 //!   ToNode ──> Host::handle ──> Out::Reply, Out::Peer
@@ -11,8 +11,8 @@
 //! ```
 //!
 //! The crate has no clock, threads, sockets or randomness, and its only I/O goes through a
-//! [`Disk`](aurora_store::Disk). `aurora-net` drives a [`StorageServer`], an embedded cluster a [`Host`], and the
-//! simulator both. Any message may be lost, repeated or delayed: senders repeat what is not answered.
+//! [`Disk`](aurora_store::Disk). `aurora-net` drives a [`StorageServer`], an embedded cluster a [`NodeServer`] for each
+//! disk, and the simulator both. Any message may be lost, repeated or delayed: senders repeat what is not answered.
 //!
 //! A module imports only from those listed before it.
 //!
@@ -62,11 +62,10 @@ pub mod wire;
 
 pub use aurora_store::CommitPoint;
 pub use comparison::{ForEach, Mismatch, PartDigest, PartId};
-pub use corruption::{CorruptPart, CorruptionRepair, Obstacle, RepairRound, RepairStep, Wanted};
+pub use corruption::{CorruptionRepair, Obstacle, RepairRound};
 pub use directory::{Directory, Found, Marks, Seed, Sizes, Unlock};
 pub use host::blobs::reference;
 pub use host::log::Group;
-pub use host::patch::NextPatch;
 pub use host::upkeep::Checkpoint;
 pub use host::{Host, HostConfig, Task};
 pub use message::{
@@ -74,9 +73,9 @@ pub use message::{
     Reply, Scanned, ToInstance, ToNode, referred_to,
 };
 pub use node::Node;
-pub use node_server::{Driver, NodeServer, Upkeep};
+pub use node_server::NodeServer;
 pub use space::{DiskUsage, HistoryMeter, Idleness};
-pub use states::{FrozenNode, States, write_layers};
+pub use states::{FrozenNode, States};
 pub use storage_server::{
     Environment, LocalNode, NodeView, PeerLink, Rounds, StorageServer, collected_bytes_per_s,
 };

@@ -110,7 +110,7 @@ impl FrozenNode {
 }
 
 /// Writes the records of some nodes to layers, and then their states. Returns the bytes of each. The nodes must ascend.
-pub fn write_layers(nodes: &[FrozenNode]) -> Vec<Result<u64, StoreError>> {
+pub(crate) fn write_layers(nodes: &[FrozenNode]) -> Vec<Result<u64, StoreError>> {
     let all = || nodes.iter().map(|node| &node.states);
     let _writing: Vec<_> = all().map(|it| it.written.writing.lock()).collect();
     let later: Vec<_> = all()

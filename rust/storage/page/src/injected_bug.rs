@@ -258,6 +258,8 @@ pub enum Bug {
     /// Coordinator and node: a new writer assumes that the copies have adopted its epoch's timeline, and they serve
     /// reads before they have.
     InstallAssumed,
+    /// Writer: it keeps committing after a backtrack has written its manifest.
+    WriterOutlivesBranch,
     /// Coordinator: a protection group's membership changes before all durable records have reached a quorum in both
     /// the old and the new membership.
     MembershipChangedEarly,
@@ -308,7 +310,7 @@ pub enum Bug {
     ZoneNeverLeft,
     /// Control: copies move to another zone although that is disabled.
     ZoneLeftUnasked,
-    /// Control: a lost node is not rebuilt until the next recovery.
+    /// Coordinator: a lost node is not rebuilt until the next recovery.
     LossUnnoticed,
     /// Control: the last segment never counts as nearly full, so the next one is not added in advance.
     GrowsOnDemandOnly,
@@ -324,7 +326,7 @@ pub enum Bug {
 
 impl Bug {
     /// Every bug.
-    pub const ALL: [Bug; 124] = [
+    pub const ALL: [Bug; 125] = [
         Bug::ReadOnlyAboveVdl,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -419,6 +421,7 @@ impl Bug {
         Bug::FirstManifestTaken,
         Bug::ManifestCopyUnchecked,
         Bug::InstallAssumed,
+        Bug::WriterOutlivesBranch,
         Bug::MembershipChangedEarly,
         Bug::RebuiltBeforeQuorum,
         Bug::LogOnlyCopyTrimsEarly,

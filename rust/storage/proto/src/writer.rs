@@ -142,6 +142,7 @@ pub struct Writer {
     pgs: Vec<Pg>,
     dirty: VecDeque<u32>,
     fenced_by: Option<u64>,
+    is_paused: bool,
     lost: NodeSet,
 }
 
@@ -168,6 +169,7 @@ impl Writer {
                 .collect(),
             dirty: VecDeque::new(),
             fenced_by: None,
+            is_paused: false,
             lost: NodeSet::EMPTY,
         };
         writer.points().check();
@@ -177,6 +179,11 @@ impl Writer {
     /// Assigns LSNs to an MTR and queues its records. A rejected MTR changes nothing. An empty MTR gets no LSN: `base`
     /// and `last` are then the highest LSN assigned so far.
     pub fn append(&mut self, mtr: Mtr) -> Result<AssignedLsns, Refused> {
+        let is_paused = self.is_paused;
+        inject_bug!(WriterOutlivesBranch => let is_paused = false);
+        if is_paused {
+            return Err(Refused::Branching);
+        }
         let count = mtr.records.len() as u64;
         if count == 0 {
             return Ok(AssignedLsns {
@@ -393,6 +400,17 @@ impl Writer {
         if by > self.epoch {
             self.fenced_by = Some(self.fenced_by.map_or(by, |known| known.max(by)));
         }
+    }
+
+    /// Stops or resumes the assignment of LSNs. A backtrack stops it before it writes its manifest, because a later
+    /// commit would be on no timeline.
+    pub fn set_paused(&mut self, is_paused: bool) {
+        self.is_paused = is_paused;
+    }
+
+    /// Whether it assigns no LSNs for now.
+    pub fn is_paused(&self) -> bool {
+        self.is_paused
     }
 
     /// Sets the nodes that are known to be lost. Appends to a group fail while it has no write quorum without them.

@@ -14,9 +14,6 @@ use crate::workloads::Workload;
 pub enum InjectedBug {
     /// A scan aggregates a page twice if two copies return it.
     PagesFoldedTwice,
-    /// The old writer keeps committing after a backtrack has written its manifest. That would be safe only if one lock
-    /// covered all nodes.
-    WriterOutlivesBranch,
     /// A session reads from a replica that has not reached the LSN of the session's previous read.
     SessionForgets,
     /// A bug injected into a production crate.
@@ -25,11 +22,8 @@ pub enum InjectedBug {
 
 impl InjectedBug {
     /// The bugs that are injected into the simulator's drivers.
-    pub const DRIVER_BUGS: [InjectedBug; 3] = [
-        InjectedBug::PagesFoldedTwice,
-        InjectedBug::WriterOutlivesBranch,
-        InjectedBug::SessionForgets,
-    ];
+    pub const DRIVER_BUGS: [InjectedBug; 2] =
+        [InjectedBug::PagesFoldedTwice, InjectedBug::SessionForgets];
 
     /// All injectable bugs.
     pub fn all() -> impl Iterator<Item = InjectedBug> {

@@ -52,7 +52,7 @@ const EXPECTED: &[Expected] = &[
     (In(Bug::ShortestWalWins), ZoneWals, "[12]"),
     (In(Bug::ManifestCopyUnchecked), LostManifest, "[10]"),
     (In(Bug::AuthorNotNamed), Pages, "[4]"),
-    (InjectedBug::WriterOutlivesBranch, Pages, "[12]"),
+    (In(Bug::WriterOutlivesBranch), Branches, "[12]"),
     (In(Bug::InstallAssumed), Database(Bank), "[5]"),
     (In(Bug::ZoneNeverLeft), Repair, "moves:"),
     (In(Bug::ZoneLeftUnasked), Repair, "zones:"),

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use aurora_node::{CorruptPart, CorruptionRepair, Obstacle, RepairStep, Wanted};
+use aurora_node::{CorruptionRepair, Obstacle, ToNode};
 use aurora_os::error::{Error, Result};
-use aurora_proto::NodeSet;
+use aurora_proto::NodeId;
 use aurora_redo::BlobId;
 use aurora_store::{ImmutableFile, NodeStore, StoreError};
 use aurora_volume::link::blob_transfer::{BlobCopyError, copy_blob};
@@ -26,9 +26,6 @@ pub(crate) const REPAIR_TIME_MAX: Duration = Duration::from_millis(100);
 /// A node with a failing disk is marked as lost only if at most this many others are unavailable. Beyond that, a
 /// corrupt copy is better than none.
 const OTHERS_UNAVAILABLE_MAX: usize = 1;
-
-/// An error, and whether the peers or the node's own disk caused it.
-type Failure = (Obstacle, Error);
 
 impl Repair {
     /// Repairs each node's corrupt parts. `limit` bounds the time spent on each node, but at least one repair step
@@ -50,70 +47,60 @@ impl Repair {
     }
 
     fn run_pass(&self, node: &Node, repair: &mut CorruptionRepair, limit: Duration) -> Result<()> {
-        let (begun, mut talk, mut fetched) = (Instant::now(), Conversation::default(), None);
-        while let Some(part) = repair.next_part(&node.store) {
-            let previous = fetched.take();
-            if previous.is_none() {
-                self.report_corruption(&node.info.path, &part);
-            }
-            let (manifest, network) = (self.storage.manifest(), self.network());
-            let device = network.reach(node.id())?.1;
-            // Wait until the node has installed the manifest's epoch. A read-only open is exempt, because it installs
-            // none.
-            if !node.with_state(|it| it.follows(&manifest)) && self.storage.read_only.is_none() {
-                return Ok(());
-            }
-            let next_patch = |damage: &_| device.host.lock().next_patch(node.id(), damage);
-            let failure = match repair.step(&part, &node.store, &manifest, next_patch) {
-                None => return Ok(()),
-                Some(RepairStep::Repaired) => {
-                    self.report_repaired(&node.info.path, &part);
-                    None
-                }
-                Some(RepairStep::Failed(error)) => Some((Obstacle::Disk, error.into())),
-                // The same data is requested again, so the last fetch did not help. Treat that as having no source.
-                Some(RepairStep::Fetch(wanted, _)) if previous == Some(wanted) => {
-                    Some(self.no_source())
-                }
-                Some(RepairStep::Fetch(wanted, peers)) => {
-                    let outcome = self.fetch(&network, node, (wanted, peers), &mut talk);
-                    outcome.map(|()| fetched = Some(wanted)).err()
-                }
+        if !repair.has_work(&node.store) {
+            return Ok(());
+        }
+        let (begun, mut talk, mut undelivered) = (Instant::now(), Conversation::default(), None);
+        let (manifest, network) = (self.storage.manifest(), self.network());
+        // Wait until the node has installed the manifest's epoch. A read-only open is exempt, because it installs none.
+        if !node.with_state(|it| it.follows(&manifest)) && self.storage.read_only.is_none() {
+            return Ok(());
+        }
+        repair.prefer(|| {
+            // The smallest peer has the least garbage to copy.
+            let mut peers = self.storage.peers(node);
+            peers.sort_by_cached_key(|it| (!it.store.damage().is_empty(), it.store.used_bytes()));
+            peers.iter().map(|peer| peer.id()).collect()
+        });
+        loop {
+            let round = repair.round(network.reach(node.id())?.1, &node.store, &manifest);
+            (round.found.iter()).for_each(|it| self.report_corruption(&node.info.path, it));
+            (round.repaired.iter()).for_each(|it| self.report_repaired(&node.info.path, it));
+            let unserved = || {
+                undelivered
+                    .take()
+                    .unwrap_or_else(|| self.volume.quorum_lost())
             };
-            if let Some(failure) = failure {
-                self.postpone(node, repair, part, failure)?;
+            let unserved = round.has_asked_all.then(unserved);
+            let failure = round.failure.map(Error::from).or(unserved);
+            failure
+                .iter()
+                .for_each(|it| self.storage.background.note(it));
+            if !repair.is_waiting() {
+                return self.end_pass(node, repair, failure);
             }
+            let mut obstacle = Obstacle::Peers;
+            if let Some(request) = round.send.filter(|(peer, _)| network.reach(*peer).is_ok())
+                && let Err(failed) = fetch(&network, node, request, &mut talk)
+            {
+                obstacle = obstacle_of(node, &failed);
+                undelivered = Some(failed.error);
+            }
+            repair.on_delivered(obstacle);
             if self.storage.is_closed() || node.is_lost() || begun.elapsed() >= limit {
                 return Ok(());
             }
         }
-        repair.end_pass();
-        Ok(())
     }
 
-    /// Defers the repair of a corrupt part after a failure. After repeated failures, marks the node as lost if its disk
-    /// is at fault, or allows more peers as sources.
-    fn postpone(
-        &self,
-        node: &Node,
-        repair: &mut CorruptionRepair,
-        part: CorruptPart,
-        (obstacle, error): Failure,
-    ) -> Result<()> {
-        let is_busy = !node.reach.is_fault_free() || node.may_retry(&error);
-        self.storage.background.note(&error);
-        if matches!(error, Error::DiskFull { .. }) || obstacle == Obstacle::Disk && is_busy {
-            repair.postpone(part, Obstacle::Transient);
-            return Ok(());
-        }
-        let is_layer = matches!(part, CorruptPart::Layer(_));
-        repair.postpone(part, obstacle);
-        let is_dispensable =
-            self.volume.unavailable_nodes().without(node.id()).len() <= OTHERS_UNAVAILABLE_MAX;
-        if obstacle == Obstacle::Disk && repair.has_failing_disk() && is_dispensable {
+    /// After repeated failures, marks the node as lost if its disk is at fault, or allows more peers as sources.
+    fn end_pass(&self, node: &Node, repair: &CorruptionRepair, last: Option<Error>) -> Result<()> {
+        let others = self.volume.unavailable_nodes().without(node.id());
+        let is_dispensable = node.reach.is_fault_free() && others.len() <= OTHERS_UNAVAILABLE_MAX;
+        if let Some(error) = last.filter(|_| repair.has_failing_disk() && is_dispensable) {
             let why = format!("its corruption cannot be repaired: {error}");
             self.volume.mark_lost(node, &why);
-        } else if obstacle == Obstacle::Peers && is_layer && repair.lacks_source() {
+        } else if repair.lacks_source() {
             // A peer is eligible as a source only if it has every abandoned timeline that this node has, and no such
             // peer can supply the layer. Record in the manifest that this node no longer has all records of those
             // timelines, so that the other peers become eligible.
@@ -127,39 +114,6 @@ impl Repair {
             }
         }
         Ok(())
-    }
-
-    /// Tries the permitted peers in turn, until one has supplied the data.
-    fn fetch(
-        &self,
-        network: &LocalNetwork,
-        node: &Node,
-        (wanted, permitted): (Wanted, NodeSet),
-        talk: &mut Conversation,
-    ) -> Result<(), Failure> {
-        let (id, mut peers, mut failure) = (node.id(), self.storage.peers(node), None);
-        peers.retain(|peer| permitted.contains(peer.id()));
-        // The smallest peer has the least garbage to copy.
-        peers.sort_by_cached_key(|it| (!it.store.damage().is_empty(), it.store.used_bytes()));
-        for peer in &peers {
-            talk.send(id, peer.id(), wanted.request(id));
-            let fetched = network.step(talk).and_then(|()| {
-                // A peer that is behind does not answer.
-                let is_served = matches!(wanted, Wanted::Blob(_)) || talk.next_message().is_some();
-                network.finish(talk).map(|()| is_served)
-            });
-            failure = match fetched {
-                Ok(true) => return Ok(()),
-                Ok(false) => failure,
-                Err(Undelivered { node, error }) if node == id => Some((Obstacle::Disk, error)),
-                Err(Undelivered { error, .. }) => Some((Obstacle::Peers, error)),
-            };
-        }
-        Err(failure.unwrap_or_else(|| self.no_source()))
-    }
-
-    fn no_source(&self) -> Failure {
-        (Obstacle::Peers, self.volume.quorum_lost())
     }
 
     /// Records an event, because operators should know of a failing disk even if its data is repaired.
@@ -231,6 +185,26 @@ impl Repair {
             // Resend even if a blob could not be copied: the resent batch then registers it as missing again.
             self.faults.request_resend();
         }
+    }
+}
+
+fn fetch(
+    network: &LocalNetwork,
+    node: &Node,
+    (peer, request): (NodeId, ToNode),
+    talk: &mut Conversation,
+) -> Result<(), Undelivered> {
+    talk.send(node.id(), peer, request);
+    network.finish(talk)
+}
+
+fn obstacle_of(node: &Node, failed: &Undelivered) -> Obstacle {
+    let is_busy = !node.reach.is_fault_free() || node.may_retry(&failed.error);
+    match failed.error {
+        Error::DiskFull { .. } => Obstacle::Transient,
+        _ if failed.node != node.id() => Obstacle::Peers,
+        _ if is_busy => Obstacle::Transient,
+        _ => Obstacle::Disk,
     }
 }
 

@@ -4,7 +4,6 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use aurora_control::ProbeResult;
 use aurora_os::error::{Error, Result};
 use aurora_proto::{Manifest, NodeInfo, VolumeState};
 use aurora_store::{NodeIdentity, NodeStore};
@@ -16,20 +15,17 @@ use aurora_volume::storage::site::{Site, node_config};
 
 use crate::repair::set_aside::set_aside;
 
-/// Inspects a node's directory. The node counts as lost, and may be rebuilt, only if its disk or a replacement is
-/// mounted.
-pub(crate) fn probe_node(
+/// Whether a lost node may be rebuilt in its directory: only if its disk or a replacement is mounted. `found` are the
+/// nodes that are intact.
+pub(crate) fn is_rebuildable(
     site: &Site,
     manifest: &Manifest,
     info: &NodeInfo,
     found: &[Arc<Node>],
-) -> ProbeResult {
-    if found.iter().any(|node| node.id() == info.id) {
-        return ProbeResult::Intact;
-    }
+) -> bool {
     let (disk, dir) = (&*site.disk, layout::node_dir(&site.dir, info));
     let Some(mount) = Mount::of(disk, &dir) else {
-        return ProbeResult::Unknown;
+        return false;
     };
     // Device numbers change. In case the manifest records no mount point, get the current number from a live node that
     // was recorded on the same device.
@@ -39,12 +35,7 @@ pub(crate) fn probe_node(
     // Do not rebuild if another node's disk was mounted here by mistake.
     let is_other = |found: NodeIdentity| (found.cluster, found.node) != (manifest.cluster, info.id);
     let is_mixed_up = mount.device != device && NodeIdentity::read(disk, &dir).is_ok_and(is_other);
-    match is_mounted && !is_mixed_up {
-        true => ProbeResult::Lost {
-            device: info.device,
-        },
-        false => ProbeResult::Unknown,
-    }
+    is_mounted && !is_mixed_up
 }
 
 /// Creates an empty node in place of a lost one. During a recovery, the node promises the manifest's epoch but does not

@@ -131,7 +131,7 @@ impl Repair {
             self.volume.devices().iter().try_for_each(run)?;
         } else {
             let _io = device.io_unless_stalled()?;
-            device.append(&[LogEntry::NewIncarnation {
+            device.append_entries(&[LogEntry::NewIncarnation {
                 node: info.id,
                 incarnation: info.incarnation,
             }])?;

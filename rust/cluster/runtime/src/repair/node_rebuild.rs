@@ -1,13 +1,13 @@
-//! Rebuilds lost nodes of an embedded cluster while it is open. It drives [`rebuild`], and watches gossip fill the
-//! new nodes.
+//! Rebuilds lost nodes of an embedded cluster while it is open. [`Replacer`] decides which, [`rebuild`] replaces them, and
+//! gossip fills the new nodes.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use aurora_control::{ProbeResult, rebuildable_nodes};
-use aurora_coordinator::{Rebuilder, rebuild};
+use aurora_coordinator::servers::{Fleet, NodeChange, Occupant, Replacer};
+use aurora_coordinator::{Rebuilder, Roster, rebuild};
 use aurora_os::error::{Error, Result};
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, Volume, VolumeState};
@@ -21,7 +21,7 @@ use aurora_volume::volume::log_device::{Device, device_of};
 use parking_lot::Mutex;
 
 use crate::repair::Repair;
-use crate::repair::empty_node::{create_empty_node, probe_node};
+use crate::repair::empty_node::{create_empty_node, is_rebuildable};
 use crate::repair::set_aside::set_aside_count;
 
 /// The delay after a failed rebuild, which doubles up to [`BACK_OFF_MAX`]. It also applies to a node that is lost again
@@ -63,10 +63,10 @@ struct Hydration {
 }
 
 impl Rebuild {
-    fn is_ready(&self, now: Instant, lost_for: Duration) -> bool {
-        matches!(self.stage, Stage::Lost)
-            && now.saturating_duration_since(self.since) >= lost_for
-            && self.after.is_none_or(|after| after <= now)
+    /// How long the node has been lost. `None` while a failed attempt holds the next one back.
+    fn absence(&self, now: Instant) -> Option<Duration> {
+        let may_try = matches!(self.stage, Stage::Lost) && self.after.is_none_or(|it| it <= now);
+        may_try.then(|| now.saturating_duration_since(self.since))
     }
 
     fn record_failure(&mut self, now: Instant) {
@@ -187,19 +187,10 @@ impl Repair {
 
     /// Recreates the lost nodes whose disks are mounted, once a write quorum of other nodes has every durable record.
     fn recreate_lost(&self, lost: NodeSet, skip_delay: bool) -> Result<()> {
-        let ready: NodeSet = {
-            let (states, at) = (self.rebuilds.0.lock(), Instant::now());
-            let lost_for = self.storage.options.rebuild_after;
-            let ready = |id: &NodeId| {
-                states
-                    .get(id)
-                    .is_some_and(|r| skip_delay || r.is_ready(at, lost_for))
-            };
-            lost.iter().filter(ready).collect()
+        let absence = |id| match skip_delay {
+            true => lost.contains(id).then_some(Duration::MAX),
+            false => self.rebuilds.0.lock().get(&id)?.absence(Instant::now()),
         };
-        if ready.is_empty() {
-            return Ok(());
-        }
         let site = self.storage.site();
         // The lock is held to the end, so that the volume cannot grow and the manifest cannot change.
         let mut meta = self.storage.meta.lock();
@@ -208,14 +199,24 @@ impl Repair {
             return Ok(());
         }
         let living = self.storage.live_nodes();
-        let lost_infos = manifest.nodes.iter().filter(|info| lost.contains(info.id));
-        let seen: Vec<_> = lost_infos
-            .map(|info| (info.id, self.probe_lost(&site, &manifest, info, &living)))
-            .collect();
-        let successors = rebuildable_nodes(&manifest, &seen)
-            .into_iter()
-            .map(|it| it.with);
-        let successors: Vec<_> = successors.filter(|it| ready.contains(it.id)).collect();
+        let fleet = Fleet::in_process(&manifest, |info| match absence(info.id) {
+            _ if !lost.contains(info.id) => Occupant::Node(info.incarnation),
+            Some(_) if self.may_rebuild(&site, &manifest, info, &living) => Occupant::Nothing,
+            _ => Occupant::Unknown,
+        });
+        let replacer = Replacer {
+            fleet: &fleet,
+            manifest: &manifest,
+            roster: &Roster::new(manifest.clone()),
+            absence: &absence,
+            rebuild_after: self.storage.options.rebuild_after,
+            replace_after: Duration::MAX,
+        };
+        let changes = replacer.changes(|| self.volume.lock_writer(), 0);
+        let successors = Vec::from_iter(changes.into_iter().filter_map(|change| match change {
+            NodeChange::Replaced(_, successor, _) => Some(successor),
+            NodeChange::Moved(_) => None,
+        }));
         let (repair, meta) = (self, &mut *meta);
         // This does nothing while the other nodes lack durable records. Gossip catches them up before a later attempt.
         rebuild(&mut InPlaceRebuild { repair, site, meta }, &successors)
@@ -235,36 +236,25 @@ impl Repair {
         }
     }
 
-    /// Inspects the directory of a lost node. A missing device is left alone, because it may return with the data. A
+    /// Whether a lost node may be rebuilt now. A missing device is left alone, because it may return with the data. A
     /// directory that may be intact is left to the next open.
-    fn probe_lost(
+    fn may_rebuild(
         &self,
         site: &Site,
         manifest: &Manifest,
         info: &NodeInfo,
         living: &[Arc<Node>],
-    ) -> ProbeResult {
+    ) -> bool {
         let dir = layout::node_dir(&site.dir, info);
-        match self.volume.node(info.id) {
-            Some(node) => {
-                let existing = dir.ancestors().find(|path| site.disk.exists(path));
-                let device = existing.and_then(|path| site.disk.device_of(path).ok());
-                match device {
-                    Some(device) if device == node.device => ProbeResult::Lost {
-                        device: info.device,
-                    },
-                    // The device number has changed, perhaps because the disk was swapped. Decide by the mount point
-                    // instead.
-                    _ => probe_node(site, manifest, info, &[]),
-                }
-            }
-            None if NodeIdentity::read(&*site.disk, &dir)
-                .is_ok_and(|found| found == identity(manifest, info)) =>
-            {
-                ProbeResult::Unknown
-            }
-            None => probe_node(site, manifest, info, living),
-        }
+        let Some(node) = self.volume.node(info.id) else {
+            let found = NodeIdentity::read(&*site.disk, &dir);
+            let may_be_intact = found.is_ok_and(|found| found == identity(manifest, info));
+            return !may_be_intact && is_rebuildable(site, manifest, info, living);
+        };
+        let existing = dir.ancestors().find(|path| site.disk.exists(path));
+        let device = existing.and_then(|path| site.disk.device_of(path).ok());
+        // If the device number has changed, perhaps because the disk was swapped, the mount point decides.
+        device == Some(node.device) || is_rebuildable(site, manifest, info, &[])
     }
 
     /// Creates an empty node in place of a lost one, and starts its incarnation in the WAL.
@@ -312,7 +302,7 @@ impl Repair {
                 shortage: device.shortage(),
             });
         }
-        device.append(&[LogEntry::NewIncarnation {
+        device.append_entries(&[LogEntry::NewIncarnation {
             node: info.id,
             incarnation: info.incarnation,
         }])?;
@@ -460,7 +450,7 @@ mod tests {
             failures: 0,
             after: None,
         };
-        let ready = |rebuild: &Rebuild, after| rebuild.is_ready(now + after, BACK_OFF / 2);
+        let ready = |rebuild: &Rebuild, after| rebuild.absence(now + after) >= Some(BACK_OFF / 2);
         assert!(!ready(&rebuild, BACK_OFF / 4), "it may come back");
         assert!(ready(&rebuild, BACK_OFF / 2));
         rebuild.record_failure(now);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use aurora_node::NodeServer;
 use aurora_os::error::Result;
 use aurora_volume::storage::site::name_in;
 use aurora_volume::volume::log_device::Device;
@@ -70,7 +71,7 @@ impl Repair {
         drop(io);
         self.volume.update_wal_faults(device);
         for node in faulty.iter().filter_map(|id| self.volume.node(id)) {
-            node.write_owed_states()?;
+            device.write_owed_states(node.id())?;
             for ack in node.acks() {
                 self.volume.acknowledge_one(&node, ack);
             }

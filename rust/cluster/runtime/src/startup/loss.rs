@@ -89,6 +89,13 @@ pub(crate) fn no_read_quorum_error(
     error
 }
 
+/// The error for nodes that lack a commit which one of them knows to be durable.
+pub(crate) fn missing_commit(fault: &RecoveryError) -> Error {
+    Error::corrupt(format!(
+        "{fault}; bring back any missing nodes or restore a backup, {SALVAGE}"
+    ))
+}
+
 pub(crate) fn refused(manifest: &Manifest, living: NodeSet, error: RecoveryError) -> Error {
     let tails = manifest.tails();
     let lacks_full =

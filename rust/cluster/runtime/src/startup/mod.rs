@@ -3,10 +3,11 @@
 mod absent;
 pub(crate) mod clone_links;
 pub(crate) mod create;
-mod fence;
+mod delivery;
 pub(crate) mod key_check;
 mod loss;
 pub(crate) mod open;
 pub(crate) mod recover;
 pub(crate) mod remote;
+mod survey;
 mod wals;

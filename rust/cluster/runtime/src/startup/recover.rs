@@ -1,5 +1,5 @@
-//! Recovery of an embedded cluster: finds its nodes, replaces the lost ones, and writes the manifests that the
-//! recovery's state machine, [`Opener`], produces.
+//! Runs a [`VolumeRecovery`] over the nodes of this process: reads their directories, creates the lost ones, and writes
+//! its manifests.
 //!
 //! ```text
 //!   1. survey      read the WALs and open the nodes           5 of 6 nodes are found, in epoch 7
@@ -13,32 +13,35 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use aurora_backup::{record_salvage, record_writer_end};
-use aurora_control::{OpenDecision, Policy, opening};
-use aurora_coordinator::{Opener, Patience};
-use aurora_os::error::{AtPath, Error, Result};
-use aurora_os::io::access::check_access;
-use aurora_proto::{
-    Copy, Manifest, MetaStore, NodeInfo, NodeSet, Plan, Recovery, RecoveryError, Replacement,
+use aurora_coordinator::Send;
+use aurora_coordinator::servers::{
+    ANSWER_LIMIT, Fleet, Occupant, Outbox, Refusal, Remedy, Step, VolumeRecovery,
 };
-use aurora_store::{LogEntry, NodeIdentity, NodeStore, StoreError};
-use aurora_volume::link::local_network::LocalNetwork;
+use aurora_node::ToInstance;
+use aurora_node::wire::Request;
+use aurora_os::error::{Error, Result};
+use aurora_proto::{Manifest, MetaStore, NodeInfo, NodeSet, Plan, RecoveryError};
 use aurora_volume::meta::manifest_store::{DirMetaStore, ManifestStore};
-use aurora_volume::meta::{clean_shutdown, layout, mounts};
+use aurora_volume::meta::wal_layout::WalMode;
+use aurora_volume::meta::{layout, mounts};
 use aurora_volume::node::Node;
 use aurora_volume::options::OpenOptions;
-use aurora_volume::storage::site::{BYTES_IN_FLIGHT_MAX, Site, identity, node_config};
-use aurora_volume::storage::{discarded, stale_copy};
+use aurora_volume::storage::site::{BYTES_IN_FLIGHT_MAX, Site};
+use aurora_volume::storage::stale_copy;
 use aurora_volume::volume::log_device::{device_of, join_hosts};
 
-use crate::repair::empty_node::{create_empty_node, probe_node};
+use crate::repair::empty_node::{create_empty_node, is_rebuildable};
 use crate::startup::absent;
-use crate::startup::fence::{Recovering, replicate};
+use crate::startup::delivery::Delivery;
 use crate::startup::loss::{
-    AcceptedLosses, is_read_quorum, no_read_quorum_error, note_salvage, refused, too_few,
+    AcceptedLosses, is_read_quorum, missing_commit, no_read_quorum_error, note_salvage, refused,
+    too_few,
 };
 use crate::startup::open::Opened;
+use crate::startup::survey::{check_pages, dry_run, ids, review, survey};
 use crate::startup::wals::{self, OpenWals};
 
 /// Recovers a cluster, or opens it read-only if too few copies are left to write.
@@ -51,8 +54,8 @@ pub(crate) fn recover(
     let mut logs = wals::open_all(&mut site, &manifest)?;
     let mut found = survey(&site, &manifest, &logs)?;
     wals::check_write_errors(&mut logs, &manifest, ids(&found))?;
-    let accept_loss = !is_read_quorum(&manifest, ids(&found));
-    if accept_loss {
+    let too_few_copies = !is_read_quorum(&manifest, ids(&found));
+    if too_few_copies {
         let loss = no_read_quorum_error(&site, &manifest, &logs, ids(&found));
         if !options.salvage {
             return Err(loss);
@@ -62,277 +65,245 @@ pub(crate) fn recover(
         found = survey(&site, &manifest, &logs)?;
         note_salvage(&mut site, &loss);
     }
-    let consent = AcceptedLosses {
-        too_few_copies: accept_loss,
-        fewer_commits: options.salvage,
+    let mut local = LocalRecovery {
+        site,
+        meta,
+        stored: manifest.clone(),
+        found: manifest,
+        logs,
+        consent: AcceptedLosses {
+            too_few_copies,
+            fewer_commits: options.salvage,
+        },
+        nodes: Delivery::default(),
+        lost: NodeSet::EMPTY,
+        rebuilt: NodeSet::EMPTY,
+        doubtful: NodeSet::EMPTY,
     };
     if options.read_only {
-        let reason = "it was opened with read_only=True".into();
-        return open_for_reading(site, (meta, manifest), found, logs, reason, consent);
+        local.nodes.nodes = found;
+        return local.open_for_reading("it was opened with read_only=True".into());
     }
-    let found = review(&site, &manifest, found)?;
-    let doubtful = absent::possibly_truncated_nodes(
-        &site,
-        &manifest,
-        manifest.nodes_in_groups().difference(ids(&found)),
-    );
-    // Rebuild lost nodes as soon as a read quorum is present. Waiting would not bring local directories back.
-    let policy = Policy {
-        rebuild_from_read_quorum: true,
-        accept_loss,
-    };
-    // Decide whether the cluster can open before changing any file, so that a rejected open leaves it untouched.
-    let seen: Vec<_> = manifest
-        .nodes
-        .iter()
-        .map(|info| (info.id, probe_node(&site, &manifest, info, &found)))
-        .collect();
-    let replace = match opening(&manifest, &seen, policy) {
-        OpenDecision::RecreateAndHydrate { replace, .. } => replace,
-        OpenDecision::ReadOnly { .. } => {
-            let reason = too_few(&manifest, ids(&found)).to_string();
-            return open_for_reading(site, (meta, manifest), found, logs, reason, consent);
+    local.take_stock(found)?;
+    local.run(options.wal)
+}
+
+struct LocalRecovery {
+    site: Site,
+    meta: DirMetaStore,
+    /// The manifest as it was found, and the one that was written last.
+    found: Manifest,
+    stored: Manifest,
+    /// The WALs, until the devices have them.
+    logs: Vec<OpenWals>,
+    consent: AcceptedLosses,
+    nodes: Delivery,
+    /// The nodes that may be rebuilt, and those that were.
+    lost: NodeSet,
+    rebuilt: NodeSet,
+    /// The nodes that may have lost the ends of their WALs.
+    doubtful: NodeSet,
+}
+
+impl LocalRecovery {
+    /// Decides which of the nodes take part, and which of the others may be rebuilt.
+    fn take_stock(&mut self, found: Vec<Arc<Node>>) -> Result<()> {
+        let (site, manifest) = (&self.site, &self.found);
+        let found = review(site, manifest, found)?;
+        let missing = manifest.nodes_in_groups().difference(ids(&found));
+        self.doubtful = absent::possibly_truncated_nodes(site, manifest, missing);
+        let is_lost = |info: &&NodeInfo| {
+            !ids(&found).contains(info.id) && is_rebuildable(site, manifest, info, &found)
+        };
+        let lost = manifest.nodes.iter().filter(is_lost);
+        self.lost = lost.map(|info| info.id).collect();
+        self.nodes.nodes = found;
+        Ok(())
+    }
+
+    fn fleet(&self) -> Fleet {
+        Fleet::in_process(&self.found, |info| {
+            match self.nodes.nodes.iter().find(|node| node.id() == info.id) {
+                Some(node) => Occupant::Node(node.info.incarnation),
+                None if self.lost.contains(info.id) => Occupant::Nothing,
+                None => Occupant::Unknown,
+            }
+        })
+    }
+
+    fn run(mut self, wal: Option<WalMode>) -> Result<Opened> {
+        // The wait for disks that are not mounted is over.
+        let mut recovery = VolumeRecovery::new(Duration::ZERO, self.consent.fewer_commits);
+        let (mut now, mut has_fenced) = (Duration::ZERO, false);
+        loop {
+            let mut out = Outbox::default();
+            let step = match recovery.tick((now, 0), &self.stored, &self.fleet(), &mut out) {
+                Ok(step) => step,
+                Err(refusal) => return self.on_refusal(refusal),
+            };
+            match step {
+                Step::Survey => {}
+                Step::Claim { manifest, .. } => self.claim(*manifest, wal)?,
+                Step::Wait if !out.requests.is_empty() => self.create_nodes(out.requests),
+                Step::Route(_) => self.make_devices()?,
+                Step::Wait if recovery.plan().is_some() => {
+                    (self.nodes).run_jobs(&mut recovery, &self.stored, out.sends)?;
+                }
+                Step::Wait if !has_fenced => {
+                    has_fenced = true;
+                    self.fence(&mut recovery, out.sends)?;
+                }
+                // A node that has not answered never will, so every timeout may pass at once.
+                Step::Wait => now += ANSWER_LIMIT,
+                Step::Open {
+                    manifest,
+                    opener,
+                    loss,
+                } => return self.open(*manifest, opener.plan().ok_or(Error::Closed)?, loss),
+            }
         }
-        OpenDecision::Refuse { .. } => return Err(too_few(&manifest, ids(&found))),
-    };
-    check_pages(&manifest, &found)?;
-    let mut recovering = manifest.recovering();
-    for location in meta.replicas_missing(&manifest) {
-        site.note(
-            "manifest repaired",
-            &location,
-            "its copy of the manifest was missing or damaged",
-        );
     }
-    if accept_loss {
-        record_salvage(&mut recovering);
+
+    /// Writes the manifest of the next epoch. A rejected open has changed no file before this.
+    fn claim(&mut self, mut recovering: Manifest, wal: Option<WalMode>) -> Result<()> {
+        check_pages(&self.found, &self.nodes.nodes)?;
+        for location in self.meta.replicas_missing(&self.found) {
+            let fault = "its copy of the manifest was missing or damaged";
+            self.site.note("manifest repaired", &location, fault);
+        }
+        if self.consent.too_few_copies {
+            record_salvage(&mut recovering);
+        }
+        wals::prepare(&mut self.site, &mut recovering, &mut self.logs, wal)?;
+        self.meta.cas(self.stored.version, &recovering)?;
+        wals::remove_unused(&self.site, &recovering);
+        self.stored = recovering;
+        Ok(())
     }
-    wals::prepare(&mut site, &mut recovering, &mut logs, options.wal)?;
-    meta.cas(manifest.version, &recovering)?;
-    wals::remove_unused(&site, &recovering);
-    let (nodes, replace, failed) = all_nodes(&site, &recovering, found, replace);
-    let dir_of = |made: &Replacement| layout::node_dir(&site.dir, &made.with);
-    let dirs: Vec<PathBuf> = replace.iter().map(dir_of).collect();
-    for dir in &dirs {
-        site.note(
-            "node lost",
-            dir,
-            "its files were missing or damaged when the cluster was opened",
-        );
+
+    /// Creates empty nodes in the place of lost ones. A broken or full disk only leaves its nodes out.
+    fn create_nodes(&mut self, requests: Vec<(String, Request)>) {
+        for (_, request) in requests {
+            if let Request::Assign {
+                identity, manifest, ..
+            } = request
+                && let Some(info) = manifest.node(identity.node)
+            {
+                self.lost.remove(info.id);
+                match create_empty_node(&self.site, &self.stored, info) {
+                    Ok(node) => {
+                        self.nodes.nodes.push(Arc::new(node));
+                        self.rebuilt.insert(info.id);
+                    }
+                    Err(error) => self.nodes.failed = Some(error),
+                }
+            }
+        }
+        self.nodes.nodes.sort_by_key(|node| node.id());
     }
-    let devices = wals::make_devices(&mut site, &recovering, logs, &dirs)?;
-    nodes
-        .iter()
-        .filter(|node| device_of(&devices, node.id()).is_none())
-        .for_each(|node| _ = node.mark_lost("its WAL is missing"));
-    join_hosts(&nodes, &devices);
-    let network = LocalNetwork::new(&recovering, nodes.clone().into(), devices.clone().into());
-    let rebuilt: NodeSet = replace.iter().map(|made| made.with.id).collect();
-    let refused = |error| refused(&recovering, ids(&nodes).difference(rebuilt), error);
-    let mut opener = Opener::new(&recovering, &replace, Patience::default(), 0).map_err(refused)?;
-    if accept_loss {
-        opener.accept_loss();
+
+    /// Repairs or creates the WALs, and gives each its nodes.
+    fn make_devices(&mut self) -> Result<()> {
+        let Delivery { nodes, devices, .. } = &mut self.nodes;
+        let rebuilt = nodes.iter().filter(|it| self.rebuilt.contains(it.id()));
+        let dir_of = |node: &Arc<Node>| layout::node_dir(&self.site.dir, &node.info);
+        let dirs: Vec<PathBuf> = rebuilt.map(dir_of).collect();
+        for dir in &dirs {
+            let fault = "its files were missing or damaged when the cluster was opened";
+            self.site.note("node lost", dir, fault);
+        }
+        let logs = std::mem::take(&mut self.logs);
+        *devices = wals::make_devices(&mut self.site, &self.stored, logs, &dirs)?;
+        (nodes.iter())
+            .filter(|node| device_of(devices, node.id()).is_none())
+            .for_each(|node| _ = node.mark_lost("its WAL is missing"));
+        join_hosts(nodes, devices);
+        (devices.iter()).for_each(|device| device.host.lock().configure(&self.stored));
+        Ok(())
     }
-    doubtful
-        .iter()
-        .for_each(|node| opener.on_crash_reported(node));
-    let mut local = Recovering {
-        nodes: &nodes,
-        devices: &devices,
-        epoch: recovering.epoch,
-        failed,
-    };
-    local.fence(&mut opener, rebuilt)?;
-    let planned = opener.stop_waiting();
-    let plan = planned.map_err(|error| local.failed.take().unwrap_or_else(|| refused(error)))?;
-    let has_lost = consent.check_closed(&mut site, &recovering, plan.vdl())?;
-    if !plan.can_open() {
-        if let Some(error) = local.failed {
+
+    fn fence(&mut self, recovery: &mut VolumeRecovery, fences: Vec<Send>) -> Result<()> {
+        for mut reply in (self.nodes).fence((self.stored.epoch, fences), self.rebuilt)? {
+            if let ToInstance::Inventory { is_doubtful, .. } = &mut reply.message {
+                *is_doubtful |= self.doubtful.contains(reply.node);
+            }
+            recovery.on_reply(reply);
+        }
+        Ok(())
+    }
+
+    /// Writes the manifest that ends the recovery, and installs it on the nodes.
+    fn open(mut self, mut opened: Manifest, plan: &Plan, loss: Option<Refusal>) -> Result<Opened> {
+        let (site, living) = (&mut self.site, ids(&self.nodes.nodes));
+        let mut has_lost = self.consent.check_closed(site, &self.found, plan.vdl())?;
+        if let Some(Refusal::Log(error)) = loss.filter(|_| !has_lost) {
+            note_salvage(site, &missing_commit(&error));
+            has_lost = true;
+        }
+        stale_copy::note_opened(&mut opened, &site.dir, &self.nodes.devices, living);
+        mounts::note(&mut opened, &*site.disk, &site.dir, living);
+        record_writer_end(&mut opened, &self.found, plan.vdl());
+        if has_lost {
+            record_salvage(&mut opened);
+        }
+        self.meta.cas(self.stored.version, &opened)?;
+        self.nodes.install(&opened)?;
+        self.stored = opened;
+        Ok(Opened {
+            jobs: plan.open_jobs().copied().collect(),
+            ..self.into_opened(plan)
+        })
+    }
+
+    /// Opens the cluster read-only if all its data is there, and otherwise names the fault.
+    fn on_refusal(mut self, refusal: Refusal) -> Result<Opened> {
+        let living = ids(&self.nodes.nodes).difference(self.rebuilt);
+        let too_few = too_few(&self.stored, living);
+        if let Some(error) = self.nodes.failed.take() {
             return Err(error);
         }
-        let reason = too_few(&recovering, ids(&nodes)).to_string();
-        let writer = plan.writer_start(&recovering, BYTES_IN_FLIGHT_MAX);
-        let meta = ManifestStore::Dir(meta);
-        return Ok(Opened {
+        Err(match refusal {
+            Refusal::NoQuorum(_, Remedy::Restore) => too_few,
+            Refusal::NoQuorum(_, Remedy::Salvage) if !self.consent.too_few_copies => too_few,
+            Refusal::NoQuorum(..) => return self.open_for_reading(too_few.to_string()),
+            Refusal::Log(error @ RecoveryError::MissingCommit { .. }) => {
+                // If the directory ends before its last close, that says more.
+                self.plan_for_reading()?;
+                missing_commit(&error)
+            }
+            Refusal::Log(error) => refused(&self.stored, living, error),
+            other => Error::corrupt(format!("the recovery has ended: {other:?}")),
+        })
+    }
+
+    /// The plan of a recovery with the nodes that were found intact. Nothing is fenced or written for it.
+    fn plan_for_reading(&mut self) -> Result<Plan> {
+        let mut intact = self.nodes.nodes.clone();
+        intact.retain(|node| node.acknowledges() && !self.rebuilt.contains(node.id()));
+        let recovering = match self.stored.epoch == self.found.epoch {
+            true => self.found.recovering(),
+            false => self.stored.clone(),
+        };
+        let plan = dry_run(&recovering, &intact, self.consent.too_few_copies)
+            .map_err(|error| refused(&self.found, ids(&intact), error))?;
+        (self.consent).check_closed(&mut self.site, &self.found, plan.vdl())?;
+        Ok(plan)
+    }
+
+    /// Opens the cluster read-only. Another owner may open it afterwards.
+    fn open_for_reading(mut self, reason: String) -> Result<Opened> {
+        let plan = self.plan_for_reading()?;
+        let logs = std::mem::take(&mut self.logs);
+        (self.nodes.devices).extend(wals::devices_as_found(&self.stored, logs));
+        Ok(Opened {
             read_only: Some(reason),
-            ..Opened::new(site, meta, recovering, writer, nodes, devices)
-        });
+            ..self.into_opened(&plan)
+        })
     }
-    replicate(&mut opener, &network, recovering.tails())?;
-    let plan = opener.stop_waiting().map_err(refused)?;
-    let jobs = plan.open_jobs().copied().collect();
-    let mut opened = plan.opened().map_err(Error::corrupt)?;
-    clean_shutdown::forget(&mut opened);
-    let is_unsure = accept_loss || !doubtful.is_empty();
-    if let Some(cut) = plan
-        .cut()
-        .filter(|it| is_unsure && !it.possibly_ahead.is_empty())
-    {
-        opened.record_cut(cut);
-    }
-    stale_copy::note_opened(&mut opened, &site.dir, &devices, ids(&nodes));
-    mounts::note(&mut opened, &*site.disk, &site.dir, ids(&nodes));
-    record_writer_end(&mut opened, &manifest, plan.vdl());
-    if has_lost {
-        record_salvage(&mut opened);
-    }
-    meta.cas(recovering.version, &opened)?;
-    local.install(&opened)?;
-    let writer = plan.writer_start(&opened, BYTES_IN_FLIGHT_MAX);
-    let meta = ManifestStore::Dir(meta);
-    Ok(Opened {
-        jobs,
-        ..Opened::new(site, meta, opened, writer, nodes, devices)
-    })
-}
 
-/// Opens the nodes that are intact, and restores their copies.
-fn survey(site: &Site, manifest: &Manifest, logs: &[OpenWals]) -> Result<Vec<Arc<Node>>> {
-    let mut nodes = Vec::new();
-    for info in &manifest.nodes {
-        if let Some(entries) = wals::entries_of(logs, info.id) {
-            nodes.extend(open_node(site, manifest, info, entries)?.map(Arc::new));
-        }
+    fn into_opened(self, plan: &Plan) -> Opened {
+        let writer = plan.writer_start(&self.stored, BYTES_IN_FLIGHT_MAX);
+        let (meta, Delivery { nodes, devices, .. }) = (ManifestStore::Dir(self.meta), self.nodes);
+        Opened::new(self.site, meta, self.stored, writer, nodes, devices)
     }
-    Ok(nodes)
-}
-
-/// Saves any records that a node still holds, but that an earlier recovery discarded while the node was absent. Returns
-/// the nodes that can take part in this recovery.
-fn review(site: &Site, manifest: &Manifest, found: Vec<Arc<Node>>) -> Result<Vec<Arc<Node>>> {
-    let mut usable = Vec::new();
-    for node in found {
-        let location = (&site.disk, node.dir.as_path());
-        let loss = node.with_state(|state| discarded::review(location, state, manifest))?;
-        // If the new timeline does not exclude all those records, the node would serve different pages from its peers,
-        // so it counts as lost. Rebuilding it keeps the saved records.
-        if loss.is_none_or(|it| !it.conflicts) {
-            usable.push(node);
-        }
-    }
-    Ok(usable)
-}
-
-/// Opens a node. `None` means that it is lost: its directory is missing, corrupt, or of another node or incarnation.
-fn open_node(
-    site: &Site,
-    manifest: &Manifest,
-    info: &NodeInfo,
-    entries: &[LogEntry],
-) -> Result<Option<Node>> {
-    let dir = layout::node_dir(&site.dir, info);
-    check_access(&*site.disk, &dir)?;
-    if unless_lost(NodeIdentity::read(&*site.disk, &dir))? != Some(identity(manifest, info)) {
-        return Ok(None);
-    }
-    let (disk, config) = (site.disk.clone(), node_config(manifest));
-    let opened = NodeStore::open(disk, &dir, manifest.cluster, info.id, config);
-    let Some(store) = unless_lost(opened)? else {
-        return Ok(None);
-    };
-    let device = site.disk.device_of(&dir).at_path(&dir)?;
-    let node = Node::new(info.clone(), dir, device, store);
-    Ok(unless_lost(node.restore(manifest, entries))?.map(|()| node))
-}
-
-/// Returns `None` if the error means that the node's data is lost.
-fn unless_lost<T>(read: Result<T, StoreError>) -> Result<Option<T>> {
-    match read.map_err(Error::from) {
-        Err(error) if error.is_loss() => Ok(None),
-        read => read.map(Some),
-    }
-}
-
-/// Returns the ids of those nodes that can acknowledge writes.
-fn ids(nodes: &[Arc<Node>]) -> NodeSet {
-    nodes
-        .iter()
-        .filter(|node| node.acknowledges())
-        .map(|node| node.id())
-        .collect()
-}
-
-/// Adds empty replacements to the nodes that were found. Returns all nodes, the successful replacements, and the last
-/// error. A broken or full disk only leaves its nodes out, and the cluster opens if the rest suffice.
-fn all_nodes(
-    site: &Site,
-    manifest: &Manifest,
-    found: Vec<Arc<Node>>,
-    replace: Vec<Replacement>,
-) -> (Vec<Arc<Node>>, Vec<Replacement>, Option<Error>) {
-    let mut nodes = found;
-    let mut failed = None;
-    let mut made = Vec::with_capacity(replace.len());
-    for replacement in replace {
-        match create_empty_node(site, manifest, &replacement.with) {
-            Ok(node) => {
-                nodes.push(Arc::new(node));
-                made.push(replacement);
-            }
-            Err(error) => failed = Some(error),
-        }
-    }
-    nodes.sort_by_key(|node| node.id());
-    (nodes, made, failed)
-}
-
-/// A dry run: the plan that a recovery would make with these nodes, without fencing them.
-fn dry_run(
-    recovering: &Manifest,
-    nodes: &[Arc<Node>],
-    accept_loss: bool,
-) -> Result<Plan, RecoveryError> {
-    let mut recovery = Recovery::new(recovering, &[])?;
-    if accept_loss {
-        recovery.accept_loss();
-    }
-    let tails = recovering.tails();
-    for node in nodes {
-        let survey = |copy: &Copy| copy.survey(recovering.epoch);
-        let inventories: Vec<_> = node.with_copies(|copies| copies.values().map(survey).collect());
-        for inventory in inventories {
-            if tails.contains(node.id()) {
-                recovery.on_released(inventory.pg, node.id(), node.store.released(inventory.pg));
-            }
-            recovery.on_inventory(inventory)?;
-        }
-    }
-    recovery.plan()
-}
-
-/// Fails if the surviving nodes cannot supply every page. Log-only copies and a partly filled full copy can form a read
-/// quorum, and the recovery would then replace the missing nodes that do have the pages.
-///
-/// The check is skipped after a backtrack to an abandoned timeline, because copies then know their SCLs only once they
-/// are fenced.
-fn check_pages(manifest: &Manifest, found: &[Arc<Node>]) -> Result<()> {
-    let lacks_full = !manifest.tails().is_empty() && !manifest.full().is_subset(ids(found));
-    if !lacks_full || !manifest.resumed().is_none() {
-        return Ok(());
-    }
-    match dry_run(&manifest.recovering(), found, false) {
-        Err(hole @ RecoveryError::Hole { .. }) => Err(refused(manifest, ids(found), hole)),
-        _ => Ok(()),
-    }
-}
-
-/// Opens the cluster read-only. Nothing is fenced or written, and another owner may open it afterwards.
-fn open_for_reading(
-    mut site: Site,
-    (meta, manifest): (DirMetaStore, Manifest),
-    nodes: Vec<Arc<Node>>,
-    logs: Vec<OpenWals>,
-    reason: String,
-    consent: AcceptedLosses,
-) -> Result<Opened> {
-    let plan = dry_run(&manifest.recovering(), &nodes, consent.too_few_copies)
-        .map_err(|error| refused(&manifest, ids(&nodes), error))?;
-    consent.check_closed(&mut site, &manifest, plan.vdl())?;
-    let writer = plan.writer_start(&manifest, BYTES_IN_FLIGHT_MAX);
-    let devices = wals::devices_as_found(&manifest, logs);
-    let meta = ManifestStore::Dir(meta);
-    Ok(Opened {
-        read_only: Some(reason),
-        ..Opened::new(site, meta, manifest, writer, nodes, devices)
-    })
 }

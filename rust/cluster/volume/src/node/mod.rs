@@ -266,14 +266,6 @@ impl Node {
         let frozen = self.with_state(State::freeze);
         frozen.map_or(Ok(0), FrozenNode::write).map(drop)
     }
-
-    /// Calls [`Node::write_states`] if a copy is holding back replies until its state is durable.
-    pub fn write_owed_states(&self) -> Result<(), StoreError> {
-        match self.with_state(|state| state.owes_states()) {
-            true => self.write_states(),
-            false => Ok(()),
-        }
-    }
 }
 
 /// Whether this error means that the node must be marked as lost.

@@ -54,7 +54,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
-use aurora_coordinator::servers::{ServerRecovery, TICK};
+use aurora_coordinator::servers::{TICK, VolumeRecovery};
 use aurora_coordinator::{Roster, TailTrim};
 use aurora_net::{Backoff, Claim, ClusterUrl, Dialer, Etcd, Inlet, Tls};
 use aurora_os::error::{AtPath, Error, Result};
@@ -130,7 +130,7 @@ pub struct Remote {
 /// The writer's phase, which decides how replies from nodes are handled.
 enum Phase {
     Idle,
-    Recovering(Box<ServerRecovery>),
+    Recovering(Box<VolumeRecovery>),
     Writing(Box<Roster>),
 }
 

@@ -23,6 +23,7 @@ impl Remote {
                 .map(|it| (it.address.clone(), it.state()))
                 .collect(),
             silent_after: self.silent_after,
+            is_in_process: false,
         }
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 pub use aurora_coordinator::servers::NodeChange;
-use aurora_coordinator::servers::{Replacer, ServerRecovery};
+use aurora_coordinator::servers::{Replacer, VolumeRecovery};
 use aurora_os::util::clock::wall_us;
 use aurora_proto::{Manifest, NodeId, NodeSet};
 
@@ -113,6 +113,6 @@ impl Remote {
             return false;
         }
         self.probe(|fleet| fleet.has_write_quorum(manifest));
-        ServerRecovery::could_rebuild(manifest, &self.fleet_of(manifest))
+        VolumeRecovery::could_rebuild(manifest, &self.fleet_of(manifest))
     }
 }

@@ -1,9 +1,9 @@
-//! Runs a [`ServerRecovery`]: writes its manifests to etcd, and puts its refusals into words.
+//! Runs a [`VolumeRecovery`]: writes its manifests to etcd, and puts its refusals into words.
 
 use std::time::Instant;
 
 use aurora_backup::record_salvage;
-use aurora_coordinator::servers::{Refusal, Remedy, ServerRecovery, Step};
+use aurora_coordinator::servers::{Refusal, Remedy, Step, VolumeRecovery};
 use aurora_node::Caller;
 use aurora_os::error::{Error, Result};
 use aurora_os::util::clock::wall_us;
@@ -36,7 +36,7 @@ impl Remote {
         in_flight_max: u64,
         salvage: Option<&mut dyn FnMut(Error)>,
     ) -> Result<WriterStart> {
-        let recovery = ServerRecovery::new(self.recovery_wait, salvage.is_some());
+        let recovery = VolumeRecovery::new(self.recovery_wait, salvage.is_some());
         *self.phase.lock() = Phase::Recovering(recovery.into());
         self.backoff.note_activity();
         let start = self.run_recovery(meta, in_flight_max, salvage);

@@ -6,7 +6,7 @@
 //!   3. last                           run `before_trim`, then trim the WAL to that position
 //! ```
 
-use aurora_node::write_layers;
+use aurora_node::NodeServer;
 use aurora_os::error::Result;
 use aurora_os::sync::{planted, thread};
 use aurora_proto::{NodeSet, Volume};
@@ -42,28 +42,24 @@ impl ClusterVolume {
         device: &Device,
         on_flushed: &dyn Fn(Result<u64, StoreError>),
     ) -> Result<Option<Position>> {
-        let mut nodes = self.live_nodes();
-        nodes.retain(|node| device.nodes().contains(node.id()));
-        let (position, (nodes, frozen)): (_, (Vec<_>, Vec<_>)) = {
-            // Holding `io` guarantees that every entry before the WAL position is in the page stores. It also blocks
-            // new records, so all nodes flush the same set.
-            let _io = device.io_unless_stalled()?;
-            // Pass the current VDL to the copies. They normally learn it only from the next batch.
-            let vdl = self.vdl();
-            let frozen = nodes.iter().filter_map(|node| {
-                node.with_state(|state| {
-                    state.raise_vdl_hint(vdl);
-                    Some((node, state.freeze()?))
-                })
-            });
-            (device.log().position(), frozen.unzip())
+        let nodes = self.live_nodes();
+        let node_of = |id| nodes.iter().find(|node| node.id() == id);
+        let checkpoint = device.checkpoint(|state| {
+            // The copies normally learn the VDL only from the next batch.
+            state.raise_vdl_hint(self.vdl());
+            node_of(state.id).is_some()
+        })?;
+        let Some(checkpoint) = checkpoint else {
+            return Ok(None);
         };
+        let position = checkpoint.position();
         if planted("the log is trimmed before the layers are there") {
             device.log().trim(position)?;
             thread::yield_now();
         }
         let (mut blocked, mut failed, mut written) = (None, Vec::new(), NodeSet::EMPTY);
-        for (node, flushed) in nodes.into_iter().zip(write_layers(&frozen)) {
+        for (id, flushed) in checkpoint.write_layers() {
+            let Some(node) = node_of(id) else { continue };
             match flushed {
                 Ok(bytes) => {
                     written.insert(node.id());

@@ -100,7 +100,7 @@ impl Device {
 
     /// Appends to the WAL. Fails if the cluster is closed, a full disk is injected, or the WAL is over its limit and
     /// cannot be flushed. The caller holds `io` or has exclusive access.
-    pub fn append(&self, entries: &[LogEntry]) -> Result<Appended, LogError> {
+    pub fn append_entries(&self, entries: &[LogEntry]) -> Result<Appended, LogError> {
         let only_grows = || {
             self.unflushed.load(Ordering::Acquire) && self.log().used_bytes() > UNFLUSHED_BYTES_MAX
         };

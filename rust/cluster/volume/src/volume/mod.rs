@@ -104,8 +104,6 @@ pub struct ClusterVolume {
     vdl: AtomicU64,
     /// Every LSN up to this one is either durable or discarded. It can exceed the VDL after a timeline switch.
     settled: AtomicU64,
-    /// Set during a timeline switch, when no LSNs are assigned.
-    branching: AtomicBool,
     numbered: AtomicU64,
     segments: AtomicU64,
     /// The maximum number of segments.
@@ -179,7 +177,6 @@ impl ClusterVolume {
             unlinks: UnlinkWatch::default(),
             vdl: AtomicU64::new(writer.vdl().0),
             settled: AtomicU64::new(0),
-            branching: AtomicBool::new(false),
             numbered: AtomicU64::new(writer.last_assigned_lsn().0),
             segments: AtomicU64::new(writer.pgs() as u64),
             segments_max: AtomicU64::new(u64::MAX),
@@ -236,14 +233,13 @@ impl ClusterVolume {
 
     /// Stops assigning LSNs until [`ClusterVolume::resume`]. Appends fail with `Refused::Branching` meanwhile.
     pub fn pause(&self) {
-        let _writer = self.writer.lock();
-        self.branching.store(true, Ordering::Release);
+        self.writer.lock().set_paused(true);
     }
 
     /// Ends a pause.
     pub fn resume(&self) {
         let mut writer = self.writer.lock();
-        self.branching.store(false, Ordering::Release);
+        writer.set_paused(false);
         if self.end_halt() {
             // The injected writer crash was cancelled, so apply the acknowledgements that were ignored meanwhile.
             first_acks(&mut writer, &self.nodes());
@@ -254,8 +250,8 @@ impl ClusterVolume {
     /// Simulates a writer crash: assigns no LSNs and ignores acknowledgements until [`ClusterVolume::switch`] or
     /// [`ClusterVolume::resume`]. Returns the frozen VDL.
     pub fn halt(&self) -> Lsn {
-        let writer = self.writer.lock();
-        self.branching.store(true, Ordering::Release);
+        let mut writer = self.writer.lock();
+        writer.set_paused(true);
         self.ack_state.fetch_max(HALTED, Ordering::AcqRel);
         writer.vdl()
     }
@@ -307,8 +303,9 @@ impl ClusterVolume {
     pub fn switch(&self, history: Arc<History>, install: impl FnOnce() -> Writer) {
         {
             let mut writer = self.writer.lock();
-            let was_numbered = writer.last_assigned_lsn();
+            let (was_numbered, is_paused) = (writer.last_assigned_lsn(), writer.is_paused());
             *writer = install();
+            writer.set_paused(is_paused);
             self.meter.cut();
             self.in_flight.store(0, Ordering::Release);
             // Read the unavailable nodes and pass them to the writer under its lock, so that a stale set cannot
@@ -452,9 +449,6 @@ impl Volume for ClusterVolume {
         }
         let pages: SmallVec<[PageId; 8]> = mtr.records.iter().map(|record| record.page).collect();
         let mut writer = self.writer.lock();
-        if self.branching.load(Ordering::Acquire) {
-            return Err(Refused::Branching);
-        }
         let followed = self.stream.is_on().then(|| mtr.clone());
         let numbered = writer.append(mtr)?;
         if planted("marked after it is numbered") {

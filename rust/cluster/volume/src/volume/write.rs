@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use aurora_node::{Caller, Group, Out, Reply, ToInstance, referred_to};
+use aurora_node::{Caller, Group, NodeServer, Out, Reply, ToInstance, referred_to};
 use aurora_os::error::Result;
 use aurora_os::io::dir_lock::LOCK_FILE;
 use aurora_os::sync::atomic::Ordering;
@@ -16,7 +16,7 @@ use smallvec::SmallVec;
 
 use super::{ACKS_ACCEPTED, ClusterVolume, DIRECTORY_MISSING, Failure};
 use crate::node::Node;
-use crate::volume::log_device::Device;
+use crate::volume::log_device::{Device, device_of};
 
 impl ClusterVolume {
     /// Writes batches to one device and acknowledges them [8].
@@ -49,7 +49,7 @@ impl ClusterVolume {
             return Ok(());
         };
         let mut acks: SmallVec<[Ack; 12]> = SmallVec::new();
-        match device.append(&group.entries) {
+        match device.append_entries(&group.entries) {
             Ok(appended) => (device.host.lock())
                 .finish_sync_with(group, appended, |out| acks.extend(ack_in(&out))),
             Err(error) => {
@@ -93,7 +93,9 @@ impl ClusterVolume {
     /// A copy may hold back acknowledgements until its state is durable. This persists such states for a node, and then
     /// applies the acknowledgements.
     pub fn acknowledge_waiting(&self, node: &Node) -> Result<()> {
-        node.write_owed_states()?;
+        if let Some(device) = device_of(&self.devices(), node.id()) {
+            device.write_owed_states(node.id())?;
+        }
         let outs = node.with_state(|state| state.take_answers());
         if !outs.is_empty() && node.is_alive() {
             self.acknowledge_all(&[node], outs.iter().filter_map(ack_in));

@@ -100,6 +100,8 @@ pub struct Fleet {
     pub servers: BTreeMap<String, Server>,
     /// A server without a report for this long counts as unavailable.
     pub silent_after: Duration,
+    /// Whether the nodes are in the writer's process. They then answer at once, and no other writer can reach them.
+    pub is_in_process: bool,
 }
 
 impl Fleet {

@@ -1,10 +1,11 @@
-//! The writer's procedures for nodes on storage servers, which it knows only by their reports.
+//! The writer's procedures for its nodes, which it knows only by their reports.
 //!
 //! Each takes a [`Fleet`] and the time, and fills an [`Outbox`].
 //!
 //! | Module | Role |
 //! |---|---|
 //! | `fleet` | which server is which node, and which are spares |
+//! | `in_process` | nodes in the writer's process, as such servers |
 //! | `probe` | waiting for the servers' reports |
 //! | `assignment` | creating nodes on spares |
 //! | `replacement` | which spare replaces a lost node, and when |
@@ -14,6 +15,7 @@
 mod assignment;
 mod fleet;
 mod heartbeat;
+mod in_process;
 mod probe;
 mod recovery;
 mod replacement;
@@ -24,8 +26,9 @@ pub use assignment::{Assignment, NotCreated};
 use aurora_node::wire::Request;
 pub use fleet::{Fleet, Route, Server, Spare};
 pub use heartbeat::{Beat, Heartbeat};
+pub use in_process::Occupant;
 pub use probe::Probe;
-pub use recovery::{Refusal, Remedy, ServerRecovery, Step};
+pub use recovery::{Refusal, Remedy, Step, VolumeRecovery};
 pub use replacement::{NodeChange, Replacer};
 
 use crate::Send;

@@ -1,4 +1,4 @@
-//! Recovers a volume on storage servers [11].
+//! Recovers a volume [11].
 //!
 //! ```text
 //!   probe    the servers report; a manifest that is older than one that a node has seen is refused
@@ -8,21 +8,23 @@
 //!   open     the `Opener` fences and copies, and the CAS of its manifest opens the volume
 //! ```
 //! An attempt that stalls is followed by another, which may find other copies.
+//!
+//! In the writer's process every lost node is rebuilt now, because that delays nothing.
 
 use std::time::Duration;
 
 use aurora_node::{Reply, ToInstance};
 use aurora_page::{Lsn, inject_bug};
 use aurora_proto::{
-    EditError, Manifest, Membership, NodeInfo, NodeSet, RecoveryError, Replacement,
+    Cut, EditError, Manifest, Membership, NodeInfo, NodeSet, Plan, RecoveryError, Replacement,
 };
 
 use crate::clean_shutdown;
 use crate::opener::{Caution, Opener, Patience, Progress};
 use crate::servers::fleet::is_write_quorum;
 use crate::servers::{
-    ANSWER_LIMIT, Assignment, Fleet, NotCreated, Outbox, Probe, Route, STRAGGLER_WAIT, Spare,
-    is_due,
+    ANSWER_LIMIT, Assignment, Fleet, NotCreated, Outbox, Probe, Route, STRAGGLER_WAIT, Server,
+    Spare, is_due,
 };
 
 /// Unanswered messages are repeated this often.
@@ -94,7 +96,7 @@ pub enum Step {
 
 /// See the module.
 #[derive(Debug)]
-pub struct ServerRecovery {
+pub struct VolumeRecovery {
     /// How long it waits for absent nodes.
     absent_wait: Duration,
     /// Whether it waits for none, and goes on even without a read quorum or with nodes that are known to lack commits.
@@ -139,10 +141,23 @@ struct Choice {
     closed_at: Option<Lsn>,
 }
 
-impl ServerRecovery {
+impl Choice {
+    /// Leaves out the spares that have not created their nodes, if the others are enough. Returns whether they are.
+    fn do_without_failed(&mut self, manifest: &Manifest, fleet: &Fleet) -> bool {
+        let rebuilt = Vec::from_iter(self.replace.iter().map(|it| it.with.clone()));
+        let serving = fleet.serving(&manifest.with_rebuilt_nodes(&rebuilt));
+        let is_enough = can_write(manifest, fleet, serving, self.accepts_loss);
+        if is_enough {
+            self.replace.retain(|it| serving.contains(it.lost));
+        }
+        is_enough
+    }
+}
+
+impl VolumeRecovery {
     /// A recovery that waits so long for absent nodes, unless it `may_salvage`.
-    pub fn new(absent_wait: Duration, may_salvage: bool) -> ServerRecovery {
-        ServerRecovery {
+    pub fn new(absent_wait: Duration, may_salvage: bool) -> VolumeRecovery {
+        VolumeRecovery {
             absent_wait,
             may_salvage,
             stage: Stage::Begin,
@@ -210,11 +225,14 @@ impl ServerRecovery {
                         fleet
                             .servers
                             .get(&it.address)
-                            .is_some_and(|it| it.has_failed())
+                            .is_some_and(Server::has_failed)
                     };
                     match assignment.tick(now, fleet, out) {
                         None => return Ok(Step::Wait),
                         Some(Ok(())) => return self.begin_opening(now, stored, fleet),
+                        Some(Err(_)) if self.choice.do_without_failed(stored, fleet) => {
+                            return self.begin_opening(now, stored, fleet);
+                        }
                         // The next attempt will not choose a server whose disk has failed.
                         Some(Err(_))
                             if self.attempts + 1 < ATTEMPTS_MAX
@@ -257,6 +275,19 @@ impl ServerRecovery {
             }
             _ => {}
         }
+    }
+
+    /// What happened to the volume, once that is decided.
+    pub fn plan(&self) -> Option<&Plan> {
+        match &self.stage {
+            Stage::Opening(opening) => opening.opener.plan(),
+            _ => None,
+        }
+    }
+
+    /// Why a recovery without a salvage would not begin now, if so.
+    pub fn refusal(manifest: &Manifest, fleet: &Fleet) -> Option<Refusal> {
+        choose_spares(manifest, fleet, false, 0).err()
     }
 
     /// Whether a recovery could bring back a write quorum that the writer has lost, by rebuilding nodes.
@@ -315,7 +346,6 @@ impl ServerRecovery {
     ) -> Result<Step, Refusal> {
         let patience = Patience {
             stragglers_us: micros(STRAGGLER_WAIT),
-            write_quorum_us: u64::MAX,
             copying_us: micros(ATTEMPT_LIMIT) << self.attempts,
         };
         let mut opener = Opener::new(stored, &self.choice.replace, patience, micros(now))
@@ -377,7 +407,7 @@ impl ServerRecovery {
         }
         let is_answered =
             (opener.plan()).map_or_else(|| opener.unfenced().is_empty(), |plan| plan.ready());
-        let is_repeat_due = is_due(sent, now, REPEAT_EVERY);
+        let is_repeat_due = fleet.is_in_process || is_due(sent, now, REPEAT_EVERY);
         if !is_repeat_due && !is_answered {
             return Ok(Some(Step::Wait));
         }
@@ -417,7 +447,9 @@ impl ServerRecovery {
         };
         let mut manifest = Box::new(plan.opened().map_err(Refusal::Manifest)?);
         clean_shutdown::forget(&mut manifest);
-        if let Some(cut) = plan.cut() {
+        // The writer looks for discarded records on the nodes that a cut names, and only a server reports them itself.
+        let is_of_use = |cut: &Cut| !fleet.is_in_process || !cut.possibly_ahead.is_empty();
+        if let Some(cut) = plan.cut().filter(is_of_use) {
             manifest.record_cut(cut);
         }
         let (lost, missing) = (
@@ -488,6 +520,16 @@ fn absent_nodes(manifest: &Manifest, fleet: &Fleet) -> (NodeSet, NodeSet) {
     }
 }
 
+/// Whether the volume may open with these nodes.
+fn can_write(manifest: &Manifest, fleet: &Fleet, usable: NodeSet, is_salvage: bool) -> bool {
+    match is_salvage && !fleet.is_in_process {
+        // If a missing server rejoined, it could hold different records at the LSNs that the new writer assigns. A node
+        // in the writer's process rejoins only at an open, which checks that.
+        true => manifest.nodes_in_groups().is_subset(usable),
+        false => is_write_quorum(manifest, usable),
+    }
+}
+
 /// Chooses spares for the missing nodes that a write quorum needs. With `may_salvage`, a missing read quorum is
 /// accepted, and its refusal is a part of the result.
 fn choose_spares(
@@ -518,7 +560,7 @@ fn choose_spares(
                 pg.holds(info.id) && (is_salvage || would_help)
             };
             if !usable.contains(info.id)
-                && manifest.pgs.iter().any(needs_it)
+                && (fleet.is_in_process || manifest.pgs.iter().any(needs_it))
                 && let Some(at) = spares.iter().position(fits)
             {
                 let spare = spares.remove(at);
@@ -540,9 +582,7 @@ fn choose_spares(
         (false, false) => Remedy::Restore,
     };
     let loss = Refusal::NoQuorum(alive, remedy);
-    // A salvage must replace every missing node. If one rejoined, it could hold different records at the LSNs that the
-    // new writer assigns.
-    choice.accepts_loss = is_salvage && manifest.nodes_in_groups().is_subset(usable);
+    choice.accepts_loss = is_salvage && can_write(manifest, fleet, usable, true);
     match choice.accepts_loss {
         true => Ok((choice, Some(loss))),
         false => Err(loss),

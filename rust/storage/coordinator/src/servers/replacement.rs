@@ -4,6 +4,7 @@
 use std::ops::Deref;
 use std::time::Duration;
 
+use aurora_page::inject_bug;
 use aurora_proto::{Manifest, Membership, NodeId, NodeInfo, Writer};
 
 use crate::roster::Roster;
@@ -35,8 +36,8 @@ pub struct Replacer<'a> {
 }
 
 impl Replacer<'_> {
-    /// The address changes and replacements that are due. The caller must apply at most one, because that makes the
-    /// others stale. `writer` locks the writer.
+    /// The address changes and replacements that are due. Two replacements may name the same spare, unless each is on
+    /// the node's own server. `writer` locks the writer.
     pub fn changes<W: Deref<Target = Writer>>(
         &self,
         writer: impl Fn() -> W,
@@ -45,6 +46,7 @@ impl Replacer<'_> {
         // Replace no node while copies are moving. This cannot block forever: a move whose target is lost is reverted,
         // and any other move can finish without this node.
         let is_settled = self.manifest.pgs.iter().all(Membership::settled);
+        let may_replace = is_settled && self.fleet.has_write_quorum(self.manifest);
         let change = |route: Route<'_>| {
             let info = self.manifest.node(route.identity.node)?;
             if route.address != info.path {
@@ -55,7 +57,7 @@ impl Replacer<'_> {
                 }));
             }
             let (spare, why) = match (self.absence)(info.id) {
-                _ if !is_settled => None,
+                _ if !may_replace => None,
                 Some(_) => self.successor(&route),
                 None => self.corrupt_server(&route, &writer),
             }?;
@@ -78,6 +80,7 @@ impl Replacer<'_> {
 
     /// The server that should replace an unavailable node now, and why.
     fn successor(&self, route: &Route<'_>) -> Option<(Spare, &'static str)> {
+        inject_bug!(LossUnnoticed => return None);
         let info = self.manifest.node(route.identity.node)?;
         let absent = (self.absence)(info.id)?;
         let mut spares = self.fleet.spares_of(self.manifest);

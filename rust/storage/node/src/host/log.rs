@@ -5,12 +5,11 @@ use std::sync::Arc;
 use aurora_page::{Lsn, VolumeId, inject_bug, invariant, mark};
 use aurora_proto::{Ack, NodeId, NodeSet, Refuse};
 use aurora_redo::{History, Op, PgBatch, PgId};
-use aurora_store::{Appended, LogEntry, LogError, PersistedToken, StoreError, Ticket, WalSet};
+use aurora_store::{Appended, LogEntry, LogError, PersistedToken, Ticket, WalSet};
 
 use crate::host::{At, Host};
 use crate::message::{Caller, Out, ToInstance};
 use crate::node::{Node, fresh_part};
-use crate::states::FrozenNode;
 
 /// What was accepted and waits for the disk.
 #[derive(Debug, Default)]
@@ -256,7 +255,7 @@ impl Host {
         })
     }
 
-    /// Gives the answers that waited for a WAL write. Some may go on waiting, for [`Host::write_owed_states`].
+    /// Gives the answers that waited for a WAL write. Some may go on waiting, for the states of their copies.
     pub fn finish_sync(&mut self, group: Group, appended: Appended) -> Vec<Out> {
         let mut outs = Vec::with_capacity(group.waits.len());
         self.finish_sync_with(group, appended, |out| outs.push(out));
@@ -298,16 +297,10 @@ impl Host {
         }
     }
 
-    /// Writes the states that answers wait for, and returns those answers.
-    pub fn write_owed_states(&mut self) -> Result<Vec<Out>, StoreError> {
-        let mut answers = Vec::new();
-        for node in self.nodes.values_mut() {
-            if node.owes_states() {
-                node.freeze().map(FrozenNode::write).transpose()?;
-            }
-            answers.extend(node.take_answers());
-        }
-        Ok(answers)
+    /// The nodes with a copy whose answers wait for a write of its state.
+    pub(crate) fn nodes_holding_answers(&self) -> NodeSet {
+        let holding = self.nodes.values().filter(|node| node.holds_answers());
+        holding.map(|node| node.id).collect()
     }
 
     #[inline]

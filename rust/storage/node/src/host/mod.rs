@@ -148,7 +148,7 @@ impl Host {
         self.nodes.get(&id).filter(|it| it.alive())?.incarnation()
     }
 
-    /// Whether anything waits for [`Host::begin_sync`], or for [`Host::write_owed_states`] after it.
+    /// Whether anything waits for [`Host::begin_sync`], or for the states of copies after it.
     pub fn has_pending(&self) -> bool {
         !self.pending.entries.is_empty() || self.nodes.values().any(Node::holds_answers)
     }

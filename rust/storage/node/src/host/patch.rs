@@ -18,7 +18,7 @@ use crate::node::{Node, Patching};
 
 /// What the repair of a corrupt part needs next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NextPatch {
+pub(crate) enum NextPatch {
     /// These pages. It is the same request until it is answered.
     Ask(PageRequest),
     /// Nothing: all pages are here, so the part may be dropped.
@@ -29,7 +29,7 @@ pub enum NextPatch {
 
 impl Host {
     /// What the repair of a part needs next.
-    pub fn next_patch(&mut self, id: NodeId, damage: &Damage) -> NextPatch {
+    pub(crate) fn next_patch(&mut self, id: NodeId, damage: &Damage) -> NextPatch {
         let Some(node) = self.nodes.get_mut(&id) else {
             return NextPatch::Stopped;
         };

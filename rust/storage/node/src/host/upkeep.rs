@@ -5,7 +5,7 @@ use std::sync::Arc;
 use aurora_page::inject_bug;
 use aurora_proto::{Manifest, NodeId, NodeSet, Summary};
 use aurora_redo::PgId;
-use aurora_store::{NodeStore, Position, Roots, WalSet};
+use aurora_store::{NodeStore, Position, Roots, StoreError, WalSet};
 
 use crate::host::Host;
 use crate::message::HostError;
@@ -20,14 +20,26 @@ const GOSSIP_GROUPS: usize = 256;
 pub struct Checkpoint {
     log: Arc<WalSet>,
     position: Position,
+    ids: Vec<NodeId>,
     nodes: Vec<FrozenNode>,
 }
 
 impl Checkpoint {
-    /// Writes the records to layers, then the states of the copies, and then trims the WAL.
+    /// The WAL may be trimmed to here once the layers are written.
+    pub fn position(&self) -> Position {
+        self.position
+    }
+
+    /// Writes the records to layers, and then the states of the copies. Returns the bytes of each node.
+    pub fn write_layers(&self) -> Vec<(NodeId, Result<u64, StoreError>)> {
+        inject_bug!(TrimBeforeFlush => return Vec::new());
+        let written = write_layers(&self.nodes);
+        self.ids.iter().copied().zip(written).collect()
+    }
+
+    /// Writes the layers of every node, and then trims the WAL.
     pub fn write(self) -> Result<(), HostError> {
-        inject_bug!(TrimBeforeFlush => return Ok(self.log.trim(self.position)?));
-        for written in write_layers(&self.nodes) {
+        for (_, written) in self.write_layers() {
             written?;
         }
         self.log.trim(self.position)?;
@@ -37,20 +49,24 @@ impl Checkpoint {
 }
 
 impl Host {
-    /// Freezes what the nodes have in memory. No sync may be under way.
-    pub fn checkpoint(&mut self) -> Option<Checkpoint> {
+    /// Freezes what the `chosen` nodes have in memory. No sync may be under way.
+    pub fn checkpoint(&mut self, mut chosen: impl FnMut(&mut Node) -> bool) -> Option<Checkpoint> {
         let log = self.log.clone()?;
         let alive = self.nodes.values_mut().filter(|node| node.alive());
+        let frozen =
+            alive.filter_map(|node| Some((node.id, chosen(node).then(|| node.freeze())??)));
+        let (ids, nodes) = frozen.unzip();
         Some(Checkpoint {
             position: log.position(),
-            nodes: alive.filter_map(Node::freeze).collect(),
+            ids,
+            nodes,
             log,
         })
     }
 
-    /// Takes a checkpoint and writes it.
+    /// Takes a checkpoint of all nodes and writes it.
     pub fn flush(&mut self) -> Result<(), HostError> {
-        self.checkpoint().map_or(Ok(()), Checkpoint::write)
+        self.checkpoint(|_| true).map_or(Ok(()), Checkpoint::write)
     }
 
     /// What a full node must keep. `None` if it may not compact now.

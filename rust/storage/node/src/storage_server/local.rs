@@ -10,7 +10,9 @@ use aurora_redo::{History, PgId};
 use aurora_store::{NodeFile, NodeStore};
 
 use crate::directory::Seed;
-use crate::message::HostError;
+use crate::message::{Caller, HostError};
+use crate::node_server::NodeServer;
+use crate::storage_server::messages::Serving;
 use crate::storage_server::requests::send;
 use crate::storage_server::served::Served;
 use crate::storage_server::{Slot, StorageServer};
@@ -73,22 +75,14 @@ impl LocalNode<'_> {
 
     /// The store, whatever the node's epoch is.
     pub fn store(&self) -> Option<Arc<NodeStore>> {
-        self.with(|it| {
-            it.server
-                .host
-                .lock()
-                .nodes
-                .get(&self.identity.node)?
-                .store
-                .clone()
-        })
+        self.with(Served::store)
     }
 
     /// Writes everything that the node has acknowledged to layers.
     pub fn flush(&self) -> Option<()> {
         self.with(|served| {
-            let failed = |error| served.server.fail(&mut served.server.host.lock(), error);
-            served.server.flush().map_err(failed).ok()
+            let node = Serving(self.storage, served);
+            node.flush().map_err(|error| node.stop(error)).ok()
         })
     }
 
@@ -132,8 +126,12 @@ impl LocalNode<'_> {
     pub fn testify(&self, promise: Option<u64>) -> Option<Testimony> {
         self.with(|served| {
             if let Some(epoch) = promise {
-                let outs = served.server.promise(self.identity.node, epoch);
-                send(self.storage, served, outs, None);
+                let (node, _background) = (
+                    Serving(self.storage, served),
+                    served.server.background.lock(),
+                );
+                (node.lock_host()).promise(self.identity.node, Caller::default(), epoch);
+                send(self.storage, served, node.sync_or_stop(), None);
             }
             served.testify(&self.storage.directory)
         })

@@ -3,15 +3,16 @@
 //!
 //! Any number of threads may call it. It needs one for [`Rounds`], and an [`Environment`].
 //!
-//! Lock order: [`StorageServer::slot`], and then that of the [`NodeServer`](crate::NodeServer), whose driver's lock is
-//! [`Served::marking`]. The other locks are leaves.
+//! Lock order: [`StorageServer::slot`], and then that of `shared_host`. The other locks are leaves.
 
 mod environment;
 mod local;
+mod messages;
 mod peers;
 mod requests;
 mod review;
 mod served;
+mod shared_host;
 #[cfg(test)]
 mod tests;
 mod upkeep;
@@ -82,7 +83,7 @@ impl StorageServer {
     pub fn host_mut(&mut self) -> Option<&mut Host> {
         match self.slot.get_mut() {
             Slot::Blank => None,
-            Slot::Served(served) => Some(served.server.host_mut()),
+            Slot::Served(served) => Some(served.server.host.get_mut()),
         }
     }
 

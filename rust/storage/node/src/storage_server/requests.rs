@@ -1,10 +1,9 @@
 //! Handles the requests that arrive, and sends what the node puts out.
 
-use std::io;
 use std::sync::atomic::Ordering;
 
 use crate::message::{Out, ToNode};
-use crate::node_server::Driver;
+use crate::storage_server::messages::Serving;
 use crate::storage_server::review::{is_premature, review};
 use crate::storage_server::served::Served;
 use crate::storage_server::{Slot, StorageServer};
@@ -53,12 +52,8 @@ impl StorageServer {
                 if matches!(message, ToNode::Hydrate { .. } | ToNode::PutBlob { .. }) {
                     served.refill_limit.lock().charge(&message);
                 }
-                let mut handling = Handling {
-                    storage: self,
-                    served,
-                    respond,
-                };
-                return served.server.handle(to.node, from, message, &mut handling);
+                let send = |outs| send(self, served, outs, Some(respond));
+                return Serving(self, served).on_message(from, message, send);
             }
             (Request::Message { .. } | Request::Cancel(_), _) => return false,
             (Request::Call { id, .. }, _) => {
@@ -111,7 +106,7 @@ impl StorageServer {
     /// Writes what was accepted to the WAL, and sends the answers that waited for it.
     pub fn sync(&self) {
         if let Slot::Served(served) = &*self.slot.read() {
-            send(self, served, served.server.sync(), None);
+            send(self, served, Serving(self, served).sync_or_stop(), None);
         }
     }
 
@@ -125,31 +120,6 @@ impl StorageServer {
             node.raise_vdl_hint(writer.vdl);
             (self.background_bytes_per_s).store(writer.background_bytes_per_s, Ordering::Relaxed);
         }
-    }
-}
-
-/// The driver of the node while it handles one message.
-struct Handling<'h> {
-    storage: &'h StorageServer,
-    served: &'h Served,
-    respond: Respond<'h>,
-}
-
-impl Driver for Handling<'_> {
-    fn send(&mut self, outs: Vec<Out>) {
-        send(self.storage, self.served, outs, Some(self.respond));
-    }
-
-    fn warn(&mut self, line: &str) {
-        self.storage.env.warn(line);
-    }
-
-    fn free_bytes(&self) -> Option<u64> {
-        self.storage.directory.free_bytes()
-    }
-
-    fn record_wal_end(&self) -> io::Result<()> {
-        self.served.mark(&self.storage.directory, true)
     }
 }
 

@@ -1,29 +1,33 @@
 //! The open node of a storage server, and the marks that show how far it has come.
 
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 
 use aurora_page::Lsn;
 use aurora_proto::{Manifest, VolumeState};
+use aurora_store::NodeStore;
 use parking_lot::Mutex;
 
+use crate::corruption::CorruptionRepair;
 use crate::directory::{Directory, Marks};
 use crate::host::Host;
 use crate::node::Node;
-use crate::node_server::NodeServer;
 use crate::policy::LoadMeter;
 use crate::refill_limit::RefillLimit;
 use crate::space::{HistoryMeter, Idleness};
 use crate::storage_server::StorageServer;
 use crate::storage_server::peers::Peers;
+use crate::storage_server::shared_host::SharedHost;
 use crate::testimony::Testimony;
 use crate::wire::{Identity, Size};
 
 /// A node that is open.
 pub(super) struct Served {
     pub(super) identity: Identity,
-    pub(super) server: NodeServer,
+    pub(super) server: SharedHost,
+    pub(super) repairs: Mutex<CorruptionRepair>,
     pub(super) refill_limit: Mutex<RefillLimit>,
     pub(super) peers: Mutex<Peers>,
     pub(super) repaired: AtomicU64,
@@ -59,7 +63,8 @@ impl Served {
         let env = &storage.env;
         Box::new(Served {
             identity,
-            server: NodeServer::new(host, storage.directory.sizes.flush_bytes),
+            server: SharedHost::new(host),
+            repairs: Mutex::default(),
             refill_limit: Mutex::default(),
             peers: Mutex::default(),
             repaired: AtomicU64::new(0),
@@ -75,6 +80,12 @@ impl Served {
             kept: Mutex::default(),
             opening: env.unique_number(),
         })
+    }
+
+    /// The node's page store, unless the node has stopped.
+    pub(super) fn store(&self) -> Option<Arc<NodeStore>> {
+        let host = self.server.host.lock();
+        host.nodes.get(&self.identity.node)?.store.clone()
     }
 
     /// Writes the marks if there is a new manifest or, `with_wal`, if the WAL has grown.

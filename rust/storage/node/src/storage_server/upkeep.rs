@@ -4,12 +4,14 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use aurora_proto::Manifest;
-use aurora_store::{LogError, NodeStore, Roots, Shortage, StoreError, is_full};
+use aurora_store::{LogError, NodeStore, Shortage, StoreError, is_full};
+use parking_lot::MutexGuard;
 
-use crate::message::{Caller, HostError};
+use crate::message::{Caller, HostError, ToNode};
 use crate::node::Node;
-use crate::node_server::Upkeep;
-use crate::policy::{flush_frees_space, is_flush_due, slices, unhurried_scrub_budget};
+use crate::node_server::NodeServer;
+use crate::policy::{Compaction, flush_frees_space, is_flush_due, slices, unhurried_scrub_budget};
+use crate::storage_server::messages::Serving;
 use crate::storage_server::served::Served;
 use crate::storage_server::{Slot, StorageServer};
 
@@ -220,29 +222,30 @@ fn tend(storage: &StorageServer, served: &Served, is_slow: bool) -> Result<(), S
             || has_paused && flush_frees_space(&wal, [&*store])
         {
             storage.env.note_activity();
-            unless_full(storage, served.server.flush())?;
+            unless_full(storage, Serving(storage, served).flush())?;
         }
         if shrinks {
             unless_full(storage, wal.shrink())?;
         }
-        let mut upkeep = served.server.upkeep();
+        // From here on no epoch changes, and no data from a peer arrives. Commits and reads go on.
+        let mut background = served.server.background.lock();
         if is_slow && leave_groups(served) {
-            served.server.flush()?;
+            Serving(storage, served).flush()?;
         }
         let rate = storage.background_bytes_per_s.load(Ordering::Relaxed);
         let begun = storage.env.now();
         for slice in slices(rate, SLICE_BYTES_PER_S) {
-            let has_more = scrub_and_compact(storage, served, &upkeep, &store, slice)?;
+            let has_more = scrub_and_compact(storage, served, &store, slice)?;
             if !has_more || storage.env.now() - begun >= TICK {
                 break;
             }
-            upkeep.give_way();
+            MutexGuard::bump(&mut background);
         }
         let Some(manifest) = served.peers.lock().manifest.clone() else {
             return Ok(());
         };
-        gossip(served, &upkeep, &manifest);
-        repair(storage, served, &upkeep, &store, &manifest)
+        gossip(served, &manifest);
+        repair(storage, served, &store, &manifest)
     };
     work().map_err(|error| error.to_string())
 }
@@ -251,7 +254,6 @@ fn tend(storage: &StorageServer, served: &Served, is_slow: bool) -> Result<(), S
 fn scrub_and_compact(
     storage: &StorageServer,
     served: &Served,
-    upkeep: &Upkeep<'_>,
     store: &NodeStore,
     slice: u64,
 ) -> Result<bool, HostError> {
@@ -263,15 +265,20 @@ fn scrub_and_compact(
         false if load.is_heavy() => unhurried_scrub_budget(budget, stored, TICK),
         false => budget,
     };
-    let has_scrubbed_all = upkeep.scrub(store, scrubbed)?.finished;
+    let has_scrubbed_all = served.repairs.lock().scrub(store, scrubbed)?.finished;
     let manifest = served.peers.lock().manifest.clone();
-    if let Some(manifest) = manifest {
-        let measure = |roots: &Roots| {
+    let roots = manifest.and_then(|it| served.server.host.lock().roots(served.identity.node, &it));
+    if let Some(roots) = roots {
+        let load = {
             let ((meter, measured), now) = (&mut *served.load.lock(), storage.env.now());
             let elapsed = now - std::mem::replace(measured, now);
             meter.measure(roots.vdl, store.pages_read(), elapsed)
         };
-        let compacted = upkeep.compact(store, &manifest, budget, [], measure);
+        let compaction = Compaction {
+            load,
+            ..Compaction::new(&roots, budget)
+        };
+        let compacted = compaction.run(store, [], drop);
         unless_full(storage, compacted.map(|bytes| used = bytes))?;
     }
     if used > 0 {
@@ -318,13 +325,14 @@ fn leave_groups(served: &Served) -> bool {
 fn repair(
     storage: &StorageServer,
     served: &Served,
-    upkeep: &Upkeep<'_>,
     store: &NodeStore,
     manifest: &Manifest,
 ) -> Result<(), HostError> {
-    let Some(round) = upkeep.repair(store, manifest)? else {
+    let node = Serving(storage, served);
+    if !(node.lock_host().nodes.get(&served.identity.node)).is_some_and(|it| it.follows(manifest)) {
         return Ok(());
-    };
+    }
+    let round = served.repairs.lock().round(&node, store, manifest);
     for file in round.repaired {
         served.repaired.fetch_add(1, Ordering::Relaxed);
         storage
@@ -337,18 +345,20 @@ fn repair(
         let route = served.peers.lock().route(peer);
         route.inspect(|it| it.send(Caller::default(), message));
     }
-    Ok(())
+    let failure = round.failure.filter(|_| round.needs_restart);
+    failure.map_or(Ok(()), |error| Err(error.into()))
 }
 
-fn gossip(served: &Served, upkeep: &Upkeep<'_>, manifest: &Manifest) {
-    let Some((peer, summaries)) = upkeep.gossip(served.identity.node, manifest) else {
+fn gossip(served: &Served, manifest: &Manifest) {
+    let round = (served.server.host.lock()).gossip(served.identity.node, manifest);
+    let Some((peer, summaries)) = round else {
         return;
     };
     // A peer that has not taken the last answers yet would only ask for the same again.
     let route = served.peers.lock().route(peer);
     if let Some(route) = route.filter(|route| route.link.is_idle()) {
         for summary in summaries {
-            route.send(Caller::default(), summary);
+            route.send(Caller::default(), ToNode::Summary(summary));
         }
     }
 }

@@ -7,10 +7,11 @@ use aurora_page::Lsn;
 use aurora_proto::{NodeId, NodeInfo, NodeSet};
 use aurora_redo::PgId;
 
+use super::Occurrence;
 use super::streaks::Streaks;
-use super::{Occurrence, REBUILD_TICKS};
 use crate::env::net::InstanceId;
 use crate::simulation::Simulation;
+use crate::writer::rebuilds::REBUILD_TICKS;
 
 #[derive(Debug, Default)]
 pub(super) struct RebuildChecker {
@@ -77,7 +78,7 @@ impl Simulation {
 
     /// Runs just before the nodes `ids` are recreated empty. Checks that a recovery would lose nothing even if its
     /// quorum included them [10].
-    pub(super) fn check_rebuild(&mut self, writer: InstanceId, ids: NodeSet) {
+    pub(crate) fn check_rebuild(&mut self, writer: InstanceId, ids: NodeSet) {
         if !ids.is_subset(self.managed.rebuild_checker.lost.above(REBUILD_TICKS)) {
             return self.fail(format!("renewal: too early, {ids}"));
         }
@@ -109,7 +110,7 @@ impl Simulation {
     }
 
     /// Starts tracking a rebuilt node that has entered the manifest.
-    pub(super) fn watch_rebuilt(&mut self, writer: InstanceId, info: &NodeInfo) {
+    pub(crate) fn watch_rebuilt(&mut self, writer: InstanceId, info: &NodeInfo) {
         self.count(Occurrence::NodeRebuilt);
         self.count_if_tail(info.id, Occurrence::TailRebuilt);
         let hydrating = &mut self.managed.rebuild_checker.hydrating;

@@ -44,6 +44,12 @@ impl Simulation {
         self.meta.nodes().iter().filter(hangs).collect()
     }
 
+    /// Whether the disk of a node can be written to.
+    pub(crate) fn is_disk_writable(&self, id: NodeId) -> bool {
+        let is_misdirected = self.machines[self.home[&id]].wal_is_misdirected;
+        !is_misdirected && !self.hanging().union(self.unreachable_nodes()).contains(id)
+    }
+
     pub(crate) fn is_declared_hung(&self, node: NodeId) -> bool {
         self.managed.disks.declared_hung.contains(node)
     }

@@ -10,7 +10,7 @@
 //! | `disks` | `PendingCalls` and `Downtimes`: detection of hung disks and long absences | `check_moves` |
 //! | `nodes` | `Mover`, `next_quorum_change`, and adding and draining nodes | `check_moves`, `check_zones` |
 //! | `repairs` | `Budget`: the rate at which copies get pages | `check_repairs` |
-//! | `rebuilds` | `rebuild`: a lost node is rebuilt in place | `check_rebuilds` |
+//! | `writer::rebuilds` | `Replacer`: a lost node is rebuilt in place | `check_rebuilds` |
 //! | `tails` | faults that leave records only on log-only copies | `check_discarded` |
 //! | `growth` | `growth_trigger_page`: preallocation of the next segment | itself |
 
@@ -24,13 +24,13 @@ mod heartbeats;
 mod nodes;
 mod outages;
 pub(crate) mod promotions;
-mod rebuilds;
 mod repairs;
 mod streaks;
 mod tails;
 
 use aurora_control::moves::Mover;
-use aurora_proto::NodeSet;
+use aurora_coordinator::servers::TICK;
+use aurora_proto::{NodeId, NodeSet};
 
 use crate::config::Config;
 use crate::env::net::{Direction, InstanceId};
@@ -41,8 +41,6 @@ use crate::simulation::messages::Event;
 const DETECTION_TICKS: u64 = 10;
 /// Ticks until an outstanding call marks its disk as hung.
 const HANG_TICKS: u64 = 5;
-/// Ticks until a lost node is rebuilt.
-const REBUILD_TICKS: u64 = 2;
 /// Ticks until an unreachable node's copies move elsewhere.
 const REPLACE_TICKS: u64 = 15;
 /// Ticks until an unreachable zone is excluded from the quorum.
@@ -172,7 +170,6 @@ pub(crate) struct Managed {
     seen: check_moves::MoveChecker,
     repairs: repairs::Repairs,
     meter: check_repairs::LeakyBucket,
-    losses: rebuilds::Losses,
     rebuild_checker: check_rebuilds::RebuildChecker,
 }
 
@@ -186,7 +183,6 @@ impl Managed {
             seen: check_moves::MoveChecker::default(),
             repairs: repairs::Repairs::default(),
             meter: check_repairs::LeakyBucket::default(),
-            losses: rebuilds::Losses::default(),
             rebuild_checker: check_rebuilds::RebuildChecker::default(),
         }
     }
@@ -209,7 +205,7 @@ impl Simulation {
         // Rebuild before counting absences, because a rebuilt node is no longer absent.
         if self.config.kind.rebuilds_online() {
             self.check_losses(self.active_writer());
-            self.rebuild_lost(self.active_writer());
+            self.rebuild_lost();
         }
         self.detect_hung_disks();
         self.check_hang_detection();
@@ -229,6 +225,26 @@ impl Simulation {
 
     fn active_writer(&self) -> Option<InstanceId> {
         self.writer().filter(|id| self.is_reachable(*id))
+    }
+
+    /// Counts how long nodes have been lost, and lets a writer that can rebuild them.
+    fn rebuild_lost(&mut self) {
+        let (Some(writer), lost) = (self.writer(), self.presence().lost) else {
+            return;
+        };
+        self.instance(writer).watch.absences.tick(TICK, lost);
+        if !lost.is_empty() && self.is_reachable(writer) {
+            self.instance(writer).watch.fleet = self.fleet_while_open();
+            self.replace_nodes(writer);
+        }
+    }
+
+    /// Deletes a node's directory without starting a recovery.
+    pub(crate) fn wipe_node(&mut self, node: NodeId) {
+        if !self.data_loss_nodes.contains(node) && self.tolerates_loss(node) {
+            self.note(format_args!("{node} loses its directory"));
+            self.lose(node);
+        }
     }
 
     /// Wipes a node, or partitions a node or zone for long enough to overlap with the next fault.

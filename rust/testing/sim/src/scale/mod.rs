@@ -8,12 +8,14 @@ mod rebuild;
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use aurora_control::Placement;
 use aurora_control::health::{groups_by_health, groups_by_node, lowest_behind};
 use aurora_control::placement::without_spare;
 use aurora_coordinator::Send;
-use aurora_node::{Out, ToInstance, ToNode};
+use aurora_coordinator::servers::{Fleet, Occupant, Outbox, STRAGGLER_WAIT};
+use aurora_node::{Out, Reply, ToInstance, ToNode};
 use aurora_proto::{Manifest, Membership, MetaStore, NewCluster, NodeId, NodeInfo, NodeSet};
 use aurora_redo::PgId;
 
@@ -26,7 +28,7 @@ use crate::env::rng::Rng;
 use crate::simulation::ORIGIN;
 use crate::simulation::messages::payload_bytes;
 use crate::storage::machine::{CLUSTER, Machine, node_dir};
-use crate::writer::instance::{Instance, Phase, STRAGGLER_WAIT_US, Step};
+use crate::writer::instance::{Instance, Phase, Step};
 use crate::writer::random_mtrs::{self, LatestPages};
 
 pub use rebuild::RebuildCosts;
@@ -210,7 +212,7 @@ struct Volume<'a> {
     /// Nodes whose messages are dropped.
     down: NodeSet,
     /// The recovering instance's virtual clock.
-    now_us: u64,
+    now: Duration,
     clock: Clock<'a>,
 }
 
@@ -232,7 +234,7 @@ impl<'a> Volume<'a> {
         };
         Ok(Volume {
             machines: (0..scale.nodes).map(machine).collect::<Result<_, _>>()?,
-            instance: Instance::first(InstanceId(1), &first, 1),
+            instance: Instance::first(InstanceId(1), &first),
             meta,
             rng: Rng::new(7),
             table: Table::new(config.page_bytes),
@@ -241,14 +243,14 @@ impl<'a> Volume<'a> {
             traffic: Traffic::default(),
             sources: BTreeMap::new(),
             down: NodeSet::EMPTY,
-            now_us: 0,
+            now: Duration::ZERO,
             clock,
         })
     }
 
     /// Delivers messages and syncs the WALs of the receiving nodes. Repeats that for any messages that the nodes send
     /// to each other. Returns the replies to the instance.
-    fn deliver(&mut self, sends: Vec<Send>) -> Result<Vec<(NodeId, ToInstance)>, String> {
+    fn deliver(&mut self, sends: Vec<Send>) -> Result<Vec<Reply>, String> {
         let (mut queue, mut answers) = (sends, Vec::new());
         while !queue.is_empty() {
             let (mut touched, mut outs) = (BTreeSet::new(), Vec::new());
@@ -270,7 +272,7 @@ impl<'a> Volume<'a> {
             }
             for out in outs {
                 match out {
-                    Out::Reply(reply) => answers.push((reply.node, reply.message)),
+                    Out::Reply(reply) => answers.push(reply),
                     Out::Peer { to, message, .. } => queue.push((to, message)),
                     Out::Note(_) => {}
                     other => return Err(format!("{other:?}")),
@@ -285,7 +287,7 @@ impl<'a> Volume<'a> {
     fn install(&mut self) -> Result<u64, String> {
         let mut sends = Vec::new();
         let writing = self.instance.writing().ok_or("there is no writer")?;
-        writing.resend_unacknowledged(&mut sends);
+        (writing.roster).remind_of_epoch(&writing.writer(), &mut sends);
         let count = sends.len() as u64;
         self.deliver(sends)?;
         Ok(count)
@@ -322,9 +324,9 @@ impl<'a> Volume<'a> {
         }
         let answers = self.deliver(sends)?;
         let began = (self.clock)();
-        for (node, answer) in answers {
-            if let ToInstance::Ack(ack) = answer {
-                self.instance.on_ack(node, &ack);
+        for reply in answers {
+            if let ToInstance::Ack(ack) = reply.message {
+                self.instance.on_ack(reply.node, &ack);
             }
         }
         costs.writer_s += (self.clock)() - began;
@@ -378,11 +380,13 @@ impl<'a> Volume<'a> {
         let versions = self.meta.count();
         let mut costs = RecoveryCosts::default();
         let began = (self.clock)();
-        self.instance = Instance::new(InstanceId(2), 1);
-        checked(
-            self.instance
-                .take_epoch(MetaLink(&self.meta, WriteOutcome::Answered), &[], 0),
-        )?;
+        self.instance = Instance::new(InstanceId(2));
+        (self.instance).begin_recovery(MetaLink(&self.meta, WriteOutcome::Answered), 0);
+        let is_up = |info: &NodeInfo| match self.down.contains(info.id) {
+            true => Occupant::Unknown,
+            false => Occupant::Node(info.incarnation),
+        };
+        self.instance.watch.fleet = Fleet::in_process(&self.meta.latest(), is_up);
         costs.instance_s += (self.clock)() - began;
         while !matches!(self.instance.phase, Phase::Writing(_)) {
             self.round(&mut costs)?;
@@ -401,19 +405,19 @@ impl<'a> Volume<'a> {
 
     /// Runs one tick of the recovering instance, and delivers its messages and their replies.
     fn round(&mut self, costs: &mut RecoveryCosts) -> Result<(), String> {
-        let (mut sends, began) = (Vec::new(), (self.clock)());
-        let step = self.instance.tick(
-            MetaLink(&self.meta, WriteOutcome::Answered),
-            self.now_us,
-            &mut sends,
-        );
+        let (mut out, began) = (Outbox::default(), (self.clock)());
+        let meta = MetaLink(&self.meta, WriteOutcome::Answered);
+        let step = self.instance.recover(meta, (self.now, 0), &mut out);
         costs.instance_s += (self.clock)() - began;
-        checked(step)?;
+        if let Some(Step::Violation(what)) = step.map_err(|refusal| format!("{refusal:?}"))? {
+            return Err(what);
+        }
+        let sends = out.sends;
         if sends.is_empty() {
             return Ok(());
         }
         costs.rounds += 1;
-        self.now_us += STRAGGLER_WAIT_US + 1;
+        self.now += 2 * STRAGGLER_WAIT;
         let fenced: NodeSet = sends
             .iter()
             .filter(|(_, message)| matches!(message, ToNode::Fence { .. }))
@@ -429,28 +433,15 @@ impl<'a> Volume<'a> {
         let answers = self.deliver(sends)?;
         costs.job_bytes += self.traffic.bytes;
         let began = (self.clock)();
-        for (node, answer) in answers {
-            match answer {
-                ToInstance::Inventory {
-                    inventory,
-                    released,
-                    ..
-                } => {
-                    costs.listed += inventory.records.len() as u64;
-                    checked(self.instance.on_inventory(inventory, released))?;
-                }
-                ToInstance::Ack(ack) => checked(self.instance.on_ack(node, &ack))?,
-                _ => {}
+        for reply in answers {
+            if let ToInstance::Inventory { inventory, .. } = &reply.message {
+                costs.listed += inventory.records.len() as u64;
+            }
+            if let Phase::Recovering(recovery) = &mut self.instance.phase {
+                recovery.on_reply(reply);
             }
         }
         costs.instance_s += (self.clock)() - began;
         Ok(())
-    }
-}
-
-fn checked(step: Step) -> Result<(), String> {
-    match step {
-        Step::Violation(what) | Step::Hole { what, .. } => Err(what),
-        _ => Ok(()),
     }
 }

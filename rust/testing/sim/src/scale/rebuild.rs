@@ -82,15 +82,16 @@ impl Volume<'_> {
     fn install_everywhere(&mut self) -> Result<(), String> {
         (0..2).try_for_each(|_| {
             let mut sends = Vec::new();
-            self.writing()?.resend_unacknowledged(&mut sends);
+            let writing = self.writing()?;
+            (writing.roster).remind_of_epoch(&writing.writer(), &mut sends);
             self.deliver_and_count(sends)
         })
     }
 
     fn deliver_and_count(&mut self, sends: Vec<aurora_coordinator::Send>) -> Result<(), String> {
-        for (node, answer) in self.deliver(sends)? {
-            if let ToInstance::Ack(ack) = answer {
-                self.instance.on_ack(node, &ack);
+        for reply in self.deliver(sends)? {
+            if let ToInstance::Ack(ack) = reply.message {
+                self.instance.on_ack(reply.node, &ack);
             }
         }
         Ok(())

@@ -22,7 +22,7 @@ use crate::clones::Clones;
 use crate::config::{Config, Scenario};
 use crate::database::DatabaseLayer;
 use crate::database::session::ClientContext;
-use crate::env::meta::{MetaLink, SimMeta};
+use crate::env::meta::SimMeta;
 use crate::env::net::{InstanceId, Net};
 use crate::env::queue::Queue;
 use crate::env::rng::{Draws, Rng};
@@ -168,7 +168,7 @@ impl Simulation {
             .iter_mut()
             .for_each(|machine| machine.tails = tails);
         meta.cas(0, &manifest).map_err(|e| e.to_string())?;
-        let first = Instance::first(InstanceId(1), &manifest, config.time_scale);
+        let first = Instance::first(InstanceId(1), &manifest);
         let mut sim = Simulation {
             fault_rng: rng.fork(),
             work: rng.fork(),
@@ -347,10 +347,20 @@ impl Simulation {
         match step {
             Step::Nothing => {}
             Step::Note(what) => self.note(format_args!("{what}")),
+            Step::Claimed => self.on_claimed(id),
             Step::Hole { pg, after, what } => self.on_hole(pg, after, what),
             Step::Violation(what) => self.fail(what),
             Step::Opened { vdl } => self.on_opened(id, vdl),
             Step::Durable { from, to } => self.on_durable(id, from, to),
+        }
+    }
+
+    fn on_claimed(&mut self, id: InstanceId) {
+        let epoch = self.instances[&id].epoch;
+        self.note(format_args!("{id} takes e{epoch}"));
+        let mut others = self.instances.values().filter(|it| it.id != id);
+        if let Some(other) = others.find(|it| it.epoch == epoch).map(|it| it.id) {
+            self.fail(format!("[4] {id} and {other} have both taken e{epoch}"));
         }
     }
 
@@ -405,29 +415,16 @@ impl Simulation {
         let mut sends = Vec::new();
         let mut step = Step::Nothing;
         match self.instances[&id].phase {
-            Phase::Start | Phase::OnServers(_) if self.config.servers => {
-                step = self.recover_on_servers(id)
-            }
-            Phase::Start => step = self.take_epoch(id),
             Phase::Writing(_) => {
                 self.regroup();
                 self.trim_tails(id, &mut sends);
                 self.write(id, &mut sends);
             }
-            _ => {
-                let (now, fate) = (self.queue.now_us(), self.draw_write_outcome());
-                if let Some(instance) = self.instances.get_mut(&id) {
-                    step = instance.tick(MetaLink(&self.meta, fate), now, &mut sends);
-                }
-            }
+            _ => step = self.recover(id),
         }
         self.on_step(id, step);
         self.send(id, sends);
-        let recovering = matches!(
-            self.instances[&id].phase,
-            Phase::Recovering(_) | Phase::OnServers(_)
-        );
-        let delay = if recovering {
+        let delay = if matches!(self.instances[&id].phase, Phase::Recovering(_)) {
             4_000 * self.config.time_scale.min(10)
         } else {
             self.work.between(300, 2_000) * self.config.time_scale
@@ -438,9 +435,7 @@ impl Simulation {
     /// Starts a new instance, which will recover the volume.
     pub(crate) fn start_instance(&mut self) -> InstanceId {
         let id = InstanceId(self.newest_instance().0 + 1);
-        let mut instance = Instance::new(id, self.config.time_scale);
-        instance.awaits_quorum = self.config.kind.is_managed();
-        self.instances.insert(id, instance);
+        self.instances.insert(id, Instance::new(id));
         let delay = self.fault_rng.between(100, 5_000) * self.config.time_scale;
         self.queue.after(delay, Event::Tick(id));
         id

@@ -1,109 +1,19 @@
-//! The simulated cluster's normal work between injected faults: writes, compaction and node rebuilds.
+//! The simulated cluster's normal work between injected faults: writes, compaction and restarts.
 
-use aurora_control::{OpenDecision, Policy, ProbeResult, opening};
 use aurora_coordinator::Send;
-use aurora_node::Out;
-use aurora_proto::{Manifest, NodeId, NodeInfo, NodeSet, Refused, Replacement};
-use aurora_store::NodeStore;
+use aurora_node::{Out, ToNode};
+use aurora_proto::Refused;
 
 use crate::check::model::ModelMtr;
 use crate::config::Scenario;
-use crate::env::meta::{MetaLink, WriteOutcome};
+use crate::env::meta::WriteOutcome;
 use crate::env::net::InstanceId;
 use crate::simulation::messages::Event;
 use crate::simulation::{ORIGIN, Simulation};
-use crate::writer::instance::{Instance, Phase, Step};
+use crate::writer::instance::{Instance, Phase};
 use crate::writer::random_mtrs::{self, Draft};
 
-/// The recovery policy: rebuild lost nodes from a read quorum, and never accept data loss.
-const POLICY: Policy = Policy {
-    rebuild_from_read_quorum: true,
-    accept_loss: false,
-};
-
 impl Simulation {
-    /// Probes the state of each node in the manifest.
-    fn probe_nodes(&self, manifest: &Manifest) -> Vec<(NodeId, ProbeResult)> {
-        let probe = |info: &NodeInfo| {
-            let machine = &self.machines[self.home[&info.id]];
-            match machine.incarnation(info.id) {
-                _ if !machine.up => ProbeResult::Unknown,
-                Some(incarnation) if incarnation == info.incarnation => ProbeResult::Intact,
-                _ => ProbeResult::Lost {
-                    device: info.device,
-                },
-            }
-        };
-        manifest
-            .nodes
-            .iter()
-            .map(|info| (info.id, probe(info)))
-            .collect()
-    }
-
-    /// Returns why too few copies remain to open the volume for writing, or `None` if it can be opened. This is an
-    /// acceptable end for a run that injects more failures than the quorums are designed to tolerate.
-    pub(crate) fn refusal(&self) -> Option<String> {
-        let manifest = self.meta.latest();
-        let of = manifest.nodes_in_groups().len();
-        match opening(&manifest, &self.probe_nodes(&manifest), POLICY) {
-            OpenDecision::RecreateAndHydrate { .. } => None,
-            OpenDecision::ReadOnly { missing } => Some(format!(
-                "read-only: {} of {of} copies left, missing {missing}",
-                of - missing.len()
-            )),
-            OpenDecision::Refuse { missing } => Some(format!(
-                "the opening is refused: {} of {of} copies left, missing {missing}",
-                of - missing.len()
-            )),
-        }
-    }
-
-    /// Recreates the directories of lost nodes and returns the replacements. `None` if the volume cannot be opened for
-    /// writing now.
-    pub(crate) fn recreate_lost(&mut self) -> Option<Vec<Replacement>> {
-        let manifest = self.meta.latest();
-        let lost: NodeSet = match opening(&manifest, &self.probe_nodes(&manifest), POLICY) {
-            OpenDecision::RecreateAndHydrate { replace, .. } => {
-                replace.iter().map(|replacement| replacement.lost).collect()
-            }
-            OpenDecision::ReadOnly { .. } | OpenDecision::Refuse { .. } => return None,
-        };
-        let recovering = manifest.recovering();
-        let mut replace = Vec::new();
-        for info in manifest.nodes.iter().filter(|info| lost.contains(info.id)) {
-            let machine = &mut self.machines[self.home[&info.id]];
-            if machine.alive(info.id).is_none() {
-                let incarnation = self.incarnations.entry(info.id).or_insert(1);
-                *incarnation += 1;
-                if let Err(error) = machine.create_node(info.id, *incarnation, Some(&recovering)) {
-                    let poisoned = machine.log.as_ref().and_then(|log| log.failure());
-                    self.note(format_args!("{} cannot be rebuilt: {error}", info.id));
-                    // Restart the machine if its WAL has failed, because the WAL's contents are unknown until it is
-                    // reopened.
-                    if let Some(error) = poisoned {
-                        self.on_disk_failure(self.home[&info.id], error);
-                        return None;
-                    }
-                    continue;
-                }
-                self.data_loss_nodes.insert(info.id);
-            }
-            let store = machine.node_store(info.id);
-            let incarnation = store.map_or(0, |store: &NodeStore| store.identity().incarnation);
-            if incarnation > info.incarnation {
-                replace.push(Replacement {
-                    lost: info.id,
-                    with: NodeInfo {
-                        incarnation,
-                        ..info.clone()
-                    },
-                });
-            }
-        }
-        Some(replace)
-    }
-
     /// Randomly chooses whether the next manifest write succeeds normally, is repeated, or loses its request or reply.
     /// Runs that check failover times get no such faults.
     pub(crate) fn draw_write_outcome(&mut self) -> WriteOutcome {
@@ -118,39 +28,8 @@ impl Simulation {
         }
     }
 
-    fn may_disturb_meta(&self) -> bool {
+    pub(crate) fn may_disturb_meta(&self) -> bool {
         !self.ending && !self.config.kind.is_managed() && self.machines.len() > 1
-    }
-
-    /// Lets an instance claim the next epoch. To provoke a race, the instance sometimes pauses after reading the
-    /// manifest while a rival instance claims the epoch.
-    pub(crate) fn take_epoch(&mut self, id: InstanceId) -> Step {
-        if self.meta.is_lost() {
-            return Step::Nothing;
-        }
-        let pauses = self.may_disturb_meta() && self.fault_rng.chance(40);
-        let (fate, now_us) = (self.draw_write_outcome(), self.queue.now_us());
-        // If too few copies are reachable, the instance waits for its next tick.
-        let replace = self.recreate_lost();
-        let Some((replace, instance)) = replace.zip(self.instances.get_mut(&id)) else {
-            return Step::Nothing;
-        };
-        if pauses {
-            instance.read_manifest(MetaLink(&self.meta, fate));
-            let rival = self.start_instance();
-            return self.take_epoch(rival);
-        }
-        let before = instance.epoch;
-        let step = instance.take_epoch(MetaLink(&self.meta, fate), &replace, now_us);
-        let epoch = instance.epoch;
-        let has_it = |it: &&Instance| epoch > before && it.epoch == epoch && it.id != id;
-        match self.instances.values().find(has_it) {
-            Some(other) => Step::Violation(format!(
-                "[4] {id} and {} have both taken e{epoch}",
-                other.id
-            )),
-            None => step,
-        }
     }
 
     /// One writer tick: appends random MTRs, sends batches and retransmits to lagging copies.
@@ -163,7 +42,7 @@ impl Simulation {
         for _ in 0..count {
             self.append(id);
         }
-        let (resend_unacknowledged, is_quiet) = (self.work.chance(250), self.ending);
+        let is_heartbeat_due = self.work.chance(250);
         let Some(writing) = self.instances.get_mut(&id).and_then(Instance::writing) else {
             return;
         };
@@ -172,19 +51,8 @@ impl Simulation {
             return;
         }
         writing.send(sends);
-        if resend_unacknowledged && self.config.servers {
-            self.beat_on_servers(id);
-        } else if resend_unacknowledged {
-            writing.resend_unacknowledged(sends);
-            for node in writing
-                .roster
-                .manifest
-                .nodes_in_groups()
-                .iter()
-                .filter(|_| is_quiet)
-            {
-                writing.roster.ask_if_behind(&writing.writer(), node, sends);
-            }
+        if is_heartbeat_due {
+            self.remind_nodes(id);
         }
     }
 
@@ -244,7 +112,11 @@ impl Simulation {
                     self.fail(what);
                 }
             }
-            Err(refused @ (Refused::BackPressure { .. } | Refused::Fenced { .. })) => {
+            Err(
+                refused @ (Refused::BackPressure { .. }
+                | Refused::Fenced { .. }
+                | Refused::Branching),
+            ) => {
                 self.note(format_args!("{id} {refused}"));
                 if matches!(refused, Refused::Fenced { .. })
                     && let Some(instance) = self.instances.get_mut(&id)
@@ -284,9 +156,9 @@ impl Simulation {
             let running = &mut self.machines[machine];
             let round = running
                 .incarnation(id)
-                .and_then(|_| running.serve(|server| server.upkeep().gossip(id, &manifest)));
+                .and_then(|_| running.gossip(id, &manifest));
             if let Some((to, summaries)) = round {
-                let messages = summaries.into_iter();
+                let messages = summaries.into_iter().map(ToNode::Summary);
                 let outs = messages.map(|message| Out::Peer { to, from, message });
                 self.route(machine, Some(id), outs.collect());
             }

@@ -200,7 +200,7 @@ impl Simulation {
         else {
             return;
         };
-        if let Phase::OnServers(recovery) = &mut instance.phase {
+        if let Phase::Recovering(recovery) = &mut instance.phase {
             return recovery.on_reply(reply);
         }
         if !instance.counts(&reply) {
@@ -211,17 +211,7 @@ impl Simulation {
                 instance.on_ack(node, &ack),
                 format!("ack {} {} e{}", ack.pg, ack.scl, ack.epoch),
             ),
-            ToInstance::Inventory {
-                inventory,
-                released,
-                ..
-            } => {
-                let what = format!(
-                    "inventory {} scl {} hint {}, released to {released:?}",
-                    inventory.pg, inventory.scl, inventory.vdl_hint
-                );
-                (instance.on_inventory(inventory, released), what)
-            }
+            ToInstance::Inventory { .. } => (Step::Nothing, "a late inventory".into()),
             ToInstance::Stale { epoch } => {
                 instance.on_stale(epoch);
                 (Step::Nothing, format!("has promised e{epoch}"))

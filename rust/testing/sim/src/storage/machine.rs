@@ -3,17 +3,19 @@
 //! The nodes run in the production [`NodeServer`], or the machine is a storage server (`server`). It adds crashes and
 //! restarts, and records the LSNs, fences and blobs that the nodes acknowledge, for the checkers.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use aurora_node::{Host, HostConfig, Node, NodeServer};
+use aurora_node::policy::Compaction;
+use aurora_node::{CorruptionRepair, Host, HostConfig, Node, NodeServer};
 use aurora_page::Lsn;
 use aurora_proto::{ClusterId, Manifest, NodeId, NodeSet};
 use aurora_redo::{BlobId, PgId};
 use aurora_store::{
-    Disk, LayerKind, Load, LogEntry, MemDisk, NodeConfig, NodeIdentity, NodeStore, WalSet,
+    Disk, LayerKind, LogEntry, MemDisk, NodeConfig, NodeIdentity, NodeStore, WalSet,
 };
 
 use crate::config::Config;
@@ -32,9 +34,9 @@ pub struct Machine {
     pub disk: FaultyDisk,
     /// Its WAL and its nodes while it runs.
     pub(super) host: Host,
-    /// It has the host only during [`Machine::serve`].
-    server: NodeServer,
-    /// What runs in place of that on a storage server that is up.
+    /// The repairs of those nodes.
+    pub(super) repairs: BTreeMap<NodeId, CorruptionRepair>,
+    /// What runs in place of these on a storage server that is up.
     pub(super) process: Option<Process>,
     /// Which nodes it has, running or not.
     pub ids: NodeSet,
@@ -93,7 +95,7 @@ impl Machine {
         let mut machine = Machine {
             disk,
             host: empty_host(config),
-            server: server(config),
+            repairs: BTreeMap::new(),
             process: None,
             ids,
             up: true,
@@ -121,12 +123,9 @@ impl Machine {
         Ok(machine)
     }
 
-    /// Calls the machine's server. The host is only lent to it, so that the checkers can read the nodes without a lock.
-    pub(crate) fn serve<T>(&mut self, call: impl FnOnce(&NodeServer) -> T) -> T {
-        std::mem::swap(&mut self.host, self.server.host_mut());
-        let result = call(&self.server);
-        std::mem::swap(&mut self.host, self.server.host_mut());
-        result
+    /// The machine's nodes as a [`NodeServer`].
+    pub(super) fn server(&mut self) -> RefCell<&mut Host> {
+        RefCell::new(&mut self.host)
     }
 
     /// The store of a node, unless the node is lost.
@@ -209,7 +208,7 @@ impl Machine {
             node.begin_empty(manifest).map_err(|e| e.to_string())?;
         }
         self.host.insert(node);
-        self.server.forget(id);
+        self.repairs.remove(&id);
         Ok(())
     }
 
@@ -292,7 +291,7 @@ impl Machine {
     pub fn crash(&mut self, seed: u64) {
         self.up = false;
         self.host.stop();
-        (self.server, self.process) = (server(&self.config), None);
+        (self.repairs, self.process) = (BTreeMap::new(), None);
         self.syncing = false;
         self.disk = self.disk.crash(seed);
         (self.log_is_flipped, self.wal_is_misdirected) = (false, false);
@@ -368,7 +367,7 @@ impl Machine {
 
     /// Flushes the nodes' buffered records to layers, and trims the WAL.
     pub fn flush(&mut self) -> Result<(), String> {
-        self.serve(NodeServer::flush).map_err(|e| e.to_string())
+        self.server().flush().map_err(|e| e.to_string())
     }
 
     /// Runs compaction and GC. Corruption is handled elsewhere.
@@ -384,10 +383,10 @@ impl Machine {
             // first group, which holds the catalogue, and all groups of page-level runs, which have no extent maps.
             let groups = node.copies.keys().filter(|pg| has_maps && pg.0 > 0);
             let groups: Vec<PgId> = groups.copied().collect();
-            self.serve(|it| {
-                (it.upkeep()).compact(&store, manifest, 64 << 10, groups, |_| Load::Light)
-            })
-            .map_err(|e| e.to_string())?;
+            if let Some(roots) = self.host.roots(id, manifest) {
+                let compacted = Compaction::new(&roots, 64 << 10).run(&store, groups, drop);
+                compacted.map_err(|e| e.to_string())?;
+            }
         }
         Ok(())
     }
@@ -441,10 +440,6 @@ pub(super) fn empty_host(config: &Config) -> Host {
         blobs_at_once: 2,
         checks_files: true,
     })
-}
-
-fn server(config: &Config) -> NodeServer {
-    NodeServer::new(empty_host(config), config.flush_bytes)
 }
 
 /// Whether a node's file still has its temporary name.

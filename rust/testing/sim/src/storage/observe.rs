@@ -1,36 +1,12 @@
 //! Passes messages to a machine's storage nodes, and records the LSNs, fences and blobs that they acknowledge, for the
 //! checkers.
 
-use std::io;
-
-use aurora_node::{Caller, Driver, NodeServer, Out, Reply, ToInstance, ToNode};
+use aurora_node::{Caller, NodeServer, Out, Reply, ToInstance, ToNode};
 use aurora_page::Lsn;
 use aurora_proto::NodeId;
 use aurora_redo::PgId;
 
 use crate::storage::machine::Machine;
-
-/// Collects what a server puts out.
-#[derive(Default)]
-struct Outbox(Vec<Out>);
-
-impl Driver for Outbox {
-    fn send(&mut self, outs: Vec<Out>) {
-        self.0.extend(outs);
-    }
-
-    fn warn(&mut self, _: &str) {}
-
-    /// A simulated disk is smaller than the reserve that a server keeps, and fills without warning.
-    fn free_bytes(&self) -> Option<u64> {
-        None
-    }
-
-    /// A machine keeps no marks.
-    fn record_wal_end(&self) -> io::Result<()> {
-        Ok(())
-    }
-}
 
 /// The groups whose logs a message may truncate.
 pub(crate) fn truncated_by(message: &ToNode) -> Vec<PgId> {
@@ -48,10 +24,10 @@ impl Machine {
             return Vec::new();
         }
         let truncated = truncated_by(&message);
-        let mut outbox = Outbox::default();
-        self.serve(|server| server.handle(id, from, message, &mut outbox));
-        self.observe_truncation(id, &truncated, &outbox.0);
-        self.observe(outbox.0)
+        let handled = self.server().handle((id, from), message, || Ok(()));
+        let outs = handled.unwrap_or_else(|error| vec![Out::Failed(error)]);
+        self.observe_truncation(id, &truncated, &outs);
+        self.observe(outs)
     }
 
     /// A fence or a new epoch may truncate the logs of copies. Lowers their recorded acknowledgements to match, so that
@@ -64,10 +40,13 @@ impl Machine {
         }
     }
 
-    /// Writes all accepted entries to the WAL, syncs it and returns the resulting replies.
+    /// Writes all accepted entries to the WAL, syncs it and returns the resulting replies. A flush follows if it is due.
     pub fn sync(&mut self) -> Vec<Out> {
-        let outs = self.serve(NodeServer::sync);
-        self.observe(outs)
+        let mut synced = self.server().sync();
+        if self.unflushed_bytes() >= self.config.flush_bytes {
+            synced = synced.and_then(|outs| self.server().flush().map(|()| outs));
+        }
+        self.observe(synced.unwrap_or_else(|error| vec![Out::Failed(error)]))
     }
 
     pub(crate) fn observe(&mut self, outs: Vec<Out>) -> Vec<Out> {

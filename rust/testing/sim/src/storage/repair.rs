@@ -1,5 +1,7 @@
 //! Drives scrubbing and repair on the nodes whose data an injected fault has corrupted.
 
+use std::cell::RefCell;
+
 use aurora_node::{Caller, Out};
 use aurora_proto::{MetaStore, NodeId};
 
@@ -13,7 +15,11 @@ impl Simulation {
             let machine = &mut self.machines[self.home[&id]];
             if let Some(store) = machine.alive(id).and_then(|node| node.store.clone()) {
                 // Ignore an I/O error, because the next periodic check scrubs again.
-                let _ = machine.serve(|server| server.upkeep().scrub(&store, u64::MAX));
+                let _ = machine
+                    .repairs
+                    .entry(id)
+                    .or_default()
+                    .scrub(&store, u64::MAX);
             }
         }
     }
@@ -25,14 +31,15 @@ impl Simulation {
         }
         let (home, manifest) = (self.home[&id], self.meta.latest());
         let machine = &mut self.machines[home];
-        let Some(store) = machine.alive(id).and_then(|node| node.store.clone()) else {
+        let node = machine.alive(id).filter(|node| node.follows(&manifest));
+        let Some(store) = node.and_then(|node| node.store.clone()) else {
             return;
         };
-        let round = match machine.serve(|server| server.upkeep().repair(&store, &manifest)) {
-            Ok(Some(round)) => round,
-            Ok(None) => return,
-            Err(error) => return self.on_disk_failure(home, error),
-        };
+        let repair = machine.repairs.entry(id).or_default();
+        let round = repair.round(&RefCell::new(&mut machine.host), &store, &manifest);
+        if let Some(error) = round.failure.filter(|_| round.needs_restart) {
+            return self.on_disk_failure(home, error);
+        }
         for file in round.repaired {
             self.note(format_args!("{id} has repaired {file}"));
         }

@@ -1,7 +1,7 @@
 //! Backtracks the volume: to the past, to an abandoned timeline or to a snapshot.
 //!
-//! A backtrack takes effect with one CAS of the manifest, as in production [4]. The simulator then kills all instances,
-//! as if the process had died right after the CAS. The next instance recovers onto the new timeline, and may itself
+//! A backtrack takes effect with one CAS of the manifest, as in production [4]. The writer is paused if it has nothing
+//! in flight. Otherwise it is killed, as if the process had died right after the CAS. The next instance recovers onto the new timeline, and may itself
 //! crash at any step.
 //!
 //! The model needs no update: it keeps every record, and the timeline selects the valid ones.
@@ -12,7 +12,6 @@ use aurora_proto::{Manifest, MetaStore, NodeSet};
 use aurora_redo::History;
 
 use crate::check::model::ModelMtr;
-use crate::injected_bug::InjectedBug;
 use crate::simulation::Simulation;
 use crate::writer::instance::{Instance, Phase};
 
@@ -190,8 +189,15 @@ impl Simulation {
             "from {vdl} to {at}, {target:?}: {}",
             next.history
         ));
-        if !self.config.has(InjectedBug::WriterOutlivesBranch) {
-            (self.instances.values_mut()).for_each(|instance| instance.phase = Phase::Dead);
+        // The maintenance lock keeps a paused writer from trimming, and its engines follow the new timeline. Neither is
+        // simulated.
+        let may_pause = !self.is_database() && self.tails.is_empty();
+        for instance in self.instances.values_mut() {
+            let is_current = may_pause && instance.epoch == latest.epoch;
+            match instance.written().filter(|_| is_current) {
+                Some(it) if it.writer().last_assigned_lsn() == vdl => it.writer().set_paused(true),
+                _ => instance.phase = Phase::Dead,
+            }
         }
         self.start_instance();
     }

@@ -1,17 +1,14 @@
-//! An instance: recovers the volume with the production [`Opener`], then writes. It may die or be superseded at any
+//! An instance: recovers the volume with the production [`VolumeRecovery`], then writes. It may die or be superseded at any
 //! step.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use aurora_coordinator::servers::ServerRecovery;
-use aurora_coordinator::{
-    ManifestWriter, Opener, Patience, Progress, Roster, Send, TailTrim, Written,
-};
-use aurora_node::{Caller, Reply, ToInstance, ToNode};
+use aurora_coordinator::servers::{self, Outbox, Refusal, VolumeRecovery};
+use aurora_coordinator::{ManifestWriter, Roster, Send, TailTrim, Written};
+use aurora_node::{Caller, Reply, ToNode};
 use aurora_page::Lsn;
-use aurora_proto::{
-    Ack, Inventory, Manifest, NodeId, Plan, RecoveryError, Replacement, Writer, WriterStart,
-};
+use aurora_proto::{Ack, Manifest, NodeId, Plan, Writer, WriterStart};
 use aurora_redo::PgId;
 use parking_lot::MutexGuard;
 
@@ -21,13 +18,11 @@ use crate::writer::random_mtrs::LatestPages;
 use crate::writer::servers::Watch;
 use crate::writer::volume::SimVolume;
 
-/// How long a recovery waits for the remaining copies once it has a quorum.
-pub(crate) const STRAGGLER_WAIT_US: u64 = 30_000;
 /// How long a recovery waits for the remaining copies if those that answered have crashed and so may have lost WAL
 /// writes. Applies only on storage servers.
 pub(crate) const POST_CRASH_WAIT_US: u64 = 120_000;
-/// How long a recovery re-replicates before it starts over.
-const COPYING_US_MAX: u64 = 200_000;
+/// A recovery's clock runs so many times as fast as that of a page-level run, so that its timeouts fit into one.
+pub(crate) const CLOCK_SPEED: u64 = 100;
 
 /// What an instance is doing.
 #[derive(Debug, Default)]
@@ -36,9 +31,7 @@ pub enum Phase {
     #[default]
     Start,
     /// Recovering.
-    Recovering(Box<Opener>),
-    /// Recovering, on storage servers.
-    OnServers(Box<ServerRecovery>),
+    Recovering(Box<VolumeRecovery>),
     /// The writer.
     Writing(Box<Writing>),
     /// Crashed or superseded.
@@ -67,6 +60,8 @@ pub enum Step {
     Nothing,
     /// A line for the trace.
     Note(String),
+    /// The recovery has taken its epoch.
+    Claimed,
     /// The recovery has opened the volume. The caller must load the writer's page versions as of this VDL.
     Opened {
         /// The recovered VDL, after which the new timeline continues.
@@ -101,36 +96,30 @@ pub struct Instance {
     pub phase: Phase,
     /// The instance's epoch, or 0 until it has taken one.
     pub epoch: u64,
-    /// Whether recovery keeps fencing copies until a write quorum has answered. If false, recovery may proceed with
-    /// fewer copies, stall, and start over much later. That is safe, but would exceed the failover time limit of
-    /// managed runs.
-    pub(crate) awaits_quorum: bool,
     /// When its recovery began.
     pub(crate) began_us: u64,
     /// The LSN of each group's last record, as found by this instance's recovery.
     pub(crate) found: Vec<Lsn>,
     manifests: ManifestWriter,
-    /// The manifest that the instance has read, and will replace by CAS to claim the next epoch.
-    pub(super) read: Option<Manifest>,
+    /// The manifest that the recovery has read or written last.
+    stored: Option<Manifest>,
     pub(crate) watch: Watch,
-    time_scale: u64,
 }
 
 impl Instance {
     /// Creates an instance that will recover the volume.
-    pub fn new(id: InstanceId, time_scale: u64) -> Instance {
+    pub fn new(id: InstanceId) -> Instance {
         Instance {
             id,
             manifests: ManifestWriter::new(id.0.into()),
-            time_scale,
             ..Instance::default()
         }
     }
 
     /// Creates the first writer of a new volume, which needs no recovery.
-    pub fn first(id: InstanceId, manifest: &Manifest, time_scale: u64) -> Instance {
+    pub fn first(id: InstanceId, manifest: &Manifest) -> Instance {
         let start = WriterStart::of_new(manifest, BYTES_IN_FLIGHT_MAX);
-        let mut first = Instance::new(id, time_scale);
+        let mut first = Instance::new(id);
         first.epoch = manifest.epoch;
         first.phase = Phase::Writing(Box::new(Writing::new(start, manifest.clone())));
         first
@@ -157,19 +146,17 @@ impl Instance {
         }
     }
 
-    /// Reads the manifest in preparation for claiming the next epoch, unless the instance has already read it.
-    pub fn read_manifest(&mut self, meta: MetaLink<'_>) {
-        if self.read.is_none() && self.manifests.read(&meta).is_ok() {
-            self.read = Some(Manifest::clone(&meta.0.latest()));
+    /// Reads the manifest, and begins a recovery from it.
+    pub fn begin_recovery(&mut self, meta: MetaLink<'_>, now_us: u64) {
+        if self.manifests.read(&meta).is_ok() {
+            (self.stored, self.began_us) = (Some(Manifest::clone(&meta.0.latest())), now_us);
+            let wait = Duration::from_micros(POST_CRASH_WAIT_US * CLOCK_SPEED);
+            self.phase = Phase::Recovering(VolumeRecovery::new(wait, false).into());
         }
     }
 
     /// Replaces the manifest. A superseded instance ends, and one that gets no reply starts over.
-    pub(super) fn write_manifest(
-        &mut self,
-        meta: MetaLink<'_>,
-        next: &Manifest,
-    ) -> Result<(), Step> {
+    fn write_manifest(&mut self, meta: MetaLink<'_>, next: &Manifest) -> Result<(), Step> {
         let (phase, why) = match self.manifests.write(&meta, next) {
             Ok(Written::Done) => return Ok(()),
             Ok(_) if self.epoch < next.epoch => (Phase::Start, "another was first".into()),
@@ -183,31 +170,33 @@ impl Instance {
         )))
     }
 
-    /// Takes the next epoch and starts a recovery. `replace` lists the recreated nodes.
-    pub fn take_epoch(&mut self, meta: MetaLink<'_>, replace: &[Replacement], now_us: u64) -> Step {
-        self.read_manifest(meta);
-        let Some(next) = self.read.take().map(|it| it.recovering()) else {
-            return Step::Nothing;
+    /// Runs one step of the recovery. `None` if another follows at once.
+    pub fn recover(
+        &mut self,
+        meta: MetaLink<'_>,
+        now: (Duration, u64),
+        out: &mut Outbox,
+    ) -> Result<Option<Step>, Refusal> {
+        let (Phase::Recovering(recovery), Some(stored)) = (&mut self.phase, &self.stored) else {
+            return Ok(Some(Step::Nothing));
         };
-        if let Err(step) = self.write_manifest(meta, &next) {
-            return step;
-        }
-        let patience = Patience {
-            stragglers_us: STRAGGLER_WAIT_US,
-            write_quorum_us: u64::from(self.awaits_quorum) * COPYING_US_MAX,
-            copying_us: COPYING_US_MAX * self.time_scale.min(20),
-        };
-        match Opener::new(&next, replace, patience, now_us) {
-            Ok(opener) => {
-                (self.epoch, self.began_us) = (next.epoch, now_us);
-                self.phase = Phase::Recovering(Box::new(opener));
-                Step::Note(format!(
-                    "{} takes e{} of {} replacing {replace:?}",
-                    self.id, next.epoch, next.history
-                ))
+        Ok(match recovery.tick(now, stored, &self.watch.fleet, out)? {
+            servers::Step::Wait => Some(Step::Nothing),
+            servers::Step::Survey => None,
+            servers::Step::Route(manifest) => {
+                self.watch.routed = Some(manifest);
+                None
             }
-            Err(error) => Step::Violation(format!("a recovery cannot begin: {error}")),
-        }
+            servers::Step::Claim { manifest, .. } => {
+                let claimed = self.write_manifest(meta, &manifest).map(|()| {
+                    (self.epoch, self.stored) = (manifest.epoch, Some(*manifest));
+                });
+                claimed.err().or(Some(Step::Claimed))
+            }
+            servers::Step::Open {
+                manifest, opener, ..
+            } => opener.plan().map(|plan| self.open(meta, plan, *manifest)),
+        })
     }
 
     /// Returns the sender identity to attach to a request that this instance sends now.
@@ -221,66 +210,11 @@ impl Instance {
     /// Whether to accept a reply. An acknowledgement is ignored if its node has since been rebuilt, or its copy has
     /// since been dropped [20].
     pub fn counts(&self, reply: &Reply) -> bool {
-        match (&self.phase, &reply.message) {
-            (Phase::Writing(writing), _) => writing.roster.counts(reply),
-            (Phase::Recovering(opener), ToInstance::Ack(_)) => {
-                opener.counts(reply.node, reply.incarnation)
-            }
-            _ => true,
-        }
-    }
-
-    /// Runs one tick of the recovery. Does nothing for a writer, whose ticks `Simulation` runs.
-    pub fn tick(&mut self, meta: MetaLink<'_>, now_us: u64, sends: &mut Vec<Send>) -> Step {
-        let (id, Phase::Recovering(opener)) = (self.id, &mut self.phase) else {
-            return Step::Nothing;
-        };
-        match opener.tick(now_us, sends) {
-            Ok(Progress::Waiting) => Step::Nothing,
-            Ok(Progress::Planned) => self.on_plan(),
-            Ok(Progress::Ready) => self.open(meta),
-            Ok(Progress::Stalled) => {
-                self.phase = Phase::Start;
-                Step::Note(format!("{id} starts over"))
-            }
-            Err(error @ RecoveryError::Hole { pg, after, .. }) => {
-                let what = format!("[10] {id} cannot recover: {error}");
-                Step::Hole { pg, after, what }
-            }
-            Err(error) => Step::Violation(format!("[10] {id} cannot recover: {error}")),
-        }
-    }
-
-    fn on_plan(&mut self) -> Step {
-        let Some(plan) = self.plan() else {
-            return Step::Nothing;
-        };
-        let (vcl, vdl, jobs) = (plan.vcl(), plan.vdl(), plan.jobs());
-        Step::Note(format!(
-            "{} plans vcl {vcl} vdl {vdl} jobs {jobs:?}",
-            self.id
-        ))
-    }
-
-    fn plan(&self) -> Option<&Plan> {
-        match &self.phase {
-            Phase::Recovering(opener) => opener.plan(),
-            _ => None,
-        }
+        self.written().is_none_or(|it| it.roster.counts(reply))
     }
 
     /// Commits the recovery with a CAS of the manifest [4].
-    fn open(&mut self, meta: MetaLink<'_>) -> Step {
-        let Phase::Recovering(opener) = std::mem::take(&mut self.phase) else {
-            return Step::Nothing;
-        };
-        match opener.plan().map(|plan| (plan, plan.opened())) {
-            Some((plan, Ok(opened))) => self.open_with(meta, plan, opened),
-            other => Step::Violation(format!("a ready plan cannot open: {other:?}")),
-        }
-    }
-
-    pub(super) fn open_with(&mut self, meta: MetaLink<'_>, plan: &Plan, opened: Manifest) -> Step {
+    fn open(&mut self, meta: MetaLink<'_>, plan: &Plan, opened: Manifest) -> Step {
         let groups = (0..opened.pgs.len() as u32).map(PgId);
         let found = groups.map(|pg| plan.tail(pg)).collect();
         let vdl = plan.vdl();
@@ -289,57 +223,35 @@ impl Instance {
         if let Err(step) = self.write_manifest(meta, &opened) {
             return step;
         }
-        let writing = Writing::new(start, opened);
+        let mut writing = Writing::new(start, opened);
+        if !self.watch.fleet.is_in_process {
+            writing.roster = Roster::of_servers(writing.roster.manifest);
+        }
         self.phase = Phase::Writing(Box::new(writing));
         Step::Opened { vdl }
     }
 
-    /// Handles a copy's reply to a fence: the inventory of its records.
-    pub fn on_inventory(&mut self, inventory: Inventory, released: Option<Lsn>) -> Step {
-        let Phase::Recovering(opener) = &mut self.phase else {
-            return Step::Nothing;
-        };
-        if let Err(error) = opener.on_inventory(inventory, released) {
-            return Step::Violation(format!("an inventory is refused: {error}"));
-        }
-        Step::Nothing
-    }
-
     /// Handles a copy's acknowledgement.
     pub fn on_ack(&mut self, from: NodeId, ack: &Ack) -> Step {
-        match &mut self.phase {
-            Phase::Recovering(opener) => opener.on_ack(ack),
-            Phase::Writing(writing) => {
-                writing.roster.on_ack(ack);
-                let before = writing.writer().vdl();
-                writing.writer().on_ack(from, ack);
-                let points = writing.writer().points();
-                if !points.ordered() {
-                    return Step::Violation(format!("[2] {points:?}"));
-                }
-                let now = writing.writer().vdl();
-                if now > before {
-                    return Step::Durable {
-                        from: before,
-                        to: now,
-                    };
-                }
-            }
-            _ => {}
+        let Some(writing) = self.writing() else {
+            return Step::Nothing;
+        };
+        writing.roster.on_ack(ack);
+        let mut writer = writing.writer();
+        let before = writer.vdl();
+        writer.on_ack(from, ack);
+        match (writer.points(), writer.vdl()) {
+            (points, _) if !points.ordered() => Step::Violation(format!("[2] {points:?}")),
+            (_, to) if to > before => Step::Durable { from: before, to },
+            _ => Step::Nothing,
         }
-        Step::Nothing
     }
 
     /// Handles a rejection from a node that is fenced at `epoch`. If that epoch is newer, this instance has been
     /// superseded.
     pub fn on_stale(&mut self, epoch: u64) {
-        if epoch <= self.epoch {
-            return;
-        }
-        match &mut self.phase {
-            Phase::Writing(writing) => writing.writer().on_fenced(epoch),
-            Phase::Recovering(_) => self.phase = Phase::Dead,
-            Phase::Start | Phase::OnServers(_) | Phase::Dead => {}
+        if let Some(writing) = self.written().filter(|_| epoch > self.epoch) {
+            writing.writer().on_fenced(epoch);
         }
     }
 }
@@ -362,13 +274,6 @@ impl Writing {
     /// The writer.
     pub fn writer(&self) -> MutexGuard<'_, Writer> {
         self.volume.writer()
-    }
-
-    /// Resends the epoch, and then the unacknowledged batches, to the storage nodes that lack them.
-    pub fn resend_unacknowledged(&mut self, sends: &mut Vec<Send>) {
-        let writer = self.volume.writer();
-        self.roster.remind_of_epoch(&writer, sends);
-        self.roster.remind_of_batches(&writer, sends);
     }
 
     /// Sends all pending batches to their groups.

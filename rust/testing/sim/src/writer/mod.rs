@@ -2,10 +2,12 @@
 
 pub(crate) mod appended;
 pub(crate) mod backtrack;
+mod in_process;
 pub mod instance;
 pub(crate) mod loads;
 pub(crate) mod questions;
 pub mod random_mtrs;
 pub(crate) mod rebalance;
+pub(crate) mod rebuilds;
 pub(crate) mod servers;
 pub mod volume;

@@ -1,31 +1,23 @@
-//! Carries the messages of [`aurora_coordinator::servers`] for an instance whose nodes are on storage servers.
+//! Carries the messages of [`aurora_coordinator::servers`].
 
 use std::collections::BTreeMap;
-use std::slice::from_ref;
 use std::time::Duration;
 
 use aurora_control::liveness::Downtimes;
-use aurora_coordinator::servers::{
-    self, Assignment, Fleet, Heartbeat, NodeChange, Outbox, Refusal, Replacer, Server,
-    ServerRecovery, Spare, TICK,
-};
-use aurora_coordinator::{Rebuilder, Roster, rebuild};
+use aurora_coordinator::Roster;
+use aurora_coordinator::servers::{Fleet, Heartbeat, Outbox, Refusal, Server, TICK};
 use aurora_node::wire::{Identity, Report, Request, WriterState};
-use aurora_proto::{Manifest, MetaStore, NodeId, NodeInfo, NodeSet, RecoveryError};
+use aurora_proto::{Manifest, NodeId, RecoveryError};
 
 use crate::config::Scenario;
 use crate::env::meta::MetaLink;
 use crate::env::net::{Endpoint, InstanceId};
-use crate::managed::Occurrence;
 use crate::simulation::Simulation;
 use crate::storage::machine::address_of;
-use crate::writer::instance::{Instance, POST_CRASH_WAIT_US, Phase, Step, Writing};
+use crate::writer::instance::{CLOCK_SPEED, Instance, Phase, Step};
 
-/// A recovery's clock runs so many times as fast as that of a page-level run, so that its timeouts fit into one.
-const CLOCK_SPEED: u64 = 100;
-/// In heartbeats: how long a server may be silent, and how long a node may be absent before it is rebuilt.
+/// For how many heartbeats a server may be silent.
 const SILENT_TICKS: u32 = 10;
-const REBUILD_TICKS: u32 = 3;
 
 /// What an instance knows of the servers.
 #[derive(Debug)]
@@ -34,9 +26,9 @@ pub(crate) struct Watch {
     /// The number of each server's newest report. A connection keeps them in order, and the network does not.
     newest: BTreeMap<NodeId, u64>,
     heartbeat: Heartbeat,
-    absences: Downtimes,
+    pub(crate) absences: Downtimes,
     /// The nodes of a recovery under way.
-    routed: Option<Box<Manifest>>,
+    pub(super) routed: Option<Box<Manifest>>,
 }
 
 impl Default for Watch {
@@ -45,6 +37,7 @@ impl Default for Watch {
             fleet: Fleet {
                 servers: BTreeMap::new(),
                 silent_after: TICK * SILENT_TICKS,
+                is_in_process: false,
             },
             newest: BTreeMap::new(),
             heartbeat: Heartbeat::default(),
@@ -55,7 +48,7 @@ impl Default for Watch {
 }
 
 impl Simulation {
-    fn instance(&mut self, id: InstanceId) -> &mut Instance {
+    pub(crate) fn instance(&mut self, id: InstanceId) -> &mut Instance {
         self.instances.get_mut(&id).expect("instances stay listed")
     }
 
@@ -94,7 +87,12 @@ impl Simulation {
             return;
         }
         for (address, request) in out.requests {
-            self.send_to_server(Endpoint::Instance(id), self.node_at(&address), request, 0);
+            match self.config.servers {
+                true => {
+                    self.send_to_server(Endpoint::Instance(id), self.node_at(&address), request, 0)
+                }
+                false => self.assign_in_process(request),
+            }
         }
         self.send(id, out.sends);
     }
@@ -131,8 +129,11 @@ impl Simulation {
         self.post(id, out);
     }
 
-    /// Runs a writer's heartbeat, and then its round of maintenance.
-    pub(crate) fn beat_on_servers(&mut self, id: InstanceId) {
+    /// Runs a writer's heartbeat. On servers, its round of maintenance follows.
+    pub(crate) fn remind_nodes(&mut self, id: InstanceId) {
+        if !self.config.servers {
+            self.instance(id).watch.fleet = self.fleet_while_open();
+        }
         // A server spends its limit by rounds, and those of a database run are far apart.
         let refill_bytes_per_s = (4 << 20) * self.config.time_scale;
         let Instance {
@@ -155,6 +156,11 @@ impl Simulation {
             background_bytes_per_s: 4 << 20,
             refill_bytes_per_s,
         };
+        if watch.fleet.is_in_process {
+            return self.post(id, out);
+        }
+        let unavailable = roster.unavailable(watch.fleet.serving(&roster.manifest));
+        watch.absences.tick(TICK, unavailable);
         self.post(id, out);
         self.send_heartbeats(id, Some(state));
         if self.writer() == Some(id) {
@@ -162,57 +168,16 @@ impl Simulation {
         }
     }
 
-    fn replace_nodes(&mut self, id: InstanceId) {
-        let wall_us = self.queue.now_us();
-        let Instance {
-            phase: Phase::Writing(writing),
-            watch,
-            ..
-        } = self.instance(id)
-        else {
-            return;
-        };
-        let (roster, fleet, manifest) = (&writing.roster, &watch.fleet, &writing.roster.manifest);
-        let unavailable = roster.unavailable(fleet.serving(manifest));
-        watch.absences.tick(TICK, unavailable);
-        let replacer = Replacer {
-            fleet,
-            manifest,
-            roster,
-            absence: &|node| watch.absences.of(node),
-            rebuild_after: TICK * REBUILD_TICKS,
-            replace_after: Duration::MAX,
-        };
-        let lacks_quorum = writing.writer().is_blocked_without(unavailable);
-        if lacks_quorum && replacer.is_any_due() && ServerRecovery::could_rebuild(manifest, fleet) {
-            self.instance(id).phase = Phase::Dead;
-            let next = self.start_instance();
-            return self.note(format_args!("{id} has lost its quorum, so {next} recovers"));
+    /// Runs one tick of a recovery. To provoke a race, the instance sometimes pauses after it has read the manifest,
+    /// while a rival claims the epoch.
+    pub(crate) fn recover(&mut self, id: InstanceId) -> Step {
+        match self.config.servers {
+            true => self.send_heartbeats(id, None),
+            false => self.instance(id).watch.fleet = self.fleet_at_open(),
         }
-        for change in replacer.changes(|| writing.writer(), wall_us) {
-            let NodeChange::Replaced(spare, node, why) = change else {
-                return self.fail(format!("{id} finds a node at another address: {change:?}"));
-            };
-            self.note(format_args!("{id} wants to rebuild {}: {why}", node.id));
-            let mut on_spare = SpareRebuild {
-                sim: self,
-                writer: id,
-                spare: *spare,
-                has_joined: false,
-            };
-            if rebuild(&mut on_spare, &[node]).is_err() || on_spare.has_joined {
-                break;
-            }
-        }
-    }
-
-    /// Runs one tick of a recovery.
-    pub(crate) fn recover_on_servers(&mut self, id: InstanceId) -> Step {
-        self.send_heartbeats(id, None);
-        let (now_us, speed) = (
-            self.queue.now_us(),
-            CLOCK_SPEED / self.config.time_scale.min(10),
-        );
+        let now_us = self.queue.now_us();
+        let speed = CLOCK_SPEED / self.config.time_scale.min(10);
+        let now = (Duration::from_micros(now_us * speed), now_us);
         loop {
             let (fate, mut out) = (self.draw_write_outcome(), Outbox::default());
             let (meta, Some(instance)) = (MetaLink(&self.meta, fate), self.instances.get_mut(&id))
@@ -220,43 +185,26 @@ impl Simulation {
                 return Step::Nothing;
             };
             if matches!(instance.phase, Phase::Start) && !self.meta.is_lost() {
-                (instance.read, instance.began_us) = (None, now_us);
-                instance.read_manifest(meta);
-                let wait = Duration::from_micros(POST_CRASH_WAIT_US * CLOCK_SPEED);
-                instance.phase = Phase::OnServers(ServerRecovery::new(wait, false).into());
+                instance.begin_recovery(meta, now_us);
+                let can_claim = !self.config.servers && self.refusal().is_none();
+                if can_claim && self.may_disturb_meta() && self.fault_rng.chance(40) {
+                    let rival = self.start_instance();
+                    return self.recover(rival);
+                }
+                continue;
             }
-            let (Phase::OnServers(recovery), Some(stored)) = (&mut instance.phase, &instance.read)
-            else {
-                return Step::Nothing;
-            };
-            let now = (Duration::from_micros(now_us * speed), now_us);
-            match recovery.tick(now, stored, &instance.watch.fleet, &mut out) {
-                Ok(servers::Step::Wait) => {
-                    self.post(id, out);
+            match instance.recover(meta, now, &mut out) {
+                Ok(None) => {}
+                Ok(Some(Step::Claimed)) => self.on_step(id, Step::Claimed),
+                Ok(Some(Step::Opened { .. }))
+                    if self.config.kind == Scenario::Outages
+                        && !self.check_recovery_after_outage(id) =>
+                {
                     return Step::Nothing;
                 }
-                Ok(servers::Step::Survey) => {}
-                Ok(servers::Step::Route(manifest)) => instance.watch.routed = Some(manifest),
-                Ok(servers::Step::Claim { manifest, .. }) => {
-                    if let Err(step) = instance.write_manifest(meta, &manifest) {
-                        return step;
-                    }
-                    (instance.epoch, instance.read) = (manifest.epoch, Some(*manifest));
-                    let epoch = instance.epoch;
-                    self.note(format_args!("{id} takes e{epoch}"));
-                }
-                Ok(servers::Step::Open {
-                    manifest, opener, ..
-                }) => {
-                    let plan = opener.plan().expect("a recovery ends with a plan");
-                    let step = instance.open_with(meta, plan, *manifest);
-                    let Some(writing) = instance.writing() else {
-                        return step;
-                    };
-                    writing.roster = Roster::of_servers(Manifest::clone(&self.meta.latest()));
-                    let goes_on = self.config.kind != Scenario::Outages
-                        || self.check_recovery_after_outage(id);
-                    return if goes_on { step } else { Step::Nothing };
+                Ok(Some(step)) => {
+                    self.post(id, out);
+                    return step;
                 }
                 Err(refusal) => return self.on_refusal(id, refusal),
             }
@@ -287,67 +235,5 @@ impl Simulation {
             Phase::Start
         };
         Step::Note(format!("{id} gives up: {refusal:?}"))
-    }
-}
-
-/// Rebuilds a node on a spare. Its request bypasses the network, because [`rebuild`] waits for the outcome.
-struct SpareRebuild<'s> {
-    sim: &'s mut Simulation,
-    writer: InstanceId,
-    spare: Spare,
-    has_joined: bool,
-}
-
-impl Rebuilder for SpareRebuild<'_> {
-    type Node = NodeId;
-    type Error = ();
-
-    fn forget(&mut self, nodes: NodeSet) -> bool {
-        (self.sim.writing_of(self.writer)).is_some_and(|it: &mut Writing| {
-            let is_safe = it.writer().forget(nodes);
-            if is_safe {
-                it.roster.retire(nodes);
-            }
-            is_safe
-        })
-    }
-
-    fn create(&mut self, info: &NodeInfo) -> Result<NodeId, ()> {
-        let (sim, mut out) = (&mut *self.sim, Outbox::default());
-        if sim.unreachable_nodes().contains(info.id) || sim.net.is_isolated(self.writer) {
-            return Err(());
-        }
-        sim.data_loss_nodes.insert(info.id);
-        let manifest = sim.meta.latest().with_rebuilt_nodes(from_ref(info));
-        let mut assignment = Assignment::new(&manifest, from_ref(&self.spare), Duration::ZERO);
-        assignment.tick(
-            Duration::ZERO,
-            &sim.instance(self.writer).watch.fleet,
-            &mut out,
-        );
-        let machine = sim.home[&info.id];
-        for (_, request) in out.requests {
-            sim.on_server_request(machine, Endpoint::Instance(self.writer), request);
-        }
-        let is_created = sim.machines[machine].incarnation(info.id) == Some(info.incarnation);
-        is_created.then_some(info.id).ok_or(())
-    }
-
-    fn record(&mut self, nodes: &[NodeInfo]) -> Result<(), ()> {
-        let next = self.sim.meta.latest().with_rebuilt_nodes(nodes);
-        self.sim.meta.cas(next.version - 1, &next).map_err(drop)?;
-        self.sim
-            .writing_of(self.writer)
-            .ok_or(())?
-            .roster
-            .adopt(&next);
-        Ok(())
-    }
-
-    fn join(&mut self, node: NodeId) {
-        self.has_joined = true;
-        self.sim.count(Occurrence::NodeRebuilt);
-        self.sim.repeat_old_acks(node, None);
-        self.sim.check_not_overcounted(self.writer, node, None);
     }
 }

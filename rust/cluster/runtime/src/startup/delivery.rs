@@ -1,18 +1,18 @@
-//! Fences the copies and fills the gaps in their logs during a recovery, by running the [`Opener`] state machine
-//! against the nodes of this process. Local nodes answer synchronously, so no timeouts are needed.
+//! Delivers the messages of a [`VolumeRecovery`] to the nodes of this process. They answer at once, so a request that
+//! has failed needs no timeout.
 
 use std::sync::Arc;
 
-use aurora_coordinator::{Opener, Send};
-use aurora_node::{ToInstance, ToNode};
+use aurora_coordinator::Send;
+use aurora_coordinator::servers::VolumeRecovery;
+use aurora_node::{Caller, NodeServer, Out, Reply, ToInstance, ToNode};
 use aurora_os::error::{Error, Result};
 use aurora_page::Lsn;
-use aurora_proto::{Job, Manifest, NodeId, NodeSet, Plan, Refuse};
+use aurora_proto::{Job, Manifest, NodeSet, Plan, Refuse};
 use aurora_store::{LogEntry, StoreError};
 use aurora_volume::link::local_network::{Conversation, LocalNetwork};
 use aurora_volume::node::Node;
 use aurora_volume::volume::log_device::Device;
-use aurora_volume::volume::messages::answers;
 
 /// The maximum number of source nodes for a job. A *job* fetches the records that one copy lacks, and each attempt
 /// tries the next source.
@@ -22,45 +22,41 @@ const SOURCES_MAX: usize = 6;
 const RETRIES_MAX: usize = 60;
 
 /// The nodes and devices of a recovery.
-pub(super) struct Recovering<'a> {
-    pub(super) nodes: &'a [Arc<Node>],
-    pub(super) devices: &'a [Arc<Device>],
-    pub(super) epoch: u64,
+#[derive(Default)]
+pub(super) struct Delivery {
+    pub(super) nodes: Vec<Arc<Node>>,
+    pub(super) devices: Vec<Arc<Device>>,
     /// An error that has excluded a node from the recovery.
     pub(super) failed: Option<Error>,
+    /// Why the last job has failed.
+    job_failure: Option<Error>,
+    /// The rounds in a row in which no job has advanced, and all failures of jobs.
+    fruitless: usize,
+    retries: usize,
 }
 
-impl Recovering<'_> {
-    /// Fences every copy. First logs a new incarnation for each `rebuilt` node, so that the lost node's WAL entries do
-    /// not count for its replacement. Answers from nodes with a faulty WAL are ignored.
-    pub(super) fn fence(&mut self, opener: &mut Opener, rebuilt: NodeSet) -> Result<()> {
-        let mut sends = Vec::new();
-        opener.tick(0, &mut sends).map_err(Error::corrupt)?;
+impl Delivery {
+    /// Fences every copy, and returns the answers. First logs a new incarnation for each `rebuilt` node, so that the
+    /// lost node's WAL entries do not count for its replacement. Nodes with a faulty WAL give no answer.
+    pub(super) fn fence(
+        &mut self,
+        (epoch, fences): (u64, Vec<Send>),
+        rebuilt: NodeSet,
+    ) -> Result<Vec<Reply>> {
         let begin = |node: &Arc<Node>| LogEntry::NewIncarnation {
             node: node.id(),
             incarnation: node.info.incarnation,
         };
         let rebuilt = self.nodes.iter().filter(|it| rebuilt.contains(it.id()));
-        let answers = self.deliver_to_all(&Vec::from_iter(rebuilt.map(begin)), sends)?;
+        let entries = Vec::from_iter(rebuilt.map(begin));
+        let mut answers = self.deliver_to_all(epoch, &entries, fences)?;
         let faulty = self.devices.iter().map(|device| device.nodes_without_wal());
         let faulty = faulty.fold(NodeSet::EMPTY, NodeSet::union);
-        for node in self.nodes {
+        for node in &self.nodes {
             node.set_wal_faulty(faulty.contains(node.id()));
         }
-        for (node, answer) in answers {
-            if let ToInstance::Inventory {
-                inventory,
-                released,
-                ..
-            } = answer
-                && !faulty.contains(node)
-            {
-                opener
-                    .on_inventory(inventory, released)
-                    .map_err(Error::corrupt)?;
-            }
-        }
-        Ok(())
+        answers.retain(|reply| !faulty.contains(reply.node));
+        Ok(answers)
     }
 
     /// Installs and logs the new epoch and timeline on every node, before any record of that epoch is sent.
@@ -77,23 +73,25 @@ impl Recovering<'_> {
             };
             (node.id(), install)
         };
-        self.deliver_to_all(&[], self.nodes.iter().map(install).collect())
-            .map(drop)
+        let installs = self.nodes.iter().map(install).collect();
+        self.deliver_to_all(opened.epoch, &[], installs).map(drop)
     }
 
     /// Appends `entries` to their nodes' WALs, then delivers `sends`, and returns the nodes' answers. If one of several
     /// devices fails, its nodes are excluded. If the only device fails, so does the call.
     fn deliver_to_all(
         &mut self,
+        epoch: u64,
         entries: &[LogEntry],
         mut sends: Vec<Send>,
-    ) -> Result<Vec<(NodeId, ToInstance)>> {
+    ) -> Result<Vec<Reply>> {
         let mut all = Vec::new();
-        for device in self.devices {
+        for device in self.devices.clone() {
             let ids = device.nodes();
             let entries = entries.iter().filter(|it| it.nodes().is_subset(ids));
+            let entries = Vec::from_iter(entries.cloned());
             let sends = sends.extract_if(.., |(node, _)| ids.contains(*node));
-            match self.deliver_to_device(device, &Vec::from_iter(entries.cloned()), sends) {
+            match self.deliver_to_device(&device, epoch, &entries, sends) {
                 Ok(answers) => all.extend(answers),
                 Err(error) if self.devices.len() == 1 => return Err(error),
                 Err(error) => {
@@ -108,16 +106,17 @@ impl Recovering<'_> {
     fn deliver_to_device(
         &mut self,
         device: &Device,
+        epoch: u64,
         entries: &[LogEntry],
         sends: impl Iterator<Item = Send>,
-    ) -> Result<Vec<(NodeId, ToInstance)>> {
-        let begun = (!entries.is_empty()).then(|| device.append(entries));
+    ) -> Result<Vec<Reply>> {
+        let begun = (!entries.is_empty()).then(|| device.append_entries(entries));
         // Run this even if the append failed, so that the in-memory copies drop the records that the epoch truncates.
-        let outs = device.handle(Some(device.io.lock()), sends);
-        let mut outs = begun.transpose().map_err(Error::from).and(outs)?;
+        let outs = device.deliver(Some(device.io.lock()), Caller::default(), sends);
+        let mut outs = begun.transpose().and(outs)?;
         let on_device = |node: &&Arc<Node>| device.nodes().contains(node.id()) && !node.is_lost();
         for node in self.nodes.iter().filter(on_device) {
-            match node.write_owed_states() {
+            match device.write_owed_states(node.id()) {
                 Ok(()) => outs.extend(node.with_state(|state| state.take_answers())),
                 // On a full disk, fail the open instead of marking the node as lost. It is healthy, and a rebuild would
                 // need space too.
@@ -131,77 +130,85 @@ impl Recovering<'_> {
             }
         }
         let is_present = |id| self.nodes.iter().any(|it| it.id() == id && !it.is_lost());
-        let check = |(node, answer)| match answer {
+        let check = |reply: Reply| match reply.message {
             ToInstance::Stale { epoch: have } => {
-                let refuse = Refuse::StaleEpoch {
-                    have,
-                    got: self.epoch,
-                };
-                Err(Error::corrupt(format!("{node}: {refuse}")))
+                let refuse = Refuse::StaleEpoch { have, got: epoch };
+                Err(Error::corrupt(format!("{}: {refuse}", reply.node)))
             }
-            answer => Ok((node, answer)),
+            _ => Ok(reply),
         };
-        answers(outs)
-            .filter(|(id, _)| is_present(*id))
-            .map(check)
-            .collect()
+        let present = replies(outs).filter(|reply| is_present(reply.node));
+        present.map(check).collect()
     }
-}
 
-/// Runs the plan's jobs until the volume may open. The remaining jobs run concurrently with the writer.
-pub(super) fn replicate(opener: &mut Opener, network: &LocalNetwork, tails: NodeSet) -> Result<()> {
-    let is_ready = |opener: &Opener| opener.plan().is_some_and(Plan::ready);
-    let (mut fruitless, mut retries, mut failed) = (0, 0_usize, None);
-    while !is_ready(opener) {
-        if fruitless == SOURCES_MAX {
+    /// Runs the jobs of one tick in their order, but only as many as the volume needs to open. The others are dropped,
+    /// as a network might drop them, and run later beside the writer.
+    ///
+    /// # Errors
+    /// The failure of a job, once every source has been tried in vain.
+    pub(super) fn run_jobs(
+        &mut self,
+        recovery: &mut VolumeRecovery,
+        manifest: &Manifest,
+        requests: Vec<Send>,
+    ) -> Result<()> {
+        if self.fruitless == SOURCES_MAX {
             let why = "no node can give the others the records that they lack; restore a backup";
-            return Err(failed.unwrap_or_else(|| Error::corrupt(why)));
+            return Err((self.job_failure.take()).unwrap_or_else(|| Error::corrupt(why)));
         }
-        fruitless += 1;
-        let mut sends = Vec::new();
-        opener.tick(0, &mut sends).map_err(Error::corrupt)?;
-        for (first, message) in sends {
+        self.fruitless += 1;
+        let network = LocalNetwork::new(manifest, self.nodes[..].into(), self.devices[..].into());
+        for (first, message) in requests {
             let (ToNode::Give { job, .. } | ToNode::Replicate { job, .. }) = message else {
                 continue;
             };
             let scl = || network.reach(job.to).ok()?.0.scl(job.pg);
             let before = scl();
-            if let Err(error) = run_job(opener, network, &job, (first, message)) {
+            if let Err(error) = run_job(recovery, &network, &job, (first, message)) {
                 // Prefer to report a full copy's error. A log-only copy depends on the full ones, so its error is only
                 // a consequence.
-                if failed.is_none() || !tails.contains(job.to) {
-                    failed = Some(error);
+                if self.job_failure.is_none() || !manifest.tails().contains(job.to) {
+                    self.job_failure = Some(error);
                 }
-                retries += 1;
-                if retries < RETRIES_MAX && !retries.is_multiple_of(SOURCES_MAX) {
-                    fruitless = 0;
+                self.retries += 1;
+                if self.retries < RETRIES_MAX && !self.retries.is_multiple_of(SOURCES_MAX) {
+                    self.fruitless = 0;
                     break;
                 }
                 continue;
             }
             if scl() > before {
-                fruitless = 0;
+                self.fruitless = 0;
             }
             // Jobs are ordered by cost, so finish a partly done job before starting the next.
-            if is_ready(opener) || scl() > before && scl() < Some(job.upto) {
+            let is_partly_done = scl() > before && scl() < Some(job.upto);
+            if is_partly_done || recovery.plan().is_some_and(Plan::ready) {
                 break;
             }
         }
+        Ok(())
     }
-    Ok(())
 }
 
 /// Passes the messages of a job between its two nodes, until the target asks for no more.
-fn run_job(opener: &mut Opener, network: &LocalNetwork, job: &Job, first: Send) -> Result<()> {
+fn run_job(
+    recovery: &mut VolumeRecovery,
+    network: &LocalNetwork,
+    job: &Job,
+    first: Send,
+) -> Result<()> {
     let mut conversation = Conversation::default();
     conversation.send(job.from, first.0, first.1);
     network.finish(&mut conversation).map_err(|it| it.error)?;
     let held_back = (network.reach(job.to)?.0).with_state(|state| state.take_answers());
-    let replies = conversation.replies.into_iter().map(|it| it.message);
-    for answer in replies.chain(answers(held_back).map(|(_, answer)| answer)) {
-        if let ToInstance::Ack(ack) = answer {
-            opener.on_ack(&ack);
-        }
-    }
+    let answers = conversation.replies.into_iter().chain(replies(held_back));
+    answers.for_each(|reply| recovery.on_reply(reply));
     Ok(())
+}
+
+fn replies(outs: Vec<Out>) -> impl Iterator<Item = Reply> {
+    outs.into_iter().filter_map(|out| match out {
+        Out::Reply(reply) => Some(reply),
+        _ => None,
+    })
 }

@@ -1,0 +1,146 @@
+//! Runs the [`Replacer`] and [`rebuild`] of a writer. Gossip then fills the new nodes like any empty copy.
+
+use std::slice::from_ref;
+use std::time::Duration;
+
+use aurora_coordinator::servers::{
+    Assignment, NodeChange, Outbox, Replacer, Spare, TICK, VolumeRecovery,
+};
+use aurora_coordinator::{Rebuilder, rebuild};
+use aurora_proto::{MetaStore, NodeInfo, NodeSet};
+
+use crate::env::net::{Endpoint, InstanceId};
+use crate::managed::Occurrence;
+use crate::simulation::Simulation;
+use crate::writer::instance::{Instance, Phase};
+
+/// For how many heartbeats, or control ticks, a node is lost before it is rebuilt.
+pub(crate) const REBUILD_TICKS: u64 = 2;
+
+impl Simulation {
+    /// Rebuilds the nodes that have been lost for long enough.
+    pub(crate) fn replace_nodes(&mut self, id: InstanceId) {
+        let wall_us = self.queue.now_us();
+        let Instance {
+            phase: Phase::Writing(writing),
+            watch,
+            ..
+        } = self.instance(id)
+        else {
+            return;
+        };
+        let (roster, fleet, manifest) = (&writing.roster, &watch.fleet, &writing.roster.manifest);
+        let replacer = Replacer {
+            fleet,
+            manifest,
+            roster,
+            absence: &|node| watch.absences.of(node),
+            rebuild_after: TICK * REBUILD_TICKS as u32,
+            replace_after: Duration::MAX,
+        };
+        let unavailable = roster.unavailable(fleet.serving(manifest));
+        let lacks_quorum = !fleet.is_in_process && writing.writer().is_blocked_without(unavailable);
+        if lacks_quorum && replacer.is_any_due() && VolumeRecovery::could_rebuild(manifest, fleet) {
+            self.instance(id).phase = Phase::Dead;
+            let next = self.start_instance();
+            return self.note(format_args!("{id} has lost its quorum, so {next} recovers"));
+        }
+        let (mut spares, mut successors) = (Vec::new(), Vec::new());
+        for change in replacer.changes(|| writing.writer(), wall_us) {
+            let NodeChange::Replaced(spare, node, why) = change else {
+                return self.fail(format!("{id} finds a node at another address: {change:?}"));
+            };
+            self.note(format_args!("{id} wants to rebuild {}: {why}", node.id));
+            spares.push(*spare);
+            successors.push(node);
+        }
+        // Servers are replaced one at a time, because two may need the same spare.
+        let at_once = if self.config.servers { 1 } else { usize::MAX };
+        for successors in successors.chunks(at_once) {
+            let mut driver = Rebuilding {
+                unchecked: successors.iter().map(|it| it.id).collect(),
+                sim: self,
+                writer: id,
+                spares: &spares,
+                has_joined: false,
+            };
+            if rebuild(&mut driver, successors).is_err() || driver.has_joined {
+                break;
+            }
+        }
+    }
+}
+
+/// Its requests bypass the network, because [`rebuild`] waits for their outcome.
+struct Rebuilding<'s> {
+    sim: &'s mut Simulation,
+    writer: InstanceId,
+    spares: &'s [Spare],
+    /// The nodes to rebuild. The first call to `create` checks that rebuilding them is safe, and empties this set.
+    unchecked: NodeSet,
+    has_joined: bool,
+}
+
+impl Rebuilder for Rebuilding<'_> {
+    type Node = NodeInfo;
+    type Error = ();
+
+    fn forget(&mut self, nodes: NodeSet) -> bool {
+        let Some(writing) = self.sim.writing_of(self.writer) else {
+            return false;
+        };
+        let is_safe = writing.writer().forget(nodes);
+        match is_safe {
+            true => writing.roster.retire(nodes),
+            false => self.sim.count(Occurrence::RebuildWaited),
+        }
+        is_safe
+    }
+
+    fn create(&mut self, info: &NodeInfo) -> Result<NodeInfo, ()> {
+        let (sim, mut out) = (&mut *self.sim, Outbox::default());
+        if sim.unreachable_nodes().contains(info.id) || sim.net.is_isolated(self.writer) {
+            return Err(());
+        }
+        if sim.config.kind.is_managed() && !self.unchecked.is_empty() {
+            sim.check_rebuild(self.writer, std::mem::take(&mut self.unchecked));
+        }
+        sim.data_loss_nodes.insert(info.id);
+        let manifest = sim.meta.latest().with_rebuilt_nodes(from_ref(info));
+        let spare = self.spares.iter().find(|it| it.address == info.path);
+        let mut assignment = Assignment::new(&manifest, from_ref(spare.ok_or(())?), Duration::ZERO);
+        let fleet = &sim.instance(self.writer).watch.fleet;
+        assignment.tick(Duration::ZERO, fleet, &mut out);
+        let machine = sim.home[&info.id];
+        for (_, request) in out.requests {
+            match sim.config.servers {
+                true => sim.on_server_request(machine, Endpoint::Instance(self.writer), request),
+                false => sim.assign_in_process(request),
+            }
+        }
+        let is_created = sim.machines[machine].incarnation(info.id) == Some(info.incarnation);
+        is_created.then(|| info.clone()).ok_or(())
+    }
+
+    fn record(&mut self, nodes: &[NodeInfo]) -> Result<(), ()> {
+        let sim = &mut *self.sim;
+        // A rebuild is one atomic event, so a crash at this point must be injected here.
+        if !sim.ending && sim.config.script.is_none() && sim.fault_rng.chance(100) {
+            sim.count(Occurrence::RebuildInterrupted);
+            sim.kill_writer();
+        }
+        let next = sim.meta.latest().with_rebuilt_nodes(nodes);
+        sim.writing_of(self.writer).ok_or(())?;
+        sim.meta.cas(next.version - 1, &next).map_err(drop)?;
+        sim.writing_of(self.writer).ok_or(())?.roster.adopt(&next);
+        Ok(())
+    }
+
+    fn join(&mut self, info: NodeInfo) {
+        let (sim, writer) = (&mut *self.sim, self.writer);
+        self.has_joined = true;
+        sim.note(format_args!("{writer} rebuilds {}", info.id));
+        sim.repeat_old_acks(info.id, None);
+        sim.watch_rebuilt(writer, &info);
+    }
+}
