@@ -1622,6 +1622,16 @@ class Faults:
         """Seeds all random choices."""
 
 @final
+class ReadSession:
+    """What an endpoint has shown so far."""
+
+    def __new__(cls) -> ReadSession: ...
+    def saw(self, lsn: int) -> None:
+        """Notes a read or write at this LSN."""
+    def owed(self, vdl: int | None = None) -> int:
+        """The LSN that an instance must reach before the next read, at most ``vdl``."""
+
+@final
 class Instance:
     """The writer or a replica, as returned by ``Endpoint.pick``."""
 

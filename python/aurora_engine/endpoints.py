@@ -71,13 +71,12 @@ class Endpoint:
     An endpoint object is a session with monotonic reads: it never shows older data than it has shown before.
     """
 
-    __slots__ = ("_cluster", "_names", "_parallel_query", "_seeing", "_seen", "name")
+    __slots__ = ("_cluster", "_names", "_parallel_query", "_session", "name")
 
     def __init__(self, cluster: _engine.Cluster, name: str, names: Callable[[], list[str] | None]) -> None:
         self._cluster = cluster
         self._names = names
-        self._seen = 0
-        self._seeing = Lock()
+        self._session = _engine.ReadSession()
         self._parallel_query: Literal["off", "auto", "force"] | None = None
         self.name = name
 
@@ -119,7 +118,7 @@ class Endpoint:
         lsn = 0 if after is None else _lsn_of(after)
         if at is None and lsn is not None:
             _, view = self._caught_up(lsn, timeout_s)
-            self._saw(view.lsn)
+            self._session.saw(view.lsn)
         else:
             view = self._view_at(at, after)
         view.set_parallel_query(self._parallel_query)
@@ -132,15 +131,11 @@ class Endpoint:
             with suppress(InstanceGone):
                 return instance.view(at=at, after=after)
 
-    def _saw(self, lsn: int) -> None:
-        with self._seeing:
-            self._seen = max(self._seen, lsn)
-
     def _caught_up(self, after: int, timeout_s: float) -> tuple[_engine.Instance, _engine.View]:
         """An instance that shows an LSN and all that this session has seen, and a view there."""
         deadline = time.monotonic() + timeout_s
         while True:
-            seen = min(self._seen, self._cluster.vdl)  # What a backtrack has taken back, nobody will show again.
+            seen = self._session.owed(self._cluster.vdl)
             instance = self._pick_showing(max(after, seen))
             owed = max(after, seen if instance.lsn < seen else 0)
             wait_s = min(max(deadline - time.monotonic(), 0), _PICK_AGAIN_S)
@@ -207,18 +202,18 @@ class Endpoint:
         timeout_s = seconds_of("timeout", timeout)
         instance = self.pick()
         # The writer has everything, and a replica need not catch up in order to refuse.
-        if read_only and instance.lsn < self._seen:
+        if read_only and instance.lsn < self._session.owed():
             instance, view = self._caught_up(0, timeout_s)
             view.close()
         transaction = instance.transaction(read_only=read_only, token=token)
         transaction.set_parallel_query(self._parallel_query)
         try:
             with transaction:
-                self._saw(instance.lsn)
+                self._session.saw(instance.lsn)
                 yield transaction
         finally:
             if transaction.committed is not None:
-                self._saw(transaction.committed.lsn)
+                self._session.saw(transaction.committed.lsn)
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.name} of {self._cluster!r}>"

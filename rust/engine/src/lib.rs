@@ -103,6 +103,7 @@
 //! | `load` | bulk load: writes compressed pages to blobs, bypassing the redo log |
 //! | `ddl` | schema changes within a transaction |
 //! | `forwarding` | transactions of other processes: the follower's side and the sequencer's |
+//! | `member` | the protocol between a shared cluster's owner and its members |
 //!
 //! # Compile time
 //!
@@ -126,6 +127,7 @@ mod index;
 mod load;
 mod lock_wait;
 mod locks;
+pub mod member;
 mod naming;
 mod pool;
 mod read;
@@ -167,7 +169,6 @@ pub use failover::{InstanceSet, OldWriter, WriterFailover};
 pub use forwarding::admission::{Admission, FeedStart, LockClaims};
 pub use forwarding::follower::OldestReadPoints;
 pub use forwarding::forwarder::{CommitChannel, CommitReply, CommitRequest, Forwarder};
-pub use forwarding::publisher::Publisher;
 pub use forwarding::row_stream::RowBatch;
 pub use forwarding::sequencer::{Guest, Received, Violation};
 pub use forwarding::takeover::InheritedPages;

@@ -81,7 +81,7 @@ mod _engine {
         cluster::budget::default_memory_bytes,
         cluster::faults::Faults,
         cluster::handle::Cluster,
-        cluster::instance::Instance,
+        cluster::instance::{Instance, ReadSession},
         cluster::keys::{change_encryption_key, derived_backup_key, unlock_backup},
         convert::iterable::bounded,
         convert::schema::PySchema,

@@ -4,6 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use aurora_engine::EngineError;
+use aurora_engine::member::LinkError;
 use aurora_net::NetError;
 use aurora_node::HostError;
 use aurora_page::Lsn;
@@ -349,6 +350,39 @@ impl From<MetaError> for Error {
             },
             MetaError::Store(source) => source.downcast().map_or_else(Error::corrupt, |error| *error),
             other => Error::corrupt(other),
+        }
+    }
+}
+
+impl LinkError for Error {
+    fn interrupted() -> Error {
+        Error::Interrupted
+    }
+
+    fn discarded() -> Error {
+        Error::WriterCrashed
+    }
+
+    fn unknown_commit(cause: Error) -> Error {
+        Error::unknown_commit(cause)
+    }
+
+    fn from_text(text: String) -> Error {
+        Error::corrupt(text)
+    }
+
+    fn is_interrupted(&self) -> bool {
+        matches!(self, Error::Interrupted)
+    }
+
+    fn is_unknown_commit(&self) -> bool {
+        matches!(self, Error::CommitUnknown { .. })
+    }
+
+    fn as_engine(&self) -> Option<&EngineError> {
+        match self {
+            Error::Engine(error) => Some(error),
+            _ => None,
         }
     }
 }

@@ -75,6 +75,7 @@ pub use aurora_backup::{
     ObjectStoreError, ObjectStoreFault, Pieces, PlannedObject, RestoreAt, RestorePlan,
     RestoreProgress, RestoreStatus, TableChecksum,
 };
+pub use aurora_control::load_balancing::ReadSession;
 pub use aurora_control::{CLASSES, Candidate};
 pub use aurora_fork::{generation, watch_forks};
 pub use aurora_instance::instance::lock_wait::LOCK_TIMEOUT_DEFAULT;

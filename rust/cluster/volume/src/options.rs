@@ -8,6 +8,7 @@ use std::time::Duration;
 use aurora_backup::BackupOptions;
 use aurora_control::TIER_MAX;
 use aurora_control::placement::{COPIES_PER_ZONE, ZONES};
+pub use aurora_engine::member::MemberRole;
 use aurora_os::encryption::Encryption;
 use aurora_os::error::{Error, Result};
 use aurora_os::util::deadline::Deadline;
@@ -188,32 +189,6 @@ impl RemoteOptions {
             lease: None,
             listen: None,
             replaces: None,
-        }
-    }
-}
-
-/// A process's role in a shared cluster. In a failover, the roles listed first are preferred as the next owner.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum MemberRole {
-    /// A named instance that reads and writes.
-    Writer,
-    /// A named instance that only reads, unless it is promoted to be the owner.
-    Replica,
-    /// An anonymous process that reads and writes.
-    #[default]
-    Worker,
-    /// An anonymous process that only reads. It never becomes the owner.
-    Reader,
-}
-
-impl MemberRole {
-    /// Returns the role's name for status reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            MemberRole::Writer => "writer",
-            MemberRole::Replica => "replica",
-            MemberRole::Worker => "worker",
-            MemberRole::Reader => "reader",
         }
     }
 }

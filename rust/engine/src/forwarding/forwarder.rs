@@ -12,7 +12,7 @@
 
 use std::collections::BTreeMap;
 
-use aurora_page::{inject_bug, skip_if_bug};
+use aurora_page::{inject_bug, invariant, skip_if_bug};
 use aurora_proto::Volume;
 use serde::{Deserialize, Serialize};
 
@@ -55,7 +55,7 @@ pub enum CommitRequest {
 }
 
 /// The sequencer's reply to a [`CommitRequest`].
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub enum CommitReply<E> {
     /// The commit is durable.
     Committed(Commit),
@@ -335,6 +335,10 @@ impl<C: CommitChannel> Forwarder<C> {
 
     /// Validates a commit and sends it, unless there is no connection.
     fn send(&mut self, channel: &C, mut commit: Box<InFlight<C>>) {
+        invariant!(
+            !commit.is_in_doubt,
+            "[17] a commit that may have happened is sent again"
+        );
         if let Some(error) = commit.cancellation.take() {
             return self.finish(channel, commit, Err(error));
         }

@@ -1,11 +1,4 @@
 //! The owner's side of the feed: tracks its position and durable LSN, and decides where each member's feed begins.
-//!
-//! The driver keeps a [`Publisher`] under the lock of its members' queues. Its duties:
-//!
-//! 1. Pass on every update of the feed.
-//! 2. Call [`Publisher::before_reply`] before it acknowledges a commit [18], and send [`Publisher::durable`] and
-//!    [`Publisher::position`] ahead of the reply.
-//! 3. Call [`Publisher::advance`] when it drops a member, and [`Publisher::expire_grace`] at each heartbeat.
 
 use std::time::Duration;
 
@@ -29,7 +22,7 @@ struct Backlog<F> {
     bytes: usize,
 }
 
-/// The state of an owner's feed. `F` is a frame: an update in the form in which the driver sends it.
+/// The state of an owner's feed, under the lock of its members' queues. `F` is an update as it is sent.
 pub struct Publisher<F> {
     /// Where the feed of a new member would begin.
     now: FeedStart,
@@ -146,6 +139,11 @@ impl<F: Clone> Publisher<F> {
     /// The durable LSN that may be announced to members.
     pub fn durable(&self) -> Lsn {
         self.now.durable
+    }
+
+    /// The last LSN of the feed.
+    pub fn end(&self) -> Lsn {
+        self.now.at
     }
 
     /// Returns the current value of the shared counter. A member that has followed the feed up to this position has

@@ -38,7 +38,7 @@ use crate::write::{buffered_row, check_outside_key, check_values_of, check_whole
 /// A protocol violation by a follower.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
 #[error("the follower sent {0}")]
-pub struct Violation(&'static str);
+pub struct Violation(pub(crate) &'static str);
 
 /// The sequencer's state for one follower. Dropping it releases the follower's locks and read points.
 pub struct Guest {
@@ -91,6 +91,11 @@ impl Guest {
     /// Whether a transaction of the follower holds or awaits a lock.
     pub fn has_locks(&self) -> bool {
         !self.txns.lock().is_empty()
+    }
+
+    /// Whether this transaction holds or awaits a lock.
+    pub(crate) fn has_locks_of(&self, txn: TxnId) -> bool {
+        self.txns.lock().contains_key(&txn)
     }
 
     /// Whether the follower has locks or reads that the next sequencer must wait to hear of.

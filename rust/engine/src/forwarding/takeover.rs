@@ -78,8 +78,8 @@ impl<V: Volume> Engine<V> {
         Ok((sequencer, pages))
     }
 
-    /// Warms a new sequencer's cache with its follower's pages. `missed` is as for [`crate::Publisher::admit`]. Returns
-    /// false if the pages had to be discarded.
+    /// Warms a new sequencer's cache with its follower's pages. `missed` is from
+    /// [`crate::member::Hub::missed_after`]. Returns false if the pages had to be discarded.
     pub fn inherit(&self, pages: InheritedPages, missed: Option<(Lsn, Vec<PageId>)>) -> bool {
         let InheritedPages {
             mut heads,

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use aurora_page::Lsn;
 use aurora_runtime::{Connection, WriterChooser};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList};
@@ -18,6 +19,27 @@ use crate::statement::waiting::{LockTimeout, options};
 use crate::table::definition::readable_on;
 use crate::transaction::blocking::Transaction;
 use crate::transaction::view::View;
+
+/// What an endpoint has shown so far.
+#[pyclass(module = "aurora_engine._engine", frozen)]
+pub struct ReadSession(aurora_runtime::ReadSession);
+
+#[pymethods]
+impl ReadSession {
+    #[new]
+    fn new() -> ReadSession {
+        ReadSession(aurora_runtime::ReadSession::default())
+    }
+
+    fn saw(&self, lsn: u64) {
+        self.0.saw(Lsn(lsn));
+    }
+
+    #[pyo3(signature = (vdl=None))]
+    fn owed(&self, vdl: Option<u64>) -> u64 {
+        self.0.owed(vdl.map_or(Lsn::MAX, Lsn)).0
+    }
+}
 
 /// An instance: the writer or a replica.
 #[pyclass(module = "aurora_engine._engine", frozen)]

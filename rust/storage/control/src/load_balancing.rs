@@ -1,6 +1,8 @@
 //! Chooses the instance that serves a connection to a reader endpoint.
 
-use aurora_page::inject_bug;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use aurora_page::{Lsn, inject_bug};
 
 /// A reader with more lag than this is chosen only if all readers exceed it.
 pub const LAG_US_MAX: i64 = 1_000_000;
@@ -35,6 +37,26 @@ pub fn pick(readers: &[Reader], turn: usize) -> Option<usize> {
         inject_bug!(ConnectionsIgnored => let connections = 0);
         ((lag_us > LAG_US_MAX).then_some(lag_us), connections)
     })
+}
+
+/// Keeps a session's reads monotonic, whichever instance serves them.
+#[derive(Debug, Default)]
+pub struct ReadSession {
+    seen: AtomicU64,
+}
+
+impl ReadSession {
+    /// Notes that the session has read or written at this LSN.
+    pub fn saw(&self, lsn: Lsn) {
+        self.seen.fetch_max(lsn.0, Ordering::AcqRel);
+    }
+
+    /// The LSN that an instance must reach before the session reads from it. That is at most the `vdl`, because nobody
+    /// will show again what a backtrack has taken back.
+    pub fn owed(&self, vdl: Lsn) -> Lsn {
+        inject_bug!(SessionForgets => return Lsn::NONE);
+        Lsn(self.seen.load(Ordering::Acquire)).min(vdl)
+    }
 }
 
 #[cfg(test)]

@@ -130,6 +130,10 @@ pub enum Bug {
     AcknowledgedBeforePublished,
     /// Engine: a new owner collects garbage before its members have reported their read points.
     ReadPointsNotAwaited,
+    /// Engine: an owner answers a member's commit before it is durable.
+    AnsweredBeforeDurable,
+    /// Engine: a member takes an LSN for durable although a recovery has discarded it.
+    DiscardedLsnTrusted,
     /// Engine: when a large transaction has spilled its changes to disk as sorted runs, merging them takes the oldest
     /// change of a key instead of the newest.
     OlderRunWins,
@@ -322,11 +326,13 @@ pub enum Bug {
     ConnectionsIgnored,
     /// Control: readers are routed to replicas that do not respond.
     DeadReaderTaken,
+    /// Control: a session reads from a replica that has not reached the LSN of the session's previous read.
+    SessionForgets,
 }
 
 impl Bug {
     /// Every bug.
-    pub const ALL: [Bug; 125] = [
+    pub const ALL: [Bug; 128] = [
         Bug::ReadOnlyAboveVdl,
         Bug::FirstCommitterIgnored,
         Bug::ConflictNotNoted,
@@ -360,6 +366,8 @@ impl Bug {
         Bug::LostLocksAssumed,
         Bug::AcknowledgedBeforePublished,
         Bug::ReadPointsNotAwaited,
+        Bug::AnsweredBeforeDurable,
+        Bug::DiscardedLsnTrusted,
         Bug::OlderRunWins,
         Bug::ReplacedPageStaysCached,
         Bug::ReplicaKeepsReplacedPage,
@@ -452,6 +460,7 @@ impl Bug {
         Bug::LagIgnored,
         Bug::ConnectionsIgnored,
         Bug::DeadReaderTaken,
+        Bug::SessionForgets,
     ];
 }
 

@@ -14,16 +14,13 @@ use crate::workloads::Workload;
 pub enum InjectedBug {
     /// A scan aggregates a page twice if two copies return it.
     PagesFoldedTwice,
-    /// A session reads from a replica that has not reached the LSN of the session's previous read.
-    SessionForgets,
     /// A bug injected into a production crate.
     In(Bug),
 }
 
 impl InjectedBug {
     /// The bugs that are injected into the simulator's drivers.
-    pub const DRIVER_BUGS: [InjectedBug; 2] =
-        [InjectedBug::PagesFoldedTwice, InjectedBug::SessionForgets];
+    pub const DRIVER_BUGS: [InjectedBug; 1] = [InjectedBug::PagesFoldedTwice];
 
     /// All injectable bugs.
     pub fn all() -> impl Iterator<Item = InjectedBug> {
@@ -88,9 +85,9 @@ impl InjectedBug {
                 | Bug::LostStillCounts
                 | Bug::RebuiltBeforeQuorum,
             ) => Some(Scenario::Repair),
-            InjectedBug::SessionForgets
-            | InjectedBug::In(
-                Bug::GrowsOnDemandOnly
+            InjectedBug::In(
+                Bug::SessionForgets
+                | Bug::GrowsOnDemandOnly
                 | Bug::StaysNearlyFull
                 | Bug::LagIgnored
                 | Bug::ConnectionsIgnored
@@ -105,7 +102,9 @@ impl InjectedBug {
                 | Bug::MissedCommitsIgnored
                 | Bug::LostLocksAssumed
                 | Bug::AcknowledgedBeforePublished
-                | Bug::ReadPointsNotAwaited,
+                | Bug::ReadPointsNotAwaited
+                | Bug::AnsweredBeforeDurable
+                | Bug::DiscardedLsnTrusted,
             ) => Some(Scenario::Shared),
             InjectedBug::In(
                 Bug::OlderRunWins

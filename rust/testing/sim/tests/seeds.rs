@@ -361,6 +361,8 @@ fn processes_share_a_cluster_while_its_owner_changes() {
             Occurrence::CommitInDoubtNotFound,
             Occurrence::ValidationTooOld,
             Occurrence::AppliedCommitLost,
+            Occurrence::SlowCommitQueued,
+            Occurrence::QueueOverflowed,
         ],
     );
 }

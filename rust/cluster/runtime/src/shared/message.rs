@@ -1,15 +1,14 @@
-//! The messages between the process that has a shared cluster's storage open (the *owner*) and the processes that use
-//! the cluster through it (the *members*). The *feed* is the owner's stream of changes to the members.
+//! What the processes of a shared cluster add to the messages of [`aurora_engine::member`], and the calls that members
+//! make on other connections.
 
 use std::time::Duration;
 
 use aurora_backup::BackupAccess;
-use aurora_engine::{
-    Admission, AutoValueRequest, Commit, CommitRequest, HeldLocks, LockReply, LockRequest,
-    OldestReadPoints, Update,
-};
+use aurora_engine::AutoValueRequest;
+use aurora_engine::member;
+pub(super) use aurora_engine::member::sendable;
 use aurora_os::error::{Error, Result};
-use aurora_page::{Geometry, Lsn, ObjectId, PageId, VolumeId};
+use aurora_page::{Lsn, ObjectId, PageId, VolumeId};
 use aurora_volume::options::SharedOptions;
 use serde::{Deserialize, Serialize};
 
@@ -21,6 +20,11 @@ use crate::shared::ranking::Cause;
 use crate::shared::scan_message::ScanCall;
 use crate::shared::settings::Settings;
 
+pub(super) type Hello = member::Hello<MemberDetails>;
+pub(super) type Welcome = member::Welcome<ClusterDetails>;
+pub(super) type ToOwner = member::ToOwner<Report>;
+pub(super) type ToMember = member::ToMember<Error, Notice>;
+
 /// The first message of a connection.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Opening {
@@ -30,67 +34,29 @@ pub(super) enum Opening {
     Calls(VolumeId),
 }
 
+/// What a joining member says of itself.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Hello {
-    /// A random id for the member, which stays the same when it reconnects.
-    pub session: u64,
+pub(super) struct MemberDetails {
     /// The member's PID on its own machine.
     pub pid: u32,
     pub member: SharedOptions,
     /// The cluster-wide options that the caller of `open` gave.
     pub settings: Option<Settings>,
-    /// The member's previous state, if it is reconnecting.
-    pub returning: Option<RejoinState>,
 }
 
+/// What the owner tells a member that it admits.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct RejoinState {
-    pub origin: VolumeId,
-    pub member_id: u32,
-    /// The last LSN that the member has applied.
-    pub applied: Lsn,
-    pub held: HeldLocks,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Welcome {
-    /// False if the owner opened the cluster exclusively, and so serves only readers.
-    pub is_shared: bool,
-    /// Whether the member is the one in the owner's process, which gets no feed.
-    pub is_own: bool,
-    pub owner: String,
+pub(super) struct ClusterDetails {
     pub settings: Settings,
-    /// The id and the name that the owner has assigned to the member.
-    pub member_id: u32,
-    pub name: String,
-    pub origin: VolumeId,
-    pub geometry: Geometry,
     /// The data key of an encrypted cluster, which the member must be able to unwrap.
     pub wrapped_key: Option<String>,
     /// The location of an active backup, without a password.
     pub backup_url: Option<String>,
-    pub admission: Admission,
 }
 
-/// What a member sends on its link.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) enum ToOwner {
-    Lock(LockRequest),
-    Commit(CommitRequest),
-    /// Asks the owner to wait until the LSN `durable` is durable, and then to send all pending changes (the feed).
-    Sync {
-        ticket: u64,
-        durable: Lsn,
-        /// Whether the owner must first make sure that it has not been replaced [18].
-        checks_epoch: bool,
-    },
-    /// Reports the member's read points and statistics, and renews its lease.
-    Report(Report),
-}
-
+/// A member's status.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Report {
-    pub points: OldestReadPoints,
     pub readable: Lsn,
     pub cache: CacheStatus,
     /// The median and the 99th percentile of a replica's lag.
@@ -100,7 +66,7 @@ pub(super) struct Report {
     pub direct_bytes: u64,
     /// The time since the member's last write, if it has made one.
     pub quiet_for: Option<Duration>,
-    /// How the member would upload to [`Welcome::backup_url`].
+    /// How the member would upload to [`ClusterDetails::backup_url`].
     pub backup_access: Option<Box<BackupAccess>>,
 }
 
@@ -115,46 +81,18 @@ pub(super) struct Succession {
     pub epoch: u64,
 }
 
-/// What an owner sends on a link.
+/// What an owner tells a member's process on its link.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) enum ToMember {
-    Feed(Update),
-    /// Announces the durable LSN. Also serves as the owner's heartbeat.
-    Durable {
-        lsn: Lsn,
-        /// The feed position: a counter that the owner increments before it acknowledges commits, and also publishes in
-        /// shared memory. While the published value equals this one, the member has every acknowledged commit.
-        position: u64,
-        /// The sequence number of the newest [`ToOwner::Sync`] that this message answers.
-        ticket: u64,
-    },
-    /// The LSN that a [`ToOwner::Sync`] waits for cannot become durable, because of this error.
-    NotDurable(Error),
-    /// The owner could not confirm that its epoch is current. Holds the [`ToOwner::Sync`]'s ticket and the error.
-    Unconfirmed(u64, Error),
-    Lock(LockReply),
-    /// The outcome of a commit. `slot` identifies it among the member's commits in flight. `Ok(None)` answers a
-    /// [`CommitRequest::Resolve`] or a canceled commit, and means that the transaction did not commit.
-    Committed {
-        slot: u32,
-        outcome: Result<Option<Commit>>,
-    },
+pub(super) enum Notice {
     /// The member's failover rank: the number of groups of equal members that take over before it.
     Rank(u32),
     /// Starts a planned failover to the member with this session id. The owner's process also runs a member, which
     /// receives this message and shuts the owner down.
     StepDown(u64),
     /// Asks a replica to run a fragment of another member's query, and to answer with [`Call::FragmentResult`].
-    RunFragment {
-        ticket: u64,
-        request: Bytes,
-    },
+    RunFragment { ticket: u64, request: Bytes },
     /// To a replica: cancel the query fragment with this ticket.
     CancelFragment(u64),
-    /// Asks for the next rows of the spilled commit in `slot`.
-    SendRows {
-        slot: u32,
-    },
     /// The owner has stopped serving, and is about to close the cluster.
     Leaving(Succession),
 }
@@ -199,19 +137,11 @@ pub(super) enum Reply {
     Done(Result<Bytes>),
 }
 
-/// Makes an error serializable. Errors about corrupt pages cannot be serialized, and keep only their text.
-pub(super) fn sendable(error: Error) -> Error {
-    match postcard::to_stdvec(&error) {
-        Ok(_) => error,
-        Err(_) => Error::corrupt(error),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
 
-    use aurora_engine::Subscriber;
+    use aurora_engine::{Subscriber, Update};
     use aurora_volume::options::OpenOptions;
     use parking_lot::Mutex;
 
@@ -240,6 +170,16 @@ mod tests {
         let _ = decode::<Reply>(bytes);
     }
 
+    /// Any other error would tell the member that the commit has not happened.
+    #[test]
+    fn a_commit_stays_unknown_when_its_cause_cannot_be_sent() {
+        let page = aurora_page::Page::from_disk([0; 3].into(), PageId(1)).unwrap_err();
+        let cause = Error::Engine(page.into());
+        assert!(postcard::to_stdvec(&cause).is_err());
+        let sent = postcard::to_stdvec(&sendable(Error::unknown_commit(cause))).unwrap();
+        assert!(matches!(decode(&sent), Ok(Error::CommitUnknown { .. })));
+    }
+
     #[test]
     fn damaged_messages_never_panic_a_decoder() {
         let cluster = Cluster::open(OpenOptions::memory()).unwrap();
@@ -250,9 +190,11 @@ mod tests {
         damage(&ToMember::Feed(update), decode_all);
         let hello = Hello {
             session: 7,
-            pid: 1,
-            member: SharedOptions::default(),
-            settings: Some(Settings::of(&OpenOptions::memory())),
+            details: MemberDetails {
+                pid: 1,
+                member: SharedOptions::default(),
+                settings: Some(Settings::of(&OpenOptions::memory())),
+            },
             returning: None,
         };
         damage(&Opening::Join(Box::new(hello)), decode_all);

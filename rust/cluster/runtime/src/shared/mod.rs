@@ -10,6 +10,8 @@
 //! Every handle is a [`member::Member`], even in the process that holds the directory lock, which additionally runs an
 //! [`owner::Owner`]. That member works on the sequencer itself. Handles stay valid when the owner changes.
 //!
+//! [`aurora_engine::member`] has the protocol of a link. This module gives it sockets, threads and clocks.
+//!
 //! In a distributed cluster the owner is the holder of the writer's lease, and each connection is a tunnel over TLS.
 //!
 //! | module | job |
@@ -18,9 +20,9 @@
 //! | `presence` | the owner's counters (feed position, member ids), which local members read from shared memory |
 //! | `settings` | cluster-wide options, which a member must not contradict and the next owner inherits |
 //! | `ranking` | the failover order, and when an owner gives way to a better one |
-//! | `message` | the protocol |
-//! | `scan_message` | the protocol's messages for queries |
-//! | `owner` | serves members: the feed, locks, commits, calls, and the hand-over |
+//! | `message` | what the processes tell each other beyond the protocol, and their calls |
+//! | `scan_message` | the calls for queries |
+//! | `owner` | runs the links of members, serves their calls, and hands over |
 //! | `member` | follows the owner, forwards commits, and takes over |
 //!
 //! Terms:
@@ -28,9 +30,6 @@
 //! - The *sequencer* is the owner's engine. It holds the locks and assigns the LSNs of all commits.
 //! - A *link* is a member's long-lived connection to the owner. A *call* is a request on a separate connection.
 //! - The *feed* is the stream of MTRs and timeline changes that keeps each member's buffer pool current.
-//! - The *position* is a counter of the feed's progress, which the owner publishes. A member that has applied the feed
-//!   up to it has every acknowledged commit.
-//! - A *ticket* is a number that matches a reply to its request.
 //! - A *hand-over* is a planned change of owner. A member's *rank* is its place in the failover order.
 //! - A number in brackets, such as [18], refers to `docs/design/invariants.md`.
 

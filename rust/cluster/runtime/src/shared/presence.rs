@@ -4,6 +4,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use aurora_engine::SharedWords;
+use aurora_engine::member::Counters;
 use aurora_os::io::members_file::{MembersFile, member_id_for};
 
 /// Where the owner's counters are stored.
@@ -29,26 +30,22 @@ impl SharedWords for Presence {
     }
 }
 
-impl Presence {
-    /// Returns the feed position. A member that has applied the feed up to it sees every acknowledged commit.
-    #[inline]
-    pub fn position(&self) -> u64 {
+impl Counters for Presence {
+    fn position(&self) -> u64 {
         match self {
             Presence::File(file) => file.position(),
             Presence::Local { position, .. } => position.load(Ordering::Acquire),
         }
     }
 
-    /// Increments the feed position, and returns the new value.
-    pub fn advance(&self) -> u64 {
+    fn advance(&self) -> u64 {
         match self {
             Presence::File(file) => file.advance(),
             Presence::Local { position, .. } => position.fetch_add(1, Ordering::AcqRel) + 1,
         }
     }
 
-    /// Allocates an id for a new member.
-    pub fn next_member(&self) -> u32 {
+    fn next_member(&self) -> u32 {
         match self {
             Presence::File(file) => file.next_member(),
             Presence::Local { members, .. } => {
@@ -56,7 +53,9 @@ impl Presence {
             }
         }
     }
+}
 
+impl Presence {
     /// Replaces the list of members that hold locks across a change of owner, and returns the old list. In a
     /// distributed cluster it is always empty, because the list travels in a [`crate::shared::message::Succession`].
     pub fn swap_holders(&self, holders: &[u32]) -> Vec<u32> {

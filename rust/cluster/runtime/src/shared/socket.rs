@@ -1,7 +1,6 @@
 //! The Unix socket between an owner and its members.
 //!
-//! Each direction starts with a magic number and the protocol version. Frames follow: a 32-bit length, then a message
-//! in postcard's encoding.
+//! Each direction starts with a magic number and the protocol version. Frames follow.
 
 use std::collections::VecDeque;
 use std::fs::{File, Permissions};
@@ -11,9 +10,11 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use aurora_engine::member::{Frame, Outlet, check_length};
+pub(super) use aurora_engine::member::{decode, frame_of, malformed};
 use aurora_fork::ClosedInFork;
 use aurora_net::{Inlet, version_mismatch};
 use aurora_os::util::helpers::spawn_named;
@@ -32,9 +33,7 @@ use serde::de::DeserializeOwned;
 const SOCKET_FILE: &str = "owner.sock";
 /// `AURS`, and the protocol version. Raise the version with every change of a message, or of the rules that index
 /// keys depend on.
-const GREETING: [u8; 8] = *b"AURS\x13\0\0\0";
-/// The frame size limit. It exceeds the largest MTR, and the largest write set that is sent in one message.
-const FRAME_BYTES_MAX: usize = 1 << 30;
+const GREETING: [u8; 8] = *b"AURS\x14\0\0\0";
 const READ_BYTES: usize = 16 << 10;
 /// The size of the write buffer, which combines the small pieces of a message into one send.
 const WRITE_BYTES: usize = 32 << 10;
@@ -42,41 +41,6 @@ const WRITE_BYTES: usize = 32 << 10;
 const READ_BYTES_KEPT: usize = 1 << 20;
 /// How long a read or write blocks before its caller can check for timeouts and interrupts.
 pub(super) const POLL: Duration = Duration::from_millis(50);
-
-/// An encoded message with its length.
-pub(super) type Frame = Arc<Vec<u8>>;
-
-#[inline(never)]
-pub(super) fn frame_of(message: &impl Serialize) -> io::Result<Frame> {
-    let mut bytes = Vec::with_capacity(128);
-    bytes.extend([0; 4]);
-    postcard::to_io(message, &mut bytes).map_err(malformed)?;
-    let length = bytes.len() - 4;
-    check_length(length)?;
-    bytes[..4].copy_from_slice(&(length as u32).to_le_bytes());
-    Ok(Arc::new(bytes))
-}
-
-pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
-    match postcard::take_from_bytes(bytes).map_err(malformed)? {
-        (message, []) => Ok(message),
-        _ => Err(malformed("bytes after its end")),
-    }
-}
-
-pub(super) fn malformed(fault: impl std::fmt::Display) -> io::Error {
-    io::Error::new(
-        ErrorKind::InvalidData,
-        format!("malformed message: {fault}"),
-    )
-}
-
-fn check_length(length: usize) -> io::Result<()> {
-    match length <= FRAME_BYTES_MAX {
-        true => Ok(()),
-        false => Err(malformed(format!("it has {length} bytes"))),
-    }
-}
 
 /// The protocol version in a greeting, if it is one.
 fn version_of(greeting: &[u8; 8]) -> Option<u32> {
@@ -277,11 +241,6 @@ impl Socket {
         !self.poll(PollFlags::RDHUP, Duration::ZERO).is_empty()
     }
 
-    /// Whether the peer has stopped reading.
-    pub fn is_refusing(&self) -> bool {
-        self.try_send(&[]).is_err()
-    }
-
     /// Whether the connection is closed in both directions.
     pub fn is_closed(&self) -> bool {
         self.poll(PollFlags::empty(), Duration::ZERO)
@@ -395,8 +354,10 @@ impl Inbox {
 
 /// A queue of outgoing frames. No call blocks: if the socket is full, a helper thread sends the rest.
 pub(super) struct Outbox {
-    pub socket: Arc<Socket>,
+    socket: Arc<Socket>,
     queue: Mutex<Queue>,
+    /// For the helper thread.
+    this: Weak<Outbox>,
 }
 
 #[derive(Default)]
@@ -412,44 +373,12 @@ struct Queue {
 }
 
 impl Outbox {
-    pub fn new(socket: Arc<Socket>) -> Arc<Outbox> {
-        let queue = Mutex::default();
-        Arc::new(Outbox { socket, queue })
-    }
-
-    /// Queues a frame. Returns the queued bytes, not counting the largest frame.
-    pub fn push(&self, frame: Frame) -> usize {
-        let mut queue = self.queue.lock();
-        if !queue.is_broken {
-            queue.bytes += frame.len();
-            queue.largest = queue.largest.max(frame.len());
-            queue.frames.push_back(frame);
-        }
-        queue.bytes.saturating_sub(queue.largest)
-    }
-
-    /// Queues a message. One that cannot be encoded ends the connection, because the peer would wait for it.
-    pub fn put(&self, message: &impl Serialize) {
-        match frame_of(message) {
-            Ok(frame) => _ = self.push(frame),
-            Err(_) => self.close(),
-        }
-    }
-
-    /// Returns the number of queued bytes.
-    pub fn bytes(&self) -> usize {
-        self.queue.lock().bytes
-    }
-
-    /// Starts sending what is queued.
-    pub fn flush(self: &Arc<Self>) {
-        let mut queue = self.queue.lock();
-        if queue.has_helper || queue.send(&self.socket) {
-            return;
-        }
-        let outbox = self.clone();
-        // If the helper thread cannot start, the next flush sends the rest.
-        queue.has_helper = spawn_named("aurora-send", move || outbox.drain()).is_ok();
+    pub fn of(socket: Arc<Socket>) -> Arc<dyn Outlet> {
+        Arc::<Outbox>::new_cyclic(|this| Outbox {
+            socket,
+            queue: Mutex::default(),
+            this: this.clone(),
+        })
     }
 
     fn drain(&self) {
@@ -462,11 +391,41 @@ impl Outbox {
             }
         }
     }
+}
 
-    /// Drops what is queued, and ends the connection in both directions.
-    pub fn close(&self) {
+impl Outlet for Outbox {
+    fn push(&self, frame: Frame) -> usize {
+        let mut queue = self.queue.lock();
+        if !queue.is_broken {
+            queue.bytes += frame.len();
+            queue.largest = queue.largest.max(frame.len());
+            queue.frames.push_back(frame);
+        }
+        queue.bytes.saturating_sub(queue.largest)
+    }
+
+    fn bytes(&self) -> usize {
+        self.queue.lock().bytes
+    }
+
+    fn flush(&self) {
+        let mut queue = self.queue.lock();
+        if queue.has_helper || queue.send(&self.socket) {
+            return;
+        }
+        // If the helper thread cannot start, the next flush sends the rest.
+        let start =
+            |outbox: Arc<Outbox>| spawn_named("aurora-send", move || outbox.drain()).is_ok();
+        queue.has_helper = self.this.upgrade().is_some_and(start);
+    }
+
+    fn close(&self) {
         self.queue.lock().discard();
         self.socket.shut_down(Shutdown::Both);
+    }
+
+    fn is_refused(&self) -> bool {
+        self.socket.try_send(&[]).is_err()
     }
 }
 

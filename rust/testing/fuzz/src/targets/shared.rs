@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use aurora_engine::member::FollowedVolume;
 use aurora_engine::{
     Attempt, CommitId, Engine, EngineConfig, ForwardedLocks, Guest, Isolation, LockChannel,
     LockRequest, RangeSpec, Stop, Subscriber, Update, WriteSet,
 };
 use aurora_page::{DataType, Geometry, Lsn, Value};
-use aurora_sim::shared::volume::{FollowedVolume, ModelVolume};
+use aurora_proto::Volume;
+use aurora_sim::shared::volume::ModelVolume;
 use aurora_sim::workloads::schema;
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -113,7 +115,7 @@ impl Pair {
         let feed = Arc::new(Recorder(Mutex::default()));
         sequencer.subscribe(Some(feed.clone()));
         let guest = sequencer.guest(1, "follower");
-        let followed = Arc::new(FollowedVolume::new(geometry, at, at));
+        let followed = Arc::new(FollowedVolume::new(volume.origin(), geometry, at, at));
         let follower = Engine::follower(
             followed,
             config,

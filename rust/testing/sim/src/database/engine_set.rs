@@ -16,7 +16,6 @@ use aurora_proto::{Next, Volume};
 use crate::check::model::Content;
 use crate::database::session::Session;
 use crate::env::net::InstanceId;
-use crate::injected_bug::InjectedBug;
 use crate::simulation::Simulation;
 use crate::simulation::messages::Event;
 use crate::writer::volume::SimVolume;
@@ -60,7 +59,6 @@ pub struct EngineSet {
     writer: Cell<usize>,
     made: Cell<u32>,
     config: EngineConfig,
-    bug: Option<InjectedBug>,
 }
 
 /// The result of one step of applying redo.
@@ -72,24 +70,14 @@ pub(crate) struct Followed {
 }
 
 impl EngineSet {
-    pub(crate) fn new(
-        engine: Engine<SimVolume>,
-        config: EngineConfig,
-        bug: Option<InjectedBug>,
-    ) -> EngineSet {
+    pub(crate) fn new(engine: Engine<SimVolume>, config: EngineConfig) -> EngineSet {
         let joined = engine.volume().last_assigned_lsn();
         EngineSet {
             engines: RefCell::new(vec![SimEngine::new(0, engine, joined)]),
             writer: Cell::new(0),
             made: Cell::new(1),
             config,
-            bug,
         }
-    }
-
-    /// Whether this bug is injected.
-    pub(crate) fn has(&self, bug: InjectedBug) -> bool {
-        self.bug == Some(bug)
     }
 
     /// The number of engines.

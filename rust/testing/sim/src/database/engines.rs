@@ -61,7 +61,7 @@ impl Simulation {
             epoch,
             history: Arc::clone(&writing.roster.history),
             volume: writing.volume.clone(),
-            engines: Rc::new(EngineSet::new(engine, config, self.config.bug)),
+            engines: Rc::new(EngineSet::new(engine, config)),
             engine_index: None,
             granted,
             skew_us: Rc::new(Cell::new(skew_us)),

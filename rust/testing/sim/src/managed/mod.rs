@@ -156,6 +156,10 @@ pub enum Occurrence {
     SpilledCommitAwaited,
     /// A spilled commit was canceled before it had its LSN.
     SpilledCommitCanceled,
+    /// Shared mode: a commit ran after its member's earlier slow commits, and not on its link.
+    SlowCommitQueued,
+    /// Shared mode: the owner dismissed a member whose queue had outgrown its limit.
+    QueueOverflowed,
     /// A member sent the rows of a spilled commit in more than one batch.
     RowsStreamed,
 }

@@ -6,12 +6,13 @@
 
 use std::rc::Rc;
 
+use aurora_engine::member::MemberRole;
 use aurora_engine::{
     Attempt, Engine, EngineError, ErrorClass, Isolation, LockWaitPolicy, Mode, Txn,
 };
 use aurora_page::{DataType, Value};
 
-use crate::shared::link::CommitError;
+use crate::shared::link::Error;
 use crate::shared::member::Member;
 use crate::shared::owner::Owner;
 use crate::shared::volume::ModelVolume;
@@ -62,16 +63,20 @@ impl Lists {
 
 pub(super) async fn run(member: Rc<Member>) {
     let cluster = &member.cluster;
+    member.catch_up().await;
     while !cluster.is_ending() {
         member.pause(0, 10_000).await;
         let client = Client::new(&member);
-        member.catch_up().await;
+        match member.role {
+            MemberRole::Replica => client.record(|entry| entry.strict = false),
+            _ => member.catch_up().await,
+        }
         let (lapses, is_lapsed) = (
             member.lapses(),
-            cluster.lapsed.borrow().contains(&member.number),
+            cluster.lapsed.borrow().contains(&member.session),
         );
         let outcome = client.transact().await;
-        let (number, txn_index) = (member.number, client.txn_index);
+        let (number, txn_index) = (member.session, client.txn_index);
         cluster.note(format_args!("m{number} T{txn_index}: {outcome:?}"));
         let ended = cluster.lists.borrow_mut().next();
         if !matches!(outcome, Err(Failed::Unknown)) {
@@ -138,7 +143,7 @@ impl Client<'_> {
             Isolation::Serializable,
         ];
         let isolation = *cluster.rng.borrow_mut().pick(&levels);
-        let writes = cluster.chance(700);
+        let writes = member.role == MemberRole::Worker && cluster.chance(700);
         let begun = member
             .run(|engine| engine.begin_isolated(isolation, writes))
             .await;
@@ -176,9 +181,10 @@ impl Client<'_> {
             .await
             .map(drop)
             .map_err(|error| match error {
-                CommitError::Refused(error) => Failed::Write(error),
-                CommitError::Canceled => Failed::Canceled,
-                CommitError::Unknown => Failed::Unknown,
+                Error::Engine(error) => Failed::Write(error),
+                Error::Interrupted => Failed::Canceled,
+                Error::UnknownCommit => Failed::Unknown,
+                error => unreachable!("no commit of these runs fails with {error}"),
             })
     }
 

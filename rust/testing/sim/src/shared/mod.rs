@@ -1,20 +1,17 @@
 //! Several processes on one cluster: forwarded commits, remote locks and changes of sequencer.
 //!
-//! The production engine implements the sequencer, the followers, their locks, in-flight commits and the admission of
-//! members. This module drives that code. It replaces storage with a simple model, because other scenarios test the
-//! quorums.
+//! The protocol is the product's, in [`aurora_engine::member`]. This module replaces its sockets and threads. It also
+//! replaces storage with a simple model, because other scenarios test the quorums.
 //!
 //! | Module | Role |
 //! |---|---|
 //! | `volume` | the log, of which a recovery keeps at least the durable part |
-//! | `link` | ordered streams over the simulated network, and their messages |
+//! | `link` | ordered streams over the simulated network |
 //! | `owner` | the sequencer's process |
-//! | `commits` | the commits that the owner is running |
 //! | `member` | a follower's process |
 //! | `client` | transactions that append to lists |
 
 mod client;
-mod commits;
 mod link;
 mod member;
 mod owner;
@@ -24,9 +21,10 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
-use aurora_engine::{EngineConfig, MemorySpillStore};
+use aurora_engine::member::{Counters, MemberRole};
+use aurora_engine::{EngineConfig, MemorySpillStore, SharedWords};
 use aurora_page::Geometry;
 
 use crate::config::Config;
@@ -48,7 +46,34 @@ const TICK_US: u64 = 10_000;
 const LEASE_US: u64 = 100_000;
 /// After the faults have ended, all transactions must end and release their locks within this time.
 const QUIESCE_US: u64 = 3_000_000;
-const MEMBERS: usize = 4;
+const WORKERS: usize = 4;
+
+/// The memory that the processes of one machine share.
+#[derive(Default)]
+struct SharedMemory {
+    position: AtomicU64,
+    members: AtomicU32,
+}
+
+impl SharedWords for SharedMemory {
+    fn range_words(&self) -> &[AtomicU64] {
+        &[]
+    }
+}
+
+impl Counters for SharedMemory {
+    fn position(&self) -> u64 {
+        self.position.load(Ordering::Relaxed)
+    }
+
+    fn advance(&self) -> u64 {
+        self.position.fetch_add(1, Ordering::Relaxed) + 1
+    }
+
+    fn next_member(&self) -> u32 {
+        self.members.fetch_add(1, Ordering::Relaxed) + 1
+    }
+}
 
 /// What the processes of a run share.
 struct Cluster {
@@ -60,17 +85,14 @@ struct Cluster {
     /// The temporary files of all processes.
     spill_store: Arc<MemorySpillStore>,
     owner: RefCell<Option<Owner>>,
-    /// The highest member id assigned so far.
-    members: Cell<u32>,
-    /// A counter that tells members whether they are up to date with the owner's redo stream. The owner increments it
-    /// before it acknowledges a commit [18]. A member that has not yet received the current value in the stream must
-    /// catch up before it begins a transaction. Production keeps the counter in shared memory.
-    position: Arc<AtomicU64>,
+    /// The session of the newest process.
+    sessions: Cell<u64>,
+    counters: Arc<SharedMemory>,
     /// The ids of the members that held locks when the last owner exited cleanly.
     holders: RefCell<Vec<u32>>,
-    /// The members whose snapshots an owner has legitimately stopped protecting from GC. A member is removed when it
+    /// The sessions whose snapshots an owner has legitimately stopped protecting from GC. One is removed when it
     /// reconnects.
-    lapsed: RefCell<BTreeSet<u32>>,
+    lapsed: RefCell<BTreeSet<u64>>,
     lists: RefCell<Lists>,
     trace: RefCell<Trace>,
     report: RefCell<Report>,
@@ -87,8 +109,8 @@ pub(crate) fn run(config: Config, trace: Trace) -> Report {
         volume: Arc::new(ModelVolume::new(geometry)),
         spill_store: Arc::default(),
         owner: RefCell::default(),
-        members: Cell::new(0),
-        position: Arc::default(),
+        sessions: Cell::new(0),
+        counters: Arc::default(),
         holders: RefCell::default(),
         lapsed: RefCell::default(),
         lists: RefCell::default(),
@@ -112,7 +134,9 @@ pub(crate) fn run(config: Config, trace: Trace) -> Report {
 fn play(cluster: &Rc<Cluster>, mut fault_rng: Rng) -> Result<(), String> {
     let config = &cluster.config;
     *cluster.owner.borrow_mut() = Some(Owner::create(cluster)?);
-    let mut processes: Vec<Process> = (0..MEMBERS).map(|_| Process::new(cluster)).collect();
+    let mut roles = vec![MemberRole::Worker; WORKERS];
+    roles.push(*fault_rng.pick(&[MemberRole::Replica, MemberRole::Reader]));
+    let mut processes = Vec::from_iter(roles.iter().map(|role| Process::new(cluster, *role)));
     let (mut fault_us, mut takeover_us) = (config.fault_interval_us, 0);
     while cluster.report.borrow().failure.is_none() {
         let now_us = cluster.now_us.get() + STEP_US;
@@ -124,7 +148,7 @@ fn play(cluster: &Rc<Cluster>, mut fault_rng: Rng) -> Result<(), String> {
             cluster.report.borrow_mut().faults += 1;
             fault_us = now_us + fault_rng.between(1, 2 * config.fault_interval_us);
             takeover_us = now_us + fault_rng.between(1_000, 20_000);
-            let victim = &mut processes[fault_rng.index(MEMBERS)];
+            let victim = &mut processes[fault_rng.index(roles.len())];
             match fault_rng.below(10) {
                 0..=2 => cluster.owner.take().map_or((), |owner| owner.kill(cluster)),
                 3 | 4 => cluster

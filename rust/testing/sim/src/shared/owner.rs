@@ -1,81 +1,54 @@
-//! The owner's process in shared mode. It admits members, serves their locks and commits, and streams redo (the feed)
-//! to them.
+//! The owner's process. It runs the product's [`Hub`], and takes turns among the work for which the product has threads.
 
-use std::rc::Rc;
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use aurora_engine::{
-    Attempt, CommitId, CommitReply, CommitRequest, Engine, EngineError, Guest, LockClaims,
-    LockRequest, LockWaker, Publisher, Subscriber, TxnId, Update, Violation,
+use aurora_engine::member::{
+    self, Hello, Hub, HubConfig, Lane, Lease, Limits, MemberRole, Newcomer, Outlet, OwnerProcess,
+    Peer, PeerCommit, Progress, Replier, ReplyQueue, Served, ToOwner,
 };
+use aurora_engine::{Attempt, Commit, Engine, EngineError, LockClaims, Stop, Violation};
 use aurora_page::{Lsn, Page, PageId};
 use aurora_proto::Volume;
-use parking_lot::Mutex;
 
 use crate::managed::Occurrence;
 use crate::shared::client::create_lists;
-use crate::shared::commits::{Outcome, RunningCommit};
-use crate::shared::link::{CommitError, Hello, Link, ToMember, ToOwner};
+use crate::shared::link::{Error, Socket};
 use crate::shared::volume::ModelVolume;
-use crate::shared::{Cluster, LEASE_US};
+use crate::shared::{Cluster, LEASE_US, STEP_US};
 
-/// How long a new owner waits for members to reconnect and reacquire the locks that they held under the previous owner.
-/// It grants no other locks meanwhile.
+const LEASE: Duration = Duration::from_micros(LEASE_US);
+/// How long a new owner waits for members to reclaim their locks.
 const CLAIM_WITHIN: Duration = Duration::from_micros(LEASE_US / 2);
+/// The chance that a wait for the disks ends in one step.
+const SYNC_PER_MILLE: u32 = 100;
 
-/// Redo or a lock grant from the engine. Both share one queue, so that a grant is sent after the redo of the commit
-/// that released the lock.
-enum Event {
-    Feed(Update),
-    Granted(TxnId),
-}
+type Batch = member::Batch<Error>;
 
-#[derive(Default)]
-struct Events(Mutex<Vec<Event>>);
-
-impl Subscriber for Events {
-    fn start(&self, _: Lsn, _: u64) {}
-
-    fn publish(&self, update: Update) {
-        self.0.lock().push(Event::Feed(update));
-    }
-}
-
-impl LockWaker for Events {
-    fn wake(&self, granted: &[TxnId]) {
-        self.0
-            .lock()
-            .extend(granted.iter().copied().map(Event::Granted));
-    }
-}
-
-struct Peer {
-    number: u32,
-    guest: Arc<Guest>,
-    link: Rc<Link>,
-    last_heartbeat_us: u64,
-    running: Vec<RunningCommit>,
-    /// Pending commit replies: the LSN that must be durable before sending, the slot number by which the member
-    /// identifies the commit, and the reply.
-    replies: Vec<(Lsn, u32, CommitReply<CommitError>)>,
-    /// Pending sync requests: the LSN that must be durable before replying, and the request's ticket (sequence number).
-    syncs: Vec<(Lsn, u64)>,
+/// A link that the owner serves, and the work of its threads.
+struct Link {
+    peer: Arc<Peer<()>>,
+    socket: Arc<Socket>,
+    lease: Lease,
+    /// The batch for which the link's thread waits. It reads no message meanwhile.
+    awaited: Option<Batch>,
+    replies: ReplyQueue<Error>,
+    slow: VecDeque<PeerCommit>,
+    detached: Vec<PeerCommit>,
 }
 
 pub(super) struct Owner {
     engine: Engine<ModelVolume>,
-    events: Arc<Events>,
-    branch: u64,
+    hub: Arc<Hub<()>>,
+    limits: Limits,
     /// Links whose first message has not arrived.
-    accepted: Vec<Rc<Link>>,
-    peers: Vec<Peer>,
+    accepted: Vec<Arc<Socket>>,
+    links: Vec<Link>,
     started_us: u64,
-    claims: LockClaims,
-    publisher: Publisher<Update>,
     /// Whether the owner has run for one lease period. After that, members that have not reconnected may lose their
-    /// snapshots to GC. `publisher` has the same timer, but the checker must not rely on the code under test.
+    /// snapshots to GC. The hub has the same timer, but the checker must not rely on the code under test.
     has_waited: bool,
 }
 
@@ -99,25 +72,29 @@ impl Owner {
         let engine = Engine::new(cluster.volume.clone(), cluster.engine_config());
         let engine = engine.map_err(|error| format!("an engine cannot begin: {error}"))?;
         engine.set_spill_store(cluster.spill_store.clone());
-        let events = Arc::new(Events::default());
-        engine.subscribe(Some(events.clone()));
-        engine.set_guest_waker(events.clone());
         cluster.report.borrow_mut().opened += 1;
         cluster.note(format_args!("an owner opens at {}", engine.published()));
-        let (word, branch) = (cluster.position.clone(), cluster.report.borrow().opened);
-        let mut publisher = Publisher::new(move |_| word.fetch_add(1, Ordering::Relaxed) + 1);
-        publisher.start(engine.published(), branch);
-        publisher.set_history(&cluster.volume.history());
-        publisher.begin_grace(&engine);
+        let mut limits = Limits::default();
+        if cluster.chance(300) {
+            limits.queue_bytes = cluster.between(2 << 10, 16 << 10) as usize;
+        }
+        limits.slow_size = cluster.between(2, 4) as usize;
+        let hub = Hub::new(HubConfig {
+            branch_offset: cluster.rng.borrow_mut().bits(),
+            counters: Some(cluster.counters.clone()),
+            own_session: 0,
+            limits,
+            note_activity: Box::new(|| {}),
+        });
+        let claims = LockClaims::new(cluster.holders.take(), CLAIM_WITHIN);
+        hub.begin_term(&engine, &cluster.volume.history(), (claims, true));
         Ok(Owner {
             engine,
-            events,
-            branch,
+            hub,
+            limits,
             accepted: Vec::new(),
-            peers: Vec::new(),
+            links: Vec::new(),
             started_us: cluster.now_us.get(),
-            claims: LockClaims::new(cluster.holders.take(), CLAIM_WITHIN),
-            publisher,
             has_waited: false,
         })
     }
@@ -126,32 +103,29 @@ impl Owner {
     pub fn kill(self, cluster: &Cluster) {
         cluster.note(format_args!("the owner is killed"));
         cluster.volume.sync(cluster.between(0, 2) as usize);
-        self.links().for_each(|link| link.cut(cluster));
+        let served = self.links.iter().map(|link| &link.socket);
+        served.chain(&self.accepted).for_each(|it| it.cut(cluster));
     }
 
     /// Exits cleanly: finishes the pending commits, and records for the next owner which members hold locks.
     pub fn hand_over(mut self, cluster: &Cluster) {
         cluster.note(format_args!("the owner hands over"));
+        let mut links = std::mem::take(&mut self.links);
+        let process = self.process(cluster);
+        links.iter_mut().for_each(|link| process.finish(link));
+        *cluster.holders.borrow_mut() = self.hub.holders();
         cluster.volume.sync(usize::MAX);
-        self.reply(cluster);
-        let holders = self.peers.iter().filter(|peer| peer.guest.has_locks());
-        *cluster.holders.borrow_mut() = holders.map(|peer| peer.number).collect();
-        self.links().for_each(|link| link.to_member.close(cluster));
+        self.hub.tick(&process, true);
+        self.hub.end_term();
+        self.accepted.iter().for_each(|socket| socket.close());
     }
 
-    fn links(&self) -> impl Iterator<Item = &Rc<Link>> {
-        self.peers
-            .iter()
-            .map(|peer| &peer.link)
-            .chain(&self.accepted)
-    }
-
-    pub fn accept(&mut self, link: Rc<Link>) {
-        self.accepted.push(link);
+    pub fn accept(&mut self, socket: Arc<Socket>) {
+        self.accepted.push(socket);
     }
 
     pub fn has_locks(&self) -> bool {
-        self.peers.iter().any(|peer| peer.guest.has_locks())
+        self.links.iter().any(|link| link.peer.guest.has_locks())
     }
 
     pub fn run<T>(
@@ -163,320 +137,289 @@ impl Owner {
 
     /// Reads a page as of an LSN for a member.
     pub fn page(&self, page: PageId, at: Lsn) -> Result<Page, EngineError> {
-        let volume = self.engine.volume();
-        if volume.history().origin_of(at).is_none() || at > volume.last_assigned_lsn() {
-            return Err(EngineError::Branched { at });
-        }
+        let volume = &**self.engine.volume();
+        member::check_read_point(volume, &volume.history(), at)?;
         self.run(|engine| engine.page_at(page, at))
             .map(Arc::unwrap_or_clone)
     }
 
     pub fn step(&mut self, cluster: &Cluster) {
         let age = Duration::from_micros(cluster.now_us.get() - self.started_us);
-        let lease = Duration::from_micros(LEASE_US);
-        if cluster.chance(100) {
+        if cluster.chance(SYNC_PER_MILLE / 2) {
             cluster.volume.sync(cluster.between(1, 4) as usize);
         }
-        for link in std::mem::take(&mut self.accepted) {
-            match link.to_owner.next(cluster) {
-                Some(ToOwner::Hello(hello)) => self.admit(cluster, &hello, link),
-                _ if link.to_owner.has_ended() => {}
-                _ => self.accepted.push(link),
+        let (mut links, mut accepted) = (
+            std::mem::take(&mut self.links),
+            std::mem::take(&mut self.accepted),
+        );
+        let process = self.process(cluster);
+        accepted.retain(|socket| {
+            let Some(hello) = socket.next::<Hello<MemberRole>>(cluster) else {
+                return !socket.has_ended();
+            };
+            // A member that has closed this link may have a newer one.
+            if !socket.is_refused() {
+                let is_earlier = |link: &mut Link| link.peer.session == hello.session;
+                (links.extract_if(.., is_earlier)).for_each(|link| process.dismiss(link));
+                links.push(process.admit(&hello, socket));
             }
+            false
+        });
+        if self.hub.claims.lock().expire(age).is_none() {
+            (links.extract_if(.., |link| !process.serve(link))).for_each(|it| process.dismiss(it));
         }
-        if self.claims.expire(age).is_none() {
-            self.serve_links(cluster);
+        self.hub.expire_grace(age, LEASE);
+        // Tick ten times for each heartbeat, as the product does.
+        if cluster.is_tick() || cluster.chance(100) {
+            self.hub.tick(&process, cluster.is_tick());
         }
-        self.reply(cluster);
-        self.publisher.expire_grace(age, lease);
-        if age > lease && !std::mem::replace(&mut self.has_waited, true) {
-            let is_missing = |number: &u32| self.peers.iter().all(|peer| peer.number != *number);
-            let missing = (1..=cluster.members.get()).filter(is_missing);
+        if age > LEASE && !std::mem::replace(&mut self.has_waited, true) {
+            let is_missing = |session: &u64| links.iter().all(|it| it.peer.session != *session);
+            let missing = (1..=cluster.sessions.get()).filter(is_missing);
             cluster.lapsed.borrow_mut().extend(missing);
         }
-        cluster
-            .volume
-            .collect(self.engine.oldest_read_point().min(cluster.volume.vdl()));
+        (self.links, self.accepted) = (links, accepted);
+        (cluster.volume).collect(self.engine.oldest_read_point().min(cluster.volume.vdl()));
     }
 
-    fn admit(&mut self, cluster: &Cluster, hello: &Hello, link: Rc<Link>) {
-        let number = hello.number;
-        self.dismiss(cluster, number);
-        let guest = self.engine.guest(number, &format!("m{number}"));
-        let returning = hello.returning.as_ref();
-        let applied = returning.map(|(applied, _)| *applied);
-        let has_locks = returning.is_some_and(|(_, held)| self.claims.arrive(&guest, held));
-        // A reconnecting member can be told which pages changed while it was away. Omit that list half of the time,
-        // because real storage cannot always provide it.
-        let missed = applied.filter(|_| cluster.chance(500)).and_then(|applied| {
-            let upto = self.publisher.short_gap_after(applied)?;
-            Some((upto, cluster.volume.pages_changed(applied, upto)))
-        });
-        let vdl = cluster.volume.vdl();
-        let (admission, backlog) = self.publisher.admit(vdl, (applied, has_locks), missed);
-        let (at, is_resumed) = (admission.start.at, admission.is_resumed);
-        cluster.note(format_args!(
-            "m{number} joins at {at}, resumed: {is_resumed}"
+    fn process<'a>(&'a self, cluster: &'a Cluster) -> Process<'a> {
+        let (engine, hub) = (&self.engine, &*self.hub);
+        Process {
+            cluster,
+            engine,
+            hub,
+            limits: self.limits,
+        }
+    }
+}
+
+/// What the owner's threads share.
+struct Process<'a> {
+    cluster: &'a Cluster,
+    engine: &'a Engine<ModelVolume>,
+    hub: &'a Hub<()>,
+    limits: Limits,
+}
+
+impl Process<'_> {
+    fn admit(&self, hello: &Hello<MemberRole>, socket: &Arc<Socket>) -> Link {
+        let role = hello.details;
+        let member_id = self.hub.member_id_for(hello, role);
+        let new = Newcomer {
+            member_id: member_id.expect("no two members have one id"),
+            name: format!("m{}", hello.session),
+            role,
+            outbox: socket.clone(),
+            local: (),
+        };
+        let peer = self.hub.admit(self, (hello, new), ("the owner", ()));
+        socket.flush();
+        if peer.guest.has_locks() {
+            self.cluster.count(Occurrence::LocksHandedOver);
+        }
+        Link {
+            peer,
+            socket: socket.clone(),
+            lease: Lease::new(LEASE),
+            awaited: None,
+            replies: ReplyQueue::default(),
+            slow: VecDeque::new(),
+            detached: Vec::new(),
+        }
+    }
+
+    fn dismiss(&self, mut link: Link) {
+        if link.socket.peak_bytes.load(Ordering::Relaxed) > self.limits.queue_bytes {
+            self.cluster.count(Occurrence::QueueOverflowed);
+        }
+        link.socket.cut(self.cluster);
+        self.finish(&mut link);
+        self.hub.dismiss(&link.peer);
+        self.cluster.lapsed.borrow_mut().insert(link.peer.session);
+    }
+
+    /// Waits for the threads of a link that is no longer read.
+    fn finish(&self, link: &mut Link) {
+        while let Some(commit) = link.slow.pop_front() {
+            self.commit(link, commit, None);
+        }
+        link.peer.end_link();
+        for commit in std::mem::take(&mut link.detached) {
+            self.commit(link, commit, None);
+        }
+        let reply = |batch| self.hub.reply(self, &link.peer, batch);
+        link.awaited.take().map(reply);
+        link.replies.answer(reply);
+    }
+
+    /// Gives each thread of a link a turn. Returns false if the link has ended.
+    fn serve(&self, link: &mut Link) -> bool {
+        let cluster = self.cluster;
+        if let Some(batch) = link.awaited.take_if(|_| cluster.chance(SYNC_PER_MILLE)) {
+            self.hub.reply(self, &link.peer, batch);
+        }
+        if link.awaited.is_none() {
+            self.read(link);
+        }
+        if let Some(commit) = cluster.chance(100).then(|| link.slow.pop_front()).flatten() {
+            cluster.count(Occurrence::SlowCommitQueued);
+            self.commit(link, commit, None);
+        }
+        for commit in std::mem::take(&mut link.detached) {
+            self.commit(link, commit, None);
+        }
+        if cluster.chance(SYNC_PER_MILLE) {
+            (link.replies).answer(|batch| self.hub.reply(self, &link.peer, batch));
+        }
+        let is_expelled = link.lease.expels(&link.peer);
+        if is_expelled {
+            cluster.count(Occurrence::LeaseExpired);
+        }
+        !is_expelled && !link.socket.has_ended()
+    }
+
+    fn read(&self, link: &mut Link) {
+        let (mut batch, mut has_arrived) = (Batch::default(), false);
+        while let Some(message) = link.socket.next::<ToOwner>(self.cluster) {
+            has_arrived = true;
+            let served = self.hub.serve(self, &link.peer, message, &mut batch);
+            match self.checked(served) {
+                Some(Served::Commit(commit)) if commit.lane() == Lane::Link => {
+                    self.commit(link, commit, Some(&mut batch));
+                }
+                Some(Served::Commit(commit)) => link.queue(commit),
+                _ => {}
+            }
+        }
+        (link.lease).note_read(has_arrived, Duration::from_micros(STEP_US));
+        match self.hub.route(self, (&link.peer, &link.replies), batch) {
+            Some((Replier::Link, batch)) => link.awaited = Some(batch),
+            Some((Replier::Queue, batch)) => link.replies.push(batch),
+            None => {}
+        }
+    }
+
+    /// Runs a commit until it ends, or has to wait in its lane. Its outcome goes into `batch`, or else the reply queue.
+    fn commit(&self, link: &mut Link, mut commit: PeerCommit, batch: Option<&mut Batch>) {
+        let peer = &link.peer;
+        let stepped = match peer.is_abandoned(commit.txn()) {
+            true => Err(Error::Interrupted),
+            false => self.run(|engine| {
+                let progress = peer.step_commit(self, engine, &mut commit);
+                progress.map(Some).or_else(|stop| self.pause_at(stop))
+            }),
+        };
+        let outcome = match stepped.map(|it| self.checked(it?)) {
+            Ok(Some(Progress::Committed(done))) => Ok(done),
+            Ok(_) => return link.queue(commit),
+            Err(error) => Err(error),
+        };
+        (self.cluster).note(format_args!(
+            "{} {:?}: {outcome:?}",
+            peer.name,
+            commit.txn()
         ));
-        if !is_resumed {
-            guest.release_locks();
-        } else if guest.has_locks() {
-            cluster.count(Occurrence::LocksHandedOver);
-        }
-        link.to_member.put(ToMember::Welcome(admission));
-        backlog
-            .into_iter()
-            .for_each(|update| link.to_member.put(ToMember::Feed(update)));
-        self.send_durable(&link, 0);
-        link.to_member.flush(cluster);
-        self.peers.push(Peer {
-            number,
-            guest: Arc::new(guest),
-            link,
-            last_heartbeat_us: cluster.now_us.get(),
-            running: Vec::new(),
-            replies: Vec::new(),
-            syncs: Vec::new(),
-        });
-    }
-
-    /// Disconnects a member, and releases its locks and read points.
-    fn dismiss(&mut self, cluster: &Cluster, number: u32) {
-        if let Some(index) = self.peers.iter().position(|peer| peer.number == number) {
-            self.peers.remove(index).link.cut(cluster);
-            self.publisher.advance();
-            cluster.lapsed.borrow_mut().insert(number);
-            self.send_events(cluster);
+        let mut own = Batch::default();
+        let is_queued = batch.is_none();
+        self.checked(peer.end_commit(self, &mut commit, outcome, batch.unwrap_or(&mut own)));
+        if is_queued {
+            link.replies.push(own);
         }
     }
 
-    fn serve_links(&mut self, cluster: &Cluster) {
-        let (now_us, mut disconnected) = (cluster.now_us.get(), Vec::new());
-        for index in 0..self.peers.len() {
-            while let Some(message) = self.peers[index].link.to_owner.next(cluster) {
-                self.peers[index].last_heartbeat_us = now_us;
-                if let Err(violation) = self.serve(cluster, index, message) {
-                    cluster.fail(format!("[16] {violation}"));
+    /// Does the work for which a detached commit stops, and ends its turn.
+    fn pause_at<T>(&self, stop: Stop) -> Attempt<Option<T>> {
+        let cluster = self.cluster;
+        match stop {
+            Stop::Yield => {}
+            Stop::WaitSpilledCommit(_) => cluster.count(Occurrence::SpilledCommitAwaited),
+            Stop::StoreBlobs(id) => {
+                let upload = (self.engine.upload_of(id)).expect("the commit has its claims");
+                upload.begin(cluster.rng.borrow_mut().bits(), Box::new(drop));
+                while let Some(part) = upload.take_part()? {
+                    cluster.volume.store(&part);
                 }
-                self.send_events(cluster);
+                upload.finish();
+                cluster.count(Occurrence::SpilledPagesStored);
             }
-            if let Err(violation) = self.advance_commits(cluster, index) {
-                cluster.fail(format!("[16] {violation}"));
-            }
-            let peer = &self.peers[index];
-            let has_expired = now_us - peer.last_heartbeat_us > LEASE_US;
-            if has_expired {
-                cluster.count(Occurrence::LeaseExpired);
-            }
-            if has_expired || peer.link.to_owner.has_ended() {
-                disconnected.push(peer.number);
-            }
+            stop => return Err(stop),
         }
-        disconnected
-            .into_iter()
-            .for_each(|number| self.dismiss(cluster, number));
+        Ok(None)
     }
 
-    fn serve(
-        &mut self,
-        cluster: &Cluster,
-        index: usize,
-        message: ToOwner,
-    ) -> Result<(), Violation> {
-        let peer = &self.peers[index];
-        match message {
-            ToOwner::Hello(_) => unreachable!("a link has one greeting"),
-            ToOwner::Report(points) => peer.guest.report(points),
-            ToOwner::Sync { ticket, durable } => {
-                let durable = durable.min(self.engine.published());
-                self.peers[index].syncs.push((durable, ticket));
-            }
-            ToOwner::Lock(request) => self.serve_lock(cluster, index, request)?,
-            ToOwner::Commit(request) => {
-                self.serve_commit(cluster, index, request)?;
-                self.advance_commits(cluster, index)?;
-            }
+    /// Fails the run on a violation, because every member follows the protocol.
+    fn checked<T>(&self, served: Result<T, Violation>) -> Option<T> {
+        let fail = |violation| self.cluster.fail(format!("[16] {violation}"));
+        served.map_err(fail).ok()
+    }
+}
+
+impl Link {
+    fn queue(&mut self, commit: PeerCommit) {
+        match commit.lane() {
+            Lane::Detached => self.detached.push(commit),
+            Lane::Link | Lane::Slow => self.slow.push_back(commit),
+        }
+    }
+}
+
+/// A wait takes no time here. Its thread has waited for its turn instead.
+impl OwnerProcess for Process<'_> {
+    type Volume = ModelVolume;
+    type Error = Error;
+
+    fn with_engine<T>(&self, work: impl FnOnce(&Engine<ModelVolume>) -> T) -> T {
+        work(self.engine)
+    }
+
+    fn run<T>(&self, step: impl FnMut(&Engine<ModelVolume>) -> Attempt<T>) -> Result<T, Error> {
+        Ok(self.cluster.volume.run(self.engine, step)?)
+    }
+
+    fn committing(
+        &self,
+        _: &Engine<ModelVolume>,
+        commit: impl FnOnce(i64) -> Attempt<Commit>,
+    ) -> Attempt<Commit> {
+        commit(self.cluster.now_us.get() as i64)
+    }
+
+    fn vdl(&self) -> Lsn {
+        self.cluster.volume.vdl()
+    }
+
+    fn is_durable(&self, lsn: Lsn) -> bool {
+        lsn <= self.vdl()
+    }
+
+    fn wait_durable(&self, lsn: Lsn) -> Result<(), Error> {
+        while self.vdl() < lsn.min(self.cluster.volume.last_assigned_lsn()) {
+            self.cluster.volume.sync(1);
         }
         Ok(())
     }
 
-    fn serve_lock(
-        &mut self,
-        cluster: &Cluster,
-        index: usize,
-        request: LockRequest,
-    ) -> Result<(), Violation> {
-        let peer = &mut self.peers[index];
-        if let Some(commit) = peer.running.iter_mut().find(|it| it.txn == request.txn()) {
-            commit.postponed.push(request);
-        } else if let Some(reply) = self.engine.serve_lock(&peer.guest, request)? {
-            peer.link.to_member.put(ToMember::Lock(reply));
-            peer.link.to_member.flush(cluster);
-        }
-        Ok(())
+    fn confirm(&self, commit: &Commit) -> Result<(), Error> {
+        self.wait_durable(commit.lsn.max(commit.after))
     }
 
-    fn serve_commit(
-        &mut self,
-        cluster: &Cluster,
-        index: usize,
-        request: CommitRequest,
-    ) -> Result<(), Violation> {
-        let (volume, engine, peer) = (&cluster.volume, &self.engine, &mut self.peers[index]);
-        let link = peer.link.clone();
-        let ask_for_rows = |commit: &RunningCommit| {
-            if commit.received.lacks_rows() {
-                link.to_member.put(ToMember::SendRows(commit.id.slot));
-                link.to_member.flush(cluster);
-            }
-        };
-        match request {
-            CommitRequest::Resolve(id) => {
-                let found = volume.run(engine, |engine| engine.commit_of(id));
-                cluster.count(match found {
-                    Ok(Some(_)) => Occurrence::CommitInDoubtFound,
-                    _ => Occurrence::CommitInDoubtNotFound,
-                });
-                self.queue_reply(cluster, index, id, found);
-            }
-            CommitRequest::Commit {
-                id, branch, set, ..
-            } => {
-                let named = (id, branch.wrapping_sub(self.branch));
-                match volume.run(engine, |engine| engine.receive(&peer.guest, named, &set)) {
-                    Ok(received) => {
-                        let commit = RunningCommit {
-                            id,
-                            txn: set.txn(),
-                            received: received?,
-                            is_canceled: false,
-                            postponed: Vec::new(),
-                        };
-                        ask_for_rows(&commit);
-                        peer.running.push(commit);
-                    }
-                    Err(error) => self.queue_reply(cluster, index, id, Err(error)),
-                }
-            }
-            CommitRequest::Rows(slot, rows) => {
-                if let Some(commit) = peer.running.iter_mut().find(|it| it.id.slot == slot) {
-                    let checked = volume.run(engine, |engine| {
-                        engine.receive_rows(&mut commit.received, &rows)
-                    });
-                    checked.expect("these runs have no schema change and no full disk")?;
-                    ask_for_rows(commit);
-                }
-                if !rows.is_last() {
-                    cluster.count(Occurrence::RowsStreamed);
-                }
-            }
-            CommitRequest::Cancel(slot) => {
-                peer.running
-                    .iter_mut()
-                    .for_each(|it| it.is_canceled |= it.id.slot == slot);
-            }
-        }
-        Ok(())
-    }
-
-    fn advance_commits(&mut self, cluster: &Cluster, index: usize) -> Result<(), Violation> {
-        for mut commit in std::mem::take(&mut self.peers[index].running) {
-            let Some(outcome) = commit.advance(cluster, &self.engine, &self.peers[index].guest)
-            else {
-                self.peers[index].running.push(commit);
-                continue;
-            };
-            self.queue_reply(cluster, index, commit.id, outcome);
-            self.send_events(cluster);
-            for request in commit.postponed {
-                self.serve_lock(cluster, index, request)?;
-            }
-        }
-        self.send_events(cluster);
-        Ok(())
-    }
-
-    fn queue_reply(&mut self, cluster: &Cluster, index: usize, id: CommitId, outcome: Outcome) {
-        let depends_on_lsn = match &outcome {
-            Ok(Some(commit)) => commit.lsn.max(commit.after),
-            _ => Lsn::NONE,
-        };
-        let reply = match outcome {
-            Ok(Some(commit)) => CommitReply::Committed(commit),
-            Ok(None) => CommitReply::NotCommitted,
-            Err(error) => CommitReply::Refused(error),
-        };
-        cluster.note(format_args!("m{} slot {}: {reply:?}", id.session, id.slot));
-        if matches!(
-            reply,
-            CommitReply::Refused(EngineError::SnapshotTooOld { .. })
-        ) {
-            cluster.count(Occurrence::ValidationTooOld);
-        }
-        self.peers[index]
-            .replies
-            .push((depends_on_lsn, id.slot, reply));
-    }
-
-    /// Forwards the engine's events to the members. Lock grants are sent at once. Redo is only queued, and goes out
-    /// with the next reply or heartbeat.
-    fn send_events(&mut self, cluster: &Cluster) {
-        let events = std::mem::take(&mut *self.events.0.lock());
-        for event in events {
-            match event {
-                Event::Feed(update) => {
-                    for peer in &self.peers {
-                        peer.link.to_member.put(ToMember::Feed(update.clone()));
-                    }
-                    self.publisher.publish(&update, Some((&update, 0)));
-                }
-                Event::Granted(txn) => {
-                    let peer = self.peers.iter().find(|peer| peer.number == txn.follower());
-                    if let Some((peer, reply)) =
-                        peer.and_then(|peer| Some((peer, peer.guest.granted(txn)?)))
-                    {
-                        cluster.report.borrow_mut().locks[0] += 1;
-                        peer.link.to_member.put(ToMember::Lock(reply));
-                        peer.link.to_member.flush(cluster);
-                    }
-                }
-            }
+    fn confirm_epoch(&self) -> Result<(), Error> {
+        match self.cluster.chance(20) {
+            true => Err(Error::Other("no quorum answers".into())),
+            false => Ok(()),
         }
     }
 
-    /// Sends heartbeats, and the replies whose LSNs have become durable.
-    fn reply(&mut self, cluster: &Cluster) {
-        let vdl = cluster.volume.vdl();
-        if cluster.is_tick() {
-            self.publisher.note_durable(vdl);
-        }
-        for index in 0..self.peers.len() {
-            let peer = &mut self.peers[index];
-            let replies: Vec<_> = peer
-                .replies
-                .extract_if(.., |(lsn, ..)| *lsn <= vdl)
-                .collect();
-            // Reply only with the highest ticket, which also answers all earlier sync requests.
-            let synced = peer.syncs.iter().take_while(|(lsn, _)| *lsn <= vdl).count();
-            let ticket = peer.syncs.drain(..synced).map(|(_, ticket)| ticket).max();
-            if replies.is_empty() && ticket.is_none() && !cluster.is_tick() {
-                continue;
-            }
-            let link = peer.link.clone();
-            self.publisher.before_reply(vdl, self.peers.len() == 1);
-            self.send_durable(&link, ticket.unwrap_or(0));
-            for (_, slot, reply) in replies {
-                link.to_member.put(ToMember::Committed(slot, reply));
-            }
-            link.to_member.flush(cluster);
-        }
+    fn is_replaced(&self) -> bool {
+        false
     }
 
-    fn send_durable(&self, link: &Link, ticket: u64) {
-        link.to_member.put(ToMember::Durable {
-            lsn: self.publisher.durable(),
-            position: self.publisher.position(),
-            ticket,
-        });
+    fn lsn_at(&self, _: i64) -> Option<Lsn> {
+        None
+    }
+
+    /// Omits the list half of the time, because real storage cannot always provide it.
+    fn pages_changed(&self, after: Lsn, upto: Lsn) -> Option<Vec<PageId>> {
+        (self.cluster.chance(500)).then(|| self.cluster.volume.pages_changed(after, upto))
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use aurora_engine::{Attempt, Engine, EngineError, LoadPart, Stop};
 use aurora_node::reference;
 use aurora_page::{Geometry, Lsn, Page, PageId, VolumeId, unseal};
-use aurora_proto::{AssignedLsns, NodeSet, Refused, Volume};
+use aurora_proto::{AssignedLsns, Refused, Volume};
 use aurora_redo::{BlobId, History, Mtr, apply, apply_reference};
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -199,56 +199,5 @@ impl Volume for ModelVolume {
         }
         log.mtrs.push((last, mtr.time_us));
         Ok(AssignedLsns { base, last })
-    }
-}
-
-/// A member's view of the volume, which it learns from the owner's redo stream.
-pub struct FollowedVolume {
-    geometry: Geometry,
-    /// The VDL and the highest assigned LSN.
-    points: Mutex<(Lsn, Lsn)>,
-}
-
-impl FollowedVolume {
-    /// Creates the view from the VDL (`durable`) and the highest assigned LSN (`numbered`) when the member connects.
-    pub fn new(geometry: Geometry, durable: Lsn, numbered: Lsn) -> FollowedVolume {
-        let points = Mutex::new((durable, numbered));
-        FollowedVolume { geometry, points }
-    }
-
-    /// Sets the VDL and the highest assigned LSN.
-    pub fn set(&self, durable: Lsn, numbered: Lsn) {
-        *self.points.lock() = (durable, numbered);
-    }
-}
-
-impl Volume for FollowedVolume {
-    fn origin(&self) -> VolumeId {
-        ORIGIN
-    }
-
-    fn vdl(&self) -> Lsn {
-        self.points.lock().0
-    }
-
-    fn fetchable(&self) -> Lsn {
-        Lsn::MAX
-    }
-
-    fn last_assigned_lsn(&self) -> Lsn {
-        self.points.lock().1
-    }
-
-    fn geometry(&self) -> Geometry {
-        self.geometry
-    }
-
-    fn segments(&self) -> u64 {
-        0
-    }
-
-    fn append(&self, _: Mtr) -> Result<AssignedLsns, Refused> {
-        let missing = NodeSet::EMPTY;
-        Err(Refused::QuorumLost { missing })
     }
 }

@@ -7,25 +7,24 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
+use aurora_control::load_balancing::ReadSession;
 use aurora_engine::{Isolation, Mode};
-use aurora_page::{DataType, Lsn, Value};
+use aurora_page::{DataType, Value};
 use aurora_proto::Volume;
 
 use super::{allow_read_only, bank, clients, first, get, int, make_table, table, upsert};
 use crate::database::client::Client;
 use crate::database::reader_endpoint::{Connection, Endpoint};
 use crate::database::session::{ClientContext, Fail, Task};
-use crate::injected_bug::InjectedBug;
 use crate::managed::Occurrence;
 
 /// The key of the row that stores the journal's length.
 const HEAD: i64 = 0;
 
 /// The newest state that a session has read. It survives failovers.
-#[derive(Clone, Default)]
+#[derive(Default)]
 struct LastRead {
-    /// The LSN that a replica must reach before the session reads from it.
-    lsn: Cell<Lsn>,
+    session: ReadSession,
     /// The journal length last read, which must never decrease.
     length: Cell<i64>,
 }
@@ -39,13 +38,15 @@ pub(super) fn start(context: &Rc<ClientContext>) -> Vec<Task> {
         })
     };
     tasks.extend(clients(context, 1..=2, "endpoints", write));
-    // Each reader has its own copy of `last_read`.
-    let (endpoint, last_read) = (Rc::new(Endpoint::default()), LastRead::default());
-    let work = async move |client: &Client| {
-        let reader = client.on_engine(endpoint.pick(client));
-        allow_read_only(view(&reader, &last_read).await)
-    };
-    tasks.extend(clients(context, 3..=6, "endpoints", work));
+    let endpoint = Rc::new(Endpoint::default());
+    for number in 3..=6 {
+        let (endpoint, last_read) = (endpoint.clone(), Rc::new(LastRead::default()));
+        let work = async move |client: &Client| {
+            let reader = client.on_engine(endpoint.pick(client));
+            allow_read_only(view(&reader, &last_read).await)
+        };
+        tasks.extend(clients(context, number..=number, "endpoints", work));
+    }
     tasks
 }
 
@@ -78,10 +79,7 @@ async fn append(client: &Client) -> Result<(), Fail> {
 /// run ends first.
 async fn catch_up(client: &Client, last_read: &LastRead) -> bool {
     let engine = client.session.engine();
-    let seen = match client.session.engines.has(InjectedBug::SessionForgets) {
-        true => Lsn::NONE,
-        false => last_read.lsn.get(),
-    };
+    let seen = last_read.session.owed(client.session.volume.vdl());
     if engine.readable() < seen {
         client.count(Occurrence::SessionWaited);
     }
@@ -101,7 +99,7 @@ async fn view(client: &Client, last_read: &LastRead) -> Result<(), Fail> {
     }
     let _open = Connection::new(client.session.engine());
     let txn = client.begin_at(Isolation::Snapshot, false).await?;
-    last_read.lsn.set(txn.snapshot());
+    last_read.session.saw(txn.snapshot());
     let journal = table(client, &txn, "journal").await?;
     let head = get(client, &txn, &journal, HEAD).await?;
     let length = head.map_or(0, |row| int(&row, 1));

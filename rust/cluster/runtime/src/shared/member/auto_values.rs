@@ -56,7 +56,7 @@ impl Member {
         if self.check_writable().is_ok() {
             return core.ask(&call, interrupt);
         }
-        let (is_up, is_late) = (core.link.lock().is_up, sequence_call_deadline());
+        let (is_up, is_late) = (core.state.link.lock().is_up, sequence_call_deadline());
         if is_up && let Ok(next) = core.ask(&call, &|| is_late() || interrupt()) {
             return Ok(next);
         }

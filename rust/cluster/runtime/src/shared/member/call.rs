@@ -227,7 +227,8 @@ impl Drop for OpenCall {
         socket.shut_down(Shutdown::Write);
         let begun = Instant::now();
         let should_abort = || {
-            begun.elapsed() > CANCEL_MAX || self.core.check_owner(&self.core.link.lock()).is_err()
+            begun.elapsed() > CANCEL_MAX
+                || self.core.check_owner(&self.core.state.link.lock()).is_err()
         };
         while inbox.receive::<Reply>(socket, &should_abort).is_ok() {}
     }
@@ -362,12 +363,8 @@ impl Core {
     /// Whether the owner is leaving: the member's link with this `generation` was replaced, or the owner stopped
     /// reading it.
     fn is_handing_over(&self, generation: u64) -> bool {
-        let is_current = self.link.lock().generation == generation;
-        let sender = self.sender.0.read();
-        !is_current
-            || sender
-                .as_ref()
-                .is_none_or(|outbox| outbox.socket.is_refusing())
+        let is_current = self.state.link.lock().generation == generation;
+        !is_current || self.state.uplink.is_refused()
     }
 
     pub(super) fn recycle_channel(&self, channel: Channel) {
@@ -387,12 +384,14 @@ impl Core {
         let (reason, generation) = (RefCell::new(None), channel.generation);
         let should_abort = || {
             // Abort if the member has reconnected, because a connection to a failed machine does not close by itself.
-            if self.owner_finder.locator.is_some() && self.link.lock().generation != generation {
+            if self.owner_finder.locator.is_some()
+                && self.state.link.lock().generation != generation
+            {
                 return true;
             }
             let abort_check = match interrupt() {
                 true => Err(Error::Interrupted),
-                false => self.check_owner(&self.link.lock()),
+                false => self.check_owner(&self.state.link.lock()),
             };
             abort_check
                 .map_err(|error| reason.replace(Some(error)))

@@ -1,12 +1,10 @@
 //! Forwards commits to the owner, and wakes their callers. [`aurora_engine::Forwarder`] has the protocol.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use aurora_engine::{
-    Commit, CommitChannel, CommitReply, CommitRequest, Engine, EngineError, Txn, WriteSet,
-};
+use aurora_engine::member::MemberProcess;
+use aurora_engine::{Commit, CommitChannel, CommitRequest, Engine, EngineError, Txn, WriteSet};
 use aurora_instance::instance::lock_wait::Waiter;
 use aurora_instance::instance::volume::InstanceVolume;
 use aurora_os::error::{Error, Result};
@@ -82,11 +80,11 @@ impl Member {
         };
         self.note_write();
         let (core, progress) = (&*self.core, Arc::new(Mutex::new(progress)));
-        let mut commits = core.commits.lock();
+        let mut commits = core.state.commits.lock();
         // Decide under this lock. A new owner that finds no commit in flight pauses its feed, and can then validate none.
         let txn = self.forwards().then(take_txn)??;
         let checked = self.check_writable();
-        let checked = checked.and_then(|()| core.check_owner(&core.link.lock()));
+        let checked = checked.and_then(|()| core.check_owner(&core.state.link.lock()));
         let is_spilled = txn.is_spilled();
         match checked {
             Ok(()) => commits.forward(core, txn, token, progress.clone()),
@@ -131,7 +129,7 @@ impl Member {
         commit.progress.lock().is_canceled = true;
         let core = &*self.core;
         let is_caller = |caller: &Arc<Mutex<Progress>>| Arc::ptr_eq(caller, &commit.progress);
-        let mut commits = core.commits.lock();
+        let mut commits = core.state.commits.lock();
         commits.cancel_at_gate(core, is_caller, Error::Interrupted);
         commits.cancel_spilled(core, is_caller, Error::Interrupted);
     }
@@ -141,7 +139,7 @@ impl Member {
     /// # Errors
     /// [`Error::Interrupted`].
     pub fn wait_token(&self, token: &str, interrupt: &dyn Fn() -> bool) -> Result<()> {
-        while self.core.commits.lock().has_token(token) {
+        while self.core.state.commits.lock().has_token(token) {
             check_interrupt(interrupt)?;
             std::thread::sleep(RETRY);
         }
@@ -175,7 +173,7 @@ impl CommitChannel for Core {
     }
 
     fn send(&self, request: CommitRequest) {
-        self.sender.send(&ToOwner::Commit(request));
+        self.state.uplink.send(&ToOwner::Commit(request));
     }
 
     fn finish(&self, caller: Self::Caller, outcome: Result<Commit>) {
@@ -188,6 +186,16 @@ impl CommitChannel for Core {
             Some(Waiter::Event(id)) => self.post_outcome(cause, id),
             None => {}
         }
+    }
+}
+
+impl MemberProcess for Core {
+    fn is_canceled(caller: &Self::Caller) -> bool {
+        caller.lock().is_canceled
+    }
+
+    fn restart_feed(&self, at: Lsn) {
+        self.direct.iter().for_each(|it| it.restart(at));
     }
 }
 
@@ -211,36 +219,17 @@ impl Core {
         }
     }
 
-    /// Handles the owner's reply to a commit request, or to a query about the outcome of an in-doubt commit.
-    pub(super) fn note_outcome(&self, slot: u32, outcome: Result<Option<Commit>>) {
-        let reply = match outcome {
-            Ok(Some(commit)) => CommitReply::Committed(commit),
-            Ok(None) => CommitReply::NotCommitted,
-            Err(Error::Engine(error)) => CommitReply::Refused(error),
-            Err(error @ Error::CommitUnknown { .. }) => CommitReply::Unknown(error),
-            Err(error) => CommitReply::Failed(error),
-        };
-        let mut commits = self.commits.lock();
-        commits.receive(self, slot, reply);
-        commits.cancel_at_gate(self, |caller| caller.lock().is_canceled, Error::Interrupted);
-        self.waits_at_gate
-            .store(commits.waits_at_gate(), Ordering::Release);
-        drop(commits);
-        self.watch_gate();
-    }
-
     /// Starts the clock of each commit that has reached the commit gate, and times out those that have waited too long.
     /// The member's thread calls this at least once per [`POLL`].
     pub(super) fn watch_gate(&self) {
-        if !self.waits_at_gate.load(Ordering::Acquire) {
+        if !self.state.waits_at_gate() {
             return;
         }
-        let (mut commits, now) = (self.commits.lock(), Instant::now());
-        if self.sequencer.read().is_some() {
+        if self.sequencer().is_some() {
             // No reply about a lock comes from a sequencer in this process.
-            commits.continue_at_gate(self);
-            (self.waits_at_gate).store(commits.waits_at_gate(), Ordering::Release);
+            self.state.continue_at_gate(self);
         }
+        let (commits, now) = (self.state.commits.lock(), Instant::now());
         for (caller, wait) in commits.gate_waits() {
             let mut progress = caller.lock();
             let waited = now - *progress.at_gate_since.get_or_insert(now);
@@ -252,27 +241,10 @@ impl Core {
         }
     }
 
-    /// Resumes the commits that wait for the commit gate. Called after each lock reply. Replies are applied one at a
-    /// time, so this cannot race with [`Core::note_outcome`].
-    pub(super) fn continue_at_gate(&self) {
-        if self.waits_at_gate.load(Ordering::Acquire) {
-            self.commits.lock().continue_at_gate(self);
-        }
-    }
-
-    pub(super) fn fail_commits(&self, error: &dyn Fn() -> Error) {
-        self.commits
-            .lock()
-            .fail_all(self, |is_in_doubt| match is_in_doubt {
-                true => Error::unknown_commit(error()),
-                false => error(),
-            });
-    }
-
     /// Waits up to one lease period for the commits in flight to finish, before the member closes.
     pub(super) fn finish_commits(&self) {
-        let deadline = Instant::now() + self.link.lock().settings.lease();
-        while !self.commits.lock().is_idle() && Instant::now() < deadline {
+        let deadline = Instant::now() + self.settings.lock().lease();
+        while !self.state.commits.lock().is_idle() && Instant::now() < deadline {
             std::thread::sleep(RETRY);
         }
     }

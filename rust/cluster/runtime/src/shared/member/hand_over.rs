@@ -72,7 +72,7 @@ impl Core {
         let Some(owner) = self.owner.lock().clone() else {
             return;
         };
-        if self.commits.lock().is_idle() {
+        if self.state.commits.lock().is_idle() {
             owner.pause_unused_feed();
         }
         let last_offer = *self.hand_overs.last_offer.lock();

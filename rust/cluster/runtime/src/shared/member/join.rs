@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aurora_backup::BackupAccess;
+use aurora_engine::member::RejoinState;
 use aurora_engine::{Engine, EngineError};
 use aurora_os::error::{AtPath, Error, Result};
 use aurora_os::io::dir_lock::{already_open, is_free, kill_owner};
@@ -17,7 +18,7 @@ use aurora_volume::options::{MemberRole, OpenOptions, SharedOptions};
 
 use crate::backup::home_of;
 use crate::shared::member::locator::Locator;
-use crate::shared::message::{Hello, Opening, RejoinState, Succession, Welcome};
+use crate::shared::message::{Hello, MemberDetails, Opening, Succession, Welcome};
 use crate::shared::owner::call::Service;
 use crate::shared::owner::{CreateSequencer, NewSequencer, Owner};
 use crate::shared::settings::Settings;
@@ -276,9 +277,11 @@ impl OwnerFinder {
         let socket = Arc::new(socket.map_err(failed)?);
         let hello = Opening::Join(Box::new(Hello {
             session: self.session,
-            pid: std::process::id(),
-            member: self.member(),
-            settings,
+            details: MemberDetails {
+                pid: std::process::id(),
+                member: self.member(),
+                settings,
+            },
             returning,
         }));
         // The timeout counts polls, not wall time, so that a pause of this process is not blamed on the owner.

@@ -8,7 +8,8 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use aurora_backup::BackupAccess;
-use aurora_engine::{HeldLocks, Update};
+use aurora_engine::Update;
+use aurora_engine::member::{Applied, Connection, RejoinState};
 use aurora_instance::instance::promotions;
 use aurora_net::Backoff;
 use aurora_os::error::{AtPath, Error, Result};
@@ -17,14 +18,14 @@ use aurora_os::io::members_file::{MembersFile, has_members};
 use aurora_os::util::clock::wall_us;
 use aurora_os::util::deadline::Deadline;
 use aurora_page::Lsn;
-use aurora_redo::History;
+use aurora_proto::Volume;
 use aurora_volume::telemetry::events::PLANNED;
 
 use crate::cluster::status::CacheStatus;
 use crate::shared::member::Core;
 use crate::shared::member::hand_over::close_in_background;
 use crate::shared::member::join::{Joined, NotJoined, RETRY, unresponsive_message};
-use crate::shared::message::{RejoinState, Report, Succession, ToMember, ToOwner};
+use crate::shared::message::{Notice, Report, Succession, ToMember, ToOwner};
 use crate::shared::owner::{Owner, Successor};
 use crate::shared::presence::Presence;
 use crate::shared::ranking::Cause;
@@ -74,12 +75,12 @@ impl Core {
 
     /// Applies the link's messages until it ends.
     fn follow(self: &Arc<Self>, joined: &mut Joined) -> io::Result<std::convert::Infallible> {
-        let lease = joined.welcome.settings.lease();
+        let lease = joined.welcome.details.settings.lease();
         let is_replica = self.owner_finder.is_replica();
         let (mut silence, mut reported) = (Duration::ZERO, None::<Instant>);
-        let idle_limit = joined.welcome.settings.idle_heartbeat() * 3 / 2;
+        let idle_limit = joined.welcome.details.settings.idle_heartbeat() * 3 / 2;
         let mut reads = Reads::default();
-        let backup_url = joined.welcome.backup_url.as_deref();
+        let backup_url = joined.welcome.details.backup_url.as_deref();
         let backup_access = backup_url.and_then(|url| self.owner_finder.backup_access(url));
         loop {
             while let Some(message) = joined.inbox.next()? {
@@ -108,7 +109,7 @@ impl Core {
                     0
                 };
                 if std::mem::take(&mut silence) >= lease {
-                    self.link.lock().fault = None;
+                    self.state.link.lock().fault = None;
                 }
                 continue;
             }
@@ -131,10 +132,10 @@ impl Core {
     /// Whether the link has only carried heartbeats for a while, and none is overdue. Otherwise the member and its
     /// locator watch the owner closely.
     fn is_idle(&self, reads: &mut Reads, is_overdue: bool) -> bool {
-        let numbered = self.volume.numbered().0;
+        let numbered = self.volume.last_assigned_lsn().0;
         if std::mem::replace(&mut reads.numbered, numbered) != numbered
-            || self.volume.durable().0 < numbered
-            || self.waits_at_gate.load(Ordering::Acquire)
+            || self.volume.vdl().0 < numbered
+            || self.state.waits_at_gate()
             || reads.quick >= BUSY_READS.0
             || is_overdue
         {
@@ -180,7 +181,7 @@ impl Core {
         {
             return;
         }
-        self.link.lock().owner_process = format!("process {pid}");
+        self.state.link.lock().owner_process = format!("process {pid}");
         self.set_fault(unresponsive_message(lease));
     }
 
@@ -199,7 +200,7 @@ impl Core {
 
     /// Marks the owner as unavailable. All waits for it fail with `fault` until it responds again or is replaced.
     fn set_fault(&self, fault: String) {
-        let mut link = self.link.lock();
+        let mut link = self.state.link.lock();
         link.fault = Some(fault);
         let error = link.unavailable();
         drop(link);
@@ -214,77 +215,40 @@ impl Core {
     }
 
     fn apply(self: &Arc<Self>, message: ToMember) -> io::Result<()> {
-        match message {
-            ToMember::Feed(Update::Mtr(update)) => {
-                let (lsn, time_us) = (update.numbered.last, update.time_us());
-                self.direct
-                    .iter()
-                    .for_each(|it| it.follow(self.volume.geometry(), &update));
-                self.volume.set_numbered(lsn);
-                let pages = self.instance.follow_mtr(*update).map_err(malformed)?;
-                if self.owner_finder.is_replica() {
-                    self.instance.applied(pages, wall_us() - time_us);
-                }
+        if let (ToMember::Feed(Update::Mtr(update)), Some(direct)) = (&message, &self.direct) {
+            direct.follow(self.volume.geometry(), update);
+        }
+        match self.state.apply(self, message).map_err(malformed)? {
+            Applied::Mtr { pages, time_us } if self.owner_finder.is_replica() => {
+                self.instance.applied(pages, wall_us() - time_us);
             }
-            ToMember::Feed(Update::Hold(until)) => self.instance.follow_hold(until),
-            ToMember::Feed(Update::Branch(update)) => {
-                let mut commits = self.commits.lock();
-                commits.next_branch();
-                let (history, at) = (update.history.clone(), update.at);
-                self.instance
-                    .follow_branch(update, || self.switch(&history, at, at));
-            }
-            ToMember::Durable {
-                lsn,
-                position,
-                ticket,
-            } => {
-                self.volume.advance_durable(lsn);
-                if lsn.0 >= self.feed_start.load(Ordering::Acquire) {
-                    self.position.store(position, Ordering::Release);
-                }
-                self.note_durable(ticket);
-            }
-            ToMember::NotDurable(error) => self.note_not_durable(&error),
-            ToMember::Unconfirmed(ticket, error) => self.note_unconfirmed(ticket, &error),
-            ToMember::Lock(reply) => {
-                self.instance.receive_lock(reply);
-                self.continue_at_gate();
-            }
-            ToMember::Committed { slot, outcome } => self.note_outcome(slot, outcome),
-            ToMember::SendRows { slot } => self.commits.lock().send_rows(self, slot),
-            ToMember::Rank(rank) => self.rank.store(rank, Ordering::Release),
-            ToMember::RunFragment { ticket, request } => self
-                .begin_fragment(ticket, request)
-                .map_err(io::Error::other)?,
-            ToMember::CancelFragment(ticket) => self.end_fragment(ticket),
-            ToMember::StepDown(session) => self.step_down(Successor {
-                session,
-                cause: Cause::Requested,
-            }),
-            ToMember::Leaving(succession) => self.link.lock().succession = succession,
+            Applied::Done | Applied::Mtr { .. } => {}
+            Applied::Answered(ended) => self.wake(ended),
+            Applied::Notice(notice) => self.take_notice(notice)?,
         }
         Ok(())
     }
 
-    /// Switches the member's view of the volume to the timeline `history`, on which the feed continues after `at`.
-    pub(super) fn switch(&self, history: &History, at: Lsn, durable: Lsn) {
-        self.direct.iter().for_each(|it| it.restart(at));
-        let mut link = self.link.lock();
-        let open = history
-            .intervals()
-            .last()
-            .map_or(Lsn::MAX, |open| open.first);
-        self.last_interval_start.store(open.0, Ordering::Release);
-        link.history = history.clone();
-        self.feed_start.store(at.0, Ordering::Release);
-        self.volume.reset(at, durable);
+    fn take_notice(self: &Arc<Self>, notice: Notice) -> io::Result<()> {
+        match notice {
+            Notice::Rank(rank) => self.rank.store(rank, Ordering::Release),
+            Notice::RunFragment { ticket, request } => self
+                .begin_fragment(ticket, request)
+                .map_err(io::Error::other)?,
+            Notice::CancelFragment(ticket) => self.end_fragment(ticket),
+            Notice::StepDown(session) => self.step_down(Successor {
+                session,
+                cause: Cause::Requested,
+            }),
+            Notice::Leaving(succession) => *self.succession.lock() = succession,
+        }
+        Ok(())
     }
 
     fn report(&self, is_replica: bool, backup_access: Option<&BackupAccess>) {
         let (instance, engine) = (&self.instance, self.engine());
-        self.sender.send(&ToOwner::Report(Report {
-            points: engine.oldest_points(),
+        let points = engine.oldest_points();
+        let report = Report {
             readable: engine.readable(),
             cache: CacheStatus::of(&engine, self.hints.fetched()),
             lag_p50_p99_us: if is_replica {
@@ -298,14 +262,15 @@ impl Core {
                 .map_or(0, |it| it.sent_bytes.load(Ordering::Relaxed)),
             quiet_for: self.hand_overs.quiet_for(),
             backup_access: backup_access.cloned().map(Box::new),
-        }));
+        };
+        self.state.uplink.send(&ToOwner::Report(points, report));
     }
 
     /// Joins the next owner, or takes over once the delay for `rank` has passed. Returns the new link, or `None` once
     /// the member is closed.
     fn find_owner(self: &Arc<Self>, rank: u32, mut can_resume: bool) -> Option<Joined> {
         let (begun, owner_finder) = (Instant::now(), &self.owner_finder);
-        let settings = self.link.lock().settings.clone();
+        let settings = self.settings.lock().clone();
         let is_closed = || self.check_open().is_err();
         let rank_delay = settings.lease() / RANK_DELAY_LEASE_PART;
         let head_start =
@@ -324,22 +289,11 @@ impl Core {
             if is_closed() {
                 break;
             }
-            let held = self.instance.forwarded_locks()?.held();
-            let returning = RejoinState {
-                origin: self.volume.origin(),
-                member_id: self.member_id,
-                applied: if can_resume {
-                    self.instance.published()
-                } else {
-                    Lsn::NONE
-                },
-                held: held.clone(),
-            };
-            let applied = returning.applied;
-            let joined = owner_finder.join(None, Some(returning), settings.lease(), &is_closed);
+            let told = self.state.rejoin_state(self, can_resume);
+            let joined = owner_finder.join(None, Some(told.clone()), settings.lease(), &is_closed);
             self.close_if_replaced();
             let fault = match joined {
-                Ok(joined) => match self.link_up(&joined, Some((applied, &held))) {
+                Ok(joined) => match self.link_up(&joined, Some(&told)) {
                     Ok(()) => return Some(joined),
                     Err(error) => Some(format!("cannot be joined: {error}")),
                 },
@@ -361,7 +315,7 @@ impl Core {
                     if owner_finder.can_own() && self.sequencer().is_none() && is_turn() =>
                 {
                     let options = settings.inherited(&owner_finder.options);
-                    match self.take_over(options, applied, &mut can_resume) {
+                    match self.take_over(options, told.applied, &mut can_resume) {
                         Ok(Some(owner)) => {
                             let detail = self.describe_takeover(&owner);
                             promotions::announce(&self.instance, &detail);
@@ -400,7 +354,7 @@ impl Core {
             };
             let fault = fault
                 .or_else(|| is_late.then(late))
-                .or_else(|| self.link.lock().fault.clone());
+                .or_else(|| self.state.link.lock().fault.clone());
             let pause = if fault.is_some() {
                 FAILURE_PAUSE
             } else {
@@ -415,9 +369,8 @@ impl Core {
     }
 
     fn describe_takeover(&self, owner: &Owner) -> String {
-        let link = self.link.lock();
-        let detail = format!("took over from {}", link.owner_name);
-        if let Some(explanation) = link.succession.cause.and_then(Cause::explanation) {
+        let detail = format!("took over from {}", self.state.link.lock().owner_name);
+        if let Some(explanation) = self.succession.lock().cause.and_then(Cause::explanation) {
             return format!("{detail}, {explanation}, {PLANNED}");
         }
         let remote = owner.cluster().parts().storage.remote.as_ref();
@@ -427,19 +380,12 @@ impl Core {
         }
     }
 
-    /// Starts to use a link. A rejoining member passes the applied LSN and the held locks that it reported to the
-    /// owner.
-    pub(super) fn link_up(
-        self: &Arc<Self>,
-        joined: &Joined,
-        reported_state: Option<(Lsn, &HeldLocks)>,
-    ) -> Result<()> {
+    /// Starts to use a link. A rejoining member passes what it has told the owner.
+    pub(super) fn link_up(&self, joined: &Joined, told: Option<&RejoinState>) -> Result<()> {
         let (welcome, dir) = (&joined.welcome, &self.owner_finder.dir);
-        let start = &welcome.admission.start;
         // A reader does not register in the members file: it would block an exclusive open, yet never take over.
         let is_member = welcome.is_shared && self.owner_finder.can_own();
-        let is_own = self.sequencer().is_some();
-        if is_own != welcome.is_own {
+        if self.sequencer().is_some() != welcome.is_own {
             let fault = "this process has been replaced as the owner";
             return Err(Error::io(dir, io::Error::other(fault)));
         }
@@ -447,43 +393,16 @@ impl Core {
             true => Some(MembersFile::open(dir, false).at_path(dir)?),
             false => None,
         };
-        self.position.store(0, Ordering::Release);
-        self.set_presence(members.map(|file| Arc::new(Presence::File(file))));
-        let mut commits = self.commits.lock();
-        let switch = || self.switch(&start.history, start.at, start.durable);
-        let (old, applied) = (
-            self.link.lock().history.clone(),
-            reported_state.map(|it| it.0),
-        );
-        let send_on_link = || *self.sender.0.write() = Some(Outbox::new(joined.socket.clone()));
-        if is_own {
-            switch();
-            send_on_link();
-        } else {
-            if (self.instance).join_feed(&welcome.admission, (&old, applied), switch) {
-                self.instance.rejoined();
-            }
-            match self.owner_finder.is_replica() {
-                true => self.instance.set_writer(&welcome.owner),
-                false => self.instance.accept_writes(),
-            }
-            send_on_link();
-            // This comes first, because a lock request that is sent again must wait for this member's readers too.
-            if is_member {
-                self.instance.restart_readers(self.instance.is_writer());
-            }
-            if let Some((locks, (_, held))) = self.instance.forwarded_locks().zip(reported_state) {
-                locks.resend(held);
-            }
+        let connection = Connection {
+            outbox: Outbox::of(joined.socket.clone()),
+            counters: members.map(|file| Arc::new(Presence::File(file)) as _),
+            owner_process: joined.process.clone(),
+        };
+        *self.settings.lock() = welcome.details.settings.clone();
+        *self.succession.lock() = Succession::default();
+        if self.state.link_up(self, (welcome, told), connection) {
+            self.instance.rejoined();
         }
-        commits.link_up(self, start.branch);
-        drop(commits);
-        let mut link = self.link.lock();
-        (link.generation, link.is_up, link.fault) = (link.generation + 1, true, None);
-        (link.owner_name, link.owner_process) = (welcome.owner.clone(), joined.process.clone());
-        (link.settings, link.succession) = (welcome.settings.clone(), Succession::default());
-        self.resend_awaited_sync(&mut link);
-        drop(link);
         self.changed.notify_all();
         self.role_changes.note_activity();
         if self.check_open().is_err() {
@@ -492,26 +411,14 @@ impl Core {
         Ok(())
     }
 
-    /// Sets the memory that this member shares with the owner.
-    pub(super) fn set_presence(&self, presence: Option<Arc<Presence>>) {
-        (self.instance).use_shared_ranges(presence.clone().map(|words| words as _));
-        *self.members.write() = presence;
-    }
-
     pub(super) fn link_down(&self) {
-        self.commits.lock().link_down();
-        let outbox = self.sender.0.write().take();
-        if let Some(outbox) = outbox {
-            outbox.close();
-        }
-        self.link.lock().is_up = false;
+        self.state.link_down();
         self.channels.lock().clear();
         self.role_changes.note_activity();
         self.changed.notify_all();
     }
 
     pub(super) fn vdl(&self) -> Lsn {
-        (self.sequencer.read().as_ref())
-            .map_or_else(|| self.volume.durable(), |own| own.cluster.vdl())
+        (self.sequencer.read().as_ref()).map_or_else(|| self.volume.vdl(), |own| own.cluster.vdl())
     }
 }

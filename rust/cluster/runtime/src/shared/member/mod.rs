@@ -9,7 +9,6 @@
 //! | `link` | the member's thread: applies the feed, and replaces an owner that is gone |
 //! | `hand_over` | gives up ownership when another process should have it |
 //! | `owning` | runs the member on the sequencer while its process is the owner |
-//! | `sender` | sends on the link |
 //! | `wait` | waits for the feed, for durability and for locks |
 //! | `commit` | forwards commits, and wakes their callers |
 //! | `call` | calls to the owner, page fetches among them |
@@ -32,7 +31,6 @@ mod ordered;
 mod owner_rows;
 mod owner_scan;
 mod owning;
-mod sender;
 mod shares;
 mod storage;
 mod wait;
@@ -43,10 +41,11 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use aurora_engine::{Attempt, Engine, EngineConfig, EngineError, ForwardedLocks, Forwarder, Stop};
+use aurora_engine::member::{FollowedVolume, MemberState, Uplink};
+use aurora_engine::{Attempt, Engine, EngineConfig, EngineError, Stop};
 use aurora_instance::instance::lock_wait::{LOCK_TIMEOUT_DEFAULT, LockWaiters};
 use aurora_instance::instance::set::{CLASS_DEFAULT, TIER_DEFAULT};
-use aurora_instance::instance::volume::{FollowedVolume, InstanceVolume};
+use aurora_instance::instance::volume::InstanceVolume;
 use aurora_instance::instance::{Instance, InstanceSpec};
 use aurora_net::Backoff;
 use aurora_os::encryption::Encryption;
@@ -56,7 +55,6 @@ use aurora_os::sync::Condvar;
 use aurora_os::util::helpers::spawn_named;
 use aurora_os::util::interrupt::check_interrupt;
 use aurora_page::Lsn;
-use aurora_redo::History;
 use aurora_volume::options::{MemberRole, OpenOptions, RemoteOptions, SharedOptions};
 use aurora_volume::volume::completions::CompletionQueue;
 use parking_lot::{Mutex, RwLock};
@@ -65,13 +63,11 @@ use crate::cluster::Cluster;
 use crate::shared::member::call::{Channel, Hints};
 use crate::shared::member::hand_over::HandOvers;
 use crate::shared::member::join::{Joined, OwnerFinder};
-use crate::shared::member::sender::Sender;
 use crate::shared::member::storage::DirectReads;
 use crate::shared::message::Succession;
 use crate::shared::owner::Owner;
 use crate::shared::owner::call::Service;
 use crate::shared::owner::own_member::Sequencer;
-use crate::shared::presence::Presence;
 use crate::shared::settings::{Settings, for_reopening};
 use crate::startup::key_check::check_key;
 
@@ -81,44 +77,32 @@ pub struct Member {
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
-/// The state shared by a member's threads. Lock order: `commits`, the engine's locks, then one of the rest.
+/// The state shared by a member's threads. Its own locks come last in the lock order of [`MemberState`].
 struct Core {
     /// The configuration for finding an owner. It is immutable, so a forked child can read it without a lock.
     owner_finder: OwnerFinder,
-    member_id: u32,
+    state: MemberState<Core>,
     /// The member's follower, which also stands for the member in names and roles.
     instance: Arc<Instance>,
     volume: Arc<FollowedVolume>,
-    sender: Arc<Sender>,
     /// Set from a takeover until the owner has closed its cluster or been replaced.
     sequencer: RwLock<Option<Arc<Sequencer>>>,
-    /// This member's position in the failover order, from [`crate::shared::message::ToMember::Rank`].
+    /// This member's position in the failover order, from [`crate::shared::message::Notice::Rank`].
     rank: AtomicU32,
-    link: Mutex<Link>,
-    /// Notified when `link` or the durable LSN changes.
+    /// The cluster-wide options, as the last owner has told them.
+    settings: Mutex<Settings>,
+    /// What the last owner has left for its successor, until the member has joined that one.
+    succession: Mutex<Succession>,
+    /// Notified when the link or the durable LSN changes.
     changed: Condvar,
     /// Its activity is a change of the link, and so possibly of this member's role.
     role_changes: Arc<Backoff>,
-    /// The owner's published *feed position*: a counter that it increments before it acknowledges commits. `None` if
-    /// the owner opened the cluster exclusively, or may be on another machine.
-    members: RwLock<Option<Arc<Presence>>>,
     /// The member's own connections to the storage nodes. Set only in a distributed cluster.
     direct: Option<DirectReads>,
-    /// The feed position that this member has applied. The member is up to date if it equals [`Presence::position`].
-    position: AtomicU64,
     /// A durable LSN that every transaction sees, in whichever process it begins now [18].
     published: AtomicU64,
     /// The start time of the last successful check that the owner has not been fenced by a newer epoch.
     confirmed: Mutex<Option<Instant>>,
-    /// The LSN at which the feed started. The member has not seen the schema changes up to this LSN, so it cannot read
-    /// at an earlier LSN, and must wait until this one is durable.
-    feed_start: AtomicU64,
-    /// The first LSN after the timeline's most recent branch point. Every later LSN is on the current timeline.
-    last_interval_start: AtomicU64,
-    commits: Mutex<Forwarder<Core>>,
-    /// Whether a forwarded commit may be waiting for the commit gate (a lock that holds back commits). If not, a lock
-    /// reply need not lock `commits`.
-    waits_at_gate: AtomicBool,
     completions: Arc<CompletionQueue>,
     lock_waiters: Arc<LockWaiters>,
     channels: Mutex<Vec<Channel>>,
@@ -129,31 +113,6 @@ struct Core {
     owner: Mutex<Option<Arc<Owner>>>,
     hand_overs: HandOvers,
     closed: AtomicBool,
-}
-
-/// The state of the link to the owner.
-struct Link {
-    /// Incremented each time the member connects to an owner.
-    generation: u64,
-    is_up: bool,
-    owner_name: String,
-    owner_process: String,
-    /// Set while the owner is unavailable: the reason with which waits for it fail.
-    fault: Option<String>,
-    /// What the last owner has left for its successor, until the member has joined that one.
-    succession: Succession,
-    history: History,
-    settings: Settings,
-    /// The tickets (sequence numbers) of the last sync request sent, and of the last one answered. A sync request asks
-    /// the owner to bring this member up to date.
-    tickets: (u64, u64),
-    /// The last durability failure that the owner reported: the newest sync ticket answered by then, and the encoded
-    /// error.
-    not_durable: Option<(u64, Vec<u8>)>,
-    /// The ticket and the encoded error of a sync request for which the owner could not confirm its epoch.
-    unconfirmed: Option<(u64, Vec<u8>)>,
-    /// The asynchronous waits for durability, as `(LSN, completion id)`.
-    awaited: Vec<(Lsn, u64)>,
 }
 
 impl Member {
@@ -214,11 +173,11 @@ impl Member {
         let (welcome, dir) = (&joined.welcome, owner_finder.dir.clone());
         let io = |source| Error::io(&dir, source);
         let encryption = &mut owner_finder.options.encryption;
-        let key = encryption.unlock(welcome.wrapped_key.as_deref(), dir.display())?;
+        let key = encryption.unlock(welcome.details.wrapped_key.as_deref(), dir.display())?;
         encryption.remember(&key);
         owner_finder.note_joined(&welcome.name);
         let start = &welcome.admission.start;
-        let (sender, at) = (Arc::<Sender>::default(), start.at);
+        let (uplink, at) = (Arc::<Uplink>::default(), start.at);
         let volume = Arc::new(FollowedVolume::new(
             welcome.origin,
             welcome.geometry,
@@ -235,7 +194,7 @@ impl Member {
             ..EngineConfig::default()
         };
         let followed = Arc::new(InstanceVolume::Followed(volume.clone()));
-        let locks = ForwardedLocks::new(welcome.member_id, sender.clone());
+        let locks = uplink.locks(welcome.member_id);
         let sequencer = owner.as_ref().map(|owner| owner.cluster().engine());
         let engine = match &sequencer {
             Some(sequencer) => sequencer.idle_follower(followed, config, locks)?,
@@ -252,38 +211,20 @@ impl Member {
             tier: owner_finder.member().tier.unwrap_or(TIER_DEFAULT),
             class: CLASS_DEFAULT.to_owned(),
         };
+        let identity = (owner_finder.session, owner_finder.member().role);
         let core = Arc::new(Core {
-            member_id: welcome.member_id,
+            state: MemberState::new(identity, welcome, volume.clone(), uplink),
             instance: Arc::new(Instance::new(0, spec, engine, at)),
             volume,
-            sender,
             sequencer: RwLock::default(),
             rank: AtomicU32::new(0),
-            link: Mutex::new(Link {
-                generation: 0,
-                is_up: false,
-                owner_name: String::new(),
-                owner_process: String::new(),
-                fault: None,
-                succession: Succession::default(),
-                history: start.history.clone(),
-                settings: welcome.settings.clone(),
-                tickets: (0, 0),
-                not_durable: None,
-                unconfirmed: None,
-                awaited: Vec::new(),
-            }),
+            settings: Mutex::new(welcome.details.settings.clone()),
+            succession: Mutex::default(),
             changed: Condvar::new(),
             role_changes: Arc::default(),
-            members: RwLock::default(),
             direct: owner_finder.locator.as_ref().map(|_| DirectReads::new()),
-            position: AtomicU64::new(0),
             published: AtomicU64::new(0),
             confirmed: Mutex::default(),
-            feed_start: AtomicU64::new(0),
-            last_interval_start: AtomicU64::new(0),
-            commits: Mutex::new(Forwarder::new(owner_finder.session)),
-            waits_at_gate: AtomicBool::new(false),
             completions,
             lock_waiters,
             channels: Mutex::default(),
@@ -337,7 +278,7 @@ impl Member {
         });
         // This releases the locks of the commits in flight, so it must follow the end of the owner's threads [16].
         core.fail_waits(&|| Error::Closed);
-        core.set_presence(None);
+        core.state.set_counters(core, None);
         core.direct.iter().for_each(|it| it.client.disconnect());
         core.owner_finder.locator.iter().for_each(|it| it.stop());
         closed
@@ -441,15 +382,15 @@ impl Drop for Member {
 impl Core {
     fn check_writable(&self) -> Result<()> {
         self.check_open()?;
-        if self.instance.is_writer() && self.member_id != 0 {
+        if self.instance.is_writer() && self.state.member_id != 0 {
             return Ok(());
         }
-        Err(match self.member_id {
+        Err(match self.state.member_id {
             0 => Error::ReadOnly {
                 reason: "it was opened with read_only=True".into(),
             },
             _ => {
-                let writer = self.link.lock().owner_name.clone();
+                let writer = self.state.link.lock().owner_name.clone();
                 EngineError::ReadOnlyInstance { writer }.into()
             }
         })
@@ -499,7 +440,7 @@ impl Core {
             Stop::Yield => {
                 // Only an owner ends a hold.
                 if self.instance.is_held()
-                    && let Some(error) = self.link.lock().unavailable()
+                    && let Some(error) = self.state.link.lock().unavailable()
                 {
                     return Err(error.into());
                 }
@@ -530,14 +471,5 @@ impl Core {
             true => Err(Error::Closed),
             false => Ok(()),
         }
-    }
-}
-
-impl Link {
-    /// Returns the error with which waits fail while the owner is unavailable, or `None` if it is available.
-    fn unavailable(&self) -> Option<EngineError> {
-        let fault = self.fault.clone()?;
-        let owner = self.owner_process.clone();
-        Some(EngineError::OwnerUnavailable { owner, fault })
     }
 }

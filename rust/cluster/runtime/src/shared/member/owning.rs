@@ -88,7 +88,7 @@ impl Core {
         let published = match &*self.sequencer.read() {
             Some(own) => own.publish_durable(),
             // The owner has published it before it told the follower.
-            None => self.volume.durable(),
+            None => self.volume.vdl(),
         };
         self.published.fetch_max(published.0, Ordering::AcqRel);
     }
@@ -140,19 +140,17 @@ impl Core {
         can_resume: &mut bool,
     ) -> Result<Option<Owner>> {
         let (follower, mut inherited) = (&self.instance, None::<InheritedPages>);
-        let (succession, old) = {
-            let link = self.link.lock();
-            (link.succession.clone(), link.history.clone())
-        };
+        let succession = self.succession.lock().clone();
+        let old = self.state.link.lock().history.clone();
         let mut create = |new: NewSequencer<'_>| {
             let at = new.volume.last_assigned_lsn();
-            let keeps_locks = new.holders.contains(&self.member_id);
-            let _commits = self.commits.lock();
+            let keeps_locks = new.holders.contains(&self.state.member_id);
+            let _commits = self.state.commits.lock();
             let (sequencer, pages) = follower.take_over(
                 (new.volume, new.config),
                 (&old, applied),
                 (new.history, keeps_locks),
-                || self.switch(new.history, at, at),
+                || self.state.switch(self, new.history, at, at),
             )?;
             inherited = Some(pages);
             Ok(sequencer)
@@ -198,21 +196,24 @@ impl Core {
         }
         own.abandon();
         let volume = &own.cluster.parts().volume;
-        let switch = |at: Lsn| self.switch(&volume.history(), at, volume.vdl().min(at));
+        let switch = |at: Lsn| {
+            self.state
+                .switch(self, &volume.history(), at, volume.vdl().min(at))
+        };
         let is_exact = (self.instance).follow_again(Some(&own.cluster.engine()), switch);
-        self.position.store(0, Ordering::Release);
+        self.state.forget_position();
         *self.sequencer.write() = None;
         for (lsn, id) in volume.completions.take_waiting() {
             self.notify_durable(lsn, id);
         }
-        drop(self.link.lock());
+        drop(self.state.link.lock());
         self.changed.notify_all();
         Some(is_exact)
     }
 
     /// Releases what a closing member has at its sequencer, around the owner's close.
     pub(super) fn close_sequencer(&self, close: impl FnOnce() -> Result<()>) -> Result<()> {
-        self.commits.lock().keep_locks();
+        self.state.commits.lock().keep_locks();
         self.instance.release_locks();
         let closed = close();
         if let Some(own) = self.sequencer() {

@@ -115,7 +115,7 @@ impl Core {
         }
         // The nodes read on the map's timeline, so it must match the member's timeline and contain `at`.
         Ok(self.map(newest, interrupt)?.filter(|(_, map)| {
-            map.history == self.link.lock().history && map.history.origin_of(at).is_some()
+            map.history == self.state.link.lock().history && map.history.origin_of(at).is_some()
         }))
     }
 

@@ -1,10 +1,9 @@
-//! Lets a member wait for the owner's change stream (the feed), for durability and for row locks. A *sync request* asks
-//! the owner to send the pending feed once an LSN is durable. Its *ticket* is its sequence number.
+//! Lets a member's callers wait for the feed, for durability and for row locks.
 
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use aurora_engine::LockWait;
+use aurora_engine::member::{Link, SyncWait};
 use aurora_instance::instance::lock_wait::Waiter;
 use aurora_os::error::{Error, Result};
 use aurora_os::util::interrupt::check_interrupt;
@@ -13,10 +12,9 @@ use aurora_page::Lsn;
 use aurora_volume::remote::EPOCH_CHECK_TTL;
 
 use crate::cluster::Cluster;
-use crate::shared::member::{Core, Link, Member};
-use crate::shared::message::{Bytes, ToOwner};
+use crate::shared::member::{Core, Member};
 use crate::shared::owner::own_member::Sequencer;
-use crate::shared::socket::{POLL, decode};
+use crate::shared::socket::POLL;
 
 impl Member {
     /// Whether a transaction that begins now sees every commit that was acknowledged in any process [18]. Always true
@@ -26,8 +24,7 @@ impl Member {
         let core = &self.core;
         let has_all = match &*core.sequencer.read() {
             Some(own) => !own.cluster.is_closed(),
-            None => (core.members.read().as_ref())
-                .is_some_and(|it| it.position() == core.position.load(Ordering::Acquire)),
+            None => core.state.has_every_commit(),
         };
         has_all && (!self.is_distributed() || self.is_confirmed()) || !core.instance.is_writer()
     }
@@ -60,13 +57,7 @@ impl Member {
             return Ok(());
         }
         let asked = checks_epoch.then(Instant::now);
-        self.core
-            .wait_synced((Lsn::NONE, checks_epoch), interrupt, |link, ticket| {
-                // Check for a failure first: the answered ticket may have advanced because of a later request that
-                // needed no epoch check, so it does not prove that this check passed.
-                failure_for(&link.unconfirmed, ticket)
-                    .or((link.tickets.1 >= ticket).then_some(Ok(())))
-            })?;
+        (self.core).wait_synced(SyncWait::catch_up(checks_epoch), interrupt)?;
         let mut confirmed = self.core.confirmed.lock();
         *confirmed = asked.max(*confirmed);
         Ok(())
@@ -103,7 +94,7 @@ impl Member {
 
     /// Whether a later owner's recovery has discarded the commit at `lsn`, which therefore has not happened [17].
     pub fn was_discarded(&self, lsn: Lsn) -> bool {
-        !self.core.link.lock().has(lsn)
+        !self.core.state.link.lock().has(lsn)
     }
 
     /// Posts `id` to the completion queue once `lsn` is durable or the wait has failed. Does not block.
@@ -164,42 +155,12 @@ impl Member {
     }
 }
 
-impl Link {
-    fn has(&self, lsn: Lsn) -> bool {
-        lsn.is_none() || self.history.origin_of(lsn).is_some()
-    }
-
-    /// Returns `Ok` if the LSN is durable, an error if it was lost, and `None` while it is still pending.
-    fn outcome(&self, lsn: Lsn, vdl: Lsn) -> Option<Result<()>> {
-        match self.has(lsn) {
-            true => (lsn <= vdl).then_some(Ok(())),
-            false => Some(Err(Error::WriterCrashed)),
-        }
-    }
-}
-
-/// The failure that the owner has reported, if it answers `ticket` or a later request.
-fn failure_for(reported: &Option<(u64, Vec<u8>)>, ticket: u64) -> Option<Result<()>> {
-    let (answered, error) = reported.as_ref()?;
-    (*answered >= ticket).then(|| Err(error_of(error)))
-}
-
-/// Decodes a saved error for one waiter. Errors are saved in encoded form because they cannot be cloned.
-fn error_of(encoded: &[u8]) -> Error {
-    decode(encoded).unwrap_or_else(Error::corrupt)
-}
-
 impl Core {
-    /// Whether `lsn` follows the last change of the timeline that the member knows of.
-    #[inline]
-    fn is_recent(&self, lsn: Lsn) -> bool {
-        lsn.is_none() || lsn.0 >= self.last_interval_start.load(Ordering::Acquire)
-    }
-
     /// Whether `lsn` is an earlier owner's, and not on the sequencer's timeline. Its cluster knows only its own losses.
     #[inline]
     fn was_lost_before(&self, own: &Sequencer, lsn: Lsn) -> bool {
-        !self.is_recent(lsn) && (own.cluster.parts().volume.history().origin_of(lsn)).is_none()
+        !self.state.is_recent(lsn)
+            && (own.cluster.parts().volume.history().origin_of(lsn)).is_none()
     }
 
     /// Whether `lsn` is durable and on the current timeline. At the sequencer, `check` decides.
@@ -208,7 +169,7 @@ impl Core {
         if let Some(own) = &*self.sequencer.read() {
             return check(&own.cluster, lsn) && !self.was_lost_before(own, lsn);
         }
-        lsn <= self.volume.durable() && (self.is_recent(lsn) || self.link.lock().has(lsn))
+        self.state.is_durable(lsn)
     }
 
     #[inline]
@@ -240,10 +201,7 @@ impl Core {
         if self.is_durable_in_timeline(lsn) {
             return Ok(());
         }
-        self.wait_synced((lsn, false), interrupt, |link, ticket| {
-            let failed = || failure_for(&link.not_durable, ticket);
-            link.outcome(lsn, self.volume.durable()).or_else(failed)
-        })
+        self.wait_synced(SyncWait::durable(lsn), interrupt)
     }
 
     pub(super) fn wait_lock(
@@ -297,14 +255,11 @@ impl Core {
                 false => own.cluster.notify_durable(lsn, id),
             };
         }
-        let mut link = self.link.lock();
+        let mut link = self.state.link.lock();
         let failed = || self.check_owner(&link).err().map(Err);
-        match link.outcome(lsn, self.volume.durable()).or_else(failed) {
+        match self.state.outcome(&link, lsn).or_else(failed) {
             Some(outcome) => self.completions.push(vec![(id, outcome)]),
-            None => {
-                link.awaited.push((lsn, id));
-                self.send_sync(&mut link, (lsn, false));
-            }
+            None => self.state.await_durable(&mut link, lsn, id),
         }
     }
 
@@ -326,7 +281,7 @@ impl Core {
         mut check: impl FnMut(&mut Link) -> Option<Result<T>>,
     ) -> Result<T> {
         loop {
-            let mut link = self.link.lock();
+            let mut link = self.state.link.lock();
             let until = Instant::now() + POLL;
             loop {
                 if let Some(outcome) = check(&mut link) {
@@ -344,86 +299,18 @@ impl Core {
         }
     }
 
-    /// Like [`Core::wait_link`], but first sends a sync request, and resends it to each new owner. The callback also
-    /// receives the request's sequence number (ticket).
-    fn wait_synced(
-        &self,
-        request: (Lsn, bool),
-        interrupt: &dyn Fn() -> bool,
-        check: impl Fn(&Link, u64) -> Option<Result<()>>,
-    ) -> Result<()> {
-        let (mut generation, mut ticket) = (0, u64::MAX);
-        self.wait_link(interrupt, |link| {
-            if link.is_up && link.generation != generation {
-                (generation, ticket) = (link.generation, self.send_sync(link, request));
-            }
-            check(link, ticket)
-        })
+    fn wait_synced(&self, mut wait: SyncWait, interrupt: &dyn Fn() -> bool) -> Result<()> {
+        self.wait_link(interrupt, |link| self.state.poll(link, &mut wait))
     }
 
-    fn send_sync(&self, link: &mut Link, (durable, checks_epoch): (Lsn, bool)) -> u64 {
-        link.tickets.0 += 1;
-        let ticket = link.tickets.0;
-        let durable = durable.max(Lsn(self.feed_start.load(Ordering::Acquire)));
-        self.sender.send(&ToOwner::Sync {
-            ticket,
-            durable,
-            checks_epoch,
-        });
-        ticket
-    }
-
-    /// Sends a new owner a sync request that covers all pending asynchronous waits for durability.
-    pub(super) fn resend_awaited_sync(&self, link: &mut Link) {
-        if let Some(lsn) = link.awaited.iter().map(|(lsn, _)| *lsn).max() {
-            self.send_sync(link, (lsn, false));
-        }
-    }
-
-    /// Wakes the waiters after the durable LSN has advanced or a sync request was answered.
-    pub(super) fn note_durable(&self, ticket: u64) {
-        let mut link = self.link.lock();
-        link.tickets.1 = link.tickets.1.max(ticket);
-        let mut done = Vec::new();
-        for (lsn, id) in std::mem::take(&mut link.awaited) {
-            match link.outcome(lsn, self.volume.durable()) {
-                Some(outcome) => done.push((id, outcome)),
-                None => link.awaited.push((lsn, id)),
-            }
-        }
-        drop(link);
-        self.completions.push(done);
-        self.changed.notify_all();
-    }
-
-    pub(super) fn note_not_durable(&self, error: &Error) {
-        let encoded = Bytes::of(error).map_or(Vec::new(), |bytes| bytes.0);
-        let mut link = self.link.lock();
-        link.not_durable = Some((link.tickets.1, encoded.clone()));
-        drop(link);
-        self.fail_awaited(&|| error_of(&encoded));
-    }
-
-    pub(super) fn note_unconfirmed(&self, ticket: u64, error: &Error) {
-        let encoded = Bytes::of(error).map_or(Vec::new(), |bytes| bytes.0);
-        self.link.lock().unconfirmed = Some((ticket, encoded));
-        self.changed.notify_all();
-    }
-
-    fn fail_awaited(&self, error: &dyn Fn() -> Error) {
-        let awaited = std::mem::take(&mut self.link.lock().awaited);
-        self.completions.push(
-            awaited
-                .into_iter()
-                .map(|(_, id)| (id, Err(error())))
-                .collect(),
-        );
+    /// Completes these waits of event loops, and wakes the threads that wait on the link.
+    pub(super) fn wake(&self, ended: Vec<(u64, Result<()>)>) {
+        self.completions.push(ended);
         self.changed.notify_all();
     }
 
     /// Fails the commits in flight and the waits for durability.
     pub(super) fn fail_waits(&self, error: &dyn Fn() -> Error) {
-        self.fail_commits(error);
-        self.fail_awaited(error);
+        self.wake(self.state.fail_waits(self, error));
     }
 }

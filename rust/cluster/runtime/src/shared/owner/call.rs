@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use aurora_engine::EngineError;
+use aurora_engine::member;
 use aurora_os::error::{Error, Result};
 use aurora_os::util::interrupt::Interrupt;
 use aurora_page::{Lsn, Page, PageId};
@@ -17,7 +17,7 @@ use serde::de::DeserializeOwned;
 
 use crate::cluster::Cluster;
 use crate::cluster::status::InstanceStatus;
-use crate::shared::message::{Bytes, Call, Reply, ToMember, sendable};
+use crate::shared::message::{Bytes, Call, Notice, Reply, sendable};
 use crate::shared::owner::{Server, Stage, TICK};
 use crate::shared::socket::{Inbox, POLL, Socket, decode, frame_of, malformed};
 
@@ -99,11 +99,7 @@ impl ServedCall<'_> {
 
     /// Returns the status of each process of a shared cluster, the owner first. `None` if the cluster is not shared.
     pub fn members(&self) -> Option<Vec<InstanceStatus>> {
-        self.server
-            .hub
-            .presence
-            .as_ref()
-            .map(|_| self.server.members())
+        self.server.presence.as_ref().map(|_| self.server.members())
     }
 
     /// Starts to transfer ownership to the member named `to`, or by default to the first in the failover order.
@@ -121,7 +117,7 @@ impl ServedCall<'_> {
             .find(|peer| to.is_none_or(|to| peer.name == to));
         match (own, successor, to) {
             (Some(own), Some(successor), _) => {
-                own.send(&ToMember::StepDown(successor.session));
+                own.notify(Notice::StepDown(successor.session));
                 Ok(())
             }
             (_, None, Some(to)) if peers.iter().all(|peer| peer.name != to) => {
@@ -155,7 +151,7 @@ impl ServedCall<'_> {
             None => !server.candidates().is_empty(),
         };
         while server.took_over.is_some()
-            && server.gate.expects_returns()
+            && server.expects_returns()
             && server.stage() == Stage::Serving
             && !has_returned()
             && !self.is_interrupted()
@@ -168,11 +164,7 @@ impl ServedCall<'_> {
 /// Refuses a member's read point that is not on the cluster's timeline.
 pub(in crate::shared) fn check_read_point(cluster: &Cluster, at: Lsn) -> Result<()> {
     let volume = &cluster.parts().volume;
-    let is_known = at.is_none() || volume.history().origin_of(at).is_some();
-    match is_known && at <= volume.last_assigned_lsn() {
-        true => Ok(()),
-        false => Err(EngineError::Branched { at }.into()),
-    }
+    Ok(member::check_read_point(&**volume, &volume.history(), at)?)
 }
 
 /// Reads pages for a member. The first page is required. The rest are prefetches: if one fails, the pages before it are
@@ -294,7 +286,7 @@ impl Server {
     /// Registers a running call, for which a hand-over will wait. Returns false, without registering it, if this owner
     /// is leaving and the next one must run the call.
     pub(super) fn begin_call(&self) -> bool {
-        self.gate.pass();
+        self.pass_gate();
         // Increment before reading the stage: a hand-over sets the stage before it reads the count.
         self.calls.fetch_add(1, Ordering::SeqCst);
         let is_serving = self.stage() == Stage::Serving
@@ -308,9 +300,7 @@ impl Server {
 
     /// Makes the durable commits visible to all members, before they are acknowledged [18]. Returns their last LSN.
     pub(super) fn publish_durable(&self) -> Lsn {
-        let publisher = &mut self.hub.lock().publisher;
-        publisher.note_durable(self.cluster.vdl());
-        publisher.durable()
+        self.hub.publish_durable(self)
     }
 
     /// Runs a request in the [`Service`]. A result of `Interrupted` closes the connection. During a hand-over, returns

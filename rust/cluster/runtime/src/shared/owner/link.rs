@@ -1,286 +1,275 @@
-//! Serves one member's long-lived connection (its link): lock requests, commits and status reports.
+//! The threads of one member's link.
 //!
-//! The link's thread assigns LSNs to the commits that have arrived, and [`Replies`] answers them once they are durable.
-//! Commits that take long go to [`SlowCommits`], and spilled ones get a thread each (`detached`).
+//! The link's own thread reads the messages, and assigns LSNs to short commits. Other threads start when they are
+//! needed: one for the [`ReplyQueue`], one for the slow commits, and one for each detached commit.
 
-use std::cell::Cell;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
+use std::thread::Scope;
+use std::time::Instant;
 use std::{io, thread};
 
-use aurora_engine::{Commit, CommitId, CommitRequest, LockRequest, WriteSet};
+use aurora_engine::TxnId;
+use aurora_engine::member::{self, Lane, Lease, PeerCommit, Progress, Replier, ReplyQueue, Served};
 use aurora_os::error::{Error, Result};
-use aurora_os::util::clock::wall_us;
+use aurora_os::util::interrupt::{Interrupt, check_interrupt};
 use aurora_proto::Volume;
-use aurora_volume::options::MemberRole;
 
-use crate::shared::message::{ToMember, ToOwner};
+use crate::shared::message::ToOwner;
 use crate::shared::owner::Server;
 use crate::shared::owner::hub::Peer;
-use crate::shared::owner::replies::{Batch, Replies};
-use crate::shared::owner::slow::{
-    Forwarded, HandsOffAt, NEVER, SlowCommits, is_long_wait, is_unbounded_wait,
-};
-use crate::shared::socket::{Inbox, malformed};
+use crate::shared::socket::{Inbox, POLL, malformed};
 
-/// The other threads of a link. They start when they are needed.
-struct Helpers<'scope, 'env> {
-    replies: Replies<'scope, 'env>,
-    slow: SlowCommits<'scope, 'env>,
+type Batch = member::Batch<Error>;
+
+/// A link while it is served. After a drop, its other threads finish their queues and exit.
+struct Link<'scope, 'env> {
+    server: &'env Arc<Server>,
+    peer: &'env Arc<Peer>,
+    replies: &'env ReplyQueue<Error>,
+    scope: &'scope Scope<'scope, 'env>,
+    /// Wakes the reply thread, once it has started.
+    wake_replies: Option<SyncSender<()>>,
+    /// The queue of the thread for slow commits, once it has started.
+    slow: Option<Sender<PeerCommit>>,
 }
 
-impl Server {
-    /// Serves the link until it closes, the member violates the protocol, or the member's lease expires.
-    pub(super) fn serve_link(
-        self: &Arc<Self>,
-        peer: &Arc<Peer>,
-        inbox: &mut Inbox,
-    ) -> io::Result<()> {
-        self.gate.pass();
-        self.open_own_locks();
-        *peer.may_take_locks.write() = true;
-        thread::scope(|scope| {
-            let helpers = Helpers {
-                replies: Replies::new(self, peer, scope),
-                slow: SlowCommits::new(self, peer, scope),
-            };
-            self.read_link(peer, inbox, helpers)
-        })
-    }
-
-    fn read_link(
-        self: &Arc<Self>,
-        peer: &Arc<Peer>,
-        inbox: &mut Inbox,
-        mut helpers: Helpers<'_, '_>,
-    ) -> io::Result<()> {
-        // Each read counts only up to its limit, so that a pause of the owner does not expire the members' leases.
-        let (mut silence, limit) = (Duration::ZERO, self.settings.lease() / 4);
-        peer.outbox.socket.set_read_limit(limit)?;
-        while silence < self.settings.lease() || peer.is_own {
+impl Link<'_, '_> {
+    fn read(mut self, inbox: &mut Inbox) -> io::Result<()> {
+        let (server, peer) = (self.server, self.peer);
+        let mut lease = Lease::new(server.settings.lease());
+        peer.socket.set_read_limit(lease.read_limit())?;
+        while !lease.expels(peer) {
             let mut batch = Batch::default();
             while let Some(message) = inbox.next()? {
-                self.dispatch(peer, message, &mut batch, &mut helpers)?;
+                self.serve(message, &mut batch)?;
             }
-            helpers.replies.send(batch);
+            self.answer(batch);
             let begun = Instant::now();
-            silence = match inbox.fill(&peer.outbox.socket)? {
-                true => Duration::ZERO,
-                false => silence + begun.elapsed().min(limit),
-            };
+            lease.note_read(inbox.fill(&peer.socket)?, begun.elapsed());
         }
         let detail = format!(
             "it was unresponsive for {:?}, so its locks were released",
-            self.settings.lease()
+            server.settings.lease()
         );
-        self.cluster
-            .parts()
-            .storage
-            .note_event("lease expired", &peer.name, detail);
+        (server.cluster.parts().storage).note_event("lease expired", &peer.name, detail);
         Ok(())
     }
 
-    /// Serves a message on the link's thread, or queues it as a slow commit.
-    fn dispatch(
-        self: &Arc<Self>,
-        peer: &Arc<Peer>,
-        message: ToOwner,
-        batch: &mut Batch,
-        Helpers { replies, slow }: &mut Helpers<'_, '_>,
-    ) -> io::Result<()> {
-        match &message {
-            // Let the slow commits finish first. A member that abandons a commit asks to release its locks, but the
-            // running commit still depends on them [16].
-            ToOwner::Lock(request) if slow.has(request.txn()) => slow.finish(),
-            ToOwner::Commit(CommitRequest::Resolve(_)) => slow.finish(),
-            _ => {}
-        }
-        match message {
-            ToOwner::Commit(CommitRequest::Commit {
-                id,
-                branch,
-                token,
-                set,
-            }) if peer.profile.role != MemberRole::Reader => {
-                let mut commit = self.forwarded((id, branch), token, set);
-                if commit.set.is_spilled() {
-                    self.detach(peer, commit);
-                } else if slow.takes(&commit.set)
-                    || !self.commit(peer, &mut commit, is_long_wait, batch)?
-                {
-                    // Discard the commit's partial work. Keeping it could block the commits that are ahead of this one
-                    // in the queue.
-                    commit.received = None;
-                    let Some(mut commit) = slow.add(commit, replies) else {
-                        return Ok(());
-                    };
-                    self.commit(peer, &mut commit, NEVER, batch)?;
-                }
-            }
-            message => self.serve_message(peer, message, batch)?,
-        }
-        Ok(())
-    }
-
-    fn serve_message(&self, peer: &Peer, message: ToOwner, batch: &mut Batch) -> io::Result<()> {
-        if matches!(message, ToOwner::Lock(_) | ToOwner::Commit(_)) {
-            self.hub.backoff.note_activity();
-        }
-        match message {
-            ToOwner::Report(report) => {
-                if !peer.is_own {
-                    peer.guest.report(report.points);
-                }
+    fn serve(&mut self, message: ToOwner, batch: &mut Batch) -> io::Result<()> {
+        let (server, peer) = (self.server, self.peer);
+        let served = server.hub.serve(&**server, peer, message, batch);
+        match served.map_err(malformed)? {
+            Served::Done => {}
+            Served::Status(report) => {
                 *peer.report.lock() = Some(report);
                 *peer.reported.lock() = Instant::now();
             }
-            ToOwner::Sync {
-                ticket,
-                durable,
-                checks_epoch,
-            } => {
-                batch.add_sync((ticket, durable));
-                batch.checks_epoch |= checks_epoch;
+            Served::Rows => {
+                drop(peer.rows_arrived.0.lock());
+                peer.rows_arrived.1.notify_all();
             }
-            _ if peer.profile.role == MemberRole::Reader => {
-                return Err(malformed("a reader tried to write"));
-            }
-            ToOwner::Lock(request) => {
-                if let Some(request) = peer.detached.postpone(request) {
-                    self.serve_lock(peer, request)?;
+            Served::Commit(mut commit) => {
+                if commit.lane() == Lane::Link && server.commit(peer, &mut commit, batch)? {
+                    return Ok(());
+                }
+                if commit.lane() == Lane::Detached {
+                    server.detach(peer, commit);
+                } else if let Some(slow) = self.slow_queue() {
+                    // The send fails if the thread has closed the link. The member then asks for the outcome.
+                    let _ = slow.send(commit);
+                } else {
+                    server.commit_slowly(peer, commit, batch)?;
                 }
             }
-            ToOwner::Commit(CommitRequest::Commit { .. }) => {
-                unreachable!("the caller chooses the thread of a commit")
-            }
-            ToOwner::Commit(CommitRequest::Rows(slot, rows)) => {
-                peer.detached.deliver(slot, rows)?
-            }
-            ToOwner::Commit(CommitRequest::Cancel(slot)) => peer.detached.cancel(slot),
-            ToOwner::Commit(CommitRequest::Resolve(id)) => {
-                // If the lookup fails, report the outcome as unknown, because the commit may still have happened.
-                let outcome = self.resolve(id).map_err(|error| match error {
-                    Error::Interrupted => error,
-                    error => Error::unknown_commit(error),
-                });
-                batch.commits.push((id.slot, outcome));
-            }
         }
         Ok(())
     }
 
-    pub(super) fn serve_lock(&self, peer: &Peer, request: LockRequest) -> io::Result<()> {
-        let reply = self.cluster.engine().serve_lock(&peer.guest, request);
-        if let Some(reply) = reply.map_err(malformed)? {
-            peer.send(&ToMember::Lock(reply));
-        }
-        Ok(())
-    }
-
-    fn forwarded(
-        &self,
-        (id, branch): (CommitId, u64),
-        token: Option<String>,
-        set: WriteSet,
-    ) -> Forwarded {
-        let id_and_branch = (id, self.hub.engine_branch(branch));
-        Forwarded {
-            id_and_branch,
-            token,
-            set,
-            received: None,
-            mailbox: None,
-        }
-    }
-
-    /// Runs a commit and adds its outcome to `batch`. Returns false instead if the commit has to wait and
-    /// `hands_off_at` returns true for that wait. Calling this again, on any thread, resumes the commit.
-    pub(super) fn commit(
-        &self,
-        peer: &Peer,
-        Forwarded {
-            id_and_branch,
-            token,
-            set,
-            received: kept,
-            mailbox,
-        }: &mut Forwarded,
-        hands_off_at: HandsOffAt,
-        batch: &mut Batch,
-    ) -> io::Result<bool> {
-        let (cluster, slot) = (&self.cluster, id_and_branch.0.slot);
-        let is_unbounded = Cell::new(set.is_spilled());
-        let is_canceled = || mailbox.as_ref().is_some_and(|it| it.is_canceled());
-        let should_abort = || {
-            self.is_overdue()
-                || is_unbounded.get() && (is_canceled() || peer.detached.has_link_ended())
+    fn answer(&mut self, batch: Batch) {
+        let (server, peer) = (&**self.server, &**self.peer);
+        let Some((replier, batch)) = server.hub.route(server, (peer, self.replies), batch) else {
+            return;
         };
-        let parts = cluster.parts();
+        match (replier == Replier::Queue).then(|| self.reply_waker()) {
+            Some(Some(wake)) => queue_reply(self.replies, &wake, batch),
+            _ => server.hub.reply(server, peer, batch),
+        }
+    }
+
+    /// Starts the reply thread if needed. `None` if it cannot be started.
+    fn reply_waker(&mut self) -> Option<SyncSender<()>> {
+        if self.wake_replies.is_none() {
+            let (server, peer, replies) = (&**self.server, &**self.peer, self.replies);
+            let (wake, woken) = sync_channel(1);
+            let answer_all = move || {
+                for () in woken {
+                    replies.answer(|batch| server.hub.reply(server, peer, batch));
+                }
+                Ok(())
+            };
+            self.wake_replies = self.spawn("aurora-reply", answer_all).map(|()| wake);
+        }
+        self.wake_replies.clone()
+    }
+
+    /// Starts the thread for slow commits if needed. `None` if it cannot be started.
+    fn slow_queue(&mut self) -> Option<&Sender<PeerCommit>> {
+        if self.slow.is_none() {
+            let (server, peer, replies) = (self.server, self.peer, self.replies);
+            let (wake, (queue, queued)) = (self.reply_waker()?, channel());
+            let reply = move |batch| queue_reply(replies, &wake, batch);
+            let commit_all = move || server.commit_all(peer, &queued, reply);
+            self.slow = self.spawn("aurora-commit", commit_all).map(|()| queue);
+        }
+        self.slow.as_ref()
+    }
+}
+
+impl<'scope> Link<'scope, '_> {
+    fn spawn(
+        &self,
+        name: &str,
+        body: impl FnOnce() -> io::Result<()> + Send + 'scope,
+    ) -> Option<()> {
+        let (peer, thread) = (self.peer, thread::Builder::new().name(name.into()));
+        let spawned = thread.spawn_scoped(self.scope, move || or_disconnect(peer, body));
+        spawned.ok().map(drop)
+    }
+}
+
+fn queue_reply(replies: &ReplyQueue<Error>, wake: &SyncSender<()>, batch: Batch) {
+    replies.push(batch);
+    // The send fails only if a wake-up is already pending, or the thread has closed the link.
+    let _ = wake.try_send(());
+}
+
+/// Ends the link if `work` fails or panics. The member then reconnects, and asks for the outcome of its commits.
+fn or_disconnect(peer: &Peer, work: impl FnOnce() -> io::Result<()>) {
+    if !matches!(catch_unwind(AssertUnwindSafe(work)), Ok(Ok(()))) {
+        peer.outbox.close();
+    }
+}
+
+/// Waits for the next rows of a spilled commit.
+fn wait_rows(peer: &Peer, txn: TxnId, interrupt: Interrupt<'_>) -> Result<()> {
+    let mut guard = peer.rows_arrived.0.lock();
+    loop {
+        check_interrupt(interrupt)?;
+        if peer.has_rows(txn) {
+            return Ok(());
+        }
+        peer.rows_arrived.1.wait_for(&mut guard, POLL);
+    }
+}
+
+impl Server {
+    /// Serves the link until it closes, the member violates the protocol, or the member's lease expires. On return, all
+    /// of its commits have ended.
+    pub(super) fn serve_link(self: &Arc<Self>, peer: &Arc<Peer>, inbox: &mut Inbox) {
+        let _serving = peer.serving.lock();
+        let replies = &ReplyQueue::default();
+        // An error or a panic ends only this link.
+        let _ = catch_unwind(AssertUnwindSafe(|| {
+            self.pass_gate();
+            self.open_own_locks();
+            *peer.may_commit.write() = true;
+            thread::scope(|scope| {
+                let link = Link {
+                    server: self,
+                    peer,
+                    replies,
+                    scope,
+                    wake_replies: None,
+                    slow: None,
+                };
+                link.read(inbox)
+            })
+        }));
+        peer.end_link();
+        *peer.may_commit.write() = false;
+    }
+
+    /// Runs a commit, and adds its outcome to `batch`. Returns false instead if it has moved to another lane.
+    fn commit(&self, peer: &Peer, commit: &mut PeerCommit, batch: &mut Batch) -> io::Result<bool> {
+        let (cluster, parts, txn) = (&self.cluster, self.cluster.parts(), commit.txn());
+        let should_abort = || self.is_overdue() || peer.is_abandoned(txn);
         let remote = parts.storage.remote.as_ref();
         let remote = remote.map(|remote| (remote, parts.volume.last_assigned_lsn()));
-        let mut receive = || match kept.take() {
-            Some(received) => Ok(Ok(*received)),
-            None => cluster.run(&should_abort, |engine| {
-                engine.receive(&peer.guest, *id_and_branch, set)
-            }),
-        };
-        let received = match (
-            cluster.check_writable().and_then(|()| receive()),
-            mailbox.as_deref(),
-        ) {
-            (Ok(Ok(received)), Some(mailbox)) if received.lacks_rows() => {
-                self.fetch_rows(peer, (slot, mailbox), received, &should_abort)
+        let mut ready = cluster.check_writable();
+        let outcome = loop {
+            let step = |engine: &_| peer.step_commit(self, engine, commit);
+            match ready.and_then(|()| cluster.run(&should_abort, step)) {
+                Ok(progress) => match progress.map_err(malformed)? {
+                    Progress::Committed(done) => break Ok(done),
+                    Progress::Moved => return Ok(false),
+                    Progress::LacksRows => ready = wait_rows(peer, txn, &should_abort),
+                },
+                Err(error) => break Err(error),
             }
-            (received, _) => received,
         };
-        let mut outcome = match received {
-            Ok(received) => {
-                let mut received = received.map_err(malformed)?;
-                let outcome = cluster.run(&should_abort, |engine| {
-                    let commit = cluster.committing(engine, |engine| {
-                        let token = token.as_deref();
-                        engine.commit_received(&peer.guest, &mut received, wall_us(), token)
-                    });
-                    if commit.as_ref().is_err_and(is_unbounded_wait) {
-                        is_unbounded.set(true);
-                    }
-                    match commit {
-                        Err(stop) if hands_off_at(&stop, set) => Ok(None),
-                        commit => commit.map(Some),
-                    }
-                });
-                *kept = matches!(outcome, Ok(None)).then(|| Box::new(received));
-                outcome
-            }
-            Err(error) => Err(error),
-        };
-        match (&outcome, remote) {
-            (Ok(None), _) => return Ok(false),
-            (Err(Error::Interrupted), _) if is_canceled() => outcome = Ok(None),
-            // Attribute the LSNs since `before` to this member. If it is a courier, it will send those records to the
-            // storage nodes. Skip a commit that spilled or waited for a spilled one: it ran for so long that most of
-            // those LSNs belong to other members.
-            (Ok(Some(commit)), Some((remote, before))) if !is_unbounded.get() => {
-                (remote.couriers).note_commit(peer.session, (before, commit.lsn));
-            }
-            _ => {}
+        // Attribute the LSNs since `before` to this member. If it is a courier, it will send those records to the
+        // storage nodes. A detached commit ran for so long that most of those LSNs belong to other members.
+        if let (Ok(done), Some((remote, before))) = (&outcome, remote)
+            && commit.lane() != Lane::Detached
+        {
+            (remote.couriers).note_commit(peer.session, (before, done.lsn));
         }
-        batch.commits.push((slot, outcome));
-        Ok(true)
+        let ended = peer.end_commit(self, commit, outcome, batch);
+        ended.map(|()| true).map_err(malformed)
     }
 
-    fn resolve(&self, id: CommitId) -> Result<Option<Commit>> {
-        let (cluster, should_abort) = (&self.cluster, || self.is_overdue());
-        let Some(found) = cluster.run(&should_abort, |engine| engine.commit_of(id))? else {
-            return Ok(None);
+    /// Runs or detaches a slow commit. Returns it if it has finished, so that its rows can be freed after the reply.
+    fn commit_slowly(
+        self: &Arc<Self>,
+        peer: &Arc<Peer>,
+        mut commit: PeerCommit,
+        batch: &mut Batch,
+    ) -> io::Result<Option<PeerCommit>> {
+        if self.commit(peer, &mut commit, batch)? {
+            return Ok(Some(commit));
+        }
+        self.detach(peer, commit);
+        Ok(None)
+    }
+
+    fn commit_all(
+        self: &Arc<Self>,
+        peer: &Arc<Peer>,
+        queued: &Receiver<PeerCommit>,
+        reply: impl Fn(Batch),
+    ) -> io::Result<()> {
+        for commit in queued {
+            let mut batch = Batch::default();
+            let finished = self.commit_slowly(peer, commit, &mut batch)?;
+            if batch.causes_resend() {
+                drop(finished);
+                for later in Vec::from_iter(queued.try_iter()) {
+                    self.commit_slowly(peer, later, &mut batch)?;
+                }
+            }
+            reply(batch);
+        }
+        Ok(())
+    }
+
+    /// Continues a commit on a new thread, which also sends the reply.
+    fn detach(self: &Arc<Self>, peer: &Arc<Peer>, mut commit: PeerCommit) {
+        let member = peer.clone();
+        let finish = move |server: &Arc<Server>| {
+            or_disconnect(&member, || {
+                // If the link has ended, the member asks for the outcome on its next one.
+                let Some(may_commit) = member.may_commit.try_read().filter(|may| **may) else {
+                    return Ok(());
+                };
+                let mut batch = Batch::default();
+                server.commit(&member, &mut commit, &mut batch)?;
+                drop((may_commit, commit));
+                server.hub.reply(&**server, &member, batch);
+                Ok(())
+            });
         };
-        cluster.wait_durable(found.lsn, &should_abort)?;
-        // The engine knows only an upper bound on the commit's LSN, so look up the exact LSN by the commit's timestamp.
-        let lsn = cluster.lsn_at(found.time_us).unwrap_or(found.lsn);
-        Ok(Some(Commit {
-            lsn,
-            after: lsn,
-            ..found
-        }))
+        or_disconnect(peer, || self.spawn("aurora-commit", finish).map(drop));
     }
 }

@@ -2,16 +2,13 @@
 //! need Python's global interpreter lock (GIL).
 
 pub(crate) mod call;
-mod detached;
 mod gate;
 mod hub;
 mod link;
 pub(crate) mod own_member;
-mod replies;
 mod roster;
 mod scans;
 mod shares;
-mod slow;
 mod yielding;
 
 use std::io;
@@ -22,26 +19,28 @@ use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use aurora_engine::{Engine, EngineConfig};
+use aurora_engine::member::{HubConfig, Limits};
+use aurora_engine::{Engine, EngineConfig, LockClaims};
 use aurora_instance::instance::Instance;
 use aurora_instance::instance::volume::InstanceVolume;
+use aurora_net::Backoff;
 use aurora_os::error::{AtPath, Result};
 use aurora_os::io::members_file::{MembersFile, has_members};
 use aurora_os::util::helpers::spawn_named;
 use aurora_os::util::random::random_u64;
 use aurora_proto::Volume;
 use aurora_redo::History;
-use aurora_volume::options::{MemberRole, OpenOptions};
+use aurora_volume::options::OpenOptions;
 use aurora_volume::remote::Remote;
 use aurora_volume::volume::Failure;
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 
 use crate::cluster::Cluster;
 use crate::cluster::lifecycle::WriterSetup;
-use crate::shared::message::{Opening, Succession, ToMember, Welcome, sendable};
+use crate::shared::message::{Notice, Opening, Succession, Welcome, sendable};
 use crate::shared::owner::call::Service;
-use crate::shared::owner::gate::Gate;
-use crate::shared::owner::hub::{GrantSender, Hub};
+use crate::shared::owner::gate::claim_within;
+use crate::shared::owner::hub::Hub;
 use crate::shared::owner::own_member::OwnFlags;
 use crate::shared::presence::Presence;
 use crate::shared::ranking::Cause;
@@ -53,8 +52,6 @@ use crate::startup::open;
 /// ticks.
 const TICK: Duration = Duration::from_millis(10);
 const TICKS_PER_HEARTBEAT: u32 = 10;
-/// A member's queue that exceeds this size is sent at the next tick, without waiting for a heartbeat.
-const QUEUE_BYTES_DUE: usize = 128 << 10;
 /// How long a connection for calls waits in one read. A stop ends the read by shutting the socket down.
 const CALL_READ_LIMIT: Duration = Duration::from_secs(60);
 const CONNECTIONS_MAX: usize = 2048;
@@ -91,9 +88,37 @@ pub(super) struct NewSequencer<'a> {
 pub(super) type CreateSequencer<'a> =
     &'a mut dyn FnMut(NewSequencer<'_>) -> Result<Engine<InstanceVolume>>;
 
+/// The parts of a [`Server`] that exist before its cluster is open.
+struct Feed {
+    hub: Arc<Hub>,
+    presence: Option<Arc<Presence>>,
+    backoff: Arc<Backoff>,
+    own_session: u64,
+}
+
+impl Feed {
+    fn new(branch_offset: u64, presence: Option<Presence>, own_session: u64) -> Feed {
+        let (presence, backoff) = (presence.map(Arc::new), Arc::<Backoff>::default());
+        let resting = backoff.clone();
+        let hub = Hub::new(HubConfig {
+            branch_offset,
+            counters: presence.clone().map(|it| it as _),
+            own_session,
+            limits: Limits::default(),
+            note_activity: Box::new(move || resting.note_activity()),
+        });
+        Feed {
+            hub,
+            presence,
+            backoff,
+            own_session,
+        }
+    }
+}
+
 /// Starts the sequencer of a shared cluster.
 struct SequencerSetup<'a> {
-    hub: Arc<Hub>,
+    feed: Feed,
     create: CreateSequencer<'a>,
     /// `None` unless the cluster had members.
     succession: Option<Succession>,
@@ -111,7 +136,7 @@ impl WriterSetup for &mut SequencerSetup<'_> {
             Some(remote) => (self.succession.as_ref())
                 .filter(|it| it.epoch == remote.previous_epoch.load(Ordering::Relaxed))
                 .map(|it| it.holders.clone()),
-            None => (self.hub.presence.as_ref()).map(|members| members.swap_holders(&[])),
+            None => (self.feed.presence.as_ref()).map(|members| members.swap_holders(&[])),
         }
         .unwrap_or_default();
         let holders = &self.holders;
@@ -124,14 +149,8 @@ impl WriterSetup for &mut SequencerSetup<'_> {
     }
 
     fn prepare(&mut self, engine: &Engine<InstanceVolume>, history: &History) {
-        engine.subscribe(Some(self.hub.clone()));
-        engine.set_guest_waker(Arc::new(GrantSender(Arc::downgrade(&self.hub))));
-        let publisher = &mut self.hub.lock().publisher;
-        publisher.set_history(history);
-        publisher.begin_grace(engine);
-        if self.succession.is_none() {
-            publisher.drop_backlog();
-        }
+        let claims = LockClaims::new(self.holders.clone(), claim_within());
+        (self.feed.hub).begin_term(engine, history, (claims, self.succession.is_some()));
     }
 }
 
@@ -143,7 +162,13 @@ pub struct Owner {
 struct Server {
     cluster: Cluster,
     hub: Arc<Hub>,
-    gate: Gate,
+    /// `None` if the cluster is open exclusively.
+    presence: Option<Arc<Presence>>,
+    /// Lets the heartbeat thread rest.
+    backoff: Arc<Backoff>,
+    started: Instant,
+    /// Signals an admission to those that wait for the hub's claims.
+    admitted: Condvar,
     service: Service,
     settings: Settings,
     /// The session id of the member in this process. A session id identifies a member across reconnections.
@@ -177,15 +202,8 @@ impl Owner {
         if storage.in_memory || storage.read_only.is_some() {
             return None;
         }
-        let (hub, listener) = (Arc::new(Hub::new(0, None)), listener_of(cluster).ok()?);
-        Owner::start(
-            cluster.clone(),
-            hub,
-            listener,
-            (service, 0),
-            (None, Vec::new()),
-        )
-        .ok()
+        let (feed, listener) = (Feed::new(0, None, 0), listener_of(cluster).ok()?);
+        Owner::start(cluster.clone(), feed, listener, service, None).ok()
     }
 
     /// Opens a cluster for members, or fails with [`Error::AlreadyOpen`](crate::Error::AlreadyOpen) or
@@ -199,7 +217,7 @@ impl Owner {
     ) -> Result<Owner> {
         let salt = random_u64()?;
         let setup_of = |presence, is_successor: bool| SequencerSetup {
-            hub: Arc::new(Hub::new(salt, Some(Arc::new(presence)))),
+            feed: Feed::new(salt, Some(presence), own_session),
             create,
             succession: is_successor.then_some(succession),
             holders: Vec::new(),
@@ -222,32 +240,29 @@ impl Owner {
             setup = setup_of(Presence::File(members), is_successor);
             Cluster::start_with(options, opened, None, &mut setup)?
         };
-        let (listener, predecessor) = (listener_of(&cluster)?, (setup.succession, setup.holders));
-        Owner::start(
-            cluster,
-            setup.hub,
-            listener,
-            (service, own_session),
-            predecessor,
-        )
+        let listener = listener_of(&cluster)?;
+        Owner::start(cluster, setup.feed, listener, service, setup.succession)
     }
 
     fn start(
         cluster: Cluster,
-        hub: Arc<Hub>,
+        feed: Feed,
         listener: Listener,
-        (service, own_session): (Service, u64),
-        (succession, holders): (Option<Succession>, Vec<u32>),
+        service: Service,
+        succession: Option<Succession>,
     ) -> Result<Owner> {
         let own_flags = Arc::<OwnFlags>::default();
         own_flags.has_followers.store(true, Ordering::Relaxed);
         let server = Arc::new(Server {
             settings: Settings::of(&cluster.parts().storage.options),
             cluster,
-            hub,
-            gate: Gate::new(holders),
+            hub: feed.hub,
+            presence: feed.presence,
+            backoff: feed.backoff,
+            started: Instant::now(),
+            admitted: Condvar::new(),
             service,
-            own_session,
+            own_session: feed.own_session,
             own_follower: OnceLock::new(),
             own_flags,
             listener,
@@ -263,7 +278,7 @@ impl Owner {
             acceptor: Mutex::default(),
             ticker: Mutex::default(),
         });
-        if server.hub.presence.is_some() {
+        if server.presence.is_some() {
             let replicas = Arc::downgrade(&server);
             let _ = server.cluster.parts().faults.members.set(replicas);
         }
@@ -302,22 +317,21 @@ impl Owner {
         if server.cluster.pid() != std::process::id() || server.draining.set(()).is_err() {
             return Ok(());
         }
-        if server.hub.presence.is_some() {
+        if server.presence.is_some() {
             wait_until(DRAIN_MAX, || server.calls.load(Ordering::SeqCst) == 0);
         }
         server.stop_serving();
         let peers = server.hub.peers();
-        if let Some(members) = &server.hub.presence {
+        if let Some(members) = &server.presence {
             if let Some(follower) = server.own_follower.get() {
                 follower.withdraw_locks(&server.cluster.engine());
             }
-            let holders = (peers.iter()).filter(|peer| !peer.is_own && peer.guest.has_claims());
-            let mut holders: Vec<_> = holders.map(|peer| peer.member_id).collect();
+            let mut holders = server.hub.holders();
             holders.extend(server.own_claimant());
             members.swap_holders(&holders);
             for peer in &peers {
                 let chosen = successor.filter(|it| it.session == peer.session);
-                peer.send(&ToMember::Leaving(Succession {
+                peer.notify(Notice::Leaving(Succession {
                     cause: chosen.map(|it| it.cause),
                     holders: holders.clone(),
                     epoch: server.cluster.parts().volume.epoch(),
@@ -333,17 +347,11 @@ impl Owner {
         let closed = server.cluster.close_unless(interrupt);
         server.send_ranks(successor);
         server.stop_ticker();
-        server.tick(true);
+        server.hub.tick(&**server, true);
         wait_until(LAST_SEND_MAX, || {
             peers.iter().all(|peer| peer.outbox.bytes() == 0)
         });
-        // Close all connections before releasing any lock, because the next owner would not know of a lock granted now.
-        peers.iter().for_each(|peer| peer.outbox.close());
-        let mut feed = server.hub.lock();
-        feed.peers.clear();
-        // The own member shares its read points with this sequencer, and would report those of the grace period.
-        feed.publisher.end_grace();
-        drop(feed);
+        server.hub.end_term();
         server.cluster.engine().subscribe(None);
         closed
     }
@@ -389,14 +397,13 @@ impl Server {
         }
     }
 
-    /// Whether this owner of a distributed cluster can never commit again. It then leaves requests unanswered, and the
-    /// members ask the next owner, which can determine their outcome [17].
+    /// Whether this owner of a distributed cluster can never commit again.
     fn is_replaced(&self) -> bool {
         let parts = self.cluster.parts();
         // A WAL failure of an exclusive writer does not count: that writer stays open, and its readers must receive the
         // error.
         let is_final =
-            |failure| self.hub.presence.is_some() || !matches!(failure, Failure::LogFailed { .. });
+            |failure| self.presence.is_some() || !matches!(failure, Failure::LogFailed { .. });
         parts.storage.remote.is_some() && parts.volume.failure().is_some_and(is_final)
             || self.own_flags.is_abandoned.load(Ordering::SeqCst)
     }
@@ -453,25 +460,17 @@ impl Server {
             // Ignore a join request if the member has already closed this connection. Admitting it would close the
             // member's newer link.
             Ok(Opening::Join(hello)) if self.admits_members() && !socket.is_hung_up() => {
-                let outbox = Outbox::new(socket.clone());
-                match self.admit(&hello, &outbox) {
+                let outbox = Outbox::of(socket.clone());
+                match self.admit(&hello, socket, &outbox) {
                     Ok(peer) => {
-                        let serving = peer.serving.lock();
-                        let _ =
-                            catch_unwind(AssertUnwindSafe(|| self.serve_link(&peer, &mut inbox)));
-                        peer.detached.end_link();
-                        *peer.may_take_locks.write() = false;
-                        drop(serving);
+                        self.serve_link(&peer, &mut inbox);
                         // Keep the member registered: the hand-over records its locks, and still sends it messages.
                         if self.stage() == Stage::Stopped && !socket.is_closed() {
                             return;
                         }
                         self.remove_member(&peer);
                     }
-                    Err(error) => {
-                        outbox.put(&Err::<Welcome, _>(sendable(error)));
-                        outbox.flush();
-                    }
+                    Err(error) => outbox.send(&Err::<Welcome, _>(sendable(error))),
                 }
             }
             Err(error) if error.kind() == io::ErrorKind::Unsupported => {
@@ -514,7 +513,7 @@ impl Server {
 
     fn stop_ticker(&self) {
         let ticker = self.ticker.lock().take();
-        self.hub.backoff.note_activity();
+        self.backoff.note_activity();
         join(ticker);
     }
 
@@ -526,7 +525,7 @@ impl Server {
             if ticker.is_none() {
                 return;
             }
-            if self.hub.presence.is_none()
+            if self.presence.is_none()
                 // Check `admitting` before the member list, because a member is added while that lock is held.
                 && !self.admitting.is_locked()
                 && self.hub.peers().is_empty()
@@ -535,34 +534,18 @@ impl Server {
                 return;
             }
             drop(ticker);
-            let (elapsed, lease) = (begun.elapsed(), self.settings.lease());
-            self.hub.lock().publisher.expire_grace(elapsed, lease);
-            self.tick(tick == 0 || has_rested);
+            (self.hub).expire_grace(begun.elapsed(), self.settings.lease());
+            self.hub.tick(self, tick == 0 || has_rested);
             // Frequent heartbeats also make the members watch the lease of an owner that has trouble with its nodes.
             let parts = self.cluster.parts();
             let is_storage_busy = parts.storage.remote.is_some() && !parts.storage.is_idle();
             if is_storage_busy || parts.volume.vdl() < parts.volume.last_assigned_lsn() {
-                self.hub.backoff.note_activity();
+                self.backoff.note_activity();
             }
-            has_rested = self.hub.backoff.rest(self.settings.idle_heartbeat());
+            has_rested = self.backoff.rest(self.settings.idle_heartbeat());
             if !has_rested {
                 thread::park_timeout(TICK);
             }
         }
-    }
-
-    fn tick(&self, is_heartbeat: bool) {
-        let mut feed = self.hub.lock();
-        feed.publisher.note_durable(self.cluster.vdl());
-        let mut due = feed.peers.clone();
-        due.retain(|peer| {
-            let is_replica = peer.profile.role == MemberRole::Replica;
-            is_heartbeat
-                || (is_replica && feed.has_unsent_position(peer))
-                || peer.outbox.bytes() > QUEUE_BYTES_DUE
-        });
-        due.iter().for_each(|peer| feed.queue_durable(peer, 0));
-        drop(feed);
-        due.iter().for_each(|peer| peer.outbox.flush());
     }
 }

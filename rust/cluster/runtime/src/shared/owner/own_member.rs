@@ -81,7 +81,8 @@ impl Owner {
         let server = &self.server;
         server.cluster.engine().set_own_member(follower.name());
         let _ = server.own_follower.set(follower.clone());
-        if server.gate.is_open() {
+        let is_open = server.hub.claims.lock().is_over();
+        if is_open {
             server.open_own_locks();
         }
         Sequencer {
@@ -91,9 +92,9 @@ impl Owner {
         }
     }
 
-    /// See [`Server::missed_after`].
+    /// See [`aurora_engine::member::Hub::missed_after`].
     pub(in crate::shared) fn missed_after(&self, applied: Lsn) -> Option<(Lsn, Vec<PageId>)> {
-        self.server.missed_after(applied)
+        self.server.hub.missed_after(&*self.server, applied)
     }
 
     /// Pauses the feed if no other process follows it. The own member must have no commit on its link.
@@ -102,10 +103,9 @@ impl Owner {
         let Some(_admitting) = server.admitting.try_lock() else {
             return;
         };
-        let feed = server.hub.lock();
-        let is_unused = !feed.needs_frames();
-        drop(feed);
-        if is_unused && (server.own_flags.has_followers).swap(false, Ordering::SeqCst) {
+        if !server.hub.is_followed()
+            && (server.own_flags.has_followers).swap(false, Ordering::SeqCst)
+        {
             server.cluster.engine().pause_feed();
         }
     }

@@ -1,28 +1,25 @@
-//! The owner's list of members: admission, failover order and status.
+//! Checks and names the members that join, and tells their failover order and status.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use aurora_backup::redact;
+use aurora_engine::member::{Newcomer, Outlet};
 use aurora_instance::instance::set::{CLASS_DEFAULT, TIER_DEFAULT};
 use aurora_os::encryption::wrapped_key;
 use aurora_os::error::{Error, Result};
 use aurora_os::util::clock::wall_us;
 use aurora_os::util::text::plural;
-use aurora_page::{Lsn, PageId};
 use aurora_proto::Volume;
 use aurora_volume::options::{MemberRole, REPLICAS_MAX};
 use aurora_volume::remote::registry::own_process;
-use parking_lot::{Mutex, RwLock};
 
 use crate::cluster::status::{CacheStatus, InstanceStatus};
-use crate::shared::message::{Hello, ToMember, Welcome};
-use crate::shared::owner::detached::DetachedCommits;
-use crate::shared::owner::hub::Peer;
+use crate::shared::message::{ClusterDetails, Hello, Notice};
+use crate::shared::owner::hub::{Attached, Peer};
 use crate::shared::owner::{Server, Stage, wait_until};
 use crate::shared::ranking::Profile;
-use crate::shared::socket::Outbox;
+use crate::shared::socket::Socket;
 
 /// When a hand-over names a successor, this is added to every other member's failover rank, to delay their takeover.
 const RANK_AFTER_SUCCESSOR: u32 = 20;
@@ -35,15 +32,19 @@ impl Server {
     pub(super) fn admit(
         self: &Arc<Self>,
         hello: &Hello,
-        outbox: &Arc<Outbox>,
+        socket: &Arc<Socket>,
+        outbox: &Arc<dyn Outlet>,
     ) -> Result<Arc<Peer>> {
-        if self.hub.presence.is_some() && hello.session != self.own_session {
+        if self.presence.is_some() && hello.session != self.own_session {
             self.wait_for_own_member();
         }
         if let Some(took_over) = self.took_over
             && hello.returning.is_none()
             && hello.session != self.own_session
-            && matches!(hello.member.role, MemberRole::Writer | MemberRole::Replica)
+            && matches!(
+                hello.details.member.role,
+                MemberRole::Writer | MemberRole::Replica
+            )
         {
             let wait = RETURN_WAIT.min(self.settings.lease() / 2);
             std::thread::sleep(wait.saturating_sub(took_over.elapsed()));
@@ -63,65 +64,25 @@ impl Server {
         let current_key = || storage.with_recent_manifest(|it| wrapped_key(it).map(String::from));
         let wrapped_key = storage.key.is_encrypted().then(current_key).flatten();
         let _admitting = self.admitting.lock();
-        let peer = self.new_peer(hello, outbox)?;
-        let (engine, volume) = (self.cluster.engine(), &self.cluster.parts().volume);
-        if self.hub.presence.is_none() && self.hub.peers().is_empty() {
-            engine.subscribe(Some(self.hub.clone()));
-            let history = volume.history();
-            self.hub.lock().publisher.set_history(&history);
+        let new = self.accept(hello, socket, outbox)?;
+        let (engine, parts) = (self.cluster.engine(), self.cluster.parts());
+        if self.presence.is_none() && self.hub.peers().is_empty() {
+            self.hub
+                .subscribe_to(&engine, || Arc::unwrap_or_clone(parts.volume.history()));
         }
-        match peer.is_own {
-            true => peer.guest.hold_no_points(),
-            false => self.resume_feed(),
+        if hello.session != self.own_session {
+            self.resume_feed();
         }
         self.start_ticker();
-        self.hub.backoff.note_activity();
-        let returning = hello.returning.as_ref();
-        let applied = returning.filter(|_| !peer.is_own).map(|it| it.applied);
-        if applied.is_some()
-            && peer.profile.role != MemberRole::Reader
-            && self.hub.presence.is_some()
-        {
-            peer.guest.await_reads();
-        }
-        let has_locks = returning.is_some_and(|it| self.gate.arrive(&peer.guest, &it.held));
-        let missed = applied.and_then(|applied| self.missed_after(applied));
-        let mut feed = self.hub.lock();
-        let (admission, frames) =
-            (feed.publisher).admit(volume.vdl(), (applied, has_locks), missed);
-        let is_resumed = admission.is_resumed;
-        let own = feed.peers.iter().chain([&peer]).find(|peer| peer.is_own);
-        outbox.put(&Ok::<_, Error>(Welcome {
-            is_shared: self.hub.presence.is_some(),
-            is_own: peer.is_own,
-            owner: own.map_or(engine.name(), |own| &own.name).to_owned(),
+        let details = ClusterDetails {
             settings: self.settings.clone(),
-            member_id: peer.member_id,
-            name: peer.name.clone(),
-            origin: volume.origin(),
-            geometry: volume.geometry(),
             wrapped_key,
-            backup_url: (self.cluster.parts().backups.active()).map(|it| redact(&it.url)),
-            admission,
-        }));
-        frames.into_iter().for_each(|frame| _ = outbox.push(frame));
-        feed.queue_durable(&peer, 0);
-        feed.peers.push(peer.clone());
-        drop(feed);
-        if !is_resumed {
-            peer.guest.release_locks();
-        }
+            backup_url: parts.backups.active().map(|it| redact(&it.url)),
+        };
+        let peer = (self.hub).admit(&**self, (hello, new), (engine.name(), details));
+        self.admitted.notify_all();
         self.send_ranks(None);
         Ok(peer)
-    }
-
-    /// Returns the pages changed by the previous owner's last commits, which a returning member missed, and the LSN at
-    /// which those commits end. `None` if the member is too far behind or storage cannot list the pages.
-    pub(super) fn missed_after(&self, applied: Lsn) -> Option<(Lsn, Vec<PageId>)> {
-        let storage = &self.cluster.parts().storage;
-        let upto = self.hub.lock().publisher.short_gap_after(applied);
-        let upto = upto.filter(|_| !storage.is_restoring())?;
-        Some((upto, storage.link.pages_changed(applied, upto)?))
     }
 
     /// Waits for the member in this process to join. It must be first, because the owner takes its name from that
@@ -133,12 +94,18 @@ impl Server {
         });
     }
 
-    fn new_peer(&self, hello: &Hello, outbox: &Arc<Outbox>) -> Result<Arc<Peer>> {
-        let (member, dir) = (&hello.member, &self.cluster.parts().storage.dir);
+    /// Checks a member against the cluster's options, and chooses its id and name.
+    fn accept(
+        &self,
+        hello: &Hello,
+        socket: &Arc<Socket>,
+        outbox: &Arc<dyn Outlet>,
+    ) -> Result<Newcomer<Attached>> {
+        let (member, dir) = (&hello.details.member, &self.cluster.parts().storage.dir);
         let remote = self.cluster.parts().storage.remote.as_ref();
         member.check()?;
         let is_reader = member.role == MemberRole::Reader;
-        if !is_reader && self.hub.presence.is_none() {
+        if !is_reader && self.presence.is_none() {
             let (path, pid) = (dir.clone(), Some(std::process::id()));
             return Err(match remote {
                 Some(remote) => Error::WriterExists {
@@ -148,58 +115,43 @@ impl Server {
                 None => Error::AlreadyOpen { path, pid },
             });
         }
-        if let Some(settings) = &hello.settings {
+        if let Some(settings) = &hello.details.settings {
             settings.check(&self.cluster, is_reader)?;
         }
-        let peers = self.hub.peers();
-        let member_id = match (&hello.returning, &self.hub.presence) {
-            (Some(returning), _) if returning.origin != self.cluster.parts().volume.origin() => {
-                return Err(Error::NotACluster {
-                    path: dir.clone(),
-                    expected: "it to au.open() again after closing this handle".into(),
-                    got: "now a different cluster".into(),
-                });
-            }
-            (Some(returning), _) if !is_reader => returning.member_id,
-            (None, Some(members)) if !is_reader => members.next_member(),
-            _ => 0,
-        };
-        if !is_reader && peers.iter().any(|peer| peer.member_id == member_id) {
-            return Err(Error::corrupt(format!(
-                "two members have the number {member_id}; open the cluster again"
-            )));
+        let origin = self.cluster.parts().volume.origin();
+        if (hello.returning.as_ref()).is_some_and(|it| it.origin != origin) {
+            return Err(Error::NotACluster {
+                path: dir.clone(),
+                expected: "it to au.open() again after closing this handle".into(),
+                got: "now a different cluster".into(),
+            });
         }
-        let pid = remote.map_or_else(|| outbox.socket.peer_pid(), |_| hello.pid);
-        let name = self.name_for(hello, &peers, pid)?;
-        Ok(Arc::new(Peer {
-            session: hello.session,
-            is_own: hello.session == self.own_session,
+        let member_id = self.hub.member_id_for(hello, member.role).map_err(|id| {
+            Error::corrupt(format!(
+                "two members have the number {id}; open the cluster again"
+            ))
+        })?;
+        let pid = remote.map_or_else(|| socket.peer_pid(), |_| hello.details.pid);
+        let profile = Profile {
+            role: member.role,
+            tier: member.tier.unwrap_or(TIER_DEFAULT),
+            kind: member.kind,
+            opener: member.opener,
+            is_returning: hello.returning.is_some(),
+        };
+        Ok(Newcomer {
             member_id,
-            guest: self.cluster.engine().guest(member_id, &name),
-            name,
-            profile: Profile {
-                role: member.role,
-                tier: member.tier.unwrap_or(TIER_DEFAULT),
-                kind: member.kind,
-                opener: member.opener,
-                is_returning: hello.returning.is_some(),
-            },
-            joined: Instant::now(),
+            name: self.name_for(hello, &self.hub.peers(), pid)?,
+            role: member.role,
             outbox: outbox.clone(),
-            report: Mutex::default(),
-            reported: Mutex::new(Instant::now()),
-            serving: Mutex::default(),
-            may_take_locks: RwLock::new(false),
-            detached: DetachedCommits::default(),
-            sent_position: AtomicU64::new(0),
-            withheld: Mutex::default(),
-        }))
+            local: Attached::new(profile, socket.clone()),
+        })
     }
 
     /// Chooses the member's name, and enforces the limits on writers and replicas. A returning member is never
     /// rejected, even if a new one has taken its name or the limit has been reached.
     fn name_for(&self, hello: &Hello, peers: &[Arc<Peer>], pid: u32) -> Result<String> {
-        let (member, is_new) = (&hello.member, hello.returning.is_none());
+        let (member, is_new) = (&hello.details.member, hello.returning.is_none());
         let kind = member.role.name();
         let (option, limit) = match member.role {
             MemberRole::Writer => ("writers", self.settings.writers()),
@@ -207,8 +159,8 @@ impl Server {
             MemberRole::Worker | MemberRole::Reader => return Ok(format!("{kind}-{pid}")),
         };
         // A replica that has become the owner is now the writer, so it does not count towards the replica limit.
-        let is_promoted = |peer: &Peer| peer.profile.role == MemberRole::Replica && peer.is_own;
-        let alike = peers.iter().filter(|peer| peer.profile.role == member.role);
+        let is_promoted = |peer: &Peer| peer.role == MemberRole::Replica && peer.is_own;
+        let alike = peers.iter().filter(|peer| peer.role == member.role);
         let count = alike.filter(|peer| !is_promoted(peer)).count();
         if is_new && count >= limit {
             let expected = format!("at most {} in this cluster", plural(limit, kind));
@@ -239,16 +191,7 @@ impl Server {
     /// Forgets a member, and releases its locks and read points.
     pub(super) fn remove_member(&self, peer: &Arc<Peer>) {
         let _admitting = self.admitting.lock();
-        let mut feed = self.hub.lock();
-        feed.peers.retain(|other| !Arc::ptr_eq(other, peer));
-        // The member may still be alive. Advance the published feed position, so that it does not consider its cache
-        // current while the others commit without it [18].
-        feed.publisher.advance();
-        let is_last = feed.peers.is_empty();
-        drop(feed);
-        peer.outbox.close();
-        peer.guest.release_locks();
-        if is_last && self.hub.presence.is_none() {
+        if self.hub.dismiss(peer) && self.presence.is_none() {
             self.cluster.engine().subscribe(None);
         }
         self.send_ranks(None);
@@ -257,7 +200,7 @@ impl Server {
     /// Returns the members that can take over, in the order of promotion.
     pub(super) fn candidates(&self) -> Vec<Arc<Peer>> {
         let mut peers = self.hub.peers();
-        peers.retain(|peer| !peer.is_own && peer.profile.role != MemberRole::Reader);
+        peers.retain(|peer| !peer.is_own && peer.role != MemberRole::Reader);
         peers.sort_by_key(|peer| peer.profile.precedence());
         peers
     }
@@ -275,7 +218,7 @@ impl Server {
                 true => kinds.len(),
                 false => kinds.partition_point(|kind| *kind < peer.profile.precedence()),
             };
-            peer.send(&ToMember::Rank(match successor {
+            peer.notify(Notice::Rank(match successor {
                 Some(session) if session == peer.session => 0,
                 Some(_) => rank as u32 + RANK_AFTER_SUCCESSOR,
                 None => rank as u32,
@@ -290,9 +233,8 @@ impl Server {
             &self.cluster.parts().instances.prefetcher,
         );
         let own_cache = CacheStatus::of(&sequencer, prefetcher.fetched());
-        let feed = self.hub.lock();
-        let mut peers: Vec<_> = feed.peers.iter().collect();
-        peers.sort_by_key(|peer| (!peer.is_own, peer.profile.role));
+        let mut peers = self.hub.peers();
+        peers.sort_by_key(|peer| (!peer.is_own, peer.role));
         let status = |peer: &Arc<Peer>| {
             let mut report = peer.report.lock().clone();
             if let Some(report) = report.as_mut().filter(|_| peer.is_own) {
@@ -304,21 +246,17 @@ impl Server {
             let readable = report.map(|report| report.readable).unwrap_or_default();
             let is_owner = peer.is_own;
             // Only replicas lag. Other members catch up before they read.
-            let lags = peer.profile.role == MemberRole::Replica && !is_owner && report.is_some();
+            let lags = peer.role == MemberRole::Replica && !is_owner && report.is_some();
             let (lag_lsns, since_us) = if lags {
-                feed.replica_lag(readable)
+                self.hub.replica_lag(readable)
             } else {
                 (0, None)
             };
             let (p50, p99) = report.map_or((0, 0), |report| report.lag_p50_p99_us);
             InstanceStatus {
                 name: peer.name.clone(),
-                role: if is_owner {
-                    "writer"
-                } else {
-                    peer.profile.role.name()
-                },
-                is_worker: peer.profile.role == MemberRole::Worker,
+                role: if is_owner { "writer" } else { peer.role.name() },
+                is_worker: peer.role == MemberRole::Worker,
                 tier: peer.profile.tier,
                 class: CLASS_DEFAULT.to_owned(),
                 readable,
@@ -334,6 +272,6 @@ impl Server {
                 cache: report.map(|report| report.cache).unwrap_or_default(),
             }
         };
-        peers.into_iter().map(status).collect()
+        peers.iter().map(status).collect()
     }
 }

@@ -8,7 +8,7 @@ use aurora_volume::options::MemberRole;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
-use crate::shared::message::{Bytes, ToMember};
+use crate::shared::message::{Bytes, Notice};
 use crate::shared::owner::{Server, Stage};
 use crate::shared::socket::{POLL, Socket};
 
@@ -42,16 +42,16 @@ impl Server {
         // Use a random ticket, so that a late result meant for an earlier owner cannot match it.
         let (ticket, (call, results)) = (random_u64().ok()?, sync_channel(1));
         self.shares.0.lock().insert(ticket, call);
-        peer.send(&ToMember::RunFragment { ticket, request });
+        peer.notify(Notice::RunFragment { ticket, request });
         let mut result = None;
         while result.is_none()
-            && !(caller.is_hung_up() || peer.outbox.socket.is_closed())
+            && !(caller.is_hung_up() || peer.socket.is_closed())
             && self.stage() != Stage::Stopped
         {
             result = results.recv_timeout(POLL).ok();
         }
         if self.shares.0.lock().remove(&ticket).is_some() {
-            peer.send(&ToMember::CancelFragment(ticket));
+            peer.notify(Notice::CancelFragment(ticket));
         }
         result.flatten()
     }

@@ -78,7 +78,7 @@ impl Server {
                 true => peer.profile.role == MemberRole::Replica && self.own_claimant().is_some(),
                 false => self.standing_of(peer).is_none() && peer.guest.has_claims(),
             };
-            peer.detached.is_running() || would_lose_locks
+            peer.has_detached_commit() || would_lose_locks
         };
         let cluster = &self.cluster;
         !self.hub.peers().iter().any(|peer| would_fail(peer))
